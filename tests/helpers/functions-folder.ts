@@ -1,29 +1,50 @@
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
+import { inject } from "vitest";
+
+import { buildFunctions, listModules, type FunctionsBuild } from "../../lib/local-convex/bundle.ts";
 
 const CONVEX = join(import.meta.dirname, "../../convex");
 const TEST_FUNCTIONS = join(import.meta.dirname, "functions");
 /** Files whose default export is what the engine looks for. */
 const WITH_DEFAULT = new Set(["schema.ts", "crons.ts", "auth.config.ts", "http.ts"]);
 
-let folder: string | null = null;
+const builds = new Map<string, Promise<FunctionsBuild>>();
 
-/** A folder of functions with everything in `convex/` and the functions that only tests have beside it. */
-export function foldersTogether(): string {
-  if (folder !== null) return folder;
-  const made = mkdtempSync(join(tmpdir(), "holdfast-functions-"));
-  process.once("exit", () => rmSync(made, { recursive: true, force: true }));
-  for (const from of [CONVEX, TEST_FUNCTIONS]) {
-    for (const name of readdirSync(from)) {
-      if (!name.endsWith(".ts")) continue;
-      const source = JSON.stringify(join(from, name));
-      const text = WITH_DEFAULT.has(name)
-        ? `export { default } from ${source};\n`
-        : `export * from ${source};\n`;
-      writeFileSync(join(made, name), text);
-    }
+/** The folder that re-exports `convex/` and the test-only functions. `sharedBuild` fills it on first use. */
+export const foldersTogether = (): string => join(inject("runFolder"), "with-test-functions");
+
+/** Holdfast's functions, bundled once per test run. Any other folder is bundled by the engine that loads it. */
+export async function sharedBuild(functionsDir: string): Promise<{ build?: FunctionsBuild }> {
+  if (functionsDir !== CONVEX && functionsDir !== foldersTogether()) return {};
+  const build = builds.get(functionsDir) ?? readOrBuild(functionsDir);
+  builds.set(functionsDir, build);
+  return { build: await build };
+}
+
+async function readOrBuild(functionsDir: string): Promise<FunctionsBuild> {
+  const file = join(inject("runFolder"), `${basename(functionsDir)}.json`);
+  if (existsSync(file)) return JSON.parse(readFileSync(file, "utf8")) as FunctionsBuild;
+  if (functionsDir !== CONVEX) {
+    for (const path of [...listModules(CONVEX), "auth.config.ts"]) reExport(CONVEX, path);
+    for (const path of listModules(TEST_FUNCTIONS)) reExport(TEST_FUNCTIONS, path);
   }
-  folder = made;
-  return made;
+  const build = await buildFunctions(functionsDir);
+  writeAtomically(file, JSON.stringify(build));
+  return build;
+}
+
+function reExport(from: string, path: string): void {
+  const names = WITH_DEFAULT.has(path) ? "{ default }" : "*";
+  writeAtomically(
+    join(foldersTogether(), path),
+    `export ${names} from ${JSON.stringify(join(from, path))};\n`,
+  );
+}
+
+/** Two workers may build at the same time, and neither may read half a file. */
+function writeAtomically(file: string, text: string): void {
+  mkdirSync(dirname(file), { recursive: true });
+  writeFileSync(`${file}.${process.pid}`, text);
+  renameSync(`${file}.${process.pid}`, file);
 }

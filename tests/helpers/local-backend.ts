@@ -11,6 +11,7 @@ import { SYSTEM_CALLER, type Caller } from "../../lib/local-convex/invocation.ts
 import type { CallResult } from "../../lib/local-convex/runtime.ts";
 import type { JsonObject, JsonValue } from "../../lib/local-convex/values/json.ts";
 import { decodeId } from "../../lib/local-convex/values/doc-id.ts";
+import { sharedBuild } from "./functions-folder.ts";
 
 export interface LocalBackendOptions extends Partial<Omit<EngineOptions, "clock">> {
   functionsDir: string;
@@ -54,7 +55,8 @@ export async function localBackend(options: LocalBackendOptions): Promise<LocalB
   const folder = givenFile === undefined ? mkdtempSync(join(tmpdir(), "local-convex-")) : null;
   const dataFile = givenFile ?? join(folder!, "data.sqlite");
   const clock = new ManualClock(startMs);
-  const engine = await createEngine({ seed: 1, ...engineOptions, dataFile, clock });
+  const shared = await sharedBuild(options.functionsDir);
+  const engine = await createEngine({ seed: 1, ...shared, ...engineOptions, dataFile, clock });
   const { storage, catalog, executor } = engine.runtime;
 
   const as = (caller: Caller): LocalCalls => ({
