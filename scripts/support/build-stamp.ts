@@ -80,6 +80,6 @@ function filesUnder(root: string, folder: string): string[] {
   return entries.flatMap((entry) => {
     const path = `${folder}/${entry.name}`;
     if (entry.isDirectory()) return filesUnder(root, path);
-    return entry.isFile() ? [path] : [];
+    return entry.isFile() && entry.name !== "README.md" ? [path] : [];
   });
 }

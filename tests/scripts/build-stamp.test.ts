@@ -38,6 +38,7 @@ describe("the hash of the sources", () => {
     "lib/local-convex/engine.ts",
     "convex/gate.ts",
     "README.md",
+    "lib/gate/README.md",
   ])("does not change with %s, which runs from source or not at all", (path) => {
     const before = hashSources(root);
     write(path, "changed");
