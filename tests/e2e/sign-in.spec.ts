@@ -130,3 +130,16 @@ test("the token of a session is for this site's own pages alone", async ({ page,
   const anonymous = await fetch(`${stack.url}/api/session`, { method: "POST" });
   expect(anonymous.status).toBe(401);
 });
+
+test("signing in on two tabs leaves both signed in", async ({ page, context, stack }) => {
+  const person = await signUp(page, stack);
+  await page.goto("about:blank");
+  await context.clearCookies();
+  const other = await context.newPage();
+  await page.goto(`${stack.siteUrl}/app/jobs`);
+  await other.goto(`${stack.siteUrl}/app/links`);
+  for (const tab of [page, other]) {
+    await tab.getByRole("button", { name: person.email }).click();
+    await expect(tab.getByRole("link", { name: "Sign out" })).toBeVisible();
+  }
+});

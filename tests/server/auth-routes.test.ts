@@ -95,3 +95,10 @@ test.each([
   expect(answer.status).toBe(400);
   expect(provider).not.toHaveBeenCalled();
 });
+
+test("a second tab continues with the first tab's session, without exchanging its code", async () => {
+  provider.mockClear();
+  const { answer } = await ask("kinde_callback", SESSION, "code=c&state=s");
+  expect(answer.headers.get("location")).toBe(`${SITE}/app`);
+  expect(provider).not.toHaveBeenCalled();
+});

@@ -38,7 +38,11 @@ async function finishSignIn(request: NextRequest, context: Context): Promise<Res
   if (error !== null && error.toLowerCase() !== "login_link_expired") return unfinished(400);
   const answered = await answer(request, context);
   if (answered.status < 500) return answered;
-  return unfinished(/Authentication flow/.test(await answered.text()) ? 400 : 502);
+  if (!/Authentication flow/.test(await answered.text())) return unfinished(502);
+  // Tabs share one sign-in state, and the first to finish consumes it. The others continue with that session, which
+  // the screen verifies. Their own code is never exchanged.
+  if (!request.cookies.get("access_token")?.value) return unfinished(400);
+  return NextResponse.redirect(new URL("/app", process.env.KINDE_SITE_URL ?? request.nextUrl.origin));
 }
 
 function isOfSite(address: string | null): boolean {
