@@ -22,19 +22,4 @@ export function faultsOf(errors: readonly FieldError[], labels: Readonly<Record<
   return faults;
 }
 
-/** What is asked of a field of a form. */
-interface Typed {
-  readonly name: string;
-  readonly validity: { readonly badInput: boolean };
-}
-
-/** A number field reads as empty when its text is no number, and empty may mean something else. */
-export function unreadableOf(fields: Iterable<Typed>, labels: Readonly<Record<string, string>>): Faults {
-  return Object.fromEntries(
-    [...fields].flatMap(({ name, validity }) =>
-      validity.badInput ? [[name, `${labels[name] ?? name} must be a number in digits alone, as 1000.`]] : [],
-    ),
-  );
-}
-
 const grouped = (digits: string): string => BigInt(digits).toLocaleString("en-US");

@@ -17,7 +17,7 @@ interface FieldProps {
   readonly className?: string;
 }
 
-/** A labelled line of text or a number. */
+/** A labelled line of text. Numbers use `UnitsField`. */
 export function TextField(props: FieldProps & Omit<ComponentProps<"input">, "className">) {
   const { label, hint, error, hideLabel = false, className, ...rest } = props;
   const id = useId();
@@ -28,7 +28,7 @@ export function TextField(props: FieldProps & Omit<ComponentProps<"input">, "cla
         id={id}
         aria-invalid={error === undefined ? undefined : true}
         aria-describedby={describedBy(id, hint, error)}
-        className={`${CONTROL} ${rest.type === "number" ? "tabular-nums" : ""}`}
+        className={CONTROL}
       />
     </Labelled>
   );

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { faultsOf, OF_FORM, unreadableOf } from "../../app/components/field-words.ts";
+import { faultsOf, OF_FORM } from "../../app/components/field-words.ts";
 import { checkReminder } from "../../lib/inbox/reminders.ts";
 import { checkTarget } from "../../lib/ledger/target.ts";
 import { checkUnits, UNITS_MAX } from "../../lib/shared/units.ts";
@@ -25,13 +25,4 @@ test("what the form has no field for is said of the form", () => {
     text: "Message must not be empty.",
     [OF_FORM]: "key must have 1 to 200 characters. Something else.",
   });
-});
-
-test("a number that the browser cannot read is a fault, not an empty field", () => {
-  const field = (name: string, badInput: boolean) => ({ name, validity: { badInput } });
-  const labels = { title: "Title", capUnits: "Cap" };
-  expect(unreadableOf([field("title", false), field("capUnits", true)], labels)).toEqual({
-    capUnits: "Cap must be a number in digits alone, as 1000.",
-  });
-  expect(unreadableOf([field("title", false), field("capUnits", false)], labels)).toEqual({});
 });

@@ -11,17 +11,18 @@ test("a link is made and clicked, and the click arrives with the reason why it w
   await open(page, "Links");
   await page.getByRole("button", { name: "New link" }).first().click();
   const dialog = page.getByRole("dialog", { name: "New link" });
-  await dialog.getByLabel("Target", { exact: true }).fill("no address");
+  await dialog.getByLabel("Target", { exact: true }).fill("https://https://example.com");
   await dialog.getByRole("button", { name: "Make the link" }).click();
   await expect(dialog.getByRole("alert")).toBeVisible();
-  await dialog.getByLabel("Target", { exact: true }).fill("https://example.com/autumn");
+  await dialog.getByLabel("Target", { exact: true }).fill("example.com/autumn");
   await dialog.getByLabel("Title").fill("Autumn sale");
   await dialog.getByLabel("Code").fill("autumn-sale");
   const cap = dialog.getByLabel("Cap on counted clicks");
-  // No number, so the browser calls the field empty: that must not mean "no cap".
-  await cap.pressSequentially("1e");
+  await cap.pressSequentially("40k");
+  await expect(cap).toHaveAccessibleDescription(/40,000/);
+  await cap.fill("40.000");
   await dialog.getByRole("button", { name: "Make the link" }).click();
-  await expect(dialog.getByText("Cap on counted clicks must be a number in digits alone")).toBeVisible();
+  await expect(dialog.getByText("40 or 40000")).toBeVisible();
   await cap.fill("1");
   await dialog.getByRole("button", { name: "Make the link" }).click();
   await expect(page.getByRole("table", { name: "Links" })).toContainText("Autumn sale");

@@ -15,6 +15,8 @@ import { Preview } from "./preview.tsx";
 import { Suggestion } from "./suggestion.tsx";
 import { type Outcome, StartOutcome } from "./start-outcome.tsx";
 import { type AdmissionArgs, useAdmission } from "./use-admission.ts";
+import { unitsOf } from "../../components/parse-units.ts";
+import { UnitsField } from "../../components/units-field.tsx";
 
 const AT_ONCE = 5;
 /** Of the free plan's 10,000 five such jobs would hold 15,000: three start, and two are told why they do not. */
@@ -62,12 +64,12 @@ export function StartJobs() {
     setForm({ ...form, [name]: event.target.value });
   const kind = form.kind.trim() === "" ? "default" : form.kind.trim();
   const asked: Omit<AdmissionArgs, "key"> = {
-    units: numberOf(form.units),
+    units: unitsOf(form.units),
     kind,
     leaseMs: Number(form.leaseMs),
     runner: {
-      steps: numberOf(form.steps),
-      stepUnits: numberOf(form.stepUnits),
+      steps: unitsOf(form.steps),
+      stepUnits: unitsOf(form.stepUnits),
       stepMs: Number(form.stepMs),
     },
   };
@@ -117,34 +119,24 @@ export function StartJobs() {
             value={form.kind}
             onChange={set("kind")}
           />
-          <TextField
+          <UnitsField
             label={LABELS.units}
             error={faults["units"]}
-            type="number"
             required
-            min={1}
-            step={1}
             value={form.units}
             onChange={set("units")}
           />
-          <TextField
+          <UnitsField
             label={LABELS["runner.stepUnits"]}
             error={faults["runner.stepUnits"]}
-            type="number"
             required
-            min={1}
-            step={1}
             value={form.stepUnits}
             onChange={set("stepUnits")}
           />
-          <TextField
+          <UnitsField
             label={LABELS["runner.steps"]}
             error={faults["runner.steps"]}
-            type="number"
             required
-            min={1}
-            max={10_000}
-            step={1}
             value={form.steps}
             onChange={set("steps")}
           />
@@ -200,6 +192,3 @@ export function StartJobs() {
     </Panel>
   );
 }
-
-/** An empty field is no zero. */
-const numberOf = (text: string): number => (text.trim() === "" ? Number.NaN : Number(text));

@@ -7,10 +7,13 @@ import type { LinkView } from "../../../convex/links.ts";
 import { Button } from "../../components/button.tsx";
 import { Dialog, DialogActions } from "../../components/dialog.tsx";
 import { FormError, TextField } from "../../components/field.tsx";
-import { type Faults, faultsOf, OF_FORM, unreadableOf } from "../../components/field-words.ts";
+import { type Faults, faultsOf, OF_FORM } from "../../components/field-words.ts";
 import { toast } from "../../components/toast.tsx";
 import { type DialogSending, useSending } from "../../components/use-sending.ts";
 import { changesOf } from "./link-changes.ts";
+import { parseUnits } from "../../components/parse-units.ts";
+import { UnitsField } from "../../components/units-field.tsx";
+import { hasRepeatedScheme, withScheme } from "./typed-target.ts";
 
 const LABELS = {
   target: "Target",
@@ -50,20 +53,25 @@ function Form(props: { sending: DialogSending<Faults>; onDone: () => void; link:
   const { sending, onDone } = props;
   // As it was when the form was opened: what changes elsewhere meanwhile is not what its fields show.
   const [link] = useState(props.link);
+  const [capText, setCapText] = useState(String(link?.capUnits ?? ""));
   const create = useMutation(api.links.create);
   const update = useMutation(api.links.update);
   const faults = sending.fault ?? {};
 
   async function save(form: HTMLFormElement): Promise<Faults | null> {
-    const unreadable = unreadableOf(form.querySelectorAll("input"), LABELS);
-    if (Object.keys(unreadable).length > 0) return unreadable;
+    const cap = parseUnits(capText);
+    // The field already shows the reason.
+    if (cap.kind === "invalid") return {};
     const given = new FormData(form);
     const text = (name: string) => (given.get(name) as string | null)?.trim() ?? "";
-    const [cap, over] = [text("capUnits"), text("overCapTarget")];
+    const repeated = (["target", "overCapTarget"] as const).find((name) => hasRepeatedScheme(text(name)));
+    if (repeated !== undefined)
+      return { [repeated]: `${LABELS[repeated]} starts with http:// or https:// twice. Remove one.` };
+    const over = withScheme(text("overCapTarget"));
     const fields = {
-      target: text("target"),
+      target: withScheme(text("target")),
       title: text("title"),
-      capUnits: cap === "" ? null : Number(cap),
+      capUnits: cap.kind === "empty" ? null : cap.units,
       overCapTarget: over === "" ? null : over,
     };
     const answer =
@@ -108,7 +116,7 @@ function Form(props: { sending: DialogSending<Faults>; onDone: () => void; link:
         type="url"
         required
         placeholder="https://example.com/autumn-sale"
-        hint="Any address outside this site."
+        hint="Any address outside this site. https:// is added if you leave it out."
         defaultValue={link?.target}
         error={faults["target"]}
       />
@@ -130,14 +138,12 @@ function Form(props: { sending: DialogSending<Faults>; onDone: () => void; link:
           defaultValue={link?.title}
           error={faults["title"]}
         />
-        <TextField
+        <UnitsField
           label={LABELS.capUnits}
           name="capUnits"
-          type="number"
-          min={1}
-          step={1}
           hint="Left empty: no cap. Clicks over it are not counted."
-          defaultValue={link?.capUnits ?? ""}
+          value={capText}
+          onChange={(event) => setCapText(event.target.value)}
           error={faults["capUnits"]}
         />
         <TextField

@@ -7,10 +7,11 @@ import { useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import { checkUnits } from "../../../lib/shared/units.ts";
 import { Button } from "../../components/button.tsx";
-import { TextField } from "../../components/field.tsx";
 import { formatUnits } from "../../components/format.ts";
 import { Notice } from "../../components/notice.tsx";
 import { Panel } from "../../components/panel.tsx";
+import { unitsOf } from "../../components/parse-units.ts";
+import { UnitsField } from "../../components/units-field.tsx";
 
 /** As large as the functions take it; those that the button makes are short enough to be said. */
 const SEED_MAX = 2 ** 32 - 1;
@@ -45,7 +46,7 @@ export function OrderForm(props: { shownSeed: number | null; onStarted: (runId: 
   }
 
   function runSeed() {
-    const wanted = seed.trim() === "" ? Number.NaN : Number(seed);
+    const wanted = unitsOf(seed);
     const wrong = checkUnits("seed", wanted, { maximum: SEED_MAX });
     if (wrong !== null) setSeedFault(`A whole number up to ${formatUnits(SEED_MAX)}.`);
     else void run("seed", { seed: wanted });
@@ -83,11 +84,9 @@ export function OrderForm(props: { shownSeed: number | null; onStarted: (runId: 
           Shuffle
         </Button>
         <div className="flex items-start gap-2">
-          <TextField
+          <UnitsField
             label="Seed of the order"
             hideLabel
-            type="number"
-            inputMode="numeric"
             placeholder="Seed"
             className="w-36"
             value={seed}

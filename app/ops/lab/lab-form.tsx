@@ -6,10 +6,11 @@ import { type FormEvent, useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import { checkLab, type LabForm as LabNumbers } from "../../../lib/lab/bounds.ts";
 import { Button } from "../../components/button.tsx";
-import { TextField } from "../../components/field.tsx";
 import { formatUnits } from "../../components/format.ts";
 import { Notice } from "../../components/notice.tsx";
 import { Panel } from "../../components/panel.tsx";
+import { unitsOf } from "../../components/parse-units.ts";
+import { UnitsField } from "../../components/units-field.tsx";
 
 type Form = Readonly<Record<keyof LabNumbers, string>>;
 
@@ -97,11 +98,9 @@ export function LabForm({ onStarted }: { onStarted: (labRunId: string) => void }
       <form noValidate className="flex flex-col gap-4" onSubmit={(event) => void onSubmit(event)}>
         <div className="grid grid-cols-2 gap-4 sm:grid-cols-3 lg:grid-cols-5">
           {FIELDS.map((name) => (
-            <TextField
+            <UnitsField
               key={name}
               label={LABELS[name]}
-              type="number"
-              step={1}
               value={form[name]}
               error={fault?.field === name ? `${fault.message}.` : undefined}
               onChange={(event) => setForm({ ...form, [name]: event.target.value })}
@@ -131,12 +130,11 @@ export function LabForm({ onStarted }: { onStarted: (labRunId: string) => void }
 }
 
 function numbersOf(form: Form): LabNumbers {
-  const number = (text: string) => (text.trim() === "" ? Number.NaN : Number(text));
   return {
-    jobs: number(form.jobs),
-    units: number(form.units),
-    limitUnits: number(form.limitUnits),
-    steps: number(form.steps),
-    stepMs: number(form.stepMs),
+    jobs: unitsOf(form.jobs),
+    units: unitsOf(form.units),
+    limitUnits: unitsOf(form.limitUnits),
+    steps: unitsOf(form.steps),
+    stepMs: unitsOf(form.stepMs),
   };
 }

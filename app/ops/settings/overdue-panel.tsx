@@ -6,10 +6,12 @@ import { api } from "../../../convex/_generated/api";
 import { OVERDUE_BLOCK_DAYS_MAX } from "../../../lib/gate/overdue.ts";
 import { Button } from "../../components/button.tsx";
 import { ConfirmDialog } from "../../components/dialog.tsx";
-import { CheckField, TextField } from "../../components/field.tsx";
+import { CheckField } from "../../components/field.tsx";
 import { Panel } from "../../components/panel.tsx";
 import { Loading } from "../../components/states.tsx";
 import { toast } from "../../components/toast.tsx";
+import { unitsOf } from "../../components/parse-units.ts";
+import { UnitsField } from "../../components/units-field.tsx";
 
 const DAYS_OFFERED = 14;
 
@@ -36,9 +38,8 @@ function OverdueForm({ days }: { days: number | null }) {
   const [blocks, setBlocks] = useState(days !== null);
   const [text, setText] = useState(String(days ?? DAYS_OFFERED));
   const [isAsking, setIsAsking] = useState(false);
-  const number = Number(text);
-  const isFit =
-    Number.isInteger(number) && number >= 0 && number <= OVERDUE_BLOCK_DAYS_MAX && text.trim() !== "";
+  const number = unitsOf(text);
+  const isFit = number <= OVERDUE_BLOCK_DAYS_MAX;
   const next = blocks ? number : null;
   const isSame = next === days;
 
@@ -55,12 +56,8 @@ function OverdueForm({ days }: { days: number | null }) {
         onChange={(event) => setBlocks(event.target.checked)}
       />
       {blocks && (
-        <TextField
+        <UnitsField
           label="Days overdue before that"
-          type="number"
-          min={0}
-          max={OVERDUE_BLOCK_DAYS_MAX}
-          step={1}
           value={text}
           onChange={(event) => setText(event.target.value)}
           error={isFit ? undefined : `A whole number from 0 to ${OVERDUE_BLOCK_DAYS_MAX}.`}

@@ -11,6 +11,8 @@ import { formatUnits } from "../../../components/format.ts";
 import { Panel } from "../../../components/panel.tsx";
 import { toast } from "../../../components/toast.tsx";
 import type { AccountView } from "./detail-screen.tsx";
+import { unitsOf } from "../../../components/parse-units.ts";
+import { UnitsField } from "../../../components/units-field.tsx";
 
 /** What an operator can do for one account. Changes are written to the audit. */
 export function ActsPanel({ account }: { account: AccountView }) {
@@ -218,8 +220,8 @@ function NumberAct(props: {
   const [typed, setTyped] = useState<string | null>(null);
   const text = typed ?? (props.now === null ? "" : String(props.now));
   const [isBusy, setIsBusy] = useState(false);
-  const value = Number(text);
-  const isFit = text.trim() !== "" && Number.isSafeInteger(value) && value >= 0 && value <= props.maximum;
+  const value = unitsOf(text);
+  const isFit = value <= props.maximum;
 
   async function onSubmit(event: FormEvent) {
     event.preventDefault();
@@ -237,17 +239,14 @@ function NumberAct(props: {
 
   return (
     <Act title={props.title} about={props.about}>
-      <form onSubmit={(event) => void onSubmit(event)} className="flex items-end gap-2">
-        <TextField
+      <form onSubmit={(event) => void onSubmit(event)} className="flex items-start gap-2">
+        <UnitsField
           hideLabel
           label={props.label}
-          type="number"
-          min={0}
-          max={props.maximum}
-          step={1}
           value={text}
           onChange={(event) => setTyped(event.target.value)}
-          className="w-32"
+          error={value > props.maximum ? `Enter at most ${formatUnits(props.maximum)}.` : undefined}
+          className="w-44"
         />
         <Button type="submit" isBusy={isBusy} disabled={!isFit || value === props.now}>
           Set

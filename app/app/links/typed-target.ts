@@ -1,0 +1,12 @@
+/** A dotted host name, with an optional port, at the start of the text. */
+const BARE_HOST = /^(?:\/\/)?[\p{L}\p{N}-]+(?:\.[\p{L}\p{N}-]+)+(?::\d+)?(?:[/?#]|$)/u;
+
+/** Adds https:// to an address typed without a scheme. Other text is left for the server to validate. */
+export function withScheme(typed: string): string {
+  return BARE_HOST.test(typed) ? `https://${typed.replace(/^\/\//, "")}` : typed;
+}
+
+/** Detects a URL pasted after a typed scheme. It is a valid URL, but its host is "https". */
+export function hasRepeatedScheme(typed: string): boolean {
+  return /^https?:\/\/(?:www\.)?https?:?\//i.test(typed);
+}

@@ -1,0 +1,54 @@
+import { formatUnits } from "./format.ts";
+
+export type ParsedUnits =
+  | { readonly kind: "empty" }
+  | { readonly kind: "units"; readonly units: number }
+  | { readonly kind: "invalid"; readonly message: string };
+
+const EXPONENTS: Readonly<Record<string, number>> = { "": 0, k: 3, m: 6, b: 9 };
+const AMOUNT = /^\+?([\d.,'’_ ]*\d) ?([kmb]|e\+?\d{1,2})?$/;
+/** Groups of three with one kind of separator, or Indian grouping (1,00,000). */
+const GROUPED = /^(?:[1-9]\d{0,2}([.,'’_ ])\d{3}(?:\1\d{3})*|[1-9]\d?(?:,\d\d)+,\d{3})$/;
+const NOT_A_NUMBER = "Enter a whole number, such as 500, 40,000 or 40k.";
+
+/**
+ * Parses a whole amount as people type it: 40000, 40,000, 1.000.000, 40k, 1.5M. Text with two plausible values is
+ * rejected. "40,000" is accepted because the screens display amounts that way.
+ */
+export function parseUnits(typed: string): ParsedUnits {
+  const text = typed.normalize("NFKC").trim().toLowerCase();
+  if (text === "") return { kind: "empty" };
+  if (/^[-−]\d/.test(text)) return invalid("The number cannot be negative.");
+  const [, digits, suffix = ""] = AMOUNT.exec(text) ?? [];
+  if (digits === undefined) return invalid(NOT_A_NUMBER);
+  const exponent = EXPONENTS[suffix] ?? Number(suffix.slice(1));
+  const joined = Number(`${digits.replaceAll(/\D/g, "")}e${exponent}`);
+  const isGrouped = GROUPED.test(digits);
+
+  const [, mark, fraction = ""] = /^\d*([.,])(\d+)$/.exec(digits) ?? [];
+  if (mark === undefined) return isGrouped || /^\d+$/.test(digits) ? safe(joined) : invalid(NOT_A_NUMBER);
+  const isPlainComma = mark === "," && suffix === "";
+  if (isGrouped && isPlainComma) return safe(joined);
+  const decimal = Number(`${digits.replace(",", ".")}e${exponent}`);
+  if (isGrouped || isPlainComma) {
+    return invalid(
+      `"${typed.trim()}" could mean ${decimal} or ${joined}. Enter a whole number without the separator.`,
+    );
+  }
+  return /[1-9]/.test(fraction.slice(exponent)) ? invalid(NOT_A_NUMBER) : safe(decimal);
+}
+
+/** The typed amount, or NaN, which fails every range check. */
+export function unitsOf(typed: string): number {
+  const parsed = parseUnits(typed);
+  return parsed.kind === "units" ? parsed.units : Number.NaN;
+}
+
+function safe(units: number): ParsedUnits {
+  if (Number.isSafeInteger(units)) return { kind: "units", units };
+  return invalid(`Enter at most ${formatUnits(Number.MAX_SAFE_INTEGER)}.`);
+}
+
+function invalid(message: string): ParsedUnits {
+  return { kind: "invalid", message };
+}

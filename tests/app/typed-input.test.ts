@@ -1,0 +1,49 @@
+import { expect, test } from "vitest";
+import { hasRepeatedScheme, withScheme } from "../../app/app/links/typed-target.ts";
+import { parseUnits, unitsOf } from "../../app/components/parse-units.ts";
+
+test.each<[number, string[]]>([
+  [0, ["0", "0k"]],
+  [1_100, ["1.1k", "1,1k", "1100.0"]],
+  [40_000, ["40k", " 40 K ", "40,000", "40 000", "40\u202f000", "40'000", "40_000", "４００００", ".04M"]],
+  [1_000_000, ["1M", "1.000.000", "1,000,000", "10,00,000", "1e6", "0.001b"]],
+  [Number.MAX_SAFE_INTEGER, ["9,007,199,254,740,991"]],
+])("%d is parsed from each usual spelling", (units, spellings) => {
+  expect(spellings.map(unitsOf)).toEqual(spellings.map(() => units));
+});
+
+test.each([
+  ["40.000", "40 or 40000"],
+  ["1,5", "1.5 or 15"],
+  ["1,500k", "1500 or 1500000"],
+])("%s is rejected with both possible values", (typed, values) => {
+  expect(parseUnits(typed)).toEqual({ kind: "invalid", message: expect.stringContaining(values) });
+});
+
+test.each(["1.5", "1.2345k", "-5", "1e", "0x10", "k", "1 5", "1,000.000", "40kb", "9007199254740992"])(
+  "%s is rejected",
+  (typed) => expect(parseUnits(typed).kind).toBe("invalid"),
+);
+
+test("an empty amount is not zero", () => {
+  expect([parseUnits(" "), unitsOf("")]).toEqual([{ kind: "empty" }, Number.NaN]);
+});
+
+test.each(["example.com/page", "example.com:8443", "münchen.de?a=https://b.c"])(
+  "%s gets a scheme",
+  (typed) => {
+    expect(withScheme(typed)).toBe(`https://${typed}`);
+  },
+);
+
+test.each(["", "http://example.com", "mailto:a@b.c", "a.b@example.com", "/page", "sale"])(
+  "%j gets no scheme",
+  (typed) => expect(withScheme(typed)).toBe(typed),
+);
+
+test.each([
+  ["https://https://example.com", true],
+  ["HTTP://https//example.com", true],
+  ["https://httpbin.org/", false],
+  ["https://web.archive.org/web/https://example.com", false],
+])("%s repeats its scheme: %s", (typed, repeats) => expect(hasRepeatedScheme(typed)).toBe(repeats));
