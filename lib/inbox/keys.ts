@@ -25,7 +25,8 @@ export type KeyLookup =
   | { readonly kind: "undecided"; readonly reason: "too_soon" | "unavailable" };
 
 export interface KeySource {
-  find(kid: string): Promise<KeyLookup>;
+  /** `rejected` is a key that just failed a signature. The set is refetched in case it was replaced under the same id. */
+  find(kid: string, rejected?: CryptoKey): Promise<KeyLookup>;
 }
 
 export interface KeyOptions {
@@ -59,9 +60,9 @@ export function cachedKeys(options: KeyOptions): KeySource {
   };
 
   return {
-    async find(kid) {
+    async find(kid, rejected) {
       const key = known.get(kid);
-      if (key !== undefined) {
+      if (key !== undefined && key !== rejected) {
         const isStale = options.elapsedMs() - knownSinceMs >= STALE_AFTER_MS;
         // Not waited for: a slow key endpoint must not slow down deliveries whose key is known.
         if (isStale && asking === null && mayAsk()) void ask();

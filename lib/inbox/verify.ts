@@ -1,4 +1,10 @@
-import { compactVerify, decodeProtectedHeader, errors, type CompactJWSHeaderParameters } from "jose";
+import {
+  compactVerify,
+  decodeProtectedHeader,
+  errors,
+  type CompactJWSHeaderParameters,
+  type CryptoKey,
+} from "jose";
 import { isRecord, parseBody, parseJson, type ParsedBody } from "./event.ts";
 import type { KeySource } from "./keys.ts";
 
@@ -61,14 +67,22 @@ export async function verifyDelivery(rawBody: Uint8Array, options: VerifyOptions
   const lookup = await options.keys.find(kid);
   if (lookup.kind === "undecided") return { kind: "undecided", status: 503, code: lookup.reason };
   if (lookup.kind === "unknown") return refused("unknown_key");
-  let bytes: Uint8Array;
+  let bytes = await signedBytes(token, lookup.key);
+  if (bytes === null) {
+    const refetched = await options.keys.find(kid, lookup.key);
+    if (refetched.kind === "found") bytes = await signedBytes(token, refetched.key);
+  }
+  return bytes === null ? refused("signature") : judgePayload(bytes, kid, options.issuerUrl);
+}
+
+/** The payload, or null if this key did not sign it. */
+async function signedBytes(token: string, key: CryptoKey): Promise<Uint8Array | null> {
   try {
-    ({ payload: bytes } = await compactVerify(token, lookup.key, { algorithms: ["RS256"] }));
+    return (await compactVerify(token, key, { algorithms: ["RS256"] })).payload;
   } catch (error) {
-    if (error instanceof errors.JOSEError) return refused("signature");
+    if (error instanceof errors.JOSEError) return null;
     throw error;
   }
-  return judgePayload(bytes, kid, options.issuerUrl);
 }
 
 async function judgePayload(bytes: Uint8Array, kid: string, issuerUrl: string): Promise<Verdict> {

@@ -232,6 +232,17 @@ describe("whose token it is", () => {
 });
 
 describe("keys", () => {
+  test("a key replaced under the same id is accepted after one rate-limited refetch", async () => {
+    const { source, state } = endpoint([key]);
+    await judge(await sign(EVENT), source);
+    const replacement = await makeKey(key.kid);
+    state.keys = [replacement];
+    state.nowMs = REFETCH_AFTER_MS;
+    expect(await judge(await sign(EVENT, {}, replacement), source)).toMatchObject({ kind: "verified" });
+    expect(await judge(await sign(EVENT), source)).toMatchObject({ code: "signature" });
+    expect(state.fetches).toBe(2);
+  });
+
   test("C24: the first token with a new key id costs one fetch and is accepted; so is the next", async () => {
     const { source, state } = endpoint([key]);
     await judge(await sign(EVENT), source);
