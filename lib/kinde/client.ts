@@ -4,7 +4,7 @@ import { createManagementApi } from "./api.ts";
 import { findCustomer, type CustomerLookup } from "./customers.ts";
 import { readEntitlements, type EntitlementsRead } from "./entitlements.ts";
 import type { Failure } from "./failure.ts";
-import { readMeter, writeMeter, type MeterAddress, type MeterRead, type MeterWrite } from "./meters.ts";
+import { readMeter, writeMeter, type MeterQuery, type MeterRead, type MeterWrite } from "./meters.ts";
 import { checkSettings, type KindeSettings } from "./settings.ts";
 import type { TokenStore } from "./token.ts";
 import { readWebhooks, type WebhooksRead } from "./webhooks.ts";
@@ -36,7 +36,7 @@ export interface KindeClient {
   readEntitlements(query: { readonly customerId: string }): Promise<EntitlementsRead | Failure>;
   readAgreements(query: { readonly customerId: string }): Promise<AgreementsRead | Failure>;
   writeMeter(write: MeterWrite): Promise<{ readonly kind: "written" | "already_there" } | Failure>;
-  readMeter(read: MeterAddress & { readonly sinceMs?: number }): Promise<MeterRead | Failure>;
+  readMeter(read: MeterQuery): Promise<MeterRead | Failure>;
   readWebhooks(): Promise<WebhooksRead | Failure>;
 }
 

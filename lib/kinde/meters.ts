@@ -5,10 +5,18 @@ import { PAGE_SIZE, PAGE_SIZE_MAX, readPages } from "./paging.ts";
 import { meterAnswer } from "./schemas.ts";
 
 const PATH = "/api/v1/billing/meter_usage";
+/** A few records may be backdated. This many in a row show that the list has reached the closed cycle. */
+const CLOSED_RUN_RECORDS = 10;
 
 export interface MeterAddress {
   readonly agreementId: string;
   readonly featureKey: string;
+}
+
+export interface MeterQuery extends MeterAddress {
+  readonly sinceMs?: number;
+  /** With `sinceMs`: the end of a closed cycle. Paging stops once the total at that time is known. */
+  readonly closedAtMs?: number;
 }
 
 export interface MeterWrite extends MeterAddress {
@@ -65,11 +73,8 @@ export function writeMeter(
  * Reads a meter: its total and the newest records of the cycle under way. With `sinceMs` the records of closed cycles too,
  * page after page until one is older than that. The feature has another name in this query than in the write.
  */
-export async function readMeter(
-  api: ManagementApi,
-  read: MeterAddress & { readonly sinceMs?: number },
-): Promise<MeterRead | Failure> {
-  const { sinceMs } = read;
+export async function readMeter(api: ManagementApi, read: MeterQuery): Promise<MeterRead | Failure> {
+  const { sinceMs, closedAtMs } = read;
   const answer = await readPages(api, api.startBudget(), {
     path: PATH,
     query: {
@@ -85,7 +90,10 @@ export async function readMeter(
       hasMore: page.hasMore,
       page,
     }),
-    isEnough: ({ records }) => sinceMs === undefined || reachesBack(records, sinceMs),
+    isEnough: ({ records }) =>
+      sinceMs === undefined ||
+      reachesBack(records, sinceMs) ||
+      (closedAtMs !== undefined && hasClosingTotal(records, closedAtMs)),
   });
   if (answer.kind === "failed") return answer;
   const { pages, truncated } = answer.value;
@@ -103,4 +111,13 @@ export async function readMeter(
 function reachesBack(records: readonly MeterRecord[], sinceMs: number): boolean {
   const oldest = records.at(-1);
   return oldest !== undefined && oldest.usedAtMs < sinceMs && records[0]!.usedAtMs > oldest.usedAtMs;
+}
+
+function hasClosingTotal(records: readonly MeterRecord[], closedAtMs: number): boolean {
+  const oldest = records.slice(-CLOSED_RUN_RECORDS);
+  return (
+    reachesBack(records, closedAtMs) &&
+    oldest.every(({ usedAtMs }) => usedAtMs < closedAtMs) &&
+    oldest.some(({ totalAfterUnits }) => totalAfterUnits !== null)
+  );
 }

@@ -65,7 +65,7 @@ export function kindeProvider(client: KindeClient, { customerIdOf }: KindeProvid
     async readClosedTotal(meter) {
       const { agreementId, feature: featureKey, cycleStartMs: startMs, cycleEndMs: endMs } = meter;
       if (agreementId === null) return noAgreement(meter);
-      const answer = await client.readMeter({ agreementId, featureKey, sinceMs: startMs });
+      const answer = await client.readMeter({ agreementId, featureKey, sinceMs: startMs, closedAtMs: endMs });
       if (answer.kind === "failed") return meterFailure(answer);
       return readOf(totalOfCycle(answer, { startMs, endMs }));
     },

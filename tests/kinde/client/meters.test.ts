@@ -166,6 +166,18 @@ test("the records of closed cycles are read page after page, until one is older 
   expect(bench.server.seen[0]!.query["page_size"]).toBe("500");
 });
 
+test("paging stops at a closed cycle's last total, but not at a backdated record", async () => {
+  bench.server.script(
+    METER_PATH,
+    usage(3, [record("r1", 3, "2026-11-09"), record("backdated", 2, "2026-10-20")], true),
+    usage(3, [record("r3", 1, "2026-11-05"), record("r4", 90, "2026-11-03")], true),
+    usage(3, [record("r5", 80, "2026-11-02"), record("r6", 70, "2026-11-01")], true),
+  );
+  const cycle = { sinceMs: Date.UTC(2026, 9, 4), closedAtMs: Date.UTC(2026, 10, 4) };
+  expect(await bench.client().readMeter({ ...meter, ...cycle })).toMatchObject({ kind: "read" });
+  expect(bench.server.seen).toHaveLength(3);
+});
+
 test("a list that gives the oldest first is read to its end", async () => {
   const sinceMs = Date.UTC(2026, 9, 4);
   bench.server.script(
