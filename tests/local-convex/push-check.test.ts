@@ -317,3 +317,17 @@ const PROJECT = JSON.stringify({
   include: ["./**/*"],
 });
 const AUTH = `export default { providers: [{ domain: process.env.ISSUER!, applicationID: "convex" }] };`;
+
+test("invalid table, field and index names are reported", async () => {
+  const schema = `
+    import { defineSchema, defineTable } from "convex/server";
+    import { v } from "convex/values";
+    export default defineSchema({
+      "my-table": defineTable({}),
+      _mine: defineTable({}),
+      rows: defineTable({ _own: v.null(), list: v.array(v.object({ _fine: v.null(), "a b": v.null() })) })
+        .index("by-list", ["list"]),
+    });`;
+  const faults = await faultsOf({ "convex/schema.ts": schema });
+  expect(faults.map((fault) => fault.split('"')[1])).toEqual(["my-table", "_mine", "_own", "a b", "by-list"]);
+});

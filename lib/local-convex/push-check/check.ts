@@ -13,6 +13,7 @@ import { runBuilds } from "./builds.ts";
 import { findEntryPoints } from "./entry-points.ts";
 import type { PushFault } from "./fault.ts";
 import { indexFaults } from "./indexes.ts";
+import { nameFaults } from "./names.ts";
 
 export interface PushCheck {
   readonly faults: readonly PushFault[];
@@ -110,7 +111,9 @@ function configFaults(root: string, exports: Exports): PushFault[] {
     if (found === undefined) return [];
     const made = found["default"] as Record<string, unknown> | null | undefined;
     if (made?.[mark]) {
-      return path === "schema" ? indexFaults(`${root}/${path}`, (made as unknown as Schema).export()) : [];
+      if (path !== "schema") return [];
+      const exported = (made as unknown as Schema).export();
+      return [...nameFaults(`${root}/${path}`, exported), ...indexFaults(`${root}/${path}`, exported)];
     }
     return {
       file: `${root}/${path}`,
