@@ -14,6 +14,7 @@ import { SYSTEM_CALLER, type Caller, type UdfType } from "./invocation.ts";
 import { InternalIds } from "./internal-ids.ts";
 import { nextTurn, sleep, systemHost, type EngineHost } from "./host.ts";
 import { loadModules, type LoadedModules, type SchemaExport } from "./modules.ts";
+import { QueryCache } from "./query-cache.ts";
 import { seededRandom } from "./random.ts";
 import { Runtime, type CallResult, type ReportSink } from "./runtime.ts";
 import { sandboxGlobals } from "./sandbox.ts";
@@ -49,6 +50,8 @@ export interface EngineOptions {
   onReport?: ReportSink;
   /** Called once when the database can no longer be written. */
   onFatal?: (error: Error) => void;
+  /** Reuses results of queries that read the clock, as Convex does. For tests and simulations. */
+  modelsQueryCache?: boolean;
   /** Faults for tests and simulations. */
   inject?: {
     syscallLatencyMs?: () => number;
@@ -96,6 +99,10 @@ export class Engine {
         secretsOf(env),
         sink,
       );
+      if (options.modelsQueryCache === true) {
+        runtime.queryCache = new QueryCache();
+        runtime.listeners.add(runtime.queryCache);
+      }
       runtime.scheduler = new Scheduler(runtime);
       runtime.crons = new Crons(runtime);
       runtime.executor = makeExecutor(

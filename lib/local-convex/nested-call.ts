@@ -12,6 +12,7 @@ import type { JsonObject } from "./values/json.ts";
 export async function callNested(runtime: Runtime, parent: Invocation, args: JsonObject): Promise<string> {
   const kind = args["udfType"];
   if (kind === "snapshotQuery") throw notSupported("useStaleSnapshot");
+  if ((args["transactionLimits"] ?? null) !== null) throw notSupported("transactionLimits");
   if (kind === "mutation" && parent.kind === "query") {
     throw new Error("Cannot call a mutation function from a query function");
   }

@@ -12,6 +12,7 @@ import { checkArguments, invoke, invokeHttp, resolveFunction, toFunctionError } 
 import { newInvocation, type Caller, type Invocation, type Journal, type UdfType } from "./invocation.ts";
 import type { FunctionRecord, LoadedModules } from "./modules.ts";
 import { functionName, toSyscallError } from "./nested-call.ts";
+import type { QueryCache } from "./query-cache.ts";
 import { seededRandom, type Random } from "./random.ts";
 import type { ReadInterval, WrittenKeys } from "./read-set.ts";
 import type { Scheduler } from "./scheduler.ts";
@@ -34,6 +35,8 @@ export interface Observation {
   logLines: string[];
   endCursor: string | null;
   reads: readonly ReadInterval[];
+  /** The time the query saw; null if it did not read the clock. */
+  clockReadMs: number | null;
 }
 
 export interface CallOptions {
@@ -63,6 +66,7 @@ export class Runtime {
   executor!: Executor;
   scheduler!: Scheduler;
   crons!: Crons;
+  queryCache: QueryCache | null = null;
   /** Queries, mutations and actions that were run, whoever called them. */
   functionCalls = 0;
   /** Told of every commit, inside it, and of every change of the functions. */
@@ -84,7 +88,12 @@ export class Runtime {
 
   /** Runs a query on the newest snapshot. */
   runQuery(path: string, args: JsonObject, caller: Caller, options: CallOptions = {}): Promise<CallResult> {
-    return this.prepared("query", path, args, caller, options, (call) => this.executor.query(call));
+    return this.prepared("query", path, args, caller, options, (call) => {
+      const { queryCache } = this;
+      if (queryCache === null) return this.executor.query(call);
+      const key = JSON.stringify([path, args, caller.identity]);
+      return this.executor.query((tx) => queryCache.serve(key, tx, call));
+    });
   }
 
   /** Runs a mutation to its durable commit. */
@@ -130,7 +139,13 @@ export class Runtime {
       record = resolveFunction(this, path, "query", caller.admin);
       argsText = checkArguments(this, record, args);
     } catch (error) {
-      settle({ outcome: { kind: "failed", error: failed(error) }, logLines: [], endCursor, reads: [] });
+      settle({
+        outcome: { kind: "failed", error: failed(error) },
+        logLines: [],
+        endCursor,
+        reads: [],
+        clockReadMs: null,
+      });
       return;
     }
     await read(async (tx) => {
@@ -151,6 +166,7 @@ export class Runtime {
         logLines: clean(logLines),
         endCursor: nextEndCursor,
         reads: tx.reads.intervals,
+        clockReadMs: tx.hasReadClock ? tx.nowMs : null,
       });
     });
   }

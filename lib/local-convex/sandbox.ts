@@ -54,11 +54,14 @@ export function sandboxGlobals(
     AsyncLocalStorage,
     AsyncResource,
   };
-  for (const name of ["fetch", "setTimeout", "setInterval"] as const) {
-    globals[name] = (...args: unknown[]) => {
-      if (transactionOf() !== null) throw new Error(forbidden(`${name}()`));
-      return (hostNow()[name] as (...args: unknown[]) => unknown)(...args);
-    };
+  const actionHost = (name: string): EngineHost => {
+    if (transactionOf() !== null) throw new Error(forbidden(`${name}()`));
+    return hostNow();
+  };
+  globals["fetch"] = (...args: Parameters<typeof fetch>) => actionHost("fetch").fetch(...args);
+  for (const name of ["setTimeout", "setInterval"] as const) {
+    globals[name] = (run: (...args: unknown[]) => void, ms?: number, ...args: unknown[]) =>
+      actionHost(name)[name](() => run(...args), ms);
   }
   for (const name of ABSENT) globals[name] = undefined;
   const shadow = new Proxy(globals, {
@@ -86,6 +89,7 @@ function monotonicMs(host: EngineHost): number {
 function guardedDate(clock: EngineClock): DateConstructor {
   const nowMs = (): number => {
     const invocation = currentInvocation.getStore();
+    if (invocation?.tx) invocation.tx.hasReadClock = true;
     return Math.floor(invocation?.tx?.nowMs ?? (invocation?.runtime.clock ?? clock).nowMs());
   };
   const handler: ProxyHandler<DateConstructor> = {

@@ -55,6 +55,8 @@ interface UndoStep {
 const documentKey = (tableNumber: number, internalId: string): string => `${tableNumber}:${internalId}`;
 
 export class Transaction {
+  /** Whether function code read the clock, so that its result can age without a commit. */
+  hasReadClock = false;
   readonly reads = new ReadSet();
   readonly limits = new Limits();
   readonly beganAtCount: number;

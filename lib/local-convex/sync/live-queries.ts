@@ -7,6 +7,7 @@ import type { FunctionError } from "../errors.ts";
 import type { Reader } from "../executor.ts";
 import type { Caller } from "../invocation.ts";
 import { canonicalPath } from "../modules.ts";
+import { CLOCK_RESULT_MS_MAX } from "../query-cache.ts";
 import type { WrittenKeys } from "../read-set.ts";
 import type { ChangeListener, Observation, Runtime } from "../runtime.ts";
 import type { JsonObject } from "../values/json.ts";
@@ -42,6 +43,7 @@ interface Entry extends LiveQuery {
   readonly key: string;
   /** Where the page of the first run ended. */
   endCursor: string | null;
+  clockReadMs: number | null;
 }
 
 export class LiveQueries implements ChangeListener {
@@ -76,6 +78,7 @@ export class LiveQueries implements ChangeListener {
         caller,
         key,
         endCursor: journal,
+        clockReadMs: null,
         result: null,
         isCurrent: false,
         holders: new Set(),
@@ -83,6 +86,8 @@ export class LiveQueries implements ChangeListener {
       this.shared.set(key, entry);
       this.all.add(entry);
     }
+    const ageMs = entry.clockReadMs === null ? 0 : Math.abs(this.runtime.clock.nowMs() - entry.clockReadMs);
+    if (entry.isCurrent && ageMs > CLOCK_RESULT_MS_MAX) this.invalidate(entry);
     entry.holders.add(holder);
     return entry;
   }
@@ -133,9 +138,10 @@ export class LiveQueries implements ChangeListener {
     );
   }
 
-  private settle(entry: Entry, { outcome, logLines, endCursor, reads }: Observation): void {
+  private settle(entry: Entry, { outcome, logLines, endCursor, reads, clockReadMs }: Observation): void {
     entry.result = { outcome, logLines, journal: endCursor };
     entry.endCursor = endCursor;
+    entry.clockReadMs = clockReadMs;
     entry.isCurrent = true;
     if (entry.holders.size > 0) this.index.set(entry, reads);
     // Its page ends where its first run ended: a newcomer's first page ends where the newcomer asks.
