@@ -10,7 +10,7 @@ import { recordAct } from "./auditLog";
 import { customerState } from "./customers";
 import { accountMutation, accountQuery } from "./functions";
 import { findLimit } from "./rows";
-import { buryAccount } from "./tombstone";
+import { buryAccount } from "./model/accounts/softDelete";
 
 /** The own account of a signed-in customer, and its end. No API key can do either. */
 

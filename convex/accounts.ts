@@ -1,14 +1,8 @@
 import { v } from "convex/values";
-
-import { emptyLimitRow } from "../lib/gate/limit-cache";
-import { JOBS_PER_MINUTE_DEFAULT, JOBS_PER_MINUTE_MAX } from "../lib/gate/rate";
+import { JOBS_PER_MINUTE_DEFAULT } from "../lib/gate/rate";
 import { FEATURE_TOKENS } from "../lib/gate/types";
-import { parseAnchor } from "../lib/ledger/cycle";
 import { checkUnits } from "../lib/shared/units";
-import type { Doc, Id } from "./_generated/dataModel";
-import { internalQuery, type MutationCtx } from "./_generated/server";
-import { fixedAgreement } from "./agreements";
-import { allowances } from "./allowances";
+import { internalQuery } from "./_generated/server";
 import { recordAct } from "./auditLog";
 import { setAnchor } from "./cycleAnchor";
 import { operatorMutation, operatorQuery, refuse } from "./functions";
@@ -23,6 +17,7 @@ import {
 } from "./rows";
 import { anchorSourceValidator } from "./inboxValidators";
 import { limitUnitsValidator, notFoundValidator, providerValidator } from "./validators";
+import { insertAccount, anchorFrom, checkLimit, checkRate, viewAccount } from "./model/accounts/accounts";
 
 /** Accounts as an operator sees them: creation, fixed limits, job rate, cycle anchor. Every act leaves an audit row. */
 
@@ -79,65 +74,6 @@ export const create = operatorMutation({
     return { account: viewAccount(account!, jobsPerMinute) };
   },
 });
-
-/**
- * The rows of a new account: on the fixed provider for operators and the labs, on the billing provider for whoever
- * signs in or whom a billing event names.
- */
-export async function insertAccount(
-  ctx: MutationCtx,
-  fields: {
-    name: string;
-    email: string | null;
-    source: Doc<"accounts">["source"];
-    kindeUserId?: string | null;
-    customerId?: string | null;
-    anchorMs: number | null;
-    jobsPerMinute: number;
-    /** Undefined: none is set. Null: unlimited. */
-    limitUnits: number | null | undefined;
-    nowMs: number;
-  },
-): Promise<Id<"accounts">> {
-  const { name, email, source, anchorMs, nowMs, limitUnits } = fields;
-  const accountId = await ctx.db.insert("accounts", {
-    name,
-    email,
-    source,
-    ...(source === "lab" ? { isThrowAway: true as const } : {}),
-    provider: source === "sign_in" || source === "event" ? "kinde" : "fixed",
-    kindeUserId: fields.kindeUserId ?? null,
-    customerId: fields.customerId ?? null,
-    mergedIntoAccountId: null,
-    cycleAnchorMs: anchorMs ?? nowMs,
-    cycleAnchorSource: anchorMs === null ? "creation" : "operator",
-    cycleAnchorFrozenAtMs: null,
-    planKey: allowances().freePlanKey,
-    planSetBy: null,
-    overdueSinceMs: null,
-    profile: null,
-    deletedAtMs: null,
-    createdAtMs: nowMs,
-  });
-  // A meter outside is counted under an agreement. A throw-away account has none, so nothing of it is ever sent.
-  if (source === "operator") {
-    await ctx.db.insert("agreements", { accountId, ...fixedAgreement(accountId), fromMs: 0 });
-  }
-  await ctx.db.insert("billing", {
-    accountId,
-    limitPerMinute: fields.jobsPerMinute,
-    windowStartMs: 0,
-    count: 0,
-    refusedWindowStartMs: null,
-  });
-  if (limitUnits !== undefined) {
-    checkLimit(limitUnits);
-    await ctx.db.insert("fixedLimits", { accountId, feature: FEATURE_TOKENS, limitUnits, setAtMs: nowMs });
-    const cached = { ...emptyLimitRow("fixed"), limitUnits, readAtMs: nowMs };
-    await ctx.db.insert("limits", { accountId, feature: FEATURE_TOKENS, ...cached });
-  }
-  return accountId;
-}
 
 /**
  * Sets the fixed limit. A cached limit is brought up to date in the same transaction, so the next admission already
@@ -314,23 +250,3 @@ export const idOf = internalQuery({
   returns: v.union(v.id("accounts"), v.null()),
   handler: async (ctx, { accountId }) => (await findAccount(ctx, accountId))?._id ?? null,
 });
-
-function anchorFrom(text: string): number {
-  const parsed = parseAnchor(text);
-  return parsed.ok ? parsed.anchorMs : refuse("invalid", `cycleAnchor ${parsed.message}`);
-}
-
-function checkLimit(limitUnits: number | null): void {
-  const fault = limitUnits === null ? null : checkUnits("limitUnits", limitUnits);
-  if (fault !== null) refuse("invalid", fault.message);
-}
-
-function checkRate(jobsPerMinute: number): void {
-  const fault = checkUnits("jobsPerMinute", jobsPerMinute, { maximum: JOBS_PER_MINUTE_MAX });
-  if (fault !== null) refuse("invalid", fault.message);
-}
-
-function viewAccount(account: Doc<"accounts">, jobsPerMinute: number = JOBS_PER_MINUTE_DEFAULT) {
-  const { _id: id, name, email, createdAtMs, cycleAnchorMs, cycleAnchorSource, provider } = account;
-  return { id, name, email, createdAtMs, cycleAnchorMs, cycleAnchorSource, jobsPerMinute, provider };
-}

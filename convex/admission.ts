@@ -13,7 +13,7 @@ import { expireLapsedJobs } from "./jobEnds";
 import { grantRefreshLease, type RefreshAnswer } from "./refreshLease";
 import { recordRefusal, withEarliestLease } from "./refusalRows";
 import { findBilling, findBudget, findJobByKey, findLimit } from "./rows";
-import { findBlock } from "./settings";
+import { findBlock } from "./model/operations/settings";
 
 /**
  * The check-and-hold transaction: the only place that inserts a job. Whoever starts a job, from a key, the lab or a

@@ -1,34 +1,19 @@
 import { stream } from "convex-helpers/server/stream";
-import { type Infer, v } from "convex/values";
-
-import {
-  type AlertProgress,
-  claimAlert,
-  newAlert,
-  parseAlertSecret,
-  SEND_TIMEOUT_MS,
-  settleAlert,
-  signAlert,
-} from "../lib/inbox/alert";
-import { judgeAlertUrl } from "../lib/inbox/environment";
-import { exchange } from "../lib/kinde/http";
+import { v } from "convex/values";
+import { claimAlert, settleAlert } from "../lib/inbox/alert";
 import { must } from "../lib/shared/assert";
 import { isDue } from "../lib/shared/due";
 import { checkUnits } from "../lib/shared/units";
 import { internal } from "./_generated/api";
-import type { Doc, Id } from "./_generated/dataModel";
-import {
-  type ActionCtx,
-  internalMutation,
-  internalQuery,
-  type MutationCtx,
-  type QueryCtx,
-} from "./_generated/server";
+import type { Id } from "./_generated/dataModel";
+import { internalMutation, internalQuery } from "./_generated/server";
 import { operatorQuery, refuse } from "./functions";
 import { livePage } from "./livePage";
 import schema from "./schema";
 import { internalAction } from "./patience";
 import { withRun } from "./runs";
+import { waitingAlerts } from "./model/alerts/queue";
+import { attempt, claimedValidator, progressOf } from "./model/alerts/delivery";
 
 /**
  * Tells the people who run this that something waits for them: one message to HOLDFAST_ALERT_URL for every new review,
@@ -38,17 +23,6 @@ import { withRun } from "./runs";
 /** Due alerts that one run takes up. More than that at once is a flood that nobody reads. */
 const DUE_MAX = 20;
 const LIST_LIMIT_MAX = 100;
-
-/** In the transaction that opens the review. Without an address nobody is told, and nothing is kept. */
-export async function raiseAlert(
-  ctx: MutationCtx,
-  { kind, subject, detail, nowMs }: { kind: string; subject: string; detail: string; nowMs: number },
-): Promise<void> {
-  if ((process.env.HOLDFAST_ALERT_URL ?? "") === "") return;
-  const fields = { kind, subject, detail, createdAtMs: nowMs, ...newAlert(nowMs) };
-  const alertId = await ctx.db.insert("alerts", fields);
-  await ctx.scheduler.runAfter(0, internal.alerts.send, { alertId });
-}
 
 /** One attempt, if it is due. */
 export const send = internalAction({
@@ -77,11 +51,6 @@ export const run = internalAction({
   },
 });
 
-/** Alerts that are still to be sent, due or not. */
-export function waitingAlerts(ctx: Pick<QueryCtx, "db">) {
-  return ctx.db.query("alerts").withIndex("by_due", (q) => q.gte("nextAttemptAtMs", 0));
-}
-
 /** Whether an alert waits that the address did not take when it was tried. */
 export const isTurnedDown = internalQuery({
   args: {},
@@ -91,27 +60,6 @@ export const isTurnedDown = internalQuery({
     return waiting.some(({ error }) => error !== null);
   },
 });
-
-async function attempt(ctx: ActionCtx, alertId: Id<"alerts">): Promise<void> {
-  const claimed: Claimed | null = await ctx.runMutation(internal.alerts.claim, { alertId });
-  if (claimed === null) return;
-  const error = await post(claimed);
-  await ctx.runMutation(internal.alerts.settle, { alertId, attempt: claimed.attempt, error });
-}
-
-/** Null when it arrived, else why not: in our own words, since the address and the secret must not be shown. */
-async function post(alert: Claimed): Promise<string | null> {
-  const url = process.env.HOLDFAST_ALERT_URL ?? "";
-  const fault = url === "" ? "is not set any more" : judgeAlertUrl(url);
-  if (fault !== null) return `HOLDFAST_ALERT_URL ${fault}`;
-  const key = parseAlertSecret(process.env.HOLDFAST_ALERT_SECRET);
-  if (key === null) return "HOLDFAST_ALERT_SECRET cannot be used to sign";
-  const { body, headers } = await signAlert(alert, key, Date.now());
-  const request = { method: "POST" as const, url: new URL(url), headers, body };
-  const outcome = await exchange(fetch, request, SEND_TIMEOUT_MS);
-  if (outcome.kind === "lost") return outcome.reason;
-  return outcome.status >= 200 && outcome.status < 300 ? null : `it answered ${outcome.status}`;
-}
 
 export const listDue = internalQuery({
   args: {},
@@ -123,16 +71,6 @@ export const listDue = internalQuery({
     return due.map(({ _id }) => _id);
   },
 });
-
-const claimedValidator = v.object({
-  id: v.string(),
-  kind: v.string(),
-  subject: v.string(),
-  detail: v.string(),
-  createdAtMs: v.number(),
-  attempt: v.number(),
-});
-type Claimed = Infer<typeof claimedValidator>;
 
 /** Takes an alert for one attempt; null when it is not due, is being sent, or is given up. */
 export const claim = internalMutation({
@@ -163,10 +101,6 @@ export const settle = internalMutation({
     return null;
   },
 });
-
-function progressOf({ status, attempts, nextAttemptAtMs, error, sentAtMs }: Doc<"alerts">): AlertProgress {
-  return { status, attempts, nextAttemptAtMs, error, sentAtMs };
-}
 
 const statusValidator = v.union(v.literal("waiting"), v.literal("sent"), v.literal("given_up"));
 

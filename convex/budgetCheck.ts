@@ -8,7 +8,7 @@ import type { Doc, Id } from "./_generated/dataModel";
 import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "./_generated/server";
 import { recordAct } from "./auditLog";
 import { ENTRIES_MAX, shorten, unitsOf } from "./entrySums";
-import { openReview } from "./reviews";
+import { openReview } from "./model/operations/reviews";
 import { findBudget } from "./rows";
 
 /**

@@ -3,7 +3,7 @@ import { DAY_MS } from "../lib/shared/durations";
 import { internal } from "./_generated/api";
 import type { Doc } from "./_generated/dataModel";
 import type { MutationCtx } from "./_generated/server";
-import { openReview, wasTold } from "./reviews";
+import { openReview, wasTold } from "./model/operations/reviews";
 
 /**
  * Where the cycles of an account begin. They are to begin where the provider's do: a total that is sent goes to the cycle

@@ -6,9 +6,9 @@ import { FEATURE_CLICKS } from "../lib/ledger/meter";
 import type { Doc } from "./_generated/dataModel";
 import { entryReader, entryViewValidator } from "./entryRows";
 import { accountQuery } from "./functions";
-import { eventViewValidator, findEvent, viewEvent } from "./inboxEvents";
+import { eventViewValidator, findEvent, viewEvent } from "./model/inbox/eventViews";
 import { creditReasonValidator, planFactKindValidator } from "./inboxValidators";
-import { linkValidator, view as viewLink } from "./links";
+import { linkValidator, view as viewLink } from "./model/links/links";
 import { findLimit, nextCursor } from "./rows";
 import { limitStateValidator, limitUnitsValidator, refusalValidator } from "./validators";
 

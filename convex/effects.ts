@@ -6,14 +6,14 @@ import { must } from "../lib/shared/assert";
 import { internal } from "./_generated/api";
 import type { Doc } from "./_generated/dataModel";
 import type { MutationCtx } from "./_generated/server";
-import { insertAccount } from "./accounts";
-import { rebookFrom } from "./agreements";
+import { insertAccount } from "./model/accounts/accounts";
+import { rebookFrom } from "./model/ledger/agreements";
 import { insertCredit } from "./creditRows";
 import { markReopened } from "./ledger";
 import { findAgreement } from "./meterState";
-import { openReview, wasTold } from "./reviews";
+import { openReview, wasTold } from "./model/operations/reviews";
 import { findAccountOfUser, findLimit } from "./rows";
-import { buryAccount } from "./tombstone";
+import { buryAccount } from "./model/accounts/softDelete";
 
 /** Writes what lib/inbox decided. The only writer of plan facts, payments, plans and grants. */
 

@@ -1,26 +1,24 @@
-import { type Infer, v } from "convex/values";
-
+import { v } from "convex/values";
 import { parseBody, parseJson } from "../lib/inbox/event";
-import { applyNaively } from "../lib/inbox/naive";
 import { holdsLease } from "../lib/inbox/worker";
-import { assert, must } from "../lib/shared/assert";
-import { SECOND_MS } from "../lib/shared/durations";
+import { assert } from "../lib/shared/assert";
 import { internal } from "./_generated/api";
-import type { Doc, Id } from "./_generated/dataModel";
-import {
-  type ActionCtx,
-  internalMutation,
-  internalQuery,
-  type MutationCtx,
-  type QueryCtx,
-} from "./_generated/server";
+import { internalMutation, internalQuery } from "./_generated/server";
 import { writeEffects } from "./effects";
-import { bodiesOf, planAndBalance } from "./engineRoomRows";
-import { store } from "./inbox";
+import { bodiesOf } from "./engineRoomRows";
+import { store } from "./model/inbox/intake";
 import { progressOf } from "./inboxRows";
-import { type planAndBalanceValidator, scenarioStepFields } from "./inboxValidators";
-import { claimOne, decide, work } from "./inboxWorker";
+import { claimOne, decide } from "./model/inbox/worker";
 import { internalAction } from "./patience";
+import {
+  scriptedValidator,
+  type Scripted,
+  deliveredValidator,
+  takeStep,
+  recordStep,
+  loadRun,
+  loadEvent,
+} from "./model/labs/engineRoomSteps";
 
 /**
  * The deliveries of an Engine Room run. Each is claimed in the transaction that stores it, so it is never due for the
@@ -30,9 +28,6 @@ import { internalAction } from "./patience";
 
 /** Receipts of these deliveries are told from those of real ones by it: no key has signed them. */
 const KID = "engine-room";
-/** How long a step waits for an event that another worker holds: longer than a lease. */
-const LOOK_EVERY_MS = 100;
-const LOOKS_MAX = (40 * SECOND_MS) / LOOK_EVERY_MS;
 
 /** All deliveries, one after another. */
 export const drive = internalAction({
@@ -53,9 +48,6 @@ export const drive = internalAction({
   },
 });
 
-const scriptedValidator = v.object({ ...scenarioStepFields, payload: v.string() });
-type Scripted = Infer<typeof scriptedValidator>;
-
 export const script = internalQuery({
   args: { runId: v.id("engineRoomRuns") },
   returns: v.array(scriptedValidator),
@@ -65,62 +57,6 @@ export const script = internalQuery({
     return run.script.map((step) => ({ ...step, payload: JSON.stringify(bodies[step.event]) }));
   },
 });
-
-const deliveredValidator = v.object({
-  inboxEventId: v.id("inboxEvents"),
-  isCopy: v.boolean(),
-  /** Of the claim; null when there is nothing to do, or another worker does it. */
-  fence: v.union(v.number(), v.null()),
-});
-type Delivered = Infer<typeof deliveredValidator>;
-
-async function takeStep(
-  ctx: ActionCtx,
-  runId: Id<"engineRoomRuns">,
-  { payload, stops }: Scripted,
-): Promise<void> {
-  const payloadHash = await sha256Hex(payload);
-  const delivery = { runId, payload, payloadHash };
-  const delivered: Delivered = await ctx.runMutation(internal.engineRoomSteps.deliver, delivery);
-  const { inboxEventId, isCopy, fence } = delivered;
-  if (stops) {
-    await stopHalfWay(ctx, runId, {
-      inboxEventId,
-      isCopy,
-      fence: must(fence, "a first delivery is claimed"),
-    });
-    return;
-  }
-  if (fence !== null) await work(ctx, { inboxEventId, fence });
-  for (let looks = 0; looks < LOOKS_MAX; looks += 1) {
-    const done: boolean = await ctx.runMutation(internal.engineRoomSteps.record, {
-      runId,
-      inboxEventId,
-      isCopy,
-      hasClaimed: fence !== null,
-    });
-    if (done) return;
-    await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS));
-  }
-  throw new Error("another worker holds the event and does not let go of it");
-}
-
-/** The worker writes the first effects and dies before the others, so that its transaction is rolled back. */
-async function stopHalfWay(
-  ctx: ActionCtx,
-  runId: Id<"engineRoomRuns">,
-  { inboxEventId, isCopy, fence }: Delivered & { fence: number },
-): Promise<void> {
-  try {
-    await ctx.runMutation(internal.engineRoomSteps.applyHalf, { inboxEventId, fence });
-  } catch (error) {
-    const message = error instanceof Error ? error.message : String(error);
-    const stopped = { inboxEventId, fence, error: message };
-    await ctx.runMutation(internal.engineRoomSteps.recordStop, { runId, isCopy, ...stopped });
-    return;
-  }
-  throw new Error("the attempt that stops did not stop");
-}
 
 /**
  * As the live endpoint stores a delivery, with the claim in the same transaction. Newer runs may have removed this one
@@ -192,29 +128,6 @@ export const record = internalMutation({
   },
 });
 
-async function recordStep(
-  ctx: MutationCtx,
-  runId: Id<"engineRoomRuns">,
-  { status, result, error }: Doc<"inboxEvents">,
-  delivery: { isCopy: boolean; hasClaimed: boolean },
-): Promise<void> {
-  const run = await loadRun(ctx, runId);
-  const step = must(run.script[run.steps.length], "a delivery of the script");
-  const naive = naively(run, step);
-  const pipeline = await planAndBalance(ctx, run);
-  const done = { ...step, naive, pipeline, ...delivery, status, result, error };
-  await ctx.db.patch(runId, { naive, steps: [...run.steps, done] });
-}
-
-function naively(
-  { naive, planKey, upgradeUnits, start: { planKey: freePlanKey } }: Doc<"engineRoomRuns">,
-  step: Parameters<typeof applyNaively>[1],
-): Infer<typeof planAndBalanceValidator> {
-  const plan = naive.planKey === planKey ? "pro" : "free";
-  const after = applyNaively({ plan, balance: naive.balanceUnits }, step, upgradeUnits);
-  return { planKey: after.plan === "pro" ? planKey : freePlanKey, balanceUnits: after.balance };
-}
-
 export const giveUp = internalMutation({
   args: { runId: v.id("engineRoomRuns"), failure: v.string() },
   returns: v.null(),
@@ -224,16 +137,3 @@ export const giveUp = internalMutation({
     return null;
   },
 });
-
-async function loadRun(ctx: Pick<QueryCtx, "db">, runId: Id<"engineRoomRuns">) {
-  return must(await ctx.db.get(runId), `Engine Room run ${runId} is gone`);
-}
-
-async function loadEvent(ctx: Pick<QueryCtx, "db">, inboxEventId: Id<"inboxEvents">) {
-  return must(await ctx.db.get(inboxEventId), `event ${inboxEventId} is gone`);
-}
-
-async function sha256Hex(text: string): Promise<string> {
-  const digest = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(text));
-  return [...new Uint8Array(digest)].map((byte) => byte.toString(16).padStart(2, "0")).join("");
-}

@@ -5,7 +5,7 @@ import { must } from "../lib/shared/assert";
 import type { Doc, Id } from "./_generated/dataModel";
 import type { MutationCtx } from "./_generated/server";
 import { recordEntries } from "./ledger";
-import { openReview } from "./reviews";
+import { openReview } from "./model/operations/reviews";
 import { findBudget, findLapsedJobs } from "./rows";
 
 /** How a job ends: the one writer of ended jobs, of returned holds and of ledger entries for tokens. */

@@ -6,10 +6,10 @@ import { checkLab, LAB_JOBS_MAX, LAB_STEPS_OF_ALL_MAX } from "../lib/lab/bounds"
 import { must } from "../lib/shared/assert";
 import { MINUTE_MS } from "../lib/shared/durations";
 import { internal } from "./_generated/api";
-import { insertAccount } from "./accounts";
-import { createKey } from "./apiKeys";
+import { insertAccount } from "./model/accounts/accounts";
+import { createKey } from "./model/accounts/apiKeys";
 import { findApiKey, operatorMutation, operatorQuery, refuse } from "./functions";
-import { KEPT_MS } from "./labPurge";
+import { KEPT_MS } from "./model/labs/purge";
 import { livePage } from "./livePage";
 import schema from "./schema";
 import { labRunValidator, labSummaryValidator, viewLabRun } from "./labRows";

@@ -1,16 +1,11 @@
 import { v } from "convex/values";
-
-import { DAY_MS } from "../lib/shared/durations";
 import { internal } from "./_generated/api";
-import type { Doc } from "./_generated/dataModel";
-import { internalMutation, type QueryCtx } from "./_generated/server";
+import { internalMutation } from "./_generated/server";
 import { Removal, removeEngineRoomRun, removeLabRun, removeWarmUp } from "./labRemoval";
+import { oldestDue } from "./model/labs/purge";
 
 /** Which runs of the labs are removed: those that nobody looks back at any more. And the account of past warm-ups. */
 
-/** A run is kept for this long, and the newest ones of each lab are kept at any rate. */
-export const KEPT_MS = 30 * DAY_MS;
-const NEWEST_KEPT = 20;
 /** One batch removes a run, or a part of a large one. With more to do the next hour goes on. */
 const BATCHES_MAX = 200;
 
@@ -36,17 +31,6 @@ export const run = internalMutation({
     return null;
   },
 });
-
-async function oldestDue<Table extends "labRuns" | "engineRoomRuns">(
-  ctx: Pick<QueryCtx, "db">,
-  table: Table,
-  nowMs: number,
-): Promise<Doc<Table> | null> {
-  const oldest = await ctx.db.query(table).first();
-  if (oldest === null || nowMs - oldest.startedAtMs < KEPT_MS) return null;
-  const newest = await ctx.db.query(table).order("desc").take(NEWEST_KEPT);
-  return newest.some(({ _id }) => _id === oldest._id) ? null : oldest;
-}
 
 /** After each run, by itself: it reads all runs, so it would get in the way of those that are going on. */
 export const removeSurplus = internalMutation({

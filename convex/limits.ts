@@ -1,40 +1,34 @@
 import { v } from "convex/values";
-
 import {
   applyFailedRead,
   applyRead,
   emptyLimitRow,
   grantRefresh,
   judgeLimit,
-  type LimitRow,
   refreshLeaseLeftMs,
   requireRefresh,
 } from "../lib/gate/limit-cache";
-import { formatRefreshLease, parseRefreshLease } from "../lib/gate/refresh-lease";
-import type { LimitRead } from "../lib/gate/provider";
-import { FEATURE_TOKENS } from "../lib/gate/types";
+import { parseRefreshLease } from "../lib/gate/refresh-lease";
 import { must } from "../lib/shared/assert";
 import { internal } from "./_generated/api";
-import type { Doc, Id } from "./_generated/dataModel";
-import { type ActionCtx, internalMutation, type MutationCtx } from "./_generated/server";
-import { learnAgreements } from "./agreements";
+import { internalMutation } from "./_generated/server";
 import { learnAnchor } from "./cycleAnchor";
 import { accountAction } from "./functions";
 import { internalAction } from "./patience";
-import { limitProvider } from "./providers";
 import { findFixedLimit, findLimit } from "./rows";
 import { limitUnitsValidator } from "./validators";
+import {
+  type Refreshed,
+  refreshIfDue,
+  refreshLimit,
+  readAndStore,
+  writeOwnLease,
+} from "./model/gate/limitRefresh";
 
 /** The refresh of a cached limit: an action reads the provider, mutations store what it answered. */
 
-type Refreshed = { kind: "refreshed" | "failed" };
 const refreshedValidator = v.object({ kind: v.union(v.literal("refreshed"), v.literal("failed")) });
 const tooSoonValidator = v.object({ kind: v.literal("too_soon") });
-
-interface Lease {
-  readonly feature: string;
-  readonly fence: number;
-}
 
 /**
  * Reads the limit for a caller that admit gave the refresh lease. Everybody else's call ends at the first check, and so
@@ -85,20 +79,6 @@ export const refreshForUsage = accountAction({
   handler: async (ctx): Promise<Refreshed> => await refreshIfDue(ctx, ctx.accountId),
 });
 
-/** At most as often as admissions have the limit read, so that questions cannot drive the provider either. */
-async function refreshIfDue(ctx: ActionCtx, accountId: Id<"accounts">): Promise<Refreshed> {
-  const refreshLease: string | null = await ctx.runMutation(internal.limits.grantIfDue, { accountId });
-  const lease = refreshLease === null ? null : parseRefreshLease(refreshLease);
-  return lease === null ? { kind: "failed" } : await readAndStore(ctx, accountId, lease);
-}
-
-/** `refreshNow` for callers inside: sign-in and, later, plan events. */
-export async function refreshLimit(ctx: ActionCtx, accountId: Id<"accounts">): Promise<Refreshed> {
-  const refreshLease: string | null = await ctx.runMutation(internal.limits.requireAndGrant, { accountId });
-  const lease = refreshLease === null ? null : parseRefreshLease(refreshLease);
-  return lease === null ? { kind: "failed" } : await readAndStore(ctx, accountId, lease);
-}
-
 /** The same for an account that was made or moved by an event, which waits for nobody. */
 export const readInBackground = internalAction({
   args: { accountId: v.id("accounts") },
@@ -108,31 +88,6 @@ export const readInBackground = internalAction({
     return null;
   },
 });
-
-async function readAndStore(ctx: ActionCtx, accountId: Id<"accounts">, lease: Lease): Promise<Refreshed> {
-  // The age of a limit counts from the sending of the request: what changed meanwhile may not be in the answer.
-  const sentAtMs = Date.now();
-  const read = await readProvider(ctx, accountId, lease.feature);
-  if (read.kind === "failed") {
-    await ctx.runMutation(internal.limits.storeFailure, { accountId, ...lease, reason: read.reason });
-    return { kind: "failed" };
-  }
-  const { limitUnits, planKey, subscribedAtMs } = read;
-  const stored = { accountId, ...lease, sentAtMs, limitUnits, planKey, subscribedAtMs };
-  const hasNewPlan: boolean = await ctx.runMutation(internal.limits.storeRead, stored);
-  // A plan change makes another agreement, which is another meter. What is not learnt here the reporter learns.
-  if (hasNewPlan) await learnAgreements(ctx, accountId);
-  return { kind: "refreshed" };
-}
-
-/** What a deployment without settings for the provider throws is a failure like any other, and gives the lease back. */
-async function readProvider(ctx: ActionCtx, accountId: Id<"accounts">, feature: string): Promise<LimitRead> {
-  try {
-    return await (await limitProvider(ctx, accountId)).readLimit(accountId, feature);
-  } catch (error) {
-    return { kind: "failed", reason: error instanceof Error ? error.message : String(error) };
-  }
-}
 
 const leaseArgs = { accountId: v.id("accounts"), feature: v.string(), fence: v.number() };
 
@@ -179,24 +134,6 @@ export const grantIfDue = internalMutation({
     return await writeOwnLease(ctx, accountId, stored, granted);
   },
 });
-
-/** A lease for the action that asks. It counts as used at once: whoever guesses its number can do nothing with it. */
-async function writeOwnLease(
-  ctx: MutationCtx,
-  accountId: Id<"accounts">,
-  stored: Doc<"limits"> | null,
-  granted: LimitRow,
-): Promise<string> {
-  const { refreshRequiredAtMs, refreshFence, refreshLeaseExpiresAtMs } = granted;
-  const refreshUsedFence = refreshFence;
-  if (stored === null) {
-    await ctx.db.insert("limits", { accountId, feature: FEATURE_TOKENS, ...granted, refreshUsedFence });
-  } else {
-    const lease = { refreshRequiredAtMs, refreshFence, refreshLeaseExpiresAtMs, refreshUsedFence };
-    await ctx.db.patch(stored._id, lease);
-  }
-  return formatRefreshLease(FEATURE_TOKENS, refreshFence);
-}
 
 export const storeRead = internalMutation({
   args: {

@@ -1,43 +1,33 @@
 import { stream } from "convex-helpers/server/stream";
-import { type Infer, v } from "convex/values";
-
-import { checkCustomCode, randomCode, shortUrl } from "../lib/ledger/code";
+import { v } from "convex/values";
 import { checkLinkFields } from "../lib/ledger/link-fields";
 import { HOUR_MS } from "../lib/shared/durations";
-import type { FieldError } from "../lib/shared/problem";
-import type { Doc, Id } from "./_generated/dataModel";
-import type { MutationCtx, QueryCtx } from "./_generated/server";
 import { accountMutation, accountQuery, refuse, serverQuery } from "./functions";
 import { livePage } from "./livePage";
 import schema from "./schema";
 import { billedUnitsOf, findLinkByCode, shortLinks } from "./linkRows";
 import { notFoundValidator } from "./validators";
+import {
+  linkValidator,
+  type LinkView,
+  invalid,
+  codeFaults,
+  freeCode,
+  findOwnLink,
+  isActive,
+  inactiveSince,
+  view,
+  byHour,
+} from "./model/links/links";
 
 /** Short links of an account. A deleted one keeps its row, so that its code is never given again. */
 
 const LIST_LIMIT_MAX = 100;
-/** A random code is taken once in a thousand tries at ten million links. */
-const CODE_TRIES_MAX = 5;
 /** Rows of one answer of `stats`: a third of what a query may read. */
 const STATS_ROWS_MAX = 10_000;
 const STATS_SPAN_HOURS_MAX = 31 * 24;
 
 const NOT_FOUND = { kind: "not_found" as const };
-
-export const linkValidator = v.object({
-  id: v.string(),
-  code: v.string(),
-  url: v.string(),
-  target: v.string(),
-  displayHost: v.string(),
-  title: v.string(),
-  capUnits: v.union(v.number(), v.null()),
-  overCapTarget: v.union(v.string(), v.null()),
-  isActive: v.boolean(),
-  billedUnits: v.number(),
-  createdAtMs: v.number(),
-});
-export type LinkView = Infer<typeof linkValidator>;
 
 const invalidValidator = v.object({
   kind: v.literal("invalid"),
@@ -211,72 +201,3 @@ export const resolve = serverQuery({
     return { linkId, accountId, location, isActive: isActive(link), isOverCap, overCapLocation };
   },
 });
-
-function invalid(errors: readonly FieldError[]) {
-  return { kind: "invalid" as const, errors: [...errors] };
-}
-
-function codeFaults(wanted: string | undefined): FieldError[] {
-  if (wanted === undefined) return [];
-  const checked = checkCustomCode(wanted);
-  return checked.kind === "ok" ? [] : [{ path: "code", message: `code ${checked.message}` }];
-}
-
-async function freeCode(ctx: MutationCtx): Promise<string> {
-  for (let tries = 0; tries < CODE_TRIES_MAX; tries++) {
-    const code = randomCode((count) => crypto.getRandomValues(new Uint8Array(count)));
-    if ((await findLinkByCode(ctx, code)) === null) return code;
-  }
-  throw new Error(`${CODE_TRIES_MAX} random codes were all taken`);
-}
-
-/** A link by the id a caller sent, only when it belongs to the account and is not deleted. */
-async function findOwnLink(
-  ctx: Pick<QueryCtx, "db">,
-  accountId: Id<"accounts">,
-  linkId: string,
-): Promise<Doc<"links"> | null> {
-  const id = ctx.db.normalizeId("links", linkId);
-  const link = id === null ? null : await ctx.db.get(id);
-  return link?.accountId === accountId && link.deletedAtMs === null ? link : null;
-}
-
-function isActive({ inactiveSinceMs }: Doc<"links">): boolean {
-  return inactiveSinceMs === null;
-}
-
-/** Disabling twice keeps the first instant. */
-function inactiveSince(link: Doc<"links">, shallBeActive: boolean): number | null {
-  return shallBeActive ? null : (link.inactiveSinceMs ?? Date.now());
-}
-
-export async function view(ctx: Pick<QueryCtx, "db">, link: Doc<"links">): Promise<LinkView> {
-  const { _id: id, code, location, displayHost, title, capUnits, overCapLocation, createdAtMs } = link;
-  return {
-    id,
-    code,
-    url: shortUrl(shortLinks().baseUrl, code),
-    target: location,
-    displayHost,
-    title,
-    capUnits,
-    overCapTarget: overCapLocation,
-    isActive: isActive(link),
-    billedUnits: await billedUnitsOf(ctx, id),
-    createdAtMs,
-  };
-}
-
-/** Rows come by hour, then class, then shard. */
-function byHour(rows: readonly Doc<"linkStats">[]) {
-  const hours: { hourMs: number; clicks: Record<string, number> }[] = [];
-  for (const { hourMs, class: clickClass, count } of rows) {
-    let hour = hours.at(-1);
-    if (hour?.hourMs !== hourMs) {
-      hour = { hourMs, clicks: {} };
-      hours.push(hour);
-    }
-    hour.clicks[clickClass] = (hour.clicks[clickClass] ?? 0) + count;
-  }
-  return hours;
-}

@@ -4,7 +4,7 @@ import type { Doc, Id } from "./_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "./_generated/server";
 import { recordAct } from "./auditLog";
 import { findBilling } from "./rows";
-import { buryAccount, dropSighting, ERASED } from "./tombstone";
+import { buryAccount, dropSighting, ERASED } from "./model/accounts/softDelete";
 
 /** Two rows that turn out to be one customer. */
 

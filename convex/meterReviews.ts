@@ -4,7 +4,7 @@ import type { Doc } from "./_generated/dataModel";
 import type { MutationCtx } from "./_generated/server";
 import { recordAct } from "./auditLog";
 import { findAgreement } from "./meterState";
-import { openReview } from "./reviews";
+import { openReview } from "./model/operations/reviews";
 
 /** What a person is asked about a meter that has closed, and when there is nothing to ask any more. */
 

@@ -3,7 +3,7 @@ import { v } from "convex/values";
 import { internal } from "./_generated/api";
 import type { Id } from "./_generated/dataModel";
 import type { ActionCtx } from "./_generated/server";
-import { auditBudgets, type Audited, auditedValidator } from "./audit";
+import { auditBudgets, type Audited, auditedValidator } from "./model/gate/budgetAudit";
 import { noteRun } from "./auditLog";
 import { operatorAction } from "./functions";
 import {
@@ -11,9 +11,9 @@ import {
   reconcileOne,
   type Reconciled,
   reconciledValidator,
-} from "./reconciler";
-import { report as reportTotals, type ReportCounts, reportOne } from "./reporter";
-import { sweep as sweepLeases, type SweepCounts } from "./sweeper";
+} from "./model/ledger/reconcileRun";
+import { report as reportTotals, type ReportCounts, reportOne } from "./model/ledger/reportRun";
+import { sweep as sweepLeases, type SweepCounts } from "./model/gate/sweep";
 import { notFoundValidator } from "./validators";
 
 /** The periodic workers on demand: for an operator, and for the supervisor before it lets admissions in. */

@@ -4,8 +4,8 @@ import { SECOND_MS } from "../lib/shared/durations";
 import { internal } from "./_generated/api";
 import { internalQuery } from "./_generated/server";
 import { accountAction } from "./functions";
-import { reconcileOne } from "./reconciler";
-import { reportOne } from "./reporter";
+import { reconcileOne } from "./model/ledger/reconcileRun";
+import { reportOne } from "./model/ledger/reportRun";
 
 /** For customers who want to see for themselves that the meters they are billed by are right. */
 

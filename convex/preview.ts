@@ -7,7 +7,7 @@ import type { Doc, Id } from "./_generated/dataModel";
 import type { QueryCtx } from "./_generated/server";
 import { withEarliestLease } from "./refusalRows";
 import { findBilling, findBudget, findLapsedJobs, findLimit } from "./rows";
-import { findBlock } from "./settings";
+import { findBlock } from "./model/operations/settings";
 
 /** The budget as the sweeper will leave it: jobs whose lease has ended hold nothing any more. */
 export async function budgetOnPaper(

@@ -30,7 +30,7 @@ import {
   reviewBelowZero,
   settleWrite,
 } from "./reports";
-import { isToldGone, openReview } from "./reviews";
+import { isToldGone, openReview } from "./model/operations/reviews";
 import { nextCursor } from "./rows";
 import { evidenceStatusValidator, verdictValidator } from "./validators";
 

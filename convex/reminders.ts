@@ -1,11 +1,9 @@
 import { type Infer, v } from "convex/values";
-
-import { periodAt, returnCredit, takeCredit } from "../lib/inbox/allowance";
+import { periodAt, takeCredit } from "../lib/inbox/allowance";
 import { checkReminder, isSameRequest, judgeCancel, roomFor } from "../lib/inbox/reminders";
 import { assert, must } from "../lib/shared/assert";
 import { internal } from "./_generated/api";
-import type { Doc, Id } from "./_generated/dataModel";
-import { internalMutation, type MutationCtx, type QueryCtx } from "./_generated/server";
+import { internalMutation } from "./_generated/server";
 import { creditsOfPeriod, insertCredit } from "./creditRows";
 import { settleFacts } from "./customers";
 import { accountMutation, accountQuery, refuse } from "./functions";
@@ -13,6 +11,16 @@ import { internalAction } from "./patience";
 import { nextCursor } from "./rows";
 import { withRun } from "./runs";
 import { notFoundValidator } from "./validators";
+import {
+  statusValidator,
+  reminderValidator,
+  remindersDue,
+  deliverReminder,
+  cancelReminder,
+  findByKey,
+  findOwn,
+  viewReminder,
+} from "./model/accounts/reminders";
 
 /**
  * Messages to one's later self. One costs a credit of the month it is written in, is delivered in the app once, and
@@ -25,21 +33,6 @@ const BATCH = 100;
 const BATCHES_MAX = 100;
 
 const NOT_FOUND = { kind: "not_found" as const };
-
-export const statusValidator = v.union(v.literal("waiting"), v.literal("delivered"), v.literal("cancelled"));
-
-export const reminderValidator = v.object({
-  id: v.string(),
-  key: v.string(),
-  text: v.string(),
-  dueAtMs: v.number(),
-  status: statusValidator,
-  period: v.string(),
-  createdAtMs: v.number(),
-  deliveredAtMs: v.union(v.number(), v.null()),
-  cancelledAtMs: v.union(v.number(), v.null()),
-  readAtMs: v.union(v.number(), v.null()),
-});
 
 const createdValidator = v.union(
   v.object({ kind: v.literal("created"), reminder: reminderValidator, replayed: v.boolean() }),
@@ -197,13 +190,6 @@ export const run = internalAction({
   },
 });
 
-/** Reminders that are overdue, the longest first. */
-export function remindersDue(ctx: Pick<QueryCtx, "db">, nowMs: number) {
-  return ctx.db
-    .query("reminders")
-    .withIndex("by_status_due", (q) => q.eq("status", "waiting").lte("dueAtMs", nowMs));
-}
-
 /** One batch of overdue reminders, the longest overdue first; how many there were. */
 export const deliverDue = internalMutation({
   args: {},
@@ -232,72 +218,3 @@ export const cancelAll = internalMutation({
     return null;
   },
 });
-
-/** Once: whoever comes second finds it delivered. One that falls due while its account is being deleted is cancelled. */
-async function deliverReminder(ctx: MutationCtx, row: Doc<"reminders">, nowMs: number): Promise<void> {
-  if (row.status !== "waiting") return;
-  const account = must(await ctx.db.get(row.accountId), `account ${row.accountId} is gone`);
-  if (account.deletedAtMs === null)
-    await ctx.db.patch(row._id, { status: "delivered", deliveredAtMs: nowMs });
-  // Its delivery may be this very function, which cannot cancel itself; one that is to come finds the reminder cancelled.
-  else await cancelReminder(ctx, { ...row, deliveryId: null }, nowMs);
-}
-
-/** Of a waiting reminder. */
-async function cancelReminder(
-  ctx: MutationCtx,
-  row: Doc<"reminders">,
-  nowMs: number,
-): Promise<Doc<"reminders">> {
-  assert(row.status === "waiting", `reminder ${row._id} has ended`);
-  const fields = { status: "cancelled" as const, cancelledAtMs: nowMs, deliveryId: null };
-  await ctx.db.patch(row._id, fields);
-  const entryKey = `reminder:${row._id}`;
-  const taken = await ctx.db
-    .query("credits")
-    .withIndex("by_account_key", (q) => q.eq("accountId", row.accountId).eq("entryKey", entryKey))
-    .unique();
-  // Merges of accounts used to leave it behind: what was not taken here is not given back, and ends the reminder all the
-  // same, or it would hold up the others of its batch for ever.
-  if (taken !== null) {
-    const { period, units, reason, planKey } = taken;
-    await insertCredit(ctx, row.accountId, returnCredit({ period, units, reason, entryKey, planKey }), nowMs);
-  }
-  await cancelDelivery(ctx, row.deliveryId);
-  return { ...row, ...fields };
-}
-
-/** A function that is gone, or runs at this moment, is left alone: it finds the reminder cancelled. */
-async function cancelDelivery(ctx: MutationCtx, deliveryId: Doc<"reminders">["deliveryId"]): Promise<void> {
-  const delivery = deliveryId === null ? null : await ctx.db.system.get(deliveryId);
-  if (delivery?.state.kind === "pending") await ctx.scheduler.cancel(delivery._id);
-}
-
-/** Two accounts that were merged may both have had the key: the older one has it. */
-function findByKey(
-  ctx: Pick<QueryCtx, "db">,
-  accountId: Id<"accounts">,
-  key: string,
-): Promise<Doc<"reminders"> | null> {
-  return ctx.db
-    .query("reminders")
-    .withIndex("by_account_key", (q) => q.eq("accountId", accountId).eq("key", key))
-    .first();
-}
-
-/** Somebody else's reminder is not there at all. */
-async function findOwn(
-  ctx: Pick<QueryCtx, "db">,
-  accountId: Id<"accounts">,
-  reminderId: string,
-): Promise<Doc<"reminders"> | null> {
-  const id = ctx.db.normalizeId("reminders", reminderId);
-  const row = id === null ? null : await ctx.db.get(id);
-  return row?.accountId === accountId ? row : null;
-}
-
-export function viewReminder(row: Doc<"reminders">): Infer<typeof reminderValidator> {
-  const { _id: id, key, text, dueAtMs, status, period, createdAtMs, ...ends } = row;
-  const { deliveredAtMs, cancelledAtMs, readAtMs } = ends;
-  return { id, key, text, dueAtMs, status, period, createdAtMs, deliveredAtMs, cancelledAtMs, readAtMs };
-}

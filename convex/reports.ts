@@ -29,7 +29,7 @@ import {
   setMark,
 } from "./meterState";
 import { isAtProvider, meterTarget, meterTargetValidator, placeOf } from "./providers";
-import { openReview } from "./reviews";
+import { openReview } from "./model/operations/reviews";
 
 /**
  * The transactions of the reporter: what is due, the claim of a meter with its counters, and what an answer changes.

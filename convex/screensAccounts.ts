@@ -1,19 +1,16 @@
 import { stream } from "convex-helpers/server/stream";
 import { v } from "convex/values";
-
 import { freeUnitsOf } from "../lib/gate/room";
 import { JOBS_PER_MINUTE_DEFAULT } from "../lib/gate/rate";
-import { FEATURE_TOKENS } from "../lib/gate/types";
 import { cycleAt } from "../lib/ledger/cycle";
 import { internal } from "./_generated/api";
 import type { Doc, Id } from "./_generated/dataModel";
-import type { QueryCtx } from "./_generated/server";
 import { accountsNamed } from "./exactIds";
 import { operatorAction, operatorQuery } from "./functions";
 import { livePage } from "./livePage";
 import { accountSourceValidator, anchorSourceValidator } from "./inboxValidators";
-import { refreshLimit } from "./limits";
-import { findAccount, findBilling, findBudget, findLimit, hasPart, runningJobs } from "./rows";
+import { refreshLimit } from "./model/gate/limitRefresh";
+import { findAccount, findBilling, findLimit, hasPart, runningJobs } from "./rows";
 import schema from "./schema";
 import {
   afterArgs,
@@ -22,6 +19,7 @@ import {
   notFoundValidator,
   providerValidator,
 } from "./validators";
+import { isWanted, namesOf, summaryOf } from "./model/accounts/summaries";
 
 /** Accounts as the operators' screens show them: who, which plan, how much of it is used, and what stands in the way. */
 
@@ -29,8 +27,6 @@ const PAGE = 20;
 /** A page looks through this many accounts at most; one with a filter may be short and still have a next one. */
 const ROWS_READ_MAX = 500;
 const AGREEMENTS_SHOWN = 20;
-
-type Reader = Pick<QueryCtx, "db">;
 
 const summaryFields = {
   id: v.string(),
@@ -83,44 +79,6 @@ export const list = operatorQuery({
     return { accounts: await summariesOf(page.rows), cursor: page.cursor };
   },
 });
-
-/** Throw-away accounts of the labs are many and nobody's; they are listed only when they are asked for. */
-function isWanted(account: Doc<"accounts">, only: "overdue" | "deleted" | "lab" | undefined): boolean {
-  if (only === "lab") return account.source === "lab";
-  if (account.source === "lab" || account.mergedIntoAccountId !== null) return false;
-  if (only === "overdue") return account.overdueSinceMs !== null;
-  return only === undefined || account.deletedAtMs !== null;
-}
-
-function namesOf({ _id, name, email, customerId, kindeUserId }: Doc<"accounts">) {
-  return [_id, name, email, customerId, kindeUserId];
-}
-
-async function summaryOf(ctx: Reader, account: Doc<"accounts">, limit: Doc<"limits"> | null, nowMs: number) {
-  const {
-    _id: id,
-    name,
-    email,
-    source,
-    provider,
-    planKey,
-    createdAtMs,
-    overdueSinceMs,
-    deletedAtMs,
-  } = account;
-  const cycle = cycleAt(account.cycleAnchorMs, nowMs);
-  const budget = await findBudget(ctx, id, FEATURE_TOKENS, cycle.name);
-  const who = { id, name, email, source, provider, planKey, createdAtMs, overdueSinceMs, deletedAtMs };
-  return {
-    ...who,
-    usedUnits: budget?.usedUnits ?? 0,
-    heldUnits: budget?.heldUnits ?? 0,
-    limit:
-      limit === null || limit.readAtMs === null
-        ? null
-        : { limitUnits: limit.limitUnits, readAtMs: limit.readAtMs },
-  };
-}
 
 export const get = operatorQuery({
   args: { accountId: v.string(), ...afterArgs },

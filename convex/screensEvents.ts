@@ -13,7 +13,7 @@ import {
   findEvent,
   viewDetail,
   viewEvent,
-} from "./inboxEvents";
+} from "./model/inbox/eventViews";
 import { eventStatusValidator } from "./inboxValidators";
 import { hasPart } from "./rows";
 import schema from "./schema";

@@ -4,7 +4,7 @@ import { viewJob } from "../lib/gate/job-view";
 import { shortUrl } from "../lib/ledger/code";
 import { accountQuery } from "./functions";
 import { shortLinks } from "./linkRows";
-import { linkValidator, type LinkView, view as viewLink } from "./links";
+import { linkValidator, type LinkView, view as viewLink } from "./model/links/links";
 import { hasPart } from "./rows";
 import { jobViewValidator } from "./validators";
 

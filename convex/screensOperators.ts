@@ -11,9 +11,9 @@ import { meteredAccount } from "./ledger";
 import { actorReader, ownerReader, ownerValidator } from "./operatorRows";
 import { hasPart } from "./rows";
 import schema from "./schema";
-import { eventViewValidator, viewEvent } from "./inboxEvents";
+import { eventViewValidator, viewEvent } from "./model/inbox/eventViews";
 import { eventStatusValidator } from "./inboxValidators";
-import { reviewValidator, viewReview } from "./reviews";
+import { reviewValidator, viewReview } from "./model/operations/reviews";
 import { reviewStatusValidator } from "./validators";
 
 /** The operators' lists with their searches, the newest first and with the names of accounts. */

@@ -4,7 +4,7 @@ import { v } from "convex/values";
 import type { Doc } from "./_generated/dataModel";
 import { accountQuery } from "./functions";
 import { livePage } from "./livePage";
-import { reminderValidator, statusValidator, viewReminder } from "./reminders";
+import { reminderValidator, statusValidator, viewReminder } from "./model/accounts/reminders";
 import { hasPart } from "./rows";
 import schema from "./schema";
 

@@ -1,16 +1,11 @@
 import { v } from "convex/values";
-
-import { OVERDUE_BLOCK_DAYS_MAX, overdueBlock } from "../lib/gate/overdue";
-import type { PaymentOverdue } from "../lib/gate/types";
+import { OVERDUE_BLOCK_DAYS_MAX } from "../lib/gate/overdue";
 import { checkUnits } from "../lib/shared/units";
-import type { Doc } from "./_generated/dataModel";
-import type { QueryCtx } from "./_generated/server";
 import { recordAct } from "./auditLog";
 import { operatorMutation, operatorQuery, refuse } from "./functions";
+import { findSettings } from "./model/operations/settings";
 
 /** What operators set for everybody. Until somebody does, nothing is blocked. */
-
-type Reader = Pick<QueryCtx, "db">;
 
 const settingsValidator = v.object({
   /** New jobs are refused once an invoice is overdue for so many days; null: never. */
@@ -42,20 +37,3 @@ export const setOverdueBlockDays = operatorMutation({
     return { overdueBlockDays: days };
   },
 });
-
-/**
- * The refusal of new jobs of a customer who owes; null when there is none. Whoever owes nothing costs no read, and an
- * admission no conflict with a change of the settings.
- */
-export async function findBlock(
-  ctx: Reader,
-  { overdueSinceMs }: Doc<"accounts">,
-  nowMs: number,
-): Promise<PaymentOverdue | null> {
-  if (overdueSinceMs === null) return null;
-  return overdueBlock(overdueSinceMs, (await findSettings(ctx))?.overdueBlockDays ?? null, nowMs);
-}
-
-function findSettings(ctx: Reader): Promise<Doc<"settings"> | null> {
-  return ctx.db.query("settings").first();
-}

@@ -7,7 +7,7 @@ import type { Doc, Id } from "./_generated/dataModel";
 import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "./_generated/server";
 import { recordAct } from "./auditLog";
 import { ENTRIES_MAX, shorten, unitsOf, type Watch } from "./entrySums";
-import { openReview } from "./reviews";
+import { openReview } from "./model/operations/reviews";
 
 /**
  * Checks the counters of a meter against its rows and rebuilds one that differs. A counter is compared with its rows in

@@ -3,10 +3,10 @@ import { type Match, matchSubject } from "../lib/inbox/subject";
 import { must } from "../lib/shared/assert";
 import type { Doc } from "./_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "./_generated/server";
-import { rebookFrom } from "./agreements";
+import { rebookFrom } from "./model/ledger/agreements";
 import { settleFacts } from "./customers";
 import { chooseSurvivor, mergeAccounts } from "./mergeAccounts";
-import { openReview, wasTold } from "./reviews";
+import { openReview, wasTold } from "./model/operations/reviews";
 import { findAccountOfCustomer, findAccountOfUser } from "./rows";
 
 /** Whose account it is that an event or a sign-in names by the provider's ids. */

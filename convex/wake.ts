@@ -4,13 +4,13 @@ import { MINUTE_MS } from "../lib/shared/durations";
 import { internal } from "./_generated/api";
 import type { Doc } from "./_generated/dataModel";
 import { internalMutation, type MutationCtx } from "./_generated/server";
-import { waitingAlerts } from "./alerts";
-import { eventsDue } from "./inboxWorker";
-import { remindersDue } from "./reminders";
+import { waitingAlerts } from "./model/alerts/queue";
+import { eventsDue } from "./model/inbox/worker";
+import { remindersDue } from "./model/accounts/reminders";
 import { isClosingSoon } from "./flushes";
 import { metersDue } from "./reports";
 import { findRun, noteIdleRun, save } from "./runs";
-import { jobsDue, jobsLeasedTooLong } from "./sweeper";
+import { jobsDue, jobsLeasedTooLong } from "./model/gate/sweep";
 
 /**
  * Starts the workers that look for work every minute or more often, when there is some. On Convex's cloud each call of a

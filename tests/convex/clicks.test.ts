@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 
-import type { LinkView } from "../../convex/links.ts";
+import type { LinkView } from "../../convex/model/links/links.ts";
 import type { Click, WriteOutcome } from "../../lib/server/redirect/click.ts";
 import {
   type Backend,

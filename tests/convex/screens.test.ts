@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 
 import type { EntryView } from "../../convex/entryRows";
-import type { LinkView } from "../../convex/links";
+import type { LinkView } from "../../convex/model/links/links";
 import type { JobView } from "../../lib/gate/job-view.ts";
 import { type Backend, createBackend, SERVER_SECRET, START_MS } from "../helpers/backend.ts";
 import { createTenant, type Tenant } from "../helpers/tenant.ts";

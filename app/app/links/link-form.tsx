@@ -3,7 +3,7 @@
 import { useMutation } from "convex/react";
 import { type FormEvent, useState } from "react";
 import { api } from "../../../convex/_generated/api";
-import type { LinkView } from "../../../convex/links.ts";
+import type { LinkView } from "../../../convex/model/links/links.ts";
 import { Button } from "../../components/button.tsx";
 import { Dialog, DialogActions } from "../../components/dialog.tsx";
 import { FormError, TextField } from "../../components/field.tsx";

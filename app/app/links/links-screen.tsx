@@ -4,7 +4,7 @@ import { Link2, Plus, SearchX } from "lucide-react";
 import Link from "next/link";
 import { useState } from "react";
 import { api } from "../../../convex/_generated/api";
-import type { LinkView } from "../../../convex/links.ts";
+import type { LinkView } from "../../../convex/model/links/links.ts";
 import { Badge } from "../../components/badge.tsx";
 import { Button, ButtonLink, linkClass } from "../../components/button.tsx";
 import { CopyButton } from "../../components/copy-button.tsx";

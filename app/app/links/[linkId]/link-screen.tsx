@@ -5,7 +5,7 @@ import { ExternalLink, Link2Off, Pencil, Power, Trash2 } from "lucide-react";
 import { useRouter } from "next/navigation";
 import { useState } from "react";
 import { api } from "../../../../convex/_generated/api";
-import type { LinkView } from "../../../../convex/links.ts";
+import type { LinkView } from "../../../../convex/model/links/links.ts";
 import { BackLink } from "../../../components/back-link.tsx";
 import { Button, ButtonLink, buttonClass, linkClass } from "../../../components/button.tsx";
 import { CopyButton } from "../../../components/copy-button.tsx";

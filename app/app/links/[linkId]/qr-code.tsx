@@ -1,7 +1,7 @@
 "use client";
 
 import { Download } from "lucide-react";
-import type { LinkView } from "../../../../convex/links.ts";
+import type { LinkView } from "../../../../convex/model/links/links.ts";
 import { buttonClass } from "../../../components/button.tsx";
 
 /** The QR code of a link, drawn by the server. The picture is dark on light in both themes: cameras need that. */

@@ -1,0 +1,89 @@
+import { emptyLimitRow } from "../../../lib/gate/limit-cache";
+import { JOBS_PER_MINUTE_DEFAULT, JOBS_PER_MINUTE_MAX } from "../../../lib/gate/rate";
+import { FEATURE_TOKENS } from "../../../lib/gate/types";
+import { parseAnchor } from "../../../lib/ledger/cycle";
+import { checkUnits } from "../../../lib/shared/units";
+import type { Doc, Id } from "../../_generated/dataModel";
+import type { MutationCtx } from "../../_generated/server";
+import { fixedAgreement } from "../ledger/agreements";
+import { allowances } from "../../allowances";
+import { refuse } from "../../functions";
+
+/**
+ * The rows of a new account: on the fixed provider for operators and the labs, on the billing provider for whoever
+ * signs in or whom a billing event names.
+ */
+export async function insertAccount(
+  ctx: MutationCtx,
+  fields: {
+    name: string;
+    email: string | null;
+    source: Doc<"accounts">["source"];
+    kindeUserId?: string | null;
+    customerId?: string | null;
+    anchorMs: number | null;
+    jobsPerMinute: number;
+    /** Undefined: none is set. Null: unlimited. */
+    limitUnits: number | null | undefined;
+    nowMs: number;
+  },
+): Promise<Id<"accounts">> {
+  const { name, email, source, anchorMs, nowMs, limitUnits } = fields;
+  const accountId = await ctx.db.insert("accounts", {
+    name,
+    email,
+    source,
+    ...(source === "lab" ? { isThrowAway: true as const } : {}),
+    provider: source === "sign_in" || source === "event" ? "kinde" : "fixed",
+    kindeUserId: fields.kindeUserId ?? null,
+    customerId: fields.customerId ?? null,
+    mergedIntoAccountId: null,
+    cycleAnchorMs: anchorMs ?? nowMs,
+    cycleAnchorSource: anchorMs === null ? "creation" : "operator",
+    cycleAnchorFrozenAtMs: null,
+    planKey: allowances().freePlanKey,
+    planSetBy: null,
+    overdueSinceMs: null,
+    profile: null,
+    deletedAtMs: null,
+    createdAtMs: nowMs,
+  });
+  // A meter outside is counted under an agreement. A throw-away account has none, so nothing of it is ever sent.
+  if (source === "operator") {
+    await ctx.db.insert("agreements", { accountId, ...fixedAgreement(accountId), fromMs: 0 });
+  }
+  await ctx.db.insert("billing", {
+    accountId,
+    limitPerMinute: fields.jobsPerMinute,
+    windowStartMs: 0,
+    count: 0,
+    refusedWindowStartMs: null,
+  });
+  if (limitUnits !== undefined) {
+    checkLimit(limitUnits);
+    await ctx.db.insert("fixedLimits", { accountId, feature: FEATURE_TOKENS, limitUnits, setAtMs: nowMs });
+    const cached = { ...emptyLimitRow("fixed"), limitUnits, readAtMs: nowMs };
+    await ctx.db.insert("limits", { accountId, feature: FEATURE_TOKENS, ...cached });
+  }
+  return accountId;
+}
+
+export function anchorFrom(text: string): number {
+  const parsed = parseAnchor(text);
+  return parsed.ok ? parsed.anchorMs : refuse("invalid", `cycleAnchor ${parsed.message}`);
+}
+
+export function checkLimit(limitUnits: number | null): void {
+  const fault = limitUnits === null ? null : checkUnits("limitUnits", limitUnits);
+  if (fault !== null) refuse("invalid", fault.message);
+}
+
+export function checkRate(jobsPerMinute: number): void {
+  const fault = checkUnits("jobsPerMinute", jobsPerMinute, { maximum: JOBS_PER_MINUTE_MAX });
+  if (fault !== null) refuse("invalid", fault.message);
+}
+
+export function viewAccount(account: Doc<"accounts">, jobsPerMinute: number = JOBS_PER_MINUTE_DEFAULT) {
+  const { _id: id, name, email, createdAtMs, cycleAnchorMs, cycleAnchorSource, provider } = account;
+  return { id, name, email, createdAtMs, cycleAnchorMs, cycleAnchorSource, jobsPerMinute, provider };
+}

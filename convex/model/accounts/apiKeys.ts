@@ -1,0 +1,125 @@
+import type { Doc, Id } from "../../_generated/dataModel";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { recordAct } from "../../auditLog";
+import { findApiKey, refuse } from "../../functions";
+import { findLiveKeys } from "../../rows";
+import type { Scope } from "../../validators";
+
+/** Live keys of one account; revoked ones do not count. */
+const KEYS_LIVE_MAX = 50;
+/** Accounts of before may have more live ones than that. */
+const KEYS_LISTED_MAX = 1_000;
+const REVOKED_LISTED_MAX = 200;
+const NAME_LENGTH_MAX = 200;
+
+export const NOT_FOUND = { kind: "not_found" as const };
+
+interface Secret {
+  readonly keyHashNew: string;
+  readonly prefix: string;
+}
+
+/** Also for the lab. */
+export async function createKey(
+  ctx: MutationCtx,
+  accountId: Id<"accounts">,
+  args: Secret & { name: string; scopes: Scope[] },
+  actor: string,
+) {
+  await checkSecret(ctx, args);
+  const { keyHashNew: keyHash, prefix, name, scopes } = args;
+  if (name.length < 1 || name.length > NAME_LENGTH_MAX) {
+    refuse("invalid", `name must have 1 to ${NAME_LENGTH_MAX} characters`);
+  }
+  if (scopes.length === 0) refuse("invalid", "scopes must name at least one scope");
+  const live = await findLiveKeys(ctx, accountId, KEYS_LIVE_MAX);
+  if (live.length >= KEYS_LIVE_MAX) {
+    refuse("invalid", `an account has at most ${KEYS_LIVE_MAX} live API keys; revoke one first`);
+  }
+  const nowMs = Date.now();
+  const fields = { accountId, keyHash, prefix, name, scopes, createdAtMs: nowMs };
+  const id = await ctx.db.insert("apiKeys", { ...fields, revokedAtMs: null, lastUsedAtMs: null });
+  const details = { apiKeyId: id, prefix };
+  await recordAct(ctx, { actor, action: "api_key_created", accountId, details, nowMs });
+  return {
+    kind: "created" as const,
+    apiKey: { id, prefix, name, scopes, createdAtMs: nowMs, revokedAtMs: null, lastUsedAtMs: null },
+  };
+}
+
+/** The live keys and those that were revoked last, by when they were made, the newest first. */
+export async function listKeys(ctx: Pick<QueryCtx, "db">, accountId: Id<"accounts">) {
+  const live = await findLiveKeys(ctx, accountId, KEYS_LISTED_MAX);
+  const revoked = await ctx.db
+    .query("apiKeys")
+    .withIndex("by_account", (q) => q.eq("accountId", accountId).gt("revokedAtMs", null))
+    .order("desc")
+    .take(REVOKED_LISTED_MAX);
+  return [...live, ...revoked].toSorted((one, other) => other._creationTime - one._creationTime).map(viewKey);
+}
+
+/** Ends a key for good. Revoking twice keeps the first instant. */
+export async function revokeKey(
+  ctx: MutationCtx,
+  accountId: Id<"accounts">,
+  apiKeyId: string,
+  actor: string,
+) {
+  const key = await findKey(ctx, accountId, apiKeyId);
+  if (key === null) return NOT_FOUND;
+  if (key.revokedAtMs !== null) return { kind: "revoked" as const, apiKey: viewKey(key) };
+  const nowMs = Date.now();
+  await ctx.db.patch(key._id, { revokedAtMs: nowMs });
+  const details = { apiKeyId: key._id, prefix: key.prefix };
+  await recordAct(ctx, { actor, action: "api_key_revoked", accountId: key.accountId, details, nowMs });
+  return { kind: "revoked" as const, apiKey: viewKey({ ...key, revokedAtMs: nowMs }) };
+}
+
+/** Gives a key a new secret under the same id, name and scopes. The old secret stops at once. */
+export async function rotateKey(
+  ctx: MutationCtx,
+  accountId: Id<"accounts">,
+  apiKeyId: string,
+  secret: Secret,
+  actor: string,
+) {
+  const key = await findKey(ctx, accountId, apiKeyId);
+  if (key === null || key.revokedAtMs !== null) return NOT_FOUND;
+  await checkSecret(ctx, secret);
+  const { keyHashNew: keyHash, prefix } = secret;
+  await ctx.db.patch(key._id, { keyHash, prefix });
+  const details = { apiKeyId: key._id, prefixBefore: key.prefix, prefix };
+  await recordAct(ctx, {
+    actor,
+    action: "api_key_rotated",
+    accountId: key.accountId,
+    details,
+    nowMs: Date.now(),
+  });
+  return { kind: "rotated" as const, apiKey: viewKey({ ...key, prefix }) };
+}
+
+/** A key by the ids a caller sent, only when it belongs to the account. */
+async function findKey(
+  ctx: Pick<QueryCtx, "db">,
+  accountId: Id<"accounts">,
+  apiKeyId: string,
+): Promise<Doc<"apiKeys"> | null> {
+  const id = ctx.db.normalizeId("apiKeys", apiKeyId);
+  const key = id === null ? null : await ctx.db.get(id);
+  return key?.accountId === accountId ? key : null;
+}
+
+/** A hash that exists already would make one of two keys answer for the other's account. */
+async function checkSecret(ctx: Pick<QueryCtx, "db">, { keyHashNew, prefix }: Secret): Promise<void> {
+  if (!/^[0-9a-f]{64}$/.test(keyHashNew)) {
+    refuse("invalid", "keyHashNew must be a SHA-256 digest in lower-case hex");
+  }
+  if (!/^hf_[\w-]{1,30}$/.test(prefix)) refuse("invalid", "prefix must be the beginning of an hf_ key");
+  if ((await findApiKey(ctx, keyHashNew)) !== null) refuse("invalid", "keyHashNew belongs to another key");
+}
+
+export function viewKey(key: Doc<"apiKeys">) {
+  const { _id: id, prefix, name, scopes, createdAtMs, revokedAtMs, lastUsedAtMs } = key;
+  return { id, prefix, name, scopes, createdAtMs, revokedAtMs, lastUsedAtMs };
+}

@@ -1,0 +1,37 @@
+import { internal } from "../../_generated/api";
+import type { Doc, Id } from "../../_generated/dataModel";
+import type { MutationCtx } from "../../_generated/server";
+
+/** What is left of who the customer was, in a row that has to stay. */
+export const ERASED = { email: null, name: "Deleted customer", profile: null };
+
+/**
+ * From this transaction on nobody gets in: every door asks whether the account is deleted. Keys, links and reminders
+ * follow in batches, since there may be any number of them, and none of them may keep the deletion from being written.
+ */
+export async function buryAccount(
+  ctx: MutationCtx,
+  account: Doc<"accounts">,
+  deletedAtMs: number,
+): Promise<Doc<"accounts">> {
+  const fields = { deletedAtMs, ...ERASED };
+  await ctx.db.patch(account._id, fields);
+  await dropSighting(ctx, account._id);
+  await ctx.scheduler.runAfter(0, internal.tombstone.revokeKeys, { accountId: account._id });
+  await ctx.scheduler.runAfter(0, internal.tombstone.disableLinks, { accountId: account._id, cursor: null });
+  await ctx.scheduler.runAfter(0, internal.reminders.cancelAll, { accountId: account._id });
+  await ctx.scheduler.runAfter(0, internal.tombstone.eraseReminders, {
+    accountId: account._id,
+    cursor: null,
+  });
+  return { ...account, ...fields };
+}
+
+/** What a drift check saw once, of a customer of whom no second reading can come to confirm it or take it back. */
+export async function dropSighting(ctx: MutationCtx, accountId: Id<"accounts">): Promise<void> {
+  const sighting = await ctx.db
+    .query("driftSightings")
+    .withIndex("by_account", (q) => q.eq("accountId", accountId))
+    .unique();
+  if (sighting !== null) await ctx.db.delete(sighting._id);
+}

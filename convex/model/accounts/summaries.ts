@@ -1,0 +1,50 @@
+import { FEATURE_TOKENS } from "../../../lib/gate/types";
+import { cycleAt } from "../../../lib/ledger/cycle";
+import type { Doc } from "../../_generated/dataModel";
+import type { QueryCtx } from "../../_generated/server";
+import { findBudget } from "../../rows";
+
+type Reader = Pick<QueryCtx, "db">;
+
+/** Throw-away accounts of the labs are many and nobody's; they are listed only when they are asked for. */
+export function isWanted(account: Doc<"accounts">, only: "overdue" | "deleted" | "lab" | undefined): boolean {
+  if (only === "lab") return account.source === "lab";
+  if (account.source === "lab" || account.mergedIntoAccountId !== null) return false;
+  if (only === "overdue") return account.overdueSinceMs !== null;
+  return only === undefined || account.deletedAtMs !== null;
+}
+
+export function namesOf({ _id, name, email, customerId, kindeUserId }: Doc<"accounts">) {
+  return [_id, name, email, customerId, kindeUserId];
+}
+
+export async function summaryOf(
+  ctx: Reader,
+  account: Doc<"accounts">,
+  limit: Doc<"limits"> | null,
+  nowMs: number,
+) {
+  const {
+    _id: id,
+    name,
+    email,
+    source,
+    provider,
+    planKey,
+    createdAtMs,
+    overdueSinceMs,
+    deletedAtMs,
+  } = account;
+  const cycle = cycleAt(account.cycleAnchorMs, nowMs);
+  const budget = await findBudget(ctx, id, FEATURE_TOKENS, cycle.name);
+  const who = { id, name, email, source, provider, planKey, createdAtMs, overdueSinceMs, deletedAtMs };
+  return {
+    ...who,
+    usedUnits: budget?.usedUnits ?? 0,
+    heldUnits: budget?.heldUnits ?? 0,
+    limit:
+      limit === null || limit.readAtMs === null
+        ? null
+        : { limitUnits: limit.limitUnits, readAtMs: limit.readAtMs },
+  };
+}

@@ -1,0 +1,48 @@
+import { type Infer, v } from "convex/values";
+import { type AlertProgress, parseAlertSecret, SEND_TIMEOUT_MS, signAlert } from "../../../lib/inbox/alert";
+import { judgeAlertUrl } from "../../../lib/inbox/environment";
+import { exchange } from "../../../lib/kinde/http";
+import { internal } from "../../_generated/api";
+import type { Doc, Id } from "../../_generated/dataModel";
+import type { ActionCtx } from "../../_generated/server";
+
+export async function attempt(ctx: ActionCtx, alertId: Id<"alerts">): Promise<void> {
+  const claimed: Claimed | null = await ctx.runMutation(internal.alerts.claim, { alertId });
+  if (claimed === null) return;
+  const error = await post(claimed);
+  await ctx.runMutation(internal.alerts.settle, { alertId, attempt: claimed.attempt, error });
+}
+
+/** Null when it arrived, else why not: in our own words, since the address and the secret must not be shown. */
+async function post(alert: Claimed): Promise<string | null> {
+  const url = process.env.HOLDFAST_ALERT_URL ?? "";
+  const fault = url === "" ? "is not set any more" : judgeAlertUrl(url);
+  if (fault !== null) return `HOLDFAST_ALERT_URL ${fault}`;
+  const key = parseAlertSecret(process.env.HOLDFAST_ALERT_SECRET);
+  if (key === null) return "HOLDFAST_ALERT_SECRET cannot be used to sign";
+  const { body, headers } = await signAlert(alert, key, Date.now());
+  const request = { method: "POST" as const, url: new URL(url), headers, body };
+  const outcome = await exchange(fetch, request, SEND_TIMEOUT_MS);
+  if (outcome.kind === "lost") return outcome.reason;
+  return outcome.status >= 200 && outcome.status < 300 ? null : `it answered ${outcome.status}`;
+}
+
+export const claimedValidator = v.object({
+  id: v.string(),
+  kind: v.string(),
+  subject: v.string(),
+  detail: v.string(),
+  createdAtMs: v.number(),
+  attempt: v.number(),
+});
+type Claimed = Infer<typeof claimedValidator>;
+
+export function progressOf({
+  status,
+  attempts,
+  nextAttemptAtMs,
+  error,
+  sentAtMs,
+}: Doc<"alerts">): AlertProgress {
+  return { status, attempts, nextAttemptAtMs, error, sentAtMs };
+}

@@ -1,0 +1,157 @@
+import { type Infer, v } from "convex/values";
+import type { DriftDecision, Sighting } from "../../../lib/inbox/drift";
+import { RETENTION } from "../../../lib/retention/rules";
+import type { Doc, Id } from "../../_generated/dataModel";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { recordAct } from "../../auditLog";
+import { openReview } from "../operations/reviews";
+
+type Reader = Pick<QueryCtx, "db">;
+
+export const ACCOUNTS_PAGE = 50;
+/** Deliveries of the labs may be among the newest; past so many of them in a row they are taken for real ones. */
+const ARRIVALS_LOOKED_AT = 50;
+
+export const checkedAccountValidator = v.object({ accountId: v.id("accounts"), customerId: v.string() });
+export type CheckedAccount = Infer<typeof checkedAccountValidator>;
+
+export const accountsPageValidator = v.object({
+  accounts: v.array(checkedAccountValidator),
+  cursor: v.union(v.string(), v.null()),
+});
+export type AccountsPage = Infer<typeof accountsPageValidator>;
+
+/** A merged account has no customer id any more. */
+export function checked(account: Doc<"accounts"> | null): CheckedAccount | null {
+  if (account === null || account.provider !== "kinde" || account.deletedAtMs !== null) return null;
+  const { _id: accountId, customerId } = account;
+  return customerId === null ? null : { accountId, customerId };
+}
+
+export const judgedValidator = v.object({
+  kind: v.union(
+    v.literal("same"),
+    v.literal("sighted"),
+    v.literal("waiting"),
+    v.literal("repaired"),
+    v.literal("skipped"),
+  ),
+  /** The plan before this check, and the one that the provider named. */
+  beforePlanKey: v.string(),
+  providerPlanKey: v.union(v.string(), v.null()),
+  /** The provider has agreements that are to be learnt. */
+  hasMoreToTell: v.boolean(),
+});
+export type Judged = Infer<typeof judgedValidator>;
+
+export async function tellOfRepair(
+  ctx: MutationCtx,
+  { _id: accountId, planKey: before }: Doc<"accounts">,
+  after: string,
+  { missedEvent, endedAgreementIds }: Extract<DriftDecision, { kind: "repair" }>,
+  nowMs: number,
+): Promise<void> {
+  const details = { before, after, endedAgreements: endedAgreementIds.length, missedEvent };
+  await recordAct(ctx, { actor: "drift", action: "plan_repaired", accountId, details, nowMs });
+  if (!missedEvent) return;
+  const what =
+    before === after
+      ? `ended ${endedAgreementIds.length} agreements of this customer`
+      : `set the plan of this customer from ${before} to ${after}`;
+  await alarm(
+    ctx,
+    accountId,
+    `A drift check ${what}, as the provider had it. No webhook that names this customer told of that.`,
+    nowMs,
+  );
+}
+
+/** One is open at a time, about the tenant as a whole; with the customer that it was seen at last, if at one. */
+export async function alarm(
+  ctx: MutationCtx,
+  accountId: Id<"accounts"> | null,
+  detail: string,
+  nowMs: number,
+): Promise<void> {
+  const subject = process.env.KINDE_ISSUER_URL ?? "";
+  await openReview(ctx, { kind: "missed_webhooks", subject, accountId, detail, nowMs });
+}
+
+export async function keepEvidence(
+  ctx: MutationCtx,
+  account: Doc<"accounts">,
+  { firstSentAtMs, planKey, endedAgreementIds }: Sighting,
+  secondSentAtMs: number,
+  outcome: Doc<"driftEvidence">["outcome"],
+  nowMs: number,
+): Promise<void> {
+  await ctx.db.insert("driftEvidence", {
+    accountId: account._id,
+    beforePlanKey: account.planKey,
+    providerPlanKey: planKey,
+    endedAgreementIds: [...endedAgreementIds],
+    firstSentAtMs,
+    secondSentAtMs,
+    outcome,
+    atMs: nowMs,
+  });
+}
+
+export function findSighting(ctx: Reader, accountId: Id<"accounts">): Promise<Doc<"driftSightings"> | null> {
+  return ctx.db
+    .query("driftSightings")
+    .withIndex("by_account", (q) => q.eq("accountId", accountId))
+    .unique();
+}
+
+export async function saveSighting(
+  ctx: MutationCtx,
+  accountId: Id<"accounts">,
+  row: Doc<"driftSightings"> | null,
+  { firstSentAtMs, planKey, endedAgreementIds }: Sighting,
+): Promise<void> {
+  const fields = { firstSentAtMs, planKey, endedAgreementIds: [...endedAgreementIds] };
+  if (row === null) await ctx.db.insert("driftSightings", { accountId, ...fields });
+  else await ctx.db.patch(row._id, fields);
+}
+
+export async function newestFactStoredAtMs(ctx: Reader, accountId: Id<"accounts">): Promise<number | null> {
+  const newest = await ctx.db
+    .query("planChanges")
+    .withIndex("by_account", (q) => q.eq("accountId", accountId))
+    .order("desc")
+    .first();
+  return newest?.storedAtMs ?? null;
+}
+
+export async function lastSignedAtMs(ctx: Reader): Promise<number> {
+  const subject = process.env.KINDE_ISSUER_URL ?? "";
+  const newest = await ctx.db
+    .query("reviews")
+    .withIndex("by_kind_subject_status", (q) =>
+      q.eq("kind", "missed_webhooks").eq("subject", subject).eq("status", "decided"),
+    )
+    .order("desc")
+    .first();
+  return newest?.decidedAtMs ?? 0;
+}
+
+/**
+ * Where no arrival is known, the first customer counts as the beginning, but no time of which the receipts are gone: what
+ * was told then may have arrived. Null while there is no customer.
+ */
+export async function lastArrivalMs(ctx: Reader, nowMs: number): Promise<number | null> {
+  const newest = await ctx.db.query("receipts").withIndex("by_at").order("desc").take(ARRIVALS_LOOKED_AT);
+  for (const { inboxEventId, atMs } of newest) {
+    const event = await ctx.db.get(inboxEventId);
+    const account = event === null || event.accountId === null ? null : await ctx.db.get(event.accountId);
+    if (account?.source !== "lab") return atMs;
+  }
+  const [last] = newest.slice(-1);
+  if (last !== undefined) return last.atMs;
+  const first = await ctx.db
+    .query("accounts")
+    .withIndex("by_throw_away_customer", (q) => q.eq("isThrowAway", undefined).gt("customerId", null))
+    .first();
+  return first === null ? null : Math.max(first.createdAtMs, nowMs - RETENTION.receipts.keptMs);
+}

@@ -1,0 +1,132 @@
+import { type Infer, v } from "convex/values";
+import { parseJson } from "../../../lib/inbox/event";
+import { type Decision, decideEvent } from "../../../lib/inbox/handlers";
+import { readEvent } from "../../../lib/inbox/read-event";
+import { claim as claimEvent, finish, LEASE_MS } from "../../../lib/inbox/worker";
+import { lastDueMs } from "../../../lib/shared/due";
+import { SECOND_MS } from "../../../lib/shared/durations";
+import { must } from "../../../lib/shared/assert";
+import { allowances } from "../../allowances";
+import { internal } from "../../_generated/api";
+import type { Doc } from "../../_generated/dataModel";
+import type { ActionCtx, MutationCtx, QueryCtx } from "../../_generated/server";
+import { stateFor } from "../../customers";
+import { writeEffects } from "../../effects";
+import { loadPayload, progressOf, reportDead } from "../../inboxRows";
+import { findSubject } from "../../subjects";
+
+/** A run ends before the next one of the cron begins to matter. */
+const RUN_MS = 50 * SECOND_MS;
+const ERROR_LENGTH_MAX = 500;
+/** With less than half of it left a lease is renewed before the work that needs it. */
+const RENEW_AFTER_MS = LEASE_MS / 2;
+
+export const claimedValidator = v.object({ inboxEventId: v.id("inboxEvents"), fence: v.number() });
+export type Claimed = Infer<typeof claimedValidator>;
+
+export async function drain(ctx: ActionCtx): Promise<{ applied: number; failed: number; lost: number }> {
+  const untilMs = Date.now() + RUN_MS;
+  const counts = { applied: 0, failed: 0, lost: 0 };
+  while (Date.now() < untilMs) {
+    const claimed: Claimed[] = await ctx.runMutation(internal.inboxWorker.claim, {});
+    if (claimed.length === 0) break;
+    let renewFromMs = Date.now() + RENEW_AFTER_MS;
+    for (const [index, one] of claimed.entries()) {
+      // The last ones wait for those before them, under a lease that began with the claim of all.
+      if (Date.now() >= renewFromMs) {
+        await ctx.runMutation(internal.inboxWorker.renew, { claimed: claimed.slice(index) });
+        renewFromMs = Date.now() + RENEW_AFTER_MS;
+      }
+      counts[await work(ctx, one)] += 1;
+    }
+  }
+  return counts;
+}
+
+/** One attempt. An event that cannot be applied does not hold up the others. */
+export async function work(ctx: ActionCtx, claimed: Claimed): Promise<"applied" | "failed" | "lost"> {
+  try {
+    const done: { kind: "finished" | "lost" } = await ctx.runMutation(internal.inboxWorker.apply, claimed);
+    return done.kind === "finished" ? "applied" : "lost";
+  } catch (error) {
+    const message = error instanceof Error ? error.message : String(error);
+    await ctx.runMutation(internal.inboxWorker.fail, {
+      ...claimed,
+      error: message.slice(0, ERROR_LENGTH_MAX),
+    });
+    return "failed";
+  }
+}
+
+/**
+ * Events that wait for an attempt, or whose worker died at one. When there are none, those that a clock had put off that
+ * was set back since.
+ */
+export async function eventsDue(
+  ctx: Pick<QueryCtx, "db">,
+  nowMs: number,
+  countMax: number,
+): Promise<Doc<"inboxEvents">[]> {
+  const due = await ctx.db
+    .query("inboxEvents")
+    .withIndex("by_due", (q) => q.gte("nextAttemptAtMs", 0).lte("nextAttemptAtMs", nowMs))
+    .take(countMax);
+  if (due.length > 0) return due;
+  return await ctx.db
+    .query("inboxEvents")
+    .withIndex("by_due", (q) => q.gt("nextAttemptAtMs", lastDueMs(nowMs)))
+    .take(countMax);
+}
+
+/** The number of the claim; null when the event is not due or its last attempt ended with its worker. */
+export async function claimOne(
+  ctx: MutationCtx,
+  row: Doc<"inboxEvents">,
+  nowMs: number,
+): Promise<number | null> {
+  const result = claimEvent(progressOf(row), nowMs);
+  if (result.kind === "not_due") return null;
+  await ctx.db.patch(row._id, result.progress);
+  if (result.kind === "claimed") return result.fence;
+  await reportDead(ctx, row, result.progress.error, nowMs);
+  return null;
+}
+
+/** Writes the effects of an event whose lease is held, and what became of it. */
+export async function finishEvent(
+  ctx: MutationCtx,
+  row: Doc<"inboxEvents">,
+  fence: number,
+  nowMs: number,
+): Promise<void> {
+  const { account, decision } = await decide(ctx, row, nowMs);
+  const after = await writeEffects(ctx, account, decision.effects, nowMs);
+  const progress = must(finish(progressOf(row), fence, decision.outcome, nowMs), "the lease is held");
+  const accountId = after?._id ?? row.accountId;
+  await ctx.db.patch(row._id, { ...progress, accountId });
+  if (progress.status === "dead") await reportDead(ctx, { ...row, accountId }, progress.error, nowMs);
+}
+
+/** What an event comes to for its customer, over all that is known of them in this transaction. */
+export async function decide(
+  ctx: MutationCtx,
+  row: Doc<"inboxEvents">,
+  nowMs: number,
+): Promise<{ account: Doc<"accounts"> | null; decision: Decision }> {
+  const event = readEvent(parseJson(await loadPayload(ctx, row._id)));
+  const found =
+    event.kind === "read"
+      ? await findSubject(ctx, event.subject, "inbox", nowMs)
+      : { kind: "found" as const, account: null };
+  if (found.kind === "refused") {
+    return { account: null, decision: { effects: [], outcome: { kind: "ignored", reason: found.reason } } };
+  }
+  const { account } = found;
+  return { account, decision: decideEvent(event, await stateFor(ctx, event, account), allowances()) };
+}
+
+/** Events without a time come first: they are ignored or dead at once. */
+export function compareTimes(one: bigint | null, other: bigint | null): number {
+  const [a, b] = [one ?? -1n, other ?? -1n];
+  return a === b ? 0 : a < b ? -1 : 1;
+}

@@ -1,0 +1,175 @@
+import { type Infer, v } from "convex/values";
+import { JOB_MS_MAX } from "../../../lib/gate/lease";
+import { FACT_FRESH_MS } from "../../../lib/inbox/drift";
+import { msOfNs } from "../../../lib/inbox/event-time";
+import { newestPeriodStartMs } from "../../../lib/kinde/agreements";
+import { firstSubscribedMs } from "../../../lib/kinde/entitlements";
+import { anchorOfPeriod } from "../../../lib/ledger/cycle";
+import type { Told } from "../../../lib/ledger/learn-agreements";
+import { movableFromMs } from "../../../lib/ledger/meter";
+import { internal } from "../../_generated/api";
+import type { Doc, Id } from "../../_generated/dataModel";
+import type { ActionCtx, MutationCtx } from "../../_generated/server";
+import { moveFamilies } from "../../entryMoves";
+import { customerIdOf, kindeClient } from "../../kinde";
+import { metersOfAccount } from "../../meterState";
+import { nextCursor } from "../../rows";
+import { providerValidator } from "../../validators";
+
+/** Families in one batch. Each may have corrections to read and two rows to write. */
+const MOVE_BATCH = 200;
+
+export type Learnt = "learnt" | "failed";
+
+/**
+ * Reads the agreements of an account and stores what is new. Callers go on whatever comes of it: until it succeeds,
+ * usage is counted under the agreement that is known, or under none.
+ */
+export async function learnAgreements(ctx: ActionCtx, accountId: Id<"accounts">): Promise<Learnt> {
+  const account: ProviderOf = await ctx.runQuery(internal.agreements.providerOf, { accountId });
+  try {
+    const read = await readListed(ctx, accountId, account);
+    if (read === null) return "failed";
+    await ctx.runMutation(internal.agreements.learn, { accountId, ...read });
+    return "learnt";
+  } catch {
+    // A deployment without settings for the provider: its writes fail too, and say so.
+    return "failed";
+  }
+}
+
+/** Null when the provider could not tell. */
+async function readListed(
+  ctx: ActionCtx,
+  accountId: Id<"accounts">,
+  { provider, isLab, isAnchorOpen: asksForAnchor }: ProviderOf,
+): Promise<{ sentAtMs: number; listed: Listed[]; anchorMs: number | null } | null> {
+  const sentAtMs = Date.now();
+  if (isLab) return { sentAtMs, listed: [], anchorMs: null };
+  if (provider === "fixed") return { sentAtMs, listed: [fixedAgreement(accountId)], anchorMs: null };
+  const client = kindeClient(ctx);
+  const customerId = await customerIdOf(ctx, client, accountId);
+  // Without a customer there is nothing to meter under, which is an answer, unless it could not be looked up.
+  if (customerId === null) return null;
+  const read = await client.readAgreements({ customerId });
+  if (read.kind === "failed") return null;
+  const listed = read.agreements.map(({ id, planKey, expiresAtMs }) => {
+    return { agreementId: id, planKey, untilMs: expiresAtMs };
+  });
+  const periodStartMs = newestPeriodStartMs(read.agreements);
+  const anchorMs = periodStartMs === null ? null : anchorOfPeriod(periodStartMs);
+  const answer = { sentAtMs: read.sentAtMs, listed };
+  if (anchorMs !== null || listed.length === 0 || !asksForAnchor) return { ...answer, anchorMs };
+  // The last day of a short month does not tell on which day the cycles begin. The subscription does.
+  const told = await client.readEntitlements({ customerId });
+  return told.kind === "failed" ? null : { ...answer, anchorMs: firstSubscribedMs(told.plans) };
+}
+
+export const listedValidator = v.object({
+  agreementId: v.string(),
+  planKey: v.union(v.string(), v.null()),
+  untilMs: v.union(v.number(), v.null()),
+});
+type Listed = Infer<typeof listedValidator>;
+
+/** The one agreement of an account whose limit an operator sets. It is in force from the beginning and for good. */
+export function fixedAgreement(accountId: Id<"accounts">): Listed {
+  return { agreementId: `fixed:${accountId}`, planKey: null, untilMs: null };
+}
+
+export const providerOfValidator = v.object({
+  provider: providerValidator,
+  isLab: v.boolean(),
+  isAnchorOpen: v.boolean(),
+});
+type ProviderOf = Infer<typeof providerOfValidator>;
+
+export async function toldByEvents(
+  ctx: MutationCtx,
+  { _id: accountId, createdAtMs }: Doc<"accounts">,
+): Promise<Told> {
+  const facts = await ctx.db
+    .query("planChanges")
+    .withIndex("by_account", (q) => q.eq("accountId", accountId))
+    .collect();
+  const startedIds = new Set<string>();
+  const endsMs = new Map<string, number>();
+  for (const { kind, agreementId, atNs } of facts) {
+    if (agreementId === null) continue;
+    if (kind !== "agreement_cancelled") startedIds.add(agreementId);
+    else endsMs.set(agreementId, Math.min(endsMs.get(agreementId) ?? Infinity, msOfNs(atNs)));
+  }
+  const freshSinceMs = Date.now() - FACT_FRESH_MS;
+  const fresh = facts.filter(({ storedAtMs }) => storedAtMs > freshSinceMs);
+  return {
+    startedIds,
+    endsMs,
+    freshAtMs: fresh.length === 0 ? null : Math.max(...fresh.map(({ atNs }) => msOfNs(atNs))),
+    mayBeOld: createdAtMs > freshSinceMs,
+  };
+}
+
+/** Re-books, in batches of their own, what was booked since an instant from which the agreements are others. */
+export async function rebookFrom(
+  ctx: MutationCtx,
+  account: Doc<"accounts">,
+  changedMs: number,
+): Promise<void> {
+  const fromMs = movableFromMs(changedMs);
+  const [first] = await rangesOf(ctx, account._id, fromMs);
+  if (first === undefined) return;
+  const place = { accountId: account._id, fromMs, at: null, cursor: null };
+  await ctx.scheduler.runAfter(0, internal.agreements.move, place);
+}
+
+/** Where the moving stands: entries from `fromMs` on, in a feature and cycle; null for the first. */
+interface MovePlace {
+  readonly fromMs: number;
+  readonly at: Range | null;
+  readonly cursor: string | null;
+}
+
+/** Moves what lies wrong in one page of entries, and schedules the next page when there is one. */
+export async function moveBatch(ctx: MutationCtx, account: Doc<"accounts">, place: MovePlace): Promise<void> {
+  const { fromMs, cursor } = place;
+  const ranges = await rangesOf(ctx, account._id, fromMs);
+  const current = place.at ?? ranges[0];
+  if (current === undefined) return;
+  const page = await ctx.db
+    .query("entries")
+    .withIndex("by_account_feature_cycle", (q) =>
+      q
+        .eq("accountId", account._id)
+        .eq("feature", current.feature)
+        .eq("cycle", current.cycle)
+        .gte("atMs", fromMs),
+    )
+    .paginate({ numItems: MOVE_BATCH, cursor });
+  await moveFamilies(ctx, account, current.feature, page.page);
+  const at = page.isDone ? ranges.find((range) => comesAfter(range, current)) : current;
+  if (at === undefined) return;
+  const next = { accountId: account._id, fromMs, at, cursor: nextCursor(page) };
+  await ctx.scheduler.runAfter(0, internal.agreements.move, next);
+}
+
+interface Range {
+  readonly feature: string;
+  readonly cycle: string;
+}
+
+/** The features and cycles in which entries from this instant on may lie, in order. */
+async function rangesOf(ctx: MutationCtx, accountId: Id<"accounts">, fromMs: number): Promise<Range[]> {
+  const meters = await metersOfAccount(ctx, accountId);
+  const ranges = new Map<string, Range>();
+  for (const { feature, cycle, cycleEndMs, agreementId } of meters) {
+    // A job may lie in a cycle that ended while it ran. What is under no agreement is found by the name of its cycle, whose
+    // borders may have moved since.
+    if (cycleEndMs > fromMs - JOB_MS_MAX || agreementId === null)
+      ranges.set(`${feature} ${cycle}`, { feature, cycle });
+  }
+  return [...ranges.values()].toSorted((one, other) => (comesAfter(one, other) ? 1 : -1));
+}
+
+function comesAfter(one: Range, other: Range): boolean {
+  return one.feature === other.feature ? one.cycle > other.cycle : one.feature > other.feature;
+}

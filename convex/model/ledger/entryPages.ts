@@ -1,0 +1,119 @@
+import type { IndexRange, IndexRangeBuilder } from "convex/server";
+import { FEATURE_TOKENS } from "../../../lib/gate/types";
+import { cycleAt, cycleByName } from "../../../lib/ledger/cycle";
+import {
+  entryCursorText,
+  type EntryPosition,
+  inEntryOrder,
+  parseEntryCursor,
+} from "../../../lib/ledger/entry-order";
+import { FEATURE_CLICKS } from "../../../lib/ledger/meter";
+import type { Doc, Id } from "../../_generated/dataModel";
+import type { QueryCtx } from "../../_generated/server";
+import { entryReader, whyFactsOf } from "../../entryRows";
+import { refuse } from "../../functions";
+
+/** A page looks through this many rows at most: a cycle may hold long runs of rows that count for nothing. */
+const ROWS_READ_MAX = 1_000;
+/** Every feature that is metered, in order of their names. Without a feature a listing merges them by time. */
+const FEATURES = [FEATURE_CLICKS, FEATURE_TOKENS] as const;
+
+export async function findEntry(ctx: QueryCtx, entryId: string): Promise<Doc<"entries"> | null> {
+  const id = ctx.db.normalizeId("entries", entryId);
+  return id === null ? null : await ctx.db.get(id);
+}
+
+export async function explain(ctx: QueryCtx, entry: Doc<"entries">) {
+  return { entry: await entryReader(ctx)(entry), facts: await whyFactsOf(ctx, entry) };
+}
+
+type CycleRange = IndexRangeBuilder<
+  Doc<"entries">,
+  ["accountId", "feature", "cycle", "atMs", "_creationTime"],
+  3
+>;
+
+interface PageArgs {
+  readonly cycle?: string;
+  readonly feature?: (typeof FEATURES)[number];
+  readonly all?: boolean;
+  readonly cursor: string | null;
+  readonly nowMs?: number;
+}
+
+export async function readPage(ctx: QueryCtx, account: Doc<"accounts">, args: PageArgs, countMax: number) {
+  const anchorMs = account.cycleAnchorMs;
+  const after = args.cursor === null ? null : (parseEntryCursor(args.cursor) ?? refuseCursor());
+  // The current cycle may end between two pages: the second goes on in that of the first.
+  const name = args.cycle ?? (after === null ? undefined : await cycleOfEntry(ctx, account, after.id));
+  const cycle =
+    name === undefined
+      ? cycleAt(anchorMs, args.nowMs ?? Date.now())
+      : (cycleByName(anchorMs, name) ?? refuse("invalid", "cycle is not the name of a cycle"));
+  const features = args.feature === undefined ? FEATURES : [args.feature];
+  const rows = inEntryOrder(
+    features.map((feature) => entriesAfter(ctx, account._id, feature, cycle.name, after)),
+  );
+
+  const view = entryReader(ctx);
+  const entries = [];
+  let read = 0;
+  let cursor: string | null = null;
+  for await (const row of rows) {
+    read += 1;
+    if (row.units !== 0 || args.all === true) entries.push(await view(row));
+    if (entries.length === countMax || read === ROWS_READ_MAX) {
+      cursor = entryCursorText(positionOf(row));
+      break;
+    }
+  }
+  return { cycle: { name: cycle.name, startMs: cycle.startMs, endMs: cycle.endMs }, entries, cursor };
+}
+
+/** Undefined for an entry that is not of the account. */
+async function cycleOfEntry(
+  ctx: QueryCtx,
+  account: Doc<"accounts">,
+  id: string,
+): Promise<string | undefined> {
+  const entry = await findEntry(ctx, id);
+  return entry?.accountId === account._id ? entry.cycle : undefined;
+}
+
+function refuseCursor(): never {
+  refuse("invalid", "the cursor is not from an answer to this query");
+}
+
+const positionOf = (row: Doc<"entries">): EntryPosition => ({
+  atMs: row.atMs,
+  createdAtMs: row._creationTime,
+  feature: row.feature,
+  id: row._id,
+});
+
+/** The entries of a feature and cycle behind a position, in order. Rows are read as they are asked for. */
+async function* entriesAfter(
+  ctx: QueryCtx,
+  accountId: Id<"accounts">,
+  feature: string,
+  cycle: string,
+  after: EntryPosition | null,
+): AsyncGenerator<Doc<"entries">> {
+  const from = (range: (q: CycleRange) => IndexRange) =>
+    ctx.db
+      .query("entries")
+      .withIndex("by_account_feature_cycle", (q) =>
+        range(q.eq("accountId", accountId).eq("feature", feature).eq("cycle", cycle)),
+      );
+  if (after === null) {
+    yield* from((q) => q);
+    return;
+  }
+  const { atMs, createdAtMs } = after;
+  // No more than a few entries share both times. Those of features before the named one were listed before it.
+  const twins = await from((q) => q.eq("atMs", atMs).eq("_creationTime", createdAtMs)).collect();
+  const namedAt = twins.findIndex((row) => row._id === after.id);
+  if (feature >= after.feature) yield* twins.slice(namedAt + 1);
+  yield* from((q) => q.eq("atMs", atMs).gt("_creationTime", createdAtMs));
+  yield* from((q) => q.gt("atMs", atMs));
+}

@@ -1,0 +1,95 @@
+import { type Infer, v } from "convex/values";
+import { decideLateUsage, type LateOutcome } from "../../../lib/ledger/late-usage";
+import { meterAt, meterKey } from "../../../lib/ledger/meter";
+import type { ReportState } from "../../../lib/ledger/report-state";
+import { must } from "../../../lib/shared/assert";
+import type { Doc } from "../../_generated/dataModel";
+import type { MutationCtx } from "../../_generated/server";
+import { refuse } from "../../functions";
+import { meteredAccount, openMeter, recordInMeter } from "../../ledger";
+import { closingOf, ledgerUnitsOf, reportStateOf, saveReportState } from "../../meterState";
+
+export const decisionValidator = v.union(
+  v.literal("carry_over"),
+  v.literal("write_off"),
+  v.literal("accept"),
+);
+
+export function decideOther(review: Doc<"reviews">, decision: string, note: string | null): LateOutcome {
+  if (review.status === "decided") return { kind: "already_decided" };
+  if (decision !== "accept") {
+    const message = `a review of the kind ${review.kind} has no usage to book: accept it`;
+    return { kind: "refused", code: "not_late", message };
+  }
+  if (note === null || note.trim() === "") refuse("invalid", "note must say what was done about it");
+  return { kind: "decided", lateUnits: 0, entries: [] };
+}
+
+export async function decideLate(
+  ctx: MutationCtx,
+  review: Doc<"reviews">,
+  late: NonNullable<Doc<"reviews">["late"]>,
+  args: { decision: Infer<typeof decisionValidator>; billedUnits?: number; ledgerUnits?: number },
+  nowMs: number,
+): Promise<LateOutcome> {
+  const meterId = must(ctx.db.normalizeId("meters", review.subject), `${review.subject} is no meter`);
+  const meter = must(await ctx.db.get(meterId), `meter ${meterId} is gone`);
+  const account = must(await ctx.db.get(meter.accountId), `account ${meter.accountId} is gone`);
+  // Two numbers are possible only where the last write had no answer; then the person has to say which.
+  if (args.billedUnits === undefined && late.maybeSentUnits !== null && review.status === "open") {
+    refuse("invalid", `billedUnits must say ${late.sentUnits} or ${late.maybeSentUnits}`);
+  }
+  const billedUnits = args.billedUnits ?? late.sentUnits;
+  const current = meterAt(await meteredAccount(ctx, account), meter.feature, nowMs);
+  const isCarried = args.decision === "carry_over" && current.agreementId !== null;
+  const currentRow = isCarried ? await openMeter(ctx, account, current) : null;
+  const currentUnits = currentRow === null ? 0 : await ledgerUnitsOf(ctx, currentRow._id);
+  const outcome = decideLateUsage(
+    {
+      reviewId: review._id,
+      meter,
+      closedAtMs: await closingOf(ctx, meter),
+      late: { ...late, ledgerUnits: args.ledgerUnits ?? late.ledgerUnits },
+      decision: review.decision as Infer<typeof decisionValidator> | null,
+    },
+    { decision: args.decision, billedUnits },
+    {
+      ledgerUnits: await ledgerUnitsOf(ctx, meterId),
+      current: { meter: current, ledgerUnits: currentUnits },
+      nowMs,
+    },
+  );
+  if (outcome.kind !== "decided") return outcome;
+  for (const entry of outcome.entries) {
+    const origin = { kind: entry.reason, reviewId: review._id };
+    const { key, units, atMs } = entry;
+    const place = meterKey(entry.meter) === meterKey(meter) ? meter : currentRow;
+    await recordInMeter(
+      ctx,
+      must(place, "carried over without a current meter"),
+      { key, units, atMs, origin },
+      nowMs,
+    );
+  }
+  await saveReportState(ctx, meterId, billedAs(await reportStateOf(ctx, meterId), billedUnits, nowMs));
+  return outcome;
+}
+
+/** From now on the closed meter counts as billed with what the person said, and no attempt is open any more. */
+function billedAs(state: ReportState, totalUnits: number, nowMs: number): ReportState {
+  const isUnsent = state.confirmed === null && totalUnits === 0;
+  const confirmed =
+    isUnsent || state.confirmed?.totalUnits === totalUnits ? state.confirmed : { totalUnits, atMs: nowMs };
+  return {
+    ...state,
+    pending: null,
+    confirmed,
+    lastTotalUnits: isUnsent ? null : totalUnits,
+    lastOutcome: isUnsent ? "none" : "confirmed",
+    unsure: null,
+    resend: false,
+    attempts: 0,
+    notBeforeMs: 0,
+    error: null,
+  };
+}
