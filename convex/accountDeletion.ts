@@ -3,13 +3,13 @@ import { type Infer, v } from "convex/values";
 import { RUNNING_LISTED_MAX } from "../lib/gate/running";
 import { consequencesOf } from "../lib/inbox/consequences";
 import { deletionObstacles, isConfirmed } from "../lib/inbox/deletion";
-import { allowances } from "./allowances";
+import { allowances } from "./model/accounts/allowances";
 import type { Doc } from "./_generated/dataModel";
 import type { QueryCtx } from "./_generated/server";
-import { recordAct } from "./auditLog";
-import { customerState } from "./customers";
-import { accountMutation, accountQuery } from "./functions";
-import { findLimit } from "./rows";
+import { recordAct } from "./model/operations/auditLog";
+import { customerState } from "./model/inbox/customerState";
+import { accountMutation, accountQuery } from "./lib/functions";
+import { findLimit } from "./lib/lookups";
 import { buryAccount } from "./model/accounts/softDelete";
 
 /** The own account of a signed-in customer, and its end. No API key can do either. */

@@ -3,9 +3,9 @@ import { JOBS_PER_MINUTE_DEFAULT } from "../lib/gate/rate";
 import { FEATURE_TOKENS } from "../lib/gate/types";
 import { checkUnits } from "../lib/shared/units";
 import { internalQuery } from "./_generated/server";
-import { recordAct } from "./auditLog";
-import { setAnchor } from "./cycleAnchor";
-import { operatorMutation, operatorQuery, refuse } from "./functions";
+import { recordAct } from "./model/operations/auditLog";
+import { setAnchor } from "./model/ledger/cycleAnchor";
+import { operatorMutation, operatorQuery, refuse } from "./lib/functions";
 import {
   findAccount,
   findAccountOfUser,
@@ -14,9 +14,9 @@ import {
   findLimit,
   findSurvivor,
   nextCursor,
-} from "./rows";
-import { anchorSourceValidator } from "./inboxValidators";
-import { limitUnitsValidator, notFoundValidator, providerValidator } from "./validators";
+} from "./lib/lookups";
+import { anchorSourceValidator } from "./tables/inboxValidators";
+import { limitUnitsValidator, notFoundValidator, providerValidator } from "./tables/validators";
 import { insertAccount, anchorFrom, checkLimit, checkRate, viewAccount } from "./model/accounts/accounts";
 
 /** Accounts as an operator sees them: creation, fixed limits, job rate, cycle anchor. Every act leaves an audit row. */

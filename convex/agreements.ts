@@ -3,9 +3,9 @@ import { learnSpans } from "../lib/ledger/learn-agreements";
 import { movableFromMs } from "../lib/ledger/meter";
 import { must } from "../lib/shared/assert";
 import { internalMutation, internalQuery } from "./_generated/server";
-import { freezeAnchor, isAnchorOpen, learnAnchor } from "./cycleAnchor";
-import { agreementsOf, markReopened } from "./ledger";
-import { findAgreement } from "./meterState";
+import { freezeAnchor, isAnchorOpen, learnAnchor } from "./model/ledger/cycleAnchor";
+import { agreementsOf, markReopened } from "./model/ledger/ledger";
+import { findAgreement } from "./model/ledger/meterState";
 import { listedValidator, providerOfValidator, toldByEvents, moveBatch } from "./model/ledger/agreements";
 
 /**

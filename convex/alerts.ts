@@ -7,11 +7,11 @@ import { checkUnits } from "../lib/shared/units";
 import { internal } from "./_generated/api";
 import type { Id } from "./_generated/dataModel";
 import { internalMutation, internalQuery } from "./_generated/server";
-import { operatorQuery, refuse } from "./functions";
-import { livePage } from "./livePage";
+import { operatorQuery, refuse } from "./lib/functions";
+import { livePage } from "./lib/pagination";
 import schema from "./schema";
-import { internalAction } from "./patience";
-import { withRun } from "./runs";
+import { internalAction } from "./lib/conflictRetry";
+import { withRun } from "./lib/runs";
 import { waitingAlerts } from "./model/alerts/queue";
 import { attempt, claimedValidator, progressOf } from "./model/alerts/delivery";
 

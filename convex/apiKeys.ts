@@ -1,8 +1,8 @@
 import { v } from "convex/values";
 import { internalQuery } from "./_generated/server";
-import { accountMutation, accountQuery, operatorMutation, operatorQuery, resolveKey } from "./functions";
-import { findSurvivor, nextCursor } from "./rows";
-import { notFoundValidator, scopeValidator } from "./validators";
+import { accountMutation, accountQuery, operatorMutation, operatorQuery, resolveKey } from "./lib/functions";
+import { findSurvivor, nextCursor } from "./lib/lookups";
+import { notFoundValidator, scopeValidator } from "./tables/validators";
 import { NOT_FOUND, createKey, listKeys, revokeKey, rotateKey, viewKey } from "./model/accounts/apiKeys";
 
 /**

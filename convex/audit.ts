@@ -2,7 +2,7 @@ import { v } from "convex/values";
 import { MINUTE_MS } from "../lib/shared/durations";
 import { internal } from "./_generated/api";
 import { internalQuery } from "./_generated/server";
-import { internalAction } from "./patience";
+import { internalAction } from "./lib/conflictRetry";
 import { NAME, ACCOUNTS_PAGE, audit, accountValidator } from "./model/gate/budgetAudit";
 
 /**
@@ -21,7 +21,7 @@ export const run = internalAction({
   args: {},
   returns: v.null(),
   handler: async (ctx) => {
-    const place: number = (await ctx.runQuery(internal.runs.get, { name: NAME }))?.goOnAfter ?? 0;
+    const place: number = (await ctx.runQuery(internal.lib.runs.get, { name: NAME }))?.goOnAfter ?? 0;
     await audit(ctx, { which: "all", timeMs: HOURLY_MS, place });
     return null;
   },

@@ -1,9 +1,9 @@
 import { v } from "convex/values";
 import { type CheckedClick, CLICKS_MAX, checkClick } from "../lib/ledger/click";
 import { FEATURE_CLICKS } from "../lib/ledger/meter";
-import { serverMutation } from "./functions";
-import { meteredAccount, recordNewEntries, unbooked } from "./ledger";
-import { survivorOf } from "./rows";
+import { serverMutation } from "./lib/functions";
+import { meteredAccount, recordNewEntries, unbooked } from "./model/ledger/ledger";
+import { survivorOf } from "./lib/lookups";
 import { refused, findLink, headOf, classified, count } from "./model/links/clicks";
 
 /** Clicks on their way into the ledger. */

@@ -3,11 +3,11 @@ import { v } from "convex/values";
 import { periodAt } from "../lib/inbox/allowance";
 import { consequencesOf } from "../lib/inbox/consequences";
 import { type CreditBalance, creditBalance } from "../lib/inbox/reminders";
-import { allowances } from "./allowances";
-import { creditsOfPeriod } from "./creditRows";
-import { customerState, settleFacts } from "./customers";
-import { accountMutation, accountQuery } from "./functions";
-import { afterArgs } from "./validators";
+import { allowances } from "./model/accounts/allowances";
+import { creditsOfPeriod } from "./model/accounts/credits";
+import { customerState, settleFacts } from "./model/inbox/customerState";
+import { accountMutation, accountQuery } from "./lib/functions";
+import { afterArgs } from "./tables/validators";
 
 /** The credits of the current month, UTC. They come with the first look at them, when no event brought them before. */
 

@@ -4,13 +4,13 @@ import { limitStateOf } from "../lib/gate/limit-state";
 import { FEATURE_TOKENS } from "../lib/gate/types";
 import { FEATURE_CLICKS } from "../lib/ledger/meter";
 import type { Doc } from "./_generated/dataModel";
-import { entryReader, entryViewValidator } from "./entryRows";
-import { accountQuery } from "./functions";
+import { entryReader, entryViewValidator } from "./model/ledger/entryViews";
+import { accountQuery } from "./lib/functions";
 import { eventViewValidator, findEvent, viewEvent } from "./model/inbox/eventViews";
-import { creditReasonValidator, planFactKindValidator } from "./inboxValidators";
+import { creditReasonValidator, planFactKindValidator } from "./tables/inboxValidators";
 import { linkValidator, view as viewLink } from "./model/links/links";
-import { findLimit, nextCursor } from "./rows";
-import { limitStateValidator, limitUnitsValidator, refusalValidator } from "./validators";
+import { findLimit, nextCursor } from "./lib/lookups";
+import { limitStateValidator, limitUnitsValidator, refusalValidator } from "./tables/validators";
 
 /**
  * What the data export of a customer reads beside the lists of the API (jobs, reminders, keys): everything the account

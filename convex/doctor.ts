@@ -2,7 +2,7 @@ import { v } from "convex/values";
 
 import { sharedSettings } from "../lib/doctor/shared-settings";
 import { inboxFaults } from "../lib/inbox/environment";
-import { serverQuery } from "./functions";
+import { serverQuery } from "./lib/functions";
 
 /** For `npm run doctor`: what this deployment was told, without a secret among it. */
 

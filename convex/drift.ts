@@ -1,11 +1,11 @@
 import { v } from "convex/values";
 import { internal } from "./_generated/api";
 import type { Id } from "./_generated/dataModel";
-import { noteRun } from "./auditLog";
-import { operatorAction } from "./functions";
-import { internalAction } from "./patience";
-import { beginRun, lastStartedAtMs } from "./runs";
-import { notFoundValidator } from "./validators";
+import { noteRun } from "./model/operations/auditLog";
+import { operatorAction } from "./lib/functions";
+import { internalAction } from "./lib/conflictRetry";
+import { beginRun, lastStartedAtMs } from "./lib/runs";
+import { notFoundValidator } from "./tables/validators";
 import {
   NAME,
   ranValidator,

@@ -2,15 +2,15 @@ import { v } from "convex/values";
 import { decideDrift, isGoneForGood, READS_APART_MS, repairEffects } from "../lib/inbox/drift";
 import { isSilent, parseSilenceHours, SILENCE_HOURS_DEFAULT } from "../lib/inbox/silence";
 import { checkUnits } from "../lib/shared/units";
-import { allowances } from "./allowances";
+import { allowances } from "./model/accounts/allowances";
 import { internal } from "./_generated/api";
 import { internalMutation, internalQuery } from "./_generated/server";
-import { customerState } from "./customers";
-import { tellOfOtherCycle } from "./cycleAnchor";
-import { writeEffects } from "./effects";
-import { operatorQuery, refuse } from "./functions";
+import { customerState } from "./model/inbox/customerState";
+import { tellOfOtherCycle } from "./model/ledger/cycleAnchor";
+import { writeEffects } from "./model/inbox/effects";
+import { operatorQuery, refuse } from "./lib/functions";
 import { isToldGone, openReview } from "./model/operations/reviews";
-import { nextCursor } from "./rows";
+import { nextCursor } from "./lib/lookups";
 import { dropSighting } from "./model/accounts/softDelete";
 import {
   ACCOUNTS_PAGE,

@@ -2,9 +2,9 @@ import { v } from "convex/values";
 import { changeInstant, DELIVERIES, shuffled, stepsOf } from "../lib/inbox/scenario";
 import { checkUnits } from "../lib/shared/units";
 import { internal } from "./_generated/api";
-import { allowances } from "./allowances";
-import { planAndBalance } from "./engineRoomRows";
-import { operatorMutation, operatorQuery, refuse } from "./functions";
+import { allowances } from "./model/accounts/allowances";
+import { planAndBalance } from "./model/labs/engineRoomState";
+import { operatorMutation, operatorQuery, refuse } from "./lib/functions";
 import { topPlan, openAccount, runViewValidator, viewRun } from "./model/labs/engineRoomRuns";
 
 /**

@@ -4,12 +4,12 @@ import { holdsLease } from "../lib/inbox/worker";
 import { assert } from "../lib/shared/assert";
 import { internal } from "./_generated/api";
 import { internalMutation, internalQuery } from "./_generated/server";
-import { writeEffects } from "./effects";
-import { bodiesOf } from "./engineRoomRows";
+import { writeEffects } from "./model/inbox/effects";
+import { bodiesOf } from "./model/labs/engineRoomState";
 import { store } from "./model/inbox/intake";
-import { progressOf } from "./inboxRows";
+import { progressOf } from "./model/inbox/storedEvents";
 import { claimOne, decide } from "./model/inbox/worker";
-import { internalAction } from "./patience";
+import { internalAction } from "./lib/conflictRetry";
 import {
   scriptedValidator,
   type Scripted,

@@ -1,9 +1,9 @@
 import { v } from "convex/values";
 import { FEATURE_TOKENS } from "../lib/gate/types";
 import { FEATURE_CLICKS } from "../lib/ledger/meter";
-import { entryViewValidator, whyFactsValidator } from "./entryRows";
-import { accountQuery, operatorQuery, refuse } from "./functions";
-import { findLinkByCode } from "./linkRows";
+import { entryViewValidator, whyFactsValidator } from "./model/ledger/entryViews";
+import { accountQuery, operatorQuery, refuse } from "./lib/functions";
+import { findLinkByCode } from "./model/links/counters";
 import { findEntry, explain, readPage } from "./model/ledger/entryPages";
 
 /** The ledger as its account sees it: the rows of a cycle in time order, and why one of them was billed. */

@@ -2,11 +2,11 @@ import { stream } from "convex-helpers/server/stream";
 import { v } from "convex/values";
 
 import { checkUnits } from "../lib/shared/units";
-import { operatorQuery, refuse } from "./functions";
-import { livePage } from "./livePage";
+import { operatorQuery, refuse } from "./lib/functions";
+import { livePage } from "./lib/pagination";
 import schema from "./schema";
-import { isAtProvider } from "./providers";
-import { evidenceStatusValidator, verdictValidator } from "./validators";
+import { isAtProvider } from "./model/providers/providers";
+import { evidenceStatusValidator, verdictValidator } from "./tables/validators";
 
 /** What the reconciler found, as it is kept: one row for each result that said something new about its meter. */
 

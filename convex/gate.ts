@@ -11,13 +11,13 @@ import { freeUnitsOf } from "../lib/gate/room";
 import { FEATURE_TOKENS } from "../lib/gate/types";
 import { cycleAt } from "../lib/ledger/cycle";
 import { checkUnits } from "../lib/shared/units";
-import { budgetOnPaper, previewJob } from "./preview";
-import { accountMutation, accountQuery, refuse } from "./functions";
+import { budgetOnPaper, previewJob } from "./model/gate/preview";
+import { accountMutation, accountQuery, refuse } from "./lib/functions";
 import type { Doc } from "./_generated/dataModel";
-import { livePage } from "./livePage";
+import { livePage } from "./lib/pagination";
 import schema from "./schema";
-import * as calls from "./gateCalls";
-import { findJobsThatTellCost, findLimit, findOwnJob, runningJobs } from "./rows";
+import * as calls from "./model/gate/calls";
+import { findJobsThatTellCost, findLimit, findOwnJob, runningJobs } from "./lib/lookups";
 import {
   afterArgs,
   jobStatusValidator,
@@ -26,7 +26,7 @@ import {
   limitViewValidator,
   refusalValidator,
   requestArgs,
-} from "./validators";
+} from "./tables/validators";
 
 /** The gate as an account sees it: arguments and identity here, rules in lib/gate, writes beside this file. */
 

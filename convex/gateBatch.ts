@@ -4,8 +4,8 @@ import { GATE_BATCH_MAX } from "../lib/gate/batch";
 import { must } from "../lib/shared/assert";
 import type { Doc } from "./_generated/dataModel";
 import type { MutationCtx } from "./_generated/server";
-import { accountMutation, refuse } from "./functions";
-import * as calls from "./gateCalls";
+import { accountMutation, refuse } from "./lib/functions";
+import * as calls from "./model/gate/calls";
 
 /** Several writes of one account in one transaction. */
 

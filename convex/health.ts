@@ -1,7 +1,7 @@
 import { v } from "convex/values";
 
 import type { QueryCtx } from "./_generated/server";
-import { operatorQuery, serverQuery } from "./functions";
+import { operatorQuery, serverQuery } from "./lib/functions";
 
 /** Far above the number of periodic workers there are. */
 const RUNS_MAX = 50;

@@ -1,7 +1,7 @@
 import { v } from "convex/values";
 import { internal } from "./_generated/api";
-import { serverMutation } from "./functions";
-import { deliveryFlagValidator, parsedBodyValidator } from "./inboxValidators";
+import { serverMutation } from "./lib/functions";
+import { deliveryFlagValidator, parsedBodyValidator } from "./tables/inboxValidators";
 import { wakesSoon, store } from "./model/inbox/intake";
 
 /** Stores what the endpoint has verified. A delivery is answered with 200 only after this has committed. */

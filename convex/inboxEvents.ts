@@ -1,6 +1,6 @@
 import { v } from "convex/values";
-import { accountMutation, accountQuery, operatorMutation, operatorQuery } from "./functions";
-import { eventStatusValidator } from "./inboxValidators";
+import { accountMutation, accountQuery, operatorMutation, operatorQuery } from "./lib/functions";
+import { eventStatusValidator } from "./tables/inboxValidators";
 import {
   CUSTOMER,
   eventViewValidator,

@@ -9,10 +9,10 @@ import {
 import { must } from "../lib/shared/assert";
 import { internal } from "./_generated/api";
 import { internalMutation } from "./_generated/server";
-import { progressOf, reportDead } from "./inboxRows";
-import { eventStatusValidator } from "./inboxValidators";
-import { internalAction } from "./patience";
-import { withRun } from "./runs";
+import { progressOf, reportDead } from "./model/inbox/storedEvents";
+import { eventStatusValidator } from "./tables/inboxValidators";
+import { internalAction } from "./lib/conflictRetry";
+import { withRun } from "./lib/runs";
 import {
   claimedValidator,
   type Claimed,

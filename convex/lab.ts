@@ -8,12 +8,12 @@ import { MINUTE_MS } from "../lib/shared/durations";
 import { internal } from "./_generated/api";
 import { insertAccount } from "./model/accounts/accounts";
 import { createKey } from "./model/accounts/apiKeys";
-import { findApiKey, operatorMutation, operatorQuery, refuse } from "./functions";
+import { findApiKey, operatorMutation, operatorQuery, refuse } from "./lib/functions";
 import { KEPT_MS } from "./model/labs/purge";
-import { livePage } from "./livePage";
+import { livePage } from "./lib/pagination";
 import schema from "./schema";
-import { labRunValidator, labSummaryValidator, viewLabRun } from "./labRows";
-import { labStepFields } from "./validators";
+import { labRunValidator, labSummaryValidator, viewLabRun } from "./model/labs/lanes";
+import { labStepFields } from "./tables/validators";
 
 /**
  * The Concurrency Lab: the same jobs at the same moment through a plain check and through the gate, on a throw-away

@@ -1,7 +1,7 @@
 import { v } from "convex/values";
 import { internal } from "./_generated/api";
 import { internalMutation } from "./_generated/server";
-import { Removal, removeEngineRoomRun, removeLabRun, removeWarmUp } from "./labRemoval";
+import { Removal, removeEngineRoomRun, removeLabRun, removeWarmUp } from "./model/labs/removal";
 import { oldestDue } from "./model/labs/purge";
 
 /** Which runs of the labs are removed: those that nobody looks back at any more. And the account of past warm-ups. */

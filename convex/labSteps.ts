@@ -5,9 +5,9 @@ import { assert, must } from "../lib/shared/assert";
 import { internal } from "./_generated/api";
 import type { Doc } from "./_generated/dataModel";
 import { internalMutation, type MutationCtx } from "./_generated/server";
-import { admitJob } from "./admission";
-import { chargeJob, settleJob } from "./jobEvents";
-import { loadLane, readBooks, writeStep } from "./labRows";
+import { admitJob } from "./model/gate/admission";
+import { chargeJob, settleJob } from "./model/gate/jobEvents";
+import { loadLane, readBooks, writeStep } from "./model/labs/lanes";
 
 /**
  * The lanes of a Concurrency Lab run. A plain one reads the total, runs its steps and counts at the end; it touches

@@ -12,11 +12,11 @@ import { parseRefreshLease } from "../lib/gate/refresh-lease";
 import { must } from "../lib/shared/assert";
 import { internal } from "./_generated/api";
 import { internalMutation } from "./_generated/server";
-import { learnAnchor } from "./cycleAnchor";
-import { accountAction } from "./functions";
-import { internalAction } from "./patience";
-import { findFixedLimit, findLimit } from "./rows";
-import { limitUnitsValidator } from "./validators";
+import { learnAnchor } from "./model/ledger/cycleAnchor";
+import { accountAction } from "./lib/functions";
+import { internalAction } from "./lib/conflictRetry";
+import { findFixedLimit, findLimit } from "./lib/lookups";
+import { limitUnitsValidator } from "./tables/validators";
 import {
   type Refreshed,
   refreshIfDue,
@@ -58,7 +58,10 @@ export const refreshNow = accountAction({
   handler: async (ctx): Promise<Refreshed | { kind: "too_soon" }> => {
     const { accountId } = ctx;
     const act = "read_limit" as const;
-    const mayAsk: boolean = await ctx.runMutation(internal.providerAsks.take, { who: accountId, act });
+    const mayAsk: boolean = await ctx.runMutation(internal.model.providers.throttle.take, {
+      who: accountId,
+      act,
+    });
     return mayAsk ? await refreshLimit(ctx, accountId) : { kind: "too_soon" };
   },
 });

@@ -2,11 +2,11 @@ import { stream } from "convex-helpers/server/stream";
 import { v } from "convex/values";
 import { checkLinkFields } from "../lib/ledger/link-fields";
 import { HOUR_MS } from "../lib/shared/durations";
-import { accountMutation, accountQuery, refuse, serverQuery } from "./functions";
-import { livePage } from "./livePage";
+import { accountMutation, accountQuery, refuse, serverQuery } from "./lib/functions";
+import { livePage } from "./lib/pagination";
 import schema from "./schema";
-import { billedUnitsOf, findLinkByCode, shortLinks } from "./linkRows";
-import { notFoundValidator } from "./validators";
+import { billedUnitsOf, findLinkByCode, shortLinks } from "./model/links/counters";
+import { notFoundValidator } from "./tables/validators";
 import {
   linkValidator,
   type LinkView,

@@ -4,8 +4,8 @@ import { internal } from "./_generated/api";
 import type { Id } from "./_generated/dataModel";
 import type { ActionCtx } from "./_generated/server";
 import { auditBudgets, type Audited, auditedValidator } from "./model/gate/budgetAudit";
-import { noteRun } from "./auditLog";
-import { operatorAction } from "./functions";
+import { noteRun } from "./model/operations/auditLog";
+import { operatorAction } from "./lib/functions";
 import {
   reconcile as reconcileMeters,
   reconcileOne,
@@ -14,7 +14,7 @@ import {
 } from "./model/ledger/reconcileRun";
 import { report as reportTotals, type ReportCounts, reportOne } from "./model/ledger/reportRun";
 import { sweep as sweepLeases, type SweepCounts } from "./model/gate/sweep";
-import { notFoundValidator } from "./validators";
+import { notFoundValidator } from "./tables/validators";
 
 /** The periodic workers on demand: for an operator, and for the supervisor before it lets admissions in. */
 

@@ -2,12 +2,12 @@ import { v } from "convex/values";
 
 import { SETTLE_NOTE_LENGTH_MAX } from "../lib/gate/overdue";
 import { settledFact } from "../lib/inbox/facts";
-import { recordAct } from "./auditLog";
-import { customerState, settleFacts } from "./customers";
-import { writeEffects } from "./effects";
-import { operatorMutation, refuse } from "./functions";
-import { findSurvivor } from "./rows";
-import { notFoundValidator } from "./validators";
+import { recordAct } from "./model/operations/auditLog";
+import { customerState, settleFacts } from "./model/inbox/customerState";
+import { writeEffects } from "./model/inbox/effects";
+import { operatorMutation, refuse } from "./lib/functions";
+import { findSurvivor } from "./lib/lookups";
+import { notFoundValidator } from "./tables/validators";
 
 /** What an operator knows of an invoice and no event tells. */
 

@@ -3,7 +3,7 @@ import { type Infer, v } from "convex/values";
 import { SECOND_MS } from "../lib/shared/durations";
 import { internal } from "./_generated/api";
 import { internalQuery } from "./_generated/server";
-import { accountAction } from "./functions";
+import { accountAction } from "./lib/functions";
 import { reconcileOne } from "./model/ledger/reconcileRun";
 import { reportOne } from "./model/ledger/reportRun";
 
@@ -37,7 +37,7 @@ export const check = accountAction({
       return { kind: "too_soon", readAtMs };
     // Calls that come at the same moment all find the same last reading.
     const asking = { who: accountId, act: "check_meters" as const };
-    const mayAsk: boolean = await ctx.runMutation(internal.providerAsks.take, asking);
+    const mayAsk: boolean = await ctx.runMutation(internal.model.providers.throttle.take, asking);
     if (!mayAsk) return { kind: "too_soon", readAtMs: readAtMs ?? Date.now() };
     // What is due anyway is no difference that somebody has to hear of.
     await reportOne(ctx, accountId);

@@ -1,6 +1,6 @@
 import { v } from "convex/values";
-import { internalAction } from "./patience";
-import { beginRun, lastStartedAtMs } from "./runs";
+import { internalAction } from "./lib/conflictRetry";
+import { beginRun, lastStartedAtMs } from "./lib/runs";
 import { NAME, placeValidator, BEGINNING, insist, drive } from "./model/ledger/reconcileRun";
 
 /**

@@ -4,13 +4,13 @@ import { checkReminder, isSameRequest, judgeCancel, roomFor } from "../lib/inbox
 import { assert, must } from "../lib/shared/assert";
 import { internal } from "./_generated/api";
 import { internalMutation } from "./_generated/server";
-import { creditsOfPeriod, insertCredit } from "./creditRows";
-import { settleFacts } from "./customers";
-import { accountMutation, accountQuery, refuse } from "./functions";
-import { internalAction } from "./patience";
-import { nextCursor } from "./rows";
-import { withRun } from "./runs";
-import { notFoundValidator } from "./validators";
+import { creditsOfPeriod, insertCredit } from "./model/accounts/credits";
+import { settleFacts } from "./model/inbox/customerState";
+import { accountMutation, accountQuery, refuse } from "./lib/functions";
+import { internalAction } from "./lib/conflictRetry";
+import { nextCursor } from "./lib/lookups";
+import { withRun } from "./lib/runs";
+import { notFoundValidator } from "./tables/validators";
 import {
   statusValidator,
   reminderValidator,

@@ -1,7 +1,7 @@
 import { v } from "convex/values";
 import { internal } from "./_generated/api";
-import { accountAction } from "./functions";
-import { internalAction } from "./patience";
+import { accountAction } from "./lib/functions";
+import { internalAction } from "./lib/conflictRetry";
 import { report, reportOne, sendDue } from "./model/ledger/reportRun";
 
 /**
@@ -14,7 +14,7 @@ export const run = internalAction({
   args: {},
   returns: v.null(),
   handler: async (ctx) => {
-    await ctx.runMutation(internal.flushes.planFlushes, {});
+    await ctx.runMutation(internal.model.ledger.flushes.planFlushes, {});
     await report(ctx);
     return null;
   },
@@ -40,7 +40,7 @@ export const sendOwn = accountAction({
   returns: v.null(),
   handler: async (ctx) => {
     const asking = { who: ctx.accountId, act: "send_meters" as const };
-    const mayAsk: boolean = await ctx.runMutation(internal.providerAsks.take, asking);
+    const mayAsk: boolean = await ctx.runMutation(internal.model.providers.throttle.take, asking);
     if (mayAsk) await reportOne(ctx, ctx.accountId);
     return null;
   },

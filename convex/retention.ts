@@ -1,7 +1,7 @@
 import { v } from "convex/values";
 import { internalMutation } from "./_generated/server";
-import { internalAction } from "./patience";
-import { withRun } from "./runs";
+import { internalAction } from "./lib/conflictRetry";
+import { withRun } from "./lib/runs";
 import { ROWS_AT_ONCE, sweepValidator, removeAll, oldRows } from "./model/operations/retention";
 
 /**

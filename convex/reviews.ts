@@ -1,9 +1,9 @@
 import { v } from "convex/values";
 import { checkUnits } from "../lib/shared/units";
-import { recordAct } from "./auditLog";
-import { operatorMutation, operatorQuery, refuse } from "./functions";
-import { nextCursor } from "./rows";
-import { notFoundValidator, reviewStatusValidator } from "./validators";
+import { recordAct } from "./model/operations/auditLog";
+import { operatorMutation, operatorQuery, refuse } from "./lib/functions";
+import { nextCursor } from "./lib/lookups";
+import { notFoundValidator, reviewStatusValidator } from "./tables/validators";
 import { reviewValidator, viewReview } from "./model/operations/reviews";
 import { decisionValidator, decideOther, decideLate } from "./model/ledger/reviewDecisions";
 

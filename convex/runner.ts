@@ -6,10 +6,10 @@ import { must } from "../lib/shared/assert";
 import { internal } from "./_generated/api";
 import type { Doc } from "./_generated/dataModel";
 import { internalMutation, type MutationCtx } from "./_generated/server";
-import { accountMutation } from "./functions";
-import { chargeJob, expireNow, settleJob } from "./jobEvents";
-import { findOwnJob } from "./rows";
-import { jobViewValidator, notFoundValidator, notRunningValidator } from "./validators";
+import { accountMutation } from "./lib/functions";
+import { chargeJob, expireNow, settleJob } from "./model/gate/jobEvents";
+import { findOwnJob } from "./lib/lookups";
+import { jobViewValidator, notFoundValidator, notRunningValidator } from "./tables/validators";
 
 /**
  * The step runner: one scheduled mutation a step, each of which charges and schedules the next. It is a worker like

@@ -1,8 +1,8 @@
 import { defineSchema } from "convex/server";
 
-import { gateTables } from "./gateTables";
-import { inboxTables } from "./inboxTables";
-import { ledgerTables } from "./ledgerTables";
-import { operationTables } from "./operationTables";
+import { gateTables } from "./tables/gate";
+import { inboxTables } from "./tables/inbox";
+import { ledgerTables } from "./tables/ledger";
+import { operationTables } from "./tables/operations";
 
 export default defineSchema({ ...gateTables, ...ledgerTables, ...inboxTables, ...operationTables });

@@ -5,12 +5,12 @@ import { JOBS_PER_MINUTE_DEFAULT } from "../lib/gate/rate";
 import { cycleAt } from "../lib/ledger/cycle";
 import { internal } from "./_generated/api";
 import type { Doc, Id } from "./_generated/dataModel";
-import { accountsNamed } from "./exactIds";
-import { operatorAction, operatorQuery } from "./functions";
-import { livePage } from "./livePage";
-import { accountSourceValidator, anchorSourceValidator } from "./inboxValidators";
+import { accountsNamed } from "./model/operations/idSearch";
+import { operatorAction, operatorQuery } from "./lib/functions";
+import { livePage } from "./lib/pagination";
+import { accountSourceValidator, anchorSourceValidator } from "./tables/inboxValidators";
 import { refreshLimit } from "./model/gate/limitRefresh";
-import { findAccount, findBilling, findLimit, hasPart, runningJobs } from "./rows";
+import { findAccount, findBilling, findLimit, hasPart, runningJobs } from "./lib/lookups";
 import schema from "./schema";
 import {
   afterArgs,
@@ -18,7 +18,7 @@ import {
   limitUnitsValidator,
   notFoundValidator,
   providerValidator,
-} from "./validators";
+} from "./tables/validators";
 import { isWanted, namesOf, summaryOf } from "./model/accounts/summaries";
 
 /** Accounts as the operators' screens show them: who, which plan, how much of it is used, and what stands in the way. */

@@ -1,7 +1,7 @@
 import { v } from "convex/values";
-import { entryViewValidator } from "./entryRows";
-import { accountQuery, operatorQuery } from "./functions";
-import { findAccount } from "./rows";
+import { entryViewValidator } from "./model/ledger/entryViews";
+import { accountQuery, operatorQuery } from "./lib/functions";
+import { findAccount } from "./lib/lookups";
 import { firstCycleOf, filterArgs, readPage } from "./model/ledger/entrySearch";
 
 /** The ledger as its screen shows it: the newest row first, which `entries.list` of the API does not have. */

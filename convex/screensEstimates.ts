@@ -2,8 +2,8 @@ import { v } from "convex/values";
 
 import { ESTIMATE_SPAN_MS } from "../lib/gate/estimates";
 import { must } from "../lib/shared/assert";
-import { accountQuery } from "./functions";
-import { findJobsThatTellCost } from "./rows";
+import { accountQuery } from "./lib/functions";
+import { findJobsThatTellCost } from "./lib/lookups";
 
 /** Jobs one by one beside the estimates of their kinds, for a chart. */
 

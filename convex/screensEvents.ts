@@ -3,8 +3,8 @@ import { type Infer, v } from "convex/values";
 
 import type { Doc } from "./_generated/dataModel";
 import type { QueryCtx } from "./_generated/server";
-import { accountQuery } from "./functions";
-import { livePage } from "./livePage";
+import { accountQuery } from "./lib/functions";
+import { livePage } from "./lib/pagination";
 import {
   CUSTOMER,
   detailValidator,
@@ -14,8 +14,8 @@ import {
   viewDetail,
   viewEvent,
 } from "./model/inbox/eventViews";
-import { eventStatusValidator } from "./inboxValidators";
-import { hasPart } from "./rows";
+import { eventStatusValidator } from "./tables/inboxValidators";
+import { hasPart } from "./lib/lookups";
 import schema from "./schema";
 
 /** The billing events of a customer as their screens show them. Replay is `inboxEvents.replay`. */

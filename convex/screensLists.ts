@@ -2,11 +2,11 @@ import { v } from "convex/values";
 
 import { viewJob } from "../lib/gate/job-view";
 import { shortUrl } from "../lib/ledger/code";
-import { accountQuery } from "./functions";
-import { shortLinks } from "./linkRows";
+import { accountQuery } from "./lib/functions";
+import { shortLinks } from "./model/links/counters";
 import { linkValidator, type LinkView, view as viewLink } from "./model/links/links";
-import { hasPart } from "./rows";
-import { jobViewValidator } from "./validators";
+import { hasPart } from "./lib/lookups";
+import { jobViewValidator } from "./tables/validators";
 
 /** Searches of the screens. The lists without a search are those of the API. */
 

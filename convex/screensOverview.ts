@@ -1,7 +1,7 @@
 import { v } from "convex/values";
 
 import type { QueryCtx } from "./_generated/server";
-import { operatorQuery } from "./functions";
+import { operatorQuery } from "./lib/functions";
 
 /** What waits for somebody, as numbers for the operators' first screen. */
 

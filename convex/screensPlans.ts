@@ -1,7 +1,7 @@
 import { v } from "convex/values";
 
-import { allowances } from "./allowances";
-import { accountQuery } from "./functions";
+import { allowances } from "./model/accounts/allowances";
+import { accountQuery } from "./lib/functions";
 
 /** What the plans of this deployment are worth, for the screen that offers them. */
 

@@ -3,12 +3,12 @@ import { v } from "convex/values";
 
 import { isTrouble } from "../lib/ledger/standing";
 import type { Doc, Id } from "./_generated/dataModel";
-import { accountsNamed } from "./exactIds";
-import { operatorQuery } from "./functions";
-import { livePage } from "./livePage";
-import { type MeterStanding, meterStandingValidator, metersOf } from "./meterStandings";
-import { hasPart } from "./rows";
-import { findRun } from "./runs";
+import { accountsNamed } from "./model/operations/idSearch";
+import { operatorQuery } from "./lib/functions";
+import { livePage } from "./lib/pagination";
+import { type MeterStanding, meterStandingValidator, metersOf } from "./model/ledger/meterStatus";
+import { hasPart } from "./lib/lookups";
+import { findRun } from "./lib/runs";
 import schema from "./schema";
 
 /** Reconciliation as its screen shows it: accounts with their meters, and the runs. */

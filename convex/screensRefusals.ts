@@ -3,11 +3,11 @@ import { type Infer, v } from "convex/values";
 
 import type { Id } from "./_generated/dataModel";
 import type { QueryCtx } from "./_generated/server";
-import { accountQuery, operatorQuery } from "./functions";
-import { livePage } from "./livePage";
+import { accountQuery, operatorQuery } from "./lib/functions";
+import { livePage } from "./lib/pagination";
 import schema from "./schema";
-import { findAccount } from "./rows";
-import { refusalValidator } from "./validators";
+import { findAccount } from "./lib/lookups";
+import { refusalValidator } from "./tables/validators";
 
 /** Refused jobs, for the screen that shows them after the answer itself is gone. */
 

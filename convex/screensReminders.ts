@@ -2,10 +2,10 @@ import { stream } from "convex-helpers/server/stream";
 import { v } from "convex/values";
 
 import type { Doc } from "./_generated/dataModel";
-import { accountQuery } from "./functions";
-import { livePage } from "./livePage";
+import { accountQuery } from "./lib/functions";
+import { livePage } from "./lib/pagination";
 import { reminderValidator, statusValidator, viewReminder } from "./model/accounts/reminders";
-import { hasPart } from "./rows";
+import { hasPart } from "./lib/lookups";
 import schema from "./schema";
 
 /** Reminders as their screen shows them. */

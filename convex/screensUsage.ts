@@ -5,9 +5,9 @@ import { cycleAt } from "../lib/ledger/cycle";
 import { FEATURE_CLICKS } from "../lib/ledger/meter";
 import { lastSent } from "../lib/ledger/report-state";
 import { unitsByDay } from "../lib/ledger/units-by-day";
-import { accountQuery } from "./functions";
-import { findAgreement, ledgerSumOf, reportStateOf } from "./meterState";
-import { lastSentValidator, meterProofValidator, proofOf } from "./meterStandings";
+import { accountQuery } from "./lib/functions";
+import { findAgreement, ledgerSumOf, reportStateOf } from "./model/ledger/meterState";
+import { lastSentValidator, meterProofValidator, proofOf } from "./model/ledger/meterStatus";
 
 /** Usage over a cycle, for its chart, and the meters that it is billed by. */
 

@@ -1,8 +1,8 @@
 import { v } from "convex/values";
 import { OVERDUE_BLOCK_DAYS_MAX } from "../lib/gate/overdue";
 import { checkUnits } from "../lib/shared/units";
-import { recordAct } from "./auditLog";
-import { operatorMutation, operatorQuery, refuse } from "./functions";
+import { recordAct } from "./model/operations/auditLog";
+import { operatorMutation, operatorQuery, refuse } from "./lib/functions";
 import { findSettings } from "./model/operations/settings";
 
 /** What operators set for everybody. Until somebody does, nothing is blocked. */

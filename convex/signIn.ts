@@ -5,12 +5,12 @@ import { internal } from "./_generated/api";
 import type { Id } from "./_generated/dataModel";
 import { internalMutation } from "./_generated/server";
 import { insertAccount } from "./model/accounts/accounts";
-import { refuse, signedInAction, signedInQuery } from "./functions";
-import { kindeClient } from "./kinde";
+import { refuse, signedInAction, signedInQuery } from "./lib/functions";
+import { kindeClient } from "./model/providers/kinde";
 import { refreshLimit } from "./model/gate/limitRefresh";
-import { findAccountOfCustomer, findAccountOfUser } from "./rows";
-import { findSubject, tellTaken } from "./subjects";
-import { providerValidator } from "./validators";
+import { findAccountOfCustomer, findAccountOfUser } from "./lib/lookups";
+import { findSubject, tellTaken } from "./model/inbox/subjects";
+import { providerValidator } from "./tables/validators";
 
 /** Sign-in: whoever holds a valid token gets exactly one account, however many tabs ask at once. */
 
@@ -58,7 +58,7 @@ export const enter = signedInAction({
     if (known !== null && (known.isComplete || known.isDeleted)) return { accountId: known.accountId };
     // As long as the provider names no customer, each call would ask it again.
     const asking = { who: kindeUserId, act: "enter" as const };
-    const mayAsk: boolean = await ctx.runMutation(internal.providerAsks.take, asking);
+    const mayAsk: boolean = await ctx.runMutation(internal.model.providers.throttle.take, asking);
     if (!mayAsk) {
       if (known === null)
         refuse("no_account", "this sign-in has no account yet: too many calls are making it");

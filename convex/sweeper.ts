@@ -1,10 +1,10 @@
 import { v } from "convex/values";
 import { EXPIRE_BATCH_MAX } from "../lib/gate/expire";
 import { internalMutation, internalQuery } from "./_generated/server";
-import { expireJob } from "./jobEnds";
-import { internalAction } from "./patience";
+import { expireJob } from "./model/gate/jobEnds";
+import { internalAction } from "./lib/conflictRetry";
 import { openReview } from "./model/operations/reviews";
-import { nextCursor } from "./rows";
+import { nextCursor } from "./lib/lookups";
 import { sweep, jobsDue, jobsLeasedTooLong, shortenLease } from "./model/gate/sweep";
 
 /**

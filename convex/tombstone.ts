@@ -2,7 +2,7 @@ import { v } from "convex/values";
 import { must } from "../lib/shared/assert";
 import { internal } from "./_generated/api";
 import { internalMutation } from "./_generated/server";
-import { findLiveKeys } from "./rows";
+import { findLiveKeys } from "./lib/lookups";
 
 /**
  * A customer that was deleted, at the provider or by its own wish: nobody gets in any more, what the customer wrote is

@@ -7,15 +7,15 @@ import { internalMutation, type MutationCtx } from "./_generated/server";
 import { waitingAlerts } from "./model/alerts/queue";
 import { eventsDue } from "./model/inbox/worker";
 import { remindersDue } from "./model/accounts/reminders";
-import { isClosingSoon } from "./flushes";
-import { metersDue } from "./reports";
-import { findRun, noteIdleRun, save } from "./runs";
+import { isClosingSoon } from "./model/ledger/flushes";
+import { metersDue } from "./model/ledger/reports";
+import { findRun, noteIdleRun, save } from "./lib/runs";
 import { jobsDue, jobsLeasedTooLong } from "./model/gate/sweep";
 
 /**
  * Starts the workers that look for work every minute or more often, when there is some. On Convex's cloud each call of a
  * function counts, and a worker that looks for itself needs four to six; so one transaction looks for several, and notes
- * for those that have nothing to do that they ran. tests/convex/wake.test.ts has what a month comes to.
+ * for those that have nothing to do that they ran. tests/convex/operations/wake.test.ts has what a month comes to.
  */
 
 const WORKERS = {

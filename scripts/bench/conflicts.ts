@@ -88,7 +88,7 @@ function functionsWithOneShard(folder: string): string {
   symlinkSync(join(ROOT, "node_modules"), join(folder, "node_modules"));
   for (const [file, text] of [
     ["lib/ledger/shard.ts", "SHARDS = 64"],
-    ["convex/linkRows.ts", "LINK_SHARDS = 16"],
+    ["convex/model/links/counters.ts", "LINK_SHARDS = 16"],
   ] as const) {
     const source = readFileSync(join(folder, file), "utf8");
     if (source.split(text).length !== 2) throw new Error(`${file} does not have "${text}" once`);

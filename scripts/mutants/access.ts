@@ -6,7 +6,7 @@ const MERGE = ["convex/merge-accounts.test.ts"];
 export const ACCESS_RULES = mutantsOf("access", [
   [
     "scope-not-checked",
-    "convex/functions.ts",
+    "convex/lib/functions.ts",
     'if (!apiKey.scopes.includes(scope)) refuse("forbidden", `the API key lacks the scope ${scope}`);',
     "",
     "a key does what its scopes say",
@@ -14,7 +14,7 @@ export const ACCESS_RULES = mutantsOf("access", [
   ],
   [
     "revoked-key-lives",
-    "convex/functions.ts",
+    "convex/lib/functions.ts",
     "if (apiKey === null || apiKey.revokedAtMs !== null)",
     "if (apiKey === null)",
     "a revoked key is not known",
@@ -38,7 +38,7 @@ export const ACCESS_RULES = mutantsOf("access", [
   ],
   [
     "server-secret-not-checked",
-    "convex/functions.ts",
+    "convex/lib/functions.ts",
     'if (!matches.includes(true)) refuse("server_refused", "the server secret is not accepted");',
     "",
     "our server proves itself",
@@ -46,7 +46,7 @@ export const ACCESS_RULES = mutantsOf("access", [
   ],
   [
     "operator-key-not-compared",
-    "convex/functions.ts",
+    "convex/lib/functions.ts",
     'if (expected === "" || !equalInConstantTime(expected, keyHash))',
     'if (expected === "")',
     "an operator has the operator key",
@@ -54,7 +54,7 @@ export const ACCESS_RULES = mutantsOf("access", [
   ],
   [
     "empty-operator-key",
-    "convex/functions.ts",
+    "convex/lib/functions.ts",
     'if (expected === "" || !equalInConstantTime(expected, keyHash))',
     "if (!equalInConstantTime(expected, keyHash))",
     "where no operator key is set nobody has it",
@@ -62,7 +62,7 @@ export const ACCESS_RULES = mutantsOf("access", [
   ],
   [
     "anybody-operates",
-    "convex/functions.ts",
+    "convex/lib/functions.ts",
     'if (!signedIn.isOperator) refuse("forbidden", `the permission ${OPERATOR_PERMISSION} is needed`);',
     "",
     "an operator has the permission",
@@ -70,7 +70,7 @@ export const ACCESS_RULES = mutantsOf("access", [
   ],
   [
     "deleted-customer-gets-in",
-    "convex/functions.ts",
+    "convex/lib/functions.ts",
     'if (isDeleted) refuse("forbidden", "this customer was deleted");',
     "",
     "a deleted customer is let in nowhere",
@@ -78,7 +78,7 @@ export const ACCESS_RULES = mutantsOf("access", [
   ],
   [
     "job-of-others",
-    "convex/rows.ts",
+    "convex/lib/lookups.ts",
     "return job?.accountId === accountId ? job : null;",
     "return job;",
     "somebody else's job is not there",
@@ -118,7 +118,7 @@ export const ACCESS_RULES = mutantsOf("access", [
   ],
   [
     "merged-row-keeps-person",
-    "convex/mergeAccounts.ts",
+    "convex/model/accounts/merge.ts",
     "...ERASED,",
     "",
     "a merged row does not keep who the customer was past a deletion",
@@ -126,7 +126,7 @@ export const ACCESS_RULES = mutantsOf("access", [
   ],
   [
     "merge-forgets-person",
-    "convex/mergeAccounts.ts",
+    "convex/model/accounts/merge.ts",
     "...personOf(survivor, merged),",
     "",
     "who the customer is goes with a merge",
@@ -134,7 +134,7 @@ export const ACCESS_RULES = mutantsOf("access", [
   ],
   [
     "operator-acts-where-nobody-is",
-    "convex/rows.ts",
+    "convex/lib/lookups.ts",
     "return await survivorOf(ctx, await findAccount(ctx, accountId));",
     "return await findAccount(ctx, accountId);",
     "what an operator does to a merged account reaches the customer",
@@ -142,7 +142,7 @@ export const ACCESS_RULES = mutantsOf("access", [
   ],
   [
     "rate-lost-in-merge",
-    "convex/mergeAccounts.ts",
+    "convex/model/accounts/merge.ts",
     "await moveRate(ctx, merged, survivor._id);",
     "",
     "a rate that an operator set outlasts a merge",

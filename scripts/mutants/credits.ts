@@ -49,7 +49,7 @@ export const CREDIT_RULES = mutantsOf("inbox", [
   ],
   [
     "credit-line-twice",
-    "convex/creditRows.ts",
+    "convex/model/accounts/credits.ts",
     "assert(known === null,",
     "assert(row.entryKey !== null,",
     "a key of the credit ledger is written once",
@@ -209,7 +209,7 @@ export const CREDIT_RULES = mutantsOf("inbox", [
   ],
   [
     "body-left-behind",
-    "convex/retentionEvents.ts",
+    "convex/model/inbox/eventRetention.ts",
     "await ctx.db.delete(id);\n    room.text",
     "room.text",
     "the body of an event goes with it",
@@ -217,7 +217,7 @@ export const CREDIT_RULES = mutantsOf("inbox", [
   ],
   [
     "newest-match-forgotten",
-    "convex/reconcile.ts",
+    "convex/model/ledger/reconcile.ts",
     'if (isNew && previous?.verdict === "match")',
     "if (isNew && previous !== null)",
     "evidence of a difference is kept for ever",

@@ -86,7 +86,7 @@ export const GATE = mutantsOf("gate", [
   ],
   [
     "retry-key-not-remembered",
-    "convex/admission.ts",
+    "convex/model/gate/admission.ts",
     "  if (existing !== null) {",
     "  if (existing !== null && nowMs < 0) {",
     "a key that named a job names it for good",
@@ -102,7 +102,7 @@ export const GATE = mutantsOf("gate", [
   ],
   [
     "budget-not-saved",
-    "convex/admission.ts",
+    "convex/model/gate/admission.ts",
     "await saveBudget(ctx, accountId, cycle.name, rows.stored, budget);",
     "",
     "budget and job are written together",
@@ -110,7 +110,7 @@ export const GATE = mutantsOf("gate", [
   ],
   [
     "batch-forgets-its-own",
-    "convex/admission.ts",
+    "convex/model/gate/admission.ts",
     "const budget = unsaved?.budget ?? stored ?? NOTHING_YET;",
     "const budget = stored ?? NOTHING_YET;",
     "an admission of a batch counts those before it",
@@ -118,7 +118,7 @@ export const GATE = mutantsOf("gate", [
   ],
   [
     "batch-not-written",
-    "convex/gateCalls.ts",
+    "convex/model/gate/calls.ts",
     "  await closeDesk(desk);",
     "",
     "what a batch has let in is held",
@@ -126,7 +126,7 @@ export const GATE = mutantsOf("gate", [
   ],
   [
     "batch-keeps-old-rows",
-    "convex/admission.ts",
+    "convex/model/gate/admission.ts",
     "  desk.rows = null;\n}",
     "}",
     "a desk that goes on reads again what it has written",
@@ -158,7 +158,7 @@ export const GATE = mutantsOf("gate", [
   ],
   [
     "ended-leases-hold-on",
-    "convex/admission.ts",
+    "convex/model/gate/admission.ts",
     "if ((await expireLapsedJobs(ctx, accountId, nowMs)) > 0) desk.rows = null;",
     "",
     "an admission does not wait for the sweeper",

@@ -46,7 +46,7 @@ export const JOB_RULES = mutantsOf("gate", [
   ],
   [
     "settle-fence-not-checked",
-    "convex/jobEvents.ts",
+    "convex/model/gate/jobEvents.ts",
     "if (request.fence !== null && request.fence !== job.fence)",
     "if (request.fence === -1)",
     "an older worker cannot settle",
@@ -86,7 +86,7 @@ export const JOB_RULES = mutantsOf("gate", [
   ],
   [
     "capped-job-runs-on",
-    "convex/jobEvents.ts",
+    "convex/model/gate/jobEvents.ts",
     "if (cappedUnits === 0) {",
     "if (cappedUnits >= 0) {",
     "a job that passed its hold ends",
@@ -94,7 +94,7 @@ export const JOB_RULES = mutantsOf("gate", [
   ],
   [
     "excess-added-to-use",
-    "convex/jobEvents.ts",
+    "convex/model/gate/jobEvents.ts",
     "reportedUnits: patch.usedUnits, nowMs } as const;",
     "reportedUnits: patch.usedUnits + cappedUnits, nowMs } as const;",
     "what a step wanted beyond the hold is recorded once, however much it is",
@@ -150,7 +150,7 @@ export const JOB_RULES = mutantsOf("gate", [
   ],
   [
     "settled-twice",
-    "convex/jobEvents.ts",
+    "convex/model/gate/jobEvents.ts",
     'if (reaction !== "apply") return',
     "if (nowMs < 0) return",
     "a job is settled once",
@@ -206,7 +206,7 @@ export const JOB_RULES = mutantsOf("gate", [
   ],
   [
     "entry-not-booked",
-    "convex/jobEnds.ts",
+    "convex/model/gate/jobEnds.ts",
     "if (decision.entryUnits > 0) {",
     "if (decision.entryUnits > 1) {",
     "every unit that was used has an entry",
@@ -246,7 +246,7 @@ export const JOB_RULES = mutantsOf("gate", [
   ],
   [
     "start-waits-for-all-cycles",
-    "convex/budgetCheck.ts",
+    "convex/model/gate/budgetCheck.ts",
     'let from = which === "open" ? null : "";',
     'let from: string | null = which === "open" ? "2000-01" : "";',
     "a start does not wait longer with each month",
@@ -270,7 +270,7 @@ export const JOB_RULES = mutantsOf("gate", [
   ],
   [
     "waits-for-itself",
-    "convex/refusalRows.ts",
+    "convex/model/gate/refusals.ts",
     ".filter(({ _id: id }) => id !== askingJobId)",
     "",
     "a job that asks for more is not told to wait for its own lease",

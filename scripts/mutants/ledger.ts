@@ -9,7 +9,7 @@ const MERGE = ["convex/merge-accounts.test.ts"];
 export const LEDGER = mutantsOf("ledger", [
   [
     "click-counted-twice",
-    "convex/ledger.ts",
+    "convex/model/ledger/ledger.ts",
     "if (!found.has(input.key) && !(await isBooked(ctx, input.key))) found.set",
     "if (!found.has(input.key)) found.set",
     "a key that is there adds nothing",
@@ -33,7 +33,7 @@ export const LEDGER = mutantsOf("ledger", [
   ],
   [
     "key-checked-after-write",
-    "convex/ledger.ts",
+    "convex/model/ledger/ledger.ts",
     [
       "  if (await isBooked(ctx, input.key)) return false;",
       "  const shard = chooseShard(Math.random());",
@@ -49,7 +49,7 @@ export const LEDGER = mutantsOf("ledger", [
   ],
   [
     "counter-not-written",
-    "convex/ledger.ts",
+    "convex/model/ledger/ledger.ts",
     "await addUnits(ctx, meter._id, shard, units);\n    await markMeter(ctx, meter._id, nowMs);",
     "await markMeter(ctx, meter._id, nowMs);",
     "entry and counter are written together",
@@ -57,7 +57,7 @@ export const LEDGER = mutantsOf("ledger", [
   ],
   [
     "mark-not-set",
-    "convex/ledger.ts",
+    "convex/model/ledger/ledger.ts",
     "await addUnits(ctx, meter._id, shard, units);\n    await markMeter(ctx, meter._id, nowMs);",
     "await addUnits(ctx, meter._id, shard, units);",
     "what was booked leaves a mark",
@@ -65,7 +65,7 @@ export const LEDGER = mutantsOf("ledger", [
   ],
   [
     "later-mark-wins",
-    "convex/ledger.ts",
+    "convex/model/ledger/ledger.ts",
     "else if (dueAtMs < mark.dueAtMs)",
     "else",
     "of two due times of a mark the earlier one counts",
@@ -137,7 +137,7 @@ export const LEDGER = mutantsOf("ledger", [
   ],
   [
     "settled-row-moves",
-    "convex/entryMoves.ts",
+    "convex/model/ledger/entryMoves.ts",
     "if (settlesClosedMeter(entry.key, entry.origin)) continue;",
     "",
     "what settled a closed meter stays in it",
@@ -145,7 +145,7 @@ export const LEDGER = mutantsOf("ledger", [
   ],
   [
     "used-account-merged-away",
-    "convex/mergeAccounts.ts",
+    "convex/model/accounts/merge.ts",
     "if (meter === null && job === null) return byUser;",
     "if (meter === null || job === null) return byUser;",
     "of two accounts of one customer the one whose meters the provider has stays",
@@ -153,7 +153,7 @@ export const LEDGER = mutantsOf("ledger", [
   ],
   [
     "merged-usage-unbilled",
-    "convex/subjects.ts",
+    "convex/model/inbox/subjects.ts",
     "await rebookFrom(ctx, survivor.kindeUserId === null ? merged : survivor, 0);",
     "",
     "what was used before the customer was known is billed under the plan",
@@ -161,7 +161,7 @@ export const LEDGER = mutantsOf("ledger", [
   ],
   [
     "merged-usage-left-behind",
-    "convex/entryMoves.ts",
+    "convex/model/ledger/entryMoves.ts",
     "if (corrected.accountId !== accountId) firsts.set(corrected._id, corrected);",
     "",
     "what came with a merge moves when an agreement is learnt later",
@@ -169,7 +169,7 @@ export const LEDGER = mutantsOf("ledger", [
   ],
   [
     "two-customers-merged",
-    "convex/mergeAccounts.ts",
+    "convex/model/accounts/merge.ts",
     "return byUser.customerId === null ? byCustomer : null;",
     "return byCustomer;",
     "two customers who are both billed stay two accounts",
@@ -177,7 +177,7 @@ export const LEDGER = mutantsOf("ledger", [
   ],
   [
     "merged-credits-left-behind",
-    "convex/mergeAccounts.ts",
+    "convex/model/accounts/merge.ts",
     "await moveCredits(ctx, merged, survivor._id);",
     "",
     "the credit of a reminder goes with it to the account that stays",
@@ -185,7 +185,7 @@ export const LEDGER = mutantsOf("ledger", [
   ],
   [
     "deletion-lost-in-merge",
-    "convex/mergeAccounts.ts",
+    "convex/model/accounts/merge.ts",
     "await buryAccount(ctx, survivor, deletedAtMs);",
     "await ctx.db.patch(survivor._id, { deletedAtMs });",
     "a deletion covers what came from the other account",
@@ -265,7 +265,7 @@ export const LEDGER = mutantsOf("ledger", [
   ],
   [
     "reopened-meter-unmarked",
-    "convex/ledger.ts",
+    "convex/model/ledger/ledger.ts",
     "if (isOfIt) await markMeter(ctx, meter._id, nowMs);",
     "",
     "a meter that is open again is sent without waiting for a click",
@@ -297,7 +297,7 @@ export const LEDGER = mutantsOf("ledger", [
   ],
   [
     "anchor-frozen-without-agreement",
-    "convex/ledger.ts",
+    "convex/model/ledger/ledger.ts",
     "if (agreementId !== null) await freezeAnchor(ctx, account, Date.now());",
     "await freezeAnchor(ctx, account, Date.now());",
     "usage under no agreement does not keep the provider's cycles from being learnt",
@@ -305,7 +305,7 @@ export const LEDGER = mutantsOf("ledger", [
   ],
   [
     "counted-before-the-cycles-are-known",
-    "convex/ledger.ts",
+    "convex/model/ledger/ledger.ts",
     'account.source === "lab" || isAnchorOpen(account)',
     'account.source === "lab"',
     "nothing is sent by a start of the cycles that only an event has told",
@@ -313,7 +313,7 @@ export const LEDGER = mutantsOf("ledger", [
   ],
   [
     "waits-for-the-cycles-for-ever",
-    "convex/cycleAnchor.ts",
+    "convex/model/ledger/cycleAnchor.ts",
     "if (isAnchorOpen(account) && !isAnchorOpen(known)) {",
     "if (account === known) {",
     "usage that waited for the start of the cycles is moved to its meter",
@@ -321,7 +321,7 @@ export const LEDGER = mutantsOf("ledger", [
   ],
   [
     "subscription-not-read",
-    "convex/effects.ts",
+    "convex/model/inbox/effects.ts",
     "await readSubscription(ctx, account);",
     "",
     "the provider's start of the cycles is read before usage freezes it",
@@ -337,7 +337,7 @@ export const LEDGER = mutantsOf("ledger", [
   ],
   [
     "old-proof-forgotten",
-    "convex/reconcile.ts",
+    "convex/model/ledger/reconcile.ts",
     "if (isSeenClosed && staysProven(last, next))",
     "if (isSeenClosed && last.ledgerUnits < 0 && staysProven(last, next))",
     "what was proven after a cycle had closed is not undone by a list that reaches back less far",

@@ -151,7 +151,7 @@ export const LIMIT_RULES = mutantsOf("gate", [
   ],
   [
     "customer-drives-provider",
-    "convex/providerAsks.ts",
+    "convex/model/providers/throttle.ts",
     'if (decision.kind === "closed") return false;',
     'if (decision.kind === "closed") return true;',
     "one customer cannot use up what the provider answers to all",
@@ -215,7 +215,7 @@ export const LIMIT_RULES = mutantsOf("gate", [
   ],
   [
     "lost-conflict-not-repeated",
-    "convex/patience.ts",
+    "convex/lib/conflictRetry.ts",
     "retryConflicts(() => ctx.runMutation(mutation, ...args), isLostConflict, {",
     "retryConflicts(() => ctx.runMutation(mutation, ...args), () => false, {",
     "a transaction of an action that lost every conflict is tried again",
@@ -223,8 +223,8 @@ export const LIMIT_RULES = mutantsOf("gate", [
   ],
   [
     "customer-without-patience",
-    "convex/functions.ts",
-    "ctx: { accountId: known.accountId, ...withPatience(ctx) }",
+    "convex/lib/functions.ts",
+    "ctx: { accountId: known.accountId, ...withConflictRetry(ctx) }",
     "ctx: { accountId: known.accountId }",
     "what a customer does is tried again as what a worker does",
     ["convex/lost-conflicts.test.ts"],

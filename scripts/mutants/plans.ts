@@ -35,7 +35,7 @@ export const PLAN_RULES = mutantsOf("inbox", [
   ],
   [
     "deletion-stopped-by-facts",
-    "convex/customers.ts",
+    "convex/model/inbox/customerState.ts",
     "if (account === null || !isAboutUser) return",
     "if (account === null || isAboutUser) return",
     "no number of rows keeps a customer from being deleted",
@@ -211,7 +211,7 @@ export const PLAN_RULES = mutantsOf("inbox", [
   ],
   [
     "long-history-last-month-only",
-    "convex/paymentRows.ts",
+    "convex/model/inbox/payments.ts",
     "row = await newestBefore(nsOfMs(cycleAt(null, msOfNs(row.atNs)).startMs));",
     "row = null;",
     "of a long history each month that was paid for asks for its credits",
@@ -219,7 +219,7 @@ export const PLAN_RULES = mutantsOf("inbox", [
   ],
   [
     "long-history-without-incoming",
-    "convex/paymentRows.ts",
+    "convex/model/inbox/payments.ts",
     "paidUntilNs(incoming === null ? answers : [...answers, incoming])",
     "paidUntilNs(answers)",
     "of a long history the first notice after the payment that comes in is found",
@@ -227,7 +227,7 @@ export const PLAN_RULES = mutantsOf("inbox", [
   ],
   [
     "long-history-newest-notice",
-    "convex/paymentRows.ts",
+    "convex/model/inbox/payments.ts",
     '[...answers, unanswered, await newest("overdue"), copy]',
     "[...answers, unanswered, copy]",
     "of a long history an operator's word ends the newest notice, too",
@@ -235,7 +235,7 @@ export const PLAN_RULES = mutantsOf("inbox", [
   ],
   [
     "long-history-copy-stored",
-    "convex/paymentRows.ts",
+    "convex/model/inbox/payments.ts",
     '[...answers, unanswered, await newest("overdue"), copy]',
     '[...answers, unanswered, await newest("overdue")]',
     "a payment of a long history is stored once, however often it is applied",
@@ -251,7 +251,7 @@ export const PLAN_RULES = mutantsOf("inbox", [
   ],
   [
     "name-not-learnt",
-    "convex/kinde.ts",
+    "convex/model/providers/kinde.ts",
     "name: found.name,",
     "",
     "a customer who is learnt late keeps the name that the provider has",

@@ -57,7 +57,7 @@ export const RECONCILER = mutantsOf("ledger", [
   ],
   [
     "repair-without-claim",
-    "convex/reconcile.ts",
+    "convex/model/ledger/reconcile.ts",
     "if (state.version !== version || state.pending !== null || isClosed !== wasClosed)",
     "if (isClosed !== wasClosed)",
     "what was read while somebody sent is read again",
@@ -65,7 +65,7 @@ export const RECONCILER = mutantsOf("ledger", [
   ],
   [
     "evidence-not-kept",
-    "convex/reconcile.ts",
+    "convex/model/ledger/reconcile.ts",
     "  if (isNew) {\n",
     '  if (isNew && end.status === "error") {\n',
     "what a reconciliation found is kept",
@@ -73,7 +73,7 @@ export const RECONCILER = mutantsOf("ledger", [
   ],
   [
     "evidence-again-and-again",
-    "convex/reconcile.ts",
+    "convex/model/ledger/reconcile.ts",
     "const isNew = !isRepeat(last, next);",
     "const isNew = previous !== next;",
     "the same numbers again are no news",
@@ -81,7 +81,7 @@ export const RECONCILER = mutantsOf("ledger", [
   ],
   [
     "drift-review-missing",
-    "convex/reconcile.ts",
+    "convex/model/ledger/reconcile.ts",
     'if (end.status === "needs_review") await reviewDrift(ctx, meter, facts, isNew, nowMs);',
     "",
     "a closed meter that differs opens a review",
@@ -89,7 +89,7 @@ export const RECONCILER = mutantsOf("ledger", [
   ],
   [
     "drift-behind-a-signature",
-    "convex/meterReviews.ts",
+    "convex/model/ledger/meterReviews.ts",
     "signed?.ledgerUnits === ledgerUnits && providerUnits === (sentUnits ?? 0)",
     "signed?.ledgerUnits === ledgerUnits",
     "who accepts late usage has signed the total that was sent, and no other",
@@ -97,7 +97,7 @@ export const RECONCILER = mutantsOf("ledger", [
   ],
   [
     "drift-behind-late-usage",
-    "convex/meterReviews.ts",
+    "convex/model/ledger/meterReviews.ts",
     "late !== null && [late.sentUnits, late.maybeSentUnits].includes(providerUnits)",
     "late !== null",
     "late usage tells of what was sent, and no other total of the meter",
@@ -105,7 +105,7 @@ export const RECONCILER = mutantsOf("ledger", [
   ],
   [
     "counter-not-rebuilt",
-    "convex/shardCheck.ts",
+    "convex/model/ledger/shardCheck.ts",
     "else await ctx.db.patch(counter._id, { units });",
     "",
     "a counter that differs from its rows is rebuilt",
@@ -113,7 +113,7 @@ export const RECONCILER = mutantsOf("ledger", [
   ],
   [
     "older-entries-added-again",
-    "convex/entrySums.ts",
+    "convex/model/ledger/entrySums.ts",
     "const afterTime = sum?.untilCreationTime ?? 0;",
     "const afterTime = sum === null ? 0 : 1;",
     "what is in the sum of a long counter is not added to it again",
@@ -121,7 +121,7 @@ export const RECONCILER = mutantsOf("ledger", [
   ],
   [
     "counter-in-one-go",
-    "convex/entrySums.ts",
+    "convex/model/ledger/entrySums.ts",
     "while (!watch.isTimeUp()) {",
     "while (watch !== null) {",
     "a run is handed on inside a counter that is too long for it",
@@ -129,7 +129,7 @@ export const RECONCILER = mutantsOf("ledger", [
   ],
   [
     "page-in-one-go",
-    "convex/shardCheck.ts",
+    "convex/model/ledger/shardCheck.ts",
     "while (shard !== null && !watch.isTimeUp()) {",
     "while (shard !== null) {",
     "a run is handed on inside a page of accounts",
@@ -137,7 +137,7 @@ export const RECONCILER = mutantsOf("ledger", [
   ],
   [
     "half-the-shards",
-    "convex/meterState.ts",
+    "convex/model/ledger/meterState.ts",
     ".take(SHARDS + 1);",
     ".take(SHARDS / 2);",
     "a total is the sum of all counters",
@@ -193,7 +193,7 @@ export const RECONCILER = mutantsOf("ledger", [
   ],
   [
     "reading-confirms-nothing",
-    "convex/reconcile.ts",
+    "convex/model/ledger/reconcile.ts",
     "const kept = stored.pending === null ? told : stored;",
     "const kept = stored;",
     "a reading that shows what was sent without an answer confirms it",
@@ -201,7 +201,7 @@ export const RECONCILER = mutantsOf("ledger", [
   ],
   [
     "one-difference-two-reviews",
-    "convex/reconcile.ts",
+    "convex/model/ledger/reconcile.ts",
     'if (verdict === "closed_cycle_drift") {',
     'if (verdict === "unreadable") {',
     "what was never sent to a closed meter is late usage, and no second question",
@@ -209,7 +209,7 @@ export const RECONCILER = mutantsOf("ledger", [
   ],
   [
     "arrived-and-asked-about",
-    "convex/reconcile.ts",
+    "convex/model/ledger/reconcile.ts",
     'await withdraw(ctx, meter, "late_usage", "agrees", nowMs);',
     "",
     "nobody is asked about late usage that the closed meter has",
@@ -217,7 +217,7 @@ export const RECONCILER = mutantsOf("ledger", [
   ],
   [
     "read-total-not-taken-as-sent",
-    "convex/reconcile.ts",
+    "convex/model/ledger/reconcile.ts",
     "const told = isRightAtLast ? closedAs(state, ledgerUnits, nowMs) : state;",
     "const told = state;",
     "what a closed meter shows is what was sent to it",

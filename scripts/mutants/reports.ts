@@ -9,7 +9,7 @@ const LATE = ["ledger/late-usage.test.ts", "convex/reviews.test.ts"];
 export const REPORTS = mutantsOf("ledger", [
   [
     "mark-not-cleared",
-    "convex/reports.ts",
+    "convex/model/ledger/reports.ts",
     "await setMark(ctx, meterId, null);\n      await saveReportState(ctx, meterId, step.state);",
     "await saveReportState(ctx, meterId, step.state);",
     "a claim takes the mark",
@@ -17,7 +17,7 @@ export const REPORTS = mutantsOf("ledger", [
   ],
   [
     "dirty-mark-lost",
-    "convex/reports.ts",
+    "convex/model/ledger/reports.ts",
     "await setMark(ctx, meterId, await dueIfBehind(ctx, meterId, state, nowMs));",
     "await setMark(ctx, meterId, null);",
     "what is booked while a meter is read back is sent",
@@ -89,7 +89,7 @@ export const REPORTS = mutantsOf("ledger", [
   ],
   [
     "put-off-to-the-lease",
-    "convex/reports.ts",
+    "convex/model/ledger/reports.ts",
     "if (isMarked) await setMark(ctx, meter._id, nowMs);",
     "",
     "what was used during a write is due when the write is over",
@@ -185,7 +185,7 @@ export const REPORTS = mutantsOf("ledger", [
   ],
   [
     "straddler-forgotten",
-    "convex/reports.ts",
+    "convex/model/ledger/reports.ts",
     "if (isOver && step.straddled) {",
     "if (nowMs < 0) {",
     "a write that crossed the border is written over in the next cycle",
@@ -225,7 +225,7 @@ export const REPORTS = mutantsOf("ledger", [
   ],
   [
     "flushes-of-their-own",
-    "convex/flushes.ts",
+    "convex/model/ledger/flushes.ts",
     "const secondMs = Math.floor(atMs / SECOND_MS) * SECOND_MS;",
     "const secondMs = atMs;",
     "meters that close in one second share their flushes",
@@ -234,14 +234,14 @@ export const REPORTS = mutantsOf("ledger", [
   [
     "flush-not-planned",
     "convex/reporter.ts",
-    "await ctx.runMutation(internal.flushes.planFlushes, {});",
+    "await ctx.runMutation(internal.model.ledger.flushes.planFlushes, {});",
     "",
     "a meter that is about to close is sent every five seconds",
     AT_KINDE,
   ],
   [
     "below-zero-untold",
-    "convex/reports.ts",
+    "convex/model/ledger/reports.ts",
     "if (units >= 0n) return false;",
     "if (units >= -1_000n) return false;",
     "a meter below zero goes to a person",
@@ -249,7 +249,7 @@ export const REPORTS = mutantsOf("ledger", [
   ],
   [
     "below-zero-closed-failure",
-    "convex/reports.ts",
+    "convex/model/ledger/reports.ts",
     "if ((await closingOf(ctx, meter)) <= Date.now()) return false;",
     "",
     "a closed meter below zero is late usage and no failure",
@@ -281,7 +281,7 @@ export const REPORTS = mutantsOf("ledger", [
   ],
   [
     "review-outlives-its-cause",
-    "convex/reports.ts",
+    "convex/model/ledger/reports.ts",
     'await withdraw(ctx, meter, "late_usage", "matches", nowMs);',
     "",
     "nobody is asked about late usage that has left its meter",
@@ -289,7 +289,7 @@ export const REPORTS = mutantsOf("ledger", [
   ],
   [
     "review-outlives-the-reopening",
-    "convex/reports.ts",
+    "convex/model/ledger/reports.ts",
     'await withdraw(ctx, meter, "late_usage", "reopened", nowMs);\n      await setMark(ctx, meterId, null);',
     "await setMark(ctx, meterId, null);",
     "nobody is asked about late usage that is sent after all",
@@ -345,7 +345,7 @@ export const REPORTS = mutantsOf("ledger", [
   ],
   [
     "lost-write-forgotten-with-agreement",
-    "convex/reports.ts",
+    "convex/model/ledger/reports.ts",
     "isCycleOver ? withoutAttempt(state) : state",
     "withoutAttempt(state)",
     "a write without an answer is looked for when its agreement goes on after all",
@@ -353,7 +353,7 @@ export const REPORTS = mutantsOf("ledger", [
   ],
   [
     "next-cycle-written-without-agreement",
-    "convex/reports.ts",
+    "convex/model/ledger/reports.ts",
     "if (isCycleOver) await writeOverNext",
     "await writeOverNext",
     "an agreement that has ended has no meter in the next cycle",
@@ -361,7 +361,7 @@ export const REPORTS = mutantsOf("ledger", [
   ],
   [
     "token-for-each-call",
-    "convex/kinde.ts",
+    "convex/model/providers/kinde.ts",
     "  clients.set(ctx, client);\n",
     "",
     "the calls of one run share a token",
@@ -385,7 +385,7 @@ export const REPORTS = mutantsOf("ledger", [
   ],
   [
     "failures-that-are-over",
-    "convex/reports.ts",
+    "convex/model/ledger/reports.ts",
     "if (state.attempts === 0 && before.attempts >= REVIEW_AFTER_ATTEMPTS)",
     "if (state.attempts === 0 && before.attempts < 0)",
     "nobody has to decide on failures that are over",

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { ValidatorJson } from "../../lib/local-convex/values/validator.ts";
 import type { Kind } from "./world.ts";
 
-/** The builders of convex/functions.ts, by whom they let in. */
+/** The builders of convex/lib/functions.ts, by whom they let in. */
 export type Door = "account" | "operator" | "server" | "signedIn";
 
 export interface PublicFunction {
@@ -29,7 +29,7 @@ interface Registered {
   exportArgs(): string;
 }
 
-const modules = import.meta.glob<Record<string, unknown>>("../../convex/*.ts");
+const modules = import.meta.glob<Record<string, unknown>>(["../../convex/**/*.ts", "!**/_generated/**"]);
 const MADE_BY = /^export const (\w+) = (account|operator|server|signedIn)(?:Query|Mutation|Action)\(/gm;
 
 /** Every function of `convex/`, read from what is deployed. @throws Error for a public one of an unknown builder */

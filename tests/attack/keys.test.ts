@@ -22,7 +22,7 @@ describe("keys", () => {
     const indexes = schema.tables.apiKeys[" indexes"]().map(({ fields }) => fields[0]);
     expect(indexes).toContain("keyHash");
     const lookups = sources.filter(([, text]) => /\.query\("apiKeys"\)[\s\S]{0,80}by_key_hash/.test(text));
-    expect(lookups.map(([path]) => path)).toEqual(["convex/functions.ts"]);
+    expect(lookups.map(([path]) => path)).toEqual(["convex/lib/functions.ts"]);
   });
 
   test("are hashed in one place before they leave the process", () => {
@@ -48,7 +48,7 @@ describe("shared secrets", () => {
   });
 
   test("are all compared, so that which one it was does not show either", () => {
-    const functions = sources.find(([path]) => path === "convex/functions.ts")![1];
+    const functions = sources.find(([path]) => path === "convex/lib/functions.ts")![1];
     expect(functions).toMatch(/accepted\.map\(\(secret\) => equalInConstantTime\(secret, serverSecret\)\)/);
   });
 

@@ -21,38 +21,40 @@ function filesWith(pattern: RegExp, folders: string[]): string[] {
 }
 
 test("A11: every path that starts a job goes through the one insert of a job row", () => {
-  expect(filesWith(/insert\(\s*["']jobs["']/, ["convex"])).toEqual(["convex/admission.ts"]);
-  const inserts = readFileSync(join(ROOT, "convex/admission.ts"), "utf8").match(/insert\(\s*["']jobs["']/g);
+  expect(filesWith(/insert\(\s*["']jobs["']/, ["convex"])).toEqual(["convex/model/gate/admission.ts"]);
+  const inserts = readFileSync(join(ROOT, "convex/model/gate/admission.ts"), "utf8").match(
+    /insert\(\s*["']jobs["']/g,
+  );
   expect(inserts).toHaveLength(1);
 });
 
 test("A11: the start sites are these", () => {
   expect(filesWith(/\b(?:admitJob|openDesk)\(/, ["convex"])).toEqual([
-    "convex/admission.ts",
-    "convex/gateCalls.ts",
+    "convex/model/gate/admission.ts",
+    "convex/model/gate/calls.ts",
     "convex/labSteps.ts",
   ]);
 });
 
 test("budgets are written by the gate and repaired by the audit, nowhere else", () => {
   expect(filesWith(/insert\(\s*["']budgets["']/, ["convex"])).toEqual([
-    "convex/admission.ts",
-    "convex/budgetCheck.ts",
+    "convex/model/gate/admission.ts",
+    "convex/model/gate/budgetCheck.ts",
   ]);
 });
 
 test("ledger entries are inserted in one place and never changed", () => {
-  expect(filesWith(/insert\(\s*["']entries["']/, ["convex"])).toEqual(["convex/ledger.ts"]);
+  expect(filesWith(/insert\(\s*["']entries["']/, ["convex"])).toEqual(["convex/model/ledger/ledger.ts"]);
 });
 
 test("the bare function builders are used in functions.ts alone", () => {
   const bare = /import\s*\{[^}]*\b(query|mutation|action)\b[^}]*\}\s*from\s*["'][^"']*_generated\/server["']/;
-  expect(filesWith(bare, ["convex"])).toEqual(["convex/functions.ts"]);
+  expect(filesWith(bare, ["convex"])).toEqual(["convex/lib/functions.ts"]);
 });
 
-test("the bare builder of internal actions, which fail at the first lost conflict, is used in patience.ts alone", () => {
+test("the bare builder of internal actions, which fail at the first lost conflict, is used in conflictRetry.ts alone", () => {
   const bare = /import\s*\{[^}]*\binternalAction\b[^}]*\}\s*from\s*["'][^"']*_generated\/server["']/;
-  expect(filesWith(bare, ["convex"])).toEqual(["convex/patience.ts"]);
+  expect(filesWith(bare, ["convex"])).toEqual(["convex/lib/conflictRetry.ts"]);
 });
 
 test("lib imports neither convex/ nor app/ nor next", () => {

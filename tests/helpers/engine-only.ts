@@ -28,7 +28,7 @@ export const ENGINE_ONLY = [
   "reporter-kinde",
   "reporter",
   "retention",
-  "screens-customer",
+  "customer",
   "wake",
   "webhook-alarm",
-].map((name) => `tests/convex/${name}.test.ts`);
+].map((name) => `tests/convex/**/${name}.test.ts`);

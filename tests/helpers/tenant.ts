@@ -1,6 +1,6 @@
-import type { AdmitAnswer } from "../../convex/admission";
-import type { ExtendAnswer } from "../../convex/extension";
-import type { ChargeAnswer, HeartbeatAnswer, SettleAnswer } from "../../convex/jobEvents";
+import type { AdmitAnswer } from "../../convex/model/gate/admission";
+import type { ExtendAnswer } from "../../convex/model/gate/extension";
+import type { ChargeAnswer, HeartbeatAnswer, SettleAnswer } from "../../convex/model/gate/jobEvents";
 import { runAdmission } from "../../lib/gate/admission-loop.ts";
 import type { JobView } from "../../lib/gate/job-view.ts";
 import type { LimitUnknown, LimitView, Refusal } from "../../lib/gate/types.ts";

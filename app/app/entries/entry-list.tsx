@@ -4,7 +4,7 @@ import type { FunctionArgs } from "convex/server";
 import { ReceiptText } from "lucide-react";
 import { useState } from "react";
 import { api } from "../../../convex/_generated/api";
-import type { EntryView } from "../../../convex/entryRows.ts";
+import type { EntryView } from "../../../convex/model/ledger/entryViews.ts";
 import { Badge } from "../../components/badge.tsx";
 import { Button } from "../../components/button.tsx";
 import { ListBody } from "../../components/list-body.tsx";

@@ -1,4 +1,4 @@
-import type { Scope } from "../../../convex/validators.ts";
+import type { Scope } from "../../../convex/tables/validators.ts";
 
 /** What a key may do, and how that is told. */
 export const SCOPES: readonly { readonly scope: Scope; readonly about: string }[] = [

@@ -6,8 +6,8 @@ import { checkUnits } from "../../../lib/shared/units";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { fixedAgreement } from "../ledger/agreements";
-import { allowances } from "../../allowances";
-import { refuse } from "../../functions";
+import { allowances } from "./allowances";
+import { refuse } from "../../lib/functions";
 
 /**
  * The rows of a new account: on the fixed provider for operators and the labs, on the billing provider for whoever

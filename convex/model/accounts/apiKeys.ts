@@ -1,9 +1,9 @@
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { recordAct } from "../../auditLog";
-import { findApiKey, refuse } from "../../functions";
-import { findLiveKeys } from "../../rows";
-import type { Scope } from "../../validators";
+import { recordAct } from "../operations/auditLog";
+import { findApiKey, refuse } from "../../lib/functions";
+import { findLiveKeys } from "../../lib/lookups";
+import type { Scope } from "../../tables/validators";
 
 /** Live keys of one account; revoked ones do not count. */
 const KEYS_LIVE_MAX = 50;

@@ -2,7 +2,7 @@ import { FEATURE_TOKENS } from "../../../lib/gate/types";
 import { cycleAt } from "../../../lib/ledger/cycle";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
-import { findBudget } from "../../rows";
+import { findBudget } from "../../lib/lookups";
 
 type Reader = Pick<QueryCtx, "db">;
 

@@ -2,8 +2,8 @@ import { type Infer, v } from "convex/values";
 import { MINUTE_MS, SECOND_MS } from "../../../lib/shared/durations";
 import { internal } from "../../_generated/api";
 import type { ActionCtx } from "../../_generated/server";
-import { checkBudgets, type Which } from "../../budgetCheck";
-import { noteProgress, withRun } from "../../runs";
+import { checkBudgets, type Which } from "./budgetCheck";
+import { noteProgress, withRun } from "../../lib/runs";
 
 export const NAME = "audit";
 export const ACCOUNTS_PAGE = 100;

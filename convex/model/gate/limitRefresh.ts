@@ -6,7 +6,7 @@ import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { ActionCtx, MutationCtx } from "../../_generated/server";
 import { learnAgreements } from "../ledger/agreements";
-import { limitProvider } from "../../providers";
+import { limitProvider } from "../providers/providers";
 
 export type Refreshed = { kind: "refreshed" | "failed" };
 

@@ -3,7 +3,7 @@ import { lastLeaseEndMs, renewedLeaseEndMs } from "../../../lib/gate/lease";
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { ActionCtx, MutationCtx, QueryCtx } from "../../_generated/server";
-import { withRun } from "../../runs";
+import { withRun } from "../../lib/runs";
 
 /** Ten thousand jobs a sweep. More than that waits fifteen seconds for the next one. */
 const BATCHES_MAX = 200;

@@ -3,7 +3,7 @@ import type { DriftDecision, Sighting } from "../../../lib/inbox/drift";
 import { RETENTION } from "../../../lib/retention/rules";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { recordAct } from "../../auditLog";
+import { recordAct } from "../operations/auditLog";
 import { openReview } from "../operations/reviews";
 
 type Reader = Pick<QueryCtx, "db">;

@@ -10,8 +10,8 @@ import type { Id } from "../../_generated/dataModel";
 import type { ActionCtx } from "../../_generated/server";
 import { learnAgreements } from "../ledger/agreements";
 import { ACCOUNTS_PAGE, type AccountsPage, type CheckedAccount, type Judged } from "./driftFindings";
-import { kindeClient, learnCustomer } from "../../kinde";
-import { finishRun, lastStartedAtMs, noteProgress } from "../../runs";
+import { kindeClient, learnCustomer } from "../providers/kinde";
+import { finishRun, lastStartedAtMs, noteProgress } from "../../lib/runs";
 
 export const NAME = "drift";
 const ACCOUNTS_AT_ONCE = 5;
@@ -247,9 +247,12 @@ class Run {
   ): Promise<{ kind: Unread; reason: string }> {
     const reason = failure.message;
     if (!isNotFound(failure)) return { kind: "failed", reason };
-    const { kindeUserId: userId, customerId: before } = await this.ctx.runQuery(internal.kinde.providerIds, {
-      accountId,
-    });
+    const { kindeUserId: userId, customerId: before } = await this.ctx.runQuery(
+      internal.model.providers.kinde.providerIds,
+      {
+        accountId,
+      },
+    );
     if (userId === null) return { kind: "gone", reason };
     const user = await kindeClient(this.ctx).findCustomer({ userId });
     if (user.kind === "failed") return { kind: "failed", reason: user.message };

@@ -5,12 +5,12 @@ import { replay as replayEvent } from "../../../lib/inbox/worker";
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { recordAct } from "../../auditLog";
-import { refuse } from "../../functions";
-import { loadPayload, progressOf } from "../../inboxRows";
-import { deliveryFlagValidator, eventStatusValidator } from "../../inboxValidators";
-import { nextCursor } from "../../rows";
-import { notFoundValidator } from "../../validators";
+import { recordAct } from "../operations/auditLog";
+import { refuse } from "../../lib/functions";
+import { loadPayload, progressOf } from "./storedEvents";
+import { deliveryFlagValidator, eventStatusValidator } from "../../tables/inboxValidators";
+import { nextCursor } from "../../lib/lookups";
+import { notFoundValidator } from "../../tables/validators";
 
 /** How a replay stands in the audit, and the actor of one that a customer asked for. */
 export const EVENT_REPLAYED = "event_replayed";

@@ -6,8 +6,8 @@ import { must } from "../../../lib/shared/assert";
 import { SECOND_MS } from "../../../lib/shared/durations";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
-import { findEventByKey, progressOf, reportDead, savePayload } from "../../inboxRows";
-import { knownAccount } from "../../subjects";
+import { findEventByKey, progressOf, reportDead, savePayload } from "./storedEvents";
+import { knownAccount } from "./subjects";
 
 /** A kick is at work within this time. An older event that still waits has lost its own. */
 const KICK_MS = 2 * SECOND_MS;

@@ -6,14 +6,14 @@ import { claim as claimEvent, finish, LEASE_MS } from "../../../lib/inbox/worker
 import { lastDueMs } from "../../../lib/shared/due";
 import { SECOND_MS } from "../../../lib/shared/durations";
 import { must } from "../../../lib/shared/assert";
-import { allowances } from "../../allowances";
+import { allowances } from "../accounts/allowances";
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import type { ActionCtx, MutationCtx, QueryCtx } from "../../_generated/server";
-import { stateFor } from "../../customers";
-import { writeEffects } from "../../effects";
-import { loadPayload, progressOf, reportDead } from "../../inboxRows";
-import { findSubject } from "../../subjects";
+import { stateFor } from "./customerState";
+import { writeEffects } from "./effects";
+import { loadPayload, progressOf, reportDead } from "./storedEvents";
+import { findSubject } from "./subjects";
 
 /** A run ends before the next one of the cron begins to matter. */
 const RUN_MS = 50 * SECOND_MS;

@@ -5,9 +5,13 @@ import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { insertAccount } from "../accounts/accounts";
-import { settleFacts } from "../../customers";
-import { customerIds, pipelineValidator, viewPipeline } from "../../engineRoomRows";
-import { engineRoomStepValidator, planAndBalanceValidator, scenarioStepFields } from "../../inboxValidators";
+import { settleFacts } from "../inbox/customerState";
+import { customerIds, pipelineValidator, viewPipeline } from "./engineRoomState";
+import {
+  engineRoomStepValidator,
+  planAndBalanceValidator,
+  scenarioStepFields,
+} from "../../tables/inboxValidators";
 
 /** The plan with the most credits, and how many more it has than the free one; null when none has more. */
 export function topPlan(catalogue: AllowanceCatalogue): { planKey: string; upgradeUnits: number } | null {

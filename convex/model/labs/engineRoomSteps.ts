@@ -5,8 +5,8 @@ import { SECOND_MS } from "../../../lib/shared/durations";
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { ActionCtx, MutationCtx, QueryCtx } from "../../_generated/server";
-import { planAndBalance } from "../../engineRoomRows";
-import { type planAndBalanceValidator, scenarioStepFields } from "../../inboxValidators";
+import { planAndBalance } from "./engineRoomState";
+import { type planAndBalanceValidator, scenarioStepFields } from "../../tables/inboxValidators";
 import { work } from "../inbox/worker";
 
 /** How long a step waits for an event that another worker holds: longer than a lease. */

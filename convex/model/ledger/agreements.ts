@@ -10,11 +10,11 @@ import { movableFromMs } from "../../../lib/ledger/meter";
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { ActionCtx, MutationCtx } from "../../_generated/server";
-import { moveFamilies } from "../../entryMoves";
-import { customerIdOf, kindeClient } from "../../kinde";
-import { metersOfAccount } from "../../meterState";
-import { nextCursor } from "../../rows";
-import { providerValidator } from "../../validators";
+import { moveFamilies } from "./entryMoves";
+import { customerIdOf, kindeClient } from "../providers/kinde";
+import { metersOfAccount } from "./meterState";
+import { nextCursor } from "../../lib/lookups";
+import { providerValidator } from "../../tables/validators";
 
 /** Families in one batch. Each may have corrections to read and two rows to write. */
 const MOVE_BATCH = 200;

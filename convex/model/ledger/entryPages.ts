@@ -10,8 +10,8 @@ import {
 import { FEATURE_CLICKS } from "../../../lib/ledger/meter";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
-import { entryReader, whyFactsOf } from "../../entryRows";
-import { refuse } from "../../functions";
+import { entryReader, whyFactsOf } from "./entryViews";
+import { refuse } from "../../lib/functions";
 
 /** A page looks through this many rows at most: a cycle may hold long runs of rows that count for nothing. */
 const ROWS_READ_MAX = 1_000;

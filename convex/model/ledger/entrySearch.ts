@@ -5,10 +5,10 @@ import { cycleAt, cycleByName } from "../../../lib/ledger/cycle";
 import { FEATURE_CLICKS } from "../../../lib/ledger/meter";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
-import { entryReader, type EntryView } from "../../entryRows";
-import { refuse } from "../../functions";
-import { livePage } from "../../livePage";
-import { hasPart } from "../../rows";
+import { entryReader, type EntryView } from "./entryViews";
+import { refuse } from "../../lib/functions";
+import { livePage } from "../../lib/pagination";
+import { hasPart } from "../../lib/lookups";
 import schema from "../../schema";
 
 const PAGE = 25;

@@ -6,12 +6,17 @@ import { MINUTE_MS, SECOND_MS } from "../../../lib/shared/durations";
 import { internal } from "../../_generated/api";
 import type { Id } from "../../_generated/dataModel";
 import type { ActionCtx } from "../../_generated/server";
-import { isAtProvider as providerHas, lookAtTotal, type MeterTarget, readTotal } from "../../providers";
-import type { Judged, Result } from "../../reconcile";
+import {
+  isAtProvider as providerHas,
+  lookAtTotal,
+  type MeterTarget,
+  readTotal,
+} from "../providers/providers";
+import type { Judged, Result } from "./reconcile";
 import { attemptWrite } from "./reportRun";
-import { beginRun, finishRun, lastStartedAtMs, noteProgress } from "../../runs";
-import { checkShards, FIRST_SHARD, type ShardsPlace, shardsPlaceValidator } from "../../shardCheck";
-import { evidenceStatusValidator, verdictValidator } from "../../validators";
+import { beginRun, finishRun, lastStartedAtMs, noteProgress } from "../../lib/runs";
+import { checkShards, FIRST_SHARD, type ShardsPlace, shardsPlaceValidator } from "./shardCheck";
+import { evidenceStatusValidator, verdictValidator } from "../../tables/validators";
 
 export const NAME = "reconciler";
 const ACCOUNTS_AT_ONCE = 5;
@@ -220,13 +225,17 @@ class Run {
   }
 
   private async list(cursor: string | null): Promise<{ accounts: AccountPlace[]; cursor: string | null }> {
-    const page: AccountsPage = await this.ctx.runQuery(internal.reconcile.listAccounts, { cursor });
+    const page: AccountsPage = await this.ctx.runQuery(internal.model.ledger.reconcile.listAccounts, {
+      cursor,
+    });
     return { accounts: page.accountIds.map((accountId) => ({ accountId, at: null })), cursor: page.cursor };
   }
 
   /** Where to go on when the time is up before all its meters were looked at; else null. */
   async account({ accountId, at }: AccountPlace): Promise<AccountPlace | null> {
-    const meterIds: Id<"meters">[] = await this.ctx.runQuery(internal.reconcile.listMeters, { accountId });
+    const meterIds: Id<"meters">[] = await this.ctx.runQuery(internal.model.ledger.reconcile.listMeters, {
+      accountId,
+    });
     const first = at === null ? 0 : meterIds.indexOf(at.meterId);
     for (const meterId of meterIds.slice(Math.max(0, first))) {
       try {
@@ -238,7 +247,7 @@ class Run {
         this.add("errors");
         if (isLostConflict(error)) continue;
         const detail = error instanceof Error ? error.message : String(error);
-        await this.ctx.runMutation(internal.reconcile.noteBroken, { meterId, detail });
+        await this.ctx.runMutation(internal.model.ledger.reconcile.noteBroken, { meterId, detail });
       }
     }
     this.add("accounts");
@@ -255,7 +264,7 @@ class Run {
     this.add("rebuilt", rebuilt);
     if (place.shard !== null) return place;
     for (let looks = 0; looks < LOOKS_MAX; looks += 1) {
-      const look: Look = await this.ctx.runQuery(internal.reconcile.look, { meterId });
+      const look: Look = await this.ctx.runQuery(internal.model.ledger.reconcile.look, { meterId });
       if (look.target.agreementId === null) {
         this.add("unmetered");
         return null;
@@ -275,7 +284,7 @@ class Run {
     const { target, version, isClosed, isGone } = look;
     const { meterId } = target;
     const { reading, fault } = await lookAtTotal(this.ctx, target, isClosed);
-    const judged: Judged = await this.ctx.runMutation(internal.reconcile.judge, {
+    const judged: Judged = await this.ctx.runMutation(internal.model.ledger.reconcile.judge, {
       meterId,
       version,
       wasClosed: isClosed,
@@ -302,7 +311,7 @@ class Run {
     const readSentAtMs = Date.now();
     const reading = mayBeThere ? await readTotal(this.ctx, target, false) : null;
     const args = { meterId: target.meterId, version, totalUnits, facts, outcome, readSentAtMs, reading };
-    return await this.ctx.runMutation(internal.reconcile.settleRepair, args);
+    return await this.ctx.runMutation(internal.model.ledger.reconcile.settleRepair, args);
   }
 
   private note({ target, accountName }: Look, result: Result): void {

@@ -5,9 +5,9 @@ import { internal } from "../../_generated/api";
 import type { Id } from "../../_generated/dataModel";
 import type { ActionCtx } from "../../_generated/server";
 import { type Learnt, learnAgreements } from "./agreements";
-import { isAtProvider, readTotal, writeTotal } from "../../providers";
-import type { Claimed } from "../../reports";
-import { noteProgress, withRun } from "../../runs";
+import { isAtProvider, readTotal, writeTotal } from "../providers/providers";
+import type { Claimed } from "./reports";
+import { noteProgress, withRun } from "../../lib/runs";
 
 const NAME = "reporter";
 
@@ -44,7 +44,7 @@ const NO_COUNTS: ReportCounts = {
 
 /** One run for all accounts. */
 export async function report(ctx: ActionCtx): Promise<ReportCounts> {
-  const before: { status: string } | null = await ctx.runQuery(internal.runs.get, { name: NAME });
+  const before: { status: string } | null = await ctx.runQuery(internal.lib.runs.get, { name: NAME });
   return await withRun(
     ctx,
     NAME,
@@ -64,7 +64,7 @@ async function judgeRun(
 ): Promise<"good" | "failed"> {
   if (sent + refused > 0) return "good";
   if (failed + unknown > 0) return "failed";
-  const isWaiting = hadFailed && (await ctx.runQuery(internal.reports.hasMarks, {}));
+  const isWaiting = hadFailed && (await ctx.runQuery(internal.model.ledger.reports.hasMarks, {}));
   return isWaiting ? "failed" : "good";
 }
 
@@ -89,7 +89,7 @@ export async function sendDue(
   // A meter that cannot be handled keeps its mark; it is left to the next run, and keeps no other from its turn.
   const broken = new Map<Id<"meters">, unknown>();
   while (isTimeLeft()) {
-    const due: Id<"meters">[] = await ctx.runQuery(internal.reports.listDue, { accountId });
+    const due: Id<"meters">[] = await ctx.runQuery(internal.model.ledger.reports.listDue, { accountId });
     const meterIds = due.filter((meterId) => !broken.has(meterId));
     if (meterIds.length === 0) break;
     const queue = meterIds.values();
@@ -98,7 +98,9 @@ export async function sendDue(
         if (!isTimeLeft()) return;
         await sender.handle(meterId).catch(async (error: unknown) => {
           broken.set(meterId, error);
-          await ctx.runMutation(internal.reports.noteBelowZero, { meterId }).catch(() => undefined);
+          await ctx
+            .runMutation(internal.model.ledger.reports.noteBelowZero, { meterId })
+            .catch(() => undefined);
         });
       }
     };
@@ -121,10 +123,13 @@ class Sender {
 
   async handle(meterId: Id<"meters">): Promise<void> {
     this.count("meters");
-    let claimed: Claimed = await this.ctx.runMutation(internal.reports.claim, { meterId, learnt: null });
+    let claimed: Claimed = await this.ctx.runMutation(internal.model.ledger.reports.claim, {
+      meterId,
+      learnt: null,
+    });
     if (claimed.kind === "learn") {
       const learnt = await this.learnOnce(claimed.accountId);
-      claimed = await this.ctx.runMutation(internal.reports.claim, { meterId, learnt });
+      claimed = await this.ctx.runMutation(internal.model.ledger.reports.claim, { meterId, learnt });
     }
     switch (claimed.kind) {
       case "send":
@@ -146,7 +151,11 @@ class Sender {
   private async send(claimed: Extract<Claimed, { kind: "send" }>): Promise<void> {
     const { target, totalUnits, version, startBeforeMs } = claimed;
     const { outcome, isRefused } = await attemptWrite(this.ctx, target, totalUnits, startBeforeMs);
-    await this.ctx.runMutation(internal.reports.settleSend, { meterId: target.meterId, version, outcome });
+    await this.ctx.runMutation(internal.model.ledger.reports.settleSend, {
+      meterId: target.meterId,
+      version,
+      outcome,
+    });
     if (outcome.kind === "confirmed") this.count(isAtProvider(target) ? "sent" : "keptHere");
     else this.count(outcome.kind === "unknown" ? "unknown" : "failed");
     if (isRefused) this.count("refused");
@@ -159,7 +168,7 @@ class Sender {
     const sentAtMs = Date.now();
     const reading = await readTotal(this.ctx, target, false);
     const args = { meterId: target.meterId, version, sentAtMs, reading };
-    await this.ctx.runMutation(internal.reports.settleReadBack, args);
+    await this.ctx.runMutation(internal.model.ledger.reports.settleReadBack, args);
     this.count("readBack");
   }
 

@@ -5,9 +5,9 @@ import type { ReportState } from "../../../lib/ledger/report-state";
 import { must } from "../../../lib/shared/assert";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
-import { refuse } from "../../functions";
-import { meteredAccount, openMeter, recordInMeter } from "../../ledger";
-import { closingOf, ledgerUnitsOf, reportStateOf, saveReportState } from "../../meterState";
+import { refuse } from "../../lib/functions";
+import { meteredAccount, openMeter, recordInMeter } from "./ledger";
+import { closingOf, ledgerUnitsOf, reportStateOf, saveReportState } from "./meterState";
 
 export const decisionValidator = v.union(
   v.literal("carry_over"),

@@ -4,8 +4,8 @@ import { FEATURE_CLICKS, meterFinder, meterKey, type MeteredAccount } from "../.
 import { HOUR_MS } from "../../../lib/shared/durations";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
-import type { EntryInput } from "../../ledger";
-import { addBilledUnits, addStats, billedUnitsOf, LINK_SHARDS } from "../../linkRows";
+import type { EntryInput } from "../ledger/ledger";
+import { addBilledUnits, addStats, billedUnitsOf, LINK_SHARDS } from "./counters";
 
 export function refused(reason: string) {
   return { kind: "refused" as const, reason };

@@ -3,7 +3,7 @@ import { checkCustomCode, randomCode, shortUrl } from "../../../lib/ledger/code"
 import type { FieldError } from "../../../lib/shared/problem";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { billedUnitsOf, findLinkByCode, shortLinks } from "../../linkRows";
+import { billedUnitsOf, findLinkByCode, shortLinks } from "./counters";
 
 /** A random code is taken once in a thousand tries at ten million links. */
 const CODE_TRIES_MAX = 5;

@@ -37,7 +37,7 @@ export async function removeAll(ctx: ActionCtx): Promise<Record<string, number>>
     let afterMs = 0;
     await goOn(`${status}Events`, async () => {
       const done: { removed: number; isLast: boolean; afterMs: number } = await ctx.runMutation(
-        internal.retentionEvents.removeDone,
+        internal.model.inbox.eventRetention.removeDone,
         { status, afterMs },
       );
       ({ afterMs } = done);

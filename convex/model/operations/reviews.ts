@@ -2,7 +2,7 @@ import { type Infer, v } from "convex/values";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { raiseAlert } from "../alerts/queue";
-import { lateUsageValidator, reviewStatusValidator } from "../../validators";
+import { lateUsageValidator, reviewStatusValidator } from "../../tables/validators";
 
 /**
  * Puts something before a person. While a review of the same kind and subject is open there is no second one; its

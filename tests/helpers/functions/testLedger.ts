@@ -1,7 +1,7 @@
 import { v } from "convex/values";
 
 import { internalMutation } from "../../../convex/_generated/server";
-import { recordEntries } from "../../../convex/ledger";
+import { recordEntries } from "../../../convex/model/ledger/ledger";
 import { must } from "../../../lib/shared/assert.ts";
 
 /** Books clicks as the click writer does, and faults that no function of ours can make. Deployed by tests only. */

@@ -25,7 +25,11 @@ afterEach(async () => {
   await server.close();
 });
 const readLimits = (callTimeoutMs = 5_000) =>
-  backend.action("kinde:readLimits", { issuerUrl: server.url, clientSecret: SECRET, callTimeoutMs });
+  backend.action("model/providers/kinde:readLimits", {
+    issuerUrl: server.url,
+    clientSecret: SECRET,
+    callTimeoutMs,
+  });
 
 const entitlements = { ...emptyEntitlements, entitlements: [row("e1", "tokens", 30_000)] };
 

@@ -1,0 +1,183 @@
+import { type Infer, v } from "convex/values";
+
+import { budgetDiffers, recomputeBudget } from "../../../lib/gate/audit";
+import { FEATURE_TOKENS } from "../../../lib/gate/types";
+import { cycleAt } from "../../../lib/ledger/cycle";
+import { internal } from "../../_generated/api";
+import type { Doc, Id } from "../../_generated/dataModel";
+import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "../../_generated/server";
+import { recordAct } from "../operations/auditLog";
+import { ENTRIES_MAX, shorten, unitsOf } from "../ledger/entrySums";
+import { openReview } from "../operations/reviews";
+import { findBudget } from "../../lib/lookups";
+
+/**
+ * Recomputes the budgets of an account from the rows they are copies of: held from running jobs, used from ledger
+ * entries. A query compares in one snapshot. Only a difference, or a budget with more entries than a look reads, costs a
+ * mutation, so that an audit of sound budgets never stands in the way of an admission.
+ */
+
+/** Of one look, each with a few of the 4,096 reads that a function has: twenty years of months. */
+const CYCLES_MAX = 240;
+/** A look that has read so many entries leaves the other cycles to the next one. */
+const ENTRIES_ENOUGH = 6_000;
+/** Below the 32,000 documents a function may read, for the newest entries and for the running jobs each. */
+const TAIL_MAX = 12_000;
+
+/** The cycles that can be hurt, because admissions and running jobs count on them; or all of an account. */
+export type Which = "open" | "all";
+
+export interface BudgetsChecked {
+  readonly budgets: number;
+  readonly repaired: number;
+  /** False: the time was up. What was added up by then stays added up, so the next try comes further. */
+  readonly isWhole: boolean;
+}
+
+export async function checkBudgets(
+  ctx: ActionCtx,
+  accountId: Id<"accounts">,
+  which: Which,
+  isTimeUp: () => boolean,
+): Promise<BudgetsChecked> {
+  const watch = { isTimeUp, onRows: () => Promise.resolve() };
+  let budgets = 0;
+  let repaired = 0;
+  let from = which === "open" ? null : "";
+  do {
+    const look: Look = await ctx.runQuery(internal.model.gate.budgetCheck.look, { accountId, from });
+    for (const cycle of look.unsure) {
+      const isShort = await shorten(ctx, { kind: "budget", accountId, cycle }, watch);
+      if (!isShort) return { budgets, repaired, isWhole: false };
+      const isRepaired: boolean = await ctx.runMutation(internal.model.gate.budgetCheck.repair, {
+        accountId,
+        cycle,
+      });
+      if (isRepaired) repaired += 1;
+    }
+    budgets += look.budgets;
+    from = look.next;
+  } while (from !== null);
+  return { budgets, repaired, isWhole: true };
+}
+
+const lookValidator = v.object({
+  budgets: v.number(),
+  /** Cycles whose budget differs from its rows, or has too many to tell it here. */
+  unsure: v.array(v.string()),
+  /** The cycle to go on with; null when there is no other. */
+  next: v.union(v.string(), v.null()),
+});
+type Look = Infer<typeof lookValidator>;
+
+/** Compares the budgets of an account from a cycle on, as many as one function may read; null for the first open one. */
+export const look = internalQuery({
+  args: { accountId: v.id("accounts"), from: v.union(v.string(), v.null()) },
+  returns: lookValidator,
+  handler: async (ctx, { accountId, from }): Promise<Look> => {
+    const account = await ctx.db.get(accountId);
+    if (account === null) return { budgets: 0, unsure: [], next: null };
+    const running = await runningJobs(ctx, accountId);
+    const unsure: string[] = [];
+    let budgets = 0;
+    let entries = 0;
+    for (const cycle of await cyclesFrom(ctx, accountId, running, from ?? firstOpen(account, running))) {
+      if (budgets === CYCLES_MAX || entries >= ENTRIES_ENOUGH) return { budgets, unsure, next: cycle };
+      const stored = await findBudget(ctx, accountId, FEATURE_TOKENS, cycle);
+      const counted = await unitsOf(ctx, { kind: "budget", accountId, cycle });
+      const isRight =
+        counted !== null &&
+        running.length < TAIL_MAX &&
+        !budgetDiffers(stored, recomputeBudget(counted.units, running, cycle));
+      if (!isRight) unsure.push(cycle);
+      budgets += 1;
+      entries += counted?.rows ?? ENTRIES_MAX;
+    }
+    return { budgets, unsure, next: null };
+  },
+});
+
+type Reader = Pick<QueryCtx, "db">;
+
+/** The cycle of now, or the one of a job that was admitted before and still runs. */
+function firstOpen({ cycleAnchorMs }: Doc<"accounts">, running: readonly Doc<"jobs">[]): string {
+  const now = cycleAt(cycleAnchorMs, Date.now()).name;
+  return running.reduce((first, { cycle }) => (cycle < first ? cycle : first), now);
+}
+
+/**
+ * The next cycles that have a budget, an entry or a running job, one more than a look takes: a budget row may be what a
+ * restore has lost.
+ */
+async function cyclesFrom(
+  ctx: Reader,
+  accountId: Id<"accounts">,
+  running: readonly Doc<"jobs">[],
+  from: string,
+): Promise<string[]> {
+  const budgets = await ctx.db
+    .query("budgets")
+    .withIndex("by_account_feature_cycle", (q) =>
+      q.eq("accountId", accountId).eq("feature", FEATURE_TOKENS).gte("cycle", from),
+    )
+    .take(CYCLES_MAX + 1);
+  const cycles = new Set([...budgets, ...running].map(({ cycle }) => cycle).filter((cycle) => cycle >= from));
+
+  // One read a cycle, whatever the number of its entries: the next row past the cycle just seen.
+  let seen: string | null = null;
+  for (let reads = 0; reads <= CYCLES_MAX; reads += 1) {
+    const after: string | null = seen;
+    const entry: Doc<"entries"> | null = await ctx.db
+      .query("entries")
+      .withIndex("by_account_feature_budgetCycle", (q) => {
+        const ours = q.eq("accountId", accountId).eq("feature", FEATURE_TOKENS);
+        return after === null ? ours.gte("budgetCycle", from) : ours.gt("budgetCycle", after);
+      })
+      .first();
+    if (entry === null) break;
+    seen = entry.budgetCycle!;
+    cycles.add(seen);
+  }
+  return [...cycles].toSorted().slice(0, CYCLES_MAX + 1);
+}
+
+/** Compares again in its own snapshot and repairs what still differs. True when it did. */
+export const repair = internalMutation({
+  args: { accountId: v.id("accounts"), cycle: v.string() },
+  returns: v.boolean(),
+  handler: async (ctx, { accountId, cycle }) => {
+    const nowMs = Date.now();
+    const stored = await findBudget(ctx, accountId, FEATURE_TOKENS, cycle);
+    const running = await runningJobs(ctx, accountId);
+    const counted = await unitsOf(ctx, { kind: "budget", accountId, cycle }, TAIL_MAX);
+    if (counted === null || running.length === TAIL_MAX) {
+      const subject = `${accountId}/${cycle}`;
+      const detail = `more than ${TAIL_MAX} running jobs or new entries: not compared`;
+      await openReview(ctx, { kind: "audit_too_large", subject, accountId, detail, nowMs });
+      return false;
+    }
+    const recomputed = recomputeBudget(counted.units, running, cycle);
+    if (!budgetDiffers(stored, recomputed)) return false;
+    if (stored === null) {
+      await ctx.db.insert("budgets", { accountId, feature: FEATURE_TOKENS, cycle, ...recomputed });
+    } else {
+      await ctx.db.patch(stored._id, recomputed);
+    }
+    const details = {
+      cycle,
+      usedBefore: stored?.usedUnits ?? null,
+      usedAfter: recomputed.usedUnits,
+      heldBefore: stored?.heldUnits ?? null,
+      heldAfter: recomputed.heldUnits,
+    };
+    await recordAct(ctx, { actor: "audit", action: "budget_repaired", accountId, details, nowMs });
+    return true;
+  },
+});
+
+function runningJobs(ctx: Reader, accountId: Id<"accounts">): Promise<Doc<"jobs">[]> {
+  return ctx.db
+    .query("jobs")
+    .withIndex("by_account_status_lease", (q) => q.eq("accountId", accountId).eq("status", "running"))
+    .take(TAIL_MAX);
+}

@@ -1,0 +1,117 @@
+import type { CreditRow } from "../../../lib/inbox/allowance";
+import {
+  type CustomerAccount,
+  type CustomerState,
+  consequencesOf,
+  type Effect,
+  UNKNOWN_CUSTOMER,
+} from "../../../lib/inbox/consequences";
+import type { PaymentFact } from "../../../lib/inbox/facts";
+import type { ReadEvent } from "../../../lib/inbox/read-event";
+import { allowances } from "../accounts/allowances";
+import type { Doc, Id } from "../../_generated/dataModel";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { writeEffects } from "./effects";
+import { decidingPayments } from "./payments";
+
+/** What is known of a customer, as lib/inbox decides over it. */
+
+/**
+ * Plan facts, agreements and grants of one account: a few a month, for decades. Each may decide, and a second is what a
+ * transaction has to decide over them.
+ */
+const FACTS_MAX = 4_000;
+
+type Reader = Pick<QueryCtx, "db">;
+
+/**
+ * What an event is decided over. Events about the user ask for no facts, so that no number of them keeps anybody from
+ * being deleted.
+ */
+export async function stateFor(
+  ctx: Reader,
+  event: ReadEvent,
+  account: Doc<"accounts"> | null,
+): Promise<CustomerState> {
+  const content = event.kind === "read" ? event.content : null;
+  const isAboutUser = content?.kind === "profile" || content?.kind === "deleted";
+  const payment = content?.kind === "payment" ? content.fact : null;
+  if (account === null || !isAboutUser) return await customerState(ctx, account, payment);
+  return { ...UNKNOWN_CUSTOMER, account: viewAccount(account) };
+}
+
+/** `incoming` is the payment fact that is decided on; null when there is none. */
+export async function customerState(
+  ctx: Reader,
+  account: Doc<"accounts"> | null,
+  incoming: PaymentFact | null = null,
+): Promise<CustomerState> {
+  if (account === null) return UNKNOWN_CUSTOMER;
+  const accountId = account._id;
+  const planRows = await ctx.db
+    .query("planChanges")
+    .withIndex("by_account", (q) => q.eq("accountId", accountId))
+    .take(FACTS_MAX + 1);
+  const paymentFacts = await decidingPayments(ctx, accountId, incoming);
+  const agreementRows = await ctx.db
+    .query("agreements")
+    .withIndex("by_account", (q) => q.eq("accountId", accountId))
+    .take(FACTS_MAX + 1);
+  const grants = await grantsOf(ctx, accountId);
+  for (const rows of [planRows, agreementRows, grants]) {
+    if (rows.length > FACTS_MAX) throw new Error(`account ${accountId} has more than ${FACTS_MAX} facts`);
+  }
+  return {
+    account: viewAccount(account),
+    planFacts: planRows.map(({ eventId, kind, atNs, planKey, agreementId }) => {
+      return { eventId, kind, atNs, planKey, agreementId };
+    }),
+    paymentFacts,
+    agreements: agreementRows.map(({ agreementId, planKey, fromMs, untilMs, isStartRead }) => {
+      return { agreementId, planKey, fromMs, untilMs, ...(isStartRead === undefined ? {} : { isStartRead }) };
+    }),
+    grants,
+  };
+}
+
+/**
+ * Brings the rows of an account to what its facts come to: after a merge, a drift check, or before a balance is shown,
+ * which names the month that it needs the credits of.
+ */
+export async function settleFacts(
+  ctx: MutationCtx,
+  account: Doc<"accounts">,
+  neededPeriods: readonly string[],
+  nowMs: number,
+): Promise<readonly Effect[]> {
+  const { effects } = consequencesOf(await customerState(ctx, account), allowances(), neededPeriods);
+  await writeEffects(ctx, account, effects, nowMs);
+  return effects;
+}
+
+async function grantsOf(ctx: Reader, accountId: Id<"accounts">): Promise<CreditRow[]> {
+  const rows = await ctx.db
+    .query("credits")
+    .withIndex("by_account_reason", (q) => q.eq("accountId", accountId).eq("reason", "grant"))
+    .take(FACTS_MAX + 1);
+  return rows.map(({ period, units, reason, entryKey, planKey }) => {
+    return { period, units, reason, entryKey, planKey };
+  });
+}
+
+function viewAccount(account: Doc<"accounts">): CustomerAccount {
+  return {
+    userId: account.kindeUserId,
+    customerId: account.customerId,
+    planKey: account.planKey,
+    planSetBy: account.planSetBy,
+    anchor: {
+      atMs: account.cycleAnchorMs,
+      source: account.cycleAnchorSource,
+      isFrozen: account.cycleAnchorFrozenAtMs !== null,
+    },
+    overdueSinceMs: account.overdueSinceMs,
+    profile: account.profile,
+    deletedAtMs: account.deletedAtMs,
+  };
+}

@@ -1,0 +1,83 @@
+import type { Subject } from "../../../lib/inbox/read-event";
+import { type Match, matchSubject } from "../../../lib/inbox/subject";
+import { must } from "../../../lib/shared/assert";
+import type { Doc } from "../../_generated/dataModel";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { rebookFrom } from "../ledger/agreements";
+import { settleFacts } from "./customerState";
+import { chooseSurvivor, mergeAccounts } from "../accounts/merge";
+import { openReview, wasTold } from "../operations/reviews";
+import { findAccountOfCustomer, findAccountOfUser } from "../../lib/lookups";
+
+/** Whose account it is that an event or a sign-in names by the provider's ids. */
+
+/** The account as far as it is known now. Writes nothing. */
+export async function knownAccount(
+  ctx: Pick<QueryCtx, "db">,
+  subject: Subject,
+): Promise<Doc<"accounts"> | null> {
+  const match = await lookUp(ctx, subject, "inbox");
+  if (match.kind === "refused") return null;
+  return match.kind === "two" ? match.survivor : match.account;
+}
+
+export type Found =
+  | { readonly kind: "found"; readonly account: Doc<"accounts"> | null }
+  /** The ids are not of one customer of ours; why. */
+  | { readonly kind: "refused"; readonly reason: string };
+
+/** The same, for whoever writes to it. Two rows that turn out to be one customer are merged on the way. */
+export async function findSubject(
+  ctx: MutationCtx,
+  subject: Subject,
+  actor: "inbox" | "sign-in",
+  nowMs: number,
+): Promise<Found> {
+  const match = await lookUp(ctx, subject, actor);
+  if (match.kind === "one") return { kind: "found", account: match.account };
+  if (match.kind === "refused") {
+    if (match.owner !== null) await tellTaken(ctx, match.owner, subject.userId, nowMs);
+    return { kind: "refused", reason: match.reason };
+  }
+  const { survivor, merged } = match;
+  const read = async () => must(await ctx.db.get(survivor._id), `account ${survivor._id} is gone`);
+  await mergeAccounts(ctx, { survivor, merged, actor, nowMs });
+  await settleFacts(ctx, await read(), [], nowMs);
+  // What the user used before their customer was known lies under no agreement.
+  await rebookFrom(ctx, survivor.kindeUserId === null ? merged : survivor, 0);
+  return { kind: "found", account: await read() };
+}
+
+async function lookUp(
+  ctx: Pick<QueryCtx, "db">,
+  subject: Subject,
+  actor: "inbox" | "sign-in",
+): Promise<Match<Doc<"accounts">>> {
+  const { userId, customerId } = subject;
+  const byUser = userId === null ? null : await findAccountOfUser(ctx, userId);
+  const byCustomer = customerId === null ? null : await findAccountOfCustomer(ctx, customerId);
+  const match = matchSubject(subject, byUser, byCustomer);
+  if (match.kind !== "two") return match;
+  const { survivor: own, merged: named } = match;
+  const survivor = await chooseSurvivor(ctx, own, named);
+  // Two customers, then: an event belongs to the one that it names, a sign-in to its user.
+  if (survivor === null) return { kind: "one", account: actor === "inbox" ? named : own };
+  return { kind: "two", survivor, merged: survivor === own ? named : own };
+}
+
+/** Once for each customer: whoever signs in with it again, or has more events, finds the same. */
+export async function tellTaken(
+  ctx: MutationCtx,
+  owner: Doc<"accounts">,
+  userId: string | null,
+  nowMs: number,
+): Promise<void> {
+  const subject = must(owner.customerId, "it was found by its customer");
+  if (await wasTold(ctx, "customer_taken", subject)) return;
+  const keeper =
+    owner.kindeUserId === null
+      ? "an account without a user keeps it, which has usage of its own"
+      : `it belongs to the account of ${owner.kindeUserId}, which keeps it`;
+  const detail = `The provider ties ${subject} to the user ${userId}, but ${keeper}.`;
+  await openReview(ctx, { kind: "customer_taken", subject, accountId: owner._id, detail, nowMs });
+}

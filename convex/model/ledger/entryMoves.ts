@@ -1,0 +1,72 @@
+import { type EntryRow, pairsThatMove } from "../../../lib/ledger/corrections";
+import { settlesClosedMeter } from "../../../lib/ledger/late-usage";
+import { meterFinder } from "../../../lib/ledger/meter";
+import { must } from "../../../lib/shared/assert";
+import type { Doc, Id } from "../../_generated/dataModel";
+import type { MutationCtx } from "../../_generated/server";
+import { meteredAccount, openMeter, recordInMeter } from "./ledger";
+
+/** Corrections of one entry: two for each time that it was moved. */
+const FAMILY_ROWS_MAX = 100;
+
+/**
+ * Moves what of these entries of an account lies in another meter than it belongs to by now. What was used in an account
+ * that was merged into another one belongs there.
+ */
+export async function moveFamilies(
+  ctx: MutationCtx,
+  account: Doc<"accounts">,
+  feature: string,
+  entries: readonly Doc<"entries">[],
+): Promise<void> {
+  const owner = await accountOf(ctx, account.mergedIntoAccountId ?? account._id);
+  const meterOf = meterFinder(await meteredAccount(ctx, owner), feature);
+  const meters = new Map<Id<"meters">, Doc<"meters">>();
+  const rows: EntryRow[] = [];
+  for (const first of await firstsOf(ctx, account._id, entries)) {
+    const corrections = await ctx.db
+      .query("entries")
+      .withIndex("by_corrected", (q) => q.eq("correctsEntryId", first._id))
+      .take(FAMILY_ROWS_MAX);
+    for (const { _id: id, meterId, units, atMs, sinceMs, correctsEntryId } of [first, ...corrections]) {
+      const meter = meters.get(meterId) ?? must(await ctx.db.get(meterId), "an entry without meter");
+      meters.set(meterId, meter);
+      rows.push({ id, meter, units, atMs, sinceMs, correctsEntryId });
+    }
+  }
+  const nowMs = Date.now();
+  for (const pair of pairsThatMove(rows, meterOf)) {
+    for (const { key, meter, units, atMs, correctsEntryId: corrected } of [pair.out, pair.in]) {
+      const correctsEntryId = corrected as Id<"entries">;
+      const isOwn = meter.accountId === owner._id;
+      const holder = isOwn ? owner : await accountOf(ctx, meter.accountId as Id<"accounts">);
+      const place = await openMeter(ctx, holder, meter);
+      const input = { key, units, atMs, origin: { kind: "move" as const }, correctsEntryId };
+      await recordInMeter(ctx, place, input, nowMs);
+    }
+  }
+}
+
+/** The entries that begin a family, each once. Corrections come with the entry that they correct. */
+async function firstsOf(
+  ctx: MutationCtx,
+  accountId: Id<"accounts">,
+  entries: readonly Doc<"entries">[],
+): Promise<Iterable<Doc<"entries">>> {
+  const firsts = new Map<Id<"entries">, Doc<"entries">>();
+  for (const entry of entries) {
+    if (settlesClosedMeter(entry.key, entry.origin)) continue;
+    if (entry.correctsEntryId === null) {
+      firsts.set(entry._id, entry);
+      continue;
+    }
+    // What a merge brought along is found by its corrections alone: its entry stays in the account that has gone.
+    const corrected = must(await ctx.db.get(entry.correctsEntryId), `what ${entry._id} corrects is gone`);
+    if (corrected.accountId !== accountId) firsts.set(corrected._id, corrected);
+  }
+  return firsts.values();
+}
+
+async function accountOf(ctx: MutationCtx, accountId: Id<"accounts">): Promise<Doc<"accounts">> {
+  return must(await ctx.db.get(accountId), `account ${accountId} is gone`);
+}

@@ -1,0 +1,110 @@
+import { type Infer, v } from "convex/values";
+
+import { sumUnits } from "../../../lib/gate/audit";
+import { FEATURE_TOKENS } from "../../../lib/gate/types";
+import { MINUTE_MS } from "../../../lib/shared/durations";
+import { internal } from "../../_generated/api";
+import type { Doc } from "../../_generated/dataModel";
+import { type ActionCtx, internalMutation, type QueryCtx } from "../../_generated/server";
+
+/**
+ * Adds up the entries of a counter or a budget, of which there may be more than one function, or one run, can read.
+ *
+ * Entries are never changed, and those that are a minute old are followed by none that is older. So the sum up to such
+ * an entry stays right however busy counter and budget are. It is kept: the next one goes on behind it, whatever became
+ * of this one, and the rest is short enough to be read together with what it is compared with.
+ */
+
+/** A transaction that began before this long ago has committed or failed: no entry can appear behind a sum. */
+const SETTLED_AGE_MS = MINUTE_MS;
+/** Of at most 4 KB each: below the 16 MiB that a function may read, and added up well within its second. */
+export const ENTRIES_MAX = 2_000;
+
+/** Whose entries. */
+export const partValidator = v.union(
+  v.object({ kind: v.literal("counter"), meterId: v.id("meters"), shard: v.number() }),
+  v.object({ kind: v.literal("budget"), accountId: v.id("accounts"), cycle: v.string() }),
+);
+export type Part = Infer<typeof partValidator>;
+
+/** How one that adds up is held back and followed. */
+export interface Watch {
+  isTimeUp(): boolean;
+  onRows(rows: number): Promise<void>;
+}
+
+/**
+ * Adds up what one function cannot read, until the rest is short or all of it is new. False when the time is up: the
+ * next try goes on from here.
+ */
+export async function shorten(ctx: ActionCtx, part: Part, watch: Watch): Promise<boolean> {
+  while (!watch.isTimeUp()) {
+    const added: number = await ctx.runMutation(internal.model.ledger.entrySums.addUp, { part });
+    if (added === 0) return true;
+    await watch.onRows(added);
+  }
+  return false;
+}
+
+/** One step of it. Returns how many rows it added to the sum. */
+export const addUp = internalMutation({
+  args: { part: partValidator },
+  returns: v.number(),
+  handler: async (ctx, { part }) => {
+    const sum = await findSum(ctx, part);
+    const rows = await entriesBehind(ctx, part, sum).take(ENTRIES_MAX + 1);
+    if (rows.length <= ENTRIES_MAX) return 0;
+    // There may be more rows of the last creation time.
+    const beforeMs = Math.min(rows.at(-1)!._creationTime, Date.now() - SETTLED_AGE_MS);
+    const settled = rows.filter((row) => row._creationTime < beforeMs);
+    const last = settled.at(-1);
+    if (last === undefined) return 0;
+    const units = (sum?.units ?? 0) + sumUnits(settled);
+    const next = { untilCreationTime: last._creationTime, units };
+    if (sum !== null) await ctx.db.patch(sum._id, next);
+    else await ctx.db.insert("entrySums", { accountId: last.accountId, part: nameOf(part), ...next });
+    return settled.length;
+  },
+});
+
+type Reader = Pick<QueryCtx, "db">;
+
+/** All units of a part, and how many rows were read for them; null when there are more than may be. */
+export async function unitsOf(
+  ctx: Reader,
+  part: Part,
+  rowsMax = ENTRIES_MAX,
+): Promise<{ units: number; rows: number } | null> {
+  const sum = await findSum(ctx, part);
+  const rows = await entriesBehind(ctx, part, sum).take(rowsMax + 1);
+  if (rows.length > rowsMax) return null;
+  return { units: (sum?.units ?? 0) + sumUnits(rows), rows: rows.length };
+}
+
+function findSum(ctx: Reader, part: Part): Promise<Doc<"entrySums"> | null> {
+  return ctx.db
+    .query("entrySums")
+    .withIndex("by_part", (q) => q.eq("part", nameOf(part)))
+    .unique();
+}
+
+function nameOf(part: Part): string {
+  return part.kind === "counter" ? `${part.meterId}/${part.shard}` : `${part.accountId}/${part.cycle}`;
+}
+
+function entriesBehind(ctx: Reader, part: Part, sum: Doc<"entrySums"> | null) {
+  const entries = ctx.db.query("entries");
+  const afterTime = sum?.untilCreationTime ?? 0;
+  if (part.kind === "counter") {
+    return entries.withIndex("by_meter_shard", (q) =>
+      q.eq("meterId", part.meterId).eq("shard", part.shard).gt("_creationTime", afterTime),
+    );
+  }
+  return entries.withIndex("by_account_feature_budgetCycle", (q) =>
+    q
+      .eq("accountId", part.accountId)
+      .eq("feature", FEATURE_TOKENS)
+      .eq("budgetCycle", part.cycle)
+      .gt("_creationTime", afterTime),
+  );
+}

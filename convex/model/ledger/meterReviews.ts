@@ -1,0 +1,113 @@
+import type { LateUsage } from "../../../lib/ledger/report";
+import { MINUTE_MS } from "../../../lib/shared/durations";
+import type { Doc } from "../../_generated/dataModel";
+import type { MutationCtx } from "../../_generated/server";
+import { recordAct } from "../operations/auditLog";
+import { findAgreement } from "./meterState";
+import { openReview } from "../operations/reviews";
+
+/** What a person is asked about a meter that has closed, and when there is nothing to ask any more. */
+
+/** Why nobody has to decide any more. */
+export const WITHDRAWN = {
+  matches: "the ledger of this meter has by now what was sent",
+  reopened: "the meter is open again, and its total is sent like any other",
+  accepted: "the ledger of this meter is back at the total that was accepted before",
+  agrees: "the closed meter was read again and shows what the ledger has",
+  sent: "the total of this meter has been sent since",
+  over: "nothing of this meter waits to be sent any more",
+} as const;
+
+export async function reviewLate(
+  ctx: MutationCtx,
+  meter: Doc<"meters">,
+  late: LateUsage,
+  nowMs: number,
+): Promise<void> {
+  const decided = await newest(ctx, meter, "late_usage", "decided");
+  // Accepted with this very total: it stays different, which somebody has signed.
+  if (decided?.decision === "accept" && decided.late?.ledgerUnits === late.ledgerUnits) {
+    await withdraw(ctx, meter, "late_usage", "accepted", nowMs);
+    return;
+  }
+  const maybe =
+    late.maybeSentUnits === null ? "" : `, or ${late.maybeSentUnits}, which was sent without an answer`;
+  const owed = late.ledgerUnits < 0 ? ": what was settled here belongs elsewhere by now" : "";
+  await openReview(ctx, {
+    kind: "late_usage",
+    subject: meter._id,
+    accountId: meter.accountId,
+    detail:
+      `${await nameOf(ctx, meter)} closed with ${late.sentUnits} sent${maybe}; ` +
+      `the ledger has ${late.ledgerUnits}${owed}`,
+    late,
+    nowMs,
+  });
+}
+
+/** A decision on numbers that are gone would book what nobody owes. The review stays, with the reason. */
+export async function withdraw(
+  ctx: MutationCtx,
+  meter: Doc<"meters">,
+  kind: "late_usage" | "closed_cycle_drift" | "repeated_failure",
+  why: keyof typeof WITHDRAWN,
+  nowMs: number,
+): Promise<void> {
+  const open = await newest(ctx, meter, kind, "open");
+  if (open === null) return;
+  const isReconciled = kind === "closed_cycle_drift" || why === "agrees";
+  const actor = isReconciled ? "reconciler" : "reporter";
+  const note = WITHDRAWN[why];
+  await ctx.db.patch(open._id, { status: "withdrawn", decidedBy: actor, decidedAtMs: nowMs, note });
+  const details = { reviewId: open._id, kind, note };
+  await recordAct(ctx, { actor, action: "review_withdrawn", accountId: meter.accountId, details, nowMs });
+}
+
+/**
+ * A closed meter is never written, so a person is told what it shows, unless late usage has told that number or somebody
+ * has signed it. What was decided is asked again only when it is news.
+ */
+export async function reviewDrift(
+  ctx: MutationCtx,
+  meter: Doc<"meters">,
+  found: Pick<Doc<"evidence">, "ledgerUnits" | "sentUnits" | "providerUnits">,
+  isNews: boolean,
+  nowMs: number,
+): Promise<void> {
+  const { ledgerUnits, sentUnits, providerUnits } = found;
+  const late = (await newest(ctx, meter, "late_usage", "open"))?.late ?? null;
+  if (late !== null && [late.sentUnits, late.maybeSentUnits].includes(providerUnits)) return;
+  // With the signature the closed meter counts as sent what the person said that it was billed as.
+  const signed = (await newest(ctx, meter, "late_usage", "decided"))?.late ?? null;
+  if (signed?.ledgerUnits === ledgerUnits && providerUnits === (sentUnits ?? 0)) return;
+  const kind = "closed_cycle_drift";
+  const detail = `${await nameOf(ctx, meter)} has closed: the meter shows ${providerUnits}, the ledger ${ledgerUnits}`;
+  if (!isNews && (await newest(ctx, meter, kind, "decided"))?.detail === detail) return;
+  await openReview(ctx, { kind, subject: meter._id, accountId: meter.accountId, detail, nowMs });
+}
+
+/** Of several meters of one cycle, as a change of the plan makes them, the one that is meant. */
+async function nameOf(ctx: MutationCtx, meter: Doc<"meters">): Promise<string> {
+  const { feature, cycle, cycleEndMs, agreementId } = meter;
+  const agreement = agreementId === null ? null : await findAgreement(ctx, agreementId);
+  const untilMs = agreement?.untilMs ?? null;
+  if (agreement === null || untilMs === null || untilMs >= cycleEndMs) return `${feature} ${cycle}`;
+  const until = new Date(Math.floor(untilMs / MINUTE_MS) * MINUTE_MS).toISOString().slice(0, 16);
+  const plan = agreement.planKey ?? agreement.agreementId;
+  return `${feature} ${cycle}, of ${plan} until ${until.replace("T", " ")} UTC,`;
+}
+
+function newest(
+  ctx: MutationCtx,
+  { _id: subject }: Doc<"meters">,
+  kind: Doc<"reviews">["kind"],
+  status: Doc<"reviews">["status"],
+): Promise<Doc<"reviews"> | null> {
+  return ctx.db
+    .query("reviews")
+    .withIndex("by_kind_subject_status", (q) =>
+      q.eq("kind", kind).eq("subject", subject).eq("status", status),
+    )
+    .order("desc")
+    .first();
+}
