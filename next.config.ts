@@ -1,7 +1,7 @@
 import type { NextConfig } from "next";
-import { answerPolicy } from "./lib/server/content-security.ts";
-import { securityHeaders } from "./lib/server/security-headers.ts";
-import { SMALL_BODY_BYTES_MAX } from "./lib/server/small-body.ts";
+import { answerPolicy } from "./lib/server/http/content-security.ts";
+import { securityHeaders } from "./lib/server/http/security-headers.ts";
+import { SMALL_BODY_BYTES_MAX } from "./lib/server/http/small-body.ts";
 
 const isDevelopment = process.env.NODE_ENV === "development";
 const everywhere = entriesOf(securityHeaders);

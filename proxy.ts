@@ -1,17 +1,17 @@
-import "./lib/server/sign-in-environment.ts";
+import "./lib/server/auth/sign-in-environment.ts";
 import { randomBytes } from "node:crypto";
 import { withAuth } from "@kinde-oss/kinde-auth-nextjs/middleware";
 import { cookies } from "next/headers";
 import { NextRequest, NextResponse } from "next/server";
 import { signInHref } from "./app/components/sign-in-href.ts";
 import { CONVEX_AUDIENCE } from "./lib/kinde/environment.ts";
-import type { PlainResponse } from "./lib/server/http.ts";
-import { livePolicy, sitePolicy } from "./lib/server/content-security.ts";
+import type { PlainResponse } from "./lib/server/http/messages.ts";
+import { livePolicy, sitePolicy } from "./lib/server/http/content-security.ts";
 import { grantsOperator } from "./lib/kinde/permissions.ts";
-import { NOT_AN_OPERATOR, WRONG_AUDIENCE } from "./lib/server/notice-page.ts";
-import { createSessionCheck } from "./lib/server/session-check.ts";
-import { tokenCookieOptions } from "./lib/server/session-cookies.ts";
-import { readTokenCookie } from "./lib/server/session-token.ts";
+import { NOT_AN_OPERATOR, WRONG_AUDIENCE } from "./lib/server/http/notice-page.ts";
+import { createSessionCheck } from "./lib/server/auth/session-check.ts";
+import { tokenCookieOptions } from "./lib/server/auth/session-cookies.ts";
+import { readTokenCookie } from "./lib/server/auth/session-token.ts";
 import { siteRedirect } from "./lib/server/site.ts";
 
 /**

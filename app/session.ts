@@ -1,4 +1,4 @@
-import "../lib/server/sign-in-environment.ts";
+import "../lib/server/auth/sign-in-environment.ts";
 import { getKindeServerSession } from "@kinde-oss/kinde-auth-nextjs/server";
 import { grantsOperator } from "../lib/kinde/permissions.ts";
 

@@ -3,15 +3,15 @@
 // (exit-with-parent) and on SIGTERM or SIGINT.
 import { createServer } from "node:http";
 import next from "next";
-import { parseTrustedProxies, proxyFaults } from "../lib/server/client-address.ts";
-import { createFrontDoor, fastRoutes } from "../lib/server/front-door.ts";
-import { guardedPaths } from "../lib/server/guarded-paths.ts";
-import { createWebServer } from "../lib/server/node-http.ts";
+import { parseTrustedProxies, proxyFaults } from "../lib/server/rate-limit/client-address.ts";
+import { createFrontDoor, fastRoutes } from "../lib/server/http/fast-path.ts";
+import { guardedPaths } from "../lib/server/rate-limit/guarded-paths.ts";
+import { createWebServer } from "../lib/server/http/node-http.ts";
 import { logLine } from "../lib/server/process-deps.ts";
-import { processRedirects } from "../lib/server/redirect-deps.ts";
-import { runServer } from "../lib/server/run-server.ts";
-import { answerPolicy } from "../lib/server/content-security.ts";
-import { securityHeaders } from "../lib/server/security-headers.ts";
+import { processRedirects } from "../lib/server/redirect/deps.ts";
+import { runServer } from "../lib/server/http/run-server.ts";
+import { answerPolicy } from "../lib/server/http/content-security.ts";
+import { securityHeaders } from "../lib/server/http/security-headers.ts";
 import { CliError, parseOptions, runMain } from "./support/cli.mjs";
 import { ROOT } from "./support/root.ts";
 

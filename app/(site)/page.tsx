@@ -1,7 +1,7 @@
 import { cookies } from "next/headers";
-import { emulatorControl } from "../../lib/server/emulator-control.ts";
-import type { HealthReport } from "../../lib/server/health.ts";
-import { currentHealth } from "../../lib/server/health-response.ts";
+import { emulatorControl } from "../../lib/server/backend/emulator-control.ts";
+import type { HealthReport } from "../../lib/server/observability/health.ts";
+import { currentHealth } from "../../lib/server/observability/health-response.ts";
 import { buttonClass, ButtonLink } from "../components/button.tsx";
 import { DELETED_COOKIE } from "../components/deleted-cookie.ts";
 import { Notice } from "../components/notice.tsx";

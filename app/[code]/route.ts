@@ -1,6 +1,6 @@
 import { after } from "next/server";
-import { toResponse } from "../../lib/server/http.ts";
-import { processRedirects } from "../../lib/server/redirect-deps.ts";
+import { toResponse } from "../../lib/server/http/messages.ts";
+import { processRedirects } from "../../lib/server/redirect/deps.ts";
 
 // A link may change between two clicks.
 export const dynamic = "force-dynamic";

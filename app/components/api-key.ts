@@ -1,4 +1,4 @@
-/** Random bytes behind a key: 256 bits, 43 characters of base64url. As in lib/server/api-keys.ts. */
+/** Random bytes behind a key: 256 bits, 43 characters of base64url. As in lib/server/auth/api-keys.ts. */
 const KEY_BYTES = 32;
 /** `hf_live_` and four more: enough to tell keys apart. */
 const PREFIX_LENGTH = 12;

@@ -1,5 +1,5 @@
 import { DEFAULT_ALLOWANCES, parseAllowances } from "../inbox/allowance.ts";
-import { hashApiKey } from "../server/api-keys.ts";
+import { hashApiKey } from "../server/auth/api-keys.ts";
 import { checkPlans, checkWebhook, type Management } from "./billing.ts";
 import {
   checkAuthConfig,

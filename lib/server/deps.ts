@@ -1,6 +1,6 @@
-import type { ConvexGateway } from "./convex.ts";
-import type { PlainRequest } from "./http.ts";
-import type { AnsweredRequest } from "./request-counts.ts";
+import type { ConvexGateway } from "./backend/convex.ts";
+import type { PlainRequest } from "./http/messages.ts";
+import type { AnsweredRequest } from "./observability/request-counts.ts";
 
 /** What went wrong, for the server's own log. It holds no key, no secret and no request body. */
 export interface LogEvent {

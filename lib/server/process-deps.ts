@@ -1,10 +1,10 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { createConvexGateway, type ConvexGateway } from "./convex.ts";
+import { createConvexGateway, type ConvexGateway } from "./backend/convex.ts";
 import type { LogEvent, ServerDeps } from "./deps.ts";
-import { gatherGateCalls } from "./gate-batches.ts";
-import { type AnsweredRequest, processRequestCounts, requestLine } from "./request-counts.ts";
-import { readSessionToken } from "./session-token.ts";
+import { gatherGateCalls } from "./backend/gate-batches.ts";
+import { type AnsweredRequest, processRequestCounts, requestLine } from "./observability/request-counts.ts";
+import { readSessionToken } from "./auth/session-token.ts";
 
 /** The configuration of the process is missing or unusable; `message` names the variable and never its value. */
 export class ConfigurationError extends Error {

@@ -3,8 +3,8 @@ import { getFunctionName, makeFunctionReference } from "convex/server";
 
 import { conflictWaitMs } from "../gate/conflict-retry.ts";
 import { SYSTEM_CALLER, type Caller } from "../local-convex/invocation.ts";
-import { BackendError, type ConvexGateway } from "../server/convex.ts";
-import { gatherGateCalls } from "../server/gate-batches.ts";
+import { BackendError, type ConvexGateway } from "../server/backend/convex.ts";
+import { gatherGateCalls } from "../server/backend/gate-batches.ts";
 import type { Chance } from "./chance.ts";
 import { isConflict, Lost, type CallKind, type Deployment } from "./deployment.ts";
 import type { Faults } from "./faults.ts";

@@ -5,7 +5,7 @@ import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { CompactSign, exportJWK, generateKeyPair } from "jose";
 import { cachedKeys } from "../../lib/inbox/keys.ts";
-import { createFrontDoor } from "../../lib/server/front-door.ts";
+import { createFrontDoor } from "../../lib/server/http/fast-path.ts";
 import { createWebhooks } from "../../lib/server/webhooks/handler.ts";
 import { helpText, parseOptions, runMain } from "../support/cli.mjs";
 import { twoColumns } from "../support/progress.mjs";

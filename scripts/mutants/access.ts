@@ -102,7 +102,7 @@ export const ACCESS_RULES = mutantsOf("access", [
   ],
   [
     "one-client-fills-room",
-    "lib/server/body-room.ts",
+    "lib/server/rate-limit/buffer-budget.ts",
     "if (ofClient > clientBytesMax)",
     "if (ofClient > allBytesMax)",
     "the bodies of one client leave room for those of others",
@@ -110,7 +110,7 @@ export const ACCESS_RULES = mutantsOf("access", [
   ],
   [
     "who-left-is-served",
-    "lib/server/client-turns.ts",
+    "lib/server/rate-limit/client-slots.ts",
     "asking.hasLeft() || ",
     "",
     "who closed the connection while waiting for a turn is not looked at, so no click is billed",

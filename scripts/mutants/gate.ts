@@ -78,7 +78,7 @@ export const GATE = mutantsOf("gate", [
   ],
   [
     "late-call-sent",
-    "lib/server/gate-batches.ts",
+    "lib/server/backend/gate-batches.ts",
     "nowMs - each.sinceMs > QUEUE_WAIT_MS_MAX",
     "nowMs - each.sinceMs > QUEUE_WAIT_MS_MAX * 100",
     "a call whose turn comes too late is not sent",

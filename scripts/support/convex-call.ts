@@ -5,7 +5,7 @@ import {
   acceptServerSecret,
   type SecretPlaces,
 } from "../../lib/doctor/convex-commands.ts";
-import { hashApiKey } from "../../lib/server/api-keys.ts";
+import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
 import type { CallerSecrets } from "./secrets.ts";
 
 /** The audit ends after a minute, with room for a busy machine. Node gives up by itself after five. */

@@ -2,7 +2,7 @@
 import { isLoopbackHost } from "../../lib/kinde/emulator/loopback.ts";
 import { browserFaults } from "../../lib/doctor/variables.ts";
 import { inboxFaults } from "../../lib/inbox/environment.ts";
-import { proxyFaults } from "../../lib/server/client-address.ts";
+import { proxyFaults } from "../../lib/server/rate-limit/client-address.ts";
 import { type KindeEnvironment, readKindeEnvironment, signInVariables } from "../../lib/kinde/environment.ts";
 import { isLoopback } from "../../lib/kinde/settings.ts";
 import { shortLinksFrom } from "../../lib/ledger/short-links.ts";
@@ -119,7 +119,7 @@ function planEmulator(options: KindeStackOptions): KindeStack {
       ...webEnv(settings),
       // Not those of the environment, which may be left from a tenant.
       ...signInVariables({ KINDE_SITE_URL: settings.siteUrl }),
-      // The operators' fault switches (lib/server/emulator-control.ts).
+      // The operators' fault switches (lib/server/backend/emulator-control.ts).
       KINDE_EMULATOR_CONTROL_URL: settings.issuerUrl,
       KINDE_EMULATOR_CONTROL_KEY: secrets.kindeControlKey,
     },

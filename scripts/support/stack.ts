@@ -1,7 +1,7 @@
 // What the processes of the stack are and how they are told about each other. The only place that knows.
 import { createHmac } from "node:crypto";
 import type { ChildSpec } from "./children.ts";
-import { hashApiKey } from "../../lib/server/api-keys.ts";
+import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
 import type { Secrets } from "./secrets.ts";
 import { SERVE_FILE } from "./serve-bundle.ts";
 

@@ -7,7 +7,7 @@ import type { ExecutorCounts } from "../../lib/local-convex/executor.ts";
 import type { JsonObject } from "../../lib/local-convex/values/json.ts";
 import { removedAfter } from "./interrupts.ts";
 import { ROOT } from "./root.ts";
-import { hashApiKey } from "../../lib/server/api-keys.ts";
+import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
 
 export type Call = <T>(path: string, args: JsonObject) => Promise<T>;
 

@@ -2,7 +2,7 @@ import { createHmac } from "node:crypto";
 import { createApiClient } from "./api-client.mjs";
 import { callAsOperator } from "./convex-call.ts";
 import { emptyTally, inParallel, runJob } from "./load-run.mjs";
-import { hashApiKey } from "../../lib/server/api-keys.ts";
+import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
 import type { CallerSecrets } from "./secrets.ts";
 
 /** Jobs at a time, jobs in all (each is five requests), and how long they may take together. */

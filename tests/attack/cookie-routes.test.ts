@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 
 import { routes } from "../../lib/server/api/router.ts";
-import { isOwnAct, isOwnRequest } from "../../lib/server/session-token.ts";
+import { isOwnAct, isOwnRequest } from "../../lib/server/auth/session-token.ts";
 
 /**
  * What a cookie alone opens, and how each of it tells a page of this site from another one. `stack.test.ts` asks them
@@ -23,7 +23,7 @@ const GUARDS: Readonly<Record<string, RegExp | null>> = {
   "api/auth/[kindeAuth]/route.ts": /name === "logout" && !isOwnRequest\(request\)/,
   "api/health/route.ts": null,
   "api/metrics/route.ts": null,
-  // lib/server/browser-token.ts: for acts of this site's own pages.
+  // lib/server/auth/browser-token.ts: for acts of this site's own pages.
   "api/session/route.ts": /answerBrowserToken\(request\)/,
   // lib/server/api/caller.ts: a session may only read, and only from this site.
   "api/v1/[[...path]]/route.ts": /guarded\(handleApi\)/,

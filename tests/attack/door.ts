@@ -1,9 +1,9 @@
 import type { AddressInfo } from "node:net";
 
-import { createFrontDoor, fastRoutes } from "../../lib/server/front-door.ts";
-import { guardedPaths } from "../../lib/server/guarded-paths.ts";
-import { createWebServer } from "../../lib/server/node-http.ts";
-import { openRedirects } from "../../lib/server/redirect-deps.ts";
+import { createFrontDoor, fastRoutes } from "../../lib/server/http/fast-path.ts";
+import { guardedPaths } from "../../lib/server/rate-limit/guarded-paths.ts";
+import { createWebServer } from "../../lib/server/http/node-http.ts";
+import { openRedirects } from "../../lib/server/redirect/deps.ts";
 import { SERVER_SECRET } from "../helpers/backend.ts";
 import type { World } from "./world.ts";
 

@@ -3,10 +3,10 @@ import { z } from "zod";
 
 import { openApiDocument, routes, handleApi } from "../../lib/server/api/router.ts";
 import type { Route } from "../../lib/server/api/route.ts";
-import { createConvexGateway } from "../../lib/server/convex.ts";
+import { createConvexGateway } from "../../lib/server/backend/convex.ts";
 import type { LogEvent, ServerDeps } from "../../lib/server/deps.ts";
-import { toResponse } from "../../lib/server/http.ts";
-import { readSessionToken } from "../../lib/server/session-token.ts";
+import { toResponse } from "../../lib/server/http/messages.ts";
+import { readSessionToken } from "../../lib/server/auth/session-token.ts";
 import { must } from "../../lib/shared/assert.ts";
 import { SERVER_SECRET } from "../helpers/backend.ts";
 import { createCustomer, type Customer, openWorld, OPERATOR_KEY, rowsOf, type World } from "./world.ts";

@@ -27,7 +27,7 @@ describe("keys", () => {
 
   test("are hashed in one place before they leave the process", () => {
     const hashing = sources.filter(([, text]) => /createHash\("sha256"\)\.update\(secret, "utf8"/.test(text));
-    expect(hashing.map(([path]) => path)).toEqual(["lib/server/api-keys.ts"]);
+    expect(hashing.map(([path]) => path)).toEqual(["lib/server/auth/api-keys.ts"]);
   });
 });
 

@@ -11,9 +11,9 @@ import {
   REFUSED_WEBHOOKS,
   SIGN_INS,
   UNKNOWN_CODES,
-} from "../../lib/server/client-limits.ts";
-import { createApiKey } from "../../lib/server/api-keys.ts";
-import { processRedirects } from "../../lib/server/redirect-deps.ts";
+} from "../../lib/server/rate-limit/client-limits.ts";
+import { createApiKey } from "../../lib/server/auth/api-keys.ts";
+import { processRedirects } from "../../lib/server/redirect/deps.ts";
 import { customerEvent } from "../helpers/inbox.ts";
 import { makeKey } from "../helpers/test-issuer.ts";
 import { readAnswers, sendRaw } from "../scripts/raw-http.ts";

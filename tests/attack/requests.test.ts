@@ -5,8 +5,8 @@ import { text } from "node:stream/consumers";
 
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
 
-import { createWebServer, REQUEST_TIMES } from "../../lib/server/node-http.ts";
-import { processRedirects } from "../../lib/server/redirect-deps.ts";
+import { createWebServer, REQUEST_TIMES } from "../../lib/server/http/node-http.ts";
+import { processRedirects } from "../../lib/server/redirect/deps.ts";
 import { readAnswers, sendRaw } from "../scripts/raw-http.ts";
 import { type Door, openDoor } from "./door.ts";
 import { createCustomer, type Customer, openWorld, type World } from "./world.ts";

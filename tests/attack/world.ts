@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { type Caller, SYSTEM_CALLER } from "../../lib/local-convex/invocation.ts";
 import { type RunningServer, startServer } from "../../lib/local-convex/server.ts";
 import { scope } from "../../lib/server/api/answer-schemas.ts";
-import { createApiKey, hashApiKey } from "../../lib/server/api-keys.ts";
+import { createApiKey, hashApiKey } from "../../lib/server/auth/api-keys.ts";
 import { must } from "../../lib/shared/assert.ts";
 import { type Backend, BACKEND_ENV, SERVER_SECRET } from "../helpers/backend.ts";
 import { foldersTogether } from "../helpers/functions-folder.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { UNKNOWN_CODES } from "../../lib/server/client-limits.ts";
-import { codeGuard, type Pass } from "../../lib/server/guards.ts";
+import { UNKNOWN_CODES } from "../../lib/server/rate-limit/client-limits.ts";
+import { codeGuard, type Pass } from "../../lib/server/rate-limit/guards.ts";
 
 const visit = {
   request: { method: "GET", url: "http://localhost/x", headers: { get: () => null }, body: null },

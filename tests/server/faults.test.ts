@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
-import { createConvexGateway } from "../../lib/server/convex.ts";
+import { createConvexGateway } from "../../lib/server/backend/convex.ts";
 import { handleApi } from "../../lib/server/api/router.ts";
-import { toResponse } from "../../lib/server/http.ts";
+import { toResponse } from "../../lib/server/http/messages.ts";
 import { API_KEY, SERVER_SECRET, apiHarness } from "./helpers/api.ts";
-import { hashApiKey } from "../../lib/server/api-keys.ts";
+import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
 import { JOB_ID, job, limit } from "./helpers/samples.ts";
 
 const api = await apiHarness();

@@ -5,14 +5,14 @@ import { join } from "node:path";
 import { getFunctionName } from "convex/server";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { startServer, type RunningServer } from "../../lib/local-convex/server.ts";
-import { createApiKey } from "../../lib/server/api-keys.ts";
+import { createApiKey } from "../../lib/server/auth/api-keys.ts";
 import { handleApi } from "../../lib/server/api/router.ts";
-import { createConvexGateway, type ConvexGateway } from "../../lib/server/convex.ts";
+import { createConvexGateway, type ConvexGateway } from "../../lib/server/backend/convex.ts";
 import type { ServerDeps } from "../../lib/server/deps.ts";
-import { createFrontDoor } from "../../lib/server/front-door.ts";
-import { gatherGateCalls } from "../../lib/server/gate-batches.ts";
-import { createWebServer } from "../../lib/server/node-http.ts";
-import { readSessionToken } from "../../lib/server/session-token.ts";
+import { createFrontDoor } from "../../lib/server/http/fast-path.ts";
+import { gatherGateCalls } from "../../lib/server/backend/gate-batches.ts";
+import { createWebServer } from "../../lib/server/http/node-http.ts";
+import { readSessionToken } from "../../lib/server/auth/session-token.ts";
 import {
   BACKEND_ENV,
   OPERATOR_KEY_HASH,

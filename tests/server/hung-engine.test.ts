@@ -1,12 +1,12 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { LIMIT_WAIT_MS_MAX } from "../../lib/gate/admission-loop.ts";
 import { handleApi } from "../../lib/server/api/router.ts";
-import { BackendError, CALL_TIMEOUT_MS, type ConvexGateway } from "../../lib/server/convex.ts";
-import { CALLER_WAIT_MS_MAX } from "../../lib/server/conflict-retry.ts";
+import { BackendError, CALL_TIMEOUT_MS, type ConvexGateway } from "../../lib/server/backend/convex.ts";
+import { CALLER_WAIT_MS_MAX } from "../../lib/server/backend/conflict-retry.ts";
 import type { ServerDeps } from "../../lib/server/deps.ts";
-import { gatherGateCalls } from "../../lib/server/gate-batches.ts";
-import { toResponse } from "../../lib/server/http.ts";
-import { readSessionToken } from "../../lib/server/session-token.ts";
+import { gatherGateCalls } from "../../lib/server/backend/gate-batches.ts";
+import { toResponse } from "../../lib/server/http/messages.ts";
+import { readSessionToken } from "../../lib/server/auth/session-token.ts";
 import { LinksUnavailableError, createLinkCache } from "../../lib/server/redirect/link-cache.ts";
 import { after } from "../../lib/server/redirect/timers.ts";
 import { API_KEY } from "./helpers/api.ts";

@@ -1,12 +1,12 @@
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { ServerDeps } from "../../lib/server/deps.ts";
-import { createApiKey } from "../../lib/server/api-keys.ts";
+import { createApiKey } from "../../lib/server/auth/api-keys.ts";
 import { handleApi } from "../../lib/server/api/router.ts";
-import { createConvexGateway } from "../../lib/server/convex.ts";
-import { gatherGateCalls } from "../../lib/server/gate-batches.ts";
-import { toResponse } from "../../lib/server/http.ts";
-import { readSessionToken } from "../../lib/server/session-token.ts";
+import { createConvexGateway } from "../../lib/server/backend/convex.ts";
+import { gatherGateCalls } from "../../lib/server/backend/gate-batches.ts";
+import { toResponse } from "../../lib/server/http/messages.ts";
+import { readSessionToken } from "../../lib/server/auth/session-token.ts";
 import { startServer, type RunningServer } from "../../lib/local-convex/server.ts";
 import { BACKEND_ENV, OPERATOR_KEY_HASH, SERVER_SECRET, type StoredRow } from "../helpers/backend.ts";
 import { localBackend, type LocalBackend } from "../helpers/local-backend.ts";

@@ -1,13 +1,13 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { toResponse } from "../../lib/server/http.ts";
-import { heldBackCounts } from "../../lib/server/held-back.ts";
-import { prometheusText, metricsResponse } from "../../lib/server/metrics.ts";
+import { toResponse } from "../../lib/server/http/messages.ts";
+import { heldBackCounts } from "../../lib/server/rate-limit/throttle-counts.ts";
+import { prometheusText, metricsResponse } from "../../lib/server/observability/metrics.ts";
 import {
   type AnsweredRequest,
   processRequestCounts,
   RequestCounts,
   requestLine,
-} from "../../lib/server/request-counts.ts";
+} from "../../lib/server/observability/request-counts.ts";
 import { API_KEY, apiHarness } from "./helpers/api.ts";
 
 const api = await apiHarness();

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 
-import { answerPolicy, livePolicy, sitePolicy } from "../../lib/server/content-security.ts";
+import { answerPolicy, livePolicy, sitePolicy } from "../../lib/server/http/content-security.ts";
 import { originOf, siteRedirect } from "../../lib/server/site.ts";
 
 const TARGET = { pathname: "/app/x", search: "?a=1" };

@@ -1,5 +1,5 @@
-import { healthResponse } from "../../../lib/server/health-response.ts";
-import { toResponse } from "../../../lib/server/http.ts";
+import { healthResponse } from "../../../lib/server/observability/health-response.ts";
+import { toResponse } from "../../../lib/server/http/messages.ts";
 
 // A health answer that was kept would say nothing about now.
 export const dynamic = "force-dynamic";

@@ -1,6 +1,6 @@
-import { guarded } from "../../../lib/server/guarded.ts";
-import { toResponse } from "../../../lib/server/http.ts";
-import { metricsResponse } from "../../../lib/server/metrics.ts";
+import { guarded } from "../../../lib/server/with-deps.ts";
+import { toResponse } from "../../../lib/server/http/messages.ts";
+import { metricsResponse } from "../../../lib/server/observability/metrics.ts";
 
 export const dynamic = "force-dynamic";
 

@@ -1,4 +1,4 @@
-import { answerBrowserToken } from "../../../lib/server/browser-token.ts";
+import { answerBrowserToken } from "../../../lib/server/auth/browser-token.ts";
 
 // The answer belongs to one session and one moment.
 export const dynamic = "force-dynamic";

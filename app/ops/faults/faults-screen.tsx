@@ -2,7 +2,7 @@
 
 import { RefreshCw, ZapOff } from "lucide-react";
 import { FAULT_OFFERS, offerOf } from "../../../lib/kinde/fault-offers.ts";
-import type { ActiveFault, StruckFault } from "../../../lib/server/emulator-control.ts";
+import type { ActiveFault, StruckFault } from "../../../lib/server/backend/emulator-control.ts";
 import { Button } from "../../components/button.tsx";
 import { countOf, formatDuration, formatUnits } from "../../components/format.ts";
 import { Notice } from "../../components/notice.tsx";

@@ -1,5 +1,5 @@
 import type { Metadata } from "next";
-import { emulatorControl } from "../../../lib/server/emulator-control.ts";
+import { emulatorControl } from "../../../lib/server/backend/emulator-control.ts";
 import { FaultsScreen } from "./faults-screen.tsx";
 
 export const metadata: Metadata = { title: "Faults" };

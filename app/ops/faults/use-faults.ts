@@ -1,7 +1,7 @@
 "use client";
 
 import { useEffect, useState } from "react";
-import type { FaultsState } from "../../../lib/server/emulator-control.ts";
+import type { FaultsState } from "../../../lib/server/backend/emulator-control.ts";
 import { toast } from "../../components/toast.tsx";
 
 const PATH = "/ops/faults/control";

@@ -1,4 +1,4 @@
-import type { PlainResponse } from "../http.ts";
+import type { PlainResponse } from "../http/messages.ts";
 import { makeProblem, type FieldError, type ProblemCode } from "../../shared/problem.ts";
 
 // An answer is about one account at one instant, so nothing between us and the caller may keep it.

@@ -1,4 +1,4 @@
-import type { PlainRequest } from "../http.ts";
+import type { PlainRequest } from "../http/messages.ts";
 import { ApiProblem } from "./answers.ts";
 import { spoilRoundedNumbers } from "./exact-numbers.ts";
 

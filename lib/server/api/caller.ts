@@ -1,8 +1,8 @@
-import { readCredential } from "../api-keys.ts";
-import { BackendError, type Caller } from "../convex.ts";
+import { readCredential } from "../auth/api-keys.ts";
+import { BackendError, type Caller } from "../backend/convex.ts";
 import type { ServerDeps } from "../deps.ts";
-import type { PlainRequest } from "../http.ts";
-import { isOwnRequest } from "../session-token.ts";
+import type { PlainRequest } from "../http/messages.ts";
+import { isOwnRequest } from "../auth/session-token.ts";
 import { ApiProblem } from "./answers.ts";
 import type { Route } from "./route.ts";
 

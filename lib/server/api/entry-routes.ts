@@ -1,6 +1,6 @@
 import { whyText, type WhyFacts } from "../../ledger/why.ts";
-import type { Answered } from "../convex-functions.ts";
-import { convexApi } from "../convex-functions.ts";
+import type { Answered } from "../backend/convex-functions.ts";
+import { convexApi } from "../backend/convex-functions.ts";
 import { ApiProblem, jsonResponse, problemResponse } from "./answers.ts";
 import { exportResponse, wantedFormat } from "./entry-export.ts";
 import { route, type Route } from "./route.ts";

@@ -1,6 +1,6 @@
-import type { Answered } from "../convex-functions.ts";
-import { convexApi } from "../convex-functions.ts";
-import type { PlainResponse } from "../http.ts";
+import type { Answered } from "../backend/convex-functions.ts";
+import { convexApi } from "../backend/convex-functions.ts";
+import type { PlainResponse } from "../http/messages.ts";
 import { jsonResponse, problemResponse } from "./answers.ts";
 import * as schemas from "./event-schemas.ts";
 import { route, type Route } from "./route.ts";

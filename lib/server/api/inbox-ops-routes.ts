@@ -1,4 +1,4 @@
-import { convexApi } from "../convex-functions.ts";
+import { convexApi } from "../backend/convex-functions.ts";
 import { jsonResponse, problemResponse } from "./answers.ts";
 import * as schemas from "./inbox-ops-schemas.ts";
 import { oneOrAllBody } from "./ledger-ops-schemas.ts";

@@ -1,5 +1,5 @@
-import { convexApi } from "../convex-functions.ts";
-import { admitWithRefresh, askWithLimit } from "../admission.ts";
+import { convexApi } from "../backend/convex-functions.ts";
+import { admitWithRefresh, askWithLimit } from "../backend/admission.ts";
 import { jsonResponse } from "./answers.ts";
 import { jobFaultResponse, refusalResponse } from "./outcomes.ts";
 import { route, type Route } from "./route.ts";

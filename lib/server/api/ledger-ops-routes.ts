@@ -1,4 +1,4 @@
-import { convexApi } from "../convex-functions.ts";
+import { convexApi } from "../backend/convex-functions.ts";
 import { jsonResponse, problemResponse } from "./answers.ts";
 import * as schemas from "./ledger-ops-schemas.ts";
 import { route, type Route } from "./route.ts";

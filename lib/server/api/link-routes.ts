@@ -1,8 +1,8 @@
 import { DAY_MS } from "../../shared/durations.ts";
-import { convexApi } from "../convex-functions.ts";
-import type { Answer, PlainResponse } from "../http.ts";
+import { convexApi } from "../backend/convex-functions.ts";
+import type { Answer, PlainResponse } from "../http/messages.ts";
 import { processClock } from "../process-clock.ts";
-import { parseQrOptions, qrPng, type QrOptions, qrSvg } from "../qr.ts";
+import { parseQrOptions, qrPng, type QrOptions, qrSvg } from "./qr.ts";
 import { ApiProblem, invalidResponse, jsonResponse, problemResponse } from "./answers.ts";
 import { type CallerBackend, route, type Route } from "./route.ts";
 import * as answers from "./answer-schemas.ts";

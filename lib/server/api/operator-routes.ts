@@ -1,6 +1,6 @@
-import { createApiKey } from "../api-keys.ts";
-import { convexApi } from "../convex-functions.ts";
-import type { PlainResponse } from "../http.ts";
+import { createApiKey } from "../auth/api-keys.ts";
+import { convexApi } from "../backend/convex-functions.ts";
+import type { PlainResponse } from "../http/messages.ts";
 import { jsonResponse, problemResponse } from "./answers.ts";
 import { route, type Route } from "./route.ts";
 import * as answers from "./answer-schemas.ts";

@@ -1,7 +1,7 @@
 import { refusalText } from "../../gate/refusal-text.ts";
 import { unreachable } from "../../shared/assert.ts";
 import type { z } from "zod";
-import type { PlainResponse } from "../http.ts";
+import type { PlainResponse } from "../http/messages.ts";
 import { problemResponse } from "./answers.ts";
 import type { job, refusal } from "./answer-schemas.ts";
 

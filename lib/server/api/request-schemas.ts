@@ -194,7 +194,7 @@ export const linkChanges = z.strictObject({
   isActive: z.boolean().optional(),
   ...linkFields,
 });
-/** Judged by lib/server/qr.ts. */
+/** Judged by lib/server/api/qr.ts. */
 export const qrQuery = z.strictObject({
   size: z.string().optional().describe("Width and height in pixels, 64 to 2048; default 256"),
   margin: z.string().optional().describe("Light modules on each side, 0 to 16; default 4"),

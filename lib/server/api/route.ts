@@ -1,9 +1,9 @@
 import type { z } from "zod";
 import { assert } from "../../shared/assert.ts";
 import type { ProblemCode } from "../../shared/problem.ts";
-import type { Answered, PublicFunction, Sent } from "../convex-functions.ts";
+import type { Answered, PublicFunction, Sent } from "../backend/convex-functions.ts";
 import type { ServerDeps } from "../deps.ts";
-import type { Answer, PlainRequest } from "../http.ts";
+import type { Answer, PlainRequest } from "../http/messages.ts";
 import type { scope as scopeSchema } from "./answer-schemas.ts";
 import { noBody, noQuery } from "./request-schemas.ts";
 

@@ -1,8 +1,8 @@
-import { retryForCaller } from "../conflict-retry.ts";
-import { BackendError, type Caller } from "../convex.ts";
+import { retryForCaller } from "../backend/conflict-retry.ts";
+import { BackendError, type Caller } from "../backend/convex.ts";
 import type { LogEvent, ServerDeps } from "../deps.ts";
-import type { Answer, PlainRequest, PlainResponse } from "../http.ts";
-import { requestIdOf, withRequestId } from "../request-id.ts";
+import type { Answer, PlainRequest, PlainResponse } from "../http/messages.ts";
+import { requestIdOf, withRequestId } from "../observability/request-id.ts";
 import { ApiProblem, jsonResponse, problemResponse } from "./answers.ts";
 import { readJsonBody } from "./body.ts";
 import { explainToSession, readCaller, UNAUTHORIZED_HEADERS } from "./caller.ts";

@@ -2,8 +2,8 @@ import type { LogEvent } from "../deps.ts";
 import type { Click, RequestFacts } from "./click.ts";
 import { LinksUnavailableError } from "./link-cache.ts";
 import type { ResolvedLink } from "./link.ts";
-import type { PlainResponse } from "../http.ts";
-import { NO_STORE } from "../notice-page.ts";
+import type { PlainResponse } from "../http/messages.ts";
+import { NO_STORE } from "../http/notice-page.ts";
 import { PAGES, withoutBody } from "./pages.ts";
 
 /** The part of a request that a redirect looks at; a fetch `Request` has it. */

@@ -1,5 +1,5 @@
-import type { PlainResponse } from "../http.ts";
-import { type Notice, noticePage } from "../notice-page.ts";
+import type { PlainResponse } from "../http/messages.ts";
+import { type Notice, noticePage } from "../http/notice-page.ts";
 
 /** The answer to HEAD: the headers that GET would get, and no body. */
 export function withoutBody({ status, headers, text }: PlainResponse): PlainResponse {

@@ -1,4 +1,4 @@
-import { QUEUE_WAIT_MS_MAX } from "../convex.ts";
+import { QUEUE_WAIT_MS_MAX } from "../backend/convex.ts";
 
 /** Reads under way at once. A flood of codes nobody has must not become as many calls to Convex. */
 const RUNNING_MAX = 64;

@@ -4,7 +4,7 @@ import { createClickWriter, type ClickMetrics } from "./click-writer.ts";
 import { createRedirectHandler, type RedirectDeps, type RedirectRequest } from "./handler.ts";
 import { createLinkCache, type LinkCache } from "./link-cache.ts";
 import type { ReadLink } from "./link.ts";
-import type { PlainResponse } from "../http.ts";
+import type { PlainResponse } from "../http/messages.ts";
 import { Spool, type SpoolState } from "./spool.ts";
 import type { After } from "./timers.ts";
 

@@ -1,12 +1,12 @@
 import { BODY_BYTES_MAX, type RefusalCode, type Verdict, verifyDelivery } from "../../inbox/verify.ts";
 import type { KeySource } from "../../inbox/keys.ts";
 import { jsonResponse, problemResponse } from "../api/answers.ts";
-import type { Answered, Sent } from "../convex-functions.ts";
-import { convexApi } from "../convex-functions.ts";
-import { BackendError } from "../convex.ts";
+import type { Answered, Sent } from "../backend/convex-functions.ts";
+import { convexApi } from "../backend/convex-functions.ts";
+import { BackendError } from "../backend/convex.ts";
 import type { LogEvent } from "../deps.ts";
-import type { PlainRequest, PlainResponse } from "../http.ts";
-import { readRawBody } from "../raw-body.ts";
+import type { PlainRequest, PlainResponse } from "../http/messages.ts";
+import { readRawBody } from "../http/raw-body.ts";
 
 type Deliver = typeof convexApi.inbox.deliver;
 

@@ -1,6 +1,6 @@
 import { cachedKeys } from "../../inbox/keys.ts";
-import { convexApi } from "../convex-functions.ts";
-import type { PlainRequest, PlainResponse } from "../http.ts";
+import { convexApi } from "../backend/convex-functions.ts";
+import type { PlainRequest, PlainResponse } from "../http/messages.ts";
 import { ConfigurationError, logLine, processDeps } from "../process-deps.ts";
 import { processValue } from "../process-value.ts";
 import { problemResponse } from "../api/answers.ts";

@@ -4,8 +4,8 @@ import type { AddressInfo } from "node:net";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 
 import { cachedKeys } from "../../../lib/inbox/keys.ts";
-import { createFrontDoor } from "../../../lib/server/front-door.ts";
-import { BackendError } from "../../../lib/server/convex.ts";
+import { createFrontDoor } from "../../../lib/server/http/fast-path.ts";
+import { BackendError } from "../../../lib/server/backend/convex.ts";
 import { createWebhooks, type Webhooks } from "../../../lib/server/webhooks/handler.ts";
 import { HOUR_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { type Backend, createBackend, SERVER_SECRET, type StoredRow } from "../../helpers/backend.ts";

@@ -1,8 +1,8 @@
 import { afterAll, beforeEach } from "vitest";
 import { handleApi } from "../../../lib/server/api/router.ts";
-import { createConvexGateway } from "../../../lib/server/convex.ts";
-import { toResponse } from "../../../lib/server/http.ts";
-import { readSessionToken } from "../../../lib/server/session-token.ts";
+import { createConvexGateway } from "../../../lib/server/backend/convex.ts";
+import { toResponse } from "../../../lib/server/http/messages.ts";
+import { readSessionToken } from "../../../lib/server/auth/session-token.ts";
 import type { LogEvent, ServerDeps } from "../../../lib/server/deps.ts";
 import { startFakeConvex, type FakeConvex } from "./fake-convex.ts";
 

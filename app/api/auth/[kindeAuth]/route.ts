@@ -1,8 +1,8 @@
-import "../../../../lib/server/sign-in-environment.ts";
+import "../../../../lib/server/auth/sign-in-environment.ts";
 import { handleAuth } from "@kinde-oss/kinde-auth-nextjs/server";
 import { type NextRequest, NextResponse } from "next/server";
-import { signInUnfinished } from "../../../../lib/server/notice-page.ts";
-import { isOwnRequest } from "../../../../lib/server/session-token.ts";
+import { signInUnfinished } from "../../../../lib/server/http/notice-page.ts";
+import { isOwnRequest } from "../../../../lib/server/auth/session-token.ts";
 
 /**
  * What is used of the sign-in library's own routes; `register` is where proxy.ts sends whoever was invited. The others are

@@ -1,6 +1,6 @@
 import { handleApi } from "../../../../lib/server/api/router.ts";
-import { guarded } from "../../../../lib/server/guarded.ts";
-import { toResponse } from "../../../../lib/server/http.ts";
+import { guarded } from "../../../../lib/server/with-deps.ts";
+import { toResponse } from "../../../../lib/server/http/messages.ts";
 
 // Every answer depends on the request and on the environment of the running process.
 export const dynamic = "force-dynamic";

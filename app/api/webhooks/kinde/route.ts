@@ -1,4 +1,4 @@
-import { toResponse } from "../../../../lib/server/http.ts";
+import { toResponse } from "../../../../lib/server/http/messages.ts";
 import { handleWebhook } from "../../../../lib/server/webhooks/process.ts";
 
 // Each delivery is its own.

@@ -1,7 +1,7 @@
 import { fetchAction, fetchQuery } from "convex/nextjs";
 import { NextResponse } from "next/server";
 import { api } from "../../../../convex/_generated/api";
-import { isOwnRequest } from "../../../../lib/server/session-token.ts";
+import { isOwnRequest } from "../../../../lib/server/auth/session-token.ts";
 import { readSession } from "../../../session.ts";
 import { tryForAccount } from "../account-action.ts";
 import { PLAN_BEFORE_COOKIE, PLAN_PATH, planBeforeOptions } from "../plan-before.ts";

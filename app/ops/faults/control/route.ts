@@ -1,5 +1,5 @@
-import { emulatorControl, type FaultsOutcome } from "../../../../lib/server/emulator-control.ts";
-import { readSmallBody } from "../../../../lib/server/small-body.ts";
+import { emulatorControl, type FaultsOutcome } from "../../../../lib/server/backend/emulator-control.ts";
+import { readSmallBody } from "../../../../lib/server/http/small-body.ts";
 import { readSession } from "../../../session.ts";
 
 // What it answers is of one moment.

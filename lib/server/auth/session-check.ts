@@ -1,0 +1,67 @@
+import { compactVerify, createRemoteJWKSet, decodeJwt } from "jose";
+import { SECOND_MS } from "../../shared/durations.ts";
+import { ClientLimits, SESSION_RENEWALS } from "../rate-limit/client-limits.ts";
+
+/** As the sign-in library has it: it renews tokens with less left than this. */
+const RENEW_BELOW_MS = 20 * SECOND_MS;
+
+/** The cookies of a request as Next reads them. The sign-in library has the same, also where a name stands twice. */
+export interface CookieJar {
+  get(name: string): { readonly value: string } | undefined;
+}
+
+/** In as many parts as there are, as the library joins them; null without any. */
+function tokenIn(jar: CookieJar, name: string): string | null {
+  let token = "";
+  for (let part = 0; ; part += 1) {
+    const cookie = jar.get(part === 0 ? name : `${name}${part}`);
+    if (cookie === undefined) return token === "" ? null : token;
+    token += cookie.value;
+  }
+}
+
+interface Claims {
+  readonly subject: string;
+  readonly expiresAtMs: number;
+}
+
+/**
+ * Whether the sign-in library may look at the tokens of a request for a screen. For each one that it cannot verify it
+ * drops the provider's keys, which all sessions share, and fetches them anew; for each old one it asks for new tokens,
+ * also where there is nothing to ask with. So it is shown the provider's own tokens only, and old ones not without end.
+ */
+export function createSessionCheck(issuerUrl: string, nowMs: () => number) {
+  // Keys are fetched anew for a token that names another one, once in 30 s at most.
+  const keys = createRemoteJWKSet(new URL("/.well-known/jwks.json", issuerUrl), {
+    cacheMaxAge: Number.POSITIVE_INFINITY,
+  });
+  const renewals = new ClientLimits(SESSION_RENEWALS);
+
+  async function read(token: string): Promise<Claims | null> {
+    try {
+      await compactVerify(token, keys, { algorithms: ["RS256"] });
+      const { sub = "", exp = 0 } = decodeJwt(token);
+      return { subject: sub, expiresAtMs: exp * SECOND_MS };
+    } catch {
+      // Nobody's token, or keys that cannot be had now: the library would find no session in it, either.
+      return null;
+    }
+  }
+
+  return async (jar: CookieJar): Promise<boolean> => {
+    const atMs = nowMs();
+    let ending: Claims | null = null;
+    for (const name of ["access_token", "id_token"]) {
+      const token = tokenIn(jar, name);
+      if (token === null) continue;
+      const claims = await read(token);
+      if (claims === null) return false;
+      if (claims.expiresAtMs - atMs <= RENEW_BELOW_MS) ending = claims;
+    }
+    if (ending === null) return true;
+    if (tokenIn(jar, "refresh_token") === null) return false;
+    if (renewals.waitMs(ending.subject, atMs) > 0) return false;
+    renewals.count(ending.subject, atMs);
+    return true;
+  };
+}

@@ -1,0 +1,7 @@
+/**
+ * Imported for its effect, before the sign-in library: that one reads the environment as it is loaded, which on some
+ * hosts is before instrumentation.ts runs.
+ */
+import { signInVariables } from "../../kinde/environment.ts";
+
+Object.assign(process.env, signInVariables(process.env));

@@ -1,0 +1,259 @@
+import { randomUUID } from "node:crypto";
+import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
+import { isCode } from "../../ledger/code.ts";
+import { BODY_BYTES_MAX as WEBHOOK_BYTES_MAX } from "../../inbox/verify.ts";
+import { ApiProblem, problemResponse } from "../api/answers.ts";
+import { BODY_BYTES_MAX as API_BYTES_MAX } from "../api/body.ts";
+import { API_PREFIX, handleApi, openPaths } from "../api/router.ts";
+import { BodyRoom } from "../rate-limit/buffer-budget.ts";
+import { answerBrowserToken } from "../auth/browser-token.ts";
+import { clientReader } from "../rate-limit/client-address.ts";
+import { guarded } from "../with-deps.ts";
+import type { GuardedPaths } from "../rate-limit/guarded-paths.ts";
+import {
+  codeGuard,
+  type Guard,
+  healthGuard,
+  keyGuard,
+  type Pass,
+  renewalTurns,
+  type Visit,
+  webhookGuard,
+} from "../rate-limit/guards.ts";
+import { healthResponse } from "../observability/health-response.ts";
+import type { Answer, PlainRequest, PlainResponse } from "./messages.ts";
+import { metricsResponse } from "../observability/metrics.ts";
+import { commonHeaders, sendAnswer, toRequest } from "./node-http.ts";
+import { NO_STORE, noticePage } from "./notice-page.ts";
+import { logLine } from "../process-deps.ts";
+import { processRedirects } from "../redirect/deps.ts";
+import { REQUEST_ID_HEADER, requestIdOf, withRequestId } from "../observability/request-id.ts";
+import { readPath } from "./request-path.ts";
+import { siteRedirect } from "../site.ts";
+import { handleWebhook } from "../webhooks/process.ts";
+
+/** One line of the fast lane: paths that are answered without Next.js, by the handlers that its routes use too. */
+export interface FastRoute {
+  /** `pathname` is plain (`readPath`), without the query. */
+  readonly matches: (pathname: string, method: string) => boolean;
+  readonly handle: (request: PlainRequest, visit: Visit) => Promise<Answer>;
+  /** What holds back a client that fails too often. */
+  readonly guard?: Guard;
+}
+
+/** The methods of `app/api/v1`; any other is refused by Next. */
+const API_METHODS = new Set(["DELETE", "GET", "HEAD", "OPTIONS", "PATCH", "POST", "PUT"]);
+
+/** One for the API and the metrics: a key that is guessed may be tried at either. */
+const keys = keyGuard(API_BYTES_MAX);
+
+const answerApi = guarded(handleApi);
+
+/** What anybody may read, as often as it pleases. */
+const openApiRoute: FastRoute = {
+  matches: (pathname, method) => openPaths.has(pathname) && API_METHODS.has(method),
+  handle: answerApi,
+};
+
+const apiRoute: FastRoute = {
+  matches: (pathname, method) =>
+    (pathname === API_PREFIX || pathname.startsWith(`${API_PREFIX}/`)) && API_METHODS.has(method),
+  handle: answerApi,
+  guard: keys,
+};
+
+const healthRoute: FastRoute = {
+  matches: (pathname, method) => pathname === "/api/health" && (method === "GET" || method === "HEAD"),
+  handle: healthResponse,
+  guard: healthGuard(),
+};
+
+const metricsRoute: FastRoute = {
+  matches: (pathname, method) => pathname === "/api/metrics" && (method === "GET" || method === "HEAD"),
+  handle: guarded(metricsResponse),
+  guard: keys,
+};
+
+const takeRenewalTurn = renewalTurns();
+
+/** Held back only where it would ask the provider: what the cookies keep is handed out at any time. */
+const browserTokenRoute: FastRoute = {
+  matches: (pathname, method) => pathname === "/api/session" && method === "POST",
+  handle: (request, visit) => answerBrowserToken(request, { takeTurn: () => takeRenewalTurn(visit) }),
+};
+
+/** A word that is reserved in any case is Next's: a page of the app, or nothing. */
+const linkRoute: FastRoute = {
+  matches: (pathname, method) => (method === "GET" || method === "HEAD") && isCode(pathname.slice(1)),
+  handle: (request) => processRedirects().handle(request),
+  guard: codeGuard((code) => processRedirects().links.has(code)),
+};
+
+const webhookRoute: FastRoute = {
+  matches: (pathname, method) => pathname === "/api/webhooks/kinde" && method === "POST",
+  handle: handleWebhook,
+  guard: webhookGuard(WEBHOOK_BYTES_MAX),
+};
+
+export const fastRoutes: readonly FastRoute[] = [
+  openApiRoute,
+  apiRoute,
+  healthRoute,
+  metricsRoute,
+  browserTokenRoute,
+  webhookRoute,
+  linkRoute,
+];
+
+export interface FrontDoorOptions {
+  readonly routes: readonly FastRoute[];
+  /** The one address that sign-in works at; screens asked for at another host are sent there. */
+  readonly siteUrl: string | undefined;
+  /** Sent with every answer of the fast lane; the rest has its own. */
+  readonly headers: Readonly<Record<string, string>>;
+  /** Takes everything that no route matches. */
+  readonly rest: (incoming: IncomingMessage, outgoing: ServerResponse) => Promise<void>;
+  readonly guardedRest?: readonly GuardedPaths[];
+  /** How many proxies in front are believed about who asks; 0 unless given. */
+  readonly trustedProxies?: number;
+  /** A clock that does not go back, for the guards. */
+  readonly elapsedMs?: () => number;
+  /** Where the bodies of the fast lane are kept. */
+  readonly bodyRoom?: BodyRoom;
+}
+
+/** The listener of a Node server: routes that match first, the rest for everything else. Never throws. */
+export function createFrontDoor(options: FrontDoorOptions): RequestListener {
+  const { routes, siteUrl, headers, rest, guardedRest = [], trustedProxies = 0 } = options;
+  const { elapsedMs = () => performance.now(), bodyRoom = new BodyRoom() } = options;
+  const common = commonHeaders(headers);
+  const clientOf = clientReader(trustedProxies, logLine);
+  const visitOf = (request: PlainRequest, pathname: string, { socket }: IncomingMessage): Visit => ({
+    request,
+    pathname,
+    client: () => clientOf(socket.remoteAddress, request.headers.get("x-forwarded-for")),
+    nowMs: elapsedMs,
+    hasLeft: () => socket.destroyed,
+  });
+  return (incoming, outgoing) => {
+    // A connection that breaks is no news here; the body stream and the answer see it themselves.
+    outgoing.on("error", ignore);
+    const { url = "/", method = "GET" } = incoming;
+    const request = toRequest(incoming);
+    const requestId = OF_API.test(url) ? nameRequest(incoming, request) : undefined;
+    const send = (answer: Answer): void => {
+      const named = requestId === undefined ? answer : withRequestId(answer, requestId);
+      void sendAnswer(named, outgoing, common);
+    };
+    const path = readPath(url);
+    if (path.kind === "none") return send(nothingAt(url));
+    if (path.kind === "moved") return send(movedTo(path.to));
+    const { pathname, search } = path;
+    const route = routes.find((candidate) => candidate.matches(pathname, method));
+    if (route !== undefined) {
+      const visit = visitOf(request, pathname, incoming);
+      void answer(() => bodyRoom.during(visit, (held) => respond(route, held)), requestId).then(send);
+      return;
+    }
+    const elsewhere = siteRedirect(request.headers, { pathname, search }, siteUrl);
+    if (elsewhere !== null) {
+      outgoing.writeHead(307, [...common.flat, "location", elsewhere]).end();
+      return;
+    }
+    const guarded = guardedRest.find(({ matches }) => matches(pathname));
+    const held = guarded?.hold(visitOf(request, pathname, incoming)) ?? null;
+    if (held !== null) return send(held);
+    void pass(rest, incoming, outgoing);
+  };
+}
+
+const OF_API = new RegExp(`^${API_PREFIX}(?:[/?]|$)`);
+
+/** Before anybody looks at it: refusals of the door, answers of the handler and lines of the log all have this id. */
+function nameRequest(incoming: IncomingMessage, { headers }: PlainRequest): string {
+  const requestId = requestIdOf(headers, randomUUID);
+  incoming.headers[REQUEST_ID_HEADER] = requestId;
+  return requestId;
+}
+
+function movedTo(location: string): PlainResponse {
+  return { status: 308, headers: { location, "cache-control": NO_STORE }, text: null };
+}
+
+function nothingAt(target: string): PlainResponse {
+  if (target.startsWith("/api/")) return problemResponse("not_found", "There is nothing at this path.");
+  return noticePage({
+    status: 404,
+    title: "Nothing is here",
+    text: "No page and no short link has this address. Check how it is spelt.",
+    links: [{ href: "/", name: "Go to the start page" }],
+  });
+}
+
+/** Never rejects. */
+async function answer(ask: () => Promise<Answer>, requestId: string | undefined): Promise<Answer> {
+  try {
+    return await ask();
+  } catch (error) {
+    return error instanceof ApiProblem ? error.toResponse() : faultResponse(error, requestId);
+  }
+}
+
+function faultResponse(error: unknown, requestId: string | undefined): PlainResponse {
+  const errorId = logFault(error, requestId);
+  const detail = `An unexpected error happened. Quote ${errorId} when you report it.`;
+  return problemResponse("internal", detail, { extra: { errorId } });
+}
+
+async function respond(route: FastRoute, visit: Visit): Promise<Answer> {
+  const admission = route.guard?.admit(visit) ?? null;
+  // Most are admitted at once: waiting for nothing would cost each of them a turn of the loop.
+  const admitted = admission instanceof Promise ? await admission : admission;
+  if (admitted === null) return await route.handle(visit.request, visit);
+  return "status" in admitted ? admitted : await answerUnder(admitted, route, visit);
+}
+
+/** Whatever comes of the handler, its guard is told. */
+async function answerUnder(pass: Pass, { handle }: FastRoute, visit: Visit): Promise<Answer> {
+  let status = 500;
+  let instead: PlainResponse | null = null;
+  let response: Answer;
+  try {
+    response = await handle(pass.request, visit);
+    ({ status } = response);
+  } finally {
+    instead = pass.answered(status);
+  }
+  if (instead === null) return response;
+  if (response instanceof Response) await response.body?.cancel();
+  return instead;
+}
+
+async function pass(
+  rest: FrontDoorOptions["rest"],
+  incoming: IncomingMessage,
+  outgoing: ServerResponse,
+): Promise<void> {
+  try {
+    await rest(incoming, outgoing);
+  } catch (error) {
+    logFault(error);
+    if (outgoing.headersSent) outgoing.destroy();
+    else outgoing.writeHead(500).end();
+  }
+}
+
+function logFault(error: unknown, requestId?: string): string {
+  const errorId = randomUUID();
+  logLine({
+    event: "internal_error",
+    errorId,
+    ...(requestId !== undefined && { requestId }),
+    name: error instanceof Error ? error.name : typeof error,
+    message: error instanceof Error ? error.message : String(error),
+    stack: error instanceof Error ? error.stack : undefined,
+  });
+  return errorId;
+}
+
+const ignore = (): void => undefined;

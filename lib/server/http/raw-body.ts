@@ -1,0 +1,32 @@
+import { ApiProblem } from "../api/answers.ts";
+import type { PlainRequest } from "./messages.ts";
+
+export type RawBody =
+  | { readonly kind: "read"; readonly bytes: Uint8Array }
+  | { readonly kind: "too_large" }
+  /** The sender went before the end. */
+  | { readonly kind: "cut" };
+
+/**
+ * The body as it was sent, never more than `bytesMax` of it: a larger one is refused by its declared length, or as soon
+ * as the count passes the maximum. Throws `ApiProblem` where there is no room for it (`BodyRoom`).
+ */
+export async function readRawBody(
+  { headers, body }: Pick<PlainRequest, "headers" | "body">,
+  bytesMax: number,
+): Promise<RawBody> {
+  if (Number(headers.get("content-length") ?? "0") > bytesMax) return { kind: "too_large" };
+  const chunks: Uint8Array[] = [];
+  let bytes = 0;
+  try {
+    for await (const chunk of body ?? []) {
+      bytes += chunk.byteLength;
+      if (bytes > bytesMax) return { kind: "too_large" };
+      chunks.push(chunk);
+    }
+  } catch (error) {
+    if (error instanceof ApiProblem) throw error;
+    return { kind: "cut" };
+  }
+  return { kind: "read", bytes: Buffer.concat(chunks) };
+}
