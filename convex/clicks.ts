@@ -1,5 +1,5 @@
 import { v } from "convex/values";
-import { type CheckedClick, CLICKS_MAX, checkClick } from "../lib/ledger/click";
+import { type CheckedClick, CLICKS_MAX, checkClick } from "../lib/links/click";
 import { FEATURE_CLICKS } from "../lib/ledger/meter";
 import { serverMutation } from "./lib/functions";
 import { meteredAccount, recordNewEntries, unbooked } from "./model/ledger/ledger";
@@ -8,7 +8,7 @@ import { refused, findLink, headOf, classified, count } from "./model/links/clic
 
 /** Clicks on their way into the ledger. */
 
-/** Only that it is an object of the right fields; lib/ledger/click.ts judges them, so that a bad one is refused for good. */
+/** Only that it is an object of the right fields; lib/links/click.ts judges them, so that a bad one is refused for good. */
 const sentClick = v.object({
   key: v.string(),
   linkId: v.string(),

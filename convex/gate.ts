@@ -9,7 +9,7 @@ import { limitStateOf } from "../lib/gate/limit-state";
 import { parseRequest } from "../lib/gate/request";
 import { freeUnitsOf } from "../lib/gate/room";
 import { FEATURE_TOKENS } from "../lib/gate/types";
-import { cycleAt } from "../lib/ledger/cycle";
+import { cycleAt } from "../lib/billing/cycle";
 import { checkUnits } from "../lib/shared/units";
 import { budgetOnPaper, previewJob } from "./model/gate/preview";
 import { accountMutation, accountQuery, refuse } from "./lib/functions";

@@ -1,6 +1,6 @@
 import { stream } from "convex-helpers/server/stream";
 import { v } from "convex/values";
-import { checkLinkFields } from "../lib/ledger/link-fields";
+import { checkLinkFields } from "../lib/links/link-fields";
 import { HOUR_MS } from "../lib/shared/durations";
 import { accountMutation, accountQuery, refuse, serverQuery } from "./lib/functions";
 import { livePage } from "./lib/pagination";

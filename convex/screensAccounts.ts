@@ -2,7 +2,7 @@ import { stream } from "convex-helpers/server/stream";
 import { v } from "convex/values";
 import { freeUnitsOf } from "../lib/gate/room";
 import { JOBS_PER_MINUTE_DEFAULT } from "../lib/gate/rate";
-import { cycleAt } from "../lib/ledger/cycle";
+import { cycleAt } from "../lib/billing/cycle";
 import { internal } from "./_generated/api";
 import type { Doc, Id } from "./_generated/dataModel";
 import { accountsNamed } from "./model/operations/idSearch";

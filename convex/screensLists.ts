@@ -1,7 +1,7 @@
 import { v } from "convex/values";
 
 import { viewJob } from "../lib/gate/job-view";
-import { shortUrl } from "../lib/ledger/code";
+import { shortUrl } from "../lib/links/code";
 import { accountQuery } from "./lib/functions";
 import { shortLinks } from "./model/links/counters";
 import { linkValidator, type LinkView, view as viewLink } from "./model/links/links";

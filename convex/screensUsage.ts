@@ -1,7 +1,7 @@
 import { v } from "convex/values";
 
 import { FEATURE_TOKENS } from "../lib/gate/types";
-import { cycleAt } from "../lib/ledger/cycle";
+import { cycleAt } from "../lib/billing/cycle";
 import { FEATURE_CLICKS } from "../lib/ledger/meter";
 import { lastSent } from "../lib/ledger/report-state";
 import { unitsByDay } from "../lib/ledger/units-by-day";

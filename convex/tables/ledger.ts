@@ -136,7 +136,7 @@ export const ledgerTables = {
   links: defineTable({
     accountId: v.id("accounts"),
     code: v.string(),
-    /** The exact `Location`, and the host as it is shown (lib/ledger/target.ts). */
+    /** The exact `Location`, and the host as it is shown (lib/links/target.ts). */
     location: v.string(),
     displayHost: v.string(),
     title: v.string(),

@@ -1,4 +1,4 @@
-import type { Cycle } from "../ledger/cycle.ts";
+import type { Cycle } from "../billing/cycle.ts";
 import { grantRefresh, emptyLimitRow, judgeLimit, usableLimit, type LimitRow } from "./limit-cache.ts";
 import { decideRate, type RateWindow } from "./rate.ts";
 import { differencesFrom, fingerprintOf, type AdmissionRequest } from "./request.ts";

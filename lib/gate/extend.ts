@@ -1,4 +1,4 @@
-import type { Cycle } from "../ledger/cycle.ts";
+import type { Cycle } from "../billing/cycle.ts";
 import { addUnits, checkUnits } from "../shared/units.ts";
 import { refuseRoom, type HeldRefusal } from "./admit.ts";
 import { phaseOf, reactionTo } from "./job-state.ts";

@@ -1,5 +1,5 @@
 import { assert, must } from "../shared/assert.ts";
-import { cycleAt, cycleByName } from "../ledger/cycle.ts";
+import { cycleAt, cycleByName } from "../billing/cycle.ts";
 import { msOfNs, nsOfMs } from "./event-time.ts";
 import type { PlanFact } from "./facts.ts";
 import type { PlanStep } from "./plan.ts";

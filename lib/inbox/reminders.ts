@@ -1,5 +1,5 @@
 import { KEY_LENGTH_MAX } from "../gate/request.ts";
-import { cycleByName } from "../ledger/cycle.ts";
+import { cycleByName } from "../billing/cycle.ts";
 import { must } from "../shared/assert.ts";
 import { DAY_MS, SECOND_MS } from "../shared/durations.ts";
 import type { FieldError } from "../shared/problem.ts";

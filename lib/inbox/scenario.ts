@@ -1,4 +1,4 @@
-import { cycleAt } from "../ledger/cycle.ts";
+import { cycleAt } from "../billing/cycle.ts";
 import { MINUTE_MS, SECOND_MS } from "../shared/durations.ts";
 
 /* S10: nine deliveries of three events, one of them old and one stopped half-way. The account starts Free with 10. */

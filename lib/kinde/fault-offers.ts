@@ -1,6 +1,6 @@
 /**
  * The faults of the local stand-in for Kinde that an operator can switch on, each with the settings it stands for
- * (lib/kinde/emulator/fault-kinds.ts). A browser names an offer and how long; the settings never come from it.
+ * (lib/kinde-emulator/fault-kinds.ts). A browser names an offer and how long; the settings never come from it.
  */
 
 export interface FaultOffer {

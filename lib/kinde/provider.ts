@@ -5,7 +5,7 @@ import type {
   NoMeter,
   TotalRead,
   TotalWrite,
-} from "../gate/provider.ts";
+} from "../billing/provider.ts";
 import type { KindeClient } from "./client.ts";
 import { type CycleTotal, liveTotalOf, totalOfCycle } from "./cycle-total.ts";
 import { type EntitlementsRead, firstSubscribedMs, limitOf } from "./entitlements.ts";

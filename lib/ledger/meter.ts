@@ -1,5 +1,5 @@
 import { MINUTE_MS } from "../shared/durations.ts";
-import { type Cycle, cycleAt } from "./cycle.ts";
+import { type Cycle, cycleAt } from "../billing/cycle.ts";
 
 /** The metered feature of short links. The other one, `tokens`, is the gate's. */
 export const FEATURE_CLICKS = "clicks";

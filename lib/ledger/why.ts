@@ -1,7 +1,7 @@
 import type { EndedStatus } from "../gate/types.ts";
 import { must, unreachable } from "../shared/assert.ts";
-import type { ClickClass } from "./classify.ts";
-import type { Cycle } from "./cycle.ts";
+import type { ClickClass } from "../links/classify.ts";
+import type { Cycle } from "../billing/cycle.ts";
 import type { Meter } from "./meter.ts";
 import { amount, type MeterProof, proofText } from "./proof.ts";
 

@@ -1,5 +1,5 @@
 import type { SettingsFault } from "../kinde/environment.ts";
-import { shortLinksFrom } from "../ledger/short-links.ts";
+import { shortLinksFrom } from "../links/short-links.ts";
 
 /** The settings of the web server that are neither the provider's nor the inbox's. No value is shown. */
 

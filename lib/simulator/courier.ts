@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 
 import { parseBody, parseJson } from "../inbox/event.ts";
-import type { EventClaims } from "../kinde/emulator/webhooks-events.ts";
+import type { EventClaims } from "../kinde-emulator/webhooks-events.ts";
 import type { Chance } from "./chance.ts";
 import type { Checks } from "./checks.ts";
 import { isConflict, Lost } from "./deployment.ts";

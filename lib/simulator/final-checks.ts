@@ -1,7 +1,7 @@
 /** What has to be true once everything has come to rest: ledger, counters, what was sent and the meter are one number. */
 import type { ReportState } from "../ledger/report-state.ts";
 import { DEFAULT_ALLOWANCES, periodAt } from "../inbox/allowance.ts";
-import { cycleByName } from "../ledger/cycle.ts";
+import { cycleByName } from "../billing/cycle.ts";
 import type { Row } from "./mirror.ts";
 import type { Actor, Scene } from "./perform.ts";
 import type { Customer } from "./provider.ts";

@@ -1,8 +1,8 @@
 /** The part of the provider's management API that the product uses, answered by the model. */
-import { entitlementAnswer } from "../kinde/emulator/entitlement-answers.ts";
-import { parseMeterValue } from "../kinde/emulator/meter-rules.ts";
-import { timestampText } from "../kinde/emulator/timestamps.ts";
-import { cycleAt } from "../ledger/cycle.ts";
+import { entitlementAnswer } from "../kinde-emulator/entitlement-answers.ts";
+import { parseMeterValue } from "../kinde-emulator/meter-rules.ts";
+import { timestampText } from "../kinde-emulator/timestamps.ts";
+import { cycleAt } from "../billing/cycle.ts";
 import type { Provider, ProviderAgreement } from "./provider.ts";
 
 export interface ApiRequest {

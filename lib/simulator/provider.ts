@@ -4,15 +4,15 @@
  */
 import { fileURLToPath } from "node:url";
 
-import { findPlan, readCatalogue, type Catalogue } from "../kinde/emulator/catalogue.ts";
-import type { Change } from "../kinde/emulator/changes.ts";
-import { placeWrite, type MeterType } from "../kinde/emulator/meter-rules.ts";
-import { draftOf, type EventClaims, type Subject } from "../kinde/emulator/webhooks-events.ts";
-import { eventTimeText, later, nextEventTime, type EventTime } from "../kinde/emulator/webhooks-times.ts";
-import { cycleAt } from "../ledger/cycle.ts";
+import { findPlan, readCatalogue, type Catalogue } from "../kinde-emulator/catalogue.ts";
+import type { Change } from "../kinde-emulator/changes.ts";
+import { placeWrite, type MeterType } from "../kinde-emulator/meter-rules.ts";
+import { draftOf, type EventClaims, type Subject } from "../kinde-emulator/webhooks-events.ts";
+import { eventTimeText, later, nextEventTime, type EventTime } from "../kinde-emulator/webhooks-times.ts";
+import { cycleAt } from "../billing/cycle.ts";
 import type { Chance } from "./chance.ts";
 
-const CATALOGUE_FILE = fileURLToPath(new URL("../kinde/emulator/catalogue.json", import.meta.url));
+const CATALOGUE_FILE = fileURLToPath(new URL("../kinde-emulator/catalogue.json", import.meta.url));
 const MADE_WITHIN_MS = 50;
 
 export interface Customer extends Subject {

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { cycleAt } from "../../lib/ledger/cycle.ts";
+import { cycleAt } from "../../lib/billing/cycle.ts";
 import { HOUR_MS } from "../../lib/shared/durations.ts";
 import { helpText, parseOptions, runMain } from "../support/cli.mjs";
 import { freePort } from "../support/ports.ts";

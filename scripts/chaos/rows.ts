@@ -1,7 +1,7 @@
 // What the stopped stack has on its disk, read past the product's own functions.
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { Storage as EmulatorStorage } from "../../lib/kinde/emulator/storage.ts";
+import { Storage as EmulatorStorage } from "../../lib/kinde-emulator/storage.ts";
 import { Catalog } from "../../lib/local-convex/catalog.ts";
 import { Storage as EngineStorage } from "../../lib/local-convex/storage.ts";
 import { EMULATOR_FILE, ENGINE_FILE, SPOOL_FOLDER } from "../support/backup-files.ts";

@@ -73,7 +73,7 @@ export const LEDGER = mutantsOf("ledger", [
   ],
   [
     "link-cap-one-more",
-    "lib/ledger/classify.ts",
+    "lib/links/classify.ts",
     "billedUnits >= capUnits",
     "billedUnits > capUnits",
     "a link bills as many clicks as its cap and no more",
@@ -89,7 +89,7 @@ export const LEDGER = mutantsOf("ledger", [
   ],
   [
     "bots-billed",
-    "lib/ledger/classify.ts",
+    "lib/links/classify.ts",
     "if (known !== null) return",
     "if (known === agent) return",
     "a known bot is not billed",
@@ -97,7 +97,7 @@ export const LEDGER = mutantsOf("ledger", [
   ],
   [
     "prefetch-billed",
-    "lib/ledger/classify.ts",
+    "lib/links/classify.ts",
     "if (purpose !== undefined) return",
     "if (purpose === name) return",
     "what a browser fetches ahead is not billed",
@@ -105,7 +105,7 @@ export const LEDGER = mutantsOf("ledger", [
   ],
   [
     "inactive-billed",
-    "lib/ledger/classify.ts",
+    "lib/links/classify.ts",
     "(inactiveSinceMs !== null && click.atMs >= inactiveSinceMs)",
     "(inactiveSinceMs !== null && click.atMs < 0)",
     "a click on an inactive link is not billed",

@@ -159,7 +159,7 @@ export const LIMIT_RULES = mutantsOf("gate", [
   ],
   [
     "cycle-border-in-both",
-    "lib/ledger/cycle.ts",
+    "lib/billing/cycle.ts",
     "return atMs < startOf(rhythm, year, month)",
     "return atMs <= startOf(rhythm, year, month)",
     "a border belongs to the cycle that it starts",
@@ -167,7 +167,7 @@ export const LIMIT_RULES = mutantsOf("gate", [
   ],
   [
     "day-31-left",
-    "lib/ledger/cycle.ts",
+    "lib/billing/cycle.ts",
     "rhythm.day <= 28 ? rhythm.day :",
     "rhythm.day <= 31 ? rhythm.day :",
     "a cycle starts on the last day of a month that is too short",

@@ -9,7 +9,7 @@ import { EMULATOR, ENGINE, WEB } from "../support/stack.ts";
 /** What the command line of each process has in it. */
 const MARKS: readonly (readonly [name: string, mark: string])[] = [
   [ENGINE, "lib/local-convex/main.ts"],
-  [EMULATOR, "lib/kinde/emulator/main.ts"],
+  [EMULATOR, "lib/kinde-emulator/main.ts"],
   [WEB, SERVE_FILE],
 ];
 const SUPERVISOR = "supervisor";

@@ -4,7 +4,7 @@ import { existsSync, rmSync } from "node:fs";
 import { type IncomingMessage, request } from "node:http";
 import { join } from "node:path";
 import { text as textOf } from "node:stream/consumers";
-import { StateFileError, Storage as EmulatorStorage } from "../../lib/kinde/emulator/storage.ts";
+import { StateFileError, Storage as EmulatorStorage } from "../../lib/kinde-emulator/storage.ts";
 import { StorageError } from "../../lib/local-convex/errors.ts";
 import { checkFile, Storage as EngineStorage } from "../../lib/local-convex/storage.ts";
 import { type Lock, type LockOwner, takeLock } from "../../lib/shared/file-lock.ts";

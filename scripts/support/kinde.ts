@@ -1,11 +1,11 @@
 // Which sign-in and billing provider a stack runs with: the tenant that the environment names, or the emulator here.
-import { isLoopbackHost } from "../../lib/kinde/emulator/loopback.ts";
+import { isLoopbackHost } from "../../lib/kinde-emulator/loopback.ts";
 import { browserFaults } from "../../lib/doctor/variables.ts";
 import { inboxFaults } from "../../lib/inbox/environment.ts";
 import { proxyFaults } from "../../lib/server/rate-limit/client-address.ts";
 import { type KindeEnvironment, readKindeEnvironment, signInVariables } from "../../lib/kinde/environment.ts";
 import { isLoopback } from "../../lib/kinde/settings.ts";
-import { shortLinksFrom } from "../../lib/ledger/short-links.ts";
+import { shortLinksFrom } from "../../lib/links/short-links.ts";
 import { CliError } from "./cli.mjs";
 import type { Secrets } from "./secrets.ts";
 import { localUrl } from "./stack.ts";

@@ -63,7 +63,7 @@ export function emulatorSpec(options: {
     args: [
       "--import",
       "tsx",
-      "lib/kinde/emulator/main.ts",
+      "lib/kinde-emulator/main.ts",
       ...flags({ "data-file": options.dataFile, port: options.port }),
       "--exit-with-parent",
       ...(options.clockFile === null ? [] : flags({ "test-clock": options.clockFile })),

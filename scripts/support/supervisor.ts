@@ -1,6 +1,6 @@
 // From a data directory and two ports to a running stack, and back to nothing. scripts/start.ts is its command line.
 import { join } from "node:path";
-import { isLoopbackHost } from "../../lib/kinde/emulator/loopback.ts";
+import { isLoopbackHost } from "../../lib/kinde-emulator/loopback.ts";
 import { type LockOwner, takeLock } from "../../lib/shared/file-lock.ts";
 import { ensureBuilt } from "./build.ts";
 import { Children, describeExit, type ChildExit, type ChildSpec } from "./children.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { PLANS } from "../../app/app/plan/plans.ts";
 import { DEFAULT_ALLOWANCES } from "../../lib/inbox/allowance.ts";
-import { DEFAULT_CATALOGUE_FILE, readCatalogue } from "../../lib/kinde/emulator/catalogue.ts";
+import { DEFAULT_CATALOGUE_FILE, readCatalogue } from "../../lib/kinde-emulator/catalogue.ts";
 
 test("the plan cards say what the stand-in for the provider sells", () => {
   const sold = readCatalogue(DEFAULT_CATALOGUE_FILE).plans.map(

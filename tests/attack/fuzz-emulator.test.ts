@@ -4,13 +4,13 @@ import { join } from "node:path";
 
 import { afterAll, beforeAll, expect, test } from "vitest";
 
-import { controlRoutes } from "../../lib/kinde/emulator/control.ts";
-import { Faults } from "../../lib/kinde/emulator/faults.ts";
-import { RequestLog } from "../../lib/kinde/emulator/request-log.ts";
-import { PUBLIC_ROUTES } from "../../lib/kinde/emulator/server.ts";
-import { addCustomer, authUrl, machineToken, signIn } from "../kinde/emulator/calls.ts";
-import { CONTROL_KEY, EMULATOR_ENV } from "../kinde/emulator/emulator-server.ts";
-import { type EmulatorProcess, startProcess } from "../kinde/emulator/emulator-process.ts";
+import { controlRoutes } from "../../lib/kinde-emulator/control.ts";
+import { Faults } from "../../lib/kinde-emulator/faults.ts";
+import { RequestLog } from "../../lib/kinde-emulator/request-log.ts";
+import { PUBLIC_ROUTES } from "../../lib/kinde-emulator/server.ts";
+import { addCustomer, authUrl, machineToken, signIn } from "../kinde-emulator/calls.ts";
+import { CONTROL_KEY, EMULATOR_ENV } from "../kinde-emulator/emulator-server.ts";
+import { type EmulatorProcess, startProcess } from "../kinde-emulator/emulator-process.ts";
 import { fuzz, type FuzzSeed } from "./fuzz.ts";
 
 /** The emulator as a process of its own, under requests that make no sense: it answers each, and goes on being right. */

@@ -4,9 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { DEPLOY } from "../../lib/doctor/convex-commands.ts";
-import { addCustomer } from "../kinde/emulator/calls.ts";
+import { addCustomer } from "../kinde-emulator/calls.ts";
 import { type EngineProcess, startEngineProcess } from "../helpers/engine-process.ts";
-import { openEmulator, type TestEmulator } from "../kinde/emulator/emulator-server.ts";
+import { openEmulator, type TestEmulator } from "../kinde-emulator/emulator-server.ts";
 import { examine, type ExamineOptions, SERVER_SECRET } from "./doctor-run.ts";
 import { answerJson, standIn } from "./stand-in-server.ts";
 

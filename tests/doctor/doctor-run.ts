@@ -2,7 +2,7 @@ import { expect } from "vitest";
 import { createProbe } from "../../lib/doctor/probe.ts";
 import type { Step } from "../../lib/doctor/report.ts";
 import { runDoctor } from "../../lib/doctor/run.ts";
-import { EMULATOR_ENV } from "../kinde/emulator/emulator-server.ts";
+import { EMULATOR_ENV } from "../kinde-emulator/emulator-server.ts";
 import { runScript, type ScriptRun } from "../scripts/run-script.ts";
 
 export const SERVER_SECRET = "5e".repeat(32);

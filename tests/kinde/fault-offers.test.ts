@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { newFault } from "../../lib/kinde/emulator/fault-kinds.ts";
+import { newFault } from "../../lib/kinde-emulator/fault-kinds.ts";
 import { FAULT_OFFERS, FAULT_SPANS, faultBody, offerOf } from "../../lib/kinde/fault-offers.ts";
 
 test.each(FAULT_OFFERS.map(({ id }) => id))("the control API takes the offer %s for every span", (id) => {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { cycleAt } from "../../lib/ledger/cycle.ts";
+import { cycleAt } from "../../lib/billing/cycle.ts";
 import { whyText, type EntryOrigin, type WhyFacts } from "../../lib/ledger/why.ts";
 
 const AT = Date.parse("2026-11-19T12:00:00Z");

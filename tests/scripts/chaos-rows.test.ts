@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { Storage } from "../../lib/kinde/emulator/storage.ts";
+import { Storage } from "../../lib/kinde-emulator/storage.ts";
 import { readRemains } from "../../scripts/chaos/rows.ts";
 import { openEngine, withTempFolder } from "../../scripts/support/temp-engine.ts";
 

@@ -11,7 +11,7 @@ import { startServer, type RunningServer } from "../../lib/local-convex/server.t
 import { BACKEND_ENV, OPERATOR_KEY_HASH, SERVER_SECRET, type StoredRow } from "../helpers/backend.ts";
 import { localBackend, type LocalBackend } from "../helpers/local-backend.ts";
 import { waitingClock } from "./helpers/waiting-clock.ts";
-import { EMULATOR_ENV } from "../kinde/emulator/emulator-server.ts";
+import { EMULATOR_ENV } from "../kinde-emulator/emulator-server.ts";
 import { useEmulator } from "../kinde/client/emulator-bench.ts";
 
 /*

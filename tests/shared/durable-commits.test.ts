@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { Storage as EmulatorStorage } from "../../lib/kinde/emulator/storage.ts";
+import { Storage as EmulatorStorage } from "../../lib/kinde-emulator/storage.ts";
 import { Storage as EngineStorage } from "../../lib/local-convex/storage.ts";
 
 let folder = "";

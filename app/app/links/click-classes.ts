@@ -1,4 +1,4 @@
-import type { ClickClass } from "../../../lib/ledger/classify.ts";
+import type { ClickClass } from "../../../lib/links/classify.ts";
 import type { Tone } from "../../components/badge.tsx";
 
 interface Look {

@@ -1,7 +1,7 @@
 import { emptyLimitRow } from "../../../lib/gate/limit-cache";
 import { JOBS_PER_MINUTE_DEFAULT, JOBS_PER_MINUTE_MAX } from "../../../lib/gate/rate";
 import { FEATURE_TOKENS } from "../../../lib/gate/types";
-import { parseAnchor } from "../../../lib/ledger/cycle";
+import { parseAnchor } from "../../../lib/billing/cycle";
 import { checkUnits } from "../../../lib/shared/units";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";

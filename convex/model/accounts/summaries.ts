@@ -1,5 +1,5 @@
 import { FEATURE_TOKENS } from "../../../lib/gate/types";
-import { cycleAt } from "../../../lib/ledger/cycle";
+import { cycleAt } from "../../../lib/billing/cycle";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { findBudget } from "../../lib/lookups";

@@ -10,7 +10,7 @@ import {
   NOTHING_YET,
   type Refusal,
 } from "../../../lib/gate/types";
-import { type Cycle, cycleAt } from "../../../lib/ledger/cycle";
+import { type Cycle, cycleAt } from "../../../lib/billing/cycle";
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";

@@ -2,7 +2,7 @@ import { type Infer, v } from "convex/values";
 
 import { budgetDiffers, recomputeBudget } from "../../../lib/gate/audit";
 import { FEATURE_TOKENS } from "../../../lib/gate/types";
-import { cycleAt } from "../../../lib/ledger/cycle";
+import { cycleAt } from "../../../lib/billing/cycle";
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "../../_generated/server";

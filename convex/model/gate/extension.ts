@@ -1,7 +1,7 @@
 import { decideExtend, type ExtendRequest, permitExtend } from "../../../lib/gate/extend";
 import { type JobView, viewJob } from "../../../lib/gate/job-view";
 import type { Refusal } from "../../../lib/gate/types";
-import { cycleAt } from "../../../lib/ledger/cycle";
+import { cycleAt } from "../../../lib/billing/cycle";
 import { must } from "../../../lib/shared/assert";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";

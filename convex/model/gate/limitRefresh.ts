@@ -1,6 +1,6 @@
 import type { LimitRow } from "../../../lib/gate/limit-cache";
 import { formatRefreshLease, parseRefreshLease } from "../../../lib/gate/refresh-lease";
-import type { LimitRead } from "../../../lib/gate/provider";
+import type { LimitRead } from "../../../lib/billing/provider";
 import { FEATURE_TOKENS } from "../../../lib/gate/types";
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";

@@ -2,7 +2,7 @@ import { previewAdmission } from "../../../lib/gate/admit";
 import { budgetAfterExpiry, EXPIRE_BATCH_MAX } from "../../../lib/gate/expire";
 import type { AdmissionRequest } from "../../../lib/gate/request";
 import { type Budget, FEATURE_TOKENS, NOTHING_YET } from "../../../lib/gate/types";
-import { cycleAt } from "../../../lib/ledger/cycle";
+import { cycleAt } from "../../../lib/billing/cycle";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { withEarliestLease } from "./refusals";

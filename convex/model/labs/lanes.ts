@@ -3,7 +3,7 @@ import { type Infer, v } from "convex/values";
 import { viewJob } from "../../../lib/gate/job-view";
 import { FEATURE_TOKENS } from "../../../lib/gate/types";
 import { LAB_JOBS_MAX } from "../../../lib/lab/bounds";
-import { cycleAt } from "../../../lib/ledger/cycle";
+import { cycleAt } from "../../../lib/billing/cycle";
 import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";

@@ -4,7 +4,7 @@ import { FACT_FRESH_MS } from "../../../lib/inbox/drift";
 import { msOfNs } from "../../../lib/inbox/event-time";
 import { newestPeriodStartMs } from "../../../lib/kinde/agreements";
 import { firstSubscribedMs } from "../../../lib/kinde/entitlements";
-import { anchorOfPeriod } from "../../../lib/ledger/cycle";
+import { anchorOfPeriod } from "../../../lib/billing/cycle";
 import type { Told } from "../../../lib/ledger/learn-agreements";
 import { movableFromMs } from "../../../lib/ledger/meter";
 import { internal } from "../../_generated/api";

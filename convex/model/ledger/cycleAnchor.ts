@@ -1,4 +1,4 @@
-import { cycleAt } from "../../../lib/ledger/cycle";
+import { cycleAt } from "../../../lib/billing/cycle";
 import { DAY_MS } from "../../../lib/shared/durations";
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";

@@ -1,6 +1,6 @@
 import type { IndexRange, IndexRangeBuilder } from "convex/server";
 import { FEATURE_TOKENS } from "../../../lib/gate/types";
-import { cycleAt, cycleByName } from "../../../lib/ledger/cycle";
+import { cycleAt, cycleByName } from "../../../lib/billing/cycle";
 import {
   entryCursorText,
   type EntryPosition,

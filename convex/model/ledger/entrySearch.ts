@@ -1,7 +1,7 @@
 import { mergedStream, stream } from "convex-helpers/server/stream";
 import { type ObjectType, v } from "convex/values";
 import { FEATURE_TOKENS } from "../../../lib/gate/types";
-import { cycleAt, cycleByName } from "../../../lib/ledger/cycle";
+import { cycleAt, cycleByName } from "../../../lib/billing/cycle";
 import { FEATURE_CLICKS } from "../../../lib/ledger/meter";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";

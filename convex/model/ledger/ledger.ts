@@ -1,4 +1,4 @@
-import { cycleByName } from "../../../lib/ledger/cycle";
+import { cycleByName } from "../../../lib/billing/cycle";
 import { type Meter, meterFinder, type MeteredAccount } from "../../../lib/ledger/meter";
 import { addToShard, chooseShard } from "../../../lib/ledger/shard";
 import { must } from "../../../lib/shared/assert";

@@ -1,4 +1,4 @@
-import type { TotalWrite } from "../../../lib/gate/provider";
+import type { TotalWrite } from "../../../lib/billing/provider";
 import { outcomeOf, type SendOutcome } from "../../../lib/ledger/report-outcome";
 import { RUN_MS, SENDS_AT_ONCE } from "../../../lib/ledger/report-state";
 import { internal } from "../../_generated/api";

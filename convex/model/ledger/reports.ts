@@ -1,6 +1,6 @@
 import { type Infer, v } from "convex/values";
 
-import { cycleByName, nextCycle } from "../../../lib/ledger/cycle";
+import { cycleByName, nextCycle } from "../../../lib/billing/cycle";
 import { afterReadBack, afterSend, type Settled } from "../../../lib/ledger/report-outcome";
 import { nextStep, type Step } from "../../../lib/ledger/report";
 import {

@@ -1,5 +1,5 @@
-import { classifyClick, type ClickClass, unitsOf } from "../../../lib/ledger/classify";
-import type { CheckedClick } from "../../../lib/ledger/click";
+import { classifyClick, type ClickClass, unitsOf } from "../../../lib/links/classify";
+import type { CheckedClick } from "../../../lib/links/click";
 import { FEATURE_CLICKS, meterFinder, meterKey, type MeteredAccount } from "../../../lib/ledger/meter";
 import { HOUR_MS } from "../../../lib/shared/durations";
 import type { Doc } from "../../_generated/dataModel";

@@ -1,4 +1,4 @@
-import { shortLinksFrom, type ShortLinks } from "../../../lib/ledger/short-links";
+import { shortLinksFrom, type ShortLinks } from "../../../lib/links/short-links";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 

@@ -1,5 +1,5 @@
 import { type Infer, v } from "convex/values";
-import { checkCustomCode, randomCode, shortUrl } from "../../../lib/ledger/code";
+import { checkCustomCode, randomCode, shortUrl } from "../../../lib/links/code";
 import type { FieldError } from "../../../lib/shared/problem";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";

@@ -5,7 +5,7 @@ import {
   type LimitProvider,
   type TotalRead,
   type TotalWrite,
-} from "../../../lib/gate/provider";
+} from "../../../lib/billing/provider";
 import { opensAtMs, type Place } from "../../../lib/ledger/report";
 import type { Reading } from "../../../lib/ledger/report-outcome";
 import { kindeProvider } from "../../../lib/kinde/provider";

@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
-import { isCode } from "../../ledger/code.ts";
+import { isCode } from "../../links/code.ts";
 import { BODY_BYTES_MAX as WEBHOOK_BYTES_MAX } from "../../inbox/verify.ts";
 import { ApiProblem, problemResponse } from "../api/answers.ts";
 import { BODY_BYTES_MAX as API_BYTES_MAX } from "../api/body.ts";

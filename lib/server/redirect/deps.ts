@@ -1,8 +1,8 @@
 import { randomFillSync } from "node:crypto";
 import { isbotMatch } from "isbot";
-import { classifyRequest } from "../../ledger/classify.ts";
-import { isCode } from "../../ledger/code.ts";
-import { isTargetStill, type ShortLinks, shortLinksFrom } from "../../ledger/short-links.ts";
+import { classifyRequest } from "../../links/classify.ts";
+import { isCode } from "../../links/code.ts";
+import { isTargetStill, type ShortLinks, shortLinksFrom } from "../../links/short-links.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import { logLine, processDeps } from "../process-deps.ts";
 import { processClock } from "../process-clock.ts";

@@ -5,7 +5,7 @@ import type { StoredRow } from "../../helpers/backend.ts";
 import { customerEvent, type CustomerRow, deliver, FREE } from "../../helpers/inbox.ts";
 import { openKindeLedger, type KindeLedger } from "../../helpers/kinde-ledger.ts";
 import { operatorOf } from "../../helpers/tenant.ts";
-import { addCustomer, type Customer } from "../../kinde/emulator/calls.ts";
+import { addCustomer, type Customer } from "../../kinde-emulator/calls.ts";
 
 /*
  * A billing event that names no user has made one account, and a sign-in that could not ask for the customer another.

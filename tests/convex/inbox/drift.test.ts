@@ -12,7 +12,7 @@ import {
   STARTER,
 } from "../../helpers/inbox.ts";
 import { openKindeLedger, type KindeLedger } from "../../helpers/kinde-ledger.ts";
-import { addCustomer, control, type Customer } from "../../kinde/emulator/calls.ts";
+import { addCustomer, control, type Customer } from "../../kinde-emulator/calls.ts";
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;

@@ -10,9 +10,9 @@ import { createWebhooks, type Webhooks } from "../../../lib/server/webhooks/hand
 import { HOUR_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { type Backend, createBackend, SERVER_SECRET, type StoredRow } from "../../helpers/backend.ts";
 import { creditsByPeriod, type CustomerRow, type EventRow, FREE, PRO, STARTER } from "../../helpers/inbox.ts";
-import { addCustomer, control, type Caller, type Customer } from "../../kinde/emulator/calls.ts";
-import { EMULATOR_ENV, openEmulator, type TestEmulator } from "../../kinde/emulator/emulator-server.ts";
-import { deliveriesOf, settled } from "../../kinde/emulator/webhook-receiver.ts";
+import { addCustomer, control, type Caller, type Customer } from "../../kinde-emulator/calls.ts";
+import { EMULATOR_ENV, openEmulator, type TestEmulator } from "../../kinde-emulator/emulator-server.ts";
+import { deliveriesOf, settled } from "../../kinde-emulator/webhook-receiver.ts";
 
 /*
  * The emulator's sender, the endpoint on a socket, and the functions behind it: signed tokens over HTTP, with faults on

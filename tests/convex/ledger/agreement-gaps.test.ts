@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 
 import { customerEvent, deliver, PRO } from "../../helpers/inbox.ts";
 import { openKindeLedger, type KindeLedger } from "../../helpers/kinde-ledger.ts";
-import { machine } from "../../kinde/emulator/calls.ts";
+import { machine } from "../../kinde-emulator/calls.ts";
 
 /*
  * A customer without a plan for a while, of which no event tells: the reporter learns of agreements from listings alone,

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import type { StoredRow } from "../../helpers/backend.ts";
 import { customerEvent, type CustomerRow, deliver, FREE, PRO } from "../../helpers/inbox.ts";
 import { openKindeLedger, type KindeLedger } from "../../helpers/kinde-ledger.ts";
-import { addCustomer, control, type Customer } from "../../kinde/emulator/calls.ts";
+import { addCustomer, control, type Customer } from "../../kinde-emulator/calls.ts";
 
 /*
  * Where the cycles of a customer start who never signs in here: their account is made by a billing event. What the event

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 
 import type { LinkView } from "../../../convex/model/links/links.ts";
-import { CODE_ALPHABET, RESERVED_CODES } from "../../../lib/ledger/code.ts";
+import { CODE_ALPHABET, RESERVED_CODES } from "../../../lib/links/code.ts";
 import { type Backend, createBackend, SERVER_SECRET, SHORT_URL } from "../../helpers/backend.ts";
 import { createTenant, type Tenant } from "../../helpers/tenant.ts";
 

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach } from "vitest";
 import { createKindeClient, type KindeClient, type KindeClientOptions } from "../../../lib/kinde/client.ts";
-import { addCustomer, control, type Customer } from "../emulator/calls.ts";
-import { EMULATOR_ENV, openEmulator, type TestEmulator } from "../emulator/emulator-server.ts";
+import { addCustomer, control, type Customer } from "../../kinde-emulator/calls.ts";
+import { EMULATOR_ENV, openEmulator, type TestEmulator } from "../../kinde-emulator/emulator-server.ts";
 import { memoryStore, type MemoryStore } from "./fixtures.ts";
 
 /** An emulator for each test, a customer on the free plan, and clients that talk to it over HTTP. */

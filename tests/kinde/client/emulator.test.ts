@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { expect, test, vi } from "vitest";
 import { DAY_MS } from "../../../lib/shared/durations.ts";
 import type { Failure } from "../../../lib/kinde/failure.ts";
-import { ENDING_FAULTS, PASSING_FAULTS, SHAPE_FAULTS } from "../../../lib/kinde/emulator/fault-kinds.ts";
+import { ENDING_FAULTS, PASSING_FAULTS, SHAPE_FAULTS } from "../../../lib/kinde-emulator/fault-kinds.ts";
 import { EMAIL, useEmulator } from "./emulator-bench.ts";
 import { AGREEMENTS_PATH, ENTITLEMENTS_PATH, METER_PATH, TOKEN_PATH, USER_PATH } from "./fixtures.ts";
 

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { fixedProvider, type MeterRef } from "../../../lib/gate/provider.ts";
+import { fixedProvider, type MeterRef } from "../../../lib/billing/provider.ts";
 import { kindeProvider } from "../../../lib/kinde/provider.ts";
 import { ENTITLEMENTS_PATH, METER_PATH, OK, START_MS, emptyEntitlements, row, useBench } from "./fixtures.ts";
 import { cut, json } from "./scripted-server.ts";

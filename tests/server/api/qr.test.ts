@@ -1,7 +1,7 @@
 import jsQR from "jsqr";
 import { PNG } from "pngjs";
 import { describe, expect, test } from "vitest";
-import { checkCustomCode, CODE_CHARS_MAX, shortUrl } from "../../../lib/ledger/code.ts";
+import { checkCustomCode, CODE_CHARS_MAX, shortUrl } from "../../../lib/links/code.ts";
 import { parseQrOptions, QR_DEFAULTS, qrPng, qrSvg, type QrOptions } from "../../../lib/server/api/qr.ts";
 import { seededRandom } from "../../helpers/random-values.ts";
 

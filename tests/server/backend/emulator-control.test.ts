@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { emulatorControl } from "../../../lib/server/backend/emulator-control.ts";
-import { CONTROL_KEY, openEmulator, type TestEmulator } from "../../kinde/emulator/emulator-server.ts";
+import { CONTROL_KEY, openEmulator, type TestEmulator } from "../../kinde-emulator/emulator-server.ts";
 
 let emulator: TestEmulator;
 beforeEach(async () => {
