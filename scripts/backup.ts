@@ -10,10 +10,10 @@ import {
   plainFilesOf,
   segmentsOf,
   setAsideOf,
-} from "./support/backup-files.ts";
-import { openSources, type Sources } from "./support/backup-sources.ts";
+} from "./backup/files.ts";
+import { openSources, type Sources } from "./backup/sources.ts";
 import { CliError, helpText, parseOptions, runMain, usageError } from "./support/cli.mjs";
-import { errorCode, folderFault } from "./support/data-dir.ts";
+import { errorCode, folderFault } from "./stack/data-dir.ts";
 import { removedAfter } from "./support/interrupts.ts";
 
 const OPTIONS = {

@@ -1,9 +1,9 @@
 // `npm run build`: the production build of the app, marked with the hash of its sources so that `npm start` finds it.
-import { ensureBuilt } from "./support/build.ts";
-import { Children } from "./support/children.ts";
+import { ensureBuilt } from "./build/next-build.ts";
+import { Children } from "./stack/children.ts";
 import { helpText, parseOptions, runMain } from "./support/cli.mjs";
 import { ROOT } from "./support/root.ts";
-import { onStopSignal } from "./support/stop-signals.ts";
+import { onStopSignal } from "./stack/stop-signals.ts";
 
 const OPTIONS = {
   "if-needed": { type: "boolean", help: "only when the sources have changed since the last build" },

@@ -4,7 +4,7 @@ import { join, resolve } from "node:path";
 import { moveClock, parseClockState, RATE_MAX, virtualNowMs } from "../lib/shared/clock.ts";
 import { lockOwner } from "../lib/shared/file-lock.ts";
 import { CliError, helpText, parseOptions, runMain } from "./support/cli.mjs";
-import { clockFile, replaceClock } from "./support/test-clock.ts";
+import { clockFile, replaceClock } from "./stack/test-clock.ts";
 
 const OPTIONS = {
   advance: { type: "duration", help: "jump ahead by this much (a test clock never goes back)" },

@@ -7,8 +7,8 @@ import { skipped, type Step, stepText, summarize } from "../lib/doctor/report.ts
 import { runDoctor } from "../lib/doctor/run.ts";
 import { isLocalOnly } from "../lib/doctor/variables.ts";
 import { helpText, parseOptions, runMain } from "./support/cli.mjs";
-import { readEnvFile } from "./support/env-file.ts";
-import { GIVEN_SECRET_PLACE } from "./support/secrets.ts";
+import { readEnvFile } from "./stack/env-file.ts";
+import { GIVEN_SECRET_PLACE } from "./stack/secrets.ts";
 
 const OPTIONS = {
   "env-file": { type: "string", help: "variables to add to the environment; those of the file win" },

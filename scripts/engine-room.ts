@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { CliError, helpText, parseOptions, runMain } from "./support/cli.mjs";
-import { openEngine, withTempFolder, type LocalEngine } from "./support/temp-engine.ts";
+import { openEngine, withTempFolder, type LocalEngine } from "./support/temp/engine.ts";
 
 const OPTIONS = {
   shuffle: { type: "integer", minimum: 0, maximum: 2 ** 32 - 1, help: "a seed that tells another order" },

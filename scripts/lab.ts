@@ -10,7 +10,7 @@ import {
   LAB_STEPS_MAX,
 } from "../lib/lab/bounds.ts";
 import { CliError, helpText, parseOptions, runMain, usageError } from "./support/cli.mjs";
-import { openEngine, withTempFolder, type LocalEngine } from "./support/temp-engine.ts";
+import { openEngine, withTempFolder, type LocalEngine } from "./support/temp/engine.ts";
 
 const OPTIONS = {
   jobs: {

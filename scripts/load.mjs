@@ -6,14 +6,14 @@
 import { randomBytes } from "node:crypto";
 import { createApiClient, mustCall, readOperatorKey } from "./support/api-client.mjs";
 import { helpText, parseOptions, runMain, usageError } from "./support/cli.mjs";
-import { loadClicks } from "./support/load-clicks.mjs";
-import { expectedOf, problemsOf, report, summary } from "./support/load-result.mjs";
-import { emptyTally, inParallel, runJob } from "./support/load-run.mjs";
+import { loadClicks } from "./load/clicks.mjs";
+import { expectedOf, problemsOf, report, summary } from "./load/jobs-result.mjs";
+import { emptyTally, inParallel, runJob } from "./load/jobs.mjs";
 import { progressBar } from "./support/progress.mjs";
 
 /** @import { ApiClient } from "./support/api-client.mjs" */
-/** @import { Expected, Usage } from "./support/load-result.mjs" */
-/** @import { Tally } from "./support/load-run.mjs" */
+/** @import { Expected, Usage } from "./load/jobs-result.mjs" */
+/** @import { Tally } from "./load/jobs.mjs" */
 /** @typedef {ReturnType<typeof parseOptions<typeof OPTIONS>>} Options */
 
 const OPTIONS = /** @type {const} */ ({
@@ -94,7 +94,7 @@ async function run(client, options) {
 }
 
 /**
- * The account to run on. The server has warmed itself up when it started (scripts/support/warm-up.ts); what is left
+ * The account to run on. The server has warmed itself up when it started (scripts/stack/warm-up.ts); what is left
  * to this side is to open its connections.
  * @param {ApiClient} client
  * @param {Options} options

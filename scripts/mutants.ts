@@ -17,7 +17,7 @@ import { Tree } from "./mutants/tree.ts";
 import { helpText, parseOptions, runMain, usageError } from "./support/cli.mjs";
 import { commitName } from "./support/commit.ts";
 import { ROOT } from "./support/root.ts";
-import { onStopSignal } from "./support/stop-signals.ts";
+import { onStopSignal } from "./stack/stop-signals.ts";
 
 const RESULTS = join(ROOT, "scripts/mutants/RESULTS.md");
 /** For what no test caught. Most faults of the parts that it runs show in the first. */

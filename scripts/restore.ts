@@ -3,10 +3,10 @@ import { chmod, copyFile, mkdir } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { type Lock, lockOwner, takeLock } from "../lib/shared/file-lock.ts";
 import { PRIVATE_FILE_MODE, PRIVATE_FOLDER_MODE } from "../lib/shared/private-files.ts";
-import { checkBackup, type Manifest } from "./support/backup-files.ts";
+import { checkBackup, type Manifest } from "./backup/files.ts";
 import { CliError, helpText, parseOptions, runMain, usageError } from "./support/cli.mjs";
-import { beingCopied, errorCode, folderFault, isStack, openDataDir } from "./support/data-dir.ts";
-import { contentsOf, draftIn, dropDraft, exchange } from "./support/exchange.ts";
+import { beingCopied, errorCode, folderFault, isStack, openDataDir } from "./stack/data-dir.ts";
+import { contentsOf, draftIn, dropDraft, exchange } from "./backup/replace-data.ts";
 import { removedAfter } from "./support/interrupts.ts";
 
 const OPTIONS = {

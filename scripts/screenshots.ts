@@ -7,9 +7,9 @@ import config from "../playwright.config.ts";
 import { fillJob, open, signUp, startJob } from "../tests/e2e/stack.ts";
 import { helpText, parseOptions, runMain } from "./support/cli.mjs";
 import { ROOT } from "./support/root.ts";
-import { withServers } from "./support/servers.ts";
-import { startTempStack, type TempStack } from "./support/temp-stack.ts";
-import { withTempFolder } from "./support/temp-engine.ts";
+import { withServers } from "./stack/servers.ts";
+import { startTempStack, type TempStack } from "./support/temp/stack.ts";
+import { withTempFolder } from "./support/temp/engine.ts";
 
 const USAGE = `npm run screenshots: starts the product and does what a new user does, in a browser.
 Writes the pictures of README.md over those in docs/screenshots.`;

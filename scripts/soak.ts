@@ -2,8 +2,8 @@
 // grows, and compares the books at the end. Exit 1: something grew that should not, or the books are wrong.
 import { join } from "node:path";
 import { helpText, parseOptions, runMain } from "./support/cli.mjs";
-import { withTempFolder } from "./support/temp-engine.ts";
-import { startTempStack } from "./support/temp-stack.ts";
+import { withTempFolder } from "./support/temp/engine.ts";
+import { startTempStack } from "./support/temp/stack.ts";
 import { growthTable, headline, overdueLines, saveSoak, type SoakResult } from "./soak/report.ts";
 import { Soak } from "./soak/run.ts";
 import { requireProc } from "./soak/watch.ts";

@@ -2,12 +2,12 @@
 // Safe to run again: data and secrets under --data-dir are found, never overwritten.
 import { resolve } from "node:path";
 import { helpText, parseOptions, runMain, usageError } from "./support/cli.mjs";
-import { readEnvFile } from "./support/env-file.ts";
-import { hasTenant } from "./support/kinde.ts";
-import { watchNpmParent } from "./support/npm-parent.ts";
+import { readEnvFile } from "./stack/env-file.ts";
+import { hasTenant } from "./stack/kinde.ts";
+import { watchNpmParent } from "./stack/npm-parent.ts";
 import { ROOT } from "./support/root.ts";
-import { onStopSignal } from "./support/stop-signals.ts";
-import { supervise, type SupervisorOptions } from "./support/supervisor.ts";
+import { onStopSignal } from "./stack/stop-signals.ts";
+import { supervise, type SupervisorOptions } from "./stack/supervisor.ts";
 
 const OPTIONS = {
   port: { type: "integer", minimum: 1, maximum: 65_535, default: 3000, help: "port of the app" },

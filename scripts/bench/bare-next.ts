@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { CliError } from "../support/cli.mjs";
-import { freePort } from "../support/ports.ts";
+import { freePort } from "../stack/ports.ts";
 import { ROOT } from "../support/root.ts";
 
 const NEXT = join(ROOT, "node_modules/next/dist/bin/next");

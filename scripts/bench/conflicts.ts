@@ -7,11 +7,11 @@ import { join, relative } from "node:path";
 import { conflictWaitMs } from "../../lib/gate/conflict-retry.ts";
 import { RequestError } from "../../lib/local-convex/errors.ts";
 import { helpText, parseOptions, runMain } from "../support/cli.mjs";
-import { inParallel } from "../support/load-run.mjs";
+import { inParallel } from "../load/jobs.mjs";
 import { twoColumns } from "../support/progress.mjs";
 import { ROOT } from "../support/root.ts";
 import { quantile, rounded } from "../support/statistics.mjs";
-import { type LocalEngine, openEngine, withTempFolder } from "../support/temp-engine.ts";
+import { type LocalEngine, openEngine, withTempFolder } from "../support/temp/engine.ts";
 import { engineAccounts, type GateAccount, makeEngineAccount } from "./gate-calls.ts";
 import { flatten, makeResult, saveResult } from "./results.ts";
 

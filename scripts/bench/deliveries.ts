@@ -1,5 +1,5 @@
 // What bench:inbox sends and what has to become of it: an endpoint that refuses is quick, and its times say nothing.
-import type { Call } from "../support/temp-engine.ts";
+import type { Call } from "../support/temp/engine.ts";
 
 const PAGE = 100;
 

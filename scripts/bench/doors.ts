@@ -4,11 +4,11 @@
 import { createApiClient, mustCall, type ApiClient } from "../support/api-client.mjs";
 import { helpText, parseOptions, runMain } from "../support/cli.mjs";
 import { twoColumns } from "../support/progress.mjs";
-import { type Started, withServers } from "../support/servers.ts";
+import { type Started, withServers } from "../stack/servers.ts";
 import { rounded } from "../support/statistics.mjs";
-import { withTempFolder } from "../support/temp-engine.ts";
-import { startTempNext } from "../support/temp-next.ts";
-import { startTempStack } from "../support/temp-stack.ts";
+import { withTempFolder } from "../support/temp/engine.ts";
+import { startTempNext } from "../support/temp/next.ts";
+import { startTempStack } from "../support/temp/stack.ts";
 import { startBareNext } from "./bare-next.ts";
 import { AT_A_TIME, inRounds } from "./measure.ts";
 import { followMany, postText, sendMany, type Sent } from "./raw-http.ts";

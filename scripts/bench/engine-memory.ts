@@ -1,8 +1,8 @@
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
-import { inParallel } from "../support/load-run.mjs";
-import { freePort } from "../support/ports.ts";
+import { inParallel } from "../load/jobs.mjs";
+import { freePort } from "../stack/ports.ts";
 import { ROOT } from "../support/root.ts";
 import { rounded } from "../support/statistics.mjs";
 import { scattered } from "./measure.ts";

@@ -3,7 +3,7 @@
 import { helpText, parseOptions, runMain } from "../support/cli.mjs";
 import { twoColumns } from "../support/progress.mjs";
 import { rounded } from "../support/statistics.mjs";
-import { openEngine, withTempFolder, type LocalEngine } from "../support/temp-engine.ts";
+import { openEngine, withTempFolder, type LocalEngine } from "../support/temp/engine.ts";
 import { engineMemoryMb } from "./engine-memory.ts";
 import { engineAccount } from "./gate-calls.ts";
 import { callsPerSecond, inRounds, medianMicros, scattered } from "./measure.ts";

@@ -1,7 +1,7 @@
 // The gate's calls as the benches make them, in the engine and over HTTP: a key, jobs, life cycles.
 import { createHash, randomBytes } from "node:crypto";
 import { answerFault, mustCall, type ApiClient } from "../support/api-client.mjs";
-import type { LocalEngine } from "../support/temp-engine.ts";
+import type { LocalEngine } from "../support/temp/engine.ts";
 
 export interface GateAccount {
   /** Admits one job and leaves it running. Throws when it is not admitted. */

@@ -10,7 +10,7 @@ import { createWebhooks } from "../../lib/server/webhooks/handler.ts";
 import { helpText, parseOptions, runMain } from "../support/cli.mjs";
 import { twoColumns } from "../support/progress.mjs";
 import { quantile, rounded } from "../support/statistics.mjs";
-import { openEngine, withTempFolder } from "../support/temp-engine.ts";
+import { openEngine, withTempFolder } from "../support/temp/engine.ts";
 import { deliverAll, deliverEach, requireApplied } from "./deliveries.ts";
 import { flatten, makeResult, saveResult } from "./results.ts";
 

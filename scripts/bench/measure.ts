@@ -1,4 +1,4 @@
-import { inParallel } from "../support/load-run.mjs";
+import { inParallel } from "../load/jobs.mjs";
 import { median, rounded } from "../support/statistics.mjs";
 
 /** Admissions and inserts run this many at a time, as the published load does. */

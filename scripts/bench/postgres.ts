@@ -4,7 +4,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { chownSync, existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { rounded } from "../support/statistics.mjs";
-import { withTempFolder } from "../support/temp-engine.ts";
+import { withTempFolder } from "../support/temp/engine.ts";
 
 const SECONDS = 10;
 

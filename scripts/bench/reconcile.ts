@@ -8,11 +8,11 @@ import { createInterface } from "node:readline";
 import { cycleAt } from "../../lib/billing/cycle.ts";
 import { HOUR_MS } from "../../lib/shared/durations.ts";
 import { helpText, parseOptions, runMain } from "../support/cli.mjs";
-import { freePort } from "../support/ports.ts";
+import { freePort } from "../stack/ports.ts";
 import { twoColumns } from "../support/progress.mjs";
 import { ROOT } from "../support/root.ts";
 import { rounded } from "../support/statistics.mjs";
-import { engineEnvironment, openEngine, withTempFolder } from "../support/temp-engine.ts";
+import { engineEnvironment, openEngine, withTempFolder } from "../support/temp/engine.ts";
 import { flatten, makeResult, saveResult } from "./results.ts";
 
 const OPTIONS = {

@@ -1,7 +1,7 @@
 // Database files with tables of a given size, filled through an engine. A larger one goes on from the smaller.
 import { copyFileSync } from "node:fs";
 import { join } from "node:path";
-import { openEngine, type LocalEngine } from "../support/temp-engine.ts";
+import { openEngine, type LocalEngine } from "../support/temp/engine.ts";
 import { engineAccount, makeEngineAccount, type EngineAuth } from "./gate-calls.ts";
 
 export interface FilledTable {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { Storage as EmulatorStorage } from "../../lib/kinde-emulator/storage.ts";
 import { Catalog } from "../../lib/local-convex/catalog.ts";
 import { Storage as EngineStorage } from "../../lib/local-convex/storage.ts";
-import { EMULATOR_FILE, ENGINE_FILE, SPOOL_FOLDER } from "../support/backup-files.ts";
+import { EMULATOR_FILE, ENGINE_FILE, SPOOL_FOLDER } from "../backup/files.ts";
 
 export type Row = Readonly<Record<string, unknown>> & { readonly _id: string };
 

@@ -2,14 +2,14 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { closeSync, mkdirSync, openSync } from "node:fs";
 import { join } from "node:path";
-import type { ChildSpec } from "../support/children.ts";
-import { planKinde } from "../support/kinde.ts";
+import type { ChildSpec } from "../stack/children.ts";
+import { planKinde } from "../stack/kinde.ts";
 import { ROOT } from "../support/root.ts";
-import { openDataDir } from "../support/data-dir.ts";
-import { openSecrets, type Secrets } from "../support/secrets.ts";
-import { emulatorSpec, engineSpec, webSpec } from "../support/stack.ts";
-import { freePorts } from "../support/temp-stack.ts";
-import { waitHealthy } from "../support/wait-healthy.ts";
+import { openDataDir } from "../stack/data-dir.ts";
+import { openSecrets, type Secrets } from "../stack/secrets.ts";
+import { emulatorSpec, engineSpec, webSpec } from "../stack/processes.ts";
+import { freePorts } from "../support/temp/stack.ts";
+import { waitHealthy } from "../stack/wait-healthy.ts";
 
 const HOST = "127.0.0.1";
 /** A part that was killed starts in seconds; two cores may be shared with other work. */

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type ApiClient, mustCall } from "../support/api-client.mjs";
 import { CliError } from "../support/cli.mjs";
-import type { TempStack } from "../support/temp-stack.ts";
+import type { TempStack } from "../support/temp/stack.ts";
 
 export interface Tenant {
   readonly accountId: string;

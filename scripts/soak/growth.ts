@@ -1,6 +1,6 @@
 // What is growth, and which of it is a leak. Pure: numbers in, verdicts out.
 import { RETENTION, type RetentionRule } from "../../lib/retention/rules.ts";
-import { ENGINE } from "../support/stack.ts";
+import { ENGINE } from "../stack/processes.ts";
 import { median } from "../support/statistics.mjs";
 
 /** One look at everything: what was measured, by its name. */

@@ -1,8 +1,8 @@
 // The load of a soak: rounds of mixed work, each bounded, and finished before time jumps on. What was answered is
 // counted, to be found again in the books.
 import { type ApiClient, mustCall } from "../support/api-client.mjs";
-import { createFollower, emptyClickTally } from "../support/follow-clicks.mjs";
-import type { TempStack } from "../support/temp-stack.ts";
+import { createFollower, emptyClickTally } from "../load/follow-clicks.mjs";
+import type { TempStack } from "../support/temp/stack.ts";
 import type { Tenant } from "./customers.ts";
 
 const CLICKS_A_ROUND = 12;

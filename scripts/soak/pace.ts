@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { moveClock, parseClockState, virtualNowMs } from "../../lib/shared/clock.ts";
 import { MINUTE_MS, SECOND_MS } from "../../lib/shared/durations.ts";
-import { clockFile, replaceClock } from "../support/test-clock.ts";
+import { clockFile, replaceClock } from "../stack/test-clock.ts";
 
 /** The last minutes of a cycle, in which its meters are sent every five seconds, pass at this many seconds a second. */
 const END_RATE = 20;

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Database from "better-sqlite3";
-import { openSources } from "../support/backup-sources.ts";
+import { openSources } from "../backup/sources.ts";
 import { RETENTION, type RetentionRule } from "../../lib/retention/rules.ts";
 
 export interface Copies {

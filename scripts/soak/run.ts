@@ -6,9 +6,9 @@ import { type ApiClient, createApiClient, mustCall } from "../support/api-client
 import { CliError } from "../support/cli.mjs";
 import { callAsOperator } from "../support/convex-call.ts";
 import { progressBar } from "../support/progress.mjs";
-import { openSecrets } from "../support/secrets.ts";
+import { openSecrets } from "../stack/secrets.ts";
 import { median, rounded } from "../support/statistics.mjs";
-import type { TempStack } from "../support/temp-stack.ts";
+import type { TempStack } from "../support/temp/stack.ts";
 import { faultsOf, isToldLate, readBooks } from "./books.ts";
 import { changePlan, openTenants, type Tenant } from "./customers.ts";
 import { growthOf, type Sample } from "./growth.ts";

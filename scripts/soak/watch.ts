@@ -1,10 +1,10 @@
 // What a soak measures from outside: memory and open files of each process of a stack, and the size of its files.
 import { existsSync, readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { EMULATOR_FILE, ENGINE_FILE, SPOOL_FOLDER } from "../support/backup-files.ts";
+import { EMULATOR_FILE, ENGINE_FILE, SPOOL_FOLDER } from "../backup/files.ts";
 import { CliError } from "../support/cli.mjs";
-import { SERVE_FILE } from "../support/serve-bundle.ts";
-import { EMULATOR, ENGINE, WEB } from "../support/stack.ts";
+import { SERVE_FILE } from "../build/serve-bundle.ts";
+import { EMULATOR, ENGINE, WEB } from "../stack/processes.ts";
 
 /** What the command line of each process has in it. */
 const MARKS: readonly (readonly [name: string, mark: string])[] = [

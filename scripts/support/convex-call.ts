@@ -6,7 +6,7 @@ import {
   type SecretPlaces,
 } from "../../lib/doctor/convex-commands.ts";
 import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
-import type { CallerSecrets } from "./secrets.ts";
+import type { CallerSecrets } from "../stack/secrets.ts";
 
 /** The audit ends after a minute, with room for a busy machine. Node gives up by itself after five. */
 const AUDIT_TIMEOUT_MS = 4 * 60_000;

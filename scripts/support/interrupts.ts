@@ -1,6 +1,6 @@
 // Ctrl-C ends a process before any `finally` of it. What a script must not leave behind is undone at a signal, too.
 import { rmSync } from "node:fs";
-import { onStopSignal } from "./stop-signals.ts";
+import { onStopSignal } from "../stack/stop-signals.ts";
 
 type Undo = () => unknown;
 

@@ -8,9 +8,9 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 
 import { createApiClient, mustCall } from "../../scripts/support/api-client.mjs";
-import { openSecrets } from "../../scripts/support/secrets.ts";
-import { backupKeyOf } from "../../scripts/support/stack.ts";
-import { startTempStack, type TempStack } from "../../scripts/support/temp-stack.ts";
+import { openSecrets } from "../../scripts/stack/secrets.ts";
+import { backupKeyOf } from "../../scripts/stack/processes.ts";
+import { startTempStack, type TempStack } from "../../scripts/support/temp/stack.ts";
 import { Browser, signUpOverHttp } from "./browser.ts";
 
 /** The processes of `npm start` as an attacker on the network, or a page in somebody's browser, meets them. */

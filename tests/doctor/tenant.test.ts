@@ -5,7 +5,7 @@ import { judgeMachineToken } from "../../lib/doctor/machine.ts";
 import { HANDLED_TYPES } from "../../lib/inbox/read-event.ts";
 import type { Step } from "../../lib/doctor/report.ts";
 import type { Catalogue } from "../../lib/kinde-emulator/catalogue.ts";
-import { withTempFolder } from "../../scripts/support/temp-engine.ts";
+import { withTempFolder } from "../../scripts/support/temp/engine.ts";
 import { addCustomer, control, machine } from "../kinde-emulator/calls.ts";
 import { EMULATOR_ENV, openEmulator } from "../kinde-emulator/emulator-server.ts";
 import { examine, examineAsProcess } from "./doctor-run.ts";

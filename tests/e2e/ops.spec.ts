@@ -1,5 +1,5 @@
 import type { Page } from "@playwright/test";
-import type { TempStack } from "../../scripts/support/temp-stack.ts";
+import type { TempStack } from "../../scripts/support/temp/stack.ts";
 import { endFade, holdFade } from "./fade-out.ts";
 import { expectAccessible, scrollWidth } from "./screen-checks.ts";
 import { collectErrors, expect, fillJob, open, type Person, rowsOf, signUp, test } from "./stack.ts";

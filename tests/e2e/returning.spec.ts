@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { startTempStack } from "../../scripts/support/temp-stack.ts";
+import { startTempStack } from "../../scripts/support/temp/stack.ts";
 import { runScript } from "../scripts/run-script.ts";
 import { expect, figure, open, signUp, test } from "./stack.ts";
 

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type BrowserContext, expect, type Page, test as base } from "@playwright/test";
-import { startTempStack, type TempStack } from "../../scripts/support/temp-stack.ts";
+import { startTempStack, type TempStack } from "../../scripts/support/temp/stack.ts";
 
 /** Starting a stack includes the build, when the sources have changed since the last one. */
 const START_TIMEOUT_MS = 600_000;

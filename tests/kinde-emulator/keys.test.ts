@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { openKeys } from "../../lib/kinde-emulator/keys.ts";
 import { Storage } from "../../lib/kinde-emulator/storage.ts";
-import { withTempFolder } from "../../scripts/support/temp-engine.ts";
+import { withTempFolder } from "../../scripts/support/temp/engine.ts";
 
 /** The inbox refuses a longer set. */
 const SET_MAX = 100;

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { createApiClient, mustCall } from "../../scripts/support/api-client.mjs";
-import { startTempStack, type TempStack } from "../../scripts/support/temp-stack.ts";
+import { startTempStack, type TempStack } from "../../scripts/support/temp/stack.ts";
 import { recordedReferrers, startClicking } from "./clicking.ts";
 import { runScript } from "./run-script.ts";
 

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { hashSources, isBuilt, stampBuild } from "../../scripts/support/build-stamp.ts";
+import { hashSources, isBuilt, stampBuild } from "../../scripts/build/stamp.ts";
 
 let root = "";
 beforeEach(() => {

@@ -2,15 +2,15 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { ensureBuilt } from "../../scripts/support/build.ts";
-import { Children } from "../../scripts/support/children.ts";
-import { SERVE_FILE } from "../../scripts/support/serve-bundle.ts";
+import { ensureBuilt } from "../../scripts/build/next-build.ts";
+import { Children } from "../../scripts/stack/children.ts";
+import { SERVE_FILE } from "../../scripts/build/serve-bundle.ts";
 
 let root = "";
 beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), "holdfast-build-"));
   write("package.json", "{}");
-  write("scripts/support/exit-with-parent.mjs", "");
+  write("scripts/stack/exit-with-parent.mjs", "");
   write("scripts/serve.ts", "");
   write("node_modules/next/dist/bin/next", `require("node:fs").mkdirSync(".next");`);
 });

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { Children, describeExit } from "../../scripts/support/children.ts";
+import { Children, describeExit } from "../../scripts/stack/children.ts";
 
 let folder = "";
 beforeEach(() => {
@@ -100,7 +100,7 @@ describe("children", () => {
     writeFileSync(helper, program("helper", FOREVER)[1]!);
     const forked = `require("node:child_process").fork(${JSON.stringify(helper)}, {
       stdio: ["ignore", "ignore", "ignore", "ipc"] }); ${FOREVER}`;
-    const args = ["--import", "./scripts/support/exit-with-parent.mjs", ...program("a", forked)];
+    const args = ["--import", "./scripts/stack/exit-with-parent.mjs", ...program("a", forked)];
     const exit = children.start({ name: "a", args });
     const pids = [await started("a"), await started("helper")];
     // A helper whose stdin has ended finds that out at its first look, long before this.
@@ -112,7 +112,7 @@ describe("children", () => {
 
   test("loaded with exit-with-parent end when their supervisor is killed", async () => {
     const child = program("child", FOREVER);
-    const spec = { name: "a", args: ["--import", "./scripts/support/exit-with-parent.mjs", ...child] };
+    const spec = { name: "a", args: ["--import", "./scripts/stack/exit-with-parent.mjs", ...child] };
     const code = `import { Children } from "./scripts/support/children.ts";
       void new Children(process.cwd()).start(${JSON.stringify(spec)});`;
     const script = join(folder, "supervisor.ts");

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { createApiClient, mustCall } from "../../scripts/support/api-client.mjs";
-import { SERVE_FILE } from "../../scripts/support/serve-bundle.ts";
-import { startTempStack, type TempStack } from "../../scripts/support/temp-stack.ts";
+import { SERVE_FILE } from "../../scripts/build/serve-bundle.ts";
+import { startTempStack, type TempStack } from "../../scripts/support/temp/stack.ts";
 import { recordedReferrers, startClicking } from "./clicking.ts";
 import { lastLine, runScript } from "./run-script.ts";
 

@@ -13,7 +13,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { Storage as EmulatorStorage } from "../../lib/kinde-emulator/storage.ts";
 import { Storage as EngineStorage } from "../../lib/local-convex/storage.ts";
-import { openDataDir } from "../../scripts/support/data-dir.ts";
+import { openDataDir } from "../../scripts/stack/data-dir.ts";
 import { runScript } from "./run-script.ts";
 
 const START = join(import.meta.dirname, "../../scripts/start.ts");

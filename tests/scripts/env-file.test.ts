@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { readEnvFile } from "../../scripts/support/env-file.ts";
+import { readEnvFile } from "../../scripts/stack/env-file.ts";
 
 test("an empty variable takes nothing away; a missing file and a variable with two values are named", () => {
   const folder = mkdtempSync(join(tmpdir(), "holdfast-env-"));

@@ -2,7 +2,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { createFollower, nothingRecorded, refererPrefix } from "../../scripts/support/follow-clicks.mjs";
+import { createFollower, nothingRecorded, refererPrefix } from "../../scripts/load/follow-clicks.mjs";
 
 const TIMEOUT_MS = 1_500;
 const PAGES = 10;

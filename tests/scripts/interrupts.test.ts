@@ -7,7 +7,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { removedAfter, undoneAtSignal } from "../../scripts/support/interrupts.ts";
 
 const INTERRUPTS = join(import.meta.dirname, "../../scripts/support/interrupts.ts");
-const TEMP_ENGINE = join(import.meta.dirname, "../../scripts/support/temp-engine.ts");
+const TEMP_ENGINE = join(import.meta.dirname, "../../scripts/support/temp/engine.ts");
 
 let root = "";
 beforeEach(() => {

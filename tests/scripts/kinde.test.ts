@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { planKinde } from "../../scripts/support/kinde.ts";
+import { planKinde } from "../../scripts/stack/kinde.ts";
 
 const secrets = {
   serverSecret: "server",

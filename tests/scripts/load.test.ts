@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { freePort } from "../../scripts/support/ports.ts";
+import { freePort } from "../../scripts/stack/ports.ts";
 import { startFakeGate, type FakeGate } from "./fake-gate.ts";
 import { lastLine, runScript } from "./run-script.ts";
 

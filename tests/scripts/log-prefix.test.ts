@@ -1,7 +1,7 @@
 import { PassThrough } from "node:stream";
 import { text } from "node:stream/consumers";
 import { describe, expect, test } from "vitest";
-import { copyLines, LineSplitter, prefixOf } from "../../scripts/support/log-prefix.ts";
+import { copyLines, LineSplitter, prefixOf } from "../../scripts/stack/log-prefix.ts";
 
 describe("lines of a child", () => {
   test("begin with its name, in colour only on a terminal", () => {

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { watchNpmParent } from "../../scripts/support/npm-parent.ts";
+import { watchNpmParent } from "../../scripts/stack/npm-parent.ts";
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());

@@ -1,6 +1,6 @@
 import { createServer, type Server } from "node:net";
 import { afterEach, describe, expect, test } from "vitest";
-import { freePort, probePort, requirePort } from "../../scripts/support/ports.ts";
+import { freePort, probePort, requirePort } from "../../scripts/stack/ports.ts";
 
 const servers: Server[] = [];
 afterEach(() => {

@@ -19,7 +19,7 @@ async function runAndStopReading(main: string) {
   writeFileSync(
     script,
     `import { runMain } from ${JSON.stringify(join(SUPPORT, "cli.mjs"))};
-    import { withTempFolder } from ${JSON.stringify(join(SUPPORT, "temp-engine.ts"))};
+    import { withTempFolder } from ${JSON.stringify(join(SUPPORT, "temp/engine.ts"))};
     const talk = () => new Promise(() => setInterval(() => console.log("more"), 1));
     await runMain("talker", async () => { ${main}; return 0; });`,
   );

@@ -13,8 +13,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { takeLock } from "../../lib/shared/file-lock.ts";
-import { openSources } from "../../scripts/support/backup-sources.ts";
-import { draftIn, dropDraft, exchange, isHalfExchanged } from "../../scripts/support/exchange.ts";
+import { openSources } from "../../scripts/backup/sources.ts";
+import { draftIn, dropDraft, exchange, isHalfExchanged } from "../../scripts/backup/replace-data.ts";
 import { runScript } from "./run-script.ts";
 
 /** Real processes, which a busy machine starts slowly. */

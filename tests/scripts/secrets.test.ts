@@ -2,8 +2,8 @@ import { chmodSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, write
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { openDataDir } from "../../scripts/support/data-dir.ts";
-import { openSecrets, openSecretsFor } from "../../scripts/support/secrets.ts";
+import { openDataDir } from "../../scripts/stack/data-dir.ts";
+import { openSecrets, openSecretsFor } from "../../scripts/stack/secrets.ts";
 
 let root = "";
 let dataDir = "";

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { bundleServe, SERVE_FILE } from "../../scripts/support/serve-bundle.ts";
+import { bundleServe, SERVE_FILE } from "../../scripts/build/serve-bundle.ts";
 
 let root = "";
 beforeEach(() => {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { withServers } from "../../scripts/support/servers.ts";
+import { withServers } from "../../scripts/stack/servers.ts";
 
 test("when a server does not start, those that run already are ended, the newest first", async () => {
   const ended: string[] = [];

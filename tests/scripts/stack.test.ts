@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { createApiClient, mustCall } from "../../scripts/support/api-client.mjs";
-import { probePort } from "../../scripts/support/ports.ts";
-import { freePorts, startTempStack, type TempStack } from "../../scripts/support/temp-stack.ts";
+import { probePort } from "../../scripts/stack/ports.ts";
+import { freePorts, startTempStack, type TempStack } from "../../scripts/support/temp/stack.ts";
 import { lastLine, runScript } from "./run-script.ts";
 
 /** The real processes on free ports: supervisor, local-convex on a real file, Next.js. The first start may build. */

@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { probePort } from "../../scripts/support/ports.ts";
-import { freePorts, type Ports } from "../../scripts/support/temp-stack.ts";
+import { probePort } from "../../scripts/stack/ports.ts";
+import { freePorts, type Ports } from "../../scripts/support/temp/stack.ts";
 
 /** Real processes, which a busy machine starts slowly. */
 const TIMEOUT_MS = 2 * 60_000;

@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { fileClock, formatClockState, startingState } from "../../lib/shared/clock.ts";
 import { takeLock } from "../../lib/shared/file-lock.ts";
-import { freePort } from "../../scripts/support/ports.ts";
-import { openDataDir } from "../../scripts/support/data-dir.ts";
-import { clockFile, prepareClock } from "../../scripts/support/test-clock.ts";
+import { freePort } from "../../scripts/stack/ports.ts";
+import { openDataDir } from "../../scripts/stack/data-dir.ts";
+import { clockFile, prepareClock } from "../../scripts/stack/test-clock.ts";
 import { runScript } from "./run-script.ts";
 
 let root = "";

@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from "vitest";
-import { onStopSignal } from "../../scripts/support/stop-signals.ts";
+import { onStopSignal } from "../../scripts/stack/stop-signals.ts";
 
 afterEach(() => {
   vi.useRealTimers();

@@ -1,8 +1,8 @@
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, test } from "vitest";
-import { freePort } from "../../scripts/support/ports.ts";
-import { warmUp } from "../../scripts/support/warm-up.ts";
+import { freePort } from "../../scripts/stack/ports.ts";
+import { warmUp } from "../../scripts/stack/warm-up.ts";
 
 const secrets = {
   serverSecret: "s",

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { createReadStream, existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
-import { CliError } from "./cli.mjs";
+import { CliError } from "../support/cli.mjs";
 
 /** The database of local-convex and the state of the Kinde emulator, by their names in the data directory. */
 export const ENGINE_FILE = "convex.sqlite";

@@ -2,7 +2,7 @@
 // which of its clicks the ledger has.
 import http from "node:http";
 import https from "node:https";
-import { CliError } from "./cli.mjs";
+import { CliError } from "../support/cli.mjs";
 
 /**
  * @typedef {object} ClickTally

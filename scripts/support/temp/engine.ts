@@ -2,12 +2,12 @@
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createEngine, type EngineOptions } from "../../lib/local-convex/engine.ts";
-import type { ExecutorCounts } from "../../lib/local-convex/executor.ts";
-import type { JsonObject } from "../../lib/local-convex/values/json.ts";
-import { removedAfter } from "./interrupts.ts";
-import { ROOT } from "./root.ts";
-import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
+import { createEngine, type EngineOptions } from "../../../lib/local-convex/engine.ts";
+import type { ExecutorCounts } from "../../../lib/local-convex/executor.ts";
+import type { JsonObject } from "../../../lib/local-convex/values/json.ts";
+import { removedAfter } from "../interrupts.ts";
+import { ROOT } from "../root.ts";
+import { hashApiKey } from "../../../lib/server/auth/api-keys.ts";
 
 export type Call = <T>(path: string, args: JsonObject) => Promise<T>;
 

@@ -3,14 +3,14 @@ import { createHmac } from "node:crypto";
 import type { ChildSpec } from "./children.ts";
 import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
 import type { Secrets } from "./secrets.ts";
-import { SERVE_FILE } from "./serve-bundle.ts";
+import { SERVE_FILE } from "../build/serve-bundle.ts";
 
 /** Named in the log lines and in the line that says which part ended. */
 export const ENGINE = "local-convex";
 export const EMULATOR = "kinde";
 export const WEB = "web";
 
-const EXIT_WITH_PARENT = ["--import", "./scripts/support/exit-with-parent.mjs"];
+const EXIT_WITH_PARENT = ["--import", "./scripts/stack/exit-with-parent.mjs"];
 
 /** local-convex on a data file. It binds 127.0.0.1 only and ends when its stdin closes. */
 export function engineSpec(options: {

@@ -1,9 +1,9 @@
 // What a load run found, what it has to have found, and the difference. Every job holds its estimate and spends all of
 // it, so started, refused and spent follow from the options alone, in whatever order the jobs come.
-import { twoColumns } from "./progress.mjs";
-import { quantile, rounded } from "./statistics.mjs";
+import { twoColumns } from "../support/progress.mjs";
+import { quantile, rounded } from "../support/statistics.mjs";
 
-/** @import { Tally } from "./load-run.mjs" */
+/** @import { Tally } from "./jobs.mjs" */
 
 /** @typedef {{usedUnits: number, heldUnits: number, limit: {limitUnits: number | null} | null}} Usage */
 /** @typedef {ReturnType<typeof summary>} Result */

@@ -6,9 +6,9 @@ import { proxyFaults } from "../../lib/server/rate-limit/client-address.ts";
 import { type KindeEnvironment, readKindeEnvironment, signInVariables } from "../../lib/kinde/environment.ts";
 import { isLoopback } from "../../lib/kinde/settings.ts";
 import { shortLinksFrom } from "../../lib/links/short-links.ts";
-import { CliError } from "./cli.mjs";
+import { CliError } from "../support/cli.mjs";
 import type { Secrets } from "./secrets.ts";
-import { localUrl } from "./stack.ts";
+import { localUrl } from "./processes.ts";
 
 /** Where the emulator listens and how its applications are called; the secrets are of the installation. */
 const EMULATOR_CLIENT_ID = "holdfast-web";

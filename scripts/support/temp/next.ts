@@ -1,10 +1,10 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { planKinde } from "./kinde.ts";
-import { freePort } from "./ports.ts";
-import { ROOT } from "./root.ts";
-import { openSecrets } from "./secrets.ts";
-import { waitHealthy } from "./wait-healthy.ts";
+import { planKinde } from "../../stack/kinde.ts";
+import { freePort } from "../../stack/ports.ts";
+import { ROOT } from "../root.ts";
+import { openSecrets } from "../../stack/secrets.ts";
+import { waitHealthy } from "../../stack/wait-healthy.ts";
 
 const HEALTHY_TIMEOUT_MS = 60_000;
 

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { parseEnv } from "node:util";
-import { CliError } from "./cli.mjs";
+import { CliError } from "../support/cli.mjs";
 
 /** The variables of a file like .env.example. An empty one is left out, so that it takes nothing away. Throws CliError. */
 export function readEnvFile(file: string): Record<string, string> {

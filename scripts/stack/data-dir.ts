@@ -2,8 +2,8 @@ import { existsSync, lstatSync, mkdirSync, readdirSync, rmSync, statSync, writeF
 import { join } from "node:path";
 import type { LockOwner } from "../../lib/shared/file-lock.ts";
 import { closeToOthers, PRIVATE_FILE_MODE, PRIVATE_FOLDER_MODE } from "../../lib/shared/private-files.ts";
-import { CliError } from "./cli.mjs";
-import { contentsOf } from "./exchange.ts";
+import { CliError } from "../support/cli.mjs";
+import { contentsOf } from "../backup/replace-data.ts";
 
 /** What the parts keep in a data directory. Nothing else in the folder is touched. */
 const OWN_FILE =

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { CliError } from "./cli.mjs";
+import { CliError } from "../support/cli.mjs";
 
 const ASK_EVERY_MS = 100;
 const ANSWER_TIMEOUT_MS = 5000;

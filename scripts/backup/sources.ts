@@ -8,11 +8,11 @@ import { StateFileError, Storage as EmulatorStorage } from "../../lib/kinde-emul
 import { StorageError } from "../../lib/local-convex/errors.ts";
 import { checkFile, Storage as EngineStorage } from "../../lib/local-convex/storage.ts";
 import { type Lock, type LockOwner, takeLock } from "../../lib/shared/file-lock.ts";
-import { EMULATOR_FILE, ENGINE_FILE } from "./backup-files.ts";
-import { CliError } from "./cli.mjs";
-import { beingCopied, isStack } from "./data-dir.ts";
-import { openSecrets } from "./secrets.ts";
-import { backupKeyOf } from "./stack.ts";
+import { EMULATOR_FILE, ENGINE_FILE } from "./files.ts";
+import { CliError } from "../support/cli.mjs";
+import { beingCopied, isStack } from "../stack/data-dir.ts";
+import { openSecrets } from "../stack/secrets.ts";
+import { backupKeyOf } from "../stack/processes.ts";
 
 /** Copying a large database takes its time. */
 const COPY_TIMEOUT_MS = 30 * 60_000;

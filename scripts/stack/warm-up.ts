@@ -1,7 +1,7 @@
 import { createHmac } from "node:crypto";
-import { createApiClient } from "./api-client.mjs";
-import { callAsOperator } from "./convex-call.ts";
-import { emptyTally, inParallel, runJob } from "./load-run.mjs";
+import { createApiClient } from "../support/api-client.mjs";
+import { callAsOperator } from "../support/convex-call.ts";
+import { emptyTally, inParallel, runJob } from "../load/jobs.mjs";
 import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
 import type { CallerSecrets } from "./secrets.ts";
 

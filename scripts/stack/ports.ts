@@ -1,6 +1,6 @@
 import { connect, createServer } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { CliError } from "./cli.mjs";
+import { CliError } from "../support/cli.mjs";
 
 export type PortState = "free" | "taken" | "forbidden" | "no_such_host";
 

@@ -3,7 +3,7 @@ import { linkSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { SecretPlaces } from "../../lib/doctor/convex-commands.ts";
 import { closeToOthers } from "../../lib/shared/private-files.ts";
-import { CliError } from "./cli.mjs";
+import { CliError } from "../support/cli.mjs";
 import { errorCode, reasonOf } from "./data-dir.ts";
 
 /** The secrets of an installation, made at its first start and kept in files only their owner can read. */

@@ -1,7 +1,7 @@
 // What a load run of clicks found, and what of it is not as it has to be.
 import { refererPrefix } from "./follow-clicks.mjs";
-import { twoColumns } from "./progress.mjs";
-import { quantile, rounded } from "./statistics.mjs";
+import { twoColumns } from "../support/progress.mjs";
+import { quantile, rounded } from "../support/statistics.mjs";
 
 /** @import { ClickTally, Recorded } from "./follow-clicks.mjs" */
 

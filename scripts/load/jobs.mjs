@@ -1,8 +1,8 @@
 // The life cycles of a load run: admit, a few numbered charges, settle. Counts outcomes; decides nothing.
-import { answerFault, ConnectionError } from "./api-client.mjs";
-import { splitEvenly } from "./statistics.mjs";
+import { answerFault, ConnectionError } from "../support/api-client.mjs";
+import { splitEvenly } from "../support/statistics.mjs";
 
-/** @import { Answer, ApiClient, Call } from "./api-client.mjs" */
+/** @import { Answer, ApiClient, Call } from "../support/api-client.mjs" */
 
 /**
  * @typedef {object} Tally

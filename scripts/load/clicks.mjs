@@ -5,16 +5,16 @@
 // own, and that copy is what is compared. Only the link of somebody who has signed in proves a provider's meter.
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { createApiClient, mustCall, readOperatorKey } from "./api-client.mjs";
-import { helpText, parseOptions, usageError } from "./cli.mjs";
+import { createApiClient, mustCall, readOperatorKey } from "../support/api-client.mjs";
+import { helpText, parseOptions, usageError } from "../support/cli.mjs";
 import { createFollower, emptyClickTally, nothingRecorded } from "./follow-clicks.mjs";
-import { inParallel } from "./load-run.mjs";
-import { differencesOf, missingNames, problemsOf, report, summary } from "./load-clicks-result.mjs";
-import { progressBar } from "./progress.mjs";
+import { inParallel } from "./jobs.mjs";
+import { differencesOf, missingNames, problemsOf, report, summary } from "./clicks-result.mjs";
+import { progressBar } from "../support/progress.mjs";
 
-/** @import { ApiClient } from "./api-client.mjs" */
+/** @import { ApiClient } from "../support/api-client.mjs" */
 /** @import { ClickTally, Recorded } from "./follow-clicks.mjs" */
-/** @import { Settled } from "./load-clicks-result.mjs" */
+/** @import { Settled } from "./clicks-result.mjs" */
 /** @typedef {ReturnType<typeof parseOptions<typeof OPTIONS>>} Options */
 /** @typedef {ReturnType<typeof createFollower>} Follower */
 /** @typedef {{accountId: string, code: string, token: string, close(): Promise<void>}} Target */

@@ -2,10 +2,10 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { CliError } from "./cli.mjs";
-import { undoneAtSignal } from "./interrupts.ts";
-import { freePort } from "./ports.ts";
-import { ROOT } from "./root.ts";
+import { CliError } from "../cli.mjs";
+import { undoneAtSignal } from "../interrupts.ts";
+import { freePort } from "../../stack/ports.ts";
+import { ROOT } from "../root.ts";
 
 export interface Ports {
   readonly port: number;

@@ -2,11 +2,11 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { lockOwner, takeLock, type Lock } from "../../lib/shared/file-lock.ts";
-import { hashSources, isBuilt, stampBuild } from "./build-stamp.ts";
-import { describeExit, type Children } from "./children.ts";
-import { CliError } from "./cli.mjs";
-import { BUILD_ENV } from "./kinde.ts";
-import { requireBuildPackages } from "./preflight.ts";
+import { hashSources, isBuilt, stampBuild } from "./stamp.ts";
+import { describeExit, type Children } from "../stack/children.ts";
+import { CliError } from "../support/cli.mjs";
+import { BUILD_ENV } from "../stack/kinde.ts";
+import { requireBuildPackages } from "../stack/preflight.ts";
 import { bundleServe } from "./serve-bundle.ts";
 
 const ASK_EVERY_MS = 500;
@@ -40,7 +40,7 @@ export async function ensureBuilt(
       name: "build",
       args: [
         "--import",
-        "./scripts/support/exit-with-parent.mjs",
+        "./scripts/stack/exit-with-parent.mjs",
         "node_modules/next/dist/bin/next",
         "build",
       ],

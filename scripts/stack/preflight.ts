@@ -1,6 +1,6 @@
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import { CliError } from "./cli.mjs";
+import { CliError } from "../support/cli.mjs";
 
 /**
  * better-sqlite3 is compiled or downloaded by an install script, which some npm settings skip.
