@@ -1,5 +1,6 @@
 import { addUnits, subtractUnits } from "../shared/units.ts";
-import type { Budget, EndedStatus, Job } from "./types.ts";
+import type { Budget, Job } from "./types.ts";
+import type { EndedStatus } from "../billing/job-status.ts";
 
 /** The fields of a job that its end changes. */
 export interface JobEnd {

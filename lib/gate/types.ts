@@ -1,4 +1,5 @@
 import type { OutOfRange } from "../shared/units.ts";
+import type { EndedStatus } from "../billing/job-status.ts";
 
 /** The one metered feature that jobs spend. */
 export const FEATURE_TOKENS = "tokens";
@@ -6,7 +7,6 @@ export const FEATURE_TOKENS = "tokens";
 /** The kind of a job that names none. */
 export const KIND_DEFAULT = "default";
 
-export type EndedStatus = "completed" | "failed" | "cancelled" | "capped" | "expired";
 export type JobStatus = "running" | EndedStatus;
 
 /** The outcomes a caller may name when it settles; the other two are the gate's own. */

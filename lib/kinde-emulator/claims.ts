@@ -1,7 +1,8 @@
 /** The claims of each kind of token. Pure: times in seconds and ids are arguments. */
 import { createHash } from "node:crypto";
 import type { Claims } from "./jwt.ts";
-import { OPERATOR_PERMISSION, type User } from "./users.ts";
+import type { User } from "./users.ts";
+import { OPERATOR_PERMISSION } from "../kinde/permissions.ts";
 
 /** Customers are users, so all of them are in the one organization that every Kinde tenant has from the start. */
 export const ORGANIZATION = { code: "org_0000000000a", name: "Holdfast (emulated)" } as const;

@@ -1,6 +1,7 @@
 import type { Answer } from "./answers.ts";
 import { html, NOTHING, page, type Html } from "./html.ts";
-import { OPERATOR_PERMISSION, type User } from "./users.ts";
+import type { User } from "./users.ts";
+import { OPERATOR_PERMISSION } from "../kinde/permissions.ts";
 
 const CHECKED = html`checked`;
 

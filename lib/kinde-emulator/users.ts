@@ -2,9 +2,7 @@ import { z } from "zod";
 import { recordChange } from "./changes.ts";
 import type { Emulator } from "./context.ts";
 import { timedId } from "./ids.ts";
-
-/** What makes a user an operator of Holdfast. */
-export const OPERATOR_PERMISSION = "operate:holdfast";
+import { OPERATOR_PERMISSION } from "../kinde/permissions.ts";
 
 /** The test users that the sign-in page offers. */
 const OFFERED_MAX = 50;

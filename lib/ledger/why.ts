@@ -1,4 +1,4 @@
-import type { EndedStatus } from "../gate/types.ts";
+import type { EndedStatus } from "../billing/job-status.ts";
 import { must, unreachable } from "../shared/assert.ts";
 import type { ClickClass } from "../links/classify.ts";
 import type { Cycle } from "../billing/cycle.ts";

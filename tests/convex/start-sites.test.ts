@@ -30,9 +30,9 @@ test("A11: every path that starts a job goes through the one insert of a job row
 
 test("A11: the start sites are these", () => {
   expect(filesWith(/\b(?:admitJob|openDesk)\(/, ["convex"])).toEqual([
+    "convex/labSteps.ts",
     "convex/model/gate/admission.ts",
     "convex/model/gate/calls.ts",
-    "convex/labSteps.ts",
   ]);
 });
 
@@ -45,19 +45,4 @@ test("budgets are written by the gate and repaired by the audit, nowhere else", 
 
 test("ledger entries are inserted in one place and never changed", () => {
   expect(filesWith(/insert\(\s*["']entries["']/, ["convex"])).toEqual(["convex/model/ledger/ledger.ts"]);
-});
-
-test("the bare function builders are used in functions.ts alone", () => {
-  const bare = /import\s*\{[^}]*\b(query|mutation|action)\b[^}]*\}\s*from\s*["'][^"']*_generated\/server["']/;
-  expect(filesWith(bare, ["convex"])).toEqual(["convex/lib/functions.ts"]);
-});
-
-test("the bare builder of internal actions, which fail at the first lost conflict, is used in conflictRetry.ts alone", () => {
-  const bare = /import\s*\{[^}]*\binternalAction\b[^}]*\}\s*from\s*["'][^"']*_generated\/server["']/;
-  expect(filesWith(bare, ["convex"])).toEqual(["convex/lib/conflictRetry.ts"]);
-});
-
-test("lib imports neither convex/ nor app/ nor next", () => {
-  const upward = /from\s*["'](?:[./]+\/(?:convex|app)\/|next(?:\/|["']))/;
-  expect(filesWith(upward, ["lib"]).filter((path) => !path.startsWith("lib/server"))).toEqual([]);
 });

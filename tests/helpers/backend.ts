@@ -79,7 +79,6 @@ export const START_MS = Date.UTC(2026, 9, 10, 12);
  * The same tests pass on both, but for the files that engine-only.ts names.
  */
 export function createBackend(options: BackendOptions = {}): Promise<Backend> {
-  return process.env["HOLDFAST_TEST_BACKEND"] === "convex-test"
-    ? convexTestBackend(options)
-    : holdfastBackend(options);
+  const open = process.env["HOLDFAST_TEST_BACKEND"] === "convex-test" ? convexTestBackend : holdfastBackend;
+  return open({ ...options, startMs: options.startMs ?? START_MS, env: { ...BACKEND_ENV, ...options.env } });
 }

@@ -7,7 +7,7 @@ import { vi } from "vitest";
 import crons from "../../convex/crons";
 import schema from "../../convex/schema";
 import { must } from "../../lib/shared/assert.ts";
-import { BACKEND_ENV, type Backend, type BackendOptions, START_MS, type StoredRow } from "./backend.ts";
+import type { Backend, BackendOptions, StoredRow } from "./backend.ts";
 
 const modules = {
   ...import.meta.glob("../../convex/**/*.*s"),
@@ -26,12 +26,15 @@ interface Cron {
 }
 
 /** The official in-memory mock. It runs no crons and knows no clock, so both are played here with fake timers. */
-export async function convexTestBackend({ startMs = START_MS, env = {} }: BackendOptions): Promise<Backend> {
+export async function convexTestBackend({
+  startMs,
+  env = {},
+}: BackendOptions & { startMs: number }): Promise<Backend> {
   vi.useFakeTimers({
     now: startMs,
     toFake: ["Date", "setTimeout", "clearTimeout", "setInterval", "clearInterval"],
   });
-  for (const [name, value] of Object.entries({ ...BACKEND_ENV, ...env })) vi.stubEnv(name, value);
+  for (const [name, value] of Object.entries(env)) vi.stubEnv(name, value);
   const deployment = convexTest({ schema, modules });
   const schedule = readCrons();
 

@@ -2,7 +2,7 @@ import { join } from "node:path";
 
 import { systemHost } from "../../lib/local-convex/host.ts";
 import { SYSTEM_CALLER } from "../../lib/local-convex/invocation.ts";
-import { BACKEND_ENV, type Backend, type BackendOptions } from "./backend.ts";
+import type { Backend, BackendOptions } from "./backend.ts";
 import { foldersTogether } from "./functions-folder.ts";
 import { localBackend } from "./local-backend.ts";
 
@@ -12,7 +12,7 @@ export async function holdfastBackend(options: BackendOptions): Promise<Backend>
   const { aheadMs = () => 0 } = options;
   const backend = await localBackend({
     functionsDir: testFunctions ? foldersTogether() : join(import.meta.dirname, "../../convex"),
-    env: { ...BACKEND_ENV, ...env },
+    env: { ...env },
     concurrency,
     host: { ...systemHost, elapsedMs: () => systemHost.elapsedMs() + aheadMs() },
     ...(startMs === undefined ? {} : { startMs }),

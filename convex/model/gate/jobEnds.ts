@@ -1,6 +1,6 @@
 import { decideExpire, EXPIRE_BATCH_MAX } from "../../../lib/gate/expire";
 import { decideSettle, type SettleDecision } from "../../../lib/gate/settle";
-import type { EndedStatus } from "../../../lib/gate/types";
+import type { EndedStatus } from "../../../lib/billing/job-status";
 import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
