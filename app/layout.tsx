@@ -11,6 +11,10 @@ export const metadata: Metadata = {
   title: { default: "Holdfast", template: "%s · Holdfast" },
   description: DESCRIPTION,
   applicationName: "Holdfast",
+  icons: [
+    { url: "/favicon.ico", sizes: "32x32" },
+    { url: "/icon.svg", type: "image/svg+xml" },
+  ],
   metadataBase: new URL(process.env.KINDE_SITE_URL ?? "http://localhost:3000"),
   openGraph: { title: "Holdfast", description: DESCRIPTION, siteName: "Holdfast", type: "website" },
 };
