@@ -18,6 +18,7 @@ import {
 import { anchorSourceValidator } from "./tables/inboxValidators";
 import { limitUnitsValidator, notFoundValidator, providerValidator } from "./tables/validators";
 import { insertAccount, anchorFrom, checkLimit, checkRate, viewAccount } from "./model/accounts/accounts";
+import { isAtProvider } from "../lib/billing/provider";
 
 /** Accounts as an operator sees them: creation, fixed limits, job rate, cycle anchor. Every act leaves an audit row. */
 
@@ -95,7 +96,7 @@ export const setLimit = operatorMutation({
   handler: async (ctx, args) => {
     const account = await findAccount(ctx, args.accountId);
     if (account === null) return { kind: "not_found" as const };
-    if (account.provider !== "fixed") return { kind: "limit_of_plan" as const };
+    if (isAtProvider(account)) return { kind: "limit_of_plan" as const };
     const feature = args.feature ?? FEATURE_TOKENS;
     if (feature !== FEATURE_TOKENS) refuse("invalid", `feature must be "${FEATURE_TOKENS}"`);
     const { limitUnits } = args;

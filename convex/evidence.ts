@@ -5,8 +5,8 @@ import { checkUnits } from "../lib/shared/units";
 import { operatorQuery, refuse } from "./lib/functions";
 import { livePage } from "./lib/pagination";
 import schema from "./schema";
-import { isAtProvider } from "./model/providers/providers";
 import { evidenceStatusValidator, verdictValidator } from "./tables/validators";
+import { isAtProvider } from "../lib/billing/provider";
 
 /** What the reconciler found, as it is kept: one row for each result that said something new about its meter. */
 

@@ -24,6 +24,7 @@ import {
   readAndStore,
   writeOwnLease,
 } from "./model/gate/limitRefresh";
+import { isAtProvider } from "../lib/billing/provider";
 
 /** The refresh of a cached limit: an action reads the provider, mutations store what it answered. */
 
@@ -153,7 +154,8 @@ export const storeRead = internalMutation({
     const hasNewPlan = read.planKey !== (row?.planKey ?? null);
     const account = await ctx.db.get(accountId);
     // An operator may have set another limit while this one was read. Here no other transaction comes between.
-    const fixed = account?.provider === "fixed" ? await findFixedLimit(ctx, accountId, feature) : null;
+    const fixed =
+      account !== null && !isAtProvider(account) ? await findFixedLimit(ctx, accountId, feature) : null;
     const { limitUnits } = fixed ?? read;
     if (row !== null) await ctx.db.patch(row._id, applyRead(row, { ...read, limitUnits }, Date.now()));
     if (account !== null) await learnAnchor(ctx, account, subscribedAtMs);

@@ -4,6 +4,7 @@ import { limitStateOf } from "../../lib/gate/limit-state.ts";
 import { countRunning, RUNNING_LISTED_MAX } from "../../lib/gate/running.ts";
 import { formatUnits } from "../components/format.ts";
 import { limitFigure } from "../components/limit-text.ts";
+import { isAtProvider } from "../../lib/billing/provider.ts";
 
 export type Usage = FunctionReturnType<typeof api.gate.usage>;
 
@@ -99,7 +100,7 @@ export function seePlan(seen: SeenPlan | null, planKey: string | null, limit: Us
 
 /** What a new plan makes of the limit. `isOfPlan`: it was read since the plan changed; before that it is the old one. */
 export function newLimitWords(limit: Usage["limit"], isOfPlan: boolean): string {
-  if (limit?.provider === "fixed") return "An operator has set your limit, so it stays as it was.";
+  if (limit && !isAtProvider(limit)) return "An operator has set your limit, so it stays as it was.";
   switch (isOfPlan ? limitStateOf(limit) : "unknown") {
     case "unknown":
       return "Its limit is not known yet. It is being read, and shows here by itself.";

@@ -1,3 +1,23 @@
+export type ProviderName = "fixed" | "kinde";
+
+interface ProviderTraits {
+  /** Plans and meters live in another system. Reading back our own rows proves nothing. */
+  readonly isExternal: boolean;
+  /** The hourly drift check, which uses Kinde's API, covers these accounts. */
+  readonly hasDriftCheck: boolean;
+}
+
+/** Code branches on these traits, never on the name. The I/O of each provider is in convex/model/providers. */
+export const PROVIDERS: Readonly<Record<ProviderName, ProviderTraits>> = {
+  fixed: { isExternal: false, hasDriftCheck: false },
+  kinde: { isExternal: true, hasDriftCheck: true },
+};
+
+/** Whether an external provider sets the account's limits and keeps its meters. */
+export function isAtProvider({ provider }: { readonly provider: ProviderName }): boolean {
+  return PROVIDERS[provider].isExternal;
+}
+
 /** The answer of a provider. Null means unlimited. */
 export type LimitRead =
   | {
@@ -100,4 +120,17 @@ export function fixedProvider(
     readTotal,
     readClosedTotal: readTotal,
   };
+}
+
+/** The agreements that a provider lists for an account. */
+export interface AgreementsRead {
+  readonly sentAtMs: number;
+  readonly listed: { agreementId: string; planKey: string | null; untilMs: number | null }[];
+  /** The instant that cycles are counted from, if the provider reports it. */
+  readonly anchorMs: number | null;
+}
+
+/** The one agreement of an account whose limit an operator sets. It is in force from the beginning and for good. */
+export function fixedAgreement(accountId: string): AgreementsRead["listed"][number] {
+  return { agreementId: `fixed:${accountId}`, planKey: null, untilMs: null };
 }

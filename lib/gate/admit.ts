@@ -8,10 +8,10 @@ import {
   type Budget,
   type Job,
   type LimitView,
-  type ProviderName,
   type Refusal,
   type RoomNumbers,
 } from "./types.ts";
+import type { ProviderName } from "../billing/provider.ts";
 
 /** Everything an admission looks at, read in one snapshot. */
 export interface AdmissionState {

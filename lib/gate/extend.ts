@@ -4,7 +4,8 @@ import { refuseRoom, type HeldRefusal } from "./admit.ts";
 import { phaseOf, reactionTo } from "./job-state.ts";
 import { emptyLimitRow, grantRefresh, judgeLimit, type LimitRow } from "./limit-cache.ts";
 import { decideRoom, placeHold } from "./room.ts";
-import type { Budget, Job, ProviderName, Refusal } from "./types.ts";
+import type { Budget, Job, Refusal } from "./types.ts";
+import type { ProviderName } from "../billing/provider.ts";
 
 /** Whether the job may ask for more at all, judged before anything else is read. */
 export type ExtendPermission = "apply" | "expire" | "lease_lost" | "not_running";

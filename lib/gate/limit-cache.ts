@@ -1,5 +1,6 @@
 import { MINUTE_MS, SECOND_MS } from "../shared/durations.ts";
-import type { LimitUnknown, LimitView, ProviderName } from "./types.ts";
+import type { LimitUnknown, LimitView } from "./types.ts";
+import type { ProviderName } from "../billing/provider.ts";
 
 /** A read is used as it is for this long. */
 export const LIMIT_FRESH_MS = MINUTE_MS;

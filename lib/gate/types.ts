@@ -1,5 +1,6 @@
 import type { OutOfRange } from "../shared/units.ts";
 import type { EndedStatus } from "../billing/job-status.ts";
+import type { ProviderName } from "../billing/provider.ts";
 
 /** The one metered feature that jobs spend. */
 export const FEATURE_TOKENS = "tokens";
@@ -56,8 +57,6 @@ export interface Budget {
 
 /** A cycle without a budget row. */
 export const NOTHING_YET: Budget = { usedUnits: 0, heldUnits: 0 };
-
-export type ProviderName = "fixed" | "kinde";
 
 /** A limit as an answer shows it. `limitUnits` null means unlimited. */
 export interface LimitView {

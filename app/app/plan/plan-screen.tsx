@@ -14,6 +14,7 @@ import { UsageBar } from "../usage-bar.tsx";
 import { CHANGE_PLAN_HREF } from "./portal-page.ts";
 import { type OfferedPlan, planName, PLANS } from "./plans.ts";
 import { useUsage } from "../use-usage.ts";
+import { isAtProvider } from "../../../lib/billing/provider.ts";
 
 /** The plan of the account, and the others. */
 export function PlanScreen() {
@@ -50,7 +51,7 @@ export function PlanScreen() {
           </Figure>
         </Figures>
         <UsageBar isSmall usage={usage} />
-        {provider === "fixed" && (
+        {!isAtProvider({ provider }) && (
           <Notice tone="info" title="An operator has set your limit">
             It does not come from a plan, so another plan does not change it.
           </Notice>

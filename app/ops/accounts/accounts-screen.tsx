@@ -18,6 +18,7 @@ import { type Column, Table } from "../../components/table.tsx";
 import { Instant } from "../../components/time.tsx";
 import { useFilter, useTextFilter } from "../../components/use-filter.ts";
 import { useList } from "../../components/use-list.ts";
+import { isAtProvider } from "../../../lib/billing/provider.ts";
 
 export type AccountRow = FunctionReturnType<typeof api.screensAccounts.list>["accounts"][number];
 
@@ -49,7 +50,7 @@ const COLUMNS: readonly Column<AccountRow>[] = [
   },
   {
     name: "Plan",
-    cell: ({ provider, planKey }) => (provider === "kinde" ? planName(planKey) : "set by hand"),
+    cell: ({ provider, planKey }) => (isAtProvider({ provider }) ? planName(planKey) : "set by hand"),
   },
   { name: "Tokens in this cycle", cell: (account) => <Usage account={account} /> },
   { name: "State", cell: (account) => <AccountState account={account} /> },

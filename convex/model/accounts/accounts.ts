@@ -5,9 +5,9 @@ import { parseAnchor } from "../../../lib/billing/cycle";
 import { checkUnits } from "../../../lib/shared/units";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
-import { fixedAgreement } from "../ledger/agreements";
 import { allowances } from "./allowances";
 import { refuse } from "../../lib/functions";
+import { fixedAgreement } from "../../../lib/billing/provider";
 
 /**
  * The rows of a new account: on the fixed provider for operators and the labs, on the billing provider for whoever

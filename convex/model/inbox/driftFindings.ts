@@ -5,6 +5,7 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { recordAct } from "../operations/auditLog";
 import { openReview } from "../operations/reviews";
+import { PROVIDERS } from "../../../lib/billing/provider";
 
 type Reader = Pick<QueryCtx, "db">;
 
@@ -23,7 +24,8 @@ export type AccountsPage = Infer<typeof accountsPageValidator>;
 
 /** A merged account has no customer id any more. */
 export function checked(account: Doc<"accounts"> | null): CheckedAccount | null {
-  if (account === null || account.provider !== "kinde" || account.deletedAtMs !== null) return null;
+  if (account === null || !PROVIDERS[account.provider].hasDriftCheck || account.deletedAtMs !== null)
+    return null;
   const { _id: accountId, customerId } = account;
   return customerId === null ? null : { accountId, customerId };
 }

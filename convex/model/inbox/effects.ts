@@ -14,6 +14,7 @@ import { findAgreement } from "../ledger/meterState";
 import { openReview, wasTold } from "../operations/reviews";
 import { findAccountOfUser, findLimit } from "../../lib/lookups";
 import { buryAccount } from "../accounts/softDelete";
+import { isAtProvider } from "../../../lib/billing/provider";
 
 /** Writes what lib/inbox decided. The only writer of plan facts, payments, plans and grants. */
 
@@ -131,7 +132,7 @@ async function change(
  */
 async function readSubscription(ctx: MutationCtx, account: Doc<"accounts">): Promise<void> {
   const { _id: accountId, provider, isThrowAway } = account;
-  if (provider !== "kinde" || isThrowAway === true) return;
+  if (!isAtProvider({ provider }) || isThrowAway === true) return;
   await ctx.scheduler.runAfter(0, internal.limits.readInBackground, { accountId });
 }
 

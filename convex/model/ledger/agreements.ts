@@ -2,16 +2,13 @@ import { type Infer, v } from "convex/values";
 import { JOB_MS_MAX } from "../../../lib/gate/lease";
 import { FACT_FRESH_MS } from "../../../lib/inbox/drift";
 import { msOfNs } from "../../../lib/inbox/event-time";
-import { newestPeriodStartMs } from "../../../lib/kinde/agreements";
-import { firstSubscribedMs } from "../../../lib/kinde/entitlements";
-import { anchorOfPeriod } from "../../../lib/billing/cycle";
 import type { Told } from "../../../lib/ledger/learn-agreements";
 import { movableFromMs } from "../../../lib/ledger/meter";
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { ActionCtx, MutationCtx } from "../../_generated/server";
 import { moveFamilies } from "./entryMoves";
-import { customerIdOf, kindeClient } from "../providers/kinde";
+import { ADAPTERS } from "../providers/providers";
 import { metersOfAccount } from "./meterState";
 import { nextCursor } from "../../lib/lookups";
 import { providerValidator } from "../../tables/validators";
@@ -28,7 +25,9 @@ export type Learnt = "learnt" | "failed";
 export async function learnAgreements(ctx: ActionCtx, accountId: Id<"accounts">): Promise<Learnt> {
   const account: ProviderOf = await ctx.runQuery(internal.agreements.providerOf, { accountId });
   try {
-    const read = await readListed(ctx, accountId, account);
+    const read = account.isLab
+      ? { sentAtMs: Date.now(), listed: [], anchorMs: null }
+      : await ADAPTERS[account.provider].readAgreements(ctx, accountId, account.isAnchorOpen);
     if (read === null) return "failed";
     await ctx.runMutation(internal.agreements.learn, { accountId, ...read });
     return "learnt";
@@ -38,44 +37,11 @@ export async function learnAgreements(ctx: ActionCtx, accountId: Id<"accounts">)
   }
 }
 
-/** Null when the provider could not tell. */
-async function readListed(
-  ctx: ActionCtx,
-  accountId: Id<"accounts">,
-  { provider, isLab, isAnchorOpen: asksForAnchor }: ProviderOf,
-): Promise<{ sentAtMs: number; listed: Listed[]; anchorMs: number | null } | null> {
-  const sentAtMs = Date.now();
-  if (isLab) return { sentAtMs, listed: [], anchorMs: null };
-  if (provider === "fixed") return { sentAtMs, listed: [fixedAgreement(accountId)], anchorMs: null };
-  const client = kindeClient(ctx);
-  const customerId = await customerIdOf(ctx, client, accountId);
-  // Without a customer there is nothing to meter under, which is an answer, unless it could not be looked up.
-  if (customerId === null) return null;
-  const read = await client.readAgreements({ customerId });
-  if (read.kind === "failed") return null;
-  const listed = read.agreements.map(({ id, planKey, expiresAtMs }) => {
-    return { agreementId: id, planKey, untilMs: expiresAtMs };
-  });
-  const periodStartMs = newestPeriodStartMs(read.agreements);
-  const anchorMs = periodStartMs === null ? null : anchorOfPeriod(periodStartMs);
-  const answer = { sentAtMs: read.sentAtMs, listed };
-  if (anchorMs !== null || listed.length === 0 || !asksForAnchor) return { ...answer, anchorMs };
-  // The last day of a short month does not tell on which day the cycles begin. The subscription does.
-  const told = await client.readEntitlements({ customerId });
-  return told.kind === "failed" ? null : { ...answer, anchorMs: firstSubscribedMs(told.plans) };
-}
-
 export const listedValidator = v.object({
   agreementId: v.string(),
   planKey: v.union(v.string(), v.null()),
   untilMs: v.union(v.number(), v.null()),
 });
-type Listed = Infer<typeof listedValidator>;
-
-/** The one agreement of an account whose limit an operator sets. It is in force from the beginning and for good. */
-export function fixedAgreement(accountId: Id<"accounts">): Listed {
-  return { agreementId: `fixed:${accountId}`, planKey: null, untilMs: null };
-}
 
 export const providerOfValidator = v.object({
   provider: providerValidator,

@@ -4,6 +4,7 @@ import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { openReview, wasTold } from "../operations/reviews";
+import { isAtProvider } from "../../../lib/billing/provider";
 
 /**
  * Where the cycles of an account begin. They are to begin where the provider's do: a total that is sent goes to the cycle
@@ -20,7 +21,7 @@ type Anchor = Pick<Doc<"accounts">, "cycleAnchorMs" | "cycleAnchorSource" | "cyc
 /** Whether the provider is still to be asked where the cycles begin. */
 export function isAnchorOpen(account: Doc<"accounts">): boolean {
   const { provider, source, isThrowAway, cycleAnchorFrozenAtMs } = account;
-  const isAsked = provider === "kinde" && source !== "lab" && isThrowAway !== true;
+  const isAsked = isAtProvider({ provider }) && source !== "lab" && isThrowAway !== true;
   return isAsked && cycleAnchorFrozenAtMs === null && !isBetterKnown(account);
 }
 

@@ -8,8 +8,8 @@ import { DAY_MS } from "../../../lib/shared/durations";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { findAgreement, ledgerUnitsOf, reportStateOf } from "./meterState";
-import { isAtProvider } from "../providers/providers";
 import { evidenceStatusValidator, verdictValidator } from "../../tables/validators";
+import { isAtProvider } from "../../../lib/billing/provider";
 
 /** A meter with its three numbers and what can be said of it now (lib/ledger/standing.ts), for operators. */
 

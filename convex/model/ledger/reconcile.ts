@@ -26,7 +26,7 @@ import type { Doc } from "../../_generated/dataModel";
 import { internalMutation, internalQuery, type MutationCtx } from "../../_generated/server";
 import { closingOf, ledgerUnitsOf, metersOfAccount, reportStateOf, saveReportState } from "./meterState";
 import { reviewDrift, withdraw } from "./meterReviews";
-import { isAtProvider, meterTarget, meterTargetValidator, placeOf } from "../providers/providers";
+import { meterTarget, meterTargetValidator, placeOf } from "../providers/providers";
 import {
   applySettled,
   applyStep,
@@ -39,6 +39,7 @@ import {
 import { isToldGone, openReview } from "../operations/reviews";
 import { nextCursor } from "../../lib/lookups";
 import { evidenceStatusValidator, verdictValidator } from "../../tables/validators";
+import { isAtProvider } from "../../../lib/billing/provider";
 
 /**
  * The transactions of the reconciler for one meter: what it is, the judgement of what the provider showed, and what

@@ -6,17 +6,13 @@ import { MINUTE_MS, SECOND_MS } from "../../../lib/shared/durations";
 import { internal } from "../../_generated/api";
 import type { Id } from "../../_generated/dataModel";
 import type { ActionCtx } from "../../_generated/server";
-import {
-  isAtProvider as providerHas,
-  lookAtTotal,
-  type MeterTarget,
-  readTotal,
-} from "../providers/providers";
+import { lookAtTotal, type MeterTarget, readTotal } from "../providers/providers";
 import type { Judged, Result } from "./reconcile";
 import { attemptWrite } from "./reportRun";
 import { beginRun, finishRun, lastStartedAtMs, noteProgress } from "../../lib/runs";
 import { checkShards, FIRST_SHARD, type ShardsPlace, shardsPlaceValidator } from "./shardCheck";
 import { evidenceStatusValidator, verdictValidator } from "../../tables/validators";
+import { isAtProvider as providerHas } from "../../../lib/billing/provider";
 
 export const NAME = "reconciler";
 const ACCOUNTS_AT_ONCE = 5;

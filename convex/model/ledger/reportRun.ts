@@ -1,11 +1,11 @@
-import type { TotalWrite } from "../../../lib/billing/provider";
+import { type TotalWrite, isAtProvider } from "../../../lib/billing/provider";
 import { outcomeOf, type SendOutcome } from "../../../lib/ledger/report-outcome";
 import { RUN_MS, SENDS_AT_ONCE } from "../../../lib/ledger/report-state";
 import { internal } from "../../_generated/api";
 import type { Id } from "../../_generated/dataModel";
 import type { ActionCtx } from "../../_generated/server";
 import { type Learnt, learnAgreements } from "./agreements";
-import { isAtProvider, readTotal, writeTotal } from "../providers/providers";
+import { readTotal, writeTotal } from "../providers/providers";
 import type { Claimed } from "./reports";
 import { noteProgress, withRun } from "../../lib/runs";
 

@@ -28,8 +28,9 @@ import {
   saveReportState,
   setMark,
 } from "./meterState";
-import { isAtProvider, meterTarget, meterTargetValidator, placeOf } from "../providers/providers";
+import { meterTarget, meterTargetValidator, placeOf } from "../providers/providers";
 import { openReview } from "../operations/reviews";
+import { isAtProvider } from "../../../lib/billing/provider";
 
 /**
  * The transactions of the reporter: what is due, the claim of a meter with its counters, and what an answer changes.

@@ -5,6 +5,10 @@ import {
   type LimitProvider,
   type TotalRead,
   type TotalWrite,
+  type AgreementsRead,
+  fixedAgreement,
+  isAtProvider,
+  type ProviderName,
 } from "../../../lib/billing/provider";
 import { opensAtMs, type Place } from "../../../lib/ledger/report";
 import type { Reading } from "../../../lib/ledger/report-outcome";
@@ -13,25 +17,40 @@ import { must } from "../../../lib/shared/assert";
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "../../_generated/server";
-import { customerIdOf, kindeClient } from "./kinde";
+import { customerIdOf, kindeClient, readKindeAgreements } from "./kinde";
 import { closingOf, findAgreement, reportStateOf } from "../ledger/meterState";
 import { limitUnitsValidator, providerValidator } from "../../tables/validators";
 import { findFixedLimit } from "../../lib/lookups";
 
 /** Which provider an account is on, and the rows of ours that stand in for one. */
 
-/** The limits of an account. */
-export async function limitProvider(ctx: ActionCtx, accountId: Id<"accounts">): Promise<LimitProvider> {
-  const name = await ctx.runQuery(internal.model.providers.providers.nameOf, { accountId });
-  if (name === "kinde") return kindeOf(ctx, accountId);
-  return fixedProvider((_account, feature) =>
-    ctx.runQuery(internal.model.providers.providers.fixedLimit, { accountId, feature }),
-  );
+interface ProviderAdapter {
+  /** Limits and totals. `meterId` is null when only limits are read. */
+  connect(ctx: ActionCtx, accountId: Id<"accounts">, meterId: Id<"meters"> | null): LimitProvider;
+  readAgreements(
+    ctx: ActionCtx,
+    accountId: Id<"accounts">,
+    needsAnchor: boolean,
+  ): Promise<AgreementsRead | null>;
 }
 
-/** Whether the meters of an account are a provider's. The rows of the fixed provider are ours, and reading them proves nothing. */
-export function isAtProvider({ provider }: Pick<Doc<"accounts">, "provider">): boolean {
-  return provider !== "fixed";
+/** The only dispatch on the provider. A new provider does not compile until it has an entry. */
+export const ADAPTERS: Readonly<Record<ProviderName, ProviderAdapter>> = {
+  kinde: { connect: kindeOf, readAgreements: readKindeAgreements },
+  fixed: {
+    connect: fixedOf,
+    readAgreements: async (_ctx, accountId) => ({
+      sentAtMs: Date.now(),
+      listed: [fixedAgreement(accountId)],
+      anchorMs: null,
+    }),
+  },
+};
+
+/** The limits of an account. */
+export async function limitProvider(ctx: ActionCtx, accountId: Id<"accounts">): Promise<LimitProvider> {
+  const name: ProviderName = await ctx.runQuery(internal.model.providers.providers.nameOf, { accountId });
+  return ADAPTERS[name].connect(ctx, accountId, null);
 }
 
 /** Where the totals of a meter go. */
@@ -79,8 +98,14 @@ export async function placeOf(
 }
 
 function meterProvider(ctx: ActionCtx, { provider, accountId, meterId }: MeterTarget): LimitProvider {
-  if (provider === "kinde") return kindeOf(ctx, accountId);
-  return fixedProvider(() => Promise.resolve(null), {
+  return ADAPTERS[provider].connect(ctx, accountId, meterId);
+}
+
+function fixedOf(ctx: ActionCtx, accountId: Id<"accounts">, meterId: Id<"meters"> | null): LimitProvider {
+  const lookUp = (_account: string, feature: string): Promise<{ limitUnits: number | null } | null> =>
+    ctx.runQuery(internal.model.providers.providers.fixedLimit, { accountId, feature });
+  if (meterId === null) return fixedProvider(lookUp);
+  return fixedProvider(lookUp, {
     read: () => ctx.runQuery(internal.model.providers.providers.readFixedTotal, { meterId }),
     write: async (_meter, totalUnits) => {
       await ctx.runMutation(internal.model.providers.providers.writeFixedTotal, { meterId, totalUnits });

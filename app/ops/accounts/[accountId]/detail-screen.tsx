@@ -18,6 +18,7 @@ import { useUntilEnd } from "../../../components/use-until-end.ts";
 import { AccountState } from "../accounts-screen.tsx";
 import { ActsPanel } from "./acts-panel.tsx";
 import { ToldPanels } from "./told-panels.tsx";
+import { isAtProvider } from "../../../../lib/billing/provider.ts";
 
 export type AccountView = NonNullable<FunctionReturnType<typeof api.screensAccounts.get>>;
 
@@ -141,7 +142,9 @@ function FactsPanel({ account }: { account: AccountView }) {
     <Panel id="facts" title="What is known">
       <dl className="grid gap-x-6 gap-y-0.5 text-sm sm:gap-y-2 sm:grid-cols-[11rem_minmax(0,1fr)]">
         <Fact name="Plan">
-          {provider === "kinde" ? `${planName(planKey)} (${planKey})` : "The limit is set here, by hand."}
+          {isAtProvider({ provider })
+            ? `${planName(planKey)} (${planKey})`
+            : "The limit is set here, by hand."}
         </Fact>
         <Fact name="New jobs a minute">{formatUnits(jobsPerMinute)}</Fact>
         <Fact name="Cycle">
