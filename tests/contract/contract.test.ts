@@ -1,9 +1,9 @@
-import { describe, test } from "vitest";
+import { describe, expect, test } from "vitest";
 
 import { calls } from "./calls.scenarios.ts";
 import { documents } from "./documents.scenarios.ts";
-import { engines, type EngineName } from "./engines.ts";
-import { exceptions } from "./exceptions.ts";
+import { engines } from "./engines.ts";
+import { MOCK_DIFFERENCES } from "./exceptions.ts";
 import { guards } from "./guards.scenarios.ts";
 import { http } from "./http.scenarios.ts";
 import { identity } from "./identity.scenarios.ts";
@@ -17,14 +17,14 @@ for (const [engineName, open] of Object.entries(engines)) {
     for (const [topic, scenarios] of Object.entries(topics)) {
       describe(topic, () => {
         for (const scenario of scenarios) {
-          const known = exceptions.find(
-            (each) => each.scenario === scenario.name && each.engine === (engineName as EngineName),
-          );
-          const title = known === undefined ? scenario.name : `${scenario.name} [differs: ${known.why}]`;
-          test(title, { fails: known !== undefined }, async () => {
+          const known = engineName === "convex-test" ? MOCK_DIFFERENCES[scenario.name] : undefined;
+          const title = known === undefined ? scenario.name : `${scenario.name} [differs: ${known.instead}]`;
+          test(title, async () => {
             const engine = await open();
             try {
-              await scenario.run(engine);
+              if (known === undefined) await scenario.run(engine);
+              // oxlint-disable-next-line vitest/no-conditional-expect -- both branches assert
+              else await expect(scenario.run(engine)).rejects.toMatchObject(known.failure);
             } finally {
               await engine.close();
             }
