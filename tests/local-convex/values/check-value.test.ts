@@ -1,5 +1,6 @@
 import { type Value, convexToJson, getConvexSize, getDocumentSize } from "convex/values";
 import { describe, expect, test } from "vitest";
+import * as fc from "fast-check";
 import {
   checkArgs,
   checkDocument,
@@ -7,7 +8,7 @@ import {
   valueSize,
 } from "../../../lib/local-convex/values/check-value.ts";
 import type { JsonObject, JsonValue } from "../../../lib/local-convex/values/json.ts";
-import { RandomValues, seededRandom } from "../../helpers/random-values.ts";
+import { convexObject, convexValue } from "../../helpers/convex-values.ts";
 
 function jsonObject(document: Record<string, Value>): JsonObject {
   return Object.fromEntries(Object.entries(document).map(([field, value]) => [field, convexToJson(value)]));
@@ -21,21 +22,19 @@ function nested(levels: number): JsonValue {
 
 describe("sizes", () => {
   test("random values have the size the official library gives them", () => {
-    const random = new RandomValues(seededRandom(6));
-    for (let round = 0; round < 5000; round++) {
-      const value = random.value();
+    const property = fc.property(convexValue(), (value) => {
       const json = convexToJson(value);
       expect(valueSize(json)).toBe(getConvexSize(value));
       expect(checkValue(json)).toBe(getConvexSize(value));
-    }
+    });
+    fc.assert(property, { seed: 6, numRuns: 5000 });
   });
 
   test("a document counts the system fields it does not carry yet", () => {
-    const random = new RandomValues(seededRandom(7));
-    for (let round = 0; round < 1000; round++) {
-      const document = random.object();
+    const property = fc.property(convexObject(), (document) => {
       expect(checkDocument(jsonObject(document))).toBe(getDocumentSize(document));
-    }
+    });
+    fc.assert(property, { seed: 7, numRuns: 1000 });
     const id = "j57000820c20a1g7104gm2rc1m70ynr8";
     expect(checkDocument({ _id: id, _creationTime: 1, a: 1 })).toBe(checkDocument({ a: 1 }));
   });

@@ -1,5 +1,6 @@
 import { type Value, compareValues as official, convexToJson } from "convex/values";
 import { describe, expect, test } from "vitest";
+import * as fc from "fast-check";
 import { compareValues } from "../../../lib/local-convex/values/compare.ts";
 import type { JsonObject, JsonValue } from "../../../lib/local-convex/values/json.ts";
 import {
@@ -10,7 +11,7 @@ import {
   keySuccessor,
   keyToBuffer,
 } from "../../../lib/local-convex/values/order-key.ts";
-import { RandomValues, seededRandom } from "../../helpers/random-values.ts";
+import { convexValue } from "../../helpers/convex-values.ts";
 
 const ROUNDS = 20_000;
 
@@ -24,10 +25,9 @@ function orderOf(a: string, b: string): number {
 
 describe("encodeKeyPart", () => {
   test("keys of random values compare as Convex compares the values", () => {
-    const random = new RandomValues(seededRandom(1));
-    for (let round = 0; round < ROUNDS; round++) {
-      const a = random.below(20) === 0 ? undefined : random.value();
-      const b = random.below(10) === 0 ? a : random.value();
+    const value = fc.option(convexValue(), { nil: undefined, freq: 20 });
+    const pair = fc.oneof({ arbitrary: fc.tuple(value, value), weight: 9 }, fc.clone(value, 2));
+    const property = fc.property(pair, ([a, b]) => {
       const expected = Math.sign(official(a, b));
       const keyA = encodeKeyPart(encoded(a));
       const keyB = encodeKeyPart(encoded(b));
@@ -39,19 +39,19 @@ describe("encodeKeyPart", () => {
       };
       expect(seen).toEqual({ a, b, order: expected, bytes: expected });
       expect(Math.sign(compareValues(encoded(a), encoded(b)))).toBe(expected);
-    }
+    });
+    fc.assert(property, { seed: 1, numRuns: ROUNDS });
   });
 
   test("joined keys compare as tuples of values", () => {
-    const random = new RandomValues(seededRandom(2));
-    const tuple = () => [random.value(1), random.value(1), random.value(1)];
-    for (let round = 0; round < ROUNDS; round++) {
-      const a = tuple();
+    const tuple = fc.tuple(convexValue(1), convexValue(1), convexValue(1));
+    const property = fc.property(tuple, tuple, fc.boolean(), (a, other, shares) => {
       // Sharing a first part makes the second one decide.
-      const b = random.below(2) === 0 ? [a[0]!, random.value(1), a[2]!] : tuple();
+      const b = shares ? [a[0], other[1], a[2]] : other;
       const key = (parts: Value[]) => parts.map((part) => encodeKeyPart(encoded(part))).join("");
       expect({ a, b, order: orderOf(key(a), key(b)) }).toEqual({ a, b, order: Math.sign(official(a, b)) });
-    }
+    });
+    fc.assert(property, { seed: 2, numRuns: ROUNDS });
   });
 
   test("the types are in Convex's order", () => {
@@ -114,11 +114,11 @@ describe("encodeKeyPart", () => {
 
 describe("keys as bytes", () => {
   test("a key survives the way into a BLOB and back", () => {
-    const random = new RandomValues(seededRandom(3));
-    for (let round = 0; round < 1000; round++) {
-      const key = encodeKeyPart(encoded(random.value()));
+    const property = fc.property(convexValue(), (value) => {
+      const key = encodeKeyPart(encoded(value));
       expect(bufferToKey(keyToBuffer(key))).toBe(key);
-    }
+    });
+    fc.assert(property, { seed: 3, numRuns: 1000 });
   });
 
   test("a view into a larger buffer gives only its own bytes", () => {
@@ -137,17 +137,17 @@ describe("keys as bytes", () => {
   });
 
   test("the successor is above every key with the prefix and not above other keys", () => {
-    const random = new RandomValues(seededRandom(4));
-    for (let round = 0; round < 2000; round++) {
-      const prefix = encodeKeyPart(encoded(random.value(1)));
+    const property = fc.property(convexValue(1), convexValue(), (first, second) => {
+      const prefix = encodeKeyPart(encoded(first));
       const successor = keySuccessor(prefix)!;
-      expect(`${prefix}${encodeKeyPart(encoded(random.value()))}` < successor).toBe(true);
-    }
+      expect(`${prefix}${encodeKeyPart(encoded(second))}` < successor).toBe(true);
+    });
+    fc.assert(property, { seed: 4, numRuns: 2000 });
   });
 
   test("no key is a prefix of the key of another value, so a prefix range finds one value only", () => {
-    const random = new RandomValues(seededRandom(8));
-    const keys = Array.from({ length: 5000 }, () => encodeKeyPart(encoded(random.value(2))));
+    const values = fc.sample(convexValue(2), { seed: 8, numRuns: 5000 });
+    const keys = values.map((value) => encodeKeyPart(encoded(value)));
     for (const text of ["", "a", "a\0", "a\0\0", "a\u0001", "a\0\u0001"]) keys.push(encodeKeyPart(text));
     // Sorted, a prefix stands directly before the first key that starts with it.
     const sorted = [...new Set(keys)].toSorted();
