@@ -78,7 +78,7 @@ test("a reminder costs a credit, arrives on another screen and is read; a cancel
   await expect(row(page, "Look at tomorrow")).toBeVisible();
   await expect(row(page, "Arrive soon")).toHaveCount(0);
   await page.getByLabel("Search reminders").fill("nothing like it");
-  await expect(page.getByText("No reminder fits")).toBeVisible();
+  await expect(page.getByText("No matching reminders")).toBeVisible();
   expect(errors).toEqual([]);
 });
 
@@ -110,7 +110,7 @@ test("without credits the eleventh is refused with the numbers; the upgrade is a
   await expect(change.getByText("applied")).toBeVisible();
   await expect(change.getByText("It set the plan Pro.")).toBeVisible();
   await page.getByLabel("Status").selectOption("dead letter");
-  await expect(page.getByText("No event fits")).toBeVisible();
+  await expect(page.getByText("No matching events")).toBeVisible();
   await page.getByLabel("Status").selectOption("Any status");
   await page.getByLabel("Type").selectOption("Plan changed");
   await change.getByRole("link", { name: "Details of Plan changed" }).click();

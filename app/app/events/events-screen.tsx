@@ -1,12 +1,12 @@
 "use client";
 
-import { SearchX, Workflow } from "lucide-react";
+import { Workflow } from "lucide-react";
 import Link from "next/link";
 import { api } from "../../../convex/_generated/api";
 import { ButtonLink, linkClass } from "../../components/button.tsx";
 import { EVENT_STATUSES, EVENT_TYPES, EventState, typeName } from "../../components/event-words.tsx";
-import { ListBody } from "../../components/list-body.tsx";
-import { FilterField, ListControls, optionsOf, SearchField } from "../../components/list-controls.tsx";
+import { filterBy, FilteredList } from "../../components/filtered-list.tsx";
+import { optionsOf } from "../../components/list-controls.tsx";
 import { Panel, ScreenHead } from "../../components/panel.tsx";
 import { Empty } from "../../components/states.tsx";
 import { type Column, Table } from "../../components/table.tsx";
@@ -68,7 +68,6 @@ export function EventsScreen() {
     ...(type === "" ? {} : { type }),
     ...(text === "" ? {} : { text }),
   });
-  const isFiltered = status !== "" || type !== "" || text !== "";
   return (
     <>
       <ScreenHead title="Billing events">
@@ -76,40 +75,21 @@ export function EventsScreen() {
         counts once, however often and in whichever order it comes, and is listed for 90 days once it is done.
       </ScreenHead>
       <Panel id="events" title="Your billing events">
-        <ListControls>
-          <SearchField
-            label="Search events"
-            placeholder="Part of the id or the type…"
-            value={text}
-            onSearch={setText}
-          />
-          <FilterField
-            label="Type"
-            className="sm:w-48"
-            options={[["", "Any type"], ...EVENT_TYPES]}
-            value={type}
-            onChange={setType}
-          />
-          <FilterField
-            label="Status"
-            className="sm:w-44"
-            options={[["", "Any status"], ...optionsOf(EVENT_STATUSES)]}
-            value={status}
-            onChange={setStatus}
-          />
-        </ListControls>
-        <ListBody
+        <FilteredList
+          search={{
+            label: "Search events",
+            placeholder: "Part of the id or the type…",
+            value: text,
+            onSearch: setText,
+          }}
+          filters={[
+            filterBy("Type", [["", "Any type"], ...EVENT_TYPES], type, setType),
+            filterBy("Status", [["", "Any status"], ...optionsOf(EVENT_STATUSES)], status, setStatus),
+          ]}
           list={list}
           rows={list.page?.events}
           what="events"
-          loading="your billing events"
           loadingRows={5}
-          isFiltered={isFiltered}
-          noneFits={
-            <Empty icon={SearchX} title={list.hasMore ? "None on this page" : "No event fits"}>
-              {list.hasMore ? "Older ones may fit." : "Change the search, the type or the status."}
-            </Empty>
-          }
           noneYet={
             <Empty
               icon={Workflow}
@@ -123,7 +103,7 @@ export function EventsScreen() {
           {(events) => (
             <Table label="Billing events" columns={COLUMNS} rows={events} keyOf={({ id }) => id} />
           )}
-        </ListBody>
+        </FilteredList>
       </Panel>
     </>
   );

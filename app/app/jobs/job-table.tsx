@@ -4,8 +4,7 @@ import { Inbox, SearchX } from "lucide-react";
 import { api } from "../../../convex/_generated/api";
 import type { JobView } from "../../../lib/gate/job-view.ts";
 import { formatUnits } from "../../components/format.ts";
-import { ListBody } from "../../components/list-body.tsx";
-import { FilterField, ListControls, SearchField } from "../../components/list-controls.tsx";
+import { filterBy, FilteredList } from "../../components/filtered-list.tsx";
 import { Panel } from "../../components/panel.tsx";
 import { Empty } from "../../components/states.tsx";
 import { type Column, Table } from "../../components/table.tsx";
@@ -68,28 +67,25 @@ export function JobTable() {
   const words = searchWords(isSearch ? (searched.page ?? null) : null, status);
   return (
     <Panel id="jobs" title="All jobs">
-      <ListControls>
-        <SearchField
-          label="Search by key"
-          placeholder="Key begins with…"
-          value={keyStart}
-          onSearch={setKeyStart}
-        />
-        <FilterField
-          label="Status"
-          className="sm:w-40"
-          options={[["", "Any status"], ...JOB_STATUSES.map((one) => [one, one] as const)]}
-          value={status}
-          onChange={setStatus}
-        />
-      </ListControls>
-      <ListBody
+      <FilteredList
+        search={{
+          label: "Search by key",
+          placeholder: "Key begins with…",
+          value: keyStart,
+          onSearch: setKeyStart,
+        }}
+        filters={[
+          filterBy(
+            "Status",
+            [["", "Any status"], ...JOB_STATUSES.map((one) => [one, one] as const)],
+            status,
+            setStatus,
+          ),
+        ]}
         list={list}
         rows={found}
         what="jobs"
-        loading="your jobs"
         loadingRows={5}
-        isFiltered={isSearch || status !== ""}
         noneFits={
           <Empty icon={SearchX} title={words.title}>
             {words.about}
@@ -102,7 +98,7 @@ export function JobTable() {
         }
       >
         {(jobs) => <Table label="Jobs" columns={COLUMNS} rows={jobs} keyOf={({ id }) => id} />}
-      </ListBody>
+      </FilteredList>
       {words.more !== null && found !== undefined && found.length > 0 && (
         <p className="text-sm text-muted">{words.more}</p>
       )}

@@ -9,8 +9,7 @@ import { Badge } from "../../components/badge.tsx";
 import { Button, ButtonLink, linkClass } from "../../components/button.tsx";
 import { CopyButton } from "../../components/copy-button.tsx";
 import { formatUnits } from "../../components/format.ts";
-import { ListBody } from "../../components/list-body.tsx";
-import { ListControls, SearchField } from "../../components/list-controls.tsx";
+import { FilteredList } from "../../components/filtered-list.tsx";
 import { Panel, ScreenHead } from "../../components/panel.tsx";
 import { Empty } from "../../components/states.tsx";
 import { type Column, Table } from "../../components/table.tsx";
@@ -98,21 +97,17 @@ export function LinksScreen() {
         the cap are kept and not counted.
       </ScreenHead>
       <Panel id="links" title="Your links">
-        <ListControls>
-          <SearchField
-            label="Search links"
-            placeholder="Code, title or target…"
-            value={text}
-            onSearch={setText}
-          />
-        </ListControls>
-        <ListBody
+        <FilteredList
+          search={{
+            label: "Search links",
+            placeholder: "Code, title or target…",
+            value: text,
+            onSearch: setText,
+          }}
           list={list}
           rows={list.page?.links}
           what="links"
-          loading="your links"
           loadingRows={5}
-          isFiltered={isSearch}
           noneFits={
             <Empty icon={SearchX} title={isCut ? "None of your newest links fits" : "No link fits"}>
               The search looks at code, title and target
@@ -126,7 +121,7 @@ export function LinksScreen() {
           }
         >
           {(links) => <Table label="Links" columns={COLUMNS} rows={links} keyOf={({ id }) => id} />}
-        </ListBody>
+        </FilteredList>
         {isCut && searched.page.links.length > 0 && (
           <p className="text-sm text-muted">There may be more; type more of it.</p>
         )}

@@ -2,7 +2,7 @@
 
 import { useMutation, useQuery } from "convex/react";
 import type { FunctionReturnType } from "convex/server";
-import { Bell, SearchX } from "lucide-react";
+import { Bell } from "lucide-react";
 import { useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import { periodAt } from "../../../lib/inbox/allowance.ts";
@@ -11,8 +11,8 @@ import { Badge } from "../../components/badge.tsx";
 import { Button } from "../../components/button.tsx";
 import { ConfirmDialog } from "../../components/dialog.tsx";
 import { formatInstant } from "../../components/format.ts";
-import { ListBody } from "../../components/list-body.tsx";
-import { FilterField, ListControls, optionsOf, SearchField } from "../../components/list-controls.tsx";
+import { filterBy, FilteredList } from "../../components/filtered-list.tsx";
+import { optionsOf } from "../../components/list-controls.tsx";
 import { Panel } from "../../components/panel.tsx";
 import { Empty } from "../../components/states.tsx";
 import { type Column, Table } from "../../components/table.tsx";
@@ -105,8 +105,6 @@ export function ReminderList() {
     }
   }
 
-  const isFiltered = filter !== "" || text !== "";
-
   return (
     <Panel
       id="reminders"
@@ -119,34 +117,19 @@ export function ReminderList() {
         </div>
       }
     >
-      <ListControls>
-        <SearchField
-          label="Search reminders"
-          placeholder="Part of the message…"
-          value={text}
-          onSearch={setText}
-        />
-        <FilterField
-          label="State"
-          className="sm:w-40"
-          options={[["", "Any state"], ...optionsOf(FILTERS)]}
-          value={filter}
-          onChange={setFilter}
-        />
-      </ListControls>
-      <ListBody
+      <FilteredList
+        search={{
+          label: "Search reminders",
+          placeholder: "Part of the message…",
+          value: text,
+          onSearch: setText,
+        }}
+        filters={[filterBy("State", [["", "Any state"], ...optionsOf(FILTERS)], filter, setFilter)]}
         list={list}
         rows={list.page?.reminders}
         what="reminders"
-        loading="your reminders"
         loadingRows={4}
-        isFiltered={isFiltered}
         pageNames={filter === "waiting" ? ["Sooner", "Later"] : ["Later", "Earlier"]}
-        noneFits={
-          <Empty icon={SearchX} title={list.hasMore ? "None on this page" : "No reminder fits"}>
-            {list.hasMore ? "Older ones may fit." : "Change the search or the state."}
-          </Empty>
-        }
         noneYet={
           <Empty icon={Bell} title="No reminder yet">
             Write one above. It arrives here, and as a message on whichever screen you are.
@@ -154,7 +137,7 @@ export function ReminderList() {
         }
       >
         {(reminders) => <Table label="Reminders" columns={columns} rows={reminders} keyOf={({ id }) => id} />}
-      </ListBody>
+      </FilteredList>
       <CancelDialog reminder={asked} isOpen={isAsking} onClose={() => setIsAsking(false)} />
     </Panel>
   );

@@ -1,7 +1,7 @@
 "use client";
 
 import type { FunctionReturnType } from "convex/server";
-import { SearchX, Users } from "lucide-react";
+import { Users } from "lucide-react";
 import Link from "next/link";
 import { api } from "../../../convex/_generated/api";
 import { planName } from "../../app/plan/plans.ts";
@@ -9,8 +9,8 @@ import { Badge } from "../../components/badge.tsx";
 import { ButtonLink, linkClass } from "../../components/button.tsx";
 import { formatUnits } from "../../components/format.ts";
 import { ofLimit, wholeOf } from "../../components/limit-text.ts";
-import { ListBody } from "../../components/list-body.tsx";
-import { FilterField, ListControls, optionsOf, SearchField } from "../../components/list-controls.tsx";
+import { filterBy, FilteredList } from "../../components/filtered-list.tsx";
+import { optionsOf } from "../../components/list-controls.tsx";
 import { MeterBar } from "../../components/meter-bar.tsx";
 import { Panel, ScreenHead } from "../../components/panel.tsx";
 import { Empty } from "../../components/states.tsx";
@@ -74,38 +74,22 @@ export function AccountsScreen() {
     ...(filter === "all" ? {} : { only: filter }),
     ...(text === "" ? {} : { text }),
   });
-  const isFiltered = filter !== "all" || text !== "";
   return (
     <>
       <ScreenHead title="Accounts">Who uses this, on which plan, and how much of it is used.</ScreenHead>
       <Panel id="accounts" title="Accounts">
-        <ListControls>
-          <SearchField
-            label="Search accounts"
-            placeholder="Name, email or any id…"
-            value={text}
-            onSearch={setText}
-          />
-          <FilterField
-            label="Which accounts"
-            className="sm:w-64"
-            options={optionsOf(FILTERS)}
-            value={filter}
-            onChange={setFilter}
-          />
-        </ListControls>
-        <ListBody
+        <FilteredList
+          search={{
+            label: "Search accounts",
+            placeholder: "Name, email or any id…",
+            value: text,
+            onSearch: setText,
+          }}
+          filters={[filterBy("Which accounts", optionsOf(FILTERS), filter, setFilter)]}
           list={list}
           rows={list.page?.accounts}
           what="accounts"
-          loading="the accounts"
           loadingRows={6}
-          isFiltered={isFiltered}
-          noneFits={
-            <Empty icon={SearchX} title="No account fits">
-              {list.hasMore && "Those looked through have none; the next page looks through older ones."}
-            </Empty>
-          }
           noneYet={
             <Empty icon={Users} title="No account yet">
               The first sign-in makes one.
@@ -113,7 +97,7 @@ export function AccountsScreen() {
           }
         >
           {(accounts) => <Table label="Accounts" columns={COLUMNS} rows={accounts} keyOf={({ id }) => id} />}
-        </ListBody>
+        </FilteredList>
       </Panel>
     </>
   );

@@ -2,13 +2,13 @@
 
 import { useAction, useQuery } from "convex/react";
 import type { FunctionReturnType } from "convex/server";
-import { FileClock, Play, SearchX } from "lucide-react";
+import { FileClock, Play } from "lucide-react";
 import { useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import { Button } from "../../components/button.tsx";
 import { formatUnits } from "../../components/format.ts";
-import { ListBody } from "../../components/list-body.tsx";
-import { FilterField, ListControls, optionsOf, SearchField } from "../../components/list-controls.tsx";
+import { filterBy, FilteredList } from "../../components/filtered-list.tsx";
+import { optionsOf } from "../../components/list-controls.tsx";
 import { Panel, ScreenHead } from "../../components/panel.tsx";
 import { Empty } from "../../components/states.tsx";
 import { type Column, Table } from "../../components/table.tsx";
@@ -51,7 +51,6 @@ export function AuditScreen() {
     ...(action === "" ? {} : { action }),
     ...(text === "" ? {} : { text }),
   });
-  const isFiltered = action !== "" || text !== "";
   return (
     <>
       <ScreenHead title="Audit">
@@ -60,37 +59,22 @@ export function AuditScreen() {
       </ScreenHead>
       <BudgetsPanel />
       <Panel id="log" title="Log">
-        <ListControls>
-          <SearchField
-            label="Search the log"
-            placeholder="Who, account or detail…"
-            value={text}
-            onSearch={setText}
-          />
-          <FilterField
-            label="What"
-            className="sm:w-56"
-            options={[["", "Everything"], ...optionsOf(ACTIONS)]}
-            value={action}
-            onChange={setAction}
-          />
-        </ListControls>
-        <ListBody
+        <FilteredList
+          search={{
+            label: "Search the log",
+            placeholder: "Who, account or detail…",
+            value: text,
+            onSearch: setText,
+          }}
+          filters={[filterBy("What", [["", "Everything"], ...optionsOf(ACTIONS)], action, setAction)]}
           list={list}
           rows={list.page?.lines}
-          what="the log"
-          loading="the log"
+          what="log entries"
           loadingRows={6}
-          isFiltered={isFiltered}
-          noneFits={
-            <Empty icon={SearchX} title="No line fits">
-              {list.hasMore && "Those looked through have none; the next page looks through older ones."}
-            </Empty>
-          }
           noneYet={<Empty icon={FileClock} title="Nothing was done yet" />}
         >
           {(lines) => <Table label="Log" columns={COLUMNS} rows={lines} keyOf={({ id }) => id} />}
-        </ListBody>
+        </FilteredList>
       </Panel>
     </>
   );

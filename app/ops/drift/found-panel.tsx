@@ -1,11 +1,11 @@
 "use client";
 
 import type { FunctionReturnType } from "convex/server";
-import { SearchX, Workflow } from "lucide-react";
+import { Workflow } from "lucide-react";
 import { api } from "../../../convex/_generated/api";
 import { Badge } from "../../components/badge.tsx";
-import { ListBody } from "../../components/list-body.tsx";
-import { FilterField, ListControls, optionsOf, SearchField } from "../../components/list-controls.tsx";
+import { filterBy, FilteredList } from "../../components/filtered-list.tsx";
+import { optionsOf } from "../../components/list-controls.tsx";
 import { Panel } from "../../components/panel.tsx";
 import { Empty } from "../../components/states.tsx";
 import { type Column, Table } from "../../components/table.tsx";
@@ -46,35 +46,19 @@ export function FoundPanel() {
     ...(outcome === "" ? {} : { outcome }),
     ...(text === "" ? {} : { text }),
   });
-  const isFiltered = outcome !== "" || text !== "";
   return (
     <Panel id="found" title="Differences">
-      <ListControls>
-        <SearchField
-          label="Search differences"
-          placeholder="Customer or plan…"
-          value={text}
-          onSearch={setText}
-        />
-        <FilterField
-          label="Outcome"
-          className="sm:w-44"
-          options={[["", "Any outcome"], ...optionsOf(OUTCOMES)]}
-          value={outcome}
-          onChange={setOutcome}
-        />
-      </ListControls>
-      <ListBody
+      <FilteredList
+        search={{
+          label: "Search differences",
+          placeholder: "Customer or plan…",
+          value: text,
+          onSearch: setText,
+        }}
+        filters={[filterBy("Outcome", [["", "Any outcome"], ...optionsOf(OUTCOMES)], outcome, setOutcome)]}
         list={list}
         rows={list.page?.evidence}
         what="differences"
-        loading="the differences"
-        isFiltered={isFiltered}
-        noneFits={
-          <Empty icon={SearchX} title="No difference fits">
-            {list.hasMore && "Those looked through have none; the next page looks through older ones."}
-          </Empty>
-        }
         noneYet={
           <Empty icon={Workflow} title="No difference was settled yet">
             One is listed here when two readings have shown it. Shortly after a change it waits for the event
@@ -83,7 +67,7 @@ export function FoundPanel() {
         }
       >
         {(evidence) => <Table label="Differences" columns={COLUMNS} rows={evidence} keyOf={({ id }) => id} />}
-      </ListBody>
+      </FilteredList>
     </Panel>
   );
 }

@@ -1,13 +1,13 @@
 "use client";
 
 import type { FunctionReturnType } from "convex/server";
-import { Inbox, SearchX } from "lucide-react";
+import { Inbox } from "lucide-react";
 import { useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import { Button } from "../../components/button.tsx";
 import { EVENT_STATUSES, EventState, typeName } from "../../components/event-words.tsx";
-import { ListBody } from "../../components/list-body.tsx";
-import { FilterField, ListControls, optionsOf, SearchField } from "../../components/list-controls.tsx";
+import { filterBy, FilteredList } from "../../components/filtered-list.tsx";
+import { optionsOf } from "../../components/list-controls.tsx";
 import { Panel, ScreenHead } from "../../components/panel.tsx";
 import { Empty } from "../../components/states.tsx";
 import { type Column, Table } from "../../components/table.tsx";
@@ -74,7 +74,6 @@ export function InboxScreen() {
     setOpenId(id);
     setIsOpen(true);
   });
-  const isFiltered = status !== "" || text !== "";
   return (
     <>
       <ScreenHead title="Inbox">
@@ -95,36 +94,20 @@ export function InboxScreen() {
           </Button>
         }
       >
-        <ListControls>
-          <SearchField
-            label="Search events"
-            placeholder="Type, event id, customer or error…"
-            value={text}
-            onSearch={setText}
-          />
-          <FilterField
-            label="Status"
-            className="sm:w-44"
-            options={[["", "Any status"], ...optionsOf(EVENT_STATUSES)]}
-            value={status}
-            onChange={setStatus}
-          />
-        </ListControls>
-        <ListBody
+        <FilteredList
+          search={{
+            label: "Search events",
+            placeholder: "Type, event id, customer or error…",
+            value: text,
+            onSearch: setText,
+          }}
+          filters={[
+            filterBy("Status", [["", "Any status"], ...optionsOf(EVENT_STATUSES)], status, setStatus),
+          ]}
           list={list}
           rows={list.page?.events}
           what="events"
-          loading="the events"
           loadingRows={6}
-          isFiltered={isFiltered}
-          noneFits={
-            <Empty
-              icon={SearchX}
-              title={status === "dead" && text === "" ? "No dead letter" : "No event fits"}
-            >
-              {list.hasMore ? "Those looked through do not; older ones may." : "None of the stored events."}
-            </Empty>
-          }
           noneYet={
             <Empty icon={Inbox} title="No event yet">
               The first arrives when somebody signs up or changes the plan.
@@ -132,7 +115,7 @@ export function InboxScreen() {
           }
         >
           {(events) => <Table label="Events" columns={columns} rows={events} keyOf={({ id }) => id} />}
-        </ListBody>
+        </FilteredList>
       </Panel>
       {openId !== null && <EventDialog id={openId} isOpen={isOpen} onClose={() => setIsOpen(false)} />}
     </>

@@ -1,9 +1,9 @@
 "use client";
 
-import { Scale, SearchX } from "lucide-react";
+import { Scale } from "lucide-react";
 import { api } from "../../../convex/_generated/api";
-import { ListBody } from "../../components/list-body.tsx";
-import { FilterField, ListControls, optionsOf, SearchField } from "../../components/list-controls.tsx";
+import { filterBy, FilteredList } from "../../components/filtered-list.tsx";
+import { optionsOf } from "../../components/list-controls.tsx";
 import { Panel, ScreenHead } from "../../components/panel.tsx";
 import { Empty } from "../../components/states.tsx";
 import { useFilter, useTextFilter } from "../../components/use-filter.ts";
@@ -26,7 +26,6 @@ export function ReconciliationScreen() {
     ...(filter === "all" ? {} : { only: filter }),
     ...(text === "" ? {} : { text }),
   });
-  const isFiltered = filter !== "all" || text !== "";
   return (
     <>
       <ScreenHead title="Reconciliation">
@@ -35,35 +34,18 @@ export function ReconciliationScreen() {
       </ScreenHead>
       <RunPanel />
       <Panel id="meters" title="Meters">
-        <ListControls>
-          <SearchField
-            label="Search accounts"
-            placeholder="Name, email or id…"
-            value={text}
-            onSearch={setText}
-          />
-          <FilterField
-            label="Which meters"
-            className="sm:w-56"
-            options={optionsOf(FILTERS)}
-            value={filter}
-            onChange={setFilter}
-          />
-        </ListControls>
-        <ListBody
+        <FilteredList
+          search={{
+            label: "Search accounts",
+            placeholder: "Name, email or id…",
+            value: text,
+            onSearch: setText,
+          }}
+          filters={[filterBy("Which meters", optionsOf(FILTERS), filter, setFilter)]}
           list={list}
           rows={list.page?.accounts}
           what="meters"
-          loading="the meters"
           loadingRows={6}
-          isFiltered={isFiltered}
-          noneFits={
-            <Empty icon={SearchX} title="No meter fits">
-              {list.hasMore
-                ? "The accounts looked through have none; older ones may."
-                : "No account has a meter like that."}
-            </Empty>
-          }
           noneYet={
             <Empty icon={Scale} title="No meter yet">
               A meter begins with the first click or job of an account.
@@ -71,7 +53,7 @@ export function ReconciliationScreen() {
           }
         >
           {(accounts) => <MeterTable accounts={accounts} />}
-        </ListBody>
+        </FilteredList>
       </Panel>
     </>
   );

@@ -1,12 +1,12 @@
 "use client";
 
-import { SearchX, Stamp } from "lucide-react";
+import { Stamp } from "lucide-react";
 import Link from "next/link";
 import { useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import { linkClass } from "../../components/button.tsx";
-import { ListBody } from "../../components/list-body.tsx";
-import { FilterField, ListControls, optionsOf, SearchField } from "../../components/list-controls.tsx";
+import { filterBy, FilteredList } from "../../components/filtered-list.tsx";
+import { optionsOf } from "../../components/list-controls.tsx";
 import { Panel, ScreenHead } from "../../components/panel.tsx";
 import { Empty } from "../../components/states.tsx";
 import { useFilter, useTextFilter } from "../../components/use-filter.ts";
@@ -50,40 +50,22 @@ export function ReviewsScreen({ userId }: { userId: string }) {
         the audit.
       </ScreenHead>
       <Panel id="reviews" title={TITLES[status].title}>
-        <ListControls>
-          <SearchField
-            label="Search reviews"
-            placeholder="Account, detail or id…"
-            value={text}
-            onSearch={setText}
-          />
-          <FilterField
-            label="Kind"
-            className="sm:w-60"
-            options={[["", "All kinds"], ...optionsOf(KINDS)]}
-            value={kind}
-            onChange={setKind}
-          />
-          <FilterField
-            label="State"
-            className="sm:w-36"
-            options={STATES}
-            value={status}
-            onChange={setStatus}
-          />
-        </ListControls>
-        <ListBody
+        <FilteredList
+          search={{
+            label: "Search reviews",
+            placeholder: "Account, detail or id…",
+            value: text,
+            onSearch: setText,
+          }}
+          filters={[
+            filterBy("Kind", [["", "All kinds"], ...optionsOf(KINDS)], kind, setKind),
+            filterBy("State", STATES, status, setStatus),
+          ]}
           list={list}
           rows={list.page?.reviews}
           what="reviews"
-          loading="the reviews"
           loadingRows={5}
           isFiltered={isFiltered}
-          noneFits={
-            <Empty icon={SearchX} title="No review fits">
-              {list.hasMore ? "Those looked through do not; older ones may." : "Try another kind or word."}
-            </Empty>
-          }
           noneYet={
             <Empty icon={Stamp} title={TITLES[status].none}>
               {status === "open" && (
@@ -114,7 +96,7 @@ export function ReviewsScreen({ userId }: { userId: string }) {
               ))}
             </ul>
           )}
-        </ListBody>
+        </FilteredList>
       </Panel>
       {shown !== null && (
         <DecideDialog

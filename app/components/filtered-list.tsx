@@ -1,0 +1,57 @@
+"use client";
+
+import { SearchX } from "lucide-react";
+import type { ComponentProps, ReactNode } from "react";
+import { ListBody } from "./list-body.tsx";
+import { FilterField, ListControls, type Option, SearchField } from "./list-controls.tsx";
+import { Empty } from "./states.tsx";
+
+interface Filter {
+  readonly field: ReactNode;
+  readonly isActive: boolean;
+}
+
+/** A drop-down filter for `FilteredList`. Its first option is the one that filters nothing out. */
+export function filterBy<Value extends string>(
+  label: string,
+  options: readonly Option<Value>[],
+  value: Value,
+  onChange: (value: Value) => void,
+): Filter {
+  const field = <FilterField key={label} className="sm:min-w-40" {...{ label, options, value, onChange }} />;
+  return { field, isActive: value !== options[0]?.[0] };
+}
+
+type Props<Row> = Omit<ComponentProps<typeof ListBody<Row>>, "noneFits" | "loading"> & {
+  search: ComponentProps<typeof SearchField>;
+  filters?: readonly Filter[];
+  /** Replaces the default message for a search or filter without results. */
+  noneFits?: ReactNode;
+};
+
+/** A paginated list with a search field, filters, and its loading and empty states. */
+export function FilteredList<Row>({ search, filters = [], ...body }: Props<Row>): ReactNode {
+  const noMatches = body.list.hasMore ? (
+    <Empty icon={SearchX} title="No matches on this page">
+      The next page may have some.
+    </Empty>
+  ) : (
+    <Empty icon={SearchX} title={`No matching ${body.what}`}>
+      Change the search or the filters.
+    </Empty>
+  );
+  return (
+    <>
+      <ListControls>
+        <SearchField {...search} />
+        {filters.map(({ field }) => field)}
+      </ListControls>
+      <ListBody
+        loading={body.what}
+        isFiltered={search.value !== "" || filters.some(({ isActive }) => isActive)}
+        noneFits={noMatches}
+        {...body}
+      />
+    </>
+  );
+}
