@@ -1,3 +1,5 @@
+import { backoffMs } from "../../lib/shared/backoff.ts";
+
 /**
  * The token of the session in the browser. Renewals and the sign-out of all tabs take turns under one lock: the answer
  * of a renewal that is on its way would bring the cookies of the session back after the sign-out took them away, and
@@ -26,7 +28,7 @@ export async function fetchToken(force: boolean): Promise<string | null> {
     const answer = await inTurn(() => askForToken(force)).catch(() => undefined);
     if (answer !== undefined) return answer;
     if (signingOut.signal.aborted) return null;
-    await wait(Math.min(WAIT_FIRST_MS * 2 ** attempt, WAIT_MAX_MS));
+    await wait(backoffMs(attempt + 1, WAIT_FIRST_MS, WAIT_MAX_MS));
   }
 }
 

@@ -1,3 +1,5 @@
+import { backoffMs } from "../shared/backoff.ts";
+
 /** A transaction that lost a write conflict is tried this often in all; then the answer is `busy`. */
 export const CONFLICT_TRIES_MAX = 8;
 /** The wait grows to this and no further: past a second a caller is better told to come back. */
@@ -11,8 +13,7 @@ const CONFLICT_WAIT_MS_FIRST = 25;
  */
 export function conflictWaitMs(triesDone: number, random: number): number | null {
   if (triesDone >= CONFLICT_TRIES_MAX) return null;
-  const ceilingMs = Math.min(CONFLICT_WAIT_MS_MAX, CONFLICT_WAIT_MS_FIRST * 2 ** (triesDone - 1));
-  return Math.round(ceilingMs / 2 + (random * ceilingMs) / 2);
+  return backoffMs(triesDone, CONFLICT_WAIT_MS_FIRST, CONFLICT_WAIT_MS_MAX, random);
 }
 
 /**

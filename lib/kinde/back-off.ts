@@ -1,3 +1,4 @@
+import { backoffMs } from "../shared/backoff.ts";
 import { HOUR_MS, SECOND_MS } from "../shared/durations.ts";
 import type { Failure, FailureCode } from "./failure.ts";
 
@@ -51,8 +52,7 @@ export async function retried<T extends { readonly kind: string }>(
  * What Kinde asked for comes first and the spread on top, or all callers would be back in the same instant.
  */
 export function waitBeforeRetryMs(triesDone: number, retryAfterMs: number | null, random: number): number {
-  const ceilingMs = Math.min(WAIT_MS_MAX, WAIT_MS_FIRST * 2 ** (triesDone - 1));
-  return (retryAfterMs ?? 0) + Math.round(ceilingMs / 2 + (random * ceilingMs) / 2);
+  return (retryAfterMs ?? 0) + backoffMs(triesDone, WAIT_MS_FIRST, WAIT_MS_MAX, random);
 }
 
 /**

@@ -1,3 +1,4 @@
+import { backoffMs } from "../shared/backoff.ts";
 import { isDue, lastDueMs } from "../shared/due.ts";
 import { MINUTE_MS, SECOND_MS } from "../shared/durations.ts";
 
@@ -148,7 +149,7 @@ export function unsureSince(sinceMs: number): NonNullable<ReportState["unsure"]>
 
 /** The wait after so many failures in a row: 5 s, then twice as long each time up to 15 min. */
 export function waitAfter(attempts: number): number {
-  return Math.min(WAIT_MAX_MS, WAIT_FIRST_MS * 2 ** Math.max(0, attempts - 1));
+  return backoffMs(attempts, WAIT_FIRST_MS, WAIT_MAX_MS);
 }
 
 /** When the next flush of a meter that closes at `closesAtMs` is due; null once no write may start any more. */

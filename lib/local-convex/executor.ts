@@ -3,6 +3,7 @@
  * them in groups so that many share one disk flush, and answers only after the flush. Queries take a slot too,
  * and their answer waits for the flush of what they may have seen.
  */
+import { backoffMs } from "../shared/backoff.ts";
 import { ConflictError, RequestError, type StorageError } from "./errors.ts";
 import { CommitLog } from "./commit-log.ts";
 import { nextTurn, sleep, type EngineHost } from "./host.ts";
@@ -343,8 +344,7 @@ export class Executor {
 
   private backOff(attempt: number): Promise<void> {
     const { host, random } = this.options;
-    const ceilingMs = Math.min(BACKOFF_FIRST_MS * 2 ** attempt, BACKOFF_MAX_MS);
-    return sleep(host, ceilingMs * (0.5 + random() / 2));
+    return sleep(host, backoffMs(attempt + 1, BACKOFF_FIRST_MS, BACKOFF_MAX_MS, random()));
   }
 }
 

@@ -1,5 +1,6 @@
 // What every lane of the load has: the API with a journal, waits that end with the run, and chance.
 import { setTimeout as sleep } from "node:timers/promises";
+import { backoffMs } from "../../lib/shared/backoff.ts";
 import type { Chance } from "../../lib/simulator/chance.ts";
 import type { Journal } from "./journal.ts";
 import type { Reply, Sent, Wire } from "./wire.ts";
@@ -37,12 +38,12 @@ export async function sendUntilAnswered(
   isPatient = true,
 ): Promise<Extract<Reply, { kind: "answered" }> | null> {
   const deadlineMs = performance.now() + TRY_FOR_MS;
-  for (let waitMs = WAIT_FIRST_MS; ; waitMs = Math.min(waitMs * 2, WAIT_MAX_MS)) {
+  for (let failures = 1; ; failures += 1) {
     const reply = await wire.send(request);
     // A body that broke off says no more than no answer at all.
     if (reply.kind === "answered" && reply.status < 500 && reply.body !== null) return reply;
     if (!isPatient || performance.now() > deadlineMs) return null;
-    await sleep(waitMs * (0.5 + chance.share() / 2));
+    await sleep(backoffMs(failures, WAIT_FIRST_MS, WAIT_MAX_MS, chance.share()));
   }
 }
 

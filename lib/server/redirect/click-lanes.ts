@@ -1,9 +1,13 @@
 import { assert } from "../../shared/assert.ts";
 import type { LogEvent } from "../deps.ts";
-import { backOffMs } from "./back-off.ts";
+import { backoffMs } from "../../shared/backoff.ts";
 import type { Click, WriteClicks } from "./click.ts";
 import type { Segment } from "./spool-segment.ts";
 import type { After } from "./timers.ts";
+
+const RETRY_FIRST_MS = 100;
+/** Short enough that clicks catch up soon after Convex is back. */
+const RETRY_MAX_MS = 10_000;
 
 /** A lane that failed this often in a row is told about by name: with growing pauses that is after some 20 seconds. */
 const LANE_FAILURES_LOGGED = 8;
@@ -217,10 +221,13 @@ export class ClickLanes {
       log({ event: "clicks_not_written", linkId: lane.key, clicks, failures: lane.failures, message });
     }
     if (this.#isStopped) return;
-    this.#cancelPause ??= after(backOffMs(this.#failuresInRow, random()), () => {
-      this.#cancelPause = null;
-      this.#pump();
-    });
+    this.#cancelPause ??= after(
+      backoffMs(this.#failuresInRow, RETRY_FIRST_MS, RETRY_MAX_MS, random()),
+      () => {
+        this.#cancelPause = null;
+        this.#pump();
+      },
+    );
   }
 
   #next(lane: Lane): void {
@@ -230,7 +237,7 @@ export class ClickLanes {
       const isUrgent = lane.queue.slice(0, lane.batchMax).some((queued) => queued.isUrgent);
       return this.#schedule(lane, isUrgent);
     }
-    const waitMs = backOffMs(lane.failures, this.#options.random());
+    const waitMs = backoffMs(lane.failures, RETRY_FIRST_MS, RETRY_MAX_MS, this.#options.random());
     lane.cancelTimer = this.#options.after(waitMs, () => this.#makeReady(lane));
   }
 }
