@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
+import { LRUCache } from "lru-cache";
 import { readCredential } from "./api-keys.ts";
 import type { PlainRequest } from "../http/messages.ts";
-import { BoundedMap } from "../redirect/bounded-map.ts";
 import { readSessionToken } from "./session-token.ts";
 
 /** What a request shows to be answered. `hash` is the SHA-256 of the key or of the session's token. */
@@ -26,8 +26,8 @@ const KNOWN_MAX = 10_000;
  * what a path answers that takes keys alone.
  */
 export class KnownCredentials {
-  readonly #good = new BoundedMap<true>({ entriesMax: KNOWN_MAX, bytesMax: Number.POSITIVE_INFINITY });
-  readonly #wrong = new BoundedMap<true>({ entriesMax: KNOWN_MAX, bytesMax: Number.POSITIVE_INFINITY });
+  readonly #good = new LRUCache<string, true>({ max: KNOWN_MAX });
+  readonly #wrong = new LRUCache<string, true>({ max: KNOWN_MAX });
 
   isGood({ hash }: ShownCredential): boolean {
     return this.#good.get(hash) === true;
@@ -41,11 +41,11 @@ export class KnownCredentials {
   note({ kind, hash }: ShownCredential, status: number): "good" | "wrong" | "open" {
     if (status === 401) {
       this.#good.delete(hash);
-      if (kind === "key") this.#wrong.set(hash, true, 0);
+      if (kind === "key") this.#wrong.set(hash, true);
       return "wrong";
     }
     if (status >= 300) return "open";
-    this.#good.set(hash, true, 0);
+    this.#good.set(hash, true);
     this.#wrong.delete(hash);
     return "good";
   }

@@ -1,6 +1,6 @@
+import { LRUCache } from "lru-cache";
 import { assert } from "../../shared/assert.ts";
 import { SECOND_MS } from "../../shared/durations.ts";
-import { BoundedMap } from "../redirect/bounded-map.ts";
 
 /** How often a client may fail: `burst` times at once, and one more every `everyMs` after that. */
 export interface LimitRule {
@@ -22,7 +22,7 @@ interface Bucket {
  * those of any clock that does not go back; one that does gives nothing back for that time.
  */
 export class ClientLimits {
-  readonly #buckets: BoundedMap<Bucket>;
+  readonly #buckets: LRUCache<string, Bucket>;
   readonly #rule: LimitRule;
 
   constructor(rule: LimitRule, clientsMax = CLIENTS_MAX) {
@@ -31,7 +31,7 @@ export class ClientLimits {
       `a limit of ${rule.burst} in ${rule.everyMs} ms lets nobody in`,
     );
     this.#rule = rule;
-    this.#buckets = new BoundedMap({ entriesMax: clientsMax, bytesMax: Number.POSITIVE_INFINITY });
+    this.#buckets = new LRUCache({ max: clientsMax });
   }
 
   /** Clients that are remembered at this moment. */
@@ -53,7 +53,7 @@ export class ClientLimits {
   /** Takes one try away, if there is one. */
   count(client: string, nowMs: number): void {
     const left = Math.max(this.#left(client, nowMs) - 1, 0);
-    this.#buckets.set(client, { left, atMs: nowMs }, 0);
+    this.#buckets.set(client, { left, atMs: nowMs });
   }
 
   #left(client: string, nowMs: number): number {

@@ -1,5 +1,6 @@
 import { randomFillSync } from "node:crypto";
 import { isbotMatch } from "isbot";
+import { LRUCache } from "lru-cache";
 import { classifyRequest } from "../../links/classify.ts";
 import { isCode } from "../../links/code.ts";
 import { isTargetStill, type ShortLinks, shortLinksFrom } from "../../links/short-links.ts";
@@ -7,7 +8,6 @@ import { convexApi } from "../backend/convex-functions.ts";
 import { logLine, processDeps } from "../process-deps.ts";
 import { processClock } from "../process-clock.ts";
 import { processValue } from "../process-value.ts";
-import { remembering } from "./bounded-map.ts";
 import { createRedirects, type Redirects, type RedirectsOptions } from "./redirects.ts";
 import { clickKeys } from "./click-keys.ts";
 import { after } from "./timers.ts";
@@ -39,7 +39,11 @@ function redirectSettings(env: NodeJS.ProcessEnv): RedirectsOptions {
   const { HOLDFAST_SPOOL_DIR: folder = "", HOLDFAST_SPOOL_FSYNC } = env;
   const clock = processClock(env);
   let shortLinks: ShortLinks | undefined;
-  const findBot = remembering(isbotMatch, AGENTS_MAX);
+  const agents = new LRUCache<string, { readonly bot: string | null }>({
+    max: AGENTS_MAX,
+    memoMethod: (agent) => ({ bot: isbotMatch(agent) }),
+  });
+  const findBot = (agent: string): string | null => agents.memo(agent).bot;
   return {
     readLink: (code) => processDeps(env).convex.query(links.resolve, { code }),
     writeClicks: ({ linkId, accountId, clicks: sent }) =>

@@ -1,6 +1,6 @@
+import { LRUCache } from "lru-cache";
 import { MINUTE_MS, SECOND_MS } from "../../shared/durations.ts";
 import type { LogEvent } from "../deps.ts";
-import { BoundedMap } from "./bounded-map.ts";
 import type { ReadLink, ResolvedLink } from "./link.ts";
 import { createReadQueue } from "./read-queue.ts";
 import { within, type After } from "./timers.ts";
@@ -68,13 +68,13 @@ interface Known {
  */
 export function createLinkCache(options: LinkCacheOptions): LinkCache {
   const { nowMs, after, log } = options;
-  const links = new BoundedMap<Known>({
-    entriesMax: options.linksMax ?? LINKS_MAX,
-    bytesMax: LINK_BYTES_MAX,
+  const links = new LRUCache<string, Known>({
+    max: options.linksMax ?? LINKS_MAX,
+    maxSize: LINK_BYTES_MAX,
   });
-  const unknown = new BoundedMap<number>({
-    entriesMax: options.unknownMax ?? UNKNOWN_MAX,
-    bytesMax: UNKNOWN_BYTES_MAX,
+  const unknown = new LRUCache<string, number>({
+    max: options.unknownMax ?? UNKNOWN_MAX,
+    maxSize: UNKNOWN_BYTES_MAX,
   });
   const queue = createReadQueue(options.elapsedMs);
   const reads = new Map<string, Promise<ResolvedLink | null>>();
@@ -139,12 +139,12 @@ export function createLinkCache(options: LinkCacheOptions): LinkCache {
   function keep(code: string, link: ResolvedLink | null, readAtMs: number): void {
     if (link === null) {
       links.delete(code);
-      unknown.set(code, readAtMs, ENTRY_BYTES / 2 + code.length);
+      unknown.set(code, readAtMs, { size: ENTRY_BYTES / 2 + code.length });
       return;
     }
     unknown.delete(code);
     const bytes = ENTRY_BYTES + code.length + link.location.length + (link.overCapLocation?.length ?? 0);
-    links.set(code, { link, readAtMs, failedAtMs: -Infinity }, bytes);
+    links.set(code, { link, readAtMs, failedAtMs: -Infinity }, { size: bytes });
   }
 
   return {
@@ -158,7 +158,7 @@ export function createLinkCache(options: LinkCacheOptions): LinkCache {
     stats: () => ({
       links: links.size,
       unknown: unknown.size,
-      bytes: links.bytes + unknown.bytes,
+      bytes: links.calculatedSize + unknown.calculatedSize,
       reads: readsDone,
     }),
   };

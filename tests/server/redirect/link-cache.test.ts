@@ -1,6 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import type { LogEvent } from "../../../lib/server/deps.ts";
-import { BoundedMap } from "../../../lib/server/redirect/bounded-map.ts";
 import {
   createLinkCache,
   FRESH_MS,
@@ -231,17 +230,5 @@ describe("bounds", () => {
     for (let index = 0; index < 500; index += 1) await cache.resolve(`code-${index}`);
     expect(cache.stats().bytes).toBeLessThanOrEqual(16 * 1024 * 1024);
     expect(cache.stats().links).toBeGreaterThan(100);
-  });
-
-  test("a map keeps nothing that is larger than all of it, and counts a replaced value once", () => {
-    const map = new BoundedMap<string>({ entriesMax: 10, bytesMax: 100 });
-    map.set("a", "small", 60);
-    map.set("a", "other", 70);
-    expect([map.size, map.bytes]).toEqual([1, 70]);
-    map.set("b", "huge", 101);
-    expect(map.get("b")).toBeUndefined();
-    expect(map.get("a")).toBe("other");
-    map.set("c", "more", 60);
-    expect([map.get("a"), map.bytes]).toEqual([undefined, 60]);
   });
 });
