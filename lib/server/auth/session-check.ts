@@ -1,6 +1,7 @@
 import { compactVerify, createRemoteJWKSet, decodeJwt } from "jose";
 import { SECOND_MS } from "../../shared/durations.ts";
 import { ClientLimits, SESSION_RENEWALS } from "../rate-limit/client-limits.ts";
+import { joinTokenParts } from "./session-token.ts";
 
 /** As the sign-in library has it: it renews tokens with less left than this. */
 const RENEW_BELOW_MS = 20 * SECOND_MS;
@@ -10,15 +11,8 @@ export interface CookieJar {
   get(name: string): { readonly value: string } | undefined;
 }
 
-/** In as many parts as there are, as the library joins them; null without any. */
-function tokenIn(jar: CookieJar, name: string): string | null {
-  let token = "";
-  for (let part = 0; ; part += 1) {
-    const cookie = jar.get(part === 0 ? name : `${name}${part}`);
-    if (cookie === undefined) return token === "" ? null : token;
-    token += cookie.value;
-  }
-}
+const tokenIn = (jar: CookieJar, name: string): string | null =>
+  joinTokenParts(name, (part) => jar.get(part)?.value);
 
 interface Claims {
   readonly subject: string;

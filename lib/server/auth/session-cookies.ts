@@ -1,4 +1,5 @@
 import { decodeJwt } from "jose";
+import { stringifySetCookie } from "cookie";
 import type { PlainRequest } from "../http/messages.ts";
 import type { RenewedTokens } from "./session-renewal.ts";
 import { readCookies } from "./session-token.ts";
@@ -22,22 +23,24 @@ export function tokenCookieLines(
   env: Environment,
 ): string[] {
   const sent = [...readCookies(request.headers).keys()];
-  const rules = rulesOf(env);
-  const age = tokens === null || isLasting(tokens.access_token) ? [`Max-Age=${MAX_AGE_SECONDS}`] : [];
+  const options = tokenCookieOptions(tokens?.access_token ?? null, env);
   return NAMES.filter((name) => tokens === null || tokens[name] !== undefined).flatMap((name) => {
     const parts = partsOf(name, tokens?.[name] ?? "");
     const isPart = new RegExp(`^${name}\\d*$`);
     const left = sent.filter((cookie) => isPart.test(cookie) && !parts.has(cookie));
     return [
-      ...[...parts].map(([part, value]) => [`${part}=${value}`, ...age, ...rules].join("; ")),
-      ...left.map((part) => [`${part}=`, "Max-Age=0", ...rules].join("; ")),
+      ...[...parts].map(([part, value]) => stringifySetCookie(part, value, options)),
+      ...left.map((part) => stringifySetCookie(part, "", { ...options, maxAge: 0 })),
     ];
   });
 }
 
-/** The same rules as Next takes them, for a cookie that is written back as it came. */
+/**
+ * The domain must match the sign-in library's, or the browser keeps two cookies of one name. Safari drops `Secure`
+ * cookies set over http, even on localhost.
+ */
 export function tokenCookieOptions(
-  accessToken: string,
+  accessToken: string | null,
   { KINDE_SITE_URL, KINDE_COOKIE_DOMAIN }: Environment,
 ) {
   return {
@@ -45,8 +48,8 @@ export function tokenCookieOptions(
     httpOnly: true,
     sameSite: "lax",
     secure: !isHttpSite(KINDE_SITE_URL),
-    domain: KINDE_COOKIE_DOMAIN || undefined,
-    maxAge: isLasting(accessToken) ? MAX_AGE_SECONDS : undefined,
+    domain: KINDE_COOKIE_DOMAIN?.replace(/\/$/, "") || undefined,
+    maxAge: accessToken !== null && isLasting(accessToken) ? MAX_AGE_SECONDS : undefined,
   } as const;
 }
 
@@ -55,23 +58,9 @@ function partsOf(name: string, token: string): ReadonlyMap<string, string> {
   return new Map(
     Array.from({ length: count }, (_, part) => [
       part === 0 ? name : `${name}${part}`,
-      encodeURIComponent(token.slice(part * PART_LENGTH, (part + 1) * PART_LENGTH)),
+      token.slice(part * PART_LENGTH, (part + 1) * PART_LENGTH),
     ]),
   );
-}
-
-/**
- * The domain is a setting of the sign-in library's own: without it there would be two cookies of a name. Safari keeps no
- * `Secure` cookie from http, not even from this machine.
- */
-function rulesOf({ KINDE_SITE_URL, KINDE_COOKIE_DOMAIN: domain = "" }: Environment): string[] {
-  return [
-    "Path=/",
-    ...(domain === "" ? [] : [`Domain=${domain}`]),
-    ...(isHttpSite(KINDE_SITE_URL) ? [] : ["Secure"]),
-    "HttpOnly",
-    "SameSite=lax",
-  ];
 }
 
 /** Whoever does not want to be remembered is signed out with the browser's end. */

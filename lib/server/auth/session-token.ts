@@ -1,12 +1,7 @@
+import { parseCookie } from "cookie";
 import type { PlainRequest } from "../http/messages.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
-
-/**
- * The sign-in SDK keeps its tokens in cookies of at most 3,000 characters: access_token, access_token1, … Ours are well
- * under ten of them; Node's limit on headers bounds them anyway.
- */
-const PARTS_MAX = 10;
 
 const JWT = /^[\w-]+\.[\w-]+\.[\w-]+$/;
 
@@ -22,32 +17,34 @@ export function readSessionToken(request: Pick<PlainRequest, "headers">): string
 /** What the cookies of that name hold together; null when there are none. */
 export function readTokenCookie({ headers }: Pick<PlainRequest, "headers">, name: string): string | null {
   const cookies = readCookies(headers);
-  let token = "";
-  for (let part = 0; part < PARTS_MAX; part += 1) {
-    const value = cookies.get(part === 0 ? name : `${name}${part}`);
-    if (value === undefined) break;
-    token += value;
-  }
-  return token === "" ? null : decoded(token);
+  return joinTokenParts(name, (part) => cookies.get(part));
 }
 
-function decoded(text: string): string | null {
+/** The sign-in SDK splits a token into cookies of 3,000 characters: access_token, access_token1, and so on. */
+export function joinTokenParts(name: string, read: (cookie: string) => string | undefined): string | null {
+  let token = "";
+  for (let part = 0; ; part += 1) {
+    const value = read(part === 0 ? name : `${name}${part}`);
+    if (value === undefined) return token === "" ? null : token;
+    token += value;
+  }
+}
+
+/**
+ * Reads cookies as Next.js and the sign-in SDK do, so that pages and the API see the same session: the last value of a
+ * repeated name wins, and a value that cannot be decoded is skipped. `parseCookie` keeps the first, hence the reversal.
+ */
+export function readCookies(headers: PlainRequest["headers"]): ReadonlyMap<string, string | undefined> {
+  const lastFirst = (headers.get("cookie") ?? "").split(";").toReversed().join(";");
+  return new Map(Object.entries(parseCookie(lastFirst, { decode })).toReversed());
+}
+
+function decode(text: string): string | undefined {
   try {
     return decodeURIComponent(text);
   } catch {
-    return null;
+    return undefined;
   }
-}
-
-/** As with every reader of cookies the first of a name counts. */
-export function readCookies(headers: PlainRequest["headers"]): ReadonlyMap<string, string> {
-  const cookies = new Map<string, string>();
-  for (const pair of (headers.get("cookie") ?? "").split(";")) {
-    const at = pair.indexOf("=");
-    const name = pair.slice(0, Math.max(at, 0)).trim();
-    if (!cookies.has(name)) cookies.set(name, pair.slice(at + 1).trim());
-  }
-  return cookies;
 }
 
 /**

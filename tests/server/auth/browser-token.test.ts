@@ -103,7 +103,7 @@ describe("a session whose provider answers", () => {
     provider = () => Response.json({ access_token: long, refresh_token: "rt/2" });
     const before = `${cookieOf(good)}; access_token1=x; access_token2=y; access_token_payload=z`;
     const { lines } = await ask(before);
-    const rules = "Path=/; Secure; HttpOnly; SameSite=lax";
+    const rules = "Path=/; HttpOnly; Secure; SameSite=Lax";
     expect(lines).toEqual([
       `access_token=${long.slice(0, 3000)}; Max-Age=2505600; ${rules}`,
       `access_token1=${long.slice(3000)}; Max-Age=2505600; ${rules}`,

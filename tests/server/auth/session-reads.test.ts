@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { NextRequest } from "next/server";
 import { handleApi } from "../../../lib/server/api/router.ts";
 import { readSessionToken } from "../../../lib/server/auth/session-token.ts";
 import { API_KEY, apiHarness, SERVER_SECRET } from "../helpers/api.ts";
@@ -27,6 +28,16 @@ describe("the token in the cookies", () => {
     [null, null],
   ])("%#", (cookie, token) => {
     expect(tokenOf(cookie)).toBe(token);
+  });
+
+  test.each([
+    ["access_token=a.b.c; access_token=d.e.f", "d.e.f"],
+    ["access_token=; access_token=d.e.f", "d.e.f"],
+    ["access_token=a.b.c; access_token=%", "a.b.c"],
+    ["access_token=a.b.c; access_token1=%", "a.b.c"],
+  ])("the API and the pages read the same token from %s", (cookie, token) => {
+    const page = new NextRequest("http://localhost/app", { headers: { cookie } });
+    expect([tokenOf(cookie), page.cookies.get("access_token")?.value]).toEqual([token, token]);
   });
 });
 
