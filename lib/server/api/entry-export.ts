@@ -1,4 +1,5 @@
 import type { z } from "zod";
+import { preferredType } from "../http/accept.ts";
 import type { ServerDeps } from "../deps.ts";
 import type { entry as entrySchema } from "./answer-schemas.ts";
 import { CSV_HEADER, csvLine } from "./entry-csv.ts";
@@ -22,23 +23,15 @@ const FORMATS = {
   },
 } as const;
 
-const BY_MEDIA_TYPE: ReadonlyMap<string, ExportFormat | "json"> = new Map([
-  ["text/csv", "csv"],
-  ["application/x-ndjson", "ndjson"],
-  ["application/ndjson", "ndjson"],
-  ["application/json", "json"],
-]);
-
-/** The first media type of an Accept header that there is an answer for; JSON when it names none. */
 export function wantedFormat(accept: string | null): ExportFormat | "json" {
-  for (const range of (accept ?? "").split(",")) {
-    const [type = "", ...parameters] = range.split(";").map((part) => part.trim().toLowerCase());
-    const format = BY_MEDIA_TYPE.get(type);
-    if (format !== undefined && !parameters.some((parameter) => /^q=0(?:\.0*)?$/.test(parameter))) {
-      return format;
-    }
-  }
-  return "json";
+  const type = preferredType(accept, [
+    "application/json",
+    "text/csv",
+    "application/x-ndjson",
+    "application/ndjson",
+  ]);
+  if (type === "application/json") return "json";
+  return type === "text/csv" ? "csv" : "ndjson";
 }
 
 /**

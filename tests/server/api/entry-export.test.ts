@@ -142,6 +142,10 @@ describe("an export", () => {
 test.each([
   [null, "json"],
   ["*/*", "json"],
+  ["text/csv;q=0.1, application/json", "json"],
+  ["application/json; q=0.5, TEXT/CSV; charset=utf-8", "csv"],
+  ["*/*, text/csv", "csv"],
+  ["image/png", "json"],
   ["text/html, text/csv;q=0.9", "csv"],
   ["application/x-ndjson", "ndjson"],
   ["application/json, text/csv", "json"],

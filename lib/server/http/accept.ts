@@ -1,0 +1,12 @@
+import Negotiator from "negotiator";
+
+/** The offered media type that an Accept header prefers. The first offer is the default, also when none is acceptable. */
+export function preferredType<Type extends string>(
+  accept: string | null,
+  offered: readonly [Type, ...Type[]],
+): Type {
+  // Each type has one representation, so parameters such as charset or version must not rule it out.
+  const ranges = accept?.replace(/;(?!\s*q=)[^;,]*/gi, "");
+  const chosen = new Negotiator({ headers: { accept: ranges } }).mediaType([...offered]);
+  return offered.find((type) => type === chosen) ?? offered[0];
+}
