@@ -98,12 +98,24 @@ describe("the metrics", () => {
     );
   });
 
-  test("have times in growing buckets that end with all", () => {
+  test.each([
+    [
+      "application/openmetrics-text;version=1.0.0;q=0.5,text/plain;version=0.0.4;q=0.3,*/*;q=0.2",
+      "text/plain",
+    ],
+    ["application/json, text/plain, */*", "text/plain"],
+    ["text/plain;q=0.1, application/json", "application/json"],
+    ["*/*", "application/json"],
+  ])("Accept %s returns %s", async (accept, type) => {
+    expect((await ask(accept)).headers.get("content-type")).toContain(type);
+  });
+
+  test("have times in growing buckets that end with all", async () => {
     const api = new RequestCounts();
     for (const elapsedMs of [1, 5, 6, 20_000]) {
       api.add({ requestId: "r", operation: "settleJob", status: 200, elapsedMs });
     }
-    const text = prometheusText({
+    const text = await prometheusText({
       atMs: 0,
       api,
       batches: { single: 1, batches: 2, batched: 9, turnedAway: 0 },
@@ -114,7 +126,7 @@ describe("the metrics", () => {
       runs: [],
     });
     const bucket = (bound: string) =>
-      Number(text.match(new RegExp(`_bucket\\{operation="settleJob",le="${bound}"\\} (\\d+)`))?.[1]);
+      Number(text.match(new RegExp(`_bucket\\{le="${bound}",operation="settleJob"\\} (\\d+)`))?.[1]);
     expect(["5", "10", "10000", "\\+Inf"].map(bucket)).toEqual([2, 3, 3, 4]);
     expect(text).toContain('holdfast_api_request_duration_ms_sum{operation="settleJob"} 20012\n');
     expect(text).toContain("holdfast_gate_batches_batched_total 9\n");

@@ -1,3 +1,5 @@
+import { Counter, Gauge, Registry } from "prom-client";
+import { preferredType } from "../http/accept.ts";
 import { readKeyCaller } from "../api/caller.ts";
 import { errorResponse } from "../api/router.ts";
 import { jsonResponse } from "../api/answers.ts";
@@ -63,55 +65,51 @@ export async function metricsResponse(request: PlainRequest, deps: ServerDeps): 
       heldBack: heldBackCounts(),
       runs,
     };
-    const wantsText = (request.headers.get("accept") ?? "").includes("text/plain");
-    const answer = wantsText
-      ? textResponse(metrics)
-      : jsonResponse({ ...metrics, api: metrics.api.summary() });
+    const answer = wantsText(request.headers.get("accept") ?? "")
+      ? await textResponse(metrics)
+      : jsonResponse({ ...metrics, api: await metrics.api.summary() });
     return request.method === "HEAD" ? { ...answer, text: null } : answer;
   } catch (error) {
     return errorResponse(error, deps, { method: "GET", body: undefined });
   }
 }
 
-function textResponse(metrics: Metrics): PlainResponse {
+/** Text wins a tie with JSON. Ties go by position, so the ranges are sorted to put text/ before application/. */
+function wantsText(accept: string): boolean {
+  const ranges = accept.split(",").map((range) => range.trim());
+  return (
+    preferredType(ranges.toSorted().toReversed().join(), ["application/json", "text/plain"]) === "text/plain"
+  );
+}
+
+async function textResponse(metrics: Metrics): Promise<PlainResponse> {
   const headers = { "content-type": "text/plain; version=0.0.4; charset=utf-8", "cache-control": "no-store" };
-  return { status: 200, headers, text: prometheusText(metrics) };
+  return { status: 200, headers, text: await prometheusText(metrics) };
 }
 
 /** The Prometheus text format. Names are `holdfast_<part>_<what>`, with `_total` for counters. */
-export function prometheusText(metrics: Metrics): string {
+export function prometheusText(metrics: Metrics): Promise<string> {
   const { api, batches, clicks, linkCache, webhooks, heldBack, runs } = metrics;
-  const lines = [
-    ...api.prometheusLines(),
-    ...partLines("gate_batches", batches),
-    ...partLines("clicks", clicks),
-    ...partLines("link_cache", linkCache),
-  ];
-  if (webhooks !== null) {
-    const { refused, ...answered } = webhooks;
-    lines.push(...partLines("webhooks", answered), "# TYPE holdfast_webhooks_refused_total counter");
-    for (const [reason, count] of Object.entries(refused)) {
-      lines.push(`holdfast_webhooks_refused_total{reason=${JSON.stringify(reason)}} ${count}`);
+  // The hot paths count in plain numbers, which each scrape copies into a new registry.
+  const registry = Registry.merge([api.registry]);
+  const add = (name: string, help: string, labelNames: string[] = []): Counter | Gauge => {
+    const options = { name: `holdfast_${name}`, help, labelNames, registers: [registry] };
+    return name.endsWith("_total") ? new Counter(options) : new Gauge(options);
+  };
+  const parts = { gate_batches: batches, clicks, link_cache: linkCache, webhooks };
+  for (const [part, numbers] of Object.entries(parts)) {
+    for (const [field, value] of Object.entries(numbers ?? {})) {
+      if (typeof value !== "number") continue;
+      const words = field.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
+      const help = `${part}: ${words}`.replaceAll("_", " ");
+      add(`${part}_${words}${GAUGES.has(field) ? "" : "_total"}`, help).inc(value);
     }
   }
-  lines.push("# TYPE holdfast_held_back_total counter");
-  for (const [guard, count] of Object.entries(heldBack)) {
-    lines.push(`holdfast_held_back_total{guard=${JSON.stringify(guard)}} ${count}`);
-  }
-  const good = runs.filter(({ lastGoodAtMs }) => lastGoodAtMs !== null);
-  if (good.length > 0) lines.push("# TYPE holdfast_run_last_good_ms gauge");
-  for (const { name, lastGoodAtMs } of good) {
-    lines.push(`holdfast_run_last_good_ms{name=${JSON.stringify(name)}} ${lastGoodAtMs}`);
-  }
-  return `${lines.join("\n")}\n`;
-}
-
-function partLines(part: string, numbers: object | null): string[] {
-  return Object.entries(numbers ?? {}).flatMap(([name, value]) => {
-    if (typeof value !== "number") return [];
-    const isGauge = GAUGES.has(name);
-    const words = name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
-    const metric = `holdfast_${part}_${words}${isGauge ? "" : "_total"}`;
-    return [`# TYPE ${metric} ${isGauge ? "gauge" : "counter"}`, `${metric} ${value}`];
-  });
+  const refused = add("webhooks_refused_total", "Rejected webhook deliveries.", ["reason"]);
+  for (const [reason, count] of Object.entries(webhooks?.refused ?? {})) refused.inc({ reason }, count);
+  const throttled = add("held_back_total", "Throttled requests.", ["guard"]);
+  for (const [guard, count] of Object.entries(heldBack)) throttled.inc({ guard }, count);
+  const lastGood = add("run_last_good_ms", "Unix time of a worker's last successful run.", ["name"]);
+  for (const { name, lastGoodAtMs } of runs) if (lastGoodAtMs !== null) lastGood.inc({ name }, lastGoodAtMs);
+  return registry.metrics();
 }

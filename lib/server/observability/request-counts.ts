@@ -1,3 +1,4 @@
+import { Counter, Histogram, Registry } from "prom-client";
 import type { LogEvent } from "../deps.ts";
 import { processValue } from "../process-value.ts";
 
@@ -12,58 +13,40 @@ export interface AnsweredRequest {
   readonly elapsedMs: number;
 }
 
-interface Times {
-  /** Requests up to each bound of `BUCKETS_MS`, each counted once. */
-  readonly counts: number[];
-  total: number;
-  sumMs: number;
-}
-
 /** Requests of the API since the start of the process: how many ended how, and how long they took. */
 export class RequestCounts {
-  private readonly statuses = new Map<string, number>();
-  private readonly times = new Map<string, Times>();
+  readonly registry: Registry = new Registry();
+  private readonly requests = new Counter({
+    name: "holdfast_api_requests_total",
+    help: "API requests by operation and status.",
+    labelNames: ["operation", "status"],
+    registers: [this.registry],
+  });
+  private readonly durations = new Histogram({
+    name: "holdfast_api_request_duration_ms",
+    help: "Duration of API requests in milliseconds.",
+    labelNames: ["operation"],
+    buckets: [...BUCKETS_MS],
+    registers: [this.registry],
+  });
 
   add({ operation, status, elapsedMs }: AnsweredRequest): void {
-    const labels = `operation=${JSON.stringify(operation)},status="${status}"`;
-    this.statuses.set(labels, (this.statuses.get(labels) ?? 0) + 1);
-    const times = this.times.get(operation) ?? { counts: BUCKETS_MS.map(() => 0), total: 0, sumMs: 0 };
-    const bucket = BUCKETS_MS.findIndex((boundMs) => elapsedMs <= boundMs);
-    if (bucket !== -1) times.counts[bucket]! += 1;
-    times.total += 1;
-    times.sumMs += elapsedMs;
-    this.times.set(operation, times);
+    this.requests.inc({ operation, status });
+    this.durations.observe({ operation }, elapsedMs);
   }
 
-  /** By operation and status, for people and programs that read JSON. */
-  summary() {
-    return {
-      requests: Object.fromEntries(this.statuses),
-      meanMs: Object.fromEntries(
-        [...this.times].map(([operation, { total, sumMs }]) => [operation, sumMs / total]),
-      ),
-    };
-  }
-
-  /** Lines of the Prometheus text format. */
-  prometheusLines(): string[] {
-    if (this.times.size === 0) return [];
-    const lines = ["# TYPE holdfast_api_requests_total counter"];
-    for (const [labels, count] of this.statuses)
-      lines.push(`holdfast_api_requests_total{${labels}} ${count}`);
-    lines.push("# TYPE holdfast_api_request_duration_ms histogram");
-    for (const [operation, { counts, total, sumMs }] of this.times) {
-      const name = "holdfast_api_request_duration_ms";
-      const label = `operation=${JSON.stringify(operation)}`;
-      let upTo = 0;
-      for (const [index, boundMs] of BUCKETS_MS.entries()) {
-        upTo += counts[index]!;
-        lines.push(`${name}_bucket{${label},le="${boundMs}"} ${upTo}`);
-      }
-      lines.push(`${name}_bucket{${label},le="+Inf"} ${total}`);
-      lines.push(`${name}_sum{${label}} ${sumMs}`, `${name}_count{${label}} ${total}`);
-    }
-    return lines;
+  /** The `api` field of the JSON metrics. */
+  async summary(): Promise<Record<"requests" | "meanMs", Record<string, number>>> {
+    const requests = (await this.requests.get()).values.map(
+      ({ labels, value }) => [`operation="${labels.operation}",status="${labels.status}"`, value] as const,
+    );
+    const { values } = await this.durations.get();
+    const counts = values.filter(({ metricName }) => metricName?.endsWith("_count"));
+    const sums = values.filter(({ metricName }) => metricName?.endsWith("_sum"));
+    const means = sums.map(
+      ({ labels, value }, index) => [String(labels.operation), value / counts[index]!.value] as const,
+    );
+    return { requests: Object.fromEntries(requests), meanMs: Object.fromEntries(means) };
   }
 }
 
