@@ -1,5 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
+import { createLog } from "./observability/log.ts";
 import { createConvexGateway, type ConvexGateway } from "./backend/convex.ts";
 import type { LogEvent, ServerDeps } from "./deps.ts";
 import { gatherGateCalls } from "./backend/gate-batches.ts";
@@ -54,6 +55,4 @@ function readVariable(env: NodeJS.ProcessEnv, name: string): string {
 }
 
 /** One JSON line on standard error; the supervisor adds the name of the process. */
-export function logLine(event: LogEvent): void {
-  process.stderr.write(`${JSON.stringify(event)}\n`);
-}
+export const logLine: (event: LogEvent) => void = createLog(process.stderr);
