@@ -1,18 +1,29 @@
-import { configDefaults, defineConfig } from "vitest/config";
+import { configDefaults, defineConfig, type TestProjectConfiguration } from "vitest/config";
 import { ENGINE_ONLY } from "./tests/helpers/engine-only.ts";
 
 const isMock = process.env["HOLDFAST_TEST_BACKEND"] === "convex-test";
 
+/** Pure rules. They leave no global state behind, so their files share a worker and its imported modules. */
+const UNIT = "tests/{billing,gate,inbox,lab,ledger,links,retention}/**/*.test.ts";
+/** Tests that need the Next.js build, start the stack or spend their time in child processes. */
+const SYSTEM = "tests/system/**/*.test.ts";
+
+const projects: TestProjectConfiguration[] = [
+  { extends: true, test: { name: "unit", include: [UNIT], isolate: false } },
+  { extends: true, test: { name: "integration", include: ["tests/**/*.test.ts"], exclude: [UNIT, SYSTEM] } },
+  { extends: true, test: { name: "system", include: [SYSTEM] } },
+];
+
 export default defineConfig({
   test: {
-    include: ["tests/**/*.test.ts"],
+    projects,
     exclude: [...configDefaults.exclude, ...(isMock ? ENGINE_ONLY : [])],
     globalSetup: ["tests/helpers/global-setup.ts"],
     testTimeout: 30_000,
     hookTimeout: 60_000,
-    // Many a poll waits for another process, or for the disk.
+    // Many polls wait for another process or for the disk.
     expect: { poll: { timeout: 20_000 } },
-    // Integration tests start real processes; two at a time is what a small machine bears.
+    // Tests start real processes, and a small machine handles two at a time.
     maxWorkers: 2,
   },
 });

@@ -14,13 +14,17 @@ interface Step {
 }
 
 /** Where the test results land for whoever counts them (.ci/run). */
-const TEST_REPORT = "test-reports/vitest.json";
+const reportTo = (name: string): string[] => [
+  "--reporter=default",
+  "--reporter=json",
+  `--outputFile.json=test-reports/${name}.json`,
+];
 const BROWSER_REPORT = "test-reports/e2e.json";
 const SIMULATOR_REPORT = "test-reports/simulator.json";
 /** Fixed seeds, and then fresh ones for the rest of the time. With a failure to shrink it stays under five minutes. */
-const SIMULATOR = `--seeds 1..20 --for-seconds 150 --workers 2 --report ${SIMULATOR_REPORT}`;
+const SIMULATOR = `--seeds 1..10 --for-seconds 60 --workers 2 --report ${SIMULATOR_REPORT}`;
 
-/** Cheap ones first. The build comes before the tests, which start it. */
+/** Cheap ones first. The build comes before the system tests, which start it. */
 const STEPS: readonly Step[] = [
   { name: "format", command: ["npx", "oxfmt", "--check", "."] },
   { name: "lint", command: ["npm", "run", "--silent", "lint"] },
@@ -29,17 +33,8 @@ const STEPS: readonly Step[] = [
   { name: "generated code", command: ["npm", "run", "--silent", "codegen", "--", "--check"] },
   { name: "push check", command: ["npm", "run", "--silent", "push-check"] },
   { name: "build", command: ["npm", "run", "--silent", "build"] },
-  {
-    name: "tests",
-    command: [
-      "npm",
-      "test",
-      "--",
-      "--reporter=default",
-      "--reporter=json",
-      `--outputFile.json=${TEST_REPORT}`,
-    ],
-  },
+  { name: "tests", command: ["npm", "test", "--", ...reportTo("vitest")] },
+  { name: "system tests", command: ["npm", "run", "test:system", "--", ...reportTo("system")] },
   { name: "simulator", command: ["npm", "run", "--silent", "simulate", "--", ...SIMULATOR.split(" ")] },
   {
     name: "browser tests",

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { lastLine, runScript } from "./run-script.ts";
+import { lastLine, runScript } from "../scripts/run-script.ts";
 
 /** The real processes, on the build that the other tests of the stack use. Most of the time is waiting for rest. */
 const TIMEOUT_MS = 8 * 60_000;

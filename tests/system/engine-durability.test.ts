@@ -10,7 +10,7 @@ import { seededRandom } from "../../lib/local-convex/random.ts";
 import { startEngineProcess, type EngineProcess } from "../helpers/engine-process.ts";
 import { localBackend } from "../helpers/local-backend.ts";
 
-const FUNCTIONS = join(import.meta.dirname, "functions");
+const FUNCTIONS = join(import.meta.dirname, "../local-convex/functions");
 const addNote = makeFunctionReference<"mutation">("faults:addNote");
 const notes = makeFunctionReference<"query">("faults:notes");
 const schedule = makeFunctionReference<"mutation">("faults:schedule");

@@ -2,8 +2,8 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { createApiClient } from "../../scripts/support/api-client.mjs";
-import { startFakeGate, type FakeGate } from "./fake-gate.ts";
-import { runScript } from "./run-script.ts";
+import { startFakeGate, type FakeGate } from "../scripts/fake-gate.ts";
+import { runScript } from "../scripts/run-script.ts";
 
 let gate: FakeGate;
 beforeEach(async () => {

@@ -5,8 +5,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { createApiClient, mustCall } from "../../scripts/support/api-client.mjs";
 import { startTempStack, type TempStack } from "../../scripts/support/temp/stack.ts";
-import { recordedReferrers, startClicking } from "./clicking.ts";
-import { runScript } from "./run-script.ts";
+import { recordedReferrers, startClicking } from "../scripts/clicking.ts";
+import { runScript } from "../scripts/run-script.ts";
 
 const TIMEOUT_MS = 5 * 60_000;
 

@@ -6,7 +6,7 @@ import { ROOT } from "../../scripts/support/root.ts";
 import { createApiClient, mustCall } from "../../scripts/support/api-client.mjs";
 import { startTempNext, type TempNext } from "../../scripts/support/temp/next.ts";
 import { startTempStack, type TempStack } from "../../scripts/support/temp/stack.ts";
-import { firstBytes, readAnswers, sendAndCut, sendRaw, type RawAnswer } from "./raw-http.ts";
+import { firstBytes, readAnswers, sendAndCut, sendRaw, type RawAnswer } from "../scripts/raw-http.ts";
 
 /** The same requests, byte for byte, to the front door of `npm start` and to a plain `next start` of the same build. */
 const TIMEOUT_MS = 5 * 60_000;

@@ -11,7 +11,7 @@ import { PUBLIC_ROUTES } from "../../lib/kinde-emulator/server.ts";
 import { addCustomer, authUrl, machineToken, signIn } from "../kinde-emulator/calls.ts";
 import { CONTROL_KEY, EMULATOR_ENV } from "../kinde-emulator/emulator-server.ts";
 import { type EmulatorProcess, startProcess } from "../kinde-emulator/emulator-process.ts";
-import { fuzz, type FuzzSeed } from "./fuzz.ts";
+import { fuzz, type FuzzSeed } from "../attack/fuzz.ts";
 
 /** The emulator as a process of its own, under requests that make no sense: it answers each, and goes on being right. */
 

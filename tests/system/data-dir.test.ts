@@ -14,7 +14,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { Storage as EmulatorStorage } from "../../lib/kinde-emulator/storage.ts";
 import { Storage as EngineStorage } from "../../lib/local-convex/storage.ts";
 import { openDataDir } from "../../scripts/stack/data-dir.ts";
-import { runScript } from "./run-script.ts";
+import { runScript } from "../scripts/run-script.ts";
 
 const START = join(import.meta.dirname, "../../scripts/start.ts");
 

@@ -8,7 +8,7 @@ import { takeLock } from "../../lib/shared/file-lock.ts";
 import { freePort } from "../../scripts/stack/ports.ts";
 import { openDataDir } from "../../scripts/stack/data-dir.ts";
 import { clockFile, prepareClock } from "../../scripts/stack/test-clock.ts";
-import { runScript } from "./run-script.ts";
+import { runScript } from "../scripts/run-script.ts";
 
 let root = "";
 let dataDir = "";

@@ -5,7 +5,7 @@ import { shrink } from "../../lib/simulator/shrink.ts";
 import { ruleOf, simulate } from "../../lib/simulator/run.ts";
 import { makeSteps, type Step } from "../../lib/simulator/steps.ts";
 import type { Functions } from "../../lib/simulator/world.ts";
-import { builtFunctions, firstViolation, run, sabotaged } from "./functions.ts";
+import { builtFunctions, firstViolation, run, sabotaged } from "../simulator/functions.ts";
 
 /* The simulator can fail: each of these faults is put into the product, and found. */
 

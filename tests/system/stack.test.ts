@@ -8,7 +8,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { createApiClient, mustCall } from "../../scripts/support/api-client.mjs";
 import { probePort } from "../../scripts/stack/ports.ts";
 import { freePorts, startTempStack, type TempStack } from "../../scripts/support/temp/stack.ts";
-import { lastLine, runScript } from "./run-script.ts";
+import { lastLine, runScript } from "../scripts/run-script.ts";
 
 /** The real processes on free ports: supervisor, local-convex on a real file, Next.js. The first start may build. */
 const TIMEOUT_MS = 5 * 60_000;

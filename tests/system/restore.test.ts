@@ -15,7 +15,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { takeLock } from "../../lib/shared/file-lock.ts";
 import { openSources } from "../../scripts/backup/sources.ts";
 import { draftIn, dropDraft, exchange, isHalfExchanged } from "../../scripts/backup/replace-data.ts";
-import { runScript } from "./run-script.ts";
+import { runScript } from "../scripts/run-script.ts";
 
 /** Real processes, which a busy machine starts slowly. */
 const TIMEOUT_MS = 2 * 60_000;

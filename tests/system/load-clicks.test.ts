@@ -2,8 +2,8 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { isbot } from "isbot";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { type FakeClicks, OPERATOR, startFakeClicks } from "./fake-clicks.ts";
-import { lastLine, runScript } from "./run-script.ts";
+import { type FakeClicks, OPERATOR, startFakeClicks } from "../scripts/fake-clicks.ts";
+import { lastLine, runScript } from "../scripts/run-script.ts";
 
 let fake: FakeClicks;
 beforeEach(async () => {

@@ -3,9 +3,16 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { afterAll, afterEach, beforeEach, describe, expect, test } from "vitest";
-import { addCustomer, control, machine } from "./calls.ts";
-import { startProcess, type EmulatorProcess } from "./emulator-process.ts";
-import { claimsOf, deliveriesOf, openReceiver, tell, verified, type Receiver } from "./webhook-receiver.ts";
+import { addCustomer, control, machine } from "../kinde-emulator/calls.ts";
+import { startProcess, type EmulatorProcess } from "../kinde-emulator/emulator-process.ts";
+import {
+  claimsOf,
+  deliveriesOf,
+  openReceiver,
+  tell,
+  verified,
+  type Receiver,
+} from "../kinde-emulator/webhook-receiver.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "holdfast-webhooks-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { lastLine, runScript } from "./run-script.ts";
+import { lastLine, runScript } from "../scripts/run-script.ts";
 
 const run = (...args: string[]) => runScript(["--import", "tsx", "scripts/engine-room.ts", ...args]);
 const TIMEOUT_MS = 60_000;

@@ -8,11 +8,11 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import type { ClickBatch } from "../../../lib/server/redirect/click.ts";
-import { decodeRecords, encodeRecord } from "../../../lib/server/redirect/spool-records.ts";
-import { makeClick, makeLink } from "./helpers.ts";
+import type { ClickBatch } from "../../lib/server/redirect/click.ts";
+import { decodeRecords, encodeRecord } from "../../lib/server/redirect/spool-records.ts";
+import { makeClick, makeLink } from "../server/redirect/helpers.ts";
 
-const REPOSITORY = join(import.meta.dirname, "..", "..", "..");
+const REPOSITORY = join(import.meta.dirname, "..", "..");
 const AT_A_TIME = 50;
 
 /** Links and ledger, outside of the processes that are killed. Rows are told apart by the agent, one a request. */
@@ -77,7 +77,13 @@ afterEach(async () => {
 });
 
 async function startProcess(fsync = false) {
-  const args = ["--import", "tsx", join(import.meta.dirname, "redirect-process.ts"), ledger.url, folder];
+  const args = [
+    "--import",
+    "tsx",
+    join(import.meta.dirname, "../server/redirect/redirect-process.ts"),
+    ledger.url,
+    folder,
+  ];
   const child = spawn(process.execPath, fsync ? [...args, "fsync"] : args, {
     cwd: REPOSITORY,
     stdio: ["ignore", "pipe", "ignore"],

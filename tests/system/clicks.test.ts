@@ -7,8 +7,8 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { createApiClient, mustCall } from "../../scripts/support/api-client.mjs";
 import { SERVE_FILE } from "../../scripts/build/serve-bundle.ts";
 import { startTempStack, type TempStack } from "../../scripts/support/temp/stack.ts";
-import { recordedReferrers, startClicking } from "./clicking.ts";
-import { lastLine, runScript } from "./run-script.ts";
+import { recordedReferrers, startClicking } from "../scripts/clicking.ts";
+import { lastLine, runScript } from "../scripts/run-script.ts";
 
 /** Short links on the real processes: from the click to the meter, and through the death of the web process. */
 const TIMEOUT_MS = 5 * 60_000;
