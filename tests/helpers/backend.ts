@@ -1,4 +1,3 @@
-import { convexTestBackend } from "./convex-test-backend.ts";
 import { holdfastBackend } from "./holdfast-backend.ts";
 
 export interface Calls {
@@ -78,7 +77,14 @@ export const START_MS = Date.UTC(2026, 9, 10, 12);
  * A fresh, empty deployment: on our own engine, or on the official mock when HOLDFAST_TEST_BACKEND is "convex-test".
  * The same tests pass on both, but for the files that engine-only.ts names.
  */
-export function createBackend(options: BackendOptions = {}): Promise<Backend> {
-  const open = process.env["HOLDFAST_TEST_BACKEND"] === "convex-test" ? convexTestBackend : holdfastBackend;
-  return open({ ...options, startMs: options.startMs ?? START_MS, env: { ...BACKEND_ENV, ...options.env } });
+export async function createBackend(options: BackendOptions = {}): Promise<Backend> {
+  const open =
+    process.env["HOLDFAST_TEST_BACKEND"] === "convex-test"
+      ? (await import("./convex-test-backend.ts")).convexTestBackend
+      : holdfastBackend;
+  return await open({
+    ...options,
+    startMs: options.startMs ?? START_MS,
+    env: { ...BACKEND_ENV, ...options.env },
+  });
 }
