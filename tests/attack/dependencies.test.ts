@@ -8,6 +8,8 @@ const ROOT = join(import.meta.dirname, "../..");
 const read = (name: string): unknown => JSON.parse(readFileSync(join(ROOT, name), "utf8"));
 
 interface Locked {
+  /** The real name of an aliased package. */
+  readonly name?: string;
   readonly version?: string;
   readonly resolved?: string;
   readonly integrity?: string;
@@ -26,13 +28,16 @@ const lock = read("package-lock.json") as {
   readonly lockfileVersion: number;
   readonly packages: Record<string, Locked>;
 };
-const direct = Object.entries({ ...manifest.dependencies, ...manifest.devDependencies });
+/** An alias such as `npm:ai@7.1.5` installs a second major version. Its version must be exact too. */
+const direct = Object.entries({ ...manifest.dependencies, ...manifest.devDependencies }).map(
+  ([name, version]) => [name, version.replace(/^npm:.+@/, "")] as const,
+);
 const installed = Object.entries(lock.packages).filter(([place]) => place !== "");
 /** A package may lie in the folder of another one. */
 const nameOf = (place: string) => place.slice(place.lastIndexOf("node_modules/") + "node_modules/".length);
 
 const faulty = (fits: (name: string, entry: Locked) => boolean) =>
-  installed.filter(([place, entry]) => !fits(nameOf(place), entry)).map(([place]) => place);
+  installed.filter(([place, entry]) => !fits(entry.name ?? nameOf(place), entry)).map(([place]) => place);
 
 test("the lock file has every dependency of package.json, in the version that is written there", () => {
   expect(lock.lockfileVersion).toBe(3);
