@@ -40,7 +40,7 @@ export const run = internalAction({
   returns: v.null(),
   handler: async (ctx) => {
     const work = async () => {
-      const due: Id<"alerts">[] = await ctx.runQuery(internal.alerts.listDue, {});
+      const due: Id<"alerts">[] = await ctx.runQuery(internal.alerts.listDue, { nowMs: Date.now() });
       await Promise.all(due.map((alertId) => attempt(ctx, alertId)));
       return { due: due.length };
     };
@@ -62,10 +62,9 @@ export const isTurnedDown = internalQuery({
 });
 
 export const listDue = internalQuery({
-  args: {},
+  args: { nowMs: v.number() },
   returns: v.array(v.id("alerts")),
-  handler: async (ctx) => {
-    const nowMs = Date.now();
+  handler: async (ctx, { nowMs }) => {
     const waiting = await waitingAlerts(ctx).take(DUE_MAX);
     const due = waiting.filter(({ nextAttemptAtMs }) => isDue(must(nextAttemptAtMs, "it waits"), nowMs));
     return due.map(({ _id }) => _id);

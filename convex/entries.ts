@@ -5,6 +5,7 @@ import { entryViewValidator, whyFactsValidator } from "./model/ledger/entryViews
 import { accountQuery, operatorQuery, refuse } from "./lib/functions";
 import { findLinkByCode } from "./model/links/counters";
 import { findEntry, explain, readPage } from "./model/ledger/entryPages";
+import { afterArgs } from "./tables/validators";
 
 /** The ledger as its account sees it: the rows of a cycle in time order, and why one of them was billed. */
 
@@ -22,6 +23,7 @@ const listArgs = {
   all: v.optional(v.boolean()),
   cursor: v.union(v.string(), v.null()),
   nowMs: v.optional(v.number()),
+  ...afterArgs,
 };
 
 const pageValidator = v.object({

@@ -45,7 +45,7 @@ export const admit = accountMutation({
 
 export const preview = accountQuery({
   scope: "jobs:read",
-  args: { ...requestArgs, key: v.optional(v.string()), nowMs: v.optional(v.number()) },
+  args: { ...requestArgs, key: v.optional(v.string()), nowMs: v.optional(v.number()), ...afterArgs },
   returns: v.union(
     v.object({
       kind: v.literal("would_admit"),
@@ -58,7 +58,7 @@ export const preview = accountQuery({
     v.object({ kind: v.literal("would_refuse"), refusal: refusalValidator }),
     v.object({ kind: v.literal("refresh_needed") }),
   ),
-  handler: async (ctx, { nowMs, key, ...args }) => {
+  handler: async (ctx, { nowMs, key, afterMs: _afterMs, ...args }) => {
     // A preview consumes no key, so which one it would be makes no difference to the answer.
     const request = parseRequest({ ...args, key: key ?? "preview" });
     if ("code" in request) return { kind: "would_refuse" as const, refusal: request };

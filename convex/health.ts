@@ -2,6 +2,7 @@ import { v } from "convex/values";
 
 import type { QueryCtx } from "./_generated/server";
 import { operatorQuery, serverQuery } from "./lib/functions";
+import { afterArgs } from "./tables/validators";
 
 /** Far above the number of periodic workers there are. */
 const RUNS_MAX = 50;
@@ -21,9 +22,9 @@ const healthValidator = v.object({
 });
 
 /** The state of every periodic worker. `nowMs` is this side's clock, so that ages need no other. */
-export const get = serverQuery({ args: {}, returns: healthValidator, handler: readHealth });
+export const get = serverQuery({ args: afterArgs, returns: healthValidator, handler: readHealth });
 
-export const forOperators = operatorQuery({ args: {}, returns: healthValidator, handler: readHealth });
+export const forOperators = operatorQuery({ args: afterArgs, returns: healthValidator, handler: readHealth });
 
 async function readHealth(ctx: Pick<QueryCtx, "db">) {
   const rows = await ctx.db.query("runs").withIndex("by_name").take(RUNS_MAX);

@@ -46,8 +46,8 @@ export const runnerPlanValidator = v.object({
 });
 
 /**
- * Of a query about the current cycle or month: an end of one that the caller's clock has passed. It changes nothing but
- * the question, since no row changes at that end and an answer may be kept; the answer goes by the server's own clock.
+ * For public queries that read the clock. Convex reuses their results for up to 17 s, and a subscription does not rerun
+ * when a cycle ends. A new `afterMs` forces a fresh run; the result still uses the deployment's clock.
  */
 export const afterArgs = { afterMs: v.optional(v.number()) };
 

@@ -70,6 +70,7 @@ export class Deployment {
       clock,
       host: machine.host,
       concurrency: options.concurrency,
+      modelsQueryCache: true,
       seed: chance.uint32(),
       onReport: (source, text) => options.trace.note(`report ${source}: ${text.split("\n")[0]}`),
       inject: {

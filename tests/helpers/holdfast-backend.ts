@@ -14,6 +14,7 @@ export async function holdfastBackend(options: BackendOptions): Promise<Backend>
     functionsDir: testFunctions ? foldersTogether() : join(import.meta.dirname, "../../convex"),
     env: { ...env },
     concurrency,
+    modelsQueryCache: true,
     host: { ...systemHost, elapsedMs: () => systemHost.elapsedMs() + aheadMs() },
     ...(startMs === undefined ? {} : { startMs }),
     ...(dataFile === undefined ? {} : { dataFile }),

@@ -45,7 +45,11 @@ export async function checkBudgets(
   let repaired = 0;
   let from = which === "open" ? null : "";
   do {
-    const look: Look = await ctx.runQuery(internal.model.gate.budgetCheck.look, { accountId, from });
+    const look: Look = await ctx.runQuery(internal.model.gate.budgetCheck.look, {
+      nowMs: Date.now(),
+      accountId,
+      from,
+    });
     for (const cycle of look.unsure) {
       const isShort = await shorten(ctx, { kind: "budget", accountId, cycle }, watch);
       if (!isShort) return { budgets, repaired, isWhole: false };
@@ -72,16 +76,21 @@ type Look = Infer<typeof lookValidator>;
 
 /** Compares the budgets of an account from a cycle on, as many as one function may read; null for the first open one. */
 export const look = internalQuery({
-  args: { accountId: v.id("accounts"), from: v.union(v.string(), v.null()) },
+  args: { nowMs: v.number(), accountId: v.id("accounts"), from: v.union(v.string(), v.null()) },
   returns: lookValidator,
-  handler: async (ctx, { accountId, from }): Promise<Look> => {
+  handler: async (ctx, { nowMs, accountId, from }): Promise<Look> => {
     const account = await ctx.db.get(accountId);
     if (account === null) return { budgets: 0, unsure: [], next: null };
     const running = await runningJobs(ctx, accountId);
     const unsure: string[] = [];
     let budgets = 0;
     let entries = 0;
-    for (const cycle of await cyclesFrom(ctx, accountId, running, from ?? firstOpen(account, running))) {
+    for (const cycle of await cyclesFrom(
+      ctx,
+      accountId,
+      running,
+      from ?? firstOpen(account, running, nowMs),
+    )) {
       if (budgets === CYCLES_MAX || entries >= ENTRIES_ENOUGH) return { budgets, unsure, next: cycle };
       const stored = await findBudget(ctx, accountId, FEATURE_TOKENS, cycle);
       const counted = await unitsOf(ctx, { kind: "budget", accountId, cycle });
@@ -100,8 +109,12 @@ export const look = internalQuery({
 type Reader = Pick<QueryCtx, "db">;
 
 /** The cycle of now, or the one of a job that was admitted before and still runs. */
-function firstOpen({ cycleAnchorMs }: Doc<"accounts">, running: readonly Doc<"jobs">[]): string {
-  const now = cycleAt(cycleAnchorMs, Date.now()).name;
+function firstOpen(
+  { cycleAnchorMs }: Doc<"accounts">,
+  running: readonly Doc<"jobs">[],
+  nowMs: number,
+): string {
+  const now = cycleAt(cycleAnchorMs, nowMs).name;
   return running.reduce((first, { cycle }) => (cycle < first ? cycle : first), now);
 }
 

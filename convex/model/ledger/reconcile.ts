@@ -64,10 +64,9 @@ export const listAccounts = internalQuery({
 });
 
 export const listMeters = internalQuery({
-  args: { accountId: v.id("accounts") },
+  args: { nowMs: v.number(), accountId: v.id("accounts") },
   returns: v.array(v.id("meters")),
-  handler: async (ctx, { accountId }) => {
-    const nowMs = Date.now();
+  handler: async (ctx, { nowMs, accountId }) => {
     const meters = await metersOfAccount(ctx, accountId);
     // What a clock that ran ahead has counted is in a cycle that the provider has not begun.
     return meters
@@ -78,7 +77,7 @@ export const listMeters = internalQuery({
 
 /** The meter before the provider is read. `version` and `isBusy` tell afterwards whether it was written meanwhile. */
 export const look = internalQuery({
-  args: { meterId: v.id("meters") },
+  args: { nowMs: v.number(), meterId: v.id("meters") },
   returns: v.object({
     target: meterTargetValidator,
     accountName: v.string(),
@@ -88,8 +87,7 @@ export const look = internalQuery({
     /** The customer was deleted, so the provider may have no meter any more. */
     isGone: v.boolean(),
   }),
-  handler: async (ctx, { meterId }) => {
-    const nowMs = Date.now();
+  handler: async (ctx, { nowMs, meterId }) => {
     const { meter, account } = await meterAndAccount(ctx, meterId);
     const state = lapsed(await reportStateOf(ctx, meterId), nowMs);
     const target = await meterTarget(ctx, meter, account);

@@ -230,6 +230,7 @@ class Run {
   /** Where to go on when the time is up before all its meters were looked at; else null. */
   async account({ accountId, at }: AccountPlace): Promise<AccountPlace | null> {
     const meterIds: Id<"meters">[] = await this.ctx.runQuery(internal.model.ledger.reconcile.listMeters, {
+      nowMs: Date.now(),
       accountId,
     });
     const first = at === null ? 0 : meterIds.indexOf(at.meterId);
@@ -260,7 +261,10 @@ class Run {
     this.add("rebuilt", rebuilt);
     if (place.shard !== null) return place;
     for (let looks = 0; looks < LOOKS_MAX; looks += 1) {
-      const look: Look = await this.ctx.runQuery(internal.model.ledger.reconcile.look, { meterId });
+      const look: Look = await this.ctx.runQuery(internal.model.ledger.reconcile.look, {
+        nowMs: Date.now(),
+        meterId,
+      });
       if (look.target.agreementId === null) {
         this.add("unmetered");
         return null;

@@ -89,7 +89,10 @@ export async function sendDue(
   // A meter that cannot be handled keeps its mark; it is left to the next run, and keeps no other from its turn.
   const broken = new Map<Id<"meters">, unknown>();
   while (isTimeLeft()) {
-    const due: Id<"meters">[] = await ctx.runQuery(internal.model.ledger.reports.listDue, { accountId });
+    const due: Id<"meters">[] = await ctx.runQuery(internal.model.ledger.reports.listDue, {
+      nowMs: Date.now(),
+      accountId,
+    });
     const meterIds = due.filter((meterId) => !broken.has(meterId));
     if (meterIds.length === 0) break;
     const queue = meterIds.values();

@@ -44,10 +44,9 @@ type Reader = Pick<QueryCtx, "db">;
 
 /** Meters to look at now: ended leases, then marks, those that have waited longest first. */
 export const listDue = internalQuery({
-  args: { accountId: v.union(v.id("accounts"), v.null()) },
+  args: { nowMs: v.number(), accountId: v.union(v.id("accounts"), v.null()) },
   returns: v.array(v.id("meters")),
-  handler: async (ctx, { accountId }) => {
-    const nowMs = Date.now();
+  handler: async (ctx, { nowMs, accountId }) => {
     return accountId === null
       ? await metersDue(ctx, nowMs, MARKS_PER_ROUND)
       : await dueOfAccount(ctx, accountId, nowMs);

@@ -41,6 +41,7 @@ export const entryRoutes: readonly Route[] = [
       if (format === "json") {
         const { cycle, ...page } = await backend.query(entries.list, {
           ...filter,
+          afterMs: deps.nowMs(),
           cursor,
           limit: limit ?? requests.PAGE_LIMIT_DEFAULT,
         });
@@ -54,7 +55,12 @@ export const entryRoutes: readonly Route[] = [
       // Later pages name the cycle of the first: the current one may end on the way.
       let cycle = filter.cycle;
       const readPage = async (after: string | null) => {
-        const page = await backend.query(entries.exportPage, { ...filter, cycle, cursor: after });
+        const page = await backend.query(entries.exportPage, {
+          ...filter,
+          cycle,
+          cursor: after,
+          afterMs: deps.nowMs(),
+        });
         cycle = page.cycle.name;
         return page;
       };

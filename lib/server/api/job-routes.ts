@@ -62,7 +62,7 @@ export const jobRoutes: readonly Route[] = [
     },
     problems: ["out_of_range", "limit_unknown"],
     async handle({ body, backend, deps }) {
-      const ask = () => backend.query(gate.preview, body);
+      const ask = () => backend.query(gate.preview, { ...body, afterMs: deps.nowMs() });
       const refresh = () => backend.action(limits.refreshForPreview, {});
       const answer = await askWithLimit(ask, ({ kind }) => kind === "refresh_needed", refresh, deps);
       if (answer.kind === "refresh_needed") {
@@ -231,7 +231,7 @@ export const jobRoutes: readonly Route[] = [
     scope: "usage:read",
     answers: { 200: { description: "The state of the cycle", schema: answers.usage } },
     async handle({ backend, deps }) {
-      const ask = () => backend.query(gate.usage, {});
+      const ask = () => backend.query(gate.usage, { afterMs: deps.nowMs() });
       const refresh = () => backend.action(limits.refreshForUsage, {});
       return jsonResponse(await askWithLimit(ask, ({ limit }) => limit === null, refresh, deps));
     },

@@ -15,7 +15,7 @@ type HealthAnswer = Answered<typeof convexApi.health.get>;
 
 /** No restart of the database keeps a click waiting for so long: something keeps it out of the ledger. */
 const CLICK_LATE_MS = 5 * MINUTE_MS;
-/** More than clocks that are kept right differ by, and than the 5 s for which Convex may repeat an answer with its time. */
+/** Well above the difference between synchronized clocks. */
 const CLOCK_OFF_MS = 10 * SECOND_MS;
 
 interface RunPart {
@@ -86,7 +86,7 @@ export async function checkHealth(deps: HealthDeps): Promise<HealthReport> {
   const askedAtMs = deps.nowMs();
   let answer: HealthAnswer;
   try {
-    answer = await deps.convex.query(convexApi.health.get, {});
+    answer = await deps.convex.query(convexApi.health.get, { afterMs: askedAtMs });
   } catch (error) {
     // The message may name hosts; this answer needs no key, so it says no more than which of the two it was.
     const isRefused = error instanceof BackendError && error.refusedCode !== undefined;

@@ -71,7 +71,7 @@ test("one that a clock had put off that was set back since is sent with the next
   await die("a");
   const [alert] = await alerts();
   await backend.patchRow(alert!._id, { nextAttemptAtMs: alert!.nextAttemptAtMs! + 6 * 60 * MINUTE_MS });
-  expect(await backend.query("alerts:listDue", {})).toEqual([alert!._id]);
+  expect(await backend.query("alerts:listDue", { nowMs: backend.nowMs() })).toEqual([alert!._id]);
   await backend.advanceMs(MINUTE_MS);
   expect(await alerts()).toMatchObject([{ status: "sent", attempts: 2 }]);
 });

@@ -31,7 +31,10 @@ describe("a meter that somebody sends to while it is read", () => {
     await ledger.clicks(tenant.accountId, 5);
     const [meter] = await ledger.meters();
     const meterId = meter!._id;
-    const look = await backend.query<{ version: number }>("model/ledger/reconcile:look", { meterId });
+    const look = await backend.query<{ version: number }>("model/ledger/reconcile:look", {
+      nowMs: backend.nowMs(),
+      meterId,
+    });
     const reading = { kind: "read", totalUnits: 0 };
     const judge = (version: number) =>
       backend.mutation("model/ledger/reconcile:judge", {
@@ -42,7 +45,10 @@ describe("a meter that somebody sends to while it is read", () => {
         reading,
       });
     await backend.mutation("model/ledger/reports:claim", { meterId, learnt: null });
-    const claimed = await backend.query<{ version: number }>("model/ledger/reconcile:look", { meterId });
+    const claimed = await backend.query<{ version: number }>("model/ledger/reconcile:look", {
+      nowMs: backend.nowMs(),
+      meterId,
+    });
     expect(claimed).toMatchObject({ version: look.version + 1, isBusy: true });
     expect(await judge(look.version)).toEqual({ kind: "moved" });
     expect(await judge(claimed.version)).toEqual({ kind: "moved" });
