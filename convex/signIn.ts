@@ -11,6 +11,7 @@ import { refreshLimit } from "./model/gate/limitRefresh";
 import { findAccountOfCustomer, findAccountOfUser } from "./lib/lookups";
 import { findSubject, tellTaken } from "./model/inbox/subjects";
 import { providerValidator } from "./tables/validators";
+import { applyEarlyCancellations } from "./model/inbox/earlyCancellations";
 
 /** Sign-in: whoever holds a valid token gets exactly one account, however many tabs ask at once. */
 
@@ -103,7 +104,7 @@ export const link = internalMutation({
     if (isTaken) await tellTaken(ctx, owner, kindeUserId, nowMs);
     const customerId = isTaken ? null : named;
     if (known === null) {
-      return await insertAccount(ctx, {
+      const accountId = await insertAccount(ctx, {
         name: name ?? email ?? "Customer",
         email,
         source: "sign_in",
@@ -114,6 +115,8 @@ export const link = internalMutation({
         limitUnits: undefined,
         nowMs,
       });
+      await applyEarlyCancellations(ctx, accountId, nowMs);
+      return accountId;
     }
     // Of a deleted customer nothing is learnt any more; an event that told the profile is newer than a sign-in.
     const isLearnt = known.deletedAtMs === null && known.profile === null;
@@ -123,6 +126,7 @@ export const link = internalMutation({
       customerId: customerId ?? known.customerId,
       ...(isLearnt ? { email: email ?? known.email, name: name ?? email ?? known.name } : {}),
     });
+    await applyEarlyCancellations(ctx, known._id, nowMs);
     return known._id;
   },
 });

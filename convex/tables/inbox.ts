@@ -28,12 +28,15 @@ export const inboxTables = {
     occurredAtNs: v.union(v.int64(), v.null()),
     /** Whose it is, once it was read. */
     accountId: v.union(v.id("accounts"), v.null()),
+    /** Set on a cancellation that is kept until this customer has an account. */
+    awaitedCustomerId: v.optional(v.string()),
     receivedAtMs: v.number(),
     lastSeenAtMs: v.number(),
     ...progressFields,
   })
     .index("by_event_key", ["eventKey"])
     .index("by_webhook", ["webhookId"])
+    .index("by_awaited_customer", ["awaitedCustomerId"])
     .index("by_due", ["nextAttemptAtMs"])
     .index("by_account", ["accountId"])
     .index("by_status", ["status"]),

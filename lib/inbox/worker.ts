@@ -114,7 +114,11 @@ export function finish(
   outcome: Outcome,
   nowMs: number,
 ): EventProgress | null {
-  if (!holdsLease(event, fence, nowMs)) return null;
+  return holdsLease(event, fence, nowMs) ? withOutcome(event, outcome, nowMs) : null;
+}
+
+/** The event once the effects of this outcome are written. */
+export function withOutcome(event: EventProgress, outcome: Outcome, nowMs: number): EventProgress {
   if (outcome.kind === "permanent") return died(event, outcome.message);
   const done = { ...event, nextAttemptAtMs: null, error: null };
   if (event.appliedAtMs !== null) return { ...done, status: "applied" };

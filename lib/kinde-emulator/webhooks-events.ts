@@ -66,6 +66,15 @@ function dataOf(
 ): Record<string, unknown> {
   if (type === "user.created" || type === "user.updated") return { user: profile(subject) };
   if (!type.startsWith("customer.") || !("customerId" in change)) return { user: { id: subject.userId } };
+  if (type === "customer.agreement_cancelled") {
+    // The only billing payload that Kinde documents. It names neither the user nor the type of customer.
+    return {
+      agreement_id: change.agreementId,
+      customer_id: subject.customerId,
+      provider: "stripe",
+      provider_customer_id: `cus_${subject.customerId.slice(-14)}`,
+    };
+  }
   const plan = change.planKey === null ? null : findPlan(catalogue, change.planKey);
   return {
     user_id: subject.userId,

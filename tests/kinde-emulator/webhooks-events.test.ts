@@ -124,9 +124,11 @@ describe("a change is told", () => {
     expect(changed.data.agreement_id).toBe(created.data.agreement_id);
     expect(changed.data.plan).toEqual({ key: "customer_pro_plan", name: "Pro" });
     expect(paid.data).toMatchObject({ amount: 2900, currency: "USD" });
-    expect(cancelled.data).toMatchObject({
+    expect(cancelled.data).toEqual({
       agreement_id: customer.agreementId,
-      plan: { key: "customer_free_plan" },
+      customer_id: customer.customerId,
+      provider: "stripe",
+      provider_customer_id: expect.any(String),
     });
     const afterNs = parseEventNs(cancelled.event_timestamp)! - parseEventNs(created.event_timestamp)!;
     expect(Number(afterNs) / 1e6).toBeGreaterThanOrEqual(5);
@@ -203,7 +205,8 @@ describe("events told by hand", () => {
     const read = readEvent(claims);
     expect(read.kind).not.toBe("permanent");
     const subject = type.startsWith("customer.") ? customer : { userId: customer.userId, customerId: null };
-    const known = { kind: "read", subject: { userId: subject.userId, customerId: subject.customerId } };
+    const userId = type === "customer.agreement_cancelled" ? null : subject.userId;
+    const known = { kind: "read", subject: { userId, customerId: subject.customerId } };
     const isIgnored = type === "customer.meter_usage_updated" || type === "user.authenticated";
     expect(read).toMatchObject(isIgnored ? { kind: "ignored" } : known);
   });
@@ -214,16 +217,15 @@ describe("events told by hand", () => {
     await tell(url, customer.userId, "agreement_cancelled", {
       agreementId: customer.agreementId,
       happenedAtMs: Date.parse("2026-10-05T08:57:00Z"),
-      data: { plan: null, org_code: "org_1" },
+      data: { provider: null, org_code: "org_1" },
     });
     const [claims] = await heard();
     expect(claims.event_timestamp).toMatch(/^2026-10-05T19:57:00\./);
     expect(claims.data).toEqual({
-      user_id: customer.userId,
       customer_id: customer.customerId,
-      customer_type: "user",
       agreement_id: customer.agreementId,
       org_code: "org_1",
+      provider_customer_id: expect.any(String),
     });
   });
 

@@ -14,6 +14,7 @@ import { stateFor } from "./customerState";
 import { writeEffects } from "./effects";
 import { loadPayload, progressOf, reportDead } from "./storedEvents";
 import { findSubject } from "./subjects";
+import { applyEarlyCancellations, ownerlessCancellation } from "./earlyCancellations";
 
 /** A run ends before the next one of the cron begins to matter. */
 const RUN_MS = 50 * SECOND_MS;
@@ -99,11 +100,12 @@ export async function finishEvent(
   fence: number,
   nowMs: number,
 ): Promise<void> {
-  const { account, decision } = await decide(ctx, row, nowMs);
+  const { account, decision, awaitedCustomerId } = await decide(ctx, row, nowMs);
   const after = await writeEffects(ctx, account, decision.effects, nowMs);
   const progress = must(finish(progressOf(row), fence, decision.outcome, nowMs), "the lease is held");
   const accountId = after?._id ?? row.accountId;
-  await ctx.db.patch(row._id, { ...progress, accountId });
+  await ctx.db.patch(row._id, { ...progress, accountId, awaitedCustomerId });
+  if (after !== null) await applyEarlyCancellations(ctx, after._id, nowMs);
   if (progress.status === "dead") await reportDead(ctx, { ...row, accountId }, progress.error, nowMs);
 }
 
@@ -112,7 +114,7 @@ export async function decide(
   ctx: MutationCtx,
   row: Doc<"inboxEvents">,
   nowMs: number,
-): Promise<{ account: Doc<"accounts"> | null; decision: Decision }> {
+): Promise<{ account: Doc<"accounts"> | null; decision: Decision; awaitedCustomerId?: string }> {
   const event = readEvent(parseJson(await loadPayload(ctx, row._id)));
   const found =
     event.kind === "read"
@@ -122,6 +124,11 @@ export async function decide(
     return { account: null, decision: { effects: [], outcome: { kind: "ignored", reason: found.reason } } };
   }
   const { account } = found;
+  const awaitedCustomerId = account === null ? ownerlessCancellation(event) : null;
+  if (awaitedCustomerId !== null) {
+    const outcome = { kind: "ignored", reason: "its customer has no account yet" } as const;
+    return { account, decision: { effects: [], outcome }, awaitedCustomerId };
+  }
   return { account, decision: decideEvent(event, await stateFor(ctx, event, account), allowances()) };
 }
 
