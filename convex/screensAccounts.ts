@@ -38,6 +38,7 @@ const summaryFields = {
   createdAtMs: v.number(),
   overdueSinceMs: v.union(v.number(), v.null()),
   deletedAtMs: v.union(v.number(), v.null()),
+  mergedIntoAccountId: v.union(v.string(), v.null()),
   usedUnits: v.number(),
   heldUnits: v.number(),
   /** Null while no limit was read; `limitUnits` null in it stands for unlimited. */
@@ -88,9 +89,9 @@ export const get = operatorQuery({
       freeUnits: v.union(v.number(), v.null()),
       kindeUserId: v.union(v.string(), v.null()),
       customerId: v.union(v.string(), v.null()),
-      mergedIntoAccountId: v.union(v.string(), v.null()),
       jobsPerMinute: v.number(),
       cycle: v.object({ name: v.string(), startMs: v.number(), endMs: v.number() }),
+      cycleAnchorMs: v.number(),
       cycleAnchorSource: anchorSourceValidator,
       cycleAnchorFrozenAtMs: v.union(v.number(), v.null()),
       /** Why the limit could not be read last; null when it could. */
@@ -118,8 +119,7 @@ export const get = operatorQuery({
       .withIndex("by_account", (q) => q.eq("accountId", account._id))
       .order("desc")
       .take(AGREEMENTS_SHOWN);
-    const { kindeUserId, customerId, mergedIntoAccountId, cycleAnchorSource, cycleAnchorFrozenAtMs } =
-      account;
+    const { kindeUserId, customerId, cycleAnchorSource, cycleAnchorFrozenAtMs } = account;
     const { name, startMs, endMs } = cycleAt(account.cycleAnchorMs, nowMs);
     const { refreshFailure: reason = null, refreshFailedAtMs: atMs = null } = cached ?? {};
     return {
@@ -127,9 +127,9 @@ export const get = operatorQuery({
       freeUnits: limit === null ? null : freeUnitsOf(limit.limitUnits, { usedUnits, heldUnits }),
       kindeUserId,
       customerId,
-      mergedIntoAccountId,
       jobsPerMinute: (await findBilling(ctx, account._id))?.limitPerMinute ?? JOBS_PER_MINUTE_DEFAULT,
       cycle: { name, startMs, endMs },
+      cycleAnchorMs: account.cycleAnchorMs,
       cycleAnchorSource,
       cycleAnchorFrozenAtMs,
       limitFailure: reason === null || atMs === null ? null : { reason, atMs },

@@ -10,6 +10,7 @@ import { type MeterStanding, meterStandingValidator, metersOf } from "./model/le
 import { hasPart } from "./lib/lookups";
 import { findRun } from "./lib/runs";
 import schema from "./schema";
+import { accountName } from "./model/operations/displayNames";
 
 /** Reconciliation as its screen shows it: accounts with their meters, and the runs. */
 
@@ -43,9 +44,10 @@ export const accounts = operatorQuery({
     const named = await accountsNamed(ctx, text);
     if (named.length > 0) {
       const shown = [];
-      for (const { _id: id, name, email } of named) {
+      for (const row of named) {
+        const { _id: id, email } = row;
         const meters = await wantedMeters(id);
-        if (meters.length > 0) shown.push({ id, name, email, meters });
+        if (meters.length > 0) shown.push({ id, name: accountName(row), email, meters });
       }
       return { accounts: shown, cursor: null };
     }
@@ -62,11 +64,11 @@ export const accounts = operatorQuery({
       });
     const page = await livePage(rows, { cursor, numItems: PAGE, maximumRowsRead: ACCOUNTS_READ_MAX });
     return {
-      accounts: page.rows.map(({ _id: id, name, email }) => ({
-        id,
-        name,
-        email,
-        meters: found.get(id) ?? [],
+      accounts: page.rows.map((row) => ({
+        id: row._id,
+        name: accountName(row),
+        email: row.email,
+        meters: found.get(row._id) ?? [],
       })),
       cursor: page.cursor,
     };
@@ -91,8 +93,13 @@ export const account = operatorQuery({
     const id = ctx.db.normalizeId("accounts", accountId);
     const row = id === null ? null : await ctx.db.get(id);
     if (row === null) return null;
-    const { name, email } = row;
-    return { id: row._id, name, email, meters: await metersOf(ctx, row._id, Date.now()) };
+
+    return {
+      id: row._id,
+      name: accountName(row),
+      email: row.email,
+      meters: await metersOf(ctx, row._id, Date.now()),
+    };
   },
 });
 

@@ -85,7 +85,7 @@ export function UsageScreen() {
             <dl className="grid gap-x-8 gap-y-2 border-t border-line pt-4 text-sm sm:grid-cols-2">
               <Fact name="Next reset">
                 <Instant ms={usage.cycle.endMs} /> (<ZoneName />
-                ), in <Countdown untilMs={usage.cycle.endMs} over="a moment" />
+                ), in <Countdown untilMs={usage.cycle.endMs} over="a moment" />. Months are counted in UTC.
               </Fact>
               <Fact name="Limit read">
                 {usage.limit === null ? (

@@ -5,6 +5,7 @@ import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { recordAct } from "../operations/auditLog";
 import { findBilling } from "../../lib/lookups";
 import { buryAccount, dropSighting, ERASED } from "./softDelete";
+import { MERGED_NAME } from "../operations/displayNames";
 
 /** Two rows that turn out to be one customer. */
 
@@ -91,6 +92,7 @@ export async function mergeAccounts(
   }
   await ctx.db.patch(merged._id, {
     ...ERASED,
+    name: MERGED_NAME,
     kindeUserId: null,
     customerId: null,
     overdueSinceMs: null,

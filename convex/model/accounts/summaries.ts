@@ -3,6 +3,7 @@ import { cycleAt } from "../../../lib/billing/cycle";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { findBudget } from "../../lib/lookups";
+import { accountName } from "../operations/displayNames";
 
 type Reader = Pick<QueryCtx, "db">;
 
@@ -24,22 +25,14 @@ export async function summaryOf(
   limit: Doc<"limits"> | null,
   nowMs: number,
 ) {
-  const {
-    _id: id,
-    name,
-    email,
-    source,
-    provider,
-    planKey,
-    createdAtMs,
-    overdueSinceMs,
-    deletedAtMs,
-  } = account;
+  const { _id: id, email, source, provider, planKey, createdAtMs, overdueSinceMs, deletedAtMs } = account;
   const cycle = cycleAt(account.cycleAnchorMs, nowMs);
   const budget = await findBudget(ctx, id, FEATURE_TOKENS, cycle.name);
-  const who = { id, name, email, source, provider, planKey, createdAtMs, overdueSinceMs, deletedAtMs };
+  const who = { id, email, source, provider, planKey, createdAtMs, overdueSinceMs, deletedAtMs };
   return {
     ...who,
+    name: accountName(account),
+    mergedIntoAccountId: account.mergedIntoAccountId,
     usedUnits: budget?.usedUnits ?? 0,
     heldUnits: budget?.heldUnits ?? 0,
     limit:

@@ -1,6 +1,6 @@
 import { v } from "convex/values";
 
-import type { Id } from "../../_generated/dataModel";
+import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { findAccountOfUser } from "../../lib/lookups";
 
@@ -23,7 +23,7 @@ export function ownerReader(
     const before = known.get(accountId);
     if (before !== undefined) return before;
     const account = await ctx.db.get(accountId);
-    const owner = account === null ? null : { id: accountId, name: account.name };
+    const owner = account === null ? null : { id: accountId, name: accountName(account) };
     known.set(accountId, owner);
     return owner;
   };
@@ -44,4 +44,11 @@ export function actorReader(ctx: Pick<QueryCtx, "db">): (actor: string | null) =
     known.set(actor, owner);
     return owner;
   };
+}
+
+export const MERGED_NAME = "Merged account";
+
+/** Rows merged by earlier releases store the placeholder name of a deleted account. */
+export function accountName({ name, mergedIntoAccountId }: Doc<"accounts">): string {
+  return mergedIntoAccountId === null ? name : MERGED_NAME;
 }

@@ -152,7 +152,10 @@ export const accountBody = z.strictObject({
     .regex(ISO_INSTANT, "Must be an ISO date, or a date-time with a zone")
     .refine(isCalendarDay, "Must name a day that exists")
     .optional()
-    .describe("The instant at which cycles start, such as 2026-01-31T23:30+11:00"),
+    .describe(
+      "The instant at which cycles start, such as 2026-03-01T00:00Z. Months are counted in UTC: " +
+        "2026-03-01T00:00+09:00 is February 28 at 15:00 UTC, so cycles reset on the 28th at 15:00 UTC, the 29th in Tokyo",
+    ),
 });
 export const rateBody = z.strictObject({ jobsPerMinute: z.number().int().min(0).max(JOBS_PER_MINUTE_MAX) });
 export const apiKeyBody = z.strictObject({

@@ -146,7 +146,7 @@ describe("a reminder of the account that goes", () => {
 describe("who the customer is", () => {
   type Fields = Record<string, unknown>;
   const ADA = { name: "Ada", email: "ada@example.com" };
-  const ERASED = { name: "Deleted customer", email: null, profile: null };
+  const ERASED = { name: "Merged account", email: null, profile: null };
   const told = (name: string, atNs: bigint) => {
     const email = `${name.toLowerCase()}@example.com`;
     return { name, email, profile: { name, email, atNs, eventId: name } };
@@ -195,7 +195,7 @@ test.each(["goes", "stays"])("a deletion of the account that %s is one of both",
   await tell("plan_changed", { user_id: customer.userId });
   const both = (await accounts()).filter(({ _id }) => _id === byCustomer || _id === byUser);
   const buried = { deletedAtMs, email: null, name: "Deleted customer" };
-  expect(both).toMatchObject([buried, buried]);
+  expect(both).toMatchObject([buried, { ...buried, name: "Merged account" }]);
   expect(await kinde.backend.readAll("reminders")).toMatchObject([{ status: "cancelled", text: "" }]);
   const links = await kinde.backend.readAll<StoredRow & { title: string }>("links");
   expect(links).toContainEqual(expect.objectContaining({ title: "", inactiveSinceMs: deletedAtMs }));

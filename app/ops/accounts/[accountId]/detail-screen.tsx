@@ -13,12 +13,13 @@ import { Notice } from "../../../components/notice.tsx";
 import { Figure, Figures, Panel, ScreenHead } from "../../../components/panel.tsx";
 import { MeterBar, MeterMark } from "../../../components/meter-bar.tsx";
 import { Empty, Loading } from "../../../components/states.tsx";
-import { Ago, Instant } from "../../../components/time.tsx";
+import { Ago, Instant, ZoneName } from "../../../components/time.tsx";
 import { useUntilEnd } from "../../../components/use-until-end.ts";
 import { AccountState } from "../accounts-screen.tsx";
 import { ActsPanel } from "./acts-panel.tsx";
 import { ToldPanels } from "./told-panels.tsx";
 import { isAtProvider } from "../../../../lib/billing/provider.ts";
+import { nextCycle } from "../../../../lib/billing/cycle.ts";
 
 export type AccountView = NonNullable<FunctionReturnType<typeof api.screensAccounts.get>>;
 
@@ -138,6 +139,7 @@ const ANCHORS: Record<AccountView["cycleAnchorSource"], string> = {
 
 function FactsPanel({ account }: { account: AccountView }) {
   const { provider, planKey, jobsPerMinute, cycle, cycleAnchorSource, cycleAnchorFrozenAtMs } = account;
+  const next = nextCycle(account.cycleAnchorMs, cycle);
   return (
     <Panel id="facts" title="What is known">
       <dl className="grid gap-x-6 gap-y-0.5 text-sm sm:gap-y-2 sm:grid-cols-[11rem_minmax(0,1fr)]">
@@ -151,6 +153,16 @@ function FactsPanel({ account }: { account: AccountView }) {
           <Instant ms={cycle.startMs} /> to <Instant ms={cycle.endMs} />; counted from{" "}
           {ANCHORS[cycleAnchorSource]}
           {cycleAnchorFrozenAtMs === null ? ", until the first use fixes it" : ", fixed by the first use"}
+        </Fact>
+        <Fact name="Next resets">
+          {[cycle, next, nextCycle(account.cycleAnchorMs, next)].map(({ endMs }) => (
+            <span key={endMs} className="block">
+              <Instant ms={endMs} />
+            </span>
+          ))}
+          <span className="block text-muted">
+            Shown in <ZoneName />. Months are counted in UTC, so the local day can vary.
+          </span>
         </Fact>
         <Fact name="Agreements">
           {account.agreements.length === 0
