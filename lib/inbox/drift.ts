@@ -3,6 +3,7 @@ import type { AllowanceCatalogue } from "./allowance.ts";
 import { consequencesOf, type CustomerState, type Effect, reviewOfPlan } from "./consequences.ts";
 import { msOfNs, nsOfMs } from "./event-time.ts";
 import { comparePlanFacts, compareText, type PlanFact, withFact } from "./facts.ts";
+import { planOfNow, planTimeline } from "./plan.ts";
 
 /*
  * What the provider says now beside what events have told. A reading may be older than it looks, so one is not enough
@@ -200,9 +201,25 @@ function missedEvent(
   const isOtherPlan = (planKey ?? freePlanKey) !== (state.account?.planKey ?? freePlanKey);
   const { planFacts } = state;
   if (mayBeOrganization(state)) return false;
+  if (endedIds.length === 0 && isFreePlanRenamed(planFacts, reading, freePlanKey)) return false;
   if (isToldUnnamed(planFacts, isOtherPlan, endedIds, reading.subscribedAtMs)) return false;
   if (endedIds.length > 0 || (state.account?.planSetBy ?? null) !== null) return true;
   return firstSentAtMs > knownSinceMs + FIRST_LOOK_MS;
+}
+
+/**
+ * The provider reports the free plan, and only its key differs from the stored one: the facts also result in the free
+ * plan, or the plan's agreement is still in force. A real plan change would have replaced that agreement.
+ */
+function isFreePlanRenamed(facts: readonly PlanFact[], reading: DriftReading, freePlanKey: string): boolean {
+  if ((reading.planKey ?? freePlanKey) !== freePlanKey) return false;
+  const { planKey, agreementId } = planOfNow(
+    planTimeline(facts.toSorted(comparePlanFacts), freePlanKey),
+    freePlanKey,
+  );
+  return (
+    planKey === freePlanKey || (reading.inForceIds.length === 1 && reading.inForceIds[0] === agreementId)
+  );
 }
 
 /**

@@ -26,6 +26,7 @@ interface Change {
   readonly reading?: Partial<DriftReading>;
   readonly sighting?: Partial<Sighting> | null;
   readonly factStoredAtMs?: number | null;
+  readonly freePlanKey?: string;
   readonly knownSinceMs?: number;
 }
 
@@ -334,4 +335,13 @@ describe("one reading of two lists", () => {
   ])("%s says nothing", (_name, plans, agreements) => {
     expect(read(plans, agreements)).toMatchObject({ kind: "unclear" });
   });
+});
+
+test.each([
+  ["no plan events", free],
+  ["an agreement under the old key", applyAll([signedUp, created(AT, "agreement_1", FREE)])],
+])("renaming the free plan is not a missed webhook for a customer with %s", (_name, state) => {
+  const reading = { planKey: "hobby", inForceIds: ["agreement_1"] };
+  const decision = decide(state, { freePlanKey: "hobby", reading, sighting: { planKey: "hobby" } });
+  expect(decision).toMatchObject({ kind: "repair", missedEvent: false });
 });
