@@ -73,6 +73,7 @@ export const inboxTables = {
     storedAtMs: v.number(),
   })
     .index("by_account", ["accountId", "storedAtMs"])
+    .index("by_account_at", ["accountId", "atNs"])
     .index("by_account_event", ["accountId", "eventId"]),
 
   /** What an event said about a payment, or an operator about a debt. Written by customers.ts and overdue.ts. */

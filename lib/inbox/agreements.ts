@@ -46,12 +46,37 @@ export function agreementChanges(
 ): readonly KnownAgreement[] {
   const spans = agreementsOf(sortedFacts);
   const told = new Set(sortedFacts.map(({ eventId }) => eventId));
+  const rows = new Map(stored.map((row) => [row.agreementId, row]));
   return spans
     .map((span) => (told.has(learntId(span.agreementId)) ? closeGap(span, spans, stored) : span))
     .filter((span) => {
-      const row = stored.find(({ agreementId }) => agreementId === span.agreementId);
+      const row = rows.get(span.agreementId);
       return row?.planKey !== span.planKey || row.fromMs !== span.fromMs || row.untilMs !== span.untilMs;
     });
+}
+
+/** `agreementChanges` when facts up to `horizonMs` may be missing: stored starts and ends up to then are final. */
+export function agreementChangesAfter(
+  horizonMs: number,
+  facts: readonly PlanFact[],
+  stored: readonly KnownAgreement[],
+): readonly KnownAgreement[] {
+  const ended = new Set(
+    stored.filter(({ untilMs }) => untilMs !== null && untilMs <= horizonMs).map((row) => row.agreementId),
+  );
+  const open = stored.filter(({ agreementId }) => !ended.has(agreementId));
+  const begun = new Map(
+    open.filter(({ fromMs }) => fromMs <= horizonMs).map((row) => [row.agreementId, row]),
+  );
+  return agreementChanges(allFacts(facts, open), open).flatMap((span) => {
+    if (ended.has(span.agreementId)) return [];
+    const row = begun.get(span.agreementId);
+    if (row === undefined) return span;
+    const planKey = span.planKey ?? row.planKey;
+    return planKey === row.planKey && span.untilMs === row.untilMs
+      ? []
+      : { ...span, planKey, fromMs: row.fromMs };
+  });
 }
 
 /**

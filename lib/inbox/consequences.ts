@@ -1,7 +1,14 @@
-import { agreementChanges, allFacts, firstAgreementMs, type KnownAgreement } from "./agreements.ts";
+import {
+  agreementChanges,
+  agreementChangesAfter,
+  allFacts,
+  firstAgreementMs,
+  type KnownAgreement,
+} from "./agreements.ts";
 import {
   allowanceOf,
   missingGrants,
+  periodAt,
   periodOfNs,
   type AllowanceCatalogue,
   type CreditRow,
@@ -44,6 +51,8 @@ export interface CustomerState {
   readonly agreements: readonly KnownAgreement[];
   /** The credit rows with the reason `grant`, of all periods, as they were written one after the other. */
   readonly grants: readonly CreditRow[];
+  /** Set for a very long history: plan facts up to this time may be missing, and their stored results are final. */
+  readonly horizonMs?: number | undefined;
 }
 
 export const UNKNOWN_CUSTOMER: CustomerState = {
@@ -95,13 +104,16 @@ export function consequencesOf(
   catalogue: AllowanceCatalogue,
   neededPeriods: readonly string[] = [],
 ): Consequences {
-  const { account, planFacts, agreements } = state;
+  const { account, planFacts, agreements, horizonMs } = state;
   // The plan follows what was told to be a fact. A listing that the ledger read once may lag behind an event.
   const timeline = planTimeline(planFacts.toSorted(comparePlanFacts), catalogue.freePlanKey);
   const plan = planOfNow(timeline, catalogue.freePlanKey);
   const effects: Effect[] = [];
-  const told = allFacts(planFacts, agreements);
-  for (const agreement of agreementChanges(told, agreements)) effects.push({ kind: "agreement", agreement });
+  const changes =
+    horizonMs === undefined
+      ? agreementChanges(allFacts(planFacts, agreements), agreements)
+      : agreementChangesAfter(horizonMs, planFacts, agreements);
+  for (const agreement of changes) effects.push({ kind: "agreement", agreement });
   const planSetBy = plan.setBy?.eventId ?? null;
   const storedKey = account?.planKey ?? catalogue.freePlanKey;
   // Who set it is part of the state: another fact may come to set the same plan.
@@ -110,6 +122,8 @@ export function consequencesOf(
   }
   const periods = [...neededPeriods, ...periodsOf(state)];
   for (const row of missingGrants(periods, state, timeline, catalogue)) {
+    // A missing fact may be what earned the credits.
+    if (horizonMs !== undefined && row.units < 0 && row.period <= periodAt(horizonMs)) continue;
     effects.push({ kind: "credit", row });
   }
   const anchorMs = anchorChange(account?.anchor ?? null, firstAgreementMs(planFacts));

@@ -53,6 +53,11 @@ export function decideEvent(event: ReadEvent, state: CustomerState, catalogue: A
 }
 
 function decidePlanFact(fact: PlanFact, state: CustomerState, catalogue: AllowanceCatalogue): Decision {
+  if (state.horizonMs !== undefined && msOfNs(fact.atNs) <= state.horizonMs) {
+    const message =
+      "event_timestamp is older than the part of this account's plan history that can still change";
+    return { effects: [], outcome: { kind: "permanent", path: "event_timestamp", message } };
+  }
   const planFacts = withFact(state.planFacts, fact);
   const isNew = planFacts !== state.planFacts;
   const after = consequencesOf({ ...state, planFacts }, catalogue);

@@ -7,7 +7,7 @@ import {
   SERVER_SECRET,
   type StoredRow,
 } from "../helpers/backend.ts";
-import { deliver, settle } from "../helpers/inbox.ts";
+import { deliver, settle, creditsByPeriod, customerEvent, PRO, STARTER } from "../helpers/inbox.ts";
 import { ledgerOf } from "../helpers/ledger.ts";
 
 /* What a customer can make without end keeps nobody from acting on the account. */
@@ -107,4 +107,42 @@ test("a customer with more agreements than are looked at is metered under the ne
   const ledger = ledgerOf(backend);
   await ledger.clicks(accountId, 1);
   expect(await ledger.meters()).toMatchObject([{ agreementId: "agreement_new" }]);
+});
+
+test("an account with more than 4,000 plan facts keeps its history and applies new events", async () => {
+  const nowMs = backend.nowMs();
+  const send = async (type: string, agoMs: number, data: Record<string, unknown>): Promise<void> => {
+    await deliver(
+      backend,
+      customerEvent(type, `event_${agoMs}`, new Date(nowMs - agoMs).toISOString(), data),
+    );
+    await settle(backend);
+  };
+  await send("plan_changed", 900, { agreement_id: "first", plan: { key: PRO } });
+  await send("agreement_cancelled", 800, { agreement_id: "first" });
+  await send("plan_changed", 700, { agreement_id: "second", plan: { key: STARTER } });
+  const credits = await creditsByPeriod(backend, accountId);
+  const fact = {
+    accountId,
+    eventId: "filler",
+    kind: "agreement_cancelled",
+    planKey: null,
+    agreementId: "first",
+  };
+  await insert("planChanges", { ...fact, atNs: BigInt(nowMs - 600) * 1_000_000n, storedAtMs: nowMs }, 4_100);
+
+  await send("payment_succeeded", 500, {});
+  expect(await backend.readAll("accounts")).toMatchObject([{ planKey: STARTER }]);
+  expect(await creditsByPeriod(backend, accountId)).toEqual(credits);
+
+  await send("plan_changed", 400, { agreement_id: "third", plan: { key: PRO } });
+  await send("agreement_cancelled", 300, { agreement_id: "second" });
+  await send("plan_changed", 950, { agreement_id: "too_old", plan: { key: STARTER } });
+  expect(await backend.readAll("accounts")).toMatchObject([{ planKey: PRO }]);
+  expect(await backend.readAll("agreements")).toMatchObject([
+    { planKey: PRO, fromMs: nowMs - 900, untilMs: nowMs - 800 },
+    { planKey: STARTER, fromMs: nowMs - 700, untilMs: nowMs - 300 },
+    { planKey: PRO, fromMs: nowMs - 400, untilMs: null },
+  ]);
+  expect(await backend.readAll("reviews")).toMatchObject([{ kind: "dead_event" }]);
 });

@@ -13,14 +13,9 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { writeEffects } from "./effects";
 import { decidingPayments } from "./payments";
+import { FACTS_MAX, planHistory } from "./planHistory";
 
 /** What is known of a customer, as lib/inbox decides over it. */
-
-/**
- * Plan facts, agreements and grants of one account: a few a month, for decades. Each may decide, and a second is what a
- * transaction has to decide over them.
- */
-const FACTS_MAX = 4_000;
 
 type Reader = Pick<QueryCtx, "db">;
 
@@ -48,19 +43,15 @@ export async function customerState(
 ): Promise<CustomerState> {
   if (account === null) return UNKNOWN_CUSTOMER;
   const accountId = account._id;
-  const planRows = await ctx.db
-    .query("planChanges")
-    .withIndex("by_account", (q) => q.eq("accountId", accountId))
-    .take(FACTS_MAX + 1);
+  const { rows: planRows, horizonMs } = await planHistory(ctx, account);
   const paymentFacts = await decidingPayments(ctx, accountId, incoming);
   const agreementRows = await ctx.db
     .query("agreements")
     .withIndex("by_account", (q) => q.eq("accountId", accountId))
+    .order("desc")
     .take(FACTS_MAX + 1);
   const grants = await grantsOf(ctx, accountId);
-  for (const rows of [planRows, agreementRows, grants]) {
-    if (rows.length > FACTS_MAX) throw new Error(`account ${accountId} has more than ${FACTS_MAX} facts`);
-  }
+  if (grants.length > FACTS_MAX) throw new Error(`account ${accountId} has more than ${FACTS_MAX} grants`);
   return {
     account: viewAccount(account),
     planFacts: planRows.map(({ eventId, kind, atNs, planKey, agreementId }) => {
@@ -71,6 +62,7 @@ export async function customerState(
       return { agreementId, planKey, fromMs, untilMs, ...(isStartRead === undefined ? {} : { isStartRead }) };
     }),
     grants,
+    horizonMs,
   };
 }
 

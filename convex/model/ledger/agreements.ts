@@ -12,6 +12,7 @@ import { ADAPTERS } from "../providers/providers";
 import { metersOfAccount } from "./meterState";
 import { nextCursor } from "../../lib/lookups";
 import { providerValidator } from "../../tables/validators";
+import { planHistory } from "../inbox/planHistory";
 
 /** Families in one batch. Each may have corrections to read and two rows to write. */
 const MOVE_BATCH = 200;
@@ -50,14 +51,8 @@ export const providerOfValidator = v.object({
 });
 type ProviderOf = Infer<typeof providerOfValidator>;
 
-export async function toldByEvents(
-  ctx: MutationCtx,
-  { _id: accountId, createdAtMs }: Doc<"accounts">,
-): Promise<Told> {
-  const facts = await ctx.db
-    .query("planChanges")
-    .withIndex("by_account", (q) => q.eq("accountId", accountId))
-    .collect();
+export async function toldByEvents(ctx: MutationCtx, account: Doc<"accounts">): Promise<Told> {
+  const { rows: facts } = await planHistory(ctx, account);
   const startedIds = new Set<string>();
   const endsMs = new Map<string, number>();
   for (const { kind, agreementId, atNs } of facts) {
@@ -71,7 +66,7 @@ export async function toldByEvents(
     startedIds,
     endsMs,
     freshAtMs: fresh.length === 0 ? null : Math.max(...fresh.map(({ atNs }) => msOfNs(atNs))),
-    mayBeOld: createdAtMs > freshSinceMs,
+    mayBeOld: account.createdAtMs > freshSinceMs,
   };
 }
 
