@@ -21,9 +21,9 @@ import {
   type Reading,
 } from "../../../lib/ledger/report-outcome";
 import { lapsed, withResend } from "../../../lib/ledger/report-state";
-import { DAY_MS } from "../../../lib/shared/durations";
-import type { Doc } from "../../_generated/dataModel";
-import { internalMutation, internalQuery, type MutationCtx } from "../../_generated/server";
+import { DAY_MS, HOUR_MS } from "../../../lib/shared/durations";
+import type { Doc, Id } from "../../_generated/dataModel";
+import { internalMutation, internalQuery, type MutationCtx, type QueryCtx } from "../../_generated/server";
 import { closingOf, ledgerUnitsOf, metersOfAccount, reportStateOf, saveReportState } from "./meterState";
 import { reviewDrift, withdraw } from "./meterReviews";
 import { meterTarget, meterTargetValidator, placeOf } from "../providers/providers";
@@ -49,6 +49,8 @@ import { isAtProvider } from "../../../lib/billing/provider";
 const ACCOUNTS_PAGE = 50;
 /** A meter that closed longer ago than this is not looked at any more: its invoice is out. */
 const CLOSED_SPAN_MS = 62 * DAY_MS;
+/** A write that was in flight when a meter closed has landed by then. */
+const FINAL_AFTER_MS = HOUR_MS;
 
 export const listAccounts = internalQuery({
   args: { cursor: v.union(v.string(), v.null()) },
@@ -86,6 +88,8 @@ export const look = internalQuery({
     isClosed: v.boolean(),
     /** The customer was deleted, so the provider may have no meter any more. */
     isGone: v.boolean(),
+    /** The closed meter matched the ledger, which has not changed since. */
+    isVerified: v.boolean(),
   }),
   handler: async (ctx, { nowMs, meterId }) => {
     const { meter, account } = await meterAndAccount(ctx, meterId);
@@ -94,7 +98,20 @@ export const look = internalQuery({
     const isClosed = nowMs >= target.closesAtMs;
     const isBusy = state.pending !== null;
     const isGone = account.deletedAtMs !== null || (await isToldGone(ctx, account._id));
-    return { target, accountName: account.name, version: state.version, isBusy, isClosed, isGone };
+    const last = isClosed && !isBusy ? await lastEvidence(ctx, meterId) : null;
+    const isVerified =
+      last?.status === "proven" &&
+      (last.seenAtMs ?? last.atMs) >= target.closesAtMs + FINAL_AFTER_MS &&
+      last.ledgerUnits === (await ledgerUnitsOf(ctx, meterId));
+    return {
+      target,
+      accountName: account.name,
+      version: state.version,
+      isBusy,
+      isClosed,
+      isGone,
+      isVerified,
+    };
   },
 });
 
@@ -279,11 +296,7 @@ async function keep(
   nowMs: number,
   closedAtMs: number | null = null,
 ): Promise<Result> {
-  const previous = await ctx.db
-    .query("evidence")
-    .withIndex("by_meter", (q) => q.eq("meterId", meter._id))
-    .order("desc")
-    .first();
+  const previous = await lastEvidence(ctx, meter._id);
   const place = { isAtProvider: isAtProvider(account) };
   const next: Evidence = { ...facts, status: end.status, ...place };
   const last = previous === null ? null : { ...previous, ...place };
@@ -298,4 +311,12 @@ async function keep(
   }
   if (end.status === "needs_review") await reviewDrift(ctx, meter, facts, isNew, nowMs);
   return { ...facts, ...end, isNew };
+}
+
+function lastEvidence(ctx: Pick<QueryCtx, "db">, meterId: Id<"meters">): Promise<Doc<"evidence"> | null> {
+  return ctx.db
+    .query("evidence")
+    .withIndex("by_meter", (q) => q.eq("meterId", meterId))
+    .order("desc")
+    .first();
 }

@@ -160,6 +160,7 @@ interface Look {
   isBusy: boolean;
   isClosed: boolean;
   isGone: boolean;
+  isVerified: boolean;
 }
 
 /** What a whole run keeps to. */
@@ -267,6 +268,11 @@ class Run {
       });
       if (look.target.agreementId === null) {
         this.add("unmetered");
+        return null;
+      }
+      // Reading a closed meter takes more pages every day. Reconciling a single account still reads it.
+      if (look.isVerified && this.whole !== null && place.rebuiltUnits === 0) {
+        for (const name of ["meters", "match"]) this.add(name);
         return null;
       }
       const result = look.isBusy ? null : await this.judge(look, place.rebuiltUnits);

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 
 import { DAY_MS, MINUTE_MS, SECOND_MS } from "../../../lib/shared/durations.ts";
-import { openKindeLedger, type KindeLedger } from "../../helpers/kinde-ledger.ts";
+import { openKindeLedger, type KindeLedger, METER_READ } from "../../helpers/kinde-ledger.ts";
 
 /** A customer whose first cycle ends in `leftMs`. The backend models Convex's query cache. */
 async function nearCycleEnd(leftMs: number): Promise<KindeLedger> {
@@ -16,7 +16,7 @@ test.each([0, 1, 2, 3, 4, 5, 6, 7, 8, 9])("a cycle closes with its exact total (
   const kinde = await nearCycleEnd(seconds * SECOND_MS);
   let units = 0;
   for (let left = seconds; left > 0; left -= 1) {
-    if (left === seconds || (left < 60 && left > 12 + phase)) {
+    if (left === seconds || left === 8 + phase || left === 7 + phase) {
       await kinde.ledger.clicks(kinde.accountId, 1);
       units += 1;
     }
@@ -24,6 +24,22 @@ test.each([0, 1, 2, 3, 4, 5, 6, 7, 8, 9])("a cycle closes with its exact total (
   }
   await kinde.advance(2 * MINUTE_MS);
   expect((await kinde.ledger.meters())[0]!.cycleEndMs).toBeLessThan(kinde.backend.nowMs());
-  expect((await kinde.records()).at(-1)).toBe(String(units));
+  const { meters } = await kinde.ledger.reconcile(kinde.accountId);
+  expect(meters).toContainEqual(expect.objectContaining({ ledgerUnits: units, meterUnits: units }));
   expect(await kinde.ledger.reviews()).toEqual([]);
+});
+
+test("a verified closed meter is read again only on request or after its ledger changes", async () => {
+  const kinde = await nearCycleEnd(2 * MINUTE_MS);
+  const { ledger, accountId } = kinde;
+  const atMs = kinde.backend.nowMs();
+  await ledger.clicks(accountId, 7);
+  await ledger.report();
+  await kinde.advance(63 * MINUTE_MS);
+  await ledger.reconcile();
+  await kinde.fault("forbidden", { endpoint: METER_READ, count: 100 });
+  expect(await ledger.reconcile()).toMatchObject({ status: "good", counts: { match: 1, unread: 0 } });
+  expect(await ledger.reconcile(accountId)).toMatchObject({ counts: { unread: 1 } });
+  await ledger.clicks(accountId, 1, { atMs });
+  expect(await ledger.reconcile()).toMatchObject({ counts: { unread: 1 } });
 });
