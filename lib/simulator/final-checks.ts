@@ -49,7 +49,15 @@ export function checkRest(scene: Scene): void {
     "in the end every worker's last run was good",
   );
   const sums = ledgerSums(world);
-  for (const meter of rows("meters") as MeterRow[]) checkMeter(scene, meter, sums);
+  for (const meter of rows("meters") as MeterRow[]) {
+    checkMeter(scene, meter, sums);
+    const units = meter.agreementId === null ? sums.entries.of(meter._id) : 0;
+    check(
+      units === 0 || isReviewed(world, meter._id, units),
+      "in the end usage without an agreement is in a review",
+      () => `${units} units: ${JSON.stringify(meter)}`,
+    );
+  }
   for (const actor of scene.actors) checkActor(world, actor);
 }
 

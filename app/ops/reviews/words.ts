@@ -10,9 +10,9 @@ type Known = NonNullable<FunctionArgs<typeof api.screensOperators.reviews>["kind
 /** What each kind of review is, and what a person can do about it. */
 export const KINDS: Record<Known, { name: string; about: string }> = {
   late_usage: {
-    name: "Usage after the end of a cycle",
+    name: "Unbilled usage",
     about:
-      "Usage was booked in a cycle whose meter takes no more writes. Say what becomes of it: the decision books the rows.",
+      "This usage was recorded after its meter closed, or under no known agreement. Carry it over, write it off or accept the difference.",
   },
   closed_cycle_drift: {
     name: "A closed meter differs",

@@ -24,7 +24,7 @@ export async function reviewLate(
   late: LateUsage,
   nowMs: number,
 ): Promise<void> {
-  const decided = await newest(ctx, meter, "late_usage", "decided");
+  const decided = await newestReview(ctx, meter, "late_usage", "decided");
   // Accepted with this very total: it stays different, which somebody has signed.
   if (decided?.decision === "accept" && decided.late?.ledgerUnits === late.ledgerUnits) {
     await withdraw(ctx, meter, "late_usage", "accepted", nowMs);
@@ -38,8 +38,10 @@ export async function reviewLate(
     subject: meter._id,
     accountId: meter.accountId,
     detail:
-      `${await nameOf(ctx, meter)} closed with ${late.sentUnits} sent${maybe}; ` +
-      `the ledger has ${late.ledgerUnits}${owed}`,
+      meter.agreementId === null
+        ? `${meter.feature} ${meter.cycle} has ${late.ledgerUnits} unbilled units under no known agreement${owed}`
+        : `${await nameOf(ctx, meter)} closed with ${late.sentUnits} sent${maybe}; ` +
+          `the ledger has ${late.ledgerUnits}${owed}`,
     late,
     nowMs,
   });
@@ -53,7 +55,7 @@ export async function withdraw(
   why: keyof typeof WITHDRAWN,
   nowMs: number,
 ): Promise<void> {
-  const open = await newest(ctx, meter, kind, "open");
+  const open = await newestReview(ctx, meter, kind, "open");
   if (open === null) return;
   const isReconciled = kind === "closed_cycle_drift" || why === "agrees";
   const actor = isReconciled ? "reconciler" : "reporter";
@@ -75,14 +77,14 @@ export async function reviewDrift(
   nowMs: number,
 ): Promise<void> {
   const { ledgerUnits, sentUnits, providerUnits } = found;
-  const late = (await newest(ctx, meter, "late_usage", "open"))?.late ?? null;
+  const late = (await newestReview(ctx, meter, "late_usage", "open"))?.late ?? null;
   if (late !== null && [late.sentUnits, late.maybeSentUnits].includes(providerUnits)) return;
   // With the signature the closed meter counts as sent what the person said that it was billed as.
-  const signed = (await newest(ctx, meter, "late_usage", "decided"))?.late ?? null;
+  const signed = (await newestReview(ctx, meter, "late_usage", "decided"))?.late ?? null;
   if (signed?.ledgerUnits === ledgerUnits && providerUnits === (sentUnits ?? 0)) return;
   const kind = "closed_cycle_drift";
   const detail = `${await nameOf(ctx, meter)} has closed: the meter shows ${providerUnits}, the ledger ${ledgerUnits}`;
-  if (!isNews && (await newest(ctx, meter, kind, "decided"))?.detail === detail) return;
+  if (!isNews && (await newestReview(ctx, meter, kind, "decided"))?.detail === detail) return;
   await openReview(ctx, { kind, subject: meter._id, accountId: meter.accountId, detail, nowMs });
 }
 
@@ -97,7 +99,7 @@ async function nameOf(ctx: MutationCtx, meter: Doc<"meters">): Promise<string> {
   return `${feature} ${cycle}, of ${plan} until ${until.replace("T", " ")} UTC,`;
 }
 
-function newest(
+export function newestReview(
   ctx: MutationCtx,
   { _id: subject }: Doc<"meters">,
   kind: Doc<"reviews">["kind"],

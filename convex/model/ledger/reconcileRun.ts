@@ -267,6 +267,7 @@ class Run {
         meterId,
       });
       if (look.target.agreementId === null) {
+        await this.ctx.runMutation(internal.model.ledger.unbilledUsage.review, { meterId });
         this.add("unmetered");
         return null;
       }

@@ -31,6 +31,7 @@ import {
 import { meterTarget, meterTargetValidator, placeOf } from "../providers/providers";
 import { openReview } from "../operations/reviews";
 import { isAtProvider } from "../../../lib/billing/provider";
+import { refreshUnbilledReview } from "./unbilledUsage";
 
 /**
  * The transactions of the reporter: what is due, the claim of a meter with its counters, and what an answer changes.
@@ -195,6 +196,7 @@ export async function applyStep(
       await setMark(ctx, meterId, null);
       break;
     case "unmetered":
+      await refreshUnbilledReview(ctx, meter, nowMs);
       await setMark(ctx, meterId, null);
       break;
   }

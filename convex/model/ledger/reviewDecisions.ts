@@ -48,7 +48,9 @@ export async function decideLate(
     {
       reviewId: review._id,
       meter,
-      closedAtMs: await closingOf(ctx, meter),
+      // A meter without an agreement is never sent, so its review need not wait for the cycle to end.
+      closedAtMs:
+        meter.agreementId === null ? Math.min(nowMs, meter.cycleEndMs) : await closingOf(ctx, meter),
       late: { ...late, ledgerUnits: args.ledgerUnits ?? late.ledgerUnits },
       decision: review.decision as Infer<typeof decisionValidator> | null,
     },

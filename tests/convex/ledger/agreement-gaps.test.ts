@@ -169,3 +169,57 @@ test("a job that ends under an agreement that only the provider knows of is coun
   ]);
   expect(await ledger.reviews()).toEqual([]);
 });
+
+async function announce(type: string, agreementId: string, atMs: number): Promise<void> {
+  const { userId, customerId } = kinde.customer;
+  const data = { user_id: userId, customer_id: customerId, agreement_id: agreementId };
+  await deliver(
+    kinde.backend,
+    customerEvent(type, `${type}_${agreementId}`, new Date(atMs).toISOString(), data),
+  );
+  await kinde.backend.advanceMs(0);
+}
+
+/** Leaves 894 units under no agreement, and returns the id of their review. */
+async function reviewGap(): Promise<string> {
+  await kinde.signIn();
+  await cancel();
+  await kinde.advance(60_000);
+  await kinde.ledger.clicks(kinde.accountId, 1, { units: 894 });
+  await kinde.advance(1_000);
+  await kinde.ledger.report();
+  await kinde.ledger.reconcile();
+  const open = await openReviews();
+  expect(open).toMatchObject([{ kind: "late_usage", late: { lateUnits: 894 } }]);
+  return open[0]!._id;
+}
+const openReviews = async () => (await kinde.ledger.reviews()).filter(({ status }) => status === "open");
+
+test("usage under no known agreement is reviewed, and can be billed under the next one", async () => {
+  const reviewId = await reviewGap();
+  await kinde.changePlan(PRO);
+  await kinde.advance(1_000);
+  await kinde.signIn();
+  await kinde.ledger.operator.mutation("reviews:decide", { reviewId, decision: "carry_over" });
+  await kinde.ledger.report();
+  await kinde.ledger.reconcile();
+  expect(await kinde.total((await kinde.agreementIds()).at(-1))).toBe(894);
+  expect(await openReviews()).toEqual([]);
+});
+
+test("that review is withdrawn when the missing agreement arrives", async () => {
+  await reviewGap();
+  await announce("agreement_created", "missing", kinde.backend.nowMs() - 30_000);
+  await kinde.ledger.report();
+  expect(await openReviews()).toEqual([]);
+});
+
+test("a customer who still has no plan is not reviewed again every night", async () => {
+  await kinde.ledger.operator.mutation("reviews:decide", {
+    reviewId: await reviewGap(),
+    decision: "write_off",
+  });
+  await click(3);
+  await kinde.ledger.reconcile();
+  expect(await openReviews()).toEqual([]);
+});
