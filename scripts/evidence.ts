@@ -1,4 +1,4 @@
-// `npm run evidence`: gathers the saved results of benches, simulator, mutants, chaos and soak for the page "How we know".
+// `npm run evidence`: gathers the saved results of benches, simulator, chaos and soak for the page "How we know".
 import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

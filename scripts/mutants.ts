@@ -1,33 +1,31 @@
-/**
- * Breaks each rule of the gate, the ledger, the inbox and the access checks, one at a time, and expects a test or the
- * simulator to notice. What survives shows a hole in the tests. Works on a copy: this tree stays as it is.
- *
- *   npm run mutants                                   all of them, about an hour on two cores
- *   npm run mutants -- --system gate                  one system
- *   npm run mutants -- --only ledger/mark-not-set     one, or several with commas
- *   npm run mutants -- --list                         what there is
- *   npm run mutants -- --save                         keeps the result in scripts/mutants/RESULTS.md
- */
-import { join } from "node:path";
+// `npm run mutants`: mutation testing in a copy of the repository. See docs/testing.md.
+import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 
-import { MUTANTS } from "./mutants/catalogue.ts";
-import type { Mutant } from "./mutants/mutant.ts";
-import { type Result, saveResults } from "./mutants/results.ts";
-import { Tree } from "./mutants/tree.ts";
+import { type Mutant, MUTANTS } from "./mutants/catalogue.ts";
+import { locate, Tree } from "./mutants/tree.ts";
 import { helpText, parseOptions, runMain, usageError } from "./support/cli.mjs";
 import { commitName } from "./support/commit.ts";
 import { ROOT } from "./support/root.ts";
 import { onStopSignal } from "./stack/stop-signals.ts";
 
-const RESULTS = join(ROOT, "scripts/mutants/RESULTS.md");
+type Result = { readonly kind: "caught"; readonly by: string } | { readonly kind: "survived" | "lost" };
+
+const RESULTS = "test-reports/mutants.json";
+/** The pure rules, which Stryker mutates. */
+const RULE_FILES = ["billing", "gate", "ledger", "links", "inbox"].flatMap((system) =>
+  readdirSync(join(ROOT, "lib", system))
+    .filter((name) => name.endsWith(".ts"))
+    .map((name) => `lib/${system}/${name}`),
+);
 /** For what no test caught. Most faults of the parts that it runs show in the first. */
 const SEEDS = 4;
 
 const OPTIONS = {
-  only: { type: "string", help: "ids of mutants, separated by commas" },
-  system: { type: "string", help: "gate, ledger, inbox or access" },
+  only: { type: "string", help: "mutant ids or rule files, separated by commas" },
+  system: { type: "string", help: "gate, ledger, inbox, access, billing or links" },
   list: { type: "boolean", help: "only lists them" },
-  save: { type: "boolean", help: "keeps the result in scripts/mutants/RESULTS.md" },
+  save: { type: "boolean", help: `writes the results to ${RESULTS}` },
   "skip-sound": { type: "boolean", help: "does not run the tests without a fault first" },
 } as const;
 
@@ -39,55 +37,49 @@ await runMain("mutants", async (argv) => {
     );
     return 0;
   }
-  const chosen = chooseMutants(options);
+  const { chosen, files } = choose(options.only, options.system);
   if (options.list) {
-    for (const { id, file, breaks } of chosen) console.log(`${id}  ${file}: ${breaks}`);
-    console.log(`${chosen.length} mutants`);
+    for (const mutant of chosen)
+      console.log(`${mutant.id}  ${locate(ROOT, mutant) ?? "LOST"}: ${mutant.rule}`);
+    for (const file of files) console.log(file);
+    console.log(`${chosen.length} mutants, and ${files.length} files for Stryker`);
     return 0;
   }
   const run = { date: new Date().toISOString().slice(0, 10), commit: commitName() };
   const tree = new Tree();
   onStopSignal((exitCode) => process.exit(exitCode));
   process.once("exit", () => tree.remove());
-  if (!options["skip-sound"] && !(await isSound(tree, chosen))) return 1;
-  const results: Result[] = [];
+  if (chosen.length > 0 && !options["skip-sound"] && !(await isSound(tree, chosen))) return 1;
+  const results: (Result & { id: string })[] = [];
   for (const mutant of chosen) {
-    const startMs = performance.now();
-    const found = await tree.with(mutant, () => whatCatches(tree, mutant));
-    const seconds = (performance.now() - startMs) / 1_000;
-    if (found === null) {
-      results.push({ id: mutant.id, end: { kind: "lost" }, seconds });
-      console.log(`LOST      ${mutant.id}: its text is not in ${mutant.file} exactly once`);
-      continue;
-    }
-    results.push({ id: mutant.id, end: found, seconds });
-    const what =
-      found.kind === "survived"
-        ? `SURVIVED  ${mutant.id}: ${mutant.breaks}`
-        : `caught    ${mutant.id} by ${found.by}`;
-    console.log(`${what} (${seconds.toFixed(1)} s)`);
+    const result: Result = (await tree.with(mutant, () => whatCatches(tree, mutant))) ?? { kind: "lost" };
+    results.push({ id: mutant.id, ...result });
+    if (result.kind === "caught") console.log(`caught    ${mutant.id} by ${result.by}`);
+    else if (result.kind === "survived") console.log(`SURVIVED  ${mutant.id}: ${mutant.rule}`);
+    else console.log(`LOST      ${mutant.id}: its text must occur exactly once under convex/`);
   }
-  if (options.save) saveResults(RESULTS, MUTANTS, results, run);
-  const count = (kind: Result["end"]["kind"]) => results.filter(({ end }) => end.kind === kind).length;
-  console.log(`${count("caught")} caught, ${count("survived")} survived, ${count("lost")} lost`);
-  return count("caught") === results.length ? 0 : 1;
+  const stryker = files.length === 0 ? undefined : await tree.stryker(files);
+  if (options.save) {
+    mkdirSync(dirname(join(ROOT, RESULTS)), { recursive: true });
+    writeFileSync(join(ROOT, RESULTS), JSON.stringify({ ...run, results, stryker }));
+  }
+  const count = (kind: Result["kind"]): number => results.filter((result) => result.kind === kind).length;
+  if (results.length > 0)
+    console.log(`${count("caught")} caught, ${count("survived")} survived, ${count("lost")} lost`);
+  return count("caught") === results.length && stryker !== null ? 0 : 1;
 });
 
-function chooseMutants({
-  only,
-  system,
-}: {
-  only: string | undefined;
-  system: string | undefined;
-}): readonly Mutant[] {
-  const ids = only?.split(",");
-  const chosen = MUTANTS.filter(
-    (mutant) =>
-      (ids === undefined || ids.includes(mutant.id)) && (system === undefined || mutant.system === system),
-  );
-  const isKnown = ids?.every((id) => MUTANTS.some((mutant) => mutant.id === id)) ?? true;
-  if (chosen.length === 0 || !isKnown) throw usageError("no such mutant; --list shows what there is");
-  return chosen;
+function choose(only?: string, system?: string): { chosen: readonly Mutant[]; files: readonly string[] } {
+  const names = only?.split(",");
+  const isChosen = (name: string): boolean =>
+    (names?.includes(name) ?? true) && (system === undefined || name.split("/").at(-2) === system);
+  const chosen = MUTANTS.filter(({ id }) => isChosen(id));
+  const files = RULE_FILES.filter(isChosen);
+  const unknown = names?.find((name) => !RULE_FILES.includes(name) && !MUTANTS.some(({ id }) => id === name));
+  if (unknown !== undefined || chosen.length + files.length === 0) {
+    throw usageError(`nothing matches "${unknown ?? system}"; --list shows the mutants and rule files`);
+  }
+  return { chosen, files };
 }
 
 /** A test that fails anyway catches nothing. */
@@ -103,7 +95,7 @@ async function isSound(tree: Tree, mutants: readonly Mutant[]): Promise<boolean>
   return failing.length === 0;
 }
 
-async function whatCatches(tree: Tree, { tests }: Mutant): Promise<Exclude<Result["end"], { kind: "lost" }>> {
+async function whatCatches(tree: Tree, { tests }: Mutant): Promise<Result> {
   for (const name of tests) {
     const verdict = await tree.test(name);
     if (verdict.kind === "failed") return { kind: "caught", by: `${name}: ${verdict.test}` };

@@ -1,30 +1,227 @@
-import { ACCESS_RULES } from "./access.ts";
-import { CREDIT_RULES } from "./credits.ts";
-import { GATE } from "./gate.ts";
-import { INBOX } from "./inbox.ts";
-import { JOB_RULES } from "./jobs.ts";
-import { LEDGER } from "./ledger.ts";
-import { LIMIT_RULES } from "./limits.ts";
-import { PLAN_RULES } from "./plans.ts";
-import { RECONCILER } from "./reconciler.ts";
-import { REPORTS } from "./reports.ts";
-import type { Mutant } from "./mutant.ts";
+/** A hand-written fault in a transaction rule. Stryker generates the mutants of the pure rules. */
+export interface Mutant {
+  /** `<system>/<name>` */
+  readonly id: string;
+  /** The guarantee that the mutant breaks. */
+  readonly rule: string;
+  /** Occurs exactly once under `convex/`, in any file. */
+  readonly original: string;
+  readonly replacement: string;
+  /** Files under `tests/`. If all of them pass, the simulator runs. */
+  readonly tests: readonly string[];
+}
 
 export const MUTANTS: readonly Mutant[] = [
-  ...GATE,
-  ...JOB_RULES,
-  ...LIMIT_RULES,
-  ...LEDGER,
-  ...REPORTS,
-  ...RECONCILER,
-  ...INBOX,
-  ...PLAN_RULES,
-  ...CREDIT_RULES,
-  ...ACCESS_RULES,
+  {
+    id: "gate/retry-key-not-remembered",
+    rule: "a repeated key returns the same job",
+    original: "  if (existing !== null) {",
+    replacement: "  if (existing !== null && nowMs < 0) {",
+    tests: ["convex/gate/admission.test.ts"],
+  },
+  {
+    id: "gate/budget-not-saved",
+    rule: "the budget and the job are written together",
+    original: "await saveBudget(ctx, accountId, cycle.name, rows.stored, budget);",
+    replacement: "",
+    tests: ["convex/gate/admission.test.ts"],
+  },
+  {
+    id: "gate/batch-forgets-its-own",
+    rule: "an admission counts the earlier ones in its batch",
+    original: "const budget = unsaved?.budget ?? stored ?? NOTHING_YET;",
+    replacement: "const budget = stored ?? NOTHING_YET;",
+    tests: ["convex/gate/gate-batch.test.ts"],
+  },
+  {
+    id: "gate/batch-not-written",
+    rule: "a batch stores the holds it granted",
+    original: "await closeDesk(desk);\n  return answers;",
+    replacement: "return answers;",
+    tests: ["convex/gate/gate-batch.test.ts"],
+  },
+  {
+    id: "gate/ended-leases-hold-on",
+    rule: "admission frees expired holds without waiting for the sweeper",
+    original: "if ((await expireLapsedJobs(ctx, accountId, nowMs)) > 0) desk.rows = null;",
+    replacement: "",
+    tests: ["convex/gate/admission.test.ts"],
+  },
+  {
+    id: "gate/settle-fence-not-checked",
+    rule: "a replaced worker cannot settle",
+    original: "if (request.fence !== null && request.fence !== job.fence)",
+    replacement: "if (request.fence === -1)",
+    tests: ["convex/gate/job-life.test.ts"],
+  },
+  {
+    id: "gate/capped-job-runs-on",
+    rule: "a job that exceeds its hold ends",
+    original: "if (cappedUnits === 0) {",
+    replacement: "if (cappedUnits >= 0) {",
+    tests: ["convex/gate/job-life.test.ts"],
+  },
+  {
+    id: "gate/settled-twice",
+    rule: "a job is settled once",
+    original: 'if (reaction !== "apply") return',
+    replacement: "if (nowMs < 0) return",
+    tests: ["convex/gate/job-life.test.ts"],
+  },
+  {
+    id: "gate/entry-not-booked",
+    rule: "all usage has a ledger entry",
+    original: "if (decision.entryUnits > 0) {",
+    replacement: "if (decision.entryUnits > 1) {",
+    tests: ["convex/gate/random-life.test.ts"],
+  },
+  {
+    id: "gate/sweeper-finds-nothing",
+    rule: "the hold of a dead worker is released",
+    original: '"running").lte("leaseExpiresAtMs", nowMs))',
+    replacement: '"running").lte("leaseExpiresAtMs", 0))',
+    tests: ["convex/gate/sweeper.test.ts"],
+  },
+  {
+    id: "gate/refresh-lease-used-again",
+    rule: "a refresh lease allows one provider call",
+    original: "if (row.refreshUsedFence === fence) return false;",
+    replacement: "",
+    tests: ["convex/gate/limits.test.ts"],
+  },
+  {
+    id: "ledger/click-counted-twice",
+    rule: "a duplicate key adds no entry",
+    original: "if (!found.has(input.key) && !(await isBooked(ctx, input.key))) found.set",
+    replacement: "if (!found.has(input.key)) found.set",
+    tests: ["convex/links/clicks.test.ts"],
+  },
+  {
+    id: "ledger/later-mark-wins",
+    rule: "a meter is reported at the earlier of two due times",
+    original: "else if (dueAtMs < mark.dueAtMs)",
+    replacement: "else",
+    tests: ["convex/ledger/reporter.test.ts"],
+  },
+  {
+    id: "ledger/link-cap-per-batch",
+    rule: "clicks in one batch count toward the cap in order",
+    original: "billedUnits += units;",
+    replacement: "",
+    tests: ["convex/links/clicks.test.ts"],
+  },
+  {
+    id: "ledger/link-total-not-written",
+    rule: "a click counts toward its link's total",
+    original: "await addBilledUnits(ctx, link._id, shard, units);",
+    replacement: "",
+    tests: ["convex/links/clicks.test.ts"],
+  },
+  {
+    id: "ledger/dirty-mark-lost",
+    rule: "usage recorded during a read-back is reported",
+    original: "await setMark(ctx, meterId, await dueIfBehind(ctx, meterId, state, nowMs));",
+    replacement: "await setMark(ctx, meterId, null);",
+    tests: ["convex/ledger/reporter.test.ts"],
+  },
+  {
+    id: "ledger/repair-without-claim",
+    rule: "a meter read during a report is read again",
+    original: "if (state.version !== version || state.pending !== null || isClosed !== wasClosed)",
+    replacement: "if (isClosed !== wasClosed)",
+    tests: ["convex/ledger/reconciler.test.ts"],
+  },
+  {
+    id: "ledger/counter-not-rebuilt",
+    rule: "a counter that differs from its entries is rebuilt",
+    original: "else await ctx.db.patch(counter._id, { units });",
+    replacement: "",
+    tests: ["convex/ledger/reconciler.test.ts"],
+  },
+  {
+    id: "ledger/half-the-shards",
+    rule: "a total is the sum of all shards",
+    original: ".take(SHARDS + 1);",
+    replacement: ".take(SHARDS / 2);",
+    tests: ["convex/ledger/reconciler.test.ts"],
+  },
+  {
+    id: "inbox/first-body-replaced",
+    rule: "a duplicate delivery does not replace the stored body",
+    original: "await ctx.db.patch(row._id, { ...progress, lastSeenAtMs: nowMs });",
+    replacement: "await ctx.db.patch(row._id, { ...progress, payloadHash, lastSeenAtMs: nowMs });",
+    tests: ["convex/inbox/inbox.test.ts"],
+  },
+  {
+    id: "inbox/receipt-not-written",
+    rule: "every delivery has a receipt",
+    original: 'await ctx.db.insert("receipts", { inboxEventId, isCopy: false, ...receipt });',
+    replacement: "",
+    tests: ["convex/inbox/inbox.test.ts"],
+  },
+  {
+    id: "inbox/applied-without-lease",
+    rule: "a worker that lost its lease writes nothing",
+    original: 'if (!holdsLease(progressOf(row), fence, nowMs)) return { kind: "lost" as const };',
+    replacement: "",
+    tests: ["convex/inbox/inbox-faults.test.ts"],
+  },
+  {
+    id: "inbox/keys-survive-deletion",
+    rule: "deleting an account revokes its keys",
+    original: "await ctx.scheduler.runAfter(0, internal.tombstone.revokeKeys, { accountId: account._id });",
+    replacement: "",
+    tests: ["convex/accounts/account-deletion.test.ts"],
+  },
+  {
+    id: "inbox/credit-not-taken",
+    rule: "a reminder costs a credit",
+    original: "await insertCredit(ctx, accountId, taken.row, nowMs);",
+    replacement: "",
+    tests: ["convex/accounts/reminders.test.ts"],
+  },
+  {
+    id: "inbox/reminder-delivered-twice",
+    rule: "only a waiting reminder is delivered",
+    original: 'if (row.status !== "waiting") return;',
+    replacement: "",
+    tests: ["convex/accounts/reminders.test.ts"],
+  },
+  {
+    id: "access/scope-not-checked",
+    rule: "a key is limited to its scopes",
+    original:
+      'if (!apiKey.scopes.includes(scope)) refuse("forbidden", `the API key lacks the scope ${scope}`);',
+    replacement: "",
+    tests: ["convex/access.test.ts"],
+  },
+  {
+    id: "access/revoked-key-lives",
+    rule: "a revoked key is rejected",
+    original: "if (apiKey === null || apiKey.revokedAtMs !== null)",
+    replacement: "if (apiKey === null)",
+    tests: ["convex/access.test.ts"],
+  },
+  {
+    id: "access/server-secret-not-checked",
+    rule: "a wrong server secret is rejected",
+    original: 'if (!matches.includes(true)) refuse("server_refused", "the server secret is not accepted");',
+    replacement: "",
+    tests: ["convex/access.test.ts"],
+  },
+  {
+    id: "access/anybody-operates",
+    rule: "operator functions require the permission",
+    original:
+      'if (!signedIn.isOperator) refuse("forbidden", `the permission ${OPERATOR_PERMISSION} is needed`);',
+    replacement: "",
+    tests: ["convex/accounts/sign-in.test.ts"],
+  },
+  {
+    id: "access/job-of-others",
+    rule: "an account cannot read another account's job",
+    original: "return job?.accountId === accountId ? job : null;",
+    replacement: "return job;",
+    tests: ["convex/gate/job-life.test.ts"],
+  },
 ];
-
-/** Where a text stands in a source; null unless it is there exactly once. */
-export function placeOf(source: string, text: string): number | null {
-  const at = source.indexOf(text);
-  return at === -1 || source.indexOf(text, at + 1) !== -1 ? null : at;
-}

@@ -13,9 +13,10 @@ import {
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 
+import { DAY_MS } from "../../lib/shared/durations.ts";
+import { listModules } from "../../lib/local-convex/bundle.ts";
 import { ROOT } from "../support/root.ts";
-import { placeOf } from "./catalogue.ts";
-import type { Mutant } from "./mutant.ts";
+import type { Mutant } from "./catalogue.ts";
 
 /** A fault may make a test wait for ever, and then nothing says that it is the fault. */
 const FILE_MS_MAX = 900_000;
@@ -28,6 +29,15 @@ export type Verdict =
   | { readonly kind: "no_end" }
   /** The first test that failed, or why the file did not come to its tests. */
   | { readonly kind: "failed"; readonly test: string };
+
+/** The file that a mutant applies to, or null unless its text occurs exactly once under `convex/`. */
+export function locate(root: string, { original }: Mutant): string | null {
+  const hits = listModules(join(root, "convex")).flatMap((module) => {
+    const parts = readFileSync(join(root, "convex", module), "utf8").split(original);
+    return parts.slice(1).map(() => `convex/${module}`);
+  });
+  return hits.length === 1 ? hits[0]! : null;
+}
 
 export class Tree {
   readonly path = mkdtempSync(join(tmpdir(), "holdfast-mutants-"));
@@ -45,13 +55,16 @@ export class Tree {
     symlinkSync(join(ROOT, "node_modules"), join(this.path, "node_modules"));
   }
 
-  /** Runs `work` while the mutant is in. Null when its text is not in its file exactly once. */
-  async with<T>({ file, original, replacement }: Mutant, work: () => Promise<T>): Promise<T | null> {
+  /** Runs `work` while the mutant is in. Null when it no longer applies. */
+  async with<T>(mutant: Mutant, work: () => Promise<T>): Promise<T | null> {
+    const file = locate(this.path, mutant);
+    if (file === null) return null;
     const path = join(this.path, file);
     const source = readFileSync(path, "utf8");
-    const at = placeOf(source, original);
-    if (at === null) return null;
-    writeFileSync(path, source.slice(0, at) + replacement + source.slice(at + original.length));
+    writeFileSync(
+      path,
+      source.replace(mutant.original, () => mutant.replacement),
+    );
     try {
       return await work();
     } finally {
@@ -88,6 +101,13 @@ export class Tree {
     return { kind: "failed", test: `seeds 1..${seeds}` };
   }
 
+  /** Runs Stryker, which prints its own report. Returns its JSON report, or null when it failed. */
+  async stryker(files: readonly string[]): Promise<unknown> {
+    const args = ["stryker", "run", "scripts/mutants/stryker.config.mjs", "--mutate", files.join()];
+    if ((await this.run("npx", args, DAY_MS, "inherit")) !== "ok") return null;
+    return JSON.parse(readFileSync(join(this.path, "reports/mutation/mutation.json"), "utf8"));
+  }
+
   /** With whatever still runs in it. */
   remove(): void {
     this.stop();
@@ -99,9 +119,14 @@ export class Tree {
     program: string,
     args: readonly string[],
     msMax: number,
+    output: "ignore" | "inherit" = "ignore",
   ): Promise<"ok" | "failed" | "too long"> {
     return new Promise((resolve) => {
-      const child = spawn(program, args, { cwd: this.path, stdio: "ignore", detached: true });
+      const child = spawn(program, args, {
+        cwd: this.path,
+        stdio: ["ignore", output, output],
+        detached: true,
+      });
       this.group = child.pid ?? null;
       const timer = setTimeout(() => {
         this.stop();

@@ -3,8 +3,6 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type BenchResult, flatten } from "../bench/results.ts";
 import { type SavedRun, sumLines } from "../chaos/results.ts";
-import { MUTANTS } from "../mutants/catalogue.ts";
-import { standingOf } from "../mutants/results.ts";
 import type { SimulatorRun } from "../simulate/results.ts";
 import { isInHistory } from "./commit.ts";
 import { ROOT } from "./root.ts";
@@ -43,7 +41,6 @@ export function collectEvidence(isKnown: (commit: string) => boolean = isInHisto
   const named: Named = (commit) => (isKnown(commit) ? commit : "");
   return [
     ...simulatorEvidence(named),
-    ...mutantEvidence(),
     ...chaosEvidence(named),
     ...soakEvidence(named),
     ...benchEvidence(named),
@@ -70,20 +67,6 @@ function simulatorEvidence(named: Named): Evidence[] {
     ]),
   };
   return [{ id: "simulate", run: null, rows, tables: [table] }];
-}
-
-/** Each mutant was run on a day of its own, so no commit is told, and one that was written anew since has not been run. */
-function mutantEvidence(): Evidence[] {
-  const { caught, survived, days } = standingOf(MUTANTS, read("scripts/mutants/RESULTS.md"));
-  if (days === null) return [];
-  const rows = [
-    ["rules broken, in the form that they have now", `${caught + survived} of ${MUTANTS.length}`],
-    ["caught by a test or the simulator", number(caught)],
-    ["survived", number(survived)],
-  ] as [string, string][];
-  const date = days[0] === days[1] ? days[0] : `${days[0]} to ${days[1]}`;
-  const ran = { command: "npm run mutants -- --save", date, commit: "" };
-  return [{ id: "mutants", run: ran, rows, tables: [] }];
 }
 
 function chaosEvidence(named: Named): Evidence[] {

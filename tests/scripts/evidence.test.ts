@@ -35,11 +35,10 @@ test("every saved result has its place on the page, a date and figures", () => {
     for (const { command, date, commit } of run === null ? runsOf(tables[0]!) : [run]) {
       expect(command).toMatch(/^npm run /);
       expect(date).toMatch(/^\d{4}-\d\d-\d\d( to \d{4}-\d\d-\d\d)?$/);
-      // Mutants are run on days of their own.
-      expect(commit === "").toBe(id === "mutants");
+      expect(commit).not.toBe("");
     }
   }
-  expect(evidence.map(({ id }) => id)).toEqual(expect.arrayContaining(["mutants", "chaos", "bench:gate"]));
+  expect(evidence.map(({ id }) => id)).toEqual(expect.arrayContaining(["chaos", "bench:gate"]));
 });
 
 function runsOf({ columns, rows }: EvidenceTable) {

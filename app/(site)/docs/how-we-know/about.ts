@@ -7,12 +7,6 @@ export const ABOUT = [
       "The real functions run on the local engine against a model of the billing provider, on a virtual clock, while conflicts, crashes, lost answers, late writes, refused calls, doubled webhooks and clock steps happen at random. Every invariant is checked after every commit. A seed repeats its run exactly.",
   },
   {
-    id: "mutants",
-    title: "Tests that notice",
-    about:
-      "Each rule of the gate, the ledger, the inbox and the access checks is broken in a copy, one at a time. A test or the simulator has to fail.",
-  },
-  {
     id: "chaos",
     title: "Killed",
     about:
