@@ -8,21 +8,29 @@ export const UNIT = "tests/{billing,gate,inbox,lab,ledger,links,retention}/**/*.
 /** Tests that need the Next.js build, start the stack or spend their time in child processes. */
 const SYSTEM = "tests/system/**/*.test.ts";
 
-const projects: TestProjectConfiguration[] = [
-  { extends: true, test: { name: "unit", include: [UNIT], isolate: false } },
-  { extends: true, test: { name: "integration", include: ["tests/**/*.test.ts"], exclude: [UNIT, SYSTEM] } },
-  { extends: true, test: { name: "system", include: [SYSTEM] } },
-];
+function project(name: string, include: string, exclude: readonly string[] = []): TestProjectConfiguration {
+  return {
+    test: {
+      name,
+      include: [include],
+      exclude: [...configDefaults.exclude, ...exclude],
+      isolate: include !== UNIT,
+      testTimeout: 30_000,
+      hookTimeout: 60_000,
+      // Many polls wait for another process or for the disk.
+      expect: { poll: { timeout: 20_000 } },
+    },
+  };
+}
 
 export default defineConfig({
   test: {
-    projects,
-    exclude: [...configDefaults.exclude, ...(isMock ? ENGINE_ONLY : [])],
+    projects: [
+      project("unit", UNIT),
+      project("integration", "tests/**/*.test.ts", [UNIT, SYSTEM, ...(isMock ? ENGINE_ONLY : [])]),
+      project("system", SYSTEM),
+    ],
     globalSetup: ["tests/helpers/global-setup.ts"],
-    testTimeout: 30_000,
-    hookTimeout: 60_000,
-    // Many polls wait for another process or for the disk.
-    expect: { poll: { timeout: 20_000 } },
     // Tests start real processes, and a small machine handles two at a time.
     maxWorkers: 2,
   },
