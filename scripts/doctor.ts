@@ -7,7 +7,7 @@ import { skipped, type Step, stepText, summarize } from "../lib/doctor/report.ts
 import { runDoctor } from "../lib/doctor/run.ts";
 import { isLocalOnly } from "../lib/doctor/variables.ts";
 import { helpText, parseOptions, runMain } from "./support/cli.mjs";
-import { readEnvFile } from "./stack/env-file.ts";
+import { readEnvFile, unknownVariableWarnings } from "./stack/env-file.ts";
 import { GIVEN_SECRET_PLACE } from "./stack/secrets.ts";
 
 const OPTIONS = {
@@ -33,6 +33,7 @@ async function main(argv: string[]): Promise<number> {
   }
   const file = options["env-file"];
   const env = file === undefined ? process.env : { ...process.env, ...readEnvFile(file) };
+  for (const warning of unknownVariableWarnings(env)) console.error(`doctor: ${warning}`);
   if (file === undefined && isLocalOnly(env)) {
     const steps: Step[] = [{ name: "tenant and deployment", ...skipped(LOCAL) }];
     console.log(options.json ? JSON.stringify({ ...summarize(steps), steps }, null, 2) : sentence(LOCAL));

@@ -2,7 +2,7 @@
 // Safe to run again: data and secrets under --data-dir are found, never overwritten.
 import { resolve } from "node:path";
 import { helpText, parseOptions, runMain, usageError } from "./support/cli.mjs";
-import { readEnvFile } from "./stack/env-file.ts";
+import { readEnvFile, unknownVariableWarnings } from "./stack/env-file.ts";
 import { hasTenant } from "./stack/kinde.ts";
 import { watchNpmParent } from "./stack/npm-parent.ts";
 import { ROOT } from "./support/root.ts";
@@ -50,6 +50,7 @@ async function main(argv: string[]): Promise<number> {
   }
   // Every part of the stack reads the environment of this process.
   if (options["env-file"] !== undefined) Object.assign(process.env, readEnvFile(options["env-file"]));
+  for (const warning of unknownVariableWarnings(process.env)) console.error(`holdfast: ${warning}`);
   const stop = new AbortController();
   // A second Ctrl-C does not wait: the children notice our end and follow.
   onStopSignal(() => stop.abort());

@@ -1,27 +1,71 @@
-import { readFileSync } from "node:fs";
-import { parseEnv } from "node:util";
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { CliError } from "../support/cli.mjs";
+import { ROOT } from "../support/root.ts";
 
-/** The variables of a file like .env.example. An empty one is left out, so that it takes nothing away. Throws CliError. */
+/**
+ * One statement: a blank line, a comment or an assignment. `util.parseEnv` and dotenv skip what they cannot parse, which
+ * silently drops a setting. In an unquoted value, "#" starts a comment only after a space.
+ */
+const SPACE = String.raw`[^\S\n]*`;
+const VALUE = String.raw`(?<quote>["'\x60])(?<quoted>(?:(?!\k<quote>)[^])*)\k<quote>|(?<bare>[^\s"'\x60“”‘’#][^\n#]*(?<!\s))?(?!#)`;
+const STATEMENT = `${SPACE}(?:(?:export[ \t]+)?(?<name>[A-Za-z_][\\w.-]*)${SPACE}=${SPACE}(?:${VALUE}))?${SPACE}(?:#[^\n]*)?(?:\n|$)`;
+
+/** Read or set by our own scripts and tests, so .env.example does not have to list them. */
+const OTHER_NAMES = /^HOLDFAST_(?:TEST_\w+|URL|API_KEY|OPERATOR_KEY_HASH|SPOOL_FSYNC|WATCHES_PARENT)$/;
+
+/** Reads a file like .env.example. Empty values are omitted, so they override nothing. Throws CliError. */
 export function readEnvFile(file: string): Record<string, string> {
-  let text: string;
+  const text = readText(file).replaceAll(/\r\n?/g, "\n");
+  const values = new Map<string, string>();
+  const statement = new RegExp(STATEMENT, "y");
+  while (statement.lastIndex < text.length) {
+    const start = statement.lastIndex;
+    const groups = statement.exec(text)?.groups;
+    if (groups === undefined) {
+      // The line may contain a secret, so it is not quoted.
+      const line = text.slice(0, start).split("\n").length;
+      throw new CliError(
+        `line ${line} of ${file} is not NAME=value; use matching straight quotes, and quote a value that contains #`,
+      );
+    }
+    const { name, quote, quoted, bare = "" } = groups;
+    if (name === undefined) continue;
+    const value = (quote === '"' ? quoted?.replaceAll(String.raw`\n`, "\n") : quoted) ?? bare;
+    if ((values.get(name) ?? value) !== value)
+      throw new CliError(`the file ${file} gives ${name} twice, with different values`);
+    if (value !== "") values.set(name, value);
+  }
+  return Object.fromEntries(values);
+}
+
+/** One warning for each HOLDFAST_* name that .env.example does not document, which is usually a typo. */
+export function unknownVariableWarnings(env: Readonly<Record<string, string | undefined>>): string[] {
+  const example = join(ROOT, ".env.example");
+  if (!existsSync(example)) return [];
+  const known = new Set(readText(example).match(/HOLDFAST_\w+/g));
+  return Object.keys(env)
+    .filter((name) => /^HOLDFAST[_-]/i.test(name) && !known.has(name) && !OTHER_NAMES.test(name))
+    .map((name) => `warning: ${name} is not a known setting; check its spelling against .env.example`);
+}
+
+function readText(file: string): string {
+  let bytes: Buffer;
   try {
-    text = readFileSync(file, "utf8");
+    bytes = readFileSync(file);
   } catch (cause) {
     throw new CliError(`the file ${file} cannot be read`, { cause });
   }
-  const given = parseEnv(text);
-  const unclear = nameWithTwoValues(text, given);
-  if (unclear !== undefined)
-    throw new CliError(`the file ${file} gives ${unclear} twice, with different values`);
-  return Object.fromEntries(
-    Object.entries(given).filter((entry): entry is [string, string] => Boolean(entry[1])),
-  );
+  const text = new TextDecoder(encodingOf(bytes)).decode(bytes);
+  // Comments may be in any encoding. Zero bytes remain when PowerShell appends UTF-16 to a UTF-8 file.
+  if (text.includes("\0") || /^[^#\r\n]*\uFFFD/m.test(text)) {
+    throw new CliError(`the file ${file} is not valid UTF-8 or UTF-16; save it as UTF-8`);
+  }
+  return text;
 }
 
-/** The last value would count, and nothing would say so. An empty line of the example that is filled in below is no second one. */
-function nameWithTwoValues(text: string, given: NodeJS.Dict<string>): string | undefined {
-  const lines = text.split("\n").flatMap((line) => Object.entries(parseEnv(line)));
-  const isRepeated = (name: string) => lines.filter(([other]) => other === name).length > 1;
-  return lines.find(([name, value]) => value !== "" && value !== given[name] && isRepeated(name))?.[0];
+/** UTF-16 starts with a byte order mark, or with an ASCII character, half of which is a zero byte. */
+function encodingOf([first, second]: Buffer): string {
+  if (first === 0xff || second === 0) return "utf-16le";
+  return first === 0xfe || first === 0 ? "utf-16be" : "utf-8";
 }

@@ -37,6 +37,13 @@ export interface KindeStackOptions {
   readonly convexUrl: string | null;
 }
 
+export const TENANT_CREDENTIALS = [
+  "KINDE_CLIENT_ID",
+  "KINDE_CLIENT_SECRET",
+  "KINDE_M2M_CLIENT_ID",
+  "KINDE_M2M_CLIENT_SECRET",
+] as const;
+
 /** Whether the provider is a tenant, and no emulator is started. */
 export function hasTenant(env: Readonly<Record<string, string | undefined>>): boolean {
   return (env["KINDE_ISSUER_URL"] ?? "") !== "";
@@ -44,7 +51,15 @@ export function hasTenant(env: Readonly<Record<string, string | undefined>>): bo
 
 /** Plans the provider of a stack. Throws CliError with one line for whatever could not work. */
 export function planKinde(options: KindeStackOptions): KindeStack {
-  return hasTenant(options.env) ? planTenant(options) : planEmulator(options);
+  if (hasTenant(options.env)) return planTenant(options);
+  const credentials = TENANT_CREDENTIALS.filter((name) => (options.env[name] ?? "") !== "");
+  if (credentials.length > 0) {
+    throw new CliError(
+      `KINDE_ISSUER_URL is not set, but Kinde credentials are (${credentials.join(", ")}): ` +
+        "set the issuer, or unset them to use the passwordless emulator",
+    );
+  }
+  return planEmulator(options);
 }
 
 function planTenant({ env, port, convexUrl }: KindeStackOptions): KindeStack {

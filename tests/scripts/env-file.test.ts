@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { readEnvFile } from "../../scripts/stack/env-file.ts";
+import { readEnvFile, unknownVariableWarnings } from "../../scripts/stack/env-file.ts";
 
 test("an empty variable takes nothing away; a missing file and a variable with two values are named", () => {
   const folder = mkdtempSync(join(tmpdir(), "holdfast-env-"));
@@ -24,4 +24,44 @@ test("a file that is not there is told of by the command: Node has an option of 
   const argv = ["run", "-s", "doctor", "--", "--env-file", "nowhere.env"];
   const { status, stderr } = spawnSync("npm", argv, { encoding: "utf8" });
   expect({ status, stderr }).toEqual({ status: 1, stderr: "doctor: the file nowhere.env cannot be read\n" });
+});
+
+function read(content: string | Buffer): Record<string, string> {
+  const folder = mkdtempSync(join(tmpdir(), "holdfast-env-"));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  writeFileSync(join(folder, "test.env"), content);
+  return readEnvFile(join(folder, "test.env"));
+}
+
+const CLEAN = "# comment\nA=März=1\nB=2\n";
+
+test.each<[string, string | Buffer]>([
+  ["a byte order mark", `\uFEFF${CLEAN}`],
+  ["UTF-16", Buffer.from(`\uFEFF${CLEAN}`, "utf16le")],
+  ["big-endian UTF-16 without a mark", Buffer.from(CLEAN, "utf16le").swap16()],
+  ["CRLF and CR", "A=März=1\r\nB=2\r"],
+  ["a line of spaces", "A=März=1\n  \t\nB=2"],
+  ["export, spaces, quotes and comments", "  export A = 'März=1' # it's\n  # C=3\nB=2 # two\nD= # none"],
+])("a file with %s is read like a clean one", (_name, content) => {
+  expect(read(content)).toEqual({ A: "März=1", B: "2" });
+});
+
+test("a quoted value keeps #, spaces and line breaks", () => {
+  expect(read('A=" a#b\\nc\nd"')).toEqual({ A: " a#b\nc\nd" });
+});
+
+test.each(["B: canary", "canary", 'B="canary', "B=“canary”", "B=canary#2", "B=#canary", 'B="a"canary'])(
+  "%s is rejected by line number, without its value",
+  (line) => {
+    expect(() => read(`A=1\n${line}\nC=3`)).toThrow(/^line 2 (?!.*canary)/);
+  },
+);
+
+test("a value in a legacy encoding is rejected", () => {
+  expect(() => read(Buffer.from(CLEAN, "latin1"))).toThrow("UTF-8");
+});
+
+test("only unknown HOLDFAST_ names cause a warning", () => {
+  const env = { HOLDFAST_TRUSTED_PROXY: "1", HOLDFAST_TRUSTED_PROXIES: "1", PATH: "/" };
+  expect(unknownVariableWarnings(env)).toEqual([expect.stringContaining("HOLDFAST_TRUSTED_PROXY ")]);
 });

@@ -82,7 +82,7 @@ describe("a start that cannot be", () => {
       "CONVEX_URL is another machine, which cannot reach the Kinde emulator on this one",
     ],
     [{}, ["--host", "0.0.0.0"], "--host 0.0.0.0 would let others sign in as anybody"],
-    [{ KINDE_ISSUER_URL: "https://acme.kinde.com/" }, [], "KINDE_ISSUER_URL ends with a slash"],
+    [{ KINDE_CLIENT_ID: "web" }, [], "KINDE_ISSUER_URL is not set"],
     [TENANT_WITH_BAD_SECRET, [], "KINDE_CLIENT_SECRET must be 40 to 60 letters and digits"],
     [TENANT_WITHOUT_MACHINE, [], "KINDE_M2M_CLIENT_SECRET is not set"],
     [LIVE_TENANT, [], "CONVEX_URL is not set, and the browsers of https://app.example.com cannot reach"],

@@ -6,6 +6,7 @@ import { CliError } from "../cli.mjs";
 import { undoneAtSignal } from "../interrupts.ts";
 import { freePort } from "../../stack/ports.ts";
 import { ROOT } from "../root.ts";
+import { TENANT_CREDENTIALS } from "../../stack/kinde.ts";
 
 export interface Ports {
   readonly port: number;
@@ -54,7 +55,13 @@ export async function startTempStack(
   const script = ["--import", "tsx", "scripts/start.ts", "--exit-with-parent"];
   const child = spawn(process.execPath, [...script, ...argv, ...more], {
     cwd: ROOT,
-    env: { ...process.env, CONVEX_URL: "", KINDE_ISSUER_URL: "", ...env },
+    env: {
+      ...process.env,
+      CONVEX_URL: "",
+      KINDE_ISSUER_URL: "",
+      ...Object.fromEntries(TENANT_CREDENTIALS.map((name) => [name, ""])),
+      ...env,
+    },
     // Stdin is a pipe that closes with us: the stack does not outlive who started it, however that ended.
     stdio: ["pipe", "pipe", "pipe"],
     // Ctrl-C reaches us alone. A signal from the terminal and one from `stop` would end it in disorder.
