@@ -8,6 +8,7 @@ import { watchNpmParent } from "./stack/npm-parent.ts";
 import { ROOT } from "./support/root.ts";
 import { onStopSignal } from "./stack/stop-signals.ts";
 import { supervise, type SupervisorOptions } from "./stack/supervisor.ts";
+import { normalizedOrigins } from "../lib/kinde/environment.ts";
 
 const OPTIONS = {
   port: { type: "integer", minimum: 1, maximum: 65_535, default: 3000, help: "port of the app" },
@@ -51,6 +52,7 @@ async function main(argv: string[]): Promise<number> {
   // Every part of the stack reads the environment of this process.
   if (options["env-file"] !== undefined) Object.assign(process.env, readEnvFile(options["env-file"]));
   for (const warning of unknownVariableWarnings(process.env)) console.error(`holdfast: ${warning}`);
+  Object.assign(process.env, normalizedOrigins(process.env));
   const stop = new AbortController();
   // A second Ctrl-C does not wait: the children notice our end and follow.
   onStopSignal(() => stop.abort());

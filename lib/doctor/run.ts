@@ -18,6 +18,7 @@ import { sharedSettings } from "./shared-settings.ts";
 import { checkSignIn, checkWebClient } from "./sign-in.ts";
 import { checkSite } from "./site.ts";
 import { type Environment, isUsable, variableSteps } from "./variables.ts";
+import { normalizedOrigins } from "../kinde/environment.ts";
 
 const NO_SETTINGS = "the deployment did not show its settings";
 
@@ -35,7 +36,7 @@ export interface DoctorInput {
 
 /** Looks at everything in the order in which one part needs the other. What cannot be tried says why. */
 export async function runDoctor(input: DoctorInput): Promise<Step[]> {
-  const doctor = new Doctor(input);
+  const doctor = new Doctor({ ...input, env: { ...input.env, ...normalizedOrigins(input.env) } });
   await doctor.run();
   return doctor.steps;
 }

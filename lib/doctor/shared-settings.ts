@@ -1,3 +1,5 @@
+import { normalizeOrigin } from "../kinde/settings.ts";
+
 type Environment = Readonly<Record<string, string | undefined>>;
 
 /** What the web server and the deployment have to be told alike, for the doctor to compare. */
@@ -11,7 +13,7 @@ export interface SharedSettings {
 
 export async function sharedSettings(env: Environment): Promise<SharedSettings> {
   const read = (variable: string) => env[variable] ?? "";
-  const issuerUrl = read("KINDE_ISSUER_URL");
+  const issuerUrl = normalizeOrigin(read("KINDE_ISSUER_URL"));
   const audience = read("KINDE_API_AUDIENCE") || `${issuerUrl}/api`;
   const machine = JSON.stringify([read("KINDE_M2M_CLIENT_ID"), read("KINDE_M2M_CLIENT_SECRET"), audience]);
   // Convex functions have this digest alone.
@@ -19,5 +21,9 @@ export async function sharedSettings(env: Environment): Promise<SharedSettings> 
   const machineHash = Array.from(new Uint8Array(digest), (byte) => byte.toString(16).padStart(2, "0")).join(
     "",
   );
-  return { issuerUrl, shortUrl: read("HOLDFAST_SHORT_URL") || read("KINDE_SITE_URL"), machineHash };
+  return {
+    issuerUrl,
+    shortUrl: read("HOLDFAST_SHORT_URL") || normalizeOrigin(read("KINDE_SITE_URL")),
+    machineHash,
+  };
 }

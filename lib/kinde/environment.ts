@@ -2,7 +2,7 @@
  * The settings of a tenant, real or emulated, as environment variables. They are judged once at start, because the
  * sign-in library finds a wrong one late: as a redirect loop, or as an error page that shows the secret.
  */
-import { isLoopback } from "./settings.ts";
+import { isLoopback, normalizeOrigin } from "./settings.ts";
 
 export interface KindeEnvironment {
   readonly issuerUrl: string;
@@ -31,10 +31,10 @@ type Judge = (value: string) => string | null;
 
 /** What the web server reads, and what is wrong with a value. */
 const WEB_VARIABLES: Readonly<Record<string, Judge>> = {
-  KINDE_ISSUER_URL: (value) => judgeOrigin(value, "tokens name the issuer without one"),
+  KINDE_ISSUER_URL: judgeOrigin,
   KINDE_CLIENT_ID: anything,
   KINDE_CLIENT_SECRET: judgeSecret,
-  KINDE_SITE_URL: (value) => judgeOrigin(value, "the callback address is made from it"),
+  KINDE_SITE_URL: judgeOrigin,
   KINDE_AUDIENCE: (value) =>
     value === CONVEX_AUDIENCE ? null : `must be "${CONVEX_AUDIENCE}", the one audience that Convex accepts`,
   KINDE_POST_LOGIN_ALLOWED_URL_REGEX: judgeRegex,
@@ -51,7 +51,7 @@ const MACHINE_VARIABLES: Readonly<Record<string, Judge>> = {
  * library sends people to whatever address a link names.
  */
 export function signInVariables(env: Environment): Record<string, string> {
-  const siteUrl = env["KINDE_SITE_URL"] ?? "";
+  const siteUrl = normalizeOrigin(env["KINDE_SITE_URL"] ?? "");
   const made = {
     KINDE_AUDIENCE: CONVEX_AUDIENCE,
     KINDE_POST_LOGIN_REDIRECT_URL: `${siteUrl}/app`,
@@ -61,9 +61,19 @@ export function signInVariables(env: Environment): Record<string, string> {
   return Object.fromEntries(Object.entries(made).map(([name, value]) => [name, env[name] || value]));
 }
 
+/** The Kinde URLs that are set, spelled as tokens and callback addresses spell them. */
+export function normalizedOrigins(env: Environment): Record<string, string> {
+  return Object.fromEntries(
+    ["KINDE_ISSUER_URL", "KINDE_SITE_URL"].flatMap((name) => {
+      const value = env[name];
+      return value === undefined ? [] : [[name, normalizeOrigin(value)]];
+    }),
+  );
+}
+
 /** Everything that is wrong with the variables of the web server alone. */
 export function webFaults(env: Environment): SettingsFault[] {
-  return faultsIn({ ...env, ...signInVariables(env) }, WEB_VARIABLES);
+  return faultsIn({ ...env, ...normalizedOrigins(env), ...signInVariables(env) }, WEB_VARIABLES);
 }
 
 /** The settings in `env`, or everything that is wrong with them. */
@@ -72,7 +82,7 @@ export function readKindeEnvironment(
 ):
   | { readonly kind: "ok"; readonly settings: KindeEnvironment }
   | { readonly kind: "faulty"; readonly faults: SettingsFault[] } {
-  const env = { ...given, ...signInVariables(given) };
+  const env = { ...given, ...normalizedOrigins(given), ...signInVariables(given) };
   const faults = faultsIn(env, { ...WEB_VARIABLES, ...MACHINE_VARIABLES });
   if (faults.length > 0) return { kind: "faulty", faults };
   const read = (variable: string) => env[variable] ?? "";
@@ -118,11 +128,10 @@ function judgeRegex(pattern: string): string | null {
 }
 
 /** A URL of scheme and host alone; plain http only on this machine. */
-function judgeOrigin(value: string, whyNoSlash: string): string | null {
+function judgeOrigin(value: string): string | null {
   if (!URL.canParse(value)) return "is not a URL; it begins with https://";
   const url = new URL(value);
   if (url.protocol !== "https:" && url.protocol !== "http:") return "is not a URL; it begins with https://";
-  if (value.endsWith("/")) return `ends with a slash; ${whyNoSlash}`;
   if (value !== url.origin) return "must be scheme and host alone, in lower case, without a path";
   if (url.protocol === "http:" && !isLoopback(url.hostname))
     return "must begin with https:// outside this machine";

@@ -18,7 +18,8 @@ export interface KindeSettings {
  * secret to the network.
  */
 export function checkSettings(settings: KindeSettings): Required<KindeSettings> {
-  const { issuerUrl, clientId, clientSecret } = settings;
+  const { clientId, clientSecret } = settings;
+  const issuerUrl = normalizeOrigin(settings.issuerUrl);
   const url = parseUrl(issuerUrl);
   if (url === null || (url.protocol !== "https:" && url.protocol !== "http:")) {
     throw new KindeSettingsError("the Kinde issuer must be an http or https URL");
@@ -34,6 +35,11 @@ export function checkSettings(settings: KindeSettings): Required<KindeSettings> 
   if (clientId === "") throw new KindeSettingsError("the Kinde M2M client id is empty");
   if (clientSecret === "") throw new KindeSettingsError("the Kinde M2M client secret is empty");
   return { issuerUrl, clientId, clientSecret, audience: settings.audience ?? `${issuerUrl}/api` };
+}
+
+/** Removes the spaces and the trailing slash that copying a URL adds. */
+export function normalizeOrigin(url: string): string {
+  return url.trim().replace(/\/+$/, "");
 }
 
 function parseUrl(text: string): URL | null {

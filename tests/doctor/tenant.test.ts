@@ -133,7 +133,7 @@ describe("variables", () => {
     const { step } = await examine({
       KINDE_CLIENT_ID: "",
       KINDE_CLIENT_SECRET: "not-a-secret",
-      KINDE_ISSUER_URL: "https://example.kinde.com/",
+      KINDE_ISSUER_URL: "https://example.kinde.com/oauth2",
       CONVEX_URL: "https://happy-otter-1.convex.site",
       KINDE_POST_LOGIN_ALLOWED_URL_REGEX: ".*",
       HOLDFAST_TRUSTED_PROXIES: "two",

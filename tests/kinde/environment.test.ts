@@ -36,13 +36,11 @@ describe("readKindeEnvironment", () => {
   });
 
   test.each([
-    ["KINDE_ISSUER_URL", "https://acme.kinde.com/", "ends with a slash"],
     ["KINDE_ISSUER_URL", "acme.kinde.com", "is not a URL"],
     ["KINDE_ISSUER_URL", "ftp://acme.kinde.com", "is not a URL"],
     ["KINDE_ISSUER_URL", "https://acme.kinde.com/oauth2", "without a path"],
     ["KINDE_ISSUER_URL", "https://ACME.kinde.com", "in lower case"],
     ["KINDE_ISSUER_URL", "http://acme.kinde.com", "https:// outside this machine"],
-    ["KINDE_SITE_URL", "http://localhost:3000/", "ends with a slash"],
     ["KINDE_AUDIENCE", "convex other", `must be "convex"`],
     ["KINDE_POST_LOGIN_ALLOWED_URL_REGEX", ".*", "lets any site through"],
   ])("refuses %s=%s: %s", (variable, value, message) => {
@@ -120,4 +118,16 @@ describe("where the sign-in may send people", () => {
     "\t//evil.example",
     " //evil.example",
   ])("keeps %s out", (target) => expect(allowed.test(target)).toBe(false));
+});
+
+test("trailing slashes are removed from the issuer and the site", () => {
+  const env = {
+    ...GOOD,
+    KINDE_ISSUER_URL: "https://acme.kinde.com/",
+    KINDE_SITE_URL: "https://app.example/ ",
+  };
+  expect(readKindeEnvironment(env)).toMatchObject({
+    settings: { issuerUrl: "https://acme.kinde.com", siteUrl: "https://app.example" },
+  });
+  expect(signInVariables(env)["KINDE_POST_LOGIN_REDIRECT_URL"]).toBe("https://app.example/app");
 });

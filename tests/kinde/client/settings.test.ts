@@ -20,7 +20,6 @@ test.each([
 });
 
 test.each<[name: string, fields: Partial<typeof settings>, message: string]>([
-  ["a trailing slash", { issuerUrl: "https://example.kinde.com/" }, "must be an origin"],
   ["a path", { issuerUrl: "https://example.kinde.com/api" }, "must be an origin"],
   ["a user in the URL", { issuerUrl: "https://canary:CanarySecret@example.kinde.com" }, "must be an origin"],
   ["no scheme", { issuerUrl: "example.kinde.com" }, "must be an http or https URL"],
@@ -35,4 +34,10 @@ test.each<[name: string, fields: Partial<typeof settings>, message: string]>([
   expect(check).toThrow(KindeSettingsError);
   expect(check).toThrow(message);
   expect(check).not.toThrow(/canary/i);
+});
+
+test("a trailing slash on the issuer changes nothing", () => {
+  expect(checkSettings({ ...settings, issuerUrl: `${settings.issuerUrl}/` })).toEqual(
+    checkSettings(settings),
+  );
 });
