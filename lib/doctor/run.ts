@@ -22,6 +22,14 @@ import { normalizedOrigins } from "../kinde/environment.ts";
 
 const NO_SETTINGS = "the deployment did not show its settings";
 
+const BILLING_POLICY: Step = {
+  name: "billing policy",
+  ...skipped(
+    "the doctor cannot read it; by default Kinde forgives unpaid metered usage on a plan change or cancellation",
+    "in Kinde, under Settings > Environment > Billing, set both policies to charge for unpaid metered usage",
+  ),
+};
+
 export interface DoctorInput {
   readonly env: Environment;
   /** Of the data directory or the environment; null when there is none. */
@@ -60,6 +68,7 @@ class Doctor {
     await this.signIn(noIssuer);
     await this.convex(noIssuer);
     await this.management(noIssuer);
+    this.add(BILLING_POLICY);
     await this.step("site", ["KINDE_SITE_URL"], null, () =>
       checkSite(this.input.probe, this.value("KINDE_SITE_URL")),
     );

@@ -66,6 +66,7 @@ describe("a tenant that is right", () => {
       "scopes: ok",
       "webhook: ok",
       "plans and features: ok",
+      "billing policy: skipped",
       "site: ok",
     ]);
   });
