@@ -44,8 +44,10 @@ export async function retryConflicts<T>(
 
 /** Convex tells an action by this text alone that a mutation lost every conflict (docs.convex.dev/error#1). */
 const LOST_CONFLICT = "changed while this mutation was being run and on every subsequent retry";
+/** The messages of TooManyConcurrentRequests and TooManyWrites. */
+const OVERLOADED = /Too many (?:concurrent requests|writes per second)/;
 
-/** Whether an error of a mutation that an action ran says that it lost every conflict, and so has changed nothing. */
+/** Whether an action's mutation lost to other work, through conflicts or overload. It committed nothing. */
 export function isLostConflict(error: unknown): boolean {
-  return error instanceof Error && error.message.includes(LOST_CONFLICT);
+  return error instanceof Error && (error.message.includes(LOST_CONFLICT) || OVERLOADED.test(error.message));
 }

@@ -46,6 +46,15 @@ describe("a write conflict is repeated where that is safe", () => {
     expect(answer.json.code).toBe("busy");
   });
 
+  test.each(["TooManyWrites", "TooManyConcurrentRequests"])(
+    "429 %s is retried with backoff",
+    async (code) => {
+      api.convex.on("gate:admit", { status: 429, code, message: "Too many" }, admitted);
+      expect((await admit()).status).toBe(201);
+      expect(api.sleptMs).toHaveLength(1);
+    },
+  );
+
   test("an action is not repeated", async () => {
     api.convex.on("ops:sweep", conflict);
     const answer = await api.call("/ops/sweep", { method: "POST" });

@@ -119,7 +119,8 @@ function fetchWithin(timeoutMs: number): typeof fetch {
     const { code, message } = readFailure(await response.text());
     // Only a session sends a token that could be refused.
     if (response.status === 401) throw new BackendError("refused", message, { refusedCode: "unauthorized" });
-    const isConflict = response.status === 503 && !OUT_OF_ORDER.has(code);
+    // 429 is overload. Like a conflict it commits nothing, so queries and mutations are retried with backoff.
+    const isConflict = response.status === 429 || (response.status === 503 && !OUT_OF_ORDER.has(code));
     throw new BackendError(
       isConflict ? "conflict" : "unreachable",
       `Convex answered ${response.status} ${code}: ${message}`,
