@@ -33,7 +33,7 @@ export function EntriesScreen() {
               <a
                 key={format}
                 download
-                href={`/api/v1/usage/entries?${exported.toString()}&format=${format}`}
+                href={`/api/v1/usage/entries?${exported.toString()}&format=${format}${format === "csv" ? "&bom=true" : ""}`}
                 className={buttonClass("secondary", "sm")}
                 title="The whole cycle with the features chosen below, in time order"
               >

@@ -43,13 +43,14 @@ export async function exportResponse(
   format: ExportFormat,
   readPage: (cursor: string | null) => Promise<Page>,
   deps: Pick<ServerDeps, "log" | "newId">,
+  { bom = false }: { readonly bom?: boolean } = {},
 ): Promise<Response> {
   const { type, extension, head, line } = FORMATS[format];
   const textOf = (page: Page) => page.entries.map(line).join("");
   const encoder = new TextEncoder();
   const first = await readPage(null);
   let cursor = first.cursor;
-  let text = head + textOf(first);
+  let text = (bom && format === "csv" ? "\uFEFF" : "") + head + textOf(first);
   const body = new ReadableStream<Uint8Array>(
     {
       async pull(controller) {

@@ -36,7 +36,7 @@ export const entryRoutes: readonly Route[] = [
       },
     },
     async handle({ query, headers, backend, deps }) {
-      const { format: asked, limit, cursor = null, ...filter } = query;
+      const { format: asked, bom, limit, cursor = null, ...filter } = query;
       const format = asked ?? wantedFormat(headers.get("accept"));
       if (format === "json") {
         const { cycle, ...page } = await backend.query(entries.list, {
@@ -64,7 +64,7 @@ export const entryRoutes: readonly Route[] = [
         cycle = page.cycle.name;
         return page;
       };
-      return await exportResponse(format, readPage, deps);
+      return await exportResponse(format, readPage, deps, { bom });
     },
   }),
   route({

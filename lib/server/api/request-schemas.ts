@@ -132,6 +132,11 @@ export const entriesQuery = z.strictObject({
     .describe("Also the rows that count for nothing, such as clicks of bots"),
   cursor: z.string().regex(ENTRY_CURSOR, "Is not from an answer to this query").optional(),
   limit: givenLimit.optional().describe(`Rows of a page, ${PAGE_LIMIT_DEFAULT} when left out; JSON only`),
+  bom: z
+    .enum(["true", "false"])
+    .transform((value) => value === "true")
+    .optional()
+    .describe("CSV only: start with a byte order mark, so that spreadsheets read the file as UTF-8"),
   format: z
     .enum(["json", "csv", "ndjson"])
     .optional()

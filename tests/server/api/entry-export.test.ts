@@ -35,6 +35,17 @@ async function download(search: string, headers: Record<string, string> = {}): P
 }
 
 describe("an export", () => {
+  test.each([
+    ["csv&bom=true", 0],
+    ["csv", -1],
+    ["ndjson&bom=true", -1],
+  ])("format=%s has its only byte order mark at %i", async (query, index) => {
+    api.convex.on("entries:exportPage", page(1, 1, "c1"), page(2, 1, null));
+    const bytes = Buffer.from(await (await download(`?format=${query}`)).arrayBuffer());
+    expect(bytes.includes("2-0")).toBe(true);
+    expect(bytes.lastIndexOf("\uFEFF")).toBe(index);
+  });
+
   test("NDJSON holds every row of every page once, one a line", async () => {
     api.convex.on("entries:exportPage", page(1, 3, "c1"), page(2, 0, "c2"), page(3, 2, null));
     const response = await download("?format=ndjson&cycle=2026-10");
