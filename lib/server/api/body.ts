@@ -1,6 +1,7 @@
 import type { PlainRequest } from "../http/messages.ts";
 import { ApiProblem } from "./answers.ts";
 import { spoilRoundedNumbers } from "./exact-numbers.ts";
+import { jsonErrorPosition } from "./json-position.ts";
 
 /** Largest request body, in bytes. Ours are under 1 KB; the rest is room for long keys and names. */
 export const BODY_BYTES_MAX = 64 * 1024;
@@ -28,7 +29,7 @@ export async function readJsonBody(request: PlainRequest, optional: boolean): Pr
     return exact === text ? value : JSON.parse(exact);
   } catch {
     // The parser's own message quotes the body, which may hold what must not be repeated.
-    throw invalidBody("The body is not well-formed JSON.");
+    throw invalidBody(`The body is not well-formed JSON: syntax error at ${jsonErrorPosition(text)}.`);
   }
 }
 
