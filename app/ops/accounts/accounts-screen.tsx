@@ -125,10 +125,11 @@ function Usage({ account: { usedUnits, heldUnits, limit } }: { account: AccountR
 }
 
 export function AccountState({
-  account: { overdueSinceMs, deletedAtMs, source },
+  account: { overdueSinceMs, deletedAtMs, source, mergedIntoAccountId },
 }: {
-  account: Pick<AccountRow, "overdueSinceMs" | "deletedAtMs" | "source">;
+  account: Pick<AccountRow, "overdueSinceMs" | "deletedAtMs" | "source" | "mergedIntoAccountId">;
 }) {
+  if (mergedIntoAccountId !== null) return <Badge>merged</Badge>;
   if (deletedAtMs !== null) return <Badge>deleted</Badge>;
   if (overdueSinceMs !== null) return <Badge tone="bad">overdue</Badge>;
   if (source === "lab") return <Badge>throw-away</Badge>;
