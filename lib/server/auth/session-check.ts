@@ -1,10 +1,11 @@
-import { compactVerify, createRemoteJWKSet, decodeJwt } from "jose";
+import { compactVerify, createRemoteJWKSet, decodeJwt, errors } from "jose";
 import { SECOND_MS } from "../../shared/durations.ts";
 import { ClientLimits, SESSION_RENEWALS } from "../rate-limit/client-limits.ts";
 import { joinTokenParts } from "./session-token.ts";
 
 /** As the sign-in library has it: it renews tokens with less left than this. */
 const RENEW_BELOW_MS = 20 * SECOND_MS;
+const REFETCH_AFTER_MS = 30 * SECOND_MS;
 
 /** The cookies of a request as Next reads them. The sign-in library has the same, also where a name stands twice. */
 export interface CookieJar {
@@ -30,10 +31,25 @@ export function createSessionCheck(issuerUrl: string, nowMs: () => number) {
     cacheMaxAge: Number.POSITIVE_INFINITY,
   });
   const renewals = new ClientLimits(SESSION_RENEWALS);
+  let refetchedAtMs = nowMs();
+
+  /** A failed signature may mean that the key was replaced under the same id, so the keys are refetched once. */
+  async function verify(token: string): Promise<void> {
+    const options = { algorithms: ["RS256"] };
+    try {
+      await compactVerify(token, keys, options);
+    } catch (error) {
+      const mayRefetch = keys.reloading || Math.abs(nowMs() - refetchedAtMs) >= REFETCH_AFTER_MS;
+      if (!(error instanceof errors.JWSSignatureVerificationFailed) || !mayRefetch) throw error;
+      refetchedAtMs = nowMs();
+      await keys.reload();
+      await compactVerify(token, keys, options);
+    }
+  }
 
   async function read(token: string): Promise<Claims | null> {
     try {
-      await compactVerify(token, keys, { algorithms: ["RS256"] });
+      await verify(token);
       const { sub = "", exp = 0 } = decodeJwt(token);
       return { subject: sub, expiresAtMs: exp * SECOND_MS };
     } catch {

@@ -1,8 +1,8 @@
-import { afterAll, beforeAll, beforeEach, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { SESSION_RENEWALS } from "../../../lib/server/rate-limit/client-limits.ts";
 import { createSessionCheck } from "../../../lib/server/auth/session-check.ts";
 import { askNext } from "../../helpers/next-request.ts";
-import { startTestIssuer, type TestIssuer } from "../../helpers/test-issuer.ts";
+import { startTestIssuer, type TestIssuer, makeKey } from "../../helpers/test-issuer.ts";
 
 /** What a screen that is asked for with any cookies costs the provider. */
 
@@ -106,4 +106,18 @@ test("old tokens of one person are renewed as often as the burst says, then once
   expect(await check(await issuer.sign({ sub: "kp_old" }), "x")).toBe(true);
   nowMs += SESSION_RENEWALS.everyMs;
   expect([await check(old, "x"), await check(old, "x")]).toEqual([true, false]);
+});
+
+test("a key replaced under the same id is accepted after one rate-limited refetch", async () => {
+  const own = await startTestIssuer();
+  onTestFinished(() => own.close());
+  let nowMs = Date.now();
+  const check = createSessionCheck(own.url, () => nowMs);
+  const old = jarOf({ access_token: await own.sign() });
+  expect(await check(old)).toBe(true);
+  own.keys = [await makeKey(own.keys[0]!.kid)];
+  nowMs += 30_000;
+  expect(await check(jarOf({ access_token: await own.sign() }))).toBe(true);
+  expect(await check(old)).toBe(false);
+  expect(own.asked).toHaveLength(2);
 });
