@@ -33,7 +33,7 @@ export default function ConceptsPage() {
             ],
             [
               "cycle",
-              "the month whose limit a hold is part of. A job that is still running when it ends keeps its hold, and cannot get more",
+              "the month whose limit a hold is part of. Months are counted in UTC: an anchor of 2026-03-01T00:00+09:00 resets on the 28th at 15:00 UTC, which is the 29th in Tokyo. A job that is still running when it ends keeps its hold, and cannot get more",
             ],
             ["sweeper", "ends jobs whose lease has run out, within 15 seconds, and gives their holds back"],
             ["fence", "the number of the worker that has the job; one that was replaced is refused"],

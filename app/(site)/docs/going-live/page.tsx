@@ -22,7 +22,7 @@ export const metadata: Metadata = { title: "Going live" };
 const IDLE_CALLS_A_MONTH = "240,000";
 
 const WEB_VARIABLES = [
-  ["KINDE_ISSUER_URL", "the domain of the tenant: scheme and host alone, no slash at the end"],
+  ["KINDE_ISSUER_URL", "the domain of the tenant: scheme and host, without a path"],
   [
     "KINDE_CLIENT_ID, KINDE_CLIENT_SECRET",
     "of the web application; the secret has 40 to 60 letters and digits",
@@ -115,6 +115,11 @@ export default function GoingLivePage() {
           <li>
             A Stripe account, connected under Settings &gt; Environment &gt; Billing: before that no plan can
             be sold.
+          </li>
+          <li>
+            On the same page, set the plan change and cancellation policies to{" "}
+            <b>charge for unpaid metered usage</b>. By default Kinde forgives it, so a customer could cancel
+            before the invoice and pay nothing for that usage. The doctor cannot check this setting.
           </li>
           <li>
             Published plans in a plan group for users, not organizations, with metered features whose keys are{" "}
