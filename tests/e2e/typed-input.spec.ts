@@ -1,0 +1,19 @@
+import { expect, open, signUp, test } from "./stack.ts";
+
+test("an operator sees an account's next resets, and 1.5k is saved as 1,500", async ({ page, stack }) => {
+  const person = await signUp(page, stack, { isOperator: true, target: "/ops" });
+  await open(page, "Accounts");
+  await page
+    .getByRole("table", { name: "Accounts" })
+    .getByRole("link", { name: person.name })
+    .first()
+    .click();
+  await expect(page.locator("dt:text-is('Next resets') + dd time")).toHaveCount(3);
+  const rate = page.getByLabel("Jobs a minute", { exact: true });
+  await rate.fill("1.500");
+  await expect(page.getByRole("button", { name: "Set", exact: true })).toBeDisabled();
+  await rate.fill("1.5k");
+  await expect(rate).toHaveAccessibleDescription(/1,500/);
+  await rate.press("Enter");
+  await expect(rate).toHaveValue("1500");
+});
