@@ -1,6 +1,5 @@
 /** Used by `npm run mutants`, which chooses the files and runs Stryker in a copy of the repository. */
 export default {
-  inPlace: true,
   testRunner: "vitest",
   plugins: ["@stryker-mutator/vitest-runner"],
   vitest: { configFile: "scripts/mutants/vitest.config.ts" },
