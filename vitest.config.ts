@@ -14,6 +14,7 @@ function project(name: string, include: string, exclude: readonly string[] = [])
       name,
       include: [include],
       exclude: [...configDefaults.exclude, ...exclude],
+      setupFiles: name === "integration" ? ["tests/helpers/skip-fsync.ts"] : [],
       isolate: include !== UNIT,
       testTimeout: 30_000,
       hookTimeout: 60_000,
