@@ -1,20 +1,12 @@
 import { v } from "convex/values";
 import { JOBS_PER_MINUTE_DEFAULT } from "../lib/gate/rate";
-import { FEATURE_TOKENS } from "../lib/gate/types";
-import { checkUnits } from "../lib/shared/units";
 import { internalQuery } from "./_generated/server";
+import { checkPageSize } from "./lib/pagination";
+import { requireFeature } from "./model/catalog/features";
 import { recordAct } from "./model/operations/auditLog";
 import { setAnchor } from "./model/ledger/cycleAnchor";
-import { operatorMutation, operatorQuery, refuse } from "./lib/functions";
-import {
-  findAccount,
-  findAccountOfUser,
-  findBilling,
-  findFixedLimit,
-  findLimit,
-  findSurvivor,
-  nextCursor,
-} from "./lib/lookups";
+import { operatorMutation, operatorQuery, refuse, sessionOwner } from "./lib/functions";
+import { findAccount, findBilling, findFixedLimit, findLimit, findSurvivor, nextCursor } from "./lib/lookups";
 import { anchorSourceValidator } from "./tables/inboxValidators";
 import { limitUnitsValidator, notFoundValidator, providerValidator } from "./tables/validators";
 import { insertAccount, anchorFrom, checkLimit, checkRate, viewAccount } from "./model/accounts/accounts";
@@ -23,7 +15,6 @@ import { isAtProvider } from "../lib/billing/provider";
 /** Accounts as an operator sees them: creation, fixed limits, job rate, cycle anchor. Every act leaves an audit row. */
 
 const NAME_LENGTH_MAX = 200;
-const LIST_LIMIT_MAX = 100;
 
 const accountValidator = v.object({
   id: v.string(),
@@ -97,8 +88,7 @@ export const setLimit = operatorMutation({
     const account = await findAccount(ctx, args.accountId);
     if (account === null) return { kind: "not_found" as const };
     if (isAtProvider(account)) return { kind: "limit_of_plan" as const };
-    const feature = args.feature ?? FEATURE_TOKENS;
-    if (feature !== FEATURE_TOKENS) refuse("invalid", `feature must be "${FEATURE_TOKENS}"`);
+    const feature = await requireFeature(ctx, args.feature);
     const { limitUnits } = args;
     checkLimit(limitUnits);
     const nowMs = Date.now();
@@ -126,15 +116,15 @@ export const setLimit = operatorMutation({
 
 /** Takes the fixed limit away. Reads then fail, and the last limit serves until it is ten minutes old. */
 export const removeLimit = operatorMutation({
-  args: { accountId: v.string() },
+  args: { accountId: v.string(), feature: v.optional(v.string()) },
   returns: v.union(v.object({ kind: v.literal("removed") }), notFoundValidator),
   handler: async (ctx, args) => {
     const account = await findAccount(ctx, args.accountId);
     if (account === null) return { kind: "not_found" as const };
-    const fixed = await findFixedLimit(ctx, account._id, FEATURE_TOKENS);
+    const fixed = await findFixedLimit(ctx, account._id, await requireFeature(ctx, args.feature));
     if (fixed !== null) {
       await ctx.db.delete(fixed._id);
-      const details = { feature: FEATURE_TOKENS, before: fixed.limitUnits };
+      const details = { feature: fixed.feature, before: fixed.limitUnits };
       await recordAct(ctx, {
         actor: ctx.actor,
         action: "limit_removed",
@@ -212,9 +202,7 @@ export const list = operatorQuery({
   args: { cursor: v.union(v.string(), v.null()), limit: v.number() },
   returns: v.object({ accounts: v.array(accountValidator), cursor: v.union(v.string(), v.null()) }),
   handler: async (ctx, { cursor, limit }) => {
-    if (checkUnits("limit", limit, { minimum: 1, maximum: LIST_LIMIT_MAX }) !== null) {
-      refuse("invalid", `limit must be a whole number from 1 to ${LIST_LIMIT_MAX}`);
-    }
+    checkPageSize(limit);
     const page = await ctx.db
       .query("accounts")
       .withIndex("by_throw_away", (q) => q.eq("isThrowAway", undefined))
@@ -231,17 +219,19 @@ export const list = operatorQuery({
 
 /** For actions, which cannot read the database themselves. Complete: nothing is left to ask the provider for. */
 export const ofUser = internalQuery({
-  args: { kindeUserId: v.string() },
-  returns: v.union(
-    v.object({ accountId: v.id("accounts"), isComplete: v.boolean(), isDeleted: v.boolean() }),
-    v.null(),
-  ),
-  handler: async (ctx, { kindeUserId }) => {
-    const account = await findAccountOfUser(ctx, kindeUserId);
-    if (account === null) return null;
-    // One that a billing event made knows its customer, and nobody has entered it yet.
-    const isComplete = account.customerId !== null && account.source !== "event";
-    return { accountId: account._id, isComplete, isDeleted: account.deletedAtMs !== null };
+  args: { kindeUserId: v.string(), orgCode: v.union(v.string(), v.null()) },
+  returns: v.object({
+    ownerId: v.string(),
+    accountId: v.union(v.id("accounts"), v.null()),
+    isComplete: v.boolean(),
+  }),
+  handler: async (ctx, session) => {
+    const { ownerId, account } = await sessionOwner(ctx, session);
+    if (account === null) return { ownerId, accountId: null, isComplete: false };
+    // A deletion is final. An account that a billing event created still needs its first sign-in.
+    const isComplete =
+      account.deletedAtMs !== null || (account.customerId !== null && account.source !== "event");
+    return { ownerId, accountId: account._id, isComplete };
   },
 });
 

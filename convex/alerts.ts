@@ -3,12 +3,11 @@ import { v } from "convex/values";
 import { claimAlert, settleAlert } from "../lib/inbox/alert";
 import { must } from "../lib/shared/assert";
 import { isDue } from "../lib/shared/due";
-import { checkUnits } from "../lib/shared/units";
 import { internal } from "./_generated/api";
 import type { Id } from "./_generated/dataModel";
 import { internalMutation, internalQuery } from "./_generated/server";
-import { operatorQuery, refuse } from "./lib/functions";
-import { livePage } from "./lib/pagination";
+import { operatorQuery } from "./lib/functions";
+import { checkPageSize, livePage } from "./lib/pagination";
 import schema from "./schema";
 import { internalAction } from "./lib/conflictRetry";
 import { withRun } from "./lib/runs";
@@ -22,7 +21,6 @@ import { attempt, claimedValidator, progressOf } from "./model/alerts/delivery";
 
 /** Due alerts that one run takes up. More than that at once is a flood that nobody reads. */
 const DUE_MAX = 20;
-const LIST_LIMIT_MAX = 100;
 
 /** One attempt, if it is due. */
 export const send = internalAction({
@@ -30,6 +28,16 @@ export const send = internalAction({
   returns: v.null(),
   handler: async (ctx, { alertId }) => {
     await attempt(ctx, alertId);
+    return null;
+  },
+});
+
+/** The first attempt of one event, to each of its endpoints. */
+export const sendAll = internalAction({
+  args: { alertIds: v.array(v.id("alerts")) },
+  returns: v.null(),
+  handler: async (ctx, { alertIds }) => {
+    await Promise.all(alertIds.map((alertId) => attempt(ctx, alertId)));
     return null;
   },
 });
@@ -56,7 +64,10 @@ export const isTurnedDown = internalQuery({
   args: {},
   returns: v.boolean(),
   handler: async (ctx) => {
-    const waiting = await waitingAlerts(ctx).take(DUE_MAX);
+    const waiting = await ctx.db
+      .query("alerts")
+      .withIndex("by_endpoint_status", (q) => q.eq("endpointId", undefined).eq("status", "waiting"))
+      .take(DUE_MAX);
     return waiting.some(({ error }) => error !== null);
   },
 });
@@ -79,10 +90,27 @@ export const claim = internalMutation({
     const row = must(await ctx.db.get(alertId), `alert ${alertId} is gone`);
     const result = claimAlert(progressOf(row), Date.now());
     if (result.kind === "not_due") return null;
+    const endpoint = row.endpointId === undefined ? undefined : await ctx.db.get(row.endpointId);
+    if (endpoint === null) {
+      await ctx.db.patch(alertId, {
+        status: "given_up",
+        nextAttemptAtMs: null,
+        error: "The endpoint was deleted",
+      });
+      return null;
+    }
     await ctx.db.patch(alertId, result.progress);
     if (result.kind === "given_up") return null;
     const { kind, subject, detail, createdAtMs } = row;
-    return { id: alertId, kind, subject, detail, createdAtMs, attempt: result.progress.attempts };
+    return {
+      id: alertId,
+      kind,
+      subject,
+      detail,
+      createdAtMs,
+      attempt: result.progress.attempts,
+      endpoint: endpoint && { url: endpoint.url, secret: endpoint.secret },
+    };
   },
 });
 
@@ -130,11 +158,12 @@ export const list = operatorQuery({
     cursor: v.union(v.string(), v.null()),
   }),
   handler: async (ctx, { status, cursor, limit }) => {
-    if (checkUnits("limit", limit, { minimum: 1, maximum: LIST_LIMIT_MAX }) !== null) {
-      refuse("invalid", `limit must be a whole number from 1 to ${LIST_LIMIT_MAX}`);
-    }
+    checkPageSize(limit);
     const all = stream(ctx.db, schema).query("alerts");
-    const wanted = status === undefined ? all : all.withIndex("by_status", (q) => q.eq("status", status));
+    const wanted =
+      status === undefined
+        ? all.withIndex("by_endpoint", (q) => q.eq("endpointId", undefined))
+        : all.withIndex("by_endpoint_status", (q) => q.eq("endpointId", undefined).eq("status", status));
     const page = await livePage(wanted.order("desc"), { numItems: limit, cursor });
     const alerts = page.rows.map(({ _id: id, _creationTime, ...fields }) => ({ id, ...fields }));
     const isConfigured = (process.env.HOLDFAST_ALERT_URL ?? "") !== "";

@@ -1,9 +1,28 @@
 import { v } from "convex/values";
 import { internalQuery } from "./_generated/server";
-import { accountMutation, accountQuery, operatorMutation, operatorQuery, resolveKey } from "./lib/functions";
+import {
+  accountArgs,
+  accountMutation,
+  accountQuery,
+  operatorMutation,
+  operatorQuery,
+  refuse,
+  requireServiceKey,
+  resolvePrincipal,
+  serviceActor,
+  vouchedArgs,
+} from "./lib/functions";
 import { findSurvivor, nextCursor } from "./lib/lookups";
 import { notFoundValidator, scopeValidator } from "./tables/validators";
-import { NOT_FOUND, createKey, listKeys, revokeKey, rotateKey, viewKey } from "./model/accounts/apiKeys";
+import {
+  asServiceKey,
+  createKey,
+  listKeys,
+  NOT_FOUND,
+  revokeKey,
+  rotateKey,
+  viewKey,
+} from "./model/accounts/apiKeys";
 
 /**
  * API keys of an account. The raw key never gets here: whoever makes it, our server for an operator or the browser of
@@ -33,15 +52,18 @@ export const create = operatorMutation({
   returns: v.union(createdValidator, notFoundValidator),
   handler: async (ctx, { accountId, ...args }) => {
     const account = await findSurvivor(ctx, accountId);
+    if (account !== null && account.deletedAtMs !== null)
+      refuse("invalid", "This account was deleted and cannot have new keys");
     return account === null ? NOT_FOUND : await createKey(ctx, account._id, args, ctx.actor);
   },
 });
 
 export const createOwn = accountMutation({
   scope: null,
+  needsBilling: true,
   args: makeArgs,
   returns: createdValidator,
-  handler: async (ctx, args) => await createKey(ctx, ctx.principal.accountId, args, "customer"),
+  handler: async (ctx, args) => await createKey(ctx, ctx.principal.accountId, args, ctx.principal.actor),
 });
 
 export const list = operatorQuery({
@@ -90,9 +112,11 @@ export const revoke = operatorMutation({
 
 export const revokeOwn = accountMutation({
   scope: null,
+  needsBilling: true,
   args: { apiKeyId: v.string() },
   returns: v.union(revokedValidator, notFoundValidator),
-  handler: async (ctx, { apiKeyId }) => await revokeKey(ctx, ctx.principal.accountId, apiKeyId, "customer"),
+  handler: async (ctx, { apiKeyId }) =>
+    await revokeKey(ctx, ctx.principal.accountId, apiKeyId, ctx.principal.actor),
 });
 
 export const rotate = operatorMutation({
@@ -106,15 +130,52 @@ export const rotate = operatorMutation({
 
 export const rotateOwn = accountMutation({
   scope: null,
+  needsBilling: true,
   args: { apiKeyId: v.string(), ...secretArgs },
   returns: v.union(rotatedValidator, notFoundValidator),
   handler: async (ctx, { apiKeyId, ...secret }) =>
-    await rotateKey(ctx, ctx.principal.accountId, apiKeyId, secret, "customer"),
+    await rotateKey(ctx, ctx.principal.accountId, apiKeyId, secret, ctx.principal.actor),
 });
 
-/** For actions, which cannot read the database themselves. Throws what `resolveKey` throws. */
+const serviceKeyValidator = apiKeyValidator.omit("scopes");
+const serviceKeyResult = v.object({ serviceKey: serviceKeyValidator });
+
+export const createService = operatorMutation({
+  args: { ...secretArgs, name: v.string() },
+  returns: serviceKeyResult,
+  handler: async (ctx, args) => asServiceKey(await createKey(ctx, null, { ...args, scopes: [] }, ctx.actor)),
+});
+
+export const listService = operatorQuery({
+  args: {},
+  returns: v.object({ serviceKeys: v.array(serviceKeyValidator) }),
+  handler: async (ctx) => ({
+    serviceKeys: (await listKeys(ctx, null)).map(({ scopes: _scopes, ...key }) => key),
+  }),
+});
+
+export const revokeService = operatorMutation({
+  args: { apiKeyId: v.string() },
+  returns: serviceKeyResult,
+  handler: async (ctx, { apiKeyId }) => asServiceKey(await revokeKey(ctx, null, apiKeyId, ctx.actor)),
+});
+
+export const rotateService = operatorMutation({
+  args: { apiKeyId: v.string(), ...secretArgs },
+  returns: serviceKeyResult,
+  handler: async (ctx, { apiKeyId, ...secret }) =>
+    asServiceKey(await rotateKey(ctx, null, apiKeyId, secret, ctx.actor)),
+});
+
+/** For actions, which cannot read the database themselves. */
 export const accountOf = internalQuery({
-  args: { keyHash: v.string(), scope: v.union(scopeValidator, v.null()) },
+  args: { ...accountArgs, scope: v.union(scopeValidator, v.null()), needsBilling: v.optional(v.boolean()) },
   returns: v.id("accounts"),
-  handler: async (ctx, { keyHash, scope }) => (await resolveKey(ctx, keyHash, scope)).principal.accountId,
+  handler: async (ctx, args) => (await resolvePrincipal(ctx, args, args)).principal.accountId,
+});
+
+export const serviceActorOf = internalQuery({
+  args: vouchedArgs,
+  returns: v.string(),
+  handler: async (ctx, args) => serviceActor(await requireServiceKey(ctx, args)),
 });

@@ -1,6 +1,6 @@
 import { v } from "convex/values";
+import { FEATURE_CLICKS } from "../lib/billing/features";
 import { type CheckedClick, CLICKS_MAX, checkClick } from "../lib/links/click";
-import { FEATURE_CLICKS } from "../lib/ledger/meter";
 import { serverMutation } from "./lib/functions";
 import { meteredAccount, recordNewEntries, unbooked } from "./model/ledger/ledger";
 import { survivorOf } from "./lib/lookups";

@@ -1,15 +1,15 @@
 import { v } from "convex/values";
 
+import { FEATURE_TOKENS } from "../lib/billing/features";
 import { limitStateOf } from "../lib/gate/limit-state";
-import { FEATURE_TOKENS } from "../lib/gate/types";
-import { FEATURE_CLICKS } from "../lib/ledger/meter";
 import type { Doc } from "./_generated/dataModel";
+import { currentLimit } from "./model/gate/limits";
 import { entryReader, entryViewValidator } from "./model/ledger/entryViews";
 import { accountQuery } from "./lib/functions";
 import { eventViewValidator, findEvent, viewEvent } from "./model/inbox/eventViews";
 import { creditReasonValidator, planFactKindValidator } from "./tables/inboxValidators";
 import { linkValidator, view as viewLink } from "./model/links/links";
-import { findLimit, nextCursor } from "./lib/lookups";
+import { nextCursor } from "./lib/lookups";
 import { limitStateValidator, limitUnitsValidator, refusalValidator } from "./tables/validators";
 
 /**
@@ -59,7 +59,7 @@ export const usage = accountQuery({
       .withIndex("by_account_feature_cycle", (q) => q.eq("accountId", accountId))
       .order("desc")
       .take(CYCLES_MAX);
-    const row = await findLimit(ctx, accountId);
+    const row = await currentLimit(ctx, ctx.principal.account, FEATURE_TOKENS, Date.now());
     // A row that nothing was read into yet has no limit to tell.
     const limit =
       row === null || row.readAtMs === null
@@ -78,7 +78,7 @@ export const usage = accountQuery({
 /** The ledger of all cycles, one feature at a time. */
 export const entries = accountQuery({
   scope: null,
-  args: { ...cursorArgs, feature: v.union(v.literal(FEATURE_CLICKS), v.literal(FEATURE_TOKENS)) },
+  args: { ...cursorArgs, feature: v.string() },
   returns: v.object({ rows: v.array(entryViewValidator), cursor: cursorValidator }),
   handler: async (ctx, { cursor, feature }) => {
     const page = await ctx.db

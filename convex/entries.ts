@@ -1,24 +1,20 @@
 import { v } from "convex/values";
-import { FEATURE_TOKENS } from "../lib/gate/types";
-import { FEATURE_CLICKS } from "../lib/ledger/meter";
+import { checkPageSize } from "./lib/pagination";
 import { entryViewValidator, whyFactsValidator } from "./model/ledger/entryViews";
-import { accountQuery, operatorQuery, refuse } from "./lib/functions";
+import { accountQuery, operatorQuery } from "./lib/functions";
 import { findLinkByCode } from "./model/links/counters";
 import { findEntry, explain, readPage } from "./model/ledger/entryPages";
 import { afterArgs } from "./tables/validators";
 
 /** The ledger as its account sees it: the rows of a cycle in time order, and why one of them was billed. */
 
-const LIST_LIMIT_MAX = 100;
 /** Rows of a page of an export. A row is under 2 KB, and each may need one more read for its job. */
 const EXPORT_PAGE = 500;
-
-const featureValidator = v.union(v.literal(FEATURE_CLICKS), v.literal(FEATURE_TOKENS));
 
 const listArgs = {
   /** The name of a cycle. Left out: the current one. */
   cycle: v.optional(v.string()),
-  feature: v.optional(featureValidator),
+  feature: v.optional(v.string()),
   /** Also the rows that count for nothing. */
   all: v.optional(v.boolean()),
   cursor: v.union(v.string(), v.null()),
@@ -38,9 +34,7 @@ export const list = accountQuery({
   args: { ...listArgs, limit: v.number() },
   returns: pageValidator,
   handler: async (ctx, { limit, ...args }) => {
-    if (!Number.isInteger(limit) || limit < 1 || limit > LIST_LIMIT_MAX) {
-      refuse("invalid", `limit must be a whole number from 1 to ${LIST_LIMIT_MAX}`);
-    }
+    checkPageSize(limit);
     return await readPage(ctx, ctx.principal.account, args, limit);
   },
 });

@@ -3,26 +3,22 @@ import { v } from "convex/values";
 
 import { estimateKinds, ESTIMATE_JOBS_MAX, ESTIMATE_SPAN_MS } from "../lib/gate/estimates";
 import { viewJob } from "../lib/gate/job-view";
-import { usableLimit } from "../lib/gate/limit-cache";
 import { leaseHasEnded } from "../lib/gate/lease";
-import { limitStateOf } from "../lib/gate/limit-state";
-import { parseRequest } from "../lib/gate/request";
 import { freeUnitsOf } from "../lib/gate/room";
-import { FEATURE_TOKENS } from "../lib/gate/types";
-import { cycleAt } from "../lib/billing/cycle";
-import { checkUnits } from "../lib/shared/units";
-import { budgetOnPaper, previewJob } from "./model/gate/preview";
-import { accountMutation, accountQuery, refuse } from "./lib/functions";
+import { requireFeature } from "./model/catalog/features";
+import { previewJob } from "./model/gate/preview";
+import { accountMutation, accountQuery } from "./lib/functions";
 import type { Doc } from "./_generated/dataModel";
-import { livePage } from "./lib/pagination";
+import { checkPageSize, livePage } from "./lib/pagination";
+import { requestReader } from "./model/gate/requests";
+import { featureUsage, featureUsageValidator } from "./model/usage/featureUsage";
 import schema from "./schema";
 import * as calls from "./model/gate/calls";
-import { findJobsThatTellCost, findLimit, findOwnJob, runningJobs } from "./lib/lookups";
+import { findJobsThatTellCost, findOwnJob, runningJobs } from "./lib/lookups";
 import {
   afterArgs,
   jobStatusValidator,
   jobViewValidator,
-  limitStateValidator,
   limitViewValidator,
   refusalValidator,
   requestArgs,
@@ -32,7 +28,6 @@ import {
 
 /** A listing with a filter looks through this many rows at most before it hands back what it has and a cursor. */
 const LIST_ROWS_READ_MAX = 1_000;
-const LIST_LIMIT_MAX = 100;
 
 const WRITES = { scope: "jobs:write" } as const;
 
@@ -40,7 +35,7 @@ export const admit = accountMutation({
   ...WRITES,
   args: calls.admitArgs,
   returns: calls.admitReturns,
-  handler: (ctx, args) => calls.admit(ctx, ctx.principal.account, args, Date.now()),
+  handler: (ctx, args) => calls.admit(ctx, ctx.principal, args, Date.now()),
 });
 
 export const preview = accountQuery({
@@ -60,7 +55,11 @@ export const preview = accountQuery({
   ),
   handler: async (ctx, { nowMs, key, afterMs: _afterMs, ...args }) => {
     // A preview consumes no key, so which one it would be makes no difference to the answer.
-    const request = parseRequest({ ...args, key: key ?? "preview" });
+    const request = await requestReader(
+      ctx,
+      ctx.principal.accountId,
+      nowMs ?? Date.now(),
+    )({ ...args, key: key ?? "preview" });
     if ("code" in request) return { kind: "would_refuse" as const, refusal: request };
     const { decision, budget, refusal } = await previewJob(
       ctx,
@@ -85,28 +84,28 @@ export const charge = accountMutation({
   ...WRITES,
   args: calls.chargeArgs,
   returns: calls.chargeReturns,
-  handler: (ctx, args) => calls.charge(ctx, ctx.principal.account, args, Date.now()),
+  handler: (ctx, args) => calls.charge(ctx, ctx.principal, args, Date.now()),
 });
 
 export const heartbeat = accountMutation({
   ...WRITES,
   args: calls.heartbeatArgs,
   returns: calls.heartbeatReturns,
-  handler: (ctx, args) => calls.heartbeat(ctx, ctx.principal.account, args, Date.now()),
+  handler: (ctx, args) => calls.heartbeat(ctx, ctx.principal, args, Date.now()),
 });
 
 export const extend = accountMutation({
   ...WRITES,
   args: calls.extendArgs,
   returns: calls.extendReturns,
-  handler: (ctx, args) => calls.extend(ctx, ctx.principal.account, args, Date.now()),
+  handler: (ctx, args) => calls.extend(ctx, ctx.principal, args, Date.now()),
 });
 
 export const settle = accountMutation({
   ...WRITES,
   args: calls.settleArgs,
   returns: calls.settleReturns,
-  handler: (ctx, args) => calls.settle(ctx, ctx.principal.account, args, Date.now()),
+  handler: (ctx, args) => calls.settle(ctx, ctx.principal, args, Date.now()),
 });
 
 export const getJob = accountQuery({
@@ -133,9 +132,7 @@ export const listJobs = accountQuery({
   },
   returns: v.object({ jobs: v.array(jobViewValidator), cursor: v.union(v.string(), v.null()) }),
   handler: async (ctx, { status, kind, cursor, limit }) => {
-    if (checkUnits("limit", limit, { minimum: 1, maximum: LIST_LIMIT_MAX }) !== null) {
-      refuse("invalid", `limit must be a whole number from 1 to ${LIST_LIMIT_MAX}`);
-    }
+    checkPageSize(limit);
     const { accountId } = ctx.principal;
     const jobs = stream(ctx.db, schema).query("jobs");
     const ordered: QueryStream<Doc<"jobs">> =
@@ -154,46 +151,25 @@ export const listJobs = accountQuery({
 
 export const usage = accountQuery({
   scope: "usage:read",
-  args: { nowMs: v.optional(v.number()), ...afterArgs },
+  args: { feature: v.optional(v.string()), nowMs: v.optional(v.number()), ...afterArgs },
   returns: v.object({
     accountId: v.string(),
-    feature: v.string(),
-    cycle: v.object({ name: v.string(), startMs: v.number(), endMs: v.number() }),
-    usedUnits: v.number(),
-    heldUnits: v.number(),
-    limitState: limitStateValidator,
-    limit: v.union(limitViewValidator, v.null()),
-    limitAgeMs: v.union(v.number(), v.null()),
-    freeUnits: v.union(v.number(), v.null()),
+    ...featureUsageValidator.fields,
     /** The 100 whose lease ends first. */
     running: v.array(jobViewValidator),
   }),
   handler: async (ctx, args) => {
     const { accountId, account } = ctx.principal;
     const nowMs = args.nowMs ?? Date.now();
-    const cycle = cycleAt(account.cycleAnchorMs, nowMs);
-    const limitRow = await findLimit(ctx, accountId);
-    const limit = limitRow === null ? null : usableLimit(limitRow, nowMs);
-    const running = (await runningJobs(ctx, accountId)).filter((job) => !leaseHasEnded(job, nowMs));
-    const { usedUnits, heldUnits } = await budgetOnPaper(ctx, accountId, cycle.name, nowMs);
-    const budget = { usedUnits, heldUnits };
-    return {
-      accountId,
-      feature: FEATURE_TOKENS,
-      cycle: { name: cycle.name, startMs: cycle.startMs, endMs: cycle.endMs },
-      ...budget,
-      limitState: limitStateOf(limit),
-      limit,
-      limitAgeMs: limit === null ? null : Math.max(0, nowMs - limit.readAtMs),
-      freeUnits: limit === null ? null : freeUnitsOf(limit.limitUnits, budget),
-      running,
-    };
+    const feature = await requireFeature(ctx, args.feature);
+    const running = (await runningJobs(ctx, accountId, feature)).filter((job) => !leaseHasEnded(job, nowMs));
+    return { accountId, ...(await featureUsage(ctx, account, feature, nowMs)), running };
   },
 });
 
 export const estimates = accountQuery({
   scope: "jobs:read",
-  args: { kind: v.optional(v.string()), nowMs: v.optional(v.number()) },
+  args: { feature: v.optional(v.string()), kind: v.optional(v.string()), nowMs: v.optional(v.number()) },
   returns: v.object({
     kinds: v.array(
       v.object({
@@ -210,10 +186,11 @@ export const estimates = accountQuery({
       }),
     ),
   }),
-  handler: async (ctx, { kind, nowMs }) => {
+  handler: async (ctx, { kind, nowMs, ...args }) => {
+    const feature = await requireFeature(ctx, args.feature);
     const sinceMs = (nowMs ?? Date.now()) - ESTIMATE_SPAN_MS;
     const newest = await findJobsThatTellCost(ctx, ctx.principal.accountId, sinceMs, ESTIMATE_JOBS_MAX);
-    const wanted = kind === undefined ? newest : newest.filter((job) => job.kind === kind);
+    const wanted = newest.filter((job) => job.feature === feature && job.kind === (kind ?? job.kind));
     return { kinds: estimateKinds(wanted) };
   },
 });

@@ -2,9 +2,8 @@ import { type Infer, v } from "convex/values";
 
 import { GATE_BATCH_MAX } from "../lib/gate/batch";
 import { must } from "../lib/shared/assert";
-import type { Doc } from "./_generated/dataModel";
 import type { MutationCtx } from "./_generated/server";
-import { accountMutation, refuse } from "./lib/functions";
+import { accountMutation, type Principal, refuse } from "./lib/functions";
 import * as calls from "./model/gate/calls";
 
 /** Several writes of one account in one transaction. */
@@ -38,12 +37,12 @@ export const run = accountMutation({
       refuse("invalid", `a batch has 1 to ${GATE_BATCH_MAX} calls`);
     }
     const nowMs = Date.now();
-    const { account } = ctx.principal;
+    const { principal } = ctx;
     const answers: Answer[] = [];
     for (let next = 0; next < sent.length; next = answers.length) {
       const admissions = admissionsFrom(sent, next);
-      if (admissions.length > 0) answers.push(...(await calls.admitEach(ctx, account, admissions, nowMs)));
-      else answers.push(await runOther(ctx, account, must(sent[next], "a call to run"), nowMs));
+      if (admissions.length > 0) answers.push(...(await calls.admitEach(ctx, principal, admissions, nowMs)));
+      else answers.push(await runOther(ctx, principal, must(sent[next], "a call to run"), nowMs));
     }
     return answers;
   },
@@ -63,21 +62,16 @@ function admissionsFrom(sent: readonly Call[], start: number) {
   return admissions;
 }
 
-async function runOther(
-  ctx: MutationCtx,
-  account: Doc<"accounts">,
-  call: Call,
-  nowMs: number,
-): Promise<Answer> {
+async function runOther(ctx: MutationCtx, principal: Principal, call: Call, nowMs: number): Promise<Answer> {
   switch (call.call) {
     case "charge":
-      return await calls.charge(ctx, account, call, nowMs);
+      return await calls.charge(ctx, principal, call, nowMs);
     case "heartbeat":
-      return await calls.heartbeat(ctx, account, call, nowMs);
+      return await calls.heartbeat(ctx, principal, call, nowMs);
     case "extend":
-      return await calls.extend(ctx, account, call, nowMs);
+      return await calls.extend(ctx, principal, call, nowMs);
     case "settle":
-      return await calls.settle(ctx, account, call, nowMs);
+      return await calls.settle(ctx, principal, call, nowMs);
     case "admit":
       throw new Error("admissions are run together");
   }

@@ -36,7 +36,7 @@ export const openWarmUp = operatorMutation({
   handler: async (ctx, { keyHashNew, prefix }) => {
     const nowMs = Date.now();
     const known = await findApiKey(ctx, keyHashNew);
-    if (known !== null) {
+    if (known !== null && known.accountId !== null) {
       const { accountId } = known;
       const { createdAtMs } = must(await ctx.db.get(accountId), `account ${accountId} is gone`);
       if (nowMs - createdAtMs < KEPT_MS) {

@@ -1,4 +1,5 @@
 import { v } from "convex/values";
+import { FEATURE_TOKENS } from "../lib/billing/features";
 import {
   applyFailedRead,
   applyRead,
@@ -12,6 +13,8 @@ import { parseRefreshLease } from "../lib/gate/refresh-lease";
 import { must } from "../lib/shared/assert";
 import { internal } from "./_generated/api";
 import { internalMutation } from "./_generated/server";
+import { requireFeature } from "./model/catalog/features";
+import { currentLimit, invalidateLimits, storeOtherLimits } from "./model/gate/limits";
 import { learnAnchor } from "./model/ledger/cycleAnchor";
 import { accountAction } from "./lib/functions";
 import { internalAction } from "./lib/conflictRetry";
@@ -70,17 +73,17 @@ export const refreshNow = accountAction({
 /** For a preview whose answer depends on the limit, which a question may not take the lease for. */
 export const refreshForPreview = accountAction({
   scope: "jobs:read",
-  args: {},
+  args: { feature: v.optional(v.string()) },
   returns: refreshedValidator,
-  handler: async (ctx): Promise<Refreshed> => await refreshIfDue(ctx, ctx.accountId),
+  handler: async (ctx, { feature }): Promise<Refreshed> => await refreshIfDue(ctx, ctx.accountId, feature),
 });
 
 /** The same for who may only see the usage. */
 export const refreshForUsage = accountAction({
   scope: "usage:read",
-  args: {},
+  args: { feature: v.optional(v.string()) },
   returns: refreshedValidator,
-  handler: async (ctx): Promise<Refreshed> => await refreshIfDue(ctx, ctx.accountId),
+  handler: async (ctx, { feature }): Promise<Refreshed> => await refreshIfDue(ctx, ctx.accountId, feature),
 });
 
 /** The same for an account that was made or moved by an event, which waits for nobody. */
@@ -115,27 +118,26 @@ export const requireAndGrant = internalMutation({
   handler: async (ctx, { accountId }) => {
     const nowMs = Date.now();
     const account = must(await ctx.db.get(accountId), `account ${accountId} is gone`);
-    const stored = await findLimit(ctx, accountId);
+    await invalidateLimits(ctx, accountId, nowMs);
+    const stored = await findLimit(ctx, accountId, FEATURE_TOKENS);
     const required = requireRefresh(stored ?? emptyLimitRow(account.provider), nowMs);
-    if (stored !== null && refreshLeaseLeftMs(stored, nowMs) > 0) {
-      await ctx.db.patch(stored._id, { refreshRequiredAtMs: required.refreshRequiredAtMs });
-      return null;
-    }
-    return await writeOwnLease(ctx, accountId, stored, grantRefresh(required, nowMs));
+    if (stored !== null && refreshLeaseLeftMs(stored, nowMs) > 0) return null;
+    return await writeOwnLease(ctx, accountId, FEATURE_TOKENS, stored, grantRefresh(required, nowMs));
   },
 });
 
 /** The refresh lease where an admission would be given it, else null. */
 export const grantIfDue = internalMutation({
-  args: { accountId: v.id("accounts") },
+  args: { accountId: v.id("accounts"), feature: v.optional(v.string()) },
   returns: v.union(v.string(), v.null()),
-  handler: async (ctx, { accountId }) => {
+  handler: async (ctx, { accountId, ...args }) => {
+    const feature = await requireFeature(ctx, args.feature);
     const nowMs = Date.now();
     const account = must(await ctx.db.get(accountId), `account ${accountId} is gone`);
-    const stored = await findLimit(ctx, accountId);
-    if (judgeLimit(stored, nowMs).kind !== "refresh") return null;
+    const stored = await findLimit(ctx, accountId, feature);
+    if (judgeLimit(await currentLimit(ctx, account, feature, nowMs), nowMs).kind !== "refresh") return null;
     const granted = grantRefresh(stored ?? emptyLimitRow(account.provider), nowMs);
-    return await writeOwnLease(ctx, accountId, stored, granted);
+    return await writeOwnLease(ctx, accountId, feature, stored, granted);
   },
 });
 
@@ -146,10 +148,11 @@ export const storeRead = internalMutation({
     limitUnits: limitUnitsValidator,
     planKey: v.union(v.string(), v.null()),
     subscribedAtMs: v.union(v.number(), v.null()),
+    entitlements: v.optional(v.array(v.object({ featureKey: v.string(), limitUnits: limitUnitsValidator }))),
   },
   /** Whether the plan is another one than was stored. */
   returns: v.boolean(),
-  handler: async (ctx, { accountId, feature, subscribedAtMs, ...read }) => {
+  handler: async (ctx, { accountId, feature, subscribedAtMs, entitlements, ...read }) => {
     const row = await findLimit(ctx, accountId, feature);
     const hasNewPlan = read.planKey !== (row?.planKey ?? null);
     const account = await ctx.db.get(accountId);
@@ -159,6 +162,9 @@ export const storeRead = internalMutation({
     const { limitUnits } = fixed ?? read;
     if (row !== null) await ctx.db.patch(row._id, applyRead(row, { ...read, limitUnits }, Date.now()));
     if (account !== null) await learnAnchor(ctx, account, subscribedAtMs);
+    if (account !== null && entitlements !== undefined) {
+      await storeOtherLimits(ctx, account, { ...read, feature, entitlements }, Date.now());
+    }
     return hasNewPlan;
   },
 });

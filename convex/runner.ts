@@ -8,7 +8,7 @@ import type { Doc } from "./_generated/dataModel";
 import { internalMutation, type MutationCtx } from "./_generated/server";
 import { accountMutation } from "./lib/functions";
 import { chargeJob, expireNow, settleJob } from "./model/gate/jobEvents";
-import { findOwnJob } from "./lib/lookups";
+import { findWritableJob } from "./model/gate/requests";
 import { jobViewValidator, notFoundValidator, notRunningValidator } from "./tables/validators";
 
 /**
@@ -61,7 +61,7 @@ export const kill = accountMutation({
     notFoundValidator,
   ),
   handler: async (ctx, { jobId }) => {
-    const job = await findOwnJob(ctx, ctx.principal.accountId, jobId);
+    const job = await findWritableJob(ctx, ctx.principal, jobId);
     if (job === null) return { kind: "not_found" as const };
     const reaction = reactionTo(phaseOf(job, Date.now()), "kill");
     if (reaction === "expire") {

@@ -1,8 +1,15 @@
 import { defineSchema } from "convex/server";
 
+import { catalogTables } from "./tables/catalog";
 import { gateTables } from "./tables/gate";
 import { inboxTables } from "./tables/inbox";
 import { ledgerTables } from "./tables/ledger";
 import { operationTables } from "./tables/operations";
 
-export default defineSchema({ ...gateTables, ...ledgerTables, ...inboxTables, ...operationTables });
+export default defineSchema({
+  ...catalogTables,
+  ...gateTables,
+  ...ledgerTables,
+  ...inboxTables,
+  ...operationTables,
+});

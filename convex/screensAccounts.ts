@@ -1,16 +1,18 @@
 import { stream } from "convex-helpers/server/stream";
 import { v } from "convex/values";
+import { FEATURE_TOKENS } from "../lib/billing/features";
 import { freeUnitsOf } from "../lib/gate/room";
 import { JOBS_PER_MINUTE_DEFAULT } from "../lib/gate/rate";
 import { cycleAt } from "../lib/billing/cycle";
 import { internal } from "./_generated/api";
 import type { Doc, Id } from "./_generated/dataModel";
+import { currentLimit } from "./model/gate/limits";
 import { accountsNamed } from "./model/operations/idSearch";
 import { operatorAction, operatorQuery } from "./lib/functions";
 import { livePage } from "./lib/pagination";
 import { accountSourceValidator, anchorSourceValidator } from "./tables/inboxValidators";
 import { refreshLimit } from "./model/gate/limitRefresh";
-import { findAccount, findBilling, findLimit, hasPart, runningJobs } from "./lib/lookups";
+import { findAccount, findBilling, hasPart, runningJobs } from "./lib/lookups";
 import schema from "./schema";
 import {
   afterArgs,
@@ -33,6 +35,8 @@ const summaryFields = {
   name: v.string(),
   email: v.union(v.string(), v.null()),
   source: accountSourceValidator,
+  externalId: v.union(v.string(), v.null()),
+  localPlanKey: v.union(v.string(), v.null()),
   provider: providerValidator,
   planKey: v.string(),
   createdAtMs: v.number(),
@@ -61,7 +65,9 @@ export const list = operatorQuery({
     const summariesOf = async (found: readonly Doc<"accounts">[]) => {
       const summaries = [];
       for (const account of found) {
-        summaries.push(await summaryOf(ctx, account, await findLimit(ctx, account._id), nowMs));
+        summaries.push(
+          await summaryOf(ctx, account, await currentLimit(ctx, account, FEATURE_TOKENS, nowMs), nowMs),
+        );
       }
       return summaries;
     };
@@ -111,7 +117,7 @@ export const get = operatorQuery({
     const account = await findAccount(ctx, accountId);
     if (account === null) return null;
     const nowMs = Date.now();
-    const cached = await findLimit(ctx, account._id);
+    const cached = await currentLimit(ctx, account, FEATURE_TOKENS, nowMs);
     const summary = await summaryOf(ctx, account, cached, nowMs);
     const { usedUnits, heldUnits, limit } = summary;
     const agreements = await ctx.db

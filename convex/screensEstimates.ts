@@ -1,5 +1,6 @@
 import { v } from "convex/values";
 
+import { FEATURE_TOKENS } from "../lib/billing/features";
 import { ESTIMATE_SPAN_MS } from "../lib/gate/estimates";
 import { must } from "../lib/shared/assert";
 import { accountQuery } from "./lib/functions";
@@ -12,7 +13,7 @@ const JOBS_MAX = 100;
 /** The newest jobs of the last 30 days that ran to an end of their own, in the order in which they started. */
 export const ended = accountQuery({
   scope: "jobs:read",
-  args: {},
+  args: { feature: v.optional(v.string()) },
   returns: v.object({
     jobs: v.array(
       v.object({
@@ -26,11 +27,12 @@ export const ended = accountQuery({
       }),
     ),
   }),
-  handler: async (ctx) => {
+  handler: async (ctx, { feature = FEATURE_TOKENS }) => {
     const { accountId } = ctx.principal;
     const sinceMs = Date.now() - ESTIMATE_SPAN_MS;
     const rows = await findJobsThatTellCost(ctx, accountId, sinceMs, JOBS_MAX);
     const jobs = rows
+      .filter((job) => job.feature === feature)
       .toSorted((a, b) => a._creationTime - b._creationTime)
       .map(({ _id: id, kind, heldUnits, usedUnits, overCapUnits, endedAtMs }) => {
         return { id, kind, heldUnits, usedUnits, overCapUnits, endedAtMs: must(endedAtMs, "it has ended") };

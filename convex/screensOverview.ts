@@ -55,7 +55,7 @@ async function countEvents(ctx: Reader, status: "dead" | "quarantined" | "failed
 async function countAlerts(ctx: Reader, status: "waiting" | "given_up"): Promise<number> {
   const rows = await ctx.db
     .query("alerts")
-    .withIndex("by_status", (q) => q.eq("status", status))
+    .withIndex("by_endpoint_status", (q) => q.eq("endpointId", undefined).eq("status", status))
     .take(COUNTED_MAX);
   return rows.length;
 }

@@ -1,11 +1,11 @@
 import { v } from "convex/values";
 
-import { FEATURE_TOKENS } from "../lib/gate/types";
+import { FEATURE_TOKENS } from "../lib/billing/features";
 import { cycleAt } from "../lib/billing/cycle";
-import { FEATURE_CLICKS } from "../lib/ledger/meter";
 import { lastSent } from "../lib/ledger/report-state";
 import { unitsByDay } from "../lib/ledger/units-by-day";
 import { accountQuery } from "./lib/functions";
+import { meteredFeatures } from "./model/catalog/features";
 import { findAgreement, ledgerSumOf, reportStateOf } from "./model/ledger/meterState";
 import { lastSentValidator, meterProofValidator, proofOf } from "./model/ledger/meterStatus";
 
@@ -26,6 +26,7 @@ export const byDay = accountQuery({
   scope: "usage:read",
   args: {
     cycle: v.object({ name: v.string(), startMs: v.number() }),
+    feature: v.optional(v.string()),
     fromMs: v.number(),
     /** Null for all that come. */
     untilMs: v.union(v.number(), v.null()),
@@ -35,14 +36,14 @@ export const byDay = accountQuery({
     days: v.array(v.object({ day: v.number(), units: v.number() })),
     nextFromMs: v.union(v.number(), v.null()),
   }),
-  handler: async (ctx, { cycle: { name, startMs }, fromMs, untilMs }) => {
+  handler: async (ctx, { cycle: { name, startMs }, fromMs, untilMs, feature = FEATURE_TOKENS }) => {
     const { accountId } = ctx.principal;
     const rows = await ctx.db
       .query("entries")
       .withIndex("by_account_feature_cycle", (q) =>
         q
           .eq("accountId", accountId)
-          .eq("feature", FEATURE_TOKENS)
+          .eq("feature", feature)
           .eq("cycle", name)
           .gte("atMs", fromMs)
           .lt("atMs", untilMs ?? Infinity),
@@ -81,7 +82,7 @@ export const meters = accountQuery({
     const { account, accountId } = ctx.principal;
     const { name, endMs } = cycleAt(account.cycleAnchorMs, Date.now());
     const shown = [];
-    for (const feature of [FEATURE_CLICKS, FEATURE_TOKENS]) {
+    for (const feature of await meteredFeatures(ctx)) {
       const rows = await ctx.db
         .query("meters")
         .withIndex("by_account_feature_cycle", (q) =>

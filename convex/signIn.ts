@@ -1,17 +1,14 @@
 import { v } from "convex/values";
 
-import { JOBS_PER_MINUTE_DEFAULT } from "../lib/gate/rate";
+import { isOrgCode } from "../lib/kinde/owner";
 import { internal } from "./_generated/api";
 import type { Id } from "./_generated/dataModel";
 import { internalMutation } from "./_generated/server";
-import { insertAccount } from "./model/accounts/accounts";
-import { refuse, signedInAction, signedInQuery } from "./lib/functions";
+import { refuse, sessionOwner, signedInAction, signedInQuery } from "./lib/functions";
+import { kindeOwnerValidator, linkOwner } from "./model/accounts/linkOwner";
 import { kindeClient } from "./model/providers/kinde";
 import { refreshLimit } from "./model/gate/limitRefresh";
-import { findAccountOfCustomer, findAccountOfUser } from "./lib/lookups";
-import { findSubject, tellTaken } from "./model/inbox/subjects";
 import { providerValidator } from "./tables/validators";
-import { applyEarlyCancellations } from "./model/inbox/earlyCancellations";
 
 /** Sign-in: whoever holds a valid token gets exactly one account, however many tabs ask at once. */
 
@@ -24,6 +21,9 @@ const accountViewValidator = v.object({
   planKey: v.string(),
   overdueSinceMs: v.union(v.number(), v.null()),
   isOperator: v.boolean(),
+  isTeam: v.boolean(),
+  /** May manage keys, change the plan and delete the account. */
+  canManageBilling: v.boolean(),
   /** Nothing else of a deleted account can be read. */
   deletedAtMs: v.union(v.number(), v.null()),
 });
@@ -33,13 +33,26 @@ export const me = signedInQuery({
   args: {},
   returns: v.union(accountViewValidator, v.null()),
   handler: async (ctx) => {
-    const { kindeUserId, isOperator } = ctx.signedIn;
-    const account = await findAccountOfUser(ctx, kindeUserId);
+    const { isOperator } = ctx.signedIn;
+    const { ownerId, account } = await sessionOwner(ctx, ctx.signedIn);
+    const isTeam = isOrgCode(ownerId);
+    const canManageBilling = !isTeam || ctx.signedIn.canManageBilling;
     // A billing event may have made it before the first sign-in, which still has to enter it.
     if (account === null || (account.source === "event" && account.deletedAtMs === null)) return null;
     const { _id: id, name, email, provider } = account;
     const { planKey, overdueSinceMs, deletedAtMs } = account;
-    return { id, name, email, provider, planKey, overdueSinceMs, isOperator, deletedAtMs };
+    return {
+      id,
+      name,
+      email,
+      provider,
+      planKey,
+      overdueSinceMs,
+      isOperator,
+      isTeam,
+      canManageBilling,
+      deletedAtMs,
+    };
   },
 });
 
@@ -52,23 +65,22 @@ export const enter = signedInAction({
   args: {},
   returns: v.object({ accountId: v.string() }),
   handler: async (ctx): Promise<{ accountId: string }> => {
-    const { kindeUserId } = ctx.signedIn;
-    const known: { accountId: Id<"accounts">; isComplete: boolean; isDeleted: boolean } | null =
-      await ctx.runQuery(internal.accounts.ofUser, { kindeUserId });
-    // A deletion stands: the same sign-in neither brings the account back nor opens another one.
-    if (known !== null && (known.isComplete || known.isDeleted)) return { accountId: known.accountId };
+    const { kindeUserId, orgCode } = ctx.signedIn;
+    const known: { ownerId: string; accountId: Id<"accounts"> | null; isComplete: boolean } =
+      await ctx.runQuery(internal.accounts.ofUser, { kindeUserId, orgCode });
+    if (known.accountId !== null && known.isComplete) return { accountId: known.accountId };
     // As long as the provider names no customer, each call would ask it again.
     const asking = { who: kindeUserId, act: "enter" as const };
     const mayAsk: boolean = await ctx.runMutation(internal.model.providers.throttle.take, asking);
     if (!mayAsk) {
-      if (known === null)
+      if (known.accountId === null)
         refuse("no_account", "this sign-in has no account yet: too many calls are making it");
       return { accountId: known.accountId };
     }
-    const found = await kindeClient(ctx).findCustomer({ userId: kindeUserId });
+    const found = await kindeClient(ctx).findCustomer({ userId: known.ownerId });
     const customer = found.kind === "found" ? found : { customerId: null, email: null, name: null };
     const accountId: Id<"accounts"> = await ctx.runMutation(internal.signIn.link, {
-      kindeUserId,
+      kindeUserId: known.ownerId,
       customerId: customer.customerId,
       email: customer.email,
       name: customer.name,
@@ -80,53 +92,8 @@ export const enter = signedInAction({
   },
 });
 
-/**
- * The one place that ties a user and a customer to an account. Looks both ids up: none found makes a row, one found is
- * completed, two found are merged, all in this transaction. A customer that another account has to keep stays there: this
- * user's has none, or the one of before, and a person is told.
- */
 export const link = internalMutation({
-  args: {
-    kindeUserId: v.string(),
-    customerId: v.union(v.string(), v.null()),
-    email: v.union(v.string(), v.null()),
-    /** Left out where the provider tells none. */
-    name: v.optional(v.union(v.string(), v.null())),
-  },
+  args: kindeOwnerValidator.fields,
   returns: v.id("accounts"),
-  handler: async (ctx, { kindeUserId, customerId: named, email, name }) => {
-    const nowMs = Date.now();
-    const subject = { userId: kindeUserId, customerId: named, mayBeOrganization: false };
-    const found = await findSubject(ctx, subject, "sign-in", nowMs);
-    const known = found.kind === "refused" ? await findAccountOfUser(ctx, kindeUserId) : found.account;
-    const owner = named === null ? null : await findAccountOfCustomer(ctx, named);
-    const isTaken = owner !== null && owner._id !== known?._id;
-    if (isTaken) await tellTaken(ctx, owner, kindeUserId, nowMs);
-    const customerId = isTaken ? null : named;
-    if (known === null) {
-      const accountId = await insertAccount(ctx, {
-        name: name ?? email ?? "Customer",
-        email,
-        source: "sign_in",
-        kindeUserId,
-        customerId,
-        anchorMs: null,
-        jobsPerMinute: JOBS_PER_MINUTE_DEFAULT,
-        limitUnits: undefined,
-        nowMs,
-      });
-      await applyEarlyCancellations(ctx, accountId, nowMs);
-      return accountId;
-    }
-    // Of a deleted customer nothing is learnt any more; an event that told the profile is newer than a sign-in.
-    const isLearnt = known.deletedAtMs === null && known.profile === null;
-    await ctx.db.patch(known._id, {
-      source: known.source === "event" ? "sign_in" : known.source,
-      kindeUserId,
-      customerId: customerId ?? known.customerId,
-      ...(isLearnt ? { email: email ?? known.email, name: name ?? email ?? known.name } : {}),
-    });
-    await applyEarlyCancellations(ctx, known._id, nowMs);
-    return known._id;
-  },
+  handler: (ctx, owner) => linkOwner(ctx, owner, Date.now()),
 });

@@ -1,8 +1,14 @@
 import { customAction, customMutation, customQuery } from "convex-helpers/server/customFunctions";
-import { ConvexError, v } from "convex/values";
+import { ConvexError, type ObjectType, v } from "convex/values";
 
+import { billsOrganizations, isOrgCode } from "../../lib/kinde/owner";
 import { type ContractCode, contractError } from "../../lib/shared/errors";
-import { grantsOperator, OPERATOR_PERMISSION } from "../../lib/kinde/permissions";
+import {
+  BILLING_PERMISSION,
+  grantsBilling,
+  grantsOperator,
+  OPERATOR_PERMISSION,
+} from "../../lib/kinde/permissions";
 import { MINUTE_MS } from "../../lib/shared/durations";
 import { equalInConstantTime } from "../../lib/shared/secrets";
 
@@ -10,7 +16,7 @@ import { internal } from "../_generated/api";
 import type { Doc, Id } from "../_generated/dataModel";
 import { action, mutation, type MutationCtx, query, type QueryCtx } from "../_generated/server";
 import { withConflictRetry } from "./conflictRetry";
-import { findAccountOfUser } from "./lookups";
+import { findAccountOfUser, findCustomerAccount, findSurvivor } from "./lookups";
 import type { Scope } from "../tables/validators";
 
 /**
@@ -21,6 +27,7 @@ import type { Scope } from "../tables/validators";
  *   with the token of the sign-in provider; both end in the same principal and the same owner checks.
  * - `operator*`: on behalf of an operator. Either our server vouches for the operator key, or the caller's token
  *   carries the permission `operate:holdfast`.
+ * - `service*`: the developer's backend, with a service key. With `onBehalfOf` that key also calls `account*`.
  * - `signedInAction`: anybody with a valid token, for the one call that makes the account.
  *
  * Functions that nobody outside calls use the `internal*` builders of _generated/server, and `internalAction` of
@@ -31,24 +38,38 @@ import type { Scope } from "../tables/validators";
 export interface Principal {
   readonly accountId: Id<"accounts">;
   readonly account: Doc<"accounts">;
-  /** Null for a signed-in customer. */
-  readonly apiKeyId: Id<"apiKeys"> | null;
+  /** The developer's backend or our own server acts for the customer. */
+  readonly isService: boolean;
+  /** For the audit log: "customer", or the team member or service key that acted. */
+  readonly actor: string;
 }
 
 /** What the sign-in provider vouches for in a token. */
 export interface SignedIn {
   readonly kindeUserId: string;
   readonly isOperator: boolean;
+  readonly orgCode: string | null;
+  readonly canManageBilling: boolean;
 }
 
 interface NeedsScope {
   /** What an API key needs. Null: no key may do this, only the signed-in customer. */
   readonly scope: Scope | null;
+  /** Members of a team need the billing permission for this. */
+  readonly needsBilling?: boolean;
 }
 
 const serverArgs = { serverSecret: v.string() };
 /** Both from our server, or neither from a caller with a token. */
-const vouchedArgs = { serverSecret: v.optional(v.string()), keyHash: v.optional(v.string()) };
+export const vouchedArgs = { serverSecret: v.optional(v.string()), keyHash: v.optional(v.string()) };
+
+export const accountArgs = {
+  ...vouchedArgs,
+  /** With a service key: the customer's external id. */
+  onBehalfOf: v.optional(v.string()),
+  /** Instead of a key: our server does the work for this account itself, as the service. */
+  asAccount: v.optional(v.string()),
+};
 
 interface Vouched {
   readonly serverSecret?: string;
@@ -60,14 +81,6 @@ const LAST_USED_EVERY_MS = MINUTE_MS;
 
 export function refuse(code: ContractCode, message: string): never {
   throw new ConvexError(contractError(code, message));
-}
-
-function refuseWithoutAccount(): never {
-  refuse("no_account", "this sign-in has no account yet");
-}
-
-function refuseDeleted(isDeleted: boolean): void {
-  if (isDeleted) refuse("forbidden", "this customer was deleted");
 }
 
 function checkServer(serverSecret: string): void {
@@ -89,7 +102,18 @@ function vouchedKey({ serverSecret, keyHash }: Vouched): string | null {
 async function requireSignedIn(ctx: Pick<QueryCtx, "auth">): Promise<SignedIn> {
   const identity = await ctx.auth.getUserIdentity();
   if (identity === null) refuse("unauthorized", "sign in first");
-  return { kindeUserId: identity.subject, isOperator: grantsOperator(identity["permissions"]) };
+  const orgCode = identity["org_code"];
+  return {
+    kindeUserId: identity.subject,
+    isOperator: grantsOperator(identity["permissions"]),
+    orgCode: typeof orgCode === "string" && isOrgCode(orgCode) ? orgCode : null,
+    canManageBilling: grantsBilling(identity["permissions"]),
+  };
+}
+
+function isOperatorKey(keyHash: string): boolean {
+  const expected = process.env.HOLDFAST_OPERATOR_KEY_HASH ?? "";
+  return expected !== "" && equalInConstantTime(expected, keyHash);
 }
 
 async function checkOperator(ctx: Pick<QueryCtx, "auth">, args: Vouched): Promise<{ actor: string }> {
@@ -99,9 +123,7 @@ async function checkOperator(ctx: Pick<QueryCtx, "auth">, args: Vouched): Promis
     if (!signedIn.isOperator) refuse("forbidden", `the permission ${OPERATOR_PERMISSION} is needed`);
     return { actor: signedIn.kindeUserId };
   }
-  const expected = process.env.HOLDFAST_OPERATOR_KEY_HASH ?? "";
-  if (expected === "" || !equalInConstantTime(expected, keyHash))
-    refuse("forbidden", "the operator key is needed");
+  if (!isOperatorKey(keyHash)) refuse("forbidden", "the operator key is needed");
   return { actor: "operator key" };
 }
 
@@ -113,20 +135,99 @@ export async function findApiKey(ctx: Pick<QueryCtx, "db">, keyHash: string): Pr
     .unique();
 }
 
-/** The account behind a key hash. Throws `unauthorized` for an unknown or revoked key, `forbidden` without scope. */
-export async function resolveKey(
-  ctx: Pick<QueryCtx, "db">,
-  keyHash: string,
-  scope: Scope | null,
-): Promise<{ principal: Principal; apiKey: Doc<"apiKeys"> }> {
+async function requireLiveKey(ctx: Pick<QueryCtx, "db">, keyHash: string): Promise<Doc<"apiKeys">> {
   const apiKey = await findApiKey(ctx, keyHash);
-  if (apiKey === null || apiKey.revokedAtMs !== null) refuse("unauthorized", "the API key is not known");
+  if (apiKey !== null && apiKey.revokedAtMs === null) return apiKey;
+  if (isOperatorKey(keyHash))
+    refuse("unauthorized", "This route needs a service key or an account's API key, not the operator key");
+  return refuse("unauthorized", "This API key is not known or has been revoked");
+}
+
+export async function requireServiceKey(ctx: Pick<QueryCtx, "db">, args: Vouched): Promise<Doc<"apiKeys">> {
+  const keyHash = vouchedKey(args) ?? refuse("unauthorized", "A service key is required");
+  const apiKey = isOperatorKey(keyHash) ? null : await requireLiveKey(ctx, keyHash);
+  return apiKey?.accountId === null
+    ? apiKey
+    : refuse("forbidden", "This route needs a service key. Create one with POST /api/v1/service-keys");
+}
+
+export const serviceActor = ({ prefix }: Doc<"apiKeys">): string => `service key ${prefix}`;
+
+export async function requireCustomer(
+  ctx: Pick<QueryCtx, "db">,
+  externalId: string,
+): Promise<Doc<"accounts">> {
+  return (
+    (await findCustomerAccount(ctx, externalId)) ??
+    refuse(
+      "not_found",
+      `No such customer: ${JSON.stringify(externalId)}. Create it with PUT /api/v1/customers/{externalId}`,
+    )
+  );
+}
+
+/**
+ * The owner that a session acts for, and its account. Every token names an organization, so that alone does not make it
+ * a team: it must have been linked as a customer, or the installation bills organizations.
+ */
+export async function sessionOwner(
+  ctx: Pick<QueryCtx, "db">,
+  { kindeUserId, orgCode }: Pick<SignedIn, "kindeUserId" | "orgCode">,
+): Promise<{ ownerId: string; account: Doc<"accounts"> | null }> {
+  if (orgCode !== null) {
+    const account = await findAccountOfUser(ctx, orgCode);
+    if (account !== null || billsOrganizations(process.env)) return { ownerId: orgCode, account };
+  }
+  return { ownerId: kindeUserId, account: await findAccountOfUser(ctx, kindeUserId) };
+}
+
+/** Who the call acts for, and the key if it came with one. */
+export async function resolvePrincipal(
+  ctx: Pick<QueryCtx, "db" | "auth">,
+  args: ObjectType<typeof accountArgs>,
+  { scope, needsBilling = false }: NeedsScope,
+): Promise<{ principal: Principal; apiKey: Doc<"apiKeys"> | null }> {
+  const { onBehalfOf, asAccount } = args;
+  if (asAccount !== undefined) {
+    checkServer(args.serverSecret ?? "");
+    return { principal: principalOf(await findSurvivor(ctx, asAccount), true, "server"), apiKey: null };
+  }
+  const keyHash = vouchedKey(args);
+  const apiKey = keyHash === null ? null : await requireLiveKey(ctx, keyHash);
+  if (onBehalfOf !== undefined && apiKey?.accountId !== null)
+    refuse("forbidden", "Acting for a customer needs a service key");
+  if (apiKey === null) return { principal: await sessionPrincipal(ctx, needsBilling), apiKey };
+
   if (scope === null) refuse("forbidden", "an API key cannot do this; sign in");
+  if (apiKey.accountId === null) {
+    if (onBehalfOf === undefined)
+      refuse("invalid", "A service key must name a customer in the Holdfast-Customer header");
+    return {
+      principal: principalOf(await requireCustomer(ctx, onBehalfOf), true, serviceActor(apiKey)),
+      apiKey,
+    };
+  }
   if (!apiKey.scopes.includes(scope)) refuse("forbidden", `the API key lacks the scope ${scope}`);
-  const account = await ctx.db.get(apiKey.accountId);
-  if (account === null) refuse("unauthorized", "the account of this API key is gone");
-  refuseDeleted(account.deletedAtMs !== null);
-  return { principal: { accountId: account._id, account, apiKeyId: apiKey._id }, apiKey };
+  return { principal: principalOf(await ctx.db.get(apiKey.accountId), false, "customer"), apiKey };
+}
+
+async function sessionPrincipal(
+  ctx: Pick<QueryCtx, "db" | "auth">,
+  needsBilling: boolean,
+): Promise<Principal> {
+  const signedIn = await requireSignedIn(ctx);
+  const { ownerId, account } = await sessionOwner(ctx, signedIn);
+  if (account === null) refuse("no_account", "this sign-in has no account yet");
+  if (!isOrgCode(ownerId)) return principalOf(account, false, "customer");
+  if (needsBilling && !signedIn.canManageBilling)
+    refuse("forbidden", `Team members need the permission ${BILLING_PERMISSION} for this`);
+  return principalOf(account, false, signedIn.kindeUserId);
+}
+
+function principalOf(account: Doc<"accounts"> | null, isService: boolean, actor: string): Principal {
+  if (account === null) refuse("unauthorized", "The account no longer exists");
+  if (account.deletedAtMs !== null) refuse("forbidden", "this customer was deleted");
+  return { accountId: account._id, account, isService, actor };
 }
 
 async function noteUse(ctx: MutationCtx, apiKey: Doc<"apiKeys">): Promise<void> {
@@ -151,21 +252,6 @@ export const serverMutation = customMutation(mutation, {
   },
 });
 
-/** Who the call speaks for, and the key row when it was a key. */
-async function resolvePrincipal(
-  ctx: Pick<QueryCtx, "db" | "auth">,
-  args: Vouched,
-  scope: Scope | null,
-): Promise<{ principal: Principal; apiKey: Doc<"apiKeys"> | null }> {
-  const keyHash = vouchedKey(args);
-  if (keyHash !== null) return await resolveKey(ctx, keyHash, scope);
-  const { kindeUserId } = await requireSignedIn(ctx);
-  const account = await findAccountOfUser(ctx, kindeUserId);
-  if (account === null) refuseWithoutAccount();
-  refuseDeleted(account.deletedAtMs !== null);
-  return { principal: { accountId: account._id, account, apiKeyId: null }, apiKey: null };
-}
-
 export const operatorQuery = customQuery(query, {
   args: vouchedArgs,
   input: async (ctx, args) => ({ ctx: await checkOperator(ctx, args), args: {} }),
@@ -185,17 +271,17 @@ export const operatorAction = customAction(action, {
 });
 
 export const accountQuery = customQuery(query, {
-  args: vouchedArgs,
-  input: async (ctx, args, { scope }: NeedsScope) => {
-    const { principal } = await resolvePrincipal(ctx, args, scope);
+  args: accountArgs,
+  input: async (ctx, args, needs: NeedsScope) => {
+    const { principal } = await resolvePrincipal(ctx, args, needs);
     return { ctx: { principal }, args: {} };
   },
 });
 
 export const accountMutation = customMutation(mutation, {
-  args: vouchedArgs,
-  input: async (ctx, args, { scope }: NeedsScope) => {
-    const { principal, apiKey } = await resolvePrincipal(ctx, args, scope);
+  args: accountArgs,
+  input: async (ctx, args, needs: NeedsScope) => {
+    const { principal, apiKey } = await resolvePrincipal(ctx, args, needs);
     if (apiKey !== null) await noteUse(ctx, apiKey);
     return { ctx: { principal }, args: {} };
   },
@@ -203,18 +289,39 @@ export const accountMutation = customMutation(mutation, {
 
 /** Actions have no database, so whoever is behind a key or a token is looked up by an internal query. */
 export const accountAction = customAction(action, {
+  args: accountArgs,
+  input: async (ctx, args, needs: NeedsScope) => {
+    const accountId: Id<"accounts"> = await ctx.runQuery(internal.apiKeys.accountOf, {
+      ...args,
+      scope: needs.scope,
+      needsBilling: needs.needsBilling,
+    });
+    return { ctx: { accountId, ...withConflictRetry(ctx) }, args: {} };
+  },
+});
+
+export const serviceQuery = customQuery(query, {
   args: vouchedArgs,
-  input: async (ctx, args, { scope }: NeedsScope) => {
-    const keyHash = vouchedKey(args);
-    if (keyHash !== null) {
-      const accountId: Id<"accounts"> = await ctx.runQuery(internal.apiKeys.accountOf, { keyHash, scope });
-      return { ctx: { accountId, ...withConflictRetry(ctx) }, args: {} };
-    }
-    const { kindeUserId } = await requireSignedIn(ctx);
-    const known: { accountId: Id<"accounts">; isDeleted: boolean } =
-      (await ctx.runQuery(internal.accounts.ofUser, { kindeUserId })) ?? refuseWithoutAccount();
-    refuseDeleted(known.isDeleted);
-    return { ctx: { accountId: known.accountId, ...withConflictRetry(ctx) }, args: {} };
+  input: async (ctx, args) => ({
+    ctx: { actor: serviceActor(await requireServiceKey(ctx, args)) },
+    args: {},
+  }),
+});
+
+export const serviceMutation = customMutation(mutation, {
+  args: vouchedArgs,
+  input: async (ctx, args) => {
+    const apiKey = await requireServiceKey(ctx, args);
+    await noteUse(ctx, apiKey);
+    return { ctx: { actor: serviceActor(apiKey) }, args: {} };
+  },
+});
+
+export const serviceAction = customAction(action, {
+  args: vouchedArgs,
+  input: async (ctx, args) => {
+    const actor: string = await ctx.runQuery(internal.apiKeys.serviceActorOf, args);
+    return { ctx: { actor, ...withConflictRetry(ctx) }, args: {} };
   },
 });
 

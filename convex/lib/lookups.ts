@@ -1,11 +1,13 @@
 import { STATUSES_THAT_TELL_COST } from "../../lib/gate/estimates";
 import { type JobView, viewJob } from "../../lib/gate/job-view";
 import { RUNNING_LISTED_MAX } from "../../lib/gate/running";
-import { FEATURE_TOKENS } from "../../lib/gate/types";
 import type { Doc, Id } from "../_generated/dataModel";
 import type { QueryCtx } from "../_generated/server";
 
 /** Look-ups that several features share, each one read of one index, and what their lists have in common. */
+
+/** Running jobs of all features that are scanned for those of one. */
+const RUNNING_READ_MAX = 2_000;
 
 type Reader = Pick<QueryCtx, "db">;
 
@@ -38,12 +40,22 @@ export async function findSurvivor(ctx: Reader, accountId: string): Promise<Doc<
 }
 
 /** The jobs of an account that run, for its screens: those whose lease ends first. */
-export async function runningJobs(ctx: Reader, accountId: Id<"accounts">): Promise<JobView[]> {
-  const running = await ctx.db
+export async function runningJobs(
+  ctx: Reader,
+  accountId: Id<"accounts">,
+  feature?: string,
+): Promise<JobView[]> {
+  const running = ctx.db
     .query("jobs")
-    .withIndex("by_account_status_lease", (q) => q.eq("accountId", accountId).eq("status", "running"))
-    .take(RUNNING_LISTED_MAX);
-  return running.map((job) => viewJob(job._id, job));
+    .withIndex("by_account_status_lease", (q) => q.eq("accountId", accountId).eq("status", "running"));
+  const listed: JobView[] = [];
+  let read = 0;
+  for await (const job of running) {
+    if (feature === undefined || job.feature === feature) listed.push(viewJob(job._id, job));
+    read += 1;
+    if (listed.length === RUNNING_LISTED_MAX || read === RUNNING_READ_MAX) break;
+  }
+  return listed;
 }
 
 /** The account of a signed-in user. One that was merged into another is never found. */
@@ -62,10 +74,17 @@ export function findAccountOfCustomer(ctx: Reader, customerId: string): Promise<
     .unique();
 }
 
+export function findCustomerAccount(ctx: Reader, externalId: string): Promise<Doc<"accounts"> | null> {
+  return ctx.db
+    .query("accounts")
+    .withIndex("by_external_id", (q) => q.eq("externalId", externalId))
+    .unique();
+}
+
 /** Keys of an account that are not revoked. */
 export function findLiveKeys(
   ctx: Reader,
-  accountId: Id<"accounts">,
+  accountId: Id<"accounts"> | null,
   countMax: number,
 ): Promise<Doc<"apiKeys">[]> {
   return ctx.db
@@ -74,15 +93,18 @@ export function findLiveKeys(
     .take(countMax);
 }
 
-export function findJobByKey(
+/** The service and the customer have separate keys, so a customer cannot take a key before the service uses it. */
+export async function findJobByKey(
   ctx: Reader,
   accountId: Id<"accounts">,
   key: string,
+  isService: boolean,
 ): Promise<Doc<"jobs"> | null> {
-  return ctx.db
+  const jobs = await ctx.db
     .query("jobs")
     .withIndex("by_account_key", (q) => q.eq("accountId", accountId).eq("key", key))
-    .unique();
+    .take(2);
+  return jobs.find((job) => (job.startedByService ?? false) === isService) ?? null;
 }
 
 /** A job by the id a caller sent, only when it belongs to the account. Anything else is null, never an error. */
@@ -106,7 +128,7 @@ export function findBilling(ctx: Reader, accountId: Id<"accounts">): Promise<Doc
 export function findLimit(
   ctx: Reader,
   accountId: Id<"accounts">,
-  feature: string = FEATURE_TOKENS,
+  feature: string,
 ): Promise<Doc<"limits"> | null> {
   return ctx.db
     .query("limits")

@@ -1,4 +1,5 @@
 import type { QueryStream } from "convex-helpers/server/stream";
+import { checkUnits } from "../../lib/shared/units";
 import { refuse } from "./functions";
 import { nextCursor } from "./lookups";
 
@@ -45,4 +46,11 @@ function decoded(cursor: string): [text: string, key: readonly unknown[] | null]
   } catch {
     return ["", null];
   }
+}
+
+const PAGE_SIZE_MAX = 100;
+
+export function checkPageSize(limit: number): void {
+  const error = checkUnits("limit", limit, { minimum: 1, maximum: PAGE_SIZE_MAX });
+  if (error !== null) refuse("invalid", error.message);
 }

@@ -32,7 +32,7 @@ export const gateTables = {
     refreshUsedFence: v.optional(v.number()),
   }).index("by_account_feature", ["accountId", "feature"]),
 
-  /** The fixed provider's own table: what an operator set. The gate never reads it, only the refresh does. */
+  /** The fixed provider's own table: what an operator set. Also the limits of a customer that override its plan. */
   fixedLimits: defineTable({
     accountId: v.id("accounts"),
     feature: v.string(),
@@ -47,6 +47,13 @@ export const gateTables = {
     cycle: v.string(),
     usedUnits: v.number(),
     heldUnits: v.number(),
+    /** Unbilled work of the cycle's jobs. */
+    lateUnits: v.optional(v.number()),
+    overCapUnits: v.optional(v.number()),
+    /** Paces the checkpoints of usage summaries. Not a total: older entries are not counted. */
+    entryCount: v.optional(v.number()),
+    /** The thresholds for which a webhook was queued. */
+    notified: v.optional(v.array(v.string())),
   }).index("by_account_feature_cycle", ["accountId", "feature", "cycle"]),
 
   /** Admitted jobs, running and ended. Written by the gate only. Inserted in one place: admission.ts. */

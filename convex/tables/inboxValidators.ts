@@ -7,6 +7,7 @@ export const accountSourceValidator = v.union(
   v.literal("sign_in"),
   v.literal("event"),
   v.literal("operator"),
+  v.literal("service"),
   v.literal("lab"),
 );
 

@@ -5,6 +5,7 @@ import {
   clickClassValidator,
   entryOriginValidator,
   evidenceStatusValidator,
+  groupValidator,
   reportStateValidator,
   verdictValidator,
 } from "./validators";
@@ -86,6 +87,19 @@ export const ledgerTables = {
   })
     .index("by_part", ["part"])
     .index("by_account", ["accountId"]),
+
+  /** A budget's older entries, grouped by one dimension. A cache, written by model/usage/summaries.ts. */
+  usageSummaries: defineTable({
+    accountId: v.id("accounts"),
+    feature: v.string(),
+    cycle: v.string(),
+    dimension: v.string(),
+    /** Covers the entries created before this time. The same in all rows of a budget. */
+    untilCreationTime: v.number(),
+    totalUnits: v.number(),
+    groups: v.array(groupValidator),
+    otherUnits: v.number(),
+  }).index("by_account_feature_cycle", ["accountId", "feature", "cycle"]),
 
   /** "This meter may be behind": at most one a meter. Written by ledger.ts, taken by the reporter when it is due. */
   marks: defineTable({ meterId: v.id("meters"), dueAtMs: v.number() })

@@ -30,7 +30,11 @@ export const operationTables = {
      */
     isThrowAway: v.optional(v.literal(true)),
     provider: providerValidator,
-    /** Who signs in to it, by the provider's id. Unique among the accounts that have one. */
+    /** The developer's own id for the customer. Unique, and erased on deletion. */
+    externalId: v.optional(v.string()),
+    /** The key of a row of `plans`. */
+    localPlanKey: v.optional(v.string()),
+    /** The owner: a Kinde user id or organization code (lib/kinde/owner.ts). Unique. */
     kindeUserId: v.union(v.string(), v.null()),
     /** The billing customer of that user, once the provider told it. Unique among the accounts that have one. */
     customerId: v.union(v.string(), v.null()),
@@ -63,13 +67,15 @@ export const operationTables = {
   })
     .index("by_kinde_user", ["kindeUserId"])
     .index("by_customer", ["customerId"])
+    .index("by_external_id", ["externalId"])
     .index("by_email", ["email"])
     .index("by_throw_away", ["isThrowAway"])
     .index("by_throw_away_customer", ["isThrowAway", "customerId"]),
 
   /** Hashes of bearer keys. Written by operators; `lastUsedAtMs` by use, at most once a minute. */
   apiKeys: defineTable({
-    accountId: v.id("accounts"),
+    /** Null for a service key. */
+    accountId: v.union(v.id("accounts"), v.null()),
     keyHash: v.string(),
     prefix: v.string(),
     name: v.string(),
@@ -146,6 +152,8 @@ export const operationTables = {
 
   /** A message for the people who run this: sent to the alert address, signed and tried again. Written by alerts.ts. */
   alerts: defineTable({
+    /** Set on a delivery to a webhook endpoint. Then `kind` is the event type and `detail` the request body. */
+    endpointId: v.optional(v.id("webhookEndpoints")),
     kind: v.string(),
     subject: v.string(),
     detail: v.string(),
@@ -156,6 +164,8 @@ export const operationTables = {
     createdAtMs: v.number(),
     sentAtMs: v.union(v.number(), v.null()),
   })
+    .index("by_endpoint", ["endpointId"])
+    .index("by_endpoint_status", ["endpointId", "status"])
     .index("by_due", ["nextAttemptAtMs"])
     .index("by_status", ["status"]),
 

@@ -1,4 +1,5 @@
 import { type Infer, v } from "convex/values";
+import { WEBHOOK_EVENTS } from "../../lib/usage/webhook-events";
 
 /** Validators that tables and answers share. Their TypeScript twins live in lib/gate/types.ts. */
 
@@ -12,6 +13,13 @@ export const scopeValidator = v.union(
   v.literal("reminders:write"),
 );
 export type Scope = Infer<typeof scopeValidator>;
+
+export const metadataValidator = v.record(v.string(), v.string());
+/** Units per cycle by feature. Null means unlimited. */
+export const limitsValidator = v.record(v.string(), v.union(v.number(), v.null()));
+export const cycleValidator = v.object({ name: v.string(), startMs: v.number(), endMs: v.number() });
+export const groupValidator = v.object({ key: v.string(), units: v.number(), count: v.number() });
+export const webhookEventValidator = v.union(...WEBHOOK_EVENTS.map((type) => v.literal(type)));
 
 export const providerValidator = v.union(v.literal("fixed"), v.literal("kinde"));
 
@@ -53,7 +61,11 @@ export const afterArgs = { afterMs: v.optional(v.number()) };
 
 /** What an admission or a preview is asked. Numbers are judged by lib/gate/request.ts, not here. */
 export const requestArgs = {
-  units: v.number(),
+  units: v.union(v.number(), v.literal("auto")),
+  fallbackUnits: v.optional(v.number()),
+  feature: v.optional(v.string()),
+  metadata: v.optional(metadataValidator),
+  workerId: v.optional(v.string()),
   acceptUnits: v.optional(v.number()),
   kind: v.optional(v.string()),
   leaseMs: v.optional(v.number()),
@@ -87,10 +99,24 @@ export const jobFields = {
   startedAtMs: v.number(),
   endedAtMs: v.union(v.number(), v.null()),
   runner: v.union(runnerPlanValidator, v.null()),
+  lateUnits: v.optional(v.number()),
+  metadata: v.optional(metadataValidator),
+  estimated: v.optional(v.boolean()),
+  startedByService: v.optional(v.boolean()),
+  workerId: v.optional(v.string()),
 };
 
 const { fingerprint: _fingerprint, lastStepUnits: _lastStepUnits, ...shownJobFields } = jobFields;
-export const jobViewValidator = v.object({ id: v.string(), ...shownJobFields, returnedUnits: v.number() });
+export const jobViewValidator = v.object({
+  id: v.string(),
+  ...shownJobFields,
+  returnedUnits: v.number(),
+  lateUnits: v.number(),
+  metadata: metadataValidator,
+  estimated: v.boolean(),
+  startedByService: v.boolean(),
+  workerId: v.union(v.string(), v.null()),
+});
 
 /** Null means unlimited. */
 export const limitUnitsValidator = v.union(v.number(), v.null());
@@ -125,6 +151,12 @@ export const entryOriginValidator = v.union(
     agent: v.union(v.string(), v.null()),
   }),
   v.object({ kind: v.literal("job"), jobId: v.id("jobs") }),
+  v.object({
+    kind: v.literal("event"),
+    metadata: v.optional(metadataValidator),
+    /** The time that the caller sent, for comparing duplicates. */
+    reportedAtMs: v.optional(v.number()),
+  }),
   v.object({ kind: v.literal("move") }),
   v.object({ kind: v.literal("take_back") }),
   v.object({ kind: v.literal("carry_over"), reviewId: v.id("reviews") }),
@@ -202,6 +234,7 @@ export const refusalValidator = v.union(
   }),
   v.object({ code: v.literal("limit_unknown"), retryAfterMs: v.number() }),
   v.object({ code: v.literal("rate_limited"), limitPerMinute: v.number(), retryAfterMs: v.number() }),
+  v.object({ code: v.literal("no_plan") }),
   v.object({ code: v.literal("cycle_ended"), cycle: v.string() }),
   v.object({ code: v.literal("payment_overdue"), overdueSinceMs: v.number(), blockedSinceMs: v.number() }),
   v.object({

@@ -27,6 +27,8 @@ export type LimitRead =
       readonly planKey: string | null;
       /** Since when the account has had a plan without a break, which is where its cycles start; null when not known. */
       readonly subscribedAtMs: number | null;
+      /** The limits of all features, from a provider that returns them together. */
+      readonly entitlements?: { featureKey: string; limitUnits: number | null }[];
     }
   | { readonly kind: "failed"; readonly reason: string };
 
@@ -134,3 +136,6 @@ export interface AgreementsRead {
 export function fixedAgreement(accountId: string): AgreementsRead["listed"][number] {
   return { agreementId: `fixed:${accountId}`, planKey: null, untilMs: null };
 }
+
+/** The `reason` of a failed limit read when the customer has no plan. Stored, and compared by the gate. */
+export const NO_PLAN = "the customer has no plan";

@@ -41,7 +41,12 @@ export function variableSteps(env: Environment): Step[] {
 }
 
 /** Read by the functions alone. With a deployment they are in its environment, and a value here reaches nobody. */
-const OF_DEPLOYMENT = ["HOLDFAST_ALERT_URL", "HOLDFAST_ALERT_SECRET", "HOLDFAST_WEBHOOK_SILENCE_HOURS"];
+const OF_DEPLOYMENT = [
+  "HOLDFAST_ALERT_URL",
+  "HOLDFAST_ALERT_SECRET",
+  "HOLDFAST_WEBHOOK_SILENCE_HOURS",
+  "HOLDFAST_CUSTOMER_TYPE",
+];
 
 function deploymentSteps(env: Environment): Step[] {
   const given = OF_DEPLOYMENT.filter((name) => (env[name] ?? "") !== "");

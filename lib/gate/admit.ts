@@ -3,14 +3,7 @@ import { grantRefresh, emptyLimitRow, judgeLimit, usableLimit, type LimitRow } f
 import { decideRate, type RateWindow } from "./rate.ts";
 import { differencesFrom, fingerprintOf, type AdmissionRequest } from "./request.ts";
 import { decideRoom, placeHold, roomLimitOf, type RoomDecision } from "./room.ts";
-import {
-  FEATURE_TOKENS,
-  type Budget,
-  type Job,
-  type LimitView,
-  type Refusal,
-  type RoomNumbers,
-} from "./types.ts";
+import type { Budget, Job, LimitView, Refusal, RoomNumbers } from "./types.ts";
 import type { ProviderName } from "../billing/provider.ts";
 
 /** Everything an admission looks at, read in one snapshot. */
@@ -147,7 +140,7 @@ function newJob(request: AdmissionRequest, heldUnits: number, cycle: string, now
     key: request.key,
     fingerprint: fingerprintOf(request),
     kind: request.kind,
-    feature: FEATURE_TOKENS,
+    feature: request.feature,
     status: "running",
     requestedUnits: request.units,
     heldUnits,
@@ -162,5 +155,7 @@ function newJob(request: AdmissionRequest, heldUnits: number, cycle: string, now
     startedAtMs: nowMs,
     endedAtMs: null,
     runner: request.runner,
+    metadata: request.metadata,
+    workerId: request.workerId,
   };
 }

@@ -35,7 +35,13 @@ export type ChargeDecision =
   | { readonly kind: "expire" }
   | { readonly kind: "lease_lost" }
   | { readonly kind: "not_running" }
-  | { readonly kind: "step_conflict"; readonly expectedStep: number };
+  | {
+      readonly kind: "step_conflict";
+      readonly expectedStep: number;
+      /** Both are set when the last step is repeated with a different amount. */
+      readonly recordedUnits?: number;
+      readonly requestedUnits?: number;
+    };
 
 /**
  * Charges one numbered step: min(units, held - used). The step charged last may be sent again and is answered, not
@@ -49,6 +55,15 @@ export function decideCharge(job: Job, request: ChargeRequest, nowMs: number): C
   if (request.step === job.step) {
     const leaseExpiresAtMs = reaction === "stored_outcome" ? null : renewedLeaseEndMs(job, nowMs);
     const capped = job.status === "capped";
+    const recordedUnits = job.lastStepUnits + (capped ? job.overCapUnits : 0);
+    if (request.units !== recordedUnits) {
+      return {
+        kind: "step_conflict",
+        expectedStep: job.step + 1,
+        recordedUnits,
+        requestedUnits: request.units,
+      };
+    }
     return { kind: "replay", chargedUnits: job.lastStepUnits, capped, leaseExpiresAtMs };
   }
   if (reaction === "stored_outcome") return { kind: "not_running" };

@@ -4,7 +4,7 @@ import { refuseRoom, type HeldRefusal } from "./admit.ts";
 import { phaseOf, reactionTo } from "./job-state.ts";
 import { emptyLimitRow, grantRefresh, judgeLimit, type LimitRow } from "./limit-cache.ts";
 import { decideRoom, placeHold } from "./room.ts";
-import type { Budget, Job, Refusal } from "./types.ts";
+import type { Budget, Job, PaymentOverdue, Refusal } from "./types.ts";
 import type { ProviderName } from "../billing/provider.ts";
 
 /** Whether the job may ask for more at all, judged before anything else is read. */
@@ -25,6 +25,8 @@ export interface ExtendState {
   readonly budget: Budget;
   /** The cycle of this instant. */
   readonly cycle: Cycle;
+  /** Set while an overdue invoice blocks the account. */
+  readonly block?: PaymentOverdue | null;
 }
 
 export type ExtendDecision =
@@ -53,6 +55,7 @@ export function decideExtend(job: Job, request: ExtendRequest, state: ExtendStat
   if (unknownHold !== null) return { kind: "refused", refusal: unknownHold };
   const units = request.units - (job.heldUnits - fromUnits);
   if (units <= 0) return { kind: "replay" };
+  if (state.block) return { kind: "refused", refusal: state.block };
   // A job may run on over the border with what it holds. More of the old limit would be spent beside all of the new one.
   if (job.cycle !== state.cycle.name) {
     return { kind: "refused", refusal: { code: "cycle_ended", cycle: job.cycle } };

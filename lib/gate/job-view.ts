@@ -1,8 +1,9 @@
 import type { Job } from "./types.ts";
 
 /** A job as every answer shows it: its facts without those that only tell repeats apart. */
-export interface JobView extends Omit<Job, "fingerprint" | "lastStepUnits"> {
+export interface JobView extends Required<Omit<Job, "fingerprint" | "lastStepUnits" | "workerId">> {
   readonly id: string;
+  readonly workerId: string | null;
   /** What came back of the hold at the end; 0 while the job runs. */
   readonly returnedUnits: number;
 }
@@ -28,5 +29,10 @@ export function viewJob(id: string, job: Job): JobView {
     startedAtMs: job.startedAtMs,
     endedAtMs: job.endedAtMs,
     runner: job.runner,
+    lateUnits: job.lateUnits ?? 0,
+    metadata: job.metadata ?? {},
+    estimated: job.estimated ?? false,
+    startedByService: job.startedByService ?? false,
+    workerId: job.workerId ?? null,
   };
 }

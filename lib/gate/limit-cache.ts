@@ -1,6 +1,6 @@
 import { MINUTE_MS, SECOND_MS } from "../shared/durations.ts";
-import type { LimitUnknown, LimitView } from "./types.ts";
-import type { ProviderName } from "../billing/provider.ts";
+import type { LimitUnknown, LimitView, NoPlan } from "./types.ts";
+import { NO_PLAN, type ProviderName } from "../billing/provider.ts";
 
 /** A read is used as it is for this long. */
 export const LIMIT_FRESH_MS = MINUTE_MS;
@@ -37,7 +37,7 @@ export type LimitJudgement =
   /** The caller may become the one that refreshes. `usable` is what a reader that must not write falls back on. */
   | { readonly kind: "refresh"; readonly usable: LimitView | null }
   | { readonly kind: "pending"; readonly retryAfterMs: number }
-  | { readonly kind: "unknown"; readonly refusal: LimitUnknown };
+  | { readonly kind: "unknown"; readonly refusal: LimitUnknown | NoPlan };
 
 export function emptyLimitRow(provider: ProviderName): LimitRow {
   return {
@@ -68,6 +68,8 @@ export function judgeLimit(row: LimitRow | null, nowMs: number): LimitJudgement 
 
   const waitMs = leftMs(row.refreshFailedAtMs, REFRESH_RETRY_MS, nowMs);
   if (waitMs > 0) {
+    if (usable === null && row.refreshFailure === NO_PLAN)
+      return { kind: "unknown", refusal: { code: "no_plan" } };
     return usable === null
       ? { kind: "unknown", refusal: { code: "limit_unknown", retryAfterMs: waitMs } }
       : { kind: "use", limit: usable };

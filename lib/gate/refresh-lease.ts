@@ -8,7 +8,7 @@ export function formatRefreshLease(feature: string, fence: number): string {
 
 /** Null when the text is not a refresh lease. */
 export function parseRefreshLease(text: string): { readonly feature: string; readonly fence: number } | null {
-  const match = /^([a-z]+)\.(\d{1,15})$/.exec(text);
+  const match = /^([\w.-]+)\.(\d{1,15})$/.exec(text);
   if (match === null) return null;
   return { feature: match[1]!, fence: Number(match[2]) };
 }

@@ -38,6 +38,12 @@ export function refusalText(
         detail: "The billing provider could not be read, and what it said last is too old to rely on.",
         next: `Try again in ${seconds(refusal.retryAfterMs)}.`,
       };
+    case "no_plan":
+      return {
+        title: "You have no plan",
+        detail: "Customers without a plan cannot start jobs.",
+        next: "Choose a plan.",
+      };
     case "rate_limited":
       // No minute brings room where none may start in any.
       if (refusal.limitPerMinute === 0) {

@@ -1,11 +1,14 @@
+import { FEATURE_TOKENS } from "../billing/features.ts";
 import { SECOND_MS } from "../shared/durations.ts";
 import { checkUnits, type OutOfRange } from "../shared/units.ts";
+import { type Metadata, sortedMetadata } from "../usage/metadata.ts";
 import { LEASE_MS_DEFAULT, LEASE_MS_MAX, LEASE_MS_MIN } from "./lease.ts";
 import { KIND_DEFAULT, type RunnerPlan, type SettleOutcome } from "./types.ts";
 
 /** Long enough for a UUID with a prefix or a content hash, short enough for an index key. */
 export const KEY_LENGTH_MAX = 200;
 export const KIND_LENGTH_MAX = 64;
+export const WORKER_ID_LENGTH_MAX = 64;
 
 /** A runner is a stand-in for a worker, not a batch system: ten thousand steps a minute apart is its end. */
 export const RUNNER_STEPS_MAX = 10_000;
@@ -17,7 +20,11 @@ export const RUNNER_STEP_UNITS_MIN = 1;
 /** What a caller sends. Absent fields take their defaults in `parseRequest`. */
 export interface RequestInput {
   readonly key: string;
-  readonly units: number;
+  readonly units: number | "auto";
+  readonly fallbackUnits?: number | undefined;
+  readonly feature?: string | undefined;
+  readonly metadata?: Metadata | undefined;
+  readonly workerId?: string | undefined;
   readonly acceptUnits?: number | undefined;
   readonly kind?: string | undefined;
   readonly leaseMs?: number | undefined;
@@ -40,17 +47,25 @@ export interface AdmissionRequest {
   readonly kind: string;
   readonly leaseMs: number;
   readonly runner: RunnerPlan | null;
+  readonly feature: string;
+  /** `units` is the fallback, until the gate replaces it with a learned estimate. */
+  readonly isAuto?: true;
+  readonly metadata?: Metadata;
+  readonly workerId?: string;
 }
 
 /** Checks every number and length of a request. The first one out of range is the refusal. */
 export function parseRequest(input: RequestInput): AdmissionRequest | OutOfRange {
   const leaseMs = input.leaseMs ?? LEASE_MS_DEFAULT;
   const kind = input.kind ?? KIND_DEFAULT;
+  const isAuto = input.units === "auto";
+  const units = isAuto ? (input.fallbackUnits ?? 0) : input.units;
   const fault =
     checkLength("key", input.key, KEY_LENGTH_MAX) ??
     checkLength("kind", kind, KIND_LENGTH_MAX) ??
-    checkUnits("units", input.units, { minimum: 1 }) ??
-    checkAccept(input.acceptUnits, input.units) ??
+    (input.workerId === undefined ? null : checkLength("workerId", input.workerId, WORKER_ID_LENGTH_MAX)) ??
+    checkUnits(isAuto ? "fallbackUnits" : "units", units, { minimum: 1 }) ??
+    checkAccept(input.acceptUnits, units) ??
     checkUnits("leaseMs", leaseMs, { minimum: LEASE_MS_MIN, maximum: LEASE_MS_MAX }) ??
     checkRunner(input.runner, leaseMs);
   if (fault !== null) return fault;
@@ -58,7 +73,11 @@ export function parseRequest(input: RequestInput): AdmissionRequest | OutOfRange
     input.runner === undefined ? null : { ...input.runner, endAs: input.runner.endAs ?? "completed" };
   return {
     key: input.key,
-    units: input.units,
+    units,
+    feature: input.feature ?? FEATURE_TOKENS,
+    isAuto: isAuto || undefined,
+    metadata: input.metadata,
+    workerId: input.workerId,
     acceptUnits: input.acceptUnits ?? null,
     kind,
     leaseMs,
@@ -67,19 +86,32 @@ export function parseRequest(input: RequestInput): AdmissionRequest | OutOfRange
 }
 
 /** What the places of a fingerprint stand for. */
-const FINGERPRINT_FIELDS = ["units", "acceptUnits", "kind", "leaseMs", "runner"] as const;
+const FINGERPRINT_FIELDS = [
+  "units",
+  "acceptUnits",
+  "kind",
+  "leaseMs",
+  "runner",
+  "feature",
+  "metadata",
+] as const;
+
+/** The last two places are omitted when they have these values, so fingerprints stored without them still match. */
+const FINGERPRINT_DEFAULTS = [FEATURE_TOKENS, {}];
 
 /** Two requests with one key are the same request when these are equal. */
 export function fingerprintOf(request: AdmissionRequest): string {
   const { units, acceptUnits, kind, leaseMs, runner } = request;
   const plan = runner === null ? null : [runner.steps, runner.stepUnits, runner.stepMs, runner.endAs];
-  return JSON.stringify([units, acceptUnits, kind, leaseMs, plan]);
+  const isPlain = request.feature === FEATURE_TOKENS && Object.keys(request.metadata ?? {}).length === 0;
+  const added = isPlain ? [] : [request.feature, sortedMetadata(request.metadata)];
+  return JSON.stringify([request.isAuto ? "auto" : units, acceptUnits, kind, leaseMs, plan, ...added]);
 }
 
 /** Where a request is not the one of a fingerprint: "units was 10000 and is 20000, kind was …", null meaning left out. */
 export function differencesFrom(fingerprint: string, request: AdmissionRequest): string {
-  const before = JSON.parse(fingerprint) as unknown[];
-  const now = JSON.parse(fingerprintOf(request)) as unknown[];
+  const before = [...(JSON.parse(fingerprint) as unknown[]), ...FINGERPRINT_DEFAULTS];
+  const now = [...(JSON.parse(fingerprintOf(request)) as unknown[]), ...FINGERPRINT_DEFAULTS];
   return FINGERPRINT_FIELDS.flatMap((field, place) => {
     const [was, is] = [JSON.stringify(before[place]), JSON.stringify(now[place])];
     return was === is ? [] : [`${field} was ${was} and is ${is}`];

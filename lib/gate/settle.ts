@@ -63,3 +63,12 @@ function findDamage(job: Job, budget: Budget | null): string | null {
   }
   return null;
 }
+
+/**
+ * Units of a settle request that an ended job does not account for yet. A job can end without its worker: it expires, is
+ * capped or is cancelled by its owner. A job that its worker settled keeps that first result.
+ */
+export function newLateUnits(job: Job, reportedUnits: number): number {
+  if (job.status === "completed" || job.status === "failed") return 0;
+  return Math.max(0, reportedUnits - job.usedUnits - job.overCapUnits - (job.lateUnits ?? 0));
+}

@@ -1,9 +1,7 @@
 import type { OutOfRange } from "../shared/units.ts";
 import type { EndedStatus } from "../billing/job-status.ts";
 import type { ProviderName } from "../billing/provider.ts";
-
-/** The one metered feature that jobs spend. */
-export const FEATURE_TOKENS = "tokens";
+import type { Metadata } from "../usage/metadata.ts";
 
 /** The kind of a job that names none. */
 export const KIND_DEFAULT = "default";
@@ -47,6 +45,15 @@ export interface Job {
   readonly startedAtMs: number;
   readonly endedAtMs: number | null;
   readonly runner: RunnerPlan | null;
+  /** Units that were reported after the job had ended. They are not billed. */
+  readonly lateUnits?: number;
+  readonly metadata?: Metadata;
+  /** The caller estimated the usage, because its model provider did not report it. */
+  readonly estimated?: boolean;
+  /** The customer's own keys and sessions can read such a job, but not change it. */
+  readonly startedByService?: boolean;
+  /** Lets a worker recognize its own job in a replayed response. */
+  readonly workerId?: string;
 }
 
 /** The serial point of an account, feature and cycle. `usedUnits` is settled use only; open use is inside the hold. */
@@ -86,6 +93,11 @@ export interface LimitUnknown {
   readonly retryAfterMs: number;
 }
 
+/** The customer has no plan and no limit of its own. Retrying does not help. */
+export interface NoPlan {
+  readonly code: "no_plan";
+}
+
 export interface RateLimited {
   readonly code: "rate_limited";
   readonly limitPerMinute: number;
@@ -103,7 +115,7 @@ export interface CycleEnded {
   readonly cycle: string;
 }
 
-/** An invoice is overdue for longer than the operator puts up with. Only new jobs are refused. */
+/** An invoice is overdue for longer than the operator puts up with. New jobs and extensions are refused. */
 export interface PaymentOverdue {
   readonly code: "payment_overdue";
   readonly overdueSinceMs: number;
@@ -114,6 +126,7 @@ export interface PaymentOverdue {
 export type Refusal =
   | RoomRefusal
   | LimitUnknown
+  | NoPlan
   | RateLimited
   | CycleEnded
   | PaymentOverdue

@@ -92,6 +92,16 @@ export async function signAlert(
   const { id, kind, subject, detail, createdAtMs } = alert;
   const createdAt = new Date(createdAtMs).toISOString();
   const body = JSON.stringify({ type: "review.opened", id, kind, subject, detail, createdAt });
+  return await signWebhook(id, body, key, nowMs);
+}
+
+/** Signs any body as Standard Webhooks specifies. */
+export async function signWebhook(
+  id: string,
+  body: string,
+  key: Uint8Array<ArrayBuffer>,
+  nowMs: number,
+): Promise<SignedAlert> {
   const timestamp = String(Math.floor(nowMs / SECOND_MS));
   const hmac = await crypto.subtle.importKey("raw", key, { name: "HMAC", hash: "SHA-256" }, false, ["sign"]);
   const bytes = new TextEncoder().encode(`${id}.${timestamp}.${body}`);

@@ -21,6 +21,9 @@ export function inboxFaults(env: Environment): SettingsFault[] {
   if (parseSilenceHours(env["HOLDFAST_WEBHOOK_SILENCE_HOURS"]) === null) {
     note("HOLDFAST_WEBHOOK_SILENCE_HOURS", "must be a whole number of hours from 1 to 8760");
   }
+  if (!["", "user", "organization"].includes(env["HOLDFAST_CUSTOMER_TYPE"] ?? "")) {
+    note("HOLDFAST_CUSTOMER_TYPE", "must be user or organization");
+  }
   return faults;
 }
 

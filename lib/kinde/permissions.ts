@@ -5,3 +5,10 @@ export const OPERATOR_PERMISSION = "operate:holdfast";
 export function grantsOperator(permissions: unknown): boolean {
   return Array.isArray(permissions) && permissions.includes(OPERATOR_PERMISSION);
 }
+
+/** Kinde's own permission for managing an organization's billing. */
+export const BILLING_PERMISSION = "org:write:billing";
+
+export function grantsBilling(permissions: unknown): boolean {
+  return Array.isArray(permissions) && permissions.includes(BILLING_PERMISSION);
+}

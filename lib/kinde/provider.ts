@@ -1,10 +1,11 @@
-import type {
-  LimitProvider,
-  MeterFailure,
-  MeterRef,
-  NoMeter,
-  TotalRead,
-  TotalWrite,
+import {
+  type LimitProvider,
+  type MeterFailure,
+  type MeterRef,
+  NO_PLAN,
+  type NoMeter,
+  type TotalRead,
+  type TotalWrite,
 } from "../billing/provider.ts";
 import type { KindeClient } from "./client.ts";
 import { type CycleTotal, liveTotalOf, totalOfCycle } from "./cycle-total.ts";
@@ -30,7 +31,7 @@ export function kindeProvider(client: KindeClient, { customerIdOf }: KindeProvid
   return {
     async readLimit(accountId, feature) {
       const customerId = await customerIdOf(accountId);
-      if (customerId === null) return { kind: "failed", reason: "the account has no Kinde customer yet" };
+      if (customerId === null) return { kind: "failed", reason: NO_PLAN };
       const answer = await client.readEntitlements({ customerId });
       if (answer.kind === "failed") return { kind: "failed", reason: answer.message };
       const limit = limitOf(answer.entitlements, feature);
@@ -38,6 +39,7 @@ export function kindeProvider(client: KindeClient, { customerIdOf }: KindeProvid
         kind: "read",
         limitUnits: limit.kind === "none" ? 0 : limit.limitUnits,
         ...summarize(answer.plans),
+        entitlements: [...answer.entitlements],
       };
     },
 

@@ -14,7 +14,7 @@ export interface EntryPosition {
 }
 
 /** What a cursor looks like. Its fields are numbers and names that the caller has seen, so it needs no secrecy. */
-export const ENTRY_CURSOR = /^(\d{1,16})_(\d{1,16}(?:\.\d{1,12})?)_([a-z]{1,32})_([0-9a-z]{1,64})$/;
+export const ENTRY_CURSOR = /^(\d{1,16})_(\d{1,16}(?:\.\d{1,12})?)_([\w.-]{1,64})_([0-9a-z]{1,64})$/;
 
 export function entryCursorText({ atMs, createdAtMs, feature, id }: EntryPosition): string {
   return `${atMs}_${createdAtMs}_${feature}_${id}`;

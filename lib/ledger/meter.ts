@@ -1,9 +1,6 @@
 import { MINUTE_MS } from "../shared/durations.ts";
 import { type Cycle, cycleAt } from "../billing/cycle.ts";
 
-/** The metered feature of short links. The other one, `tokens`, is the gate's. */
-export const FEATURE_CLICKS = "clicks";
-
 /** What the provider counts on its own: an agreement, a feature and a cycle. Named by these four and nothing else. */
 export interface Meter {
   readonly accountId: string;

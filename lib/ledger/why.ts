@@ -9,6 +9,7 @@ import { amount, type MeterProof, proofText } from "./proof.ts";
 export type EntryOrigin =
   | { readonly kind: "click"; readonly code: string; readonly class: ClickClass; readonly rule: string }
   | { readonly kind: "job"; readonly jobKey: string; readonly budgetCycle: string }
+  | { readonly kind: "event"; readonly eventKey: string }
   /** One half of a pair: the units moved to the meter of the agreement that was in force. */
   | { readonly kind: "move"; readonly correctsEntryId: string }
   | { readonly kind: "take_back"; readonly correctsEntryId: string }
@@ -91,7 +92,8 @@ export function whyText(
 
 function titleOf({ entry: { units, origin }, meter: { feature } }: WhyFacts): string {
   if (units === 0) return "Not counted";
-  if (origin.kind === "click" || origin.kind === "job") return `Counted: ${amount(units, feature)}`;
+  if (origin.kind === "click" || origin.kind === "job" || origin.kind === "event")
+    return `Counted: ${amount(units, feature)}`;
   return units > 0
     ? `Correction: ${amount(units, feature)} more`
     : `Correction: ${amount(-units, feature)} less`;
@@ -105,6 +107,8 @@ function originText(facts: WhyFacts, formatTime: (instantMs: number) => string):
       return `A click on /${origin.code} on ${time}. ${CLASS_TEXTS[origin.class]} ${ruleText(origin)}`;
     case "job":
       return jobText(origin, must(facts.job, `no facts of job ${origin.jobKey}`), facts.meter.feature, time);
+    case "event":
+      return `Usage event ${origin.eventKey} occurred on ${time}.`;
     case "move":
       return (
         `Entry ${origin.correctsEntryId} of ${time} was in the meter of another agreement, because a change was ` +

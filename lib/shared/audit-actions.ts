@@ -22,6 +22,12 @@ export const AUDIT_ACTIONS = [
   "review_decided",
   "review_withdrawn",
   "totals_reported",
+  "customer_saved",
+  "feature_saved",
+  "plan_saved",
+  "webhook_endpoint_created",
+  "webhook_endpoint_deleted",
+  "webhook_replayed",
 ] as const;
 
 export type AuditAction = (typeof AUDIT_ACTIONS)[number];

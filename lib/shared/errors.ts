@@ -4,7 +4,16 @@
  * `no_account`: a valid sign-in whose account is not made yet. `convex/` turns them into a `ConvexError` whose data is
  * this shape.
  */
-export type ContractCode = "server_refused" | "unauthorized" | "no_account" | "forbidden" | "invalid";
+export type ContractCode =
+  | "server_refused"
+  | "unauthorized"
+  | "no_account"
+  | "forbidden"
+  | "invalid"
+  | "not_found"
+  | "customer_conflict"
+  | "limit_of_plan"
+  | "unavailable";
 
 /** The data of a thrown contract error. The caller matches on the code, never on the message. */
 export interface ContractError {

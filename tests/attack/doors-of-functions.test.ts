@@ -5,7 +5,14 @@ import { canonicalPath } from "../../lib/local-convex/modules.ts";
 import { SERVER_SECRET } from "../helpers/backend.ts";
 import { connect, querySet, subscribed, wireClient } from "../helpers/sync-wire.ts";
 import { argumentsFor, type Door, listFunctions, type PublicFunction } from "./function-list.ts";
-import { createCustomer, type Customer, OPERATOR_KEYS, openWorld, type World } from "./world.ts";
+import {
+  createCustomer,
+  createService,
+  type Customer,
+  openWorld,
+  OPERATOR_KEYS,
+  type World,
+} from "./world.ts";
 
 /** Who gets through the door of each function: every one is tried, from the list of what is deployed. */
 const { publicOnes, internalOnes } = await listFunctions();
@@ -15,9 +22,11 @@ const { keyHash: OPERATOR_KEY_HASH } = OPERATOR_KEYS;
 let world: World;
 let customer: Customer;
 let operatorToken: string;
+let serviceKeys: object;
 beforeAll(async () => {
   world = await openWorld();
   customer = await createCustomer(world);
+  serviceKeys = (await createService(world)).keys;
   operatorToken = await world.issuer.sign({ sub: "kp_operator", permissions: [OPERATOR_PERMISSION] });
 });
 afterAll(() => world.close());
@@ -73,8 +82,21 @@ describe("functions of an account", () => {
     for (const other of [OPERATOR_KEY_HASH, "f".repeat(64), "", customer.secret]) {
       expect(await refusalOf(fn, { serverSecret: SERVER_SECRET, keyHash: other })).toBe("unauthorized");
     }
+    expect(await refusalOf(fn, { asAccount: customer.accountId }, customer.token)).toBe("server_refused");
+    expect(await refusalOf(fn, { onBehalfOf: "other" }, customer.token)).toBe("forbidden");
+    expect(await refusalOf(fn, { ...customer.keys, onBehalfOf: "other" })).toBe("forbidden");
     // A signed-in operator without an account of their own has nobody's rows either.
     expect(await refusalOf(fn, {}, operatorToken)).toBe("no_account");
+  });
+});
+
+describe("functions of the service", () => {
+  test.each(through("service"))("%s", async (_path, fn) => {
+    for (const token of [undefined, customer.token, operatorToken])
+      expect(await refusalOf(fn, {}, token)).toBe("unauthorized");
+    for (const keys of [customer.keys, OPERATOR_KEYS]) expect(await refusalOf(fn, keys)).toBe("forbidden");
+    expect(await refusalOf(fn, { ...serviceKeys, serverSecret: "wrong" })).toBe("server_refused");
+    expect(await refusalOf(fn, serviceKeys)).toMatch(/^let in|^not_found$|^invalid$/);
   });
 });
 
@@ -93,6 +115,7 @@ describe("functions of operators", () => {
     expect(await refusalOf(fn, {})).toBe("unauthorized");
     expect(await refusalOf(fn, {}, customer.token)).toBe("forbidden");
     expect(await refusalOf(fn, customer.keys)).toBe("forbidden");
+    expect(await refusalOf(fn, serviceKeys)).toBe("forbidden");
     expect(await refusalOf(fn, { keyHash: OPERATOR_KEY_HASH })).toBe("server_refused");
     for (const serverSecret of WRONG_SECRETS) {
       expect(await refusalOf(fn, { serverSecret, keyHash: OPERATOR_KEY_HASH }, operatorToken)).toBe(

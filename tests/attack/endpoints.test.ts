@@ -9,17 +9,27 @@ import { toResponse } from "../../lib/server/http/messages.ts";
 import { readSessionToken } from "../../lib/server/auth/session-token.ts";
 import { must } from "../../lib/shared/assert.ts";
 import { SERVER_SECRET } from "../helpers/backend.ts";
-import { createCustomer, type Customer, openWorld, OPERATOR_KEY, rowsOf, type World } from "./world.ts";
+import {
+  createCustomer,
+  createService,
+  type Customer,
+  openWorld,
+  OPERATOR_KEY,
+  rowsOf,
+  type World,
+} from "./world.ts";
 
 /** Another customer's ids in every endpoint of the route table, on the real functions behind the real handlers. */
 
 let world: World;
 let deps: ServerDeps;
 let mallory: Customer;
+let asService: Record<string, string>;
 const logged: LogEvent[] = [];
 beforeAll(async () => {
   world = await openWorld();
   mallory = await createCustomer(world);
+  asService = { authorization: `Bearer ${(await createService(world)).secret}` };
   deps = {
     convex: createConvexGateway({ url: world.url, serverSecret: SERVER_SECRET }),
     readSessionToken,
@@ -50,6 +60,12 @@ const VALUES: Record<string, unknown> = {
   decision: "accept",
   overdueBlockDays: 7,
   note: "x",
+  limits: {},
+  events: [{ key: "k", units: 1 }],
+  url: "http://127.0.0.1/hook",
+  externalId: "x",
+  endpointId: "a".repeat(32),
+  deliveryId: "a".repeat(32),
   fromMs: Date.UTC(2026, 9, 9),
   untilMs: Date.UTC(2026, 9, 11),
 };
@@ -78,7 +94,7 @@ interface Asked {
 /** A request of the route in which every parameter names something of `owner`'s. */
 function pointedAt(route: Route, owner: Customer): Asked {
   const path = route.path.replace(/\{(\w+)\}/g, (_all, name: string) =>
-    must(owner.ids[name], `no id for the path parameter ${name}`),
+    must(owner.ids[name] ?? (VALUES[name] as string), `no id for the path parameter ${name}`),
   );
   const query = required(route.query, owner);
   const search = new URLSearchParams(Object.entries(query).map(([name, value]) => [name, String(value)]));
@@ -173,12 +189,20 @@ describe("a route of operators takes no customer's key, no session and no half o
       expect(await ask(route, asked, withKey(caller))).toMatchObject({ status: 403, code: "forbidden" });
       expect((await ask(route, asked, withSession(caller))).status).toBe(401);
     }
+    expect(await ask(route, asked, asService)).toMatchObject({ status: 403, code: "forbidden" });
     for (const operatorKey of ["hf_op_", `hf_op_${"A".repeat(43)}`, "hf_op_0f0f0f"]) {
       const answer = await ask(route, asked, { authorization: `Bearer ${operatorKey}` });
       expect(answer).toMatchObject({ status: 403, code: "forbidden" });
     }
     expect(await rowsOf(world, owner)).toEqual(before);
   });
+});
+
+test.each(named(({ auth }) => auth === "service"))("%s accepts only a service key", async (_name, route) => {
+  const asked = pointedAt(route, mallory);
+  const callers = [withKey(mallory), { authorization: `Bearer ${OPERATOR_KEY}` }, withSession(mallory), {}];
+  const responses = await Promise.all(callers.map((headers) => ask(route, asked, headers)));
+  expect(responses.map(({ status }) => status)).toEqual([403, 403, 401, 401]);
 });
 
 describe("an operator who names one account and a thing of another moves neither", () => {

@@ -23,6 +23,7 @@ const PLAIN: Record<string, unknown> = {
   name: "x",
   key: "k",
   typed: "x",
+  groupBy: "day",
   target: "https://example.com/x",
   refreshLease: "tokens.1",
   outcome: "completed",
@@ -42,6 +43,7 @@ function pointedAt(fn: PublicFunction, owner: Customer): Record<string, unknown>
   const isCycle = (name: string) => name === "cycle" || (fn.path === "screensUsage:byDay" && name === "name");
   return argumentsFor(fn, (name) => {
     // A new link gets a code of its own.
+    if (name === "feature") return fn.path.startsWith("screensEntries") ? "clicks" : "tokens";
     if (name === "code") return undefined;
     if (isCycle(name)) return "2026-10";
     if (name in owner.ids) return owner.ids[name];
@@ -52,7 +54,7 @@ function pointedAt(fn: PublicFunction, owner: Customer): Record<string, unknown>
   });
 }
 
-const ID_NAME = /^id$|Id$/;
+const ID_NAME = /^id$|(?<!worker)Id$/;
 const takesId = (fn: PublicFunction) => Object.keys(fn.args.value).some((name) => ID_NAME.test(name));
 const takesCursor = (fn: PublicFunction) => "cursor" in fn.args.value;
 const takesText = (fn: PublicFunction) => "text" in fn.args.value || "keyStart" in fn.args.value;

@@ -6,7 +6,7 @@ import type { ValidatorJson } from "../../lib/local-convex/values/validator.ts";
 import type { Kind } from "./world.ts";
 
 /** The builders of convex/lib/functions.ts, by whom they let in. */
-export type Door = "account" | "operator" | "server" | "signedIn";
+export type Door = "account" | "operator" | "server" | "service" | "signedIn";
 
 export interface PublicFunction {
   /** As clients call it: `gate:admit`. */
@@ -30,7 +30,8 @@ interface Registered {
 }
 
 const modules = import.meta.glob<Record<string, unknown>>(["../../convex/**/*.ts", "!**/_generated/**"]);
-const MADE_BY = /^export const (\w+) = (account|operator|server|signedIn)(?:Query|Mutation|Action)\(/gm;
+const MADE_BY =
+  /^export const (\w+) = (account|operator|server|service|signedIn)(?:Query|Mutation|Action)\(/gm;
 
 /** Every function of `convex/`, read from what is deployed. @throws Error for a public one of an unknown builder */
 export async function listFunctions(): Promise<FunctionList> {
@@ -79,6 +80,8 @@ function valueFor(type: ValidatorJson, name: string, samples: Samples): unknown 
       });
       return Object.fromEntries(fields) as unknown;
     }
+    case "record":
+      return {};
     case "array":
       return [valueFor(type.value, name, samples)];
     case "union": {

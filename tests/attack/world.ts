@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { type Caller, SYSTEM_CALLER } from "../../lib/local-convex/invocation.ts";
 import { type RunningServer, startServer } from "../../lib/local-convex/server.ts";
 import { scope } from "../../lib/server/api/answer-schemas.ts";
-import { createApiKey, hashApiKey } from "../../lib/server/auth/api-keys.ts";
+import { createApiKey, createServiceKey, hashApiKey } from "../../lib/server/auth/api-keys.ts";
 import { must } from "../../lib/shared/assert.ts";
 import { type Backend, BACKEND_ENV, SERVER_SECRET } from "../helpers/backend.ts";
 import { foldersTogether } from "../helpers/functions-folder.ts";
@@ -41,6 +41,18 @@ export const ADMIN_KEY = "admin-key-of-the-attack-suite-0123456789";
 
 export const OPERATOR_KEY = `hf_op_${"Op".repeat(21)}A`;
 export const OPERATOR_KEYS = { serverSecret: SERVER_SECRET, keyHash: hashApiKey(OPERATOR_KEY) };
+
+/** A new service key, as a client sends it and as our server passes it on. */
+export async function createService({ inside }: World) {
+  const { secret, keyHash, prefix } = createServiceKey();
+  await inside.mutation("apiKeys:createService", {
+    ...OPERATOR_KEYS,
+    name: "backend",
+    keyHashNew: keyHash,
+    prefix,
+  });
+  return { secret, keys: { serverSecret: SERVER_SECRET, keyHash } };
+}
 
 export async function openWorld(): Promise<World> {
   const issuer = await startTestIssuer();

@@ -38,8 +38,8 @@ test("A11: the start sites are these", () => {
 
 test("budgets are written by the gate and repaired by the audit, nowhere else", () => {
   expect(filesWith(/insert\(\s*["']budgets["']/, ["convex"])).toEqual([
-    "convex/model/gate/admission.ts",
     "convex/model/gate/budgetCheck.ts",
+    "convex/model/gate/budgets.ts",
   ]);
 });
 

@@ -90,7 +90,7 @@ test("a refresh that never helps ends", async () => {
 
 test("a refresh lease travels as text, and other text is none", () => {
   expect(parseRefreshLease(formatRefreshLease("tokens", 12))).toEqual({ feature: "tokens", fence: 12 });
-  for (const text of ["", "tokens", "tokens.", "tokens.-1", "tokens.1.2", "tokens.9999999999999999"]) {
+  for (const text of ["", "tokens", "tokens.", "tokens.-1", "to kens.2", "tokens.9999999999999999"]) {
     expect(parseRefreshLease(text)).toBeNull();
   }
 });

@@ -174,6 +174,7 @@ describe("parseRequest", () => {
   test("fills in the defaults", () => {
     expect(parseRequest({ key: "k", units: 10 })).toEqual({
       key: "k",
+      feature: "tokens",
       units: 10,
       acceptUnits: null,
       kind: "default",

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { FEATURE_CLICKS } from "../../lib/billing/features.ts";
 import {
   pairsThatMove,
   rowsThatTakeBack,
@@ -7,12 +8,11 @@ import {
 } from "../../lib/ledger/corrections.ts";
 import {
   agreementAt,
-  FEATURE_CLICKS,
+  type AgreementSpan,
+  type Meter,
   meterAt,
   meterFinder,
   meterKey,
-  type AgreementSpan,
-  type Meter,
 } from "../../lib/ledger/meter.ts";
 import { addToShard, chooseShard, SHARDS, totalOfShards } from "../../lib/ledger/shard.ts";
 import { seededRandom } from "../helpers/random-values.ts";

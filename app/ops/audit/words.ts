@@ -25,6 +25,12 @@ export const ACTIONS: Readonly<Record<AuditAction, string>> = {
   rate_set: "Job rate set",
   review_decided: "Review decided",
   review_withdrawn: "Review withdrawn",
+  customer_saved: "Customer saved",
+  feature_saved: "Feature saved",
+  plan_saved: "Plan saved",
+  webhook_endpoint_created: "Webhook endpoint created",
+  webhook_endpoint_deleted: "Webhook endpoint deleted",
+  webhook_replayed: "Webhook replayed",
   totals_reported: "Totals sent on demand",
 };
 

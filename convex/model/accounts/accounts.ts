@@ -1,6 +1,6 @@
+import { FEATURE_TOKENS } from "../../../lib/billing/features";
 import { emptyLimitRow } from "../../../lib/gate/limit-cache";
 import { JOBS_PER_MINUTE_DEFAULT, JOBS_PER_MINUTE_MAX } from "../../../lib/gate/rate";
-import { FEATURE_TOKENS } from "../../../lib/gate/types";
 import { parseAnchor } from "../../../lib/billing/cycle";
 import { checkUnits } from "../../../lib/shared/units";
 import type { Doc, Id } from "../../_generated/dataModel";
@@ -49,7 +49,7 @@ export async function insertAccount(
     createdAtMs: nowMs,
   });
   // A meter outside is counted under an agreement. A throw-away account has none, so nothing of it is ever sent.
-  if (source === "operator") {
+  if (source === "operator" || source === "service") {
     await ctx.db.insert("agreements", { accountId, ...fixedAgreement(accountId), fromMs: 0 });
   }
   await ctx.db.insert("billing", {

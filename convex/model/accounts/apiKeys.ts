@@ -14,6 +14,9 @@ const NAME_LENGTH_MAX = 200;
 
 export const NOT_FOUND = { kind: "not_found" as const };
 
+/** Null for service keys, which belong to the installation and have every scope. */
+type KeyOwner = Id<"accounts"> | null;
+
 interface Secret {
   readonly keyHashNew: string;
   readonly prefix: string;
@@ -22,7 +25,7 @@ interface Secret {
 /** Also for the lab. */
 export async function createKey(
   ctx: MutationCtx,
-  accountId: Id<"accounts">,
+  accountId: KeyOwner,
   args: Secret & { name: string; scopes: Scope[] },
   actor: string,
 ) {
@@ -31,7 +34,7 @@ export async function createKey(
   if (name.length < 1 || name.length > NAME_LENGTH_MAX) {
     refuse("invalid", `name must have 1 to ${NAME_LENGTH_MAX} characters`);
   }
-  if (scopes.length === 0) refuse("invalid", "scopes must name at least one scope");
+  if (accountId !== null && scopes.length === 0) refuse("invalid", "scopes must name at least one scope");
   const live = await findLiveKeys(ctx, accountId, KEYS_LIVE_MAX);
   if (live.length >= KEYS_LIVE_MAX) {
     refuse("invalid", `an account has at most ${KEYS_LIVE_MAX} live API keys; revoke one first`);
@@ -48,7 +51,7 @@ export async function createKey(
 }
 
 /** The live keys and those that were revoked last, by when they were made, the newest first. */
-export async function listKeys(ctx: Pick<QueryCtx, "db">, accountId: Id<"accounts">) {
+export async function listKeys(ctx: Pick<QueryCtx, "db">, accountId: KeyOwner) {
   const live = await findLiveKeys(ctx, accountId, KEYS_LISTED_MAX);
   const revoked = await ctx.db
     .query("apiKeys")
@@ -59,12 +62,7 @@ export async function listKeys(ctx: Pick<QueryCtx, "db">, accountId: Id<"account
 }
 
 /** Ends a key for good. Revoking twice keeps the first instant. */
-export async function revokeKey(
-  ctx: MutationCtx,
-  accountId: Id<"accounts">,
-  apiKeyId: string,
-  actor: string,
-) {
+export async function revokeKey(ctx: MutationCtx, accountId: KeyOwner, apiKeyId: string, actor: string) {
   const key = await findKey(ctx, accountId, apiKeyId);
   if (key === null) return NOT_FOUND;
   if (key.revokedAtMs !== null) return { kind: "revoked" as const, apiKey: viewKey(key) };
@@ -78,7 +76,7 @@ export async function revokeKey(
 /** Gives a key a new secret under the same id, name and scopes. The old secret stops at once. */
 export async function rotateKey(
   ctx: MutationCtx,
-  accountId: Id<"accounts">,
+  accountId: KeyOwner,
   apiKeyId: string,
   secret: Secret,
   actor: string,
@@ -102,7 +100,7 @@ export async function rotateKey(
 /** A key by the ids a caller sent, only when it belongs to the account. */
 async function findKey(
   ctx: Pick<QueryCtx, "db">,
-  accountId: Id<"accounts">,
+  accountId: KeyOwner,
   apiKeyId: string,
 ): Promise<Doc<"apiKeys"> | null> {
   const id = ctx.db.normalizeId("apiKeys", apiKeyId);
@@ -122,4 +120,14 @@ async function checkSecret(ctx: Pick<QueryCtx, "db">, { keyHashNew, prefix }: Se
 export function viewKey(key: Doc<"apiKeys">) {
   const { _id: id, prefix, name, scopes, createdAtMs, revokedAtMs, lastUsedAtMs } = key;
   return { id, prefix, name, scopes, createdAtMs, revokedAtMs, lastUsedAtMs };
+}
+
+type KeyView = ReturnType<typeof viewKey>;
+
+export function asServiceKey(result: typeof NOT_FOUND | { apiKey: KeyView }): {
+  serviceKey: Omit<KeyView, "scopes">;
+} {
+  if (!("apiKey" in result)) refuse("not_found", "No such service key");
+  const { scopes: _scopes, ...serviceKey } = result.apiKey;
+  return { serviceKey };
 }

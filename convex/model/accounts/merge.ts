@@ -2,6 +2,7 @@ import { JOBS_PER_MINUTE_DEFAULT } from "../../../lib/gate/rate";
 import { assert } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { ownLimits } from "../gate/limits";
 import { recordAct } from "../operations/auditLog";
 import { findBilling } from "../../lib/lookups";
 import { buryAccount, dropSighting, ERASED } from "./softDelete";
@@ -34,15 +35,7 @@ export async function chooseSurvivor(
   byUser: Doc<"accounts">,
   byCustomer: Doc<"accounts">,
 ): Promise<Doc<"accounts"> | null> {
-  const meter = await ctx.db
-    .query("meters")
-    .withIndex("by_account_feature_cycle", (q) => q.eq("accountId", byCustomer._id))
-    .first();
-  const job = await ctx.db
-    .query("jobs")
-    .withIndex("by_account", (q) => q.eq("accountId", byCustomer._id))
-    .first();
-  if (meter === null && job === null) return byUser;
+  if (!(await hasUsage(ctx, byCustomer._id))) return byUser;
   return byUser.customerId === null ? byCustomer : null;
 }
 
@@ -78,10 +71,13 @@ export async function mergeAccounts(
   }
   await moveCredits(ctx, merged, survivor._id);
   await moveRate(ctx, merged, survivor._id);
+  for (const { _id } of await ownLimits(ctx, merged._id))
+    await ctx.db.patch(_id, { accountId: survivor._id });
   await dropSighting(ctx, merged._id);
   await ctx.db.patch(survivor._id, {
     kindeUserId: survivor.kindeUserId ?? merged.kindeUserId,
     customerId: survivor.customerId ?? merged.customerId,
+    externalId: survivor.externalId ?? merged.externalId,
     ...personOf(survivor, merged),
   });
   // Whichever was deleted: what came from the other one has to go as well.
@@ -161,4 +157,16 @@ function newerProfile(one: Profile, other: Profile): Profile {
 
 function earlier(one: number | null, other: number | null): number | null {
   return one === null || other === null ? (one ?? other) : Math.min(one, other);
+}
+
+export async function hasUsage(ctx: Pick<QueryCtx, "db">, accountId: Id<"accounts">): Promise<boolean> {
+  const meter = await ctx.db
+    .query("meters")
+    .withIndex("by_account_feature_cycle", (q) => q.eq("accountId", accountId))
+    .first();
+  const job = await ctx.db
+    .query("jobs")
+    .withIndex("by_account", (q) => q.eq("accountId", accountId))
+    .first();
+  return meter !== null || job !== null;
 }

@@ -3,6 +3,7 @@ import { returnCredit } from "../../../lib/inbox/allowance";
 import { assert, must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { queueWebhook } from "../alerts/queue";
 import { insertCredit } from "./credits";
 
 export const statusValidator = v.union(v.literal("waiting"), v.literal("delivered"), v.literal("cancelled"));
@@ -31,10 +32,20 @@ export function remindersDue(ctx: Pick<QueryCtx, "db">, nowMs: number) {
 export async function deliverReminder(ctx: MutationCtx, row: Doc<"reminders">, nowMs: number): Promise<void> {
   if (row.status !== "waiting") return;
   const account = must(await ctx.db.get(row.accountId), `account ${row.accountId} is gone`);
-  if (account.deletedAtMs === null)
-    await ctx.db.patch(row._id, { status: "delivered", deliveredAtMs: nowMs });
+
   // Its delivery may be this very function, which cannot cancel itself; one that is to come finds the reminder cancelled.
-  else await cancelReminder(ctx, { ...row, deliveryId: null }, nowMs);
+  if (account.deletedAtMs !== null) {
+    await cancelReminder(ctx, { ...row, deliveryId: null }, nowMs);
+    return;
+  }
+  const delivered = { status: "delivered" as const, deliveredAtMs: nowMs };
+  await ctx.db.patch(row._id, delivered);
+  await queueWebhook(ctx, {
+    type: "reminder.due",
+    account,
+    data: { reminder: viewReminder({ ...row, ...delivered }) },
+    nowMs,
+  });
 }
 
 /** Of a waiting reminder. */

@@ -1,4 +1,5 @@
-import { FEATURE_TOKENS } from "../../../lib/gate/types";
+import { FEATURE_TOKENS } from "../../../lib/billing/features";
+import type { LimitRow } from "../../../lib/gate/limit-cache";
 import { cycleAt } from "../../../lib/billing/cycle";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
@@ -15,14 +16,14 @@ export function isWanted(account: Doc<"accounts">, only: "overdue" | "deleted" |
   return only === undefined || account.deletedAtMs !== null;
 }
 
-export function namesOf({ _id, name, email, customerId, kindeUserId }: Doc<"accounts">) {
-  return [_id, name, email, customerId, kindeUserId];
+export function namesOf({ _id, name, email, customerId, kindeUserId, externalId }: Doc<"accounts">) {
+  return [_id, name, email, customerId, kindeUserId, externalId];
 }
 
 export async function summaryOf(
   ctx: Reader,
   account: Doc<"accounts">,
-  limit: Doc<"limits"> | null,
+  limit: LimitRow | null,
   nowMs: number,
 ) {
   const { _id: id, email, source, provider, planKey, createdAtMs, overdueSinceMs, deletedAtMs } = account;
@@ -31,6 +32,8 @@ export async function summaryOf(
   const who = { id, email, source, provider, planKey, createdAtMs, overdueSinceMs, deletedAtMs };
   return {
     ...who,
+    externalId: account.externalId ?? null,
+    localPlanKey: account.localPlanKey ?? null,
     name: accountName(account),
     mergedIntoAccountId: account.mergedIntoAccountId,
     usedUnits: budget?.usedUnits ?? 0,

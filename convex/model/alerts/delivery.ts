@@ -1,7 +1,15 @@
 import { type Infer, v } from "convex/values";
-import { type AlertProgress, parseAlertSecret, SEND_TIMEOUT_MS, signAlert } from "../../../lib/inbox/alert";
+import {
+  type AlertProgress,
+  parseAlertSecret,
+  SEND_TIMEOUT_MS,
+  signAlert,
+  type SignedAlert,
+  signWebhook,
+} from "../../../lib/inbox/alert";
 import { judgeAlertUrl } from "../../../lib/inbox/environment";
 import { exchange } from "../../../lib/kinde/http";
+import { must } from "../../../lib/shared/assert";
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { ActionCtx } from "../../_generated/server";
@@ -15,12 +23,22 @@ export async function attempt(ctx: ActionCtx, alertId: Id<"alerts">): Promise<vo
 
 /** Null when it arrived, else why not: in our own words, since the address and the secret must not be shown. */
 async function post(alert: Claimed): Promise<string | null> {
+  if (alert.endpoint !== undefined) {
+    const secret = must(
+      parseAlertSecret(alert.endpoint.secret),
+      "the secret was validated when it was stored",
+    );
+    return await send(alert.endpoint.url, await signWebhook(alert.id, alert.detail, secret, Date.now()));
+  }
   const url = process.env.HOLDFAST_ALERT_URL ?? "";
   const fault = url === "" ? "is not set any more" : judgeAlertUrl(url);
   if (fault !== null) return `HOLDFAST_ALERT_URL ${fault}`;
   const key = parseAlertSecret(process.env.HOLDFAST_ALERT_SECRET);
   if (key === null) return "HOLDFAST_ALERT_SECRET cannot be used to sign";
-  const { body, headers } = await signAlert(alert, key, Date.now());
+  return await send(url, await signAlert(alert, key, Date.now()));
+}
+
+async function send(url: string, { body, headers }: SignedAlert): Promise<string | null> {
   const request = { method: "POST" as const, url: new URL(url), headers, body };
   const outcome = await exchange(fetch, request, SEND_TIMEOUT_MS);
   if (outcome.kind === "lost") return outcome.reason;
@@ -34,6 +52,7 @@ export const claimedValidator = v.object({
   detail: v.string(),
   createdAtMs: v.number(),
   attempt: v.number(),
+  endpoint: v.optional(v.object({ url: v.string(), secret: v.string() })),
 });
 type Claimed = Infer<typeof claimedValidator>;
 

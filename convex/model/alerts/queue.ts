@@ -1,5 +1,7 @@
 import { newAlert } from "../../../lib/inbox/alert";
+import type { WebhookEvent } from "../../../lib/usage/webhook-events";
 import { internal } from "../../_generated/api";
+import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 
 /** In the transaction that opens the review. Without an address nobody is told, and nothing is kept. */
@@ -16,4 +18,55 @@ export async function raiseAlert(
 /** Alerts that are still to be sent, due or not. */
 export function waitingAlerts(ctx: Pick<QueryCtx, "db">) {
   return ctx.db.query("alerts").withIndex("by_due", (q) => q.gte("nextAttemptAtMs", 0));
+}
+
+/** Each event writes one row per endpoint, and one transaction can expire 50 jobs. */
+export const ENDPOINTS_MAX = 10;
+
+export function allEndpoints(ctx: Pick<QueryCtx, "db">): Promise<Doc<"webhookEndpoints">[]> {
+  return ctx.db.query("webhookEndpoints").take(ENDPOINTS_MAX);
+}
+
+/** Lab accounts are not customers, so their events go nowhere. */
+export async function subscribers(
+  ctx: Pick<QueryCtx, "db">,
+  type: WebhookEvent,
+  account: Doc<"accounts"> | null,
+): Promise<Doc<"webhookEndpoints">[]> {
+  if (account?.source === "lab") return [];
+  return (await allEndpoints(ctx)).filter(({ events }) => events.includes(type));
+}
+
+/** Queues an event in the transaction that causes it, for its subscribers or for the given endpoints. */
+export async function queueWebhook(
+  ctx: MutationCtx,
+  {
+    type,
+    account,
+    data,
+    nowMs,
+  }: { type: WebhookEvent; account: Doc<"accounts"> | null; data: object; nowMs: number },
+  endpoints?: readonly Doc<"webhookEndpoints">[],
+): Promise<void> {
+  const owner = { customer: account?.externalId ?? null, accountId: account?._id ?? null };
+  const detail = JSON.stringify({
+    type,
+    timestamp: new Date(nowMs).toISOString(),
+    data: { ...owner, ...data },
+  });
+  const alertIds: Id<"alerts">[] = [];
+  for (const { _id: endpointId } of endpoints ?? (await subscribers(ctx, type, account))) {
+    alertIds.push(
+      await ctx.db.insert("alerts", {
+        endpointId,
+        kind: type,
+        subject: owner.accountId ?? "",
+        detail,
+        createdAtMs: nowMs,
+        ...newAlert(nowMs),
+      }),
+    );
+  }
+  // One scheduled function per event: Convex allows a transaction 1,000.
+  if (alertIds.length > 0) await ctx.scheduler.runAfter(0, internal.alerts.sendAll, { alertIds });
 }

@@ -1,24 +1,21 @@
+import { isAtProvider } from "../../../lib/billing/provider";
 import { type AdmissionDecision, decideAdmission, decideReplay } from "../../../lib/gate/admit";
 import { type JobView, viewJob } from "../../../lib/gate/job-view";
 import { emptyLimitRow, type LimitRow, usableLimit } from "../../../lib/gate/limit-cache";
 import type { RateWindow } from "../../../lib/gate/rate";
 import type { AdmissionRequest } from "../../../lib/gate/request";
-import {
-  type Budget,
-  FEATURE_TOKENS,
-  type LimitView,
-  NOTHING_YET,
-  type Refusal,
-} from "../../../lib/gate/types";
+import { type Budget, type LimitView, NOTHING_YET, type Refusal } from "../../../lib/gate/types";
 import { type Cycle, cycleAt } from "../../../lib/billing/cycle";
 import { internal } from "../../_generated/api";
-import type { Doc, Id } from "../../_generated/dataModel";
+import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
-import { freezeAnchor } from "../ledger/cycleAnchor";
+import { freezeAnchor, isAnchorOpen } from "../ledger/cycleAnchor";
+import { saveBudget } from "./budgets";
 import { expireLapsedJobs } from "./jobEnds";
+import { currentLimit } from "./limits";
 import { grantRefreshLease, type RefreshAnswer } from "./refreshLease";
 import { recordRefusal, withEarliestLease } from "./refusals";
-import { findBilling, findBudget, findJobByKey, findLimit } from "../../lib/lookups";
+import { findBilling, findBudget, findJobByKey } from "../../lib/lookups";
 import { findBlock } from "../operations/settings";
 
 /**
@@ -39,6 +36,7 @@ export interface AdmissionDesk {
   readonly ctx: MutationCtx;
   readonly nowMs: number;
   readonly cycle: Cycle;
+  readonly isService: boolean;
   account: Doc<"accounts">;
   /** Null until a key needs them that names no job yet. */
   rows: DeskRows | null;
@@ -46,14 +44,20 @@ export interface AdmissionDesk {
 
 interface DeskRows {
   readonly billing: Doc<"billing"> | null;
-  readonly limit: Doc<"limits"> | null;
+  readonly feature: string;
+  readonly limit: LimitRow | null;
   readonly stored: Doc<"budgets"> | null;
   /** What this desk has not written yet: budget and rate with the jobs that it has let in. */
   unsaved: { readonly budget: Budget; readonly rate: RateWindow } | null;
 }
 
-export function openDesk(ctx: MutationCtx, account: Doc<"accounts">, nowMs: number): AdmissionDesk {
-  return { ctx, account, nowMs, cycle: cycleAt(account.cycleAnchorMs, nowMs), rows: null };
+export function openDesk(
+  ctx: MutationCtx,
+  account: Doc<"accounts">,
+  nowMs: number,
+  isService: boolean,
+): AdmissionDesk {
+  return { ctx, account, nowMs, isService, cycle: cycleAt(account.cycleAnchorMs, nowMs), rows: null };
 }
 
 /** One admission in a transaction of its own. */
@@ -63,7 +67,7 @@ export async function admitJob(
   request: AdmissionRequest,
   nowMs: number,
 ): Promise<AdmitAnswer> {
-  const desk = openDesk(ctx, account, nowMs);
+  const desk = openDesk(ctx, account, nowMs, false);
   const answer = await admitAt(desk, request);
   await closeDesk(desk);
   return answer;
@@ -72,12 +76,13 @@ export async function admitJob(
 /** Decides one request after those that the desk has let in. What it changes is written by `closeDesk`. */
 export async function admitAt(desk: AdmissionDesk, request: AdmissionRequest): Promise<AdmitAnswer> {
   const { ctx, nowMs } = desk;
+  const { feature } = request;
   const accountId = desk.account._id;
-  const existing = await findJobByKey(ctx, accountId, request.key);
+  const existing = await findJobByKey(ctx, accountId, request.key, desk.isService);
   if (existing !== null) {
     const conflict = decideReplay(existing, request);
     if (conflict !== null) return { kind: "refused", refusal: conflict };
-    const limit = limitOfReplay(await findLimit(ctx, accountId), existing, nowMs);
+    const limit = limitOfReplay(await currentLimit(ctx, desk.account, feature, nowMs), existing, nowMs);
     return { kind: "admitted", job: viewJob(existing._id, existing), replayed: true, limit };
   }
 
@@ -87,20 +92,20 @@ export async function admitAt(desk: AdmissionDesk, request: AdmissionRequest): P
     return { kind: "refused", refusal: block };
   }
 
-  let rows = await readRows(desk);
+  let rows = await readRows(desk, feature);
   let decision = decide(desk, rows, request);
   // Ended leases are looked for when room is short, not before: where all of the request fits beside them, settling
   // them first would change nothing but the cost of an admission.
   if (isShortOfRoom(decision)) {
     await closeDesk(desk);
     if ((await expireLapsedJobs(ctx, accountId, nowMs)) > 0) desk.rows = null;
-    rows = await readRows(desk);
+    rows = await readRows(desk, feature);
     decision = decide(desk, rows, request);
   }
 
   switch (decision.kind) {
     case "refresh": {
-      const answer = await grantRefreshLease(ctx, accountId, rows.limit, decision.row);
+      const answer = await grantRefreshLease(ctx, accountId, feature, decision.row);
       // Whoever comes next at this desk waits for the lease.
       await closeDesk(desk);
       desk.rows = null;
@@ -110,8 +115,14 @@ export async function admitAt(desk: AdmissionDesk, request: AdmissionRequest): P
       return { kind: "refresh_pending", retryAfterMs: decision.retryAfterMs };
     case "refused": {
       await closeDesk(desk);
-      const { billing } = await readRows(desk);
-      const refusal = await withEarliestLease(ctx, accountId, desk.cycle.name, nowMs, decision.refusal);
+      const { billing } = await readRows(desk, feature);
+      const refusal = await withEarliestLease(
+        ctx,
+        accountId,
+        { feature, cycle: desk.cycle.name },
+        nowMs,
+        decision.refusal,
+      );
       await recordRefusal(ctx, accountId, billing, request, refusal, nowMs);
       if (refusal.code === "rate_limited") desk.rows = null;
       return { kind: "refused", refusal };
@@ -127,23 +138,26 @@ export async function closeDesk(desk: AdmissionDesk): Promise<void> {
   if (rows === null || rows.unsaved === null) return;
   const accountId = account._id;
   const { budget, rate } = rows.unsaved;
-  await saveBudget(ctx, accountId, cycle.name, rows.stored, budget);
+  await saveBudget(ctx, { accountId, feature: rows.feature, cycle: cycle.name }, rows.stored, budget);
   if (rows.billing === null) {
     await ctx.db.insert("billing", { accountId, ...rate, refusedWindowStartMs: null });
   } else {
     await ctx.db.patch(rows.billing._id, rate);
   }
-  desk.account = await freezeAnchor(ctx, account, nowMs);
+  // A customer can run on a limit of its own before it subscribes. Its cycles must still follow the provider's later.
+  const awaitsProvider = isAnchorOpen(account) && rows.limit !== null && !isAtProvider(rows.limit);
+  if (!awaitsProvider) desk.account = await freezeAnchor(ctx, account, nowMs);
   desk.rows = null;
 }
 
-async function readRows(desk: AdmissionDesk): Promise<DeskRows> {
-  if (desk.rows !== null) return desk.rows;
+async function readRows(desk: AdmissionDesk, feature: string): Promise<DeskRows> {
+  if (desk.rows?.feature === feature) return desk.rows;
+  await closeDesk(desk);
   const { ctx, account, cycle } = desk;
   const billing = await findBilling(ctx, account._id);
-  const limit = await findLimit(ctx, account._id);
-  const stored = await findBudget(ctx, account._id, FEATURE_TOKENS, cycle.name);
-  desk.rows = { billing, limit, stored, unsaved: null };
+  const limit = await currentLimit(ctx, account, feature, desk.nowMs);
+  const stored = await findBudget(ctx, account._id, feature, cycle.name);
+  desk.rows = { feature, billing, limit, stored, unsaved: null };
   return desk.rows;
 }
 
@@ -158,10 +172,11 @@ function decide(
 }
 
 async function letIn(
-  { ctx, account }: AdmissionDesk,
+  { ctx, account, isService }: AdmissionDesk,
   rows: DeskRows,
-  { job, limit, budget, rate }: Extract<AdmissionDecision, { kind: "admit" }>,
+  { job: decided, limit, budget, rate }: Extract<AdmissionDecision, { kind: "admit" }>,
 ): Promise<AdmitAnswer> {
+  const job = isService ? { ...decided, startedByService: true } : decided;
   const jobId = await ctx.db.insert("jobs", { accountId: account._id, ...job, runnerStepId: null });
   rows.unsaved = { budget, rate };
   if (job.runner !== null) {
@@ -176,7 +191,7 @@ async function letIn(
 function isShortOfRoom(decision: AdmissionDecision): boolean {
   if (decision.kind === "admit") return decision.job.heldUnits < decision.job.requestedUnits;
   if (decision.kind !== "refused") return false;
-  return decision.refusal.code !== "rate_limited" && decision.refusal.code !== "limit_unknown";
+  return decision.refusal.code === "limit_reached" || decision.refusal.code === "held_by_running_jobs";
 }
 
 /** A replayed admission shows the limit as it is known now. A job without a limit row was admitted before a repair. */
@@ -190,16 +205,4 @@ function limitOfReplay(row: LimitRow | null, job: Doc<"jobs">, nowMs: number): L
     stale: true,
     provider: known.provider,
   };
-}
-
-async function saveBudget(
-  ctx: MutationCtx,
-  accountId: Id<"accounts">,
-  cycle: string,
-  stored: Doc<"budgets"> | null,
-  after: Budget,
-): Promise<void> {
-  if (stored === null)
-    await ctx.db.insert("budgets", { accountId, feature: FEATURE_TOKENS, cycle, ...after });
-  else await ctx.db.patch(stored._id, after);
 }

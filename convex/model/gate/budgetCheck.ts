@@ -1,11 +1,12 @@
 import { type Infer, v } from "convex/values";
 
+import { FEATURE_TOKENS } from "../../../lib/billing/features";
 import { budgetDiffers, recomputeBudget } from "../../../lib/gate/audit";
-import { FEATURE_TOKENS } from "../../../lib/gate/types";
 import { cycleAt } from "../../../lib/billing/cycle";
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "../../_generated/server";
+import { gatedFeatures } from "../catalog/features";
 import { recordAct } from "../operations/auditLog";
 import { ENTRIES_MAX, shorten, unitsOf } from "../ledger/entrySums";
 import { openReview } from "../operations/reviews";
@@ -43,29 +44,37 @@ export async function checkBudgets(
   const watch = { isTimeUp, onRows: () => Promise.resolve() };
   let budgets = 0;
   let repaired = 0;
-  let from = which === "open" ? null : "";
-  do {
-    const look: Look = await ctx.runQuery(internal.model.gate.budgetCheck.look, {
-      nowMs: Date.now(),
-      accountId,
-      from,
-    });
-    for (const cycle of look.unsure) {
-      const isShort = await shorten(ctx, { kind: "budget", accountId, cycle }, watch);
-      if (!isShort) return { budgets, repaired, isWhole: false };
-      const isRepaired: boolean = await ctx.runMutation(internal.model.gate.budgetCheck.repair, {
+  // The first look names the other features.
+  const features = new Set([FEATURE_TOKENS]);
+  for (const feature of features) {
+    let from = which === "open" ? null : "";
+    do {
+      const look: Look = await ctx.runQuery(internal.model.gate.budgetCheck.look, {
+        nowMs: Date.now(),
         accountId,
-        cycle,
+        feature,
+        from,
       });
-      if (isRepaired) repaired += 1;
-    }
-    budgets += look.budgets;
-    from = look.next;
-  } while (from !== null);
+      for (const other of look.features) features.add(other);
+      for (const cycle of look.unsure) {
+        const isShort = await shorten(ctx, { kind: "budget", accountId, feature, cycle }, watch);
+        if (!isShort) return { budgets, repaired, isWhole: false };
+        const isRepaired: boolean = await ctx.runMutation(internal.model.gate.budgetCheck.repair, {
+          accountId,
+          feature,
+          cycle,
+        });
+        if (isRepaired) repaired += 1;
+      }
+      budgets += look.budgets;
+      from = look.next;
+    } while (from !== null);
+  }
   return { budgets, repaired, isWhole: true };
 }
 
 const lookValidator = v.object({
+  features: v.array(v.string()),
   budgets: v.number(),
   /** Cycles whose budget differs from its rows, or has too many to tell it here. */
   unsure: v.array(v.string()),
@@ -76,33 +85,48 @@ type Look = Infer<typeof lookValidator>;
 
 /** Compares the budgets of an account from a cycle on, as many as one function may read; null for the first open one. */
 export const look = internalQuery({
-  args: { nowMs: v.number(), accountId: v.id("accounts"), from: v.union(v.string(), v.null()) },
+  args: {
+    nowMs: v.number(),
+    accountId: v.id("accounts"),
+    feature: v.string(),
+    from: v.union(v.string(), v.null()),
+  },
   returns: lookValidator,
-  handler: async (ctx, { nowMs, accountId, from }): Promise<Look> => {
+  handler: async (ctx, { nowMs, accountId, feature, from }): Promise<Look> => {
     const account = await ctx.db.get(accountId);
-    if (account === null) return { budgets: 0, unsure: [], next: null };
+    if (account === null) return { features: [], budgets: 0, unsure: [], next: null };
     const running = await runningJobs(ctx, accountId);
+    const features = feature === FEATURE_TOKENS ? await gatedFeatures(ctx) : [];
     const unsure: string[] = [];
     let budgets = 0;
     let entries = 0;
     for (const cycle of await cyclesFrom(
       ctx,
       accountId,
-      running,
+      feature,
+      running.filter((job) => job.feature === feature),
       from ?? firstOpen(account, running, nowMs),
     )) {
-      if (budgets === CYCLES_MAX || entries >= ENTRIES_ENOUGH) return { budgets, unsure, next: cycle };
-      const stored = await findBudget(ctx, accountId, FEATURE_TOKENS, cycle);
-      const counted = await unitsOf(ctx, { kind: "budget", accountId, cycle });
+      if (budgets === CYCLES_MAX || entries >= ENTRIES_ENOUGH)
+        return { features, budgets, unsure, next: cycle };
+      const stored = await findBudget(ctx, accountId, feature, cycle);
+      const counted = await unitsOf(ctx, { kind: "budget", accountId, feature, cycle });
       const isRight =
         counted !== null &&
         running.length < TAIL_MAX &&
-        !budgetDiffers(stored, recomputeBudget(counted.units, running, cycle));
+        !budgetDiffers(
+          stored,
+          recomputeBudget(
+            counted.units,
+            running.filter((job) => job.feature === feature),
+            cycle,
+          ),
+        );
       if (!isRight) unsure.push(cycle);
       budgets += 1;
       entries += counted?.rows ?? ENTRIES_MAX;
     }
-    return { budgets, unsure, next: null };
+    return { features, budgets, unsure, next: null };
   },
 });
 
@@ -125,13 +149,14 @@ function firstOpen(
 async function cyclesFrom(
   ctx: Reader,
   accountId: Id<"accounts">,
+  feature: string,
   running: readonly Doc<"jobs">[],
   from: string,
 ): Promise<string[]> {
   const budgets = await ctx.db
     .query("budgets")
     .withIndex("by_account_feature_cycle", (q) =>
-      q.eq("accountId", accountId).eq("feature", FEATURE_TOKENS).gte("cycle", from),
+      q.eq("accountId", accountId).eq("feature", feature).gte("cycle", from),
     )
     .take(CYCLES_MAX + 1);
   const cycles = new Set([...budgets, ...running].map(({ cycle }) => cycle).filter((cycle) => cycle >= from));
@@ -143,7 +168,7 @@ async function cyclesFrom(
     const entry: Doc<"entries"> | null = await ctx.db
       .query("entries")
       .withIndex("by_account_feature_budgetCycle", (q) => {
-        const ours = q.eq("accountId", accountId).eq("feature", FEATURE_TOKENS);
+        const ours = q.eq("accountId", accountId).eq("feature", feature);
         return after === null ? ours.gte("budgetCycle", from) : ours.gt("budgetCycle", after);
       })
       .first();
@@ -156,27 +181,32 @@ async function cyclesFrom(
 
 /** Compares again in its own snapshot and repairs what still differs. True when it did. */
 export const repair = internalMutation({
-  args: { accountId: v.id("accounts"), cycle: v.string() },
+  args: { accountId: v.id("accounts"), feature: v.string(), cycle: v.string() },
   returns: v.boolean(),
-  handler: async (ctx, { accountId, cycle }) => {
+  handler: async (ctx, { accountId, feature, cycle }) => {
     const nowMs = Date.now();
-    const stored = await findBudget(ctx, accountId, FEATURE_TOKENS, cycle);
+    const stored = await findBudget(ctx, accountId, feature, cycle);
     const running = await runningJobs(ctx, accountId);
-    const counted = await unitsOf(ctx, { kind: "budget", accountId, cycle }, TAIL_MAX);
+    const counted = await unitsOf(ctx, { kind: "budget", accountId, feature, cycle }, TAIL_MAX);
     if (counted === null || running.length === TAIL_MAX) {
       const subject = `${accountId}/${cycle}`;
       const detail = `more than ${TAIL_MAX} running jobs or new entries: not compared`;
       await openReview(ctx, { kind: "audit_too_large", subject, accountId, detail, nowMs });
       return false;
     }
-    const recomputed = recomputeBudget(counted.units, running, cycle);
+    const recomputed = recomputeBudget(
+      counted.units,
+      running.filter((job) => job.feature === feature),
+      cycle,
+    );
     if (!budgetDiffers(stored, recomputed)) return false;
     if (stored === null) {
-      await ctx.db.insert("budgets", { accountId, feature: FEATURE_TOKENS, cycle, ...recomputed });
+      await ctx.db.insert("budgets", { accountId, feature, cycle, ...recomputed });
     } else {
       await ctx.db.patch(stored._id, recomputed);
     }
     const details = {
+      feature,
       cycle,
       usedBefore: stored?.usedUnits ?? null,
       usedAfter: recomputed.usedUnits,

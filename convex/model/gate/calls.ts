@@ -1,15 +1,12 @@
 import { type ObjectType, v } from "convex/values";
 
-import { parseRequest } from "../../../lib/gate/request";
 import { must } from "../../../lib/shared/assert";
 import { checkUnits } from "../../../lib/shared/units";
-import { admitAt, type AdmissionDesk, closeDesk, openDesk } from "./admission";
+import { type AdmitAnswer, admitAt, closeDesk, openDesk } from "./admission";
 import { extendJob } from "./extension";
-import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { type Principal, refuse } from "../../lib/functions";
 import { chargeJob, heartbeatJob, settleJob } from "./jobEvents";
-import { findOwnJob } from "../../lib/lookups";
 import {
   jobViewValidator,
   leaseLostValidator,
@@ -22,6 +19,7 @@ import {
   requestArgs,
   settleOutcomeValidator,
 } from "../../tables/validators";
+import { findWritableJob, requestReader } from "./requests";
 
 /**
  * What an account can write through the gate: arguments, answers, and the checks before the rules. Each is a mutation of
@@ -43,29 +41,27 @@ export const admitReturns = v.union(
 
 type AdmitCall = ObjectType<typeof admitArgs>;
 
-export async function admit(ctx: MutationCtx, account: Doc<"accounts">, args: AdmitCall, nowMs: number) {
-  const [answer] = await admitEach(ctx, account, [args], nowMs);
+export async function admit(ctx: MutationCtx, principal: Principal, args: AdmitCall, nowMs: number) {
+  const [answer] = await admitEach(ctx, principal, [args], nowMs);
   return must(answer, "an admission has an answer");
 }
 
 /** Admissions in a row, each decided after the ones before it. */
 export async function admitEach(
   ctx: MutationCtx,
-  account: Doc<"accounts">,
+  principal: Principal,
   sent: readonly AdmitCall[],
   nowMs: number,
 ) {
-  const desk = openDesk(ctx, account, nowMs);
-  const answers: Awaited<ReturnType<typeof admitOne>>[] = [];
-  for (const args of sent) answers.push(await admitOne(desk, args));
+  const desk = openDesk(ctx, principal.account, nowMs, principal.isService);
+  const readRequest = requestReader(ctx, principal.accountId, nowMs);
+  const answers: AdmitAnswer[] = [];
+  for (const args of sent) {
+    const request = await readRequest(args);
+    answers.push("code" in request ? { kind: "refused", refusal: request } : await admitAt(desk, request));
+  }
   await closeDesk(desk);
   return answers;
-}
-
-async function admitOne(desk: AdmissionDesk, args: AdmitCall) {
-  const request = parseRequest(args);
-  if ("code" in request) return { kind: "refused" as const, refusal: request };
-  return await admitAt(desk, request);
 }
 
 export const chargeArgs = { jobId: v.string(), step: v.number(), units: v.number(), fence: v.number() };
@@ -77,7 +73,13 @@ export const chargeReturns = v.union(
     capped: v.boolean(),
     replayed: v.boolean(),
   }),
-  v.object({ kind: v.literal("step_conflict"), job: jobViewValidator, expectedStep: v.number() }),
+  v.object({
+    kind: v.literal("step_conflict"),
+    job: jobViewValidator,
+    expectedStep: v.number(),
+    recordedUnits: v.optional(v.number()),
+    requestedUnits: v.optional(v.number()),
+  }),
   leaseLostValidator,
   notRunningValidator,
   notFoundValidator,
@@ -86,13 +88,13 @@ export const chargeReturns = v.union(
 
 export async function charge(
   ctx: MutationCtx,
-  account: Doc<"accounts">,
+  principal: Principal,
   { jobId, step, units, fence }: ObjectType<typeof chargeArgs>,
   nowMs: number,
 ) {
   const refusal = checkUnits("step", step, { minimum: 1 }) ?? checkUnits("units", units);
   if (refusal !== null) return { kind: "refused" as const, refusal };
-  const job = await findOwnJob(ctx, account._id, jobId);
+  const job = await findWritableJob(ctx, principal, jobId);
   if (job === null) return { kind: "not_found" as const };
   return await chargeJob(ctx, job, { step, units, fence }, nowMs);
 }
@@ -111,12 +113,12 @@ export const heartbeatReturns = v.union(
 
 export async function heartbeat(
   ctx: MutationCtx,
-  account: Doc<"accounts">,
+  principal: Principal,
   { jobId, takeOver = false, fence }: ObjectType<typeof heartbeatArgs>,
   nowMs: number,
 ) {
   if (fence === undefined && !takeOver) refuse("invalid", "fence is needed unless takeOver is true");
-  const job = await findOwnJob(ctx, account._id, jobId);
+  const job = await findWritableJob(ctx, principal, jobId);
   if (job === null) return { kind: "not_found" as const };
   return await heartbeatJob(ctx, job, { fence: fence ?? 0, takeOver }, nowMs);
 }
@@ -139,20 +141,21 @@ export const extendReturns = v.union(
 
 export async function extend(
   ctx: MutationCtx,
-  account: Doc<"accounts">,
+  principal: Principal,
   { jobId, units, heldUnits, fence }: ObjectType<typeof extendArgs>,
   nowMs: number,
 ) {
   const refusal = checkUnits("units", units, { minimum: 1 });
   if (refusal !== null) return { kind: "refused" as const, refusal };
-  const job = await findOwnJob(ctx, account._id, jobId);
+  const job = await findWritableJob(ctx, principal, jobId);
   if (job === null) return { kind: "not_found" as const };
-  return await extendJob(ctx, account, job, { units, heldUnits: heldUnits ?? null, fence }, nowMs);
+  return await extendJob(ctx, principal.account, job, { units, heldUnits: heldUnits ?? null, fence }, nowMs);
 }
 
 export const settleArgs = {
   jobId: v.string(),
   outcome: settleOutcomeValidator,
+  estimated: v.optional(v.boolean()),
   usedUnits: v.optional(v.number()),
   fence: v.optional(v.number()),
 };
@@ -165,14 +168,14 @@ export const settleReturns = v.union(
 
 export async function settle(
   ctx: MutationCtx,
-  account: Doc<"accounts">,
-  { jobId, outcome, usedUnits, fence }: ObjectType<typeof settleArgs>,
+  principal: Principal,
+  { jobId, outcome, usedUnits, fence, estimated }: ObjectType<typeof settleArgs>,
   nowMs: number,
 ) {
   const refusal = usedUnits === undefined ? null : checkUnits("usedUnits", usedUnits);
   if (refusal !== null) return { kind: "refused" as const, refusal };
-  const job = await findOwnJob(ctx, account._id, jobId);
+  const job = await findWritableJob(ctx, principal, jobId);
   if (job === null) return { kind: "not_found" as const };
-  const request = { outcome, usedUnits: usedUnits ?? 0, fence: fence ?? null };
+  const request = { outcome, usedUnits: usedUnits ?? 0, fence: fence ?? null, estimated };
   return await settleJob(ctx, job, request, nowMs);
 }

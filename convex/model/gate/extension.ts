@@ -5,11 +5,13 @@ import { cycleAt } from "../../../lib/billing/cycle";
 import { must } from "../../../lib/shared/assert";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
+import { findBlock } from "../operations/settings";
 import { expireLapsedJobs } from "./jobEnds";
 import { expireNow } from "./jobEvents";
+import { currentLimit } from "./limits";
 import { grantRefreshLease, type RefreshAnswer } from "./refreshLease";
 import { withEarliestLease } from "./refusals";
-import { findBudget, findLimit } from "../../lib/lookups";
+import { findBudget } from "../../lib/lookups";
 
 export type ExtendAnswer =
   | { kind: "extended"; job: JobView }
@@ -32,7 +34,8 @@ export async function extendJob(
   }
   if (permission !== "apply") return { kind: permission, job: viewJob(job._id, job) };
 
-  const limitRow = await findLimit(ctx, account._id, job.feature);
+  const limitRow = await currentLimit(ctx, account, job.feature, nowMs);
+  const block = await findBlock(ctx, account, nowMs);
   const readBudget = async () =>
     must(
       await findBudget(ctx, account._id, job.feature, job.cycle),
@@ -44,6 +47,7 @@ export async function extendJob(
       nowMs,
       provider: account.provider,
       limit: limitRow,
+      block,
       budget: budgetRow,
       cycle: cycleAt(account.cycleAnchorMs, nowMs),
     });
@@ -54,13 +58,13 @@ export async function extendJob(
   }
   switch (decision.kind) {
     case "refresh":
-      return await grantRefreshLease(ctx, account._id, limitRow, decision.row);
+      return await grantRefreshLease(ctx, account._id, job.feature, decision.row);
     case "pending":
       return { kind: "refresh_pending", retryAfterMs: decision.retryAfterMs };
     case "refused":
       return {
         kind: "refused",
-        refusal: await withEarliestLease(ctx, account._id, job.cycle, nowMs, decision.refusal, job._id),
+        refusal: await withEarliestLease(ctx, account._id, job, nowMs, decision.refusal, job._id),
       };
     case "replay":
       return { kind: "extended", job: viewJob(job._id, job) };

@@ -1,12 +1,16 @@
 import { decideExpire, EXPIRE_BATCH_MAX } from "../../../lib/gate/expire";
+import { viewJob } from "../../../lib/gate/job-view";
 import { decideSettle, type SettleDecision } from "../../../lib/gate/settle";
 import type { EndedStatus } from "../../../lib/billing/job-status";
 import { must } from "../../../lib/shared/assert";
+import { UNITS_MAX } from "../../../lib/shared/units";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
-import { recordEntries } from "../ledger/ledger";
+import { queueWebhook } from "../alerts/queue";
+import { unbooked } from "../ledger/ledger";
 import { openReview } from "../operations/reviews";
 import { findBudget, findLapsedJobs } from "../../lib/lookups";
+import { spend } from "./budgets";
 
 /** How a job ends: the one writer of ended jobs, of returned holds and of ledger entries for tokens. */
 
@@ -29,7 +33,7 @@ export async function endJob(
   const current = { ...job, ...charged };
   const decision = decideSettle(current, budget, end);
   if (decision.kind === "broken") throw new BrokenJobError(`job ${job._id}: ${decision.reason}`);
-  return await writeEnd(ctx, current, must(budget, "a settled job has a budget")._id, decision, charged);
+  return await writeEnd(ctx, current, must(budget, "a settled job has a budget"), decision, charged);
 }
 
 /** Ends a job whose lease is over. Null when it is not, "broken" when its rows contradict each other. */
@@ -52,7 +56,7 @@ export async function expireJob(
     });
     return "broken";
   }
-  return await writeEnd(ctx, job, budget._id, decision, {});
+  return await writeEnd(ctx, job, budget, decision, {});
 }
 
 /** Settles ended leases of an account, so that they do not count as held. Returns how many gave their hold back. */
@@ -72,24 +76,53 @@ export async function expireLapsedJobs(
 async function writeEnd(
   ctx: MutationCtx,
   job: Doc<"jobs">,
-  budgetId: Id<"budgets">,
+  stored: Doc<"budgets">,
   decision: Extract<SettleDecision, { kind: "ended" }>,
   charged: Partial<Doc<"jobs">>,
 ): Promise<Doc<"jobs">> {
   const patch = { ...charged, ...decision.end, runnerStepId: null };
   await ctx.db.patch(job._id, patch);
-  await ctx.db.patch(budgetId, decision.budget);
+  const ended = { ...job, ...patch };
+  const { _id: jobId, feature, cycle, overCapUnits, endedAtMs: nowMs } = ended;
+  const after =
+    overCapUnits === 0
+      ? decision.budget
+      : { ...decision.budget, overCapUnits: tally(stored.overCapUnits, overCapUnits) };
+  const account = must(await ctx.db.get(job.accountId), `account of job ${jobId} is missing`);
   if (decision.entryUnits > 0) {
-    const account = must(await ctx.db.get(job.accountId), `account of job ${job._id} is missing`);
     const entry = {
-      key: job._id,
+      key: jobId,
       units: decision.entryUnits,
-      atMs: decision.end.endedAtMs,
+      atMs: nowMs,
       sinceMs: job.startedAtMs,
-      origin: { kind: "job" as const, jobId: job._id },
-      budgetCycle: job.cycle,
+      origin: { kind: "job" as const, jobId },
+      budgetCycle: cycle,
     };
-    await recordEntries(ctx, account, job.feature, [entry], decision.end.endedAtMs);
+    await spend(
+      ctx,
+      account,
+      { feature, cycle, stored, after, entries: await unbooked(ctx, [entry]) },
+      nowMs,
+    );
+  } else {
+    await ctx.db.patch(stored._id, after);
   }
-  return { ...job, ...patch };
+  if (ended.status === "expired") {
+    await queueWebhook(ctx, { type: "job.expired", account, data: { job: viewJob(jobId, ended) }, nowMs });
+  }
+  return ended;
+}
+
+/** Keeps usage that was reported after the job had ended. It is not billed, because the hold was already returned. */
+export async function addLateUnits(ctx: MutationCtx, job: Doc<"jobs">, units: number): Promise<Doc<"jobs">> {
+  const lateUnits = tally(job.lateUnits, units);
+  await ctx.db.patch(job._id, { lateUnits });
+  const budget = await findBudget(ctx, job.accountId, job.feature, job.cycle);
+  if (budget !== null) await ctx.db.patch(budget._id, { lateUnits: tally(budget.lateUnits, units) });
+  return { ...job, lateUnits };
+}
+
+/** Unbilled units are informational, so their sum saturates instead of failing a settlement. */
+function tally(before: number | undefined, units: number): number {
+  return Math.min(UNITS_MAX, (before ?? 0) + units);
 }

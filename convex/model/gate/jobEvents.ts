@@ -2,16 +2,23 @@ import { type ChargeRequest, decideCharge } from "../../../lib/gate/charge";
 import { decideHeartbeat } from "../../../lib/gate/heartbeat";
 import { phaseOf, reactionTo } from "../../../lib/gate/job-state";
 import { type JobView, viewJob } from "../../../lib/gate/job-view";
+import { newLateUnits } from "../../../lib/gate/settle";
 import type { SettleOutcome } from "../../../lib/gate/types";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
-import { BrokenJobError, endJob, expireJob } from "./jobEnds";
+import { addLateUnits, BrokenJobError, endJob, expireJob } from "./jobEnds";
 
 /** What happens to an admitted job between its start and its end. Callers have found the job and checked the numbers. */
 
 export type ChargeAnswer =
   | { kind: "charged"; job: JobView; chargedUnits: number; capped: boolean; replayed: boolean }
-  | { kind: "step_conflict"; job: JobView; expectedStep: number }
+  | {
+      kind: "step_conflict";
+      job: JobView;
+      expectedStep: number;
+      recordedUnits?: number;
+      requestedUnits?: number;
+    }
   | { kind: "lease_lost"; job: JobView }
   | { kind: "not_running"; job: JobView };
 
@@ -38,7 +45,7 @@ export async function chargeJob(
     case "not_running":
       return { kind: decision.kind, job: view(job) };
     case "step_conflict":
-      return { kind: "step_conflict", job: view(job), expectedStep: decision.expectedStep };
+      return { ...decision, job: view(job) };
     case "replay": {
       const { chargedUnits, capped, leaseExpiresAtMs } = decision;
       const patch = leaseExpiresAtMs === null ? {} : { leaseExpiresAtMs };
@@ -82,17 +89,23 @@ export async function heartbeatJob(
 export async function settleJob(
   ctx: MutationCtx,
   job: Doc<"jobs">,
-  request: { outcome: SettleOutcome; usedUnits: number; fence: number | null },
+  request: { outcome: SettleOutcome; usedUnits: number; fence: number | null; estimated?: boolean },
   nowMs: number,
 ): Promise<SettleAnswer> {
   const reaction = reactionTo(phaseOf(job, nowMs), "settle");
-  if (reaction === "expire") {
-    return { kind: "settled", job: view(await expireNow(ctx, job, nowMs)), replayed: true };
+  if (reaction !== "apply") {
+    const ended = reaction === "expire" ? await expireNow(ctx, job, nowMs) : job;
+    const lateUnits = newLateUnits(ended, request.usedUnits);
+    if (lateUnits === 0) return { kind: "settled", job: view(ended), replayed: true };
+    return { kind: "settled", job: view(await addLateUnits(ctx, ended, lateUnits)), replayed: false };
   }
-  if (reaction !== "apply") return { kind: "settled", job: view(job), replayed: true };
   if (request.fence !== null && request.fence !== job.fence) return { kind: "lease_lost", job: view(job) };
   const end = { status: request.outcome, reportedUnits: request.usedUnits, nowMs };
-  return { kind: "settled", job: view(await endJob(ctx, job, end)), replayed: false };
+  return {
+    kind: "settled",
+    job: view(await endJob(ctx, job, end, request.estimated ? { estimated: true } : {})),
+    replayed: false,
+  };
 }
 
 /** Ends a job whose lease is over because somebody asked for it. The caller has judged the lease. */

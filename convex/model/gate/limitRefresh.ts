@@ -1,7 +1,6 @@
 import type { LimitRow } from "../../../lib/gate/limit-cache";
 import { formatRefreshLease, parseRefreshLease } from "../../../lib/gate/refresh-lease";
 import type { LimitRead } from "../../../lib/billing/provider";
-import { FEATURE_TOKENS } from "../../../lib/gate/types";
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { ActionCtx, MutationCtx } from "../../_generated/server";
@@ -16,8 +15,15 @@ interface Lease {
 }
 
 /** At most as often as admissions have the limit read, so that questions cannot drive the provider either. */
-export async function refreshIfDue(ctx: ActionCtx, accountId: Id<"accounts">): Promise<Refreshed> {
-  const refreshLease: string | null = await ctx.runMutation(internal.limits.grantIfDue, { accountId });
+export async function refreshIfDue(
+  ctx: ActionCtx,
+  accountId: Id<"accounts">,
+  feature?: string,
+): Promise<Refreshed> {
+  const refreshLease: string | null = await ctx.runMutation(internal.limits.grantIfDue, {
+    accountId,
+    feature,
+  });
   const lease = refreshLease === null ? null : parseRefreshLease(refreshLease);
   return lease === null ? { kind: "failed" } : await readAndStore(ctx, accountId, lease);
 }
@@ -41,8 +47,8 @@ export async function readAndStore(
     await ctx.runMutation(internal.limits.storeFailure, { accountId, ...lease, reason: read.reason });
     return { kind: "failed" };
   }
-  const { limitUnits, planKey, subscribedAtMs } = read;
-  const stored = { accountId, ...lease, sentAtMs, limitUnits, planKey, subscribedAtMs };
+  const { limitUnits, planKey, subscribedAtMs, entitlements } = read;
+  const stored = { accountId, ...lease, sentAtMs, limitUnits, planKey, subscribedAtMs, entitlements };
   const hasNewPlan: boolean = await ctx.runMutation(internal.limits.storeRead, stored);
   // A plan change makes another agreement, which is another meter. What is not learnt here the reporter learns.
   if (hasNewPlan) await learnAgreements(ctx, accountId);
@@ -62,16 +68,17 @@ async function readProvider(ctx: ActionCtx, accountId: Id<"accounts">, feature: 
 export async function writeOwnLease(
   ctx: MutationCtx,
   accountId: Id<"accounts">,
+  feature: string,
   stored: Doc<"limits"> | null,
   granted: LimitRow,
 ): Promise<string> {
   const { refreshRequiredAtMs, refreshFence, refreshLeaseExpiresAtMs } = granted;
   const refreshUsedFence = refreshFence;
   if (stored === null) {
-    await ctx.db.insert("limits", { accountId, feature: FEATURE_TOKENS, ...granted, refreshUsedFence });
+    await ctx.db.insert("limits", { accountId, feature, ...granted, refreshUsedFence });
   } else {
     const lease = { refreshRequiredAtMs, refreshFence, refreshLeaseExpiresAtMs, refreshUsedFence };
     await ctx.db.patch(stored._id, lease);
   }
-  return formatRefreshLease(FEATURE_TOKENS, refreshFence);
+  return formatRefreshLease(feature, refreshFence);
 }

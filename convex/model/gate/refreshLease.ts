@@ -1,8 +1,8 @@
 import type { LimitRow } from "../../../lib/gate/limit-cache";
 import { formatRefreshLease } from "../../../lib/gate/refresh-lease";
-import { FEATURE_TOKENS } from "../../../lib/gate/types";
-import type { Doc, Id } from "../../_generated/dataModel";
+import type { Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
+import { findLimit } from "../../lib/lookups";
 
 /** The limit has to be read first: whoever is given the lease reads it, everybody else waits. */
 export type RefreshAnswer =
@@ -13,19 +13,20 @@ export type RefreshAnswer =
 export async function grantRefreshLease(
   ctx: MutationCtx,
   accountId: Id<"accounts">,
-  stored: Doc<"limits"> | null,
+  feature: string,
   granted: LimitRow,
 ): Promise<RefreshAnswer> {
   const { refreshFence, refreshLeaseExpiresAtMs } = granted;
+  const stored = await findLimit(ctx, accountId, feature);
   if (stored === null) {
-    await ctx.db.insert("limits", { accountId, feature: FEATURE_TOKENS, ...granted });
+    await ctx.db.insert("limits", { accountId, feature, ...granted });
   } else {
     await ctx.db.patch(stored._id, { refreshFence, refreshLeaseExpiresAtMs });
   }
   return {
     kind: "refresh_needed",
     accountId,
-    feature: FEATURE_TOKENS,
-    refreshLease: formatRefreshLease(FEATURE_TOKENS, refreshFence),
+    feature,
+    refreshLease: formatRefreshLease(feature, refreshFence),
   };
 }

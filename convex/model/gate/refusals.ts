@@ -15,12 +15,25 @@ import type { MutationCtx, QueryCtx } from "../../_generated/server";
 export async function withEarliestLease(
   ctx: QueryCtx,
   accountId: Id<"accounts">,
-  cycle: string,
+  budget: { feature: string; cycle: string },
   nowMs: number,
   refusal: Refusal | HeldRefusal,
   askingJobId: Id<"jobs"> | null = null,
 ): Promise<Refusal> {
   if (refusal.code !== "held_by_running_jobs") return refusal;
+  return {
+    ...refusal,
+    earliestLeaseExpiresAtMs: await earliestLeaseEndMs(ctx, accountId, budget, nowMs, askingJobId),
+  };
+}
+
+export async function earliestLeaseEndMs(
+  ctx: QueryCtx,
+  accountId: Id<"accounts">,
+  { feature, cycle }: { feature: string; cycle: string },
+  nowMs: number,
+  askingJobId: Id<"jobs"> | null = null,
+): Promise<number> {
   const running = ctx.db
     .query("jobs")
     .withIndex("by_account_status_lease", (q) =>
@@ -28,8 +41,8 @@ export async function withEarliestLease(
     );
   // Jobs of the cycle before may come first; they hold nothing of this one. Past fifty of them the bound is taken.
   const first = (await running.take(EXPIRE_BATCH_MAX)).filter(({ _id: id }) => id !== askingJobId);
-  const earliest = first.find((job) => job.cycle === cycle) ?? first[0];
-  return { ...refusal, earliestLeaseExpiresAtMs: earliest?.leaseExpiresAtMs ?? nowMs };
+  const earliest = first.find((job) => job.cycle === cycle && job.feature === feature) ?? first[0];
+  return earliest?.leaseExpiresAtMs ?? nowMs;
 }
 
 /**

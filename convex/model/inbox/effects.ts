@@ -1,4 +1,3 @@
-import { requireRefresh } from "../../../lib/gate/limit-cache";
 import { JOBS_PER_MINUTE_DEFAULT } from "../../../lib/gate/rate";
 import type { KnownAgreement } from "../../../lib/inbox/agreements";
 import type { Effect } from "../../../lib/inbox/consequences";
@@ -7,12 +6,14 @@ import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { insertAccount } from "../accounts/accounts";
+import { queueWebhook } from "../alerts/queue";
+import { invalidateLimits } from "../gate/limits";
 import { rebookFrom } from "../ledger/agreements";
 import { insertCredit } from "../accounts/credits";
 import { markReopened } from "../ledger/ledger";
 import { findAgreement } from "../ledger/meterState";
 import { openReview, wasTold } from "../operations/reviews";
-import { findAccountOfUser, findLimit } from "../../lib/lookups";
+import { findAccountOfUser } from "../../lib/lookups";
 import { buryAccount } from "../accounts/softDelete";
 import { isAtProvider } from "../../../lib/billing/provider";
 
@@ -84,12 +85,16 @@ async function writeEffect(
       await writeAgreement(ctx, account, effect.agreement, nowMs);
       return account;
     case "plan":
+      if (effect.planKey !== account.planKey) {
+        const data = { plan: effect.planKey, previousPlan: account.planKey };
+        await queueWebhook(ctx, { type: "plan.changed", account, data, nowMs });
+      }
       return await change(ctx, account, { planKey: effect.planKey, planSetBy: effect.planSetBy });
     case "credit":
       await insertCredit(ctx, accountId, effect.row, nowMs);
       return account;
     case "limit_read":
-      await requireLimitRead(ctx, account, nowMs);
+      await invalidateLimits(ctx, accountId, nowMs);
       return account;
     case "anchor":
       await readSubscription(ctx, account);
@@ -158,12 +163,4 @@ async function writeAgreement(
     ...(row.untilMs === untilMs ? [] : [row.untilMs ?? Infinity, untilMs ?? Infinity]),
   ];
   if (moved.length > 0) await rebookFrom(ctx, account, Math.min(...moved));
-}
-
-/** A limit that was never read needs no mark: the first admission reads it anyway. */
-async function requireLimitRead(ctx: MutationCtx, account: Doc<"accounts">, nowMs: number): Promise<void> {
-  const limit = await findLimit(ctx, account._id);
-  if (limit === null) return;
-  const { refreshRequiredAtMs } = requireRefresh(limit, nowMs);
-  await ctx.db.patch(limit._id, { refreshRequiredAtMs });
 }

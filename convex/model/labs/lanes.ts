@@ -1,7 +1,7 @@
 import { type Infer, v } from "convex/values";
 
+import { FEATURE_TOKENS } from "../../../lib/billing/features";
 import { viewJob } from "../../../lib/gate/job-view";
-import { FEATURE_TOKENS } from "../../../lib/gate/types";
 import { LAB_JOBS_MAX } from "../../../lib/lab/bounds";
 import { cycleAt } from "../../../lib/billing/cycle";
 import { must } from "../../../lib/shared/assert";

@@ -106,7 +106,7 @@ async function removeRowsOf(removal: Removal, accountId: Id<"accounts">): Promis
       .take(count),
   );
   // Budget, jobs and entries first and together: the audit compares them, and must not see the one without the others.
-  for (const table of ["budgets", "entries"] as const) {
+  for (const table of ["usageSummaries", "budgets", "entries"] as const) {
     await removal.rows((count) =>
       db
         .query(table)

@@ -1,5 +1,4 @@
 import type { IndexRange, IndexRangeBuilder } from "convex/server";
-import { FEATURE_TOKENS } from "../../../lib/gate/types";
 import { cycleAt, cycleByName } from "../../../lib/billing/cycle";
 import {
   entryCursorText,
@@ -7,16 +6,14 @@ import {
   inEntryOrder,
   parseEntryCursor,
 } from "../../../lib/ledger/entry-order";
-import { FEATURE_CLICKS } from "../../../lib/ledger/meter";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
+import { meteredFeatures } from "../catalog/features";
 import { entryReader, whyFactsOf } from "./entryViews";
 import { refuse } from "../../lib/functions";
 
 /** A page looks through this many rows at most: a cycle may hold long runs of rows that count for nothing. */
 const ROWS_READ_MAX = 1_000;
-/** Every feature that is metered, in order of their names. Without a feature a listing merges them by time. */
-const FEATURES = [FEATURE_CLICKS, FEATURE_TOKENS] as const;
 
 export async function findEntry(ctx: QueryCtx, entryId: string): Promise<Doc<"entries"> | null> {
   const id = ctx.db.normalizeId("entries", entryId);
@@ -35,7 +32,7 @@ type CycleRange = IndexRangeBuilder<
 
 interface PageArgs {
   readonly cycle?: string;
-  readonly feature?: (typeof FEATURES)[number];
+  readonly feature?: string;
   readonly all?: boolean;
   readonly cursor: string | null;
   readonly nowMs?: number;
@@ -50,7 +47,7 @@ export async function readPage(ctx: QueryCtx, account: Doc<"accounts">, args: Pa
     name === undefined
       ? cycleAt(anchorMs, args.nowMs ?? Date.now())
       : (cycleByName(anchorMs, name) ?? refuse("invalid", "cycle is not the name of a cycle"));
-  const features = args.feature === undefined ? FEATURES : [args.feature];
+  const features = await meteredFeatures(ctx, args.feature);
   const rows = inEntryOrder(
     features.map((feature) => entriesAfter(ctx, account._id, feature, cycle.name, after)),
   );

@@ -1,10 +1,9 @@
 import { mergedStream, stream } from "convex-helpers/server/stream";
 import { type ObjectType, v } from "convex/values";
-import { FEATURE_TOKENS } from "../../../lib/gate/types";
 import { cycleAt, cycleByName } from "../../../lib/billing/cycle";
-import { FEATURE_CLICKS } from "../../../lib/ledger/meter";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
+import { meteredFeatures } from "../catalog/features";
 import { entryReader, type EntryView } from "./entryViews";
 import { refuse } from "../../lib/functions";
 import { livePage } from "../../lib/pagination";
@@ -17,7 +16,7 @@ const ROWS_READ_MAX = 1_000;
 
 export async function firstCycleOf(ctx: QueryCtx, accountId: Id<"accounts">): Promise<string | null> {
   const names: string[] = [];
-  for (const feature of [FEATURE_CLICKS, FEATURE_TOKENS]) {
+  for (const feature of await meteredFeatures(ctx)) {
     const meter = await ctx.db
       .query("meters")
       .withIndex("by_account_feature_cycle", (q) => q.eq("accountId", accountId).eq("feature", feature))
@@ -30,7 +29,7 @@ export async function firstCycleOf(ctx: QueryCtx, accountId: Id<"accounts">): Pr
 export const filterArgs = {
   /** The name of a cycle. Left out: the current one. */
   cycle: v.optional(v.string()),
-  feature: v.optional(v.union(v.literal(FEATURE_CLICKS), v.literal(FEATURE_TOKENS))),
+  feature: v.optional(v.string()),
   /** Also the rows that count for nothing. */
   all: v.boolean(),
   linkId: v.optional(v.string()),
@@ -49,7 +48,7 @@ export async function readPage(
       ? cycleAt(account.cycleAnchorMs, Date.now())
       : (cycleByName(account.cycleAnchorMs, named) ?? refuse("invalid", "cycle is not the name of a cycle"));
   const view = entryReader(ctx);
-  const features = feature === undefined ? [FEATURE_CLICKS, FEATURE_TOKENS] : [feature];
+  const features = await meteredFeatures(ctx, feature);
   const rows = mergedStream(
     features.map((one) =>
       stream(ctx.db, schema)
@@ -77,5 +76,6 @@ function isOfLink({ origin }: Doc<"entries">, linkId: string | undefined): boole
 
 /** What an entry is known by: the code as its screen writes it, the key, or what it corrects. */
 function nameOf({ key, origin }: EntryView): string {
+  if (origin.kind === "event") return origin.eventKey;
   return origin.kind === "click" ? `/${origin.code}` : origin.kind === "job" ? origin.jobKey : key;
 }

@@ -1,7 +1,7 @@
 import { type Infer, v } from "convex/values";
 
+import { FEATURE_TOKENS } from "../../../lib/billing/features";
 import { sumUnits } from "../../../lib/gate/audit";
-import { FEATURE_TOKENS } from "../../../lib/gate/types";
 import { MINUTE_MS } from "../../../lib/shared/durations";
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
@@ -16,14 +16,19 @@ import { type ActionCtx, internalMutation, type QueryCtx } from "../../_generate
  */
 
 /** A transaction that began before this long ago has committed or failed: no entry can appear behind a sum. */
-const SETTLED_AGE_MS = MINUTE_MS;
+export const SETTLED_AGE_MS = MINUTE_MS;
 /** Of at most 4 KB each: below the 16 MiB that a function may read, and added up well within its second. */
 export const ENTRIES_MAX = 2_000;
 
 /** Whose entries. */
 export const partValidator = v.union(
   v.object({ kind: v.literal("counter"), meterId: v.id("meters"), shard: v.number() }),
-  v.object({ kind: v.literal("budget"), accountId: v.id("accounts"), cycle: v.string() }),
+  v.object({
+    kind: v.literal("budget"),
+    accountId: v.id("accounts"),
+    feature: v.string(),
+    cycle: v.string(),
+  }),
 );
 export type Part = Infer<typeof partValidator>;
 
@@ -89,7 +94,9 @@ function findSum(ctx: Reader, part: Part): Promise<Doc<"entrySums"> | null> {
 }
 
 function nameOf(part: Part): string {
-  return part.kind === "counter" ? `${part.meterId}/${part.shard}` : `${part.accountId}/${part.cycle}`;
+  if (part.kind === "counter") return `${part.meterId}/${part.shard}`;
+  // Stored sums of the default feature do not name it.
+  return `${part.accountId}/${part.cycle}${part.feature === FEATURE_TOKENS ? "" : `/${part.feature}`}`;
 }
 
 function entriesBehind(ctx: Reader, part: Part, sum: Doc<"entrySums"> | null) {
@@ -103,7 +110,7 @@ function entriesBehind(ctx: Reader, part: Part, sum: Doc<"entrySums"> | null) {
   return entries.withIndex("by_account_feature_budgetCycle", (q) =>
     q
       .eq("accountId", part.accountId)
-      .eq("feature", FEATURE_TOKENS)
+      .eq("feature", part.feature)
       .eq("budgetCycle", part.cycle)
       .gt("_creationTime", afterTime),
   );

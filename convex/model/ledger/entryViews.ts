@@ -1,11 +1,12 @@
 import { type Infer, v } from "convex/values";
 
 import { AssertionError, must } from "../../../lib/shared/assert";
+import { eventKeyOf } from "../../../lib/usage/event";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { findAgreement, ledgerSumOf, reportStateOf } from "./meterState";
 import { meterProofValidator, proofOf } from "./meterStatus";
-import { clickClassValidator, endedStatusValidator } from "../../tables/validators";
+import { clickClassValidator, endedStatusValidator, metadataValidator } from "../../tables/validators";
 
 /** Entries with the names of what they point at, as their account is shown them. */
 
@@ -34,6 +35,7 @@ const originViewValidator = v.union(
     /** The cycle whose budget paid: the one that admitted the job. */
     budgetCycle: v.string(),
   }),
+  v.object({ kind: v.literal("event"), eventKey: v.string(), metadata: metadataValidator }),
   v.object({ kind: v.literal("move"), correctsEntryId: v.string() }),
   v.object({ kind: v.literal("take_back"), correctsEntryId: v.string() }),
   v.object({ kind: v.literal("carry_over"), reviewId: v.string() }),
@@ -111,6 +113,8 @@ async function viewOrigin(
       const job = must(await ctx.db.get(origin.jobId), `the job of entry ${entry._id} is gone`);
       return { ...origin, jobKey: job.key, budgetCycle: entry.budgetCycle ?? job.cycle };
     }
+    case "event":
+      return { kind: "event", eventKey: eventKeyOf(entry.key), metadata: origin.metadata ?? {} };
     case "carry_over":
     case "write_off":
       return origin;

@@ -169,11 +169,14 @@ export async function markReopened(
 }
 
 async function isBooked(ctx: Pick<QueryCtx, "db">, key: string): Promise<boolean> {
-  const entry = await ctx.db
+  return (await findEntryByKey(ctx, key)) !== null;
+}
+
+export function findEntryByKey(ctx: Pick<QueryCtx, "db">, key: string): Promise<Doc<"entries"> | null> {
+  return ctx.db
     .query("entries")
     .withIndex("by_key", (q) => q.eq("key", key))
     .first();
-  return entry !== null;
 }
 
 async function insertEntry(

@@ -26,8 +26,8 @@ async function countersOf(ctx: Reader, meterId: Id<"meters">): Promise<number[]>
   return counters.map(({ units }) => units);
 }
 
-/** Meters of one account: two features, for decades. */
-const METERS_MAX = 2_000;
+/** Twenty years of monthly meters for every feature. */
+const METERS_MAX = 8_000;
 
 export function metersOfAccount(ctx: Reader, accountId: Id<"accounts">): Promise<Doc<"meters">[]> {
   return ctx.db

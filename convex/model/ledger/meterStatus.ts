@@ -1,12 +1,11 @@
 import { type Infer, v } from "convex/values";
 
-import { FEATURE_TOKENS } from "../../../lib/gate/types";
-import { FEATURE_CLICKS } from "../../../lib/ledger/meter";
 import { lastSent } from "../../../lib/ledger/report-state";
 import { type LastReading, STANDINGS, standingOf } from "../../../lib/ledger/standing";
 import { DAY_MS } from "../../../lib/shared/durations";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
+import { meteredFeatures } from "../catalog/features";
 import { findAgreement, ledgerUnitsOf, reportStateOf } from "./meterState";
 import { evidenceStatusValidator, verdictValidator } from "../../tables/validators";
 import { isAtProvider } from "../../../lib/billing/provider";
@@ -97,7 +96,7 @@ export async function metersOf(
   const account = await ctx.db.get(accountId);
   const isThere = account !== null && isAtProvider(account);
   const meters: Doc<"meters">[] = [];
-  for (const feature of [FEATURE_CLICKS, FEATURE_TOKENS]) {
+  for (const feature of await meteredFeatures(ctx)) {
     const rows = await ctx.db
       .query("meters")
       .withIndex("by_account_feature_cycle", (q) => q.eq("accountId", accountId).eq("feature", feature))

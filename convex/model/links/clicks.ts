@@ -1,6 +1,7 @@
+import { FEATURE_CLICKS } from "../../../lib/billing/features";
 import { classifyClick, type ClickClass, unitsOf } from "../../../lib/links/classify";
 import type { CheckedClick } from "../../../lib/links/click";
-import { FEATURE_CLICKS, meterFinder, meterKey, type MeteredAccount } from "../../../lib/ledger/meter";
+import { type MeteredAccount, meterFinder, meterKey } from "../../../lib/ledger/meter";
 import { HOUR_MS } from "../../../lib/shared/durations";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";

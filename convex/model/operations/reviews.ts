@@ -1,7 +1,7 @@
 import { type Infer, v } from "convex/values";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { raiseAlert } from "../alerts/queue";
+import { queueWebhook, raiseAlert } from "../alerts/queue";
 import { lateUsageValidator, reviewStatusValidator } from "../../tables/validators";
 
 /**
@@ -30,8 +30,16 @@ export async function openReview(
     return;
   }
   const undecided = { decision: null, decidedBy: null, decidedAtMs: null, note: null };
-  await ctx.db.insert("reviews", { ...review, late, status: "open", openedAtMs: nowMs, ...undecided });
+  const reviewId = await ctx.db.insert("reviews", {
+    ...review,
+    late,
+    status: "open",
+    openedAtMs: nowMs,
+    ...undecided,
+  });
   await raiseAlert(ctx, { ...review, nowMs });
+  const account = review.accountId === null ? null : await ctx.db.get(review.accountId);
+  await queueWebhook(ctx, { type: "review.opened", account, data: { reviewId, ...review }, nowMs });
 }
 
 /** Whether somebody was told that the provider does not have this customer any more, and has answered or not. */

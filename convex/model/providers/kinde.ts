@@ -66,6 +66,8 @@ export async function customerIdOf(
   const ids = await ctx.runQuery(internal.model.providers.kinde.providerIds, { accountId });
   if (ids.customerId !== null || ids.kindeUserId === null) return ids.customerId;
   const found = await client.findCustomer({ userId: ids.kindeUserId });
+  // An outage must not look like a customer without a plan.
+  if (found.kind === "failed") throw new Error(found.message);
   if (found.kind !== "found" || found.customerId === null) return null;
   return await learnCustomer(ctx, accountId, ids.kindeUserId, found);
 }

@@ -59,6 +59,11 @@ export const job = z
     startedAtMs: ms("Instant of the admission"),
     endedAtMs: z.number().nullable(),
     runner: runnerView.nullable(),
+    lateUnits: z.number().int().describe("Usage reported after the job had ended; recorded and not billed"),
+    metadata: z.record(z.string(), z.string()),
+    estimated: z.boolean().describe("The caller settled with an estimate"),
+    startedByService: z.boolean().describe("Only a service key can change this job"),
+    workerId: z.string().nullable(),
   })
   .describe("One admitted job");
 
@@ -90,6 +95,7 @@ export const refusal = z
     }),
     z.object({ code: z.literal("limit_unknown"), retryAfterMs: z.number() }),
     z.object({ code: z.literal("rate_limited"), limitPerMinute: z.number(), retryAfterMs: z.number() }),
+    z.object({ code: z.literal("no_plan") }),
     z.object({ code: z.literal("cycle_ended"), cycle: z.string() }),
     z.object({ code: z.literal("payment_overdue"), overdueSinceMs: z.number(), blockedSinceMs: z.number() }),
     z.object({
@@ -124,6 +130,7 @@ export const entryOrigin = z
       jobKey: z.string(),
       budgetCycle: z.string().describe("The cycle whose limit the job was held against"),
     }),
+    z.object({ kind: z.literal("event"), eventKey: z.string(), metadata: z.record(z.string(), z.string()) }),
     z.object({ kind: z.literal("move"), correctsEntryId: corrects }),
     z.object({ kind: z.literal("take_back"), correctsEntryId: corrects }),
     z.object({ kind: z.literal("carry_over"), reviewId: review }),
@@ -216,7 +223,9 @@ export const usage = z.object({
   accountId: z.string(),
   feature: z.string(),
   cycle: cycleSpan,
-  usedUnits: z.number().int().describe("What ended jobs have used"),
+  usedUnits: z.number().int().describe("Usage of ended jobs and of events"),
+  lateUnits: z.number().int().describe("Unbilled: reported after a job had ended"),
+  overCapUnits: z.number().int().describe("Unbilled: reported beyond a job's hold"),
   heldUnits: z
     .number()
     .int()

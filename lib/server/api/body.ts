@@ -9,14 +9,18 @@ export const BODY_BYTES_MAX = 64 * 1024;
 const JSON_TYPE = /^application\/(?:[\w.!#$&^-]+\+)?json\s*(?:;|$)/i;
 
 /**
- * Reads a JSON body. A body over `BODY_BYTES_MAX` is refused by its declared length, or as soon as the count passes
+ * Reads a JSON body. A body over `bytesMax` is refused by its declared length, or as soon as the count passes
  * the maximum, so it is never held in memory whole. `optional` lets an empty body stand for `{}`.
  * Throws `ApiProblem` (`too_large`, `invalid`).
  */
-export async function readJsonBody(request: PlainRequest, optional: boolean): Promise<unknown> {
+export async function readJsonBody(
+  request: PlainRequest,
+  optional: boolean,
+  bytesMax: number = BODY_BYTES_MAX,
+): Promise<unknown> {
   const declared = Number(request.headers.get("content-length") ?? "0");
-  if (declared > BODY_BYTES_MAX) throw tooLarge();
-  const text = await readText(request);
+  if (declared > bytesMax) throw tooLarge(bytesMax);
+  const text = await readText(request, bytesMax);
   if (text === "" && optional) return {};
   if (text === "") throw invalidBody("A JSON object is needed as the body.");
   const type = request.headers.get("content-type") ?? "";
@@ -33,7 +37,7 @@ export async function readJsonBody(request: PlainRequest, optional: boolean): Pr
   }
 }
 
-async function readText({ body }: PlainRequest): Promise<string> {
+async function readText({ body }: PlainRequest, bytesMax: number): Promise<string> {
   if (body === null) return "";
   const decoder = new TextDecoder("utf-8", { fatal: true });
   let bytes = 0;
@@ -41,7 +45,7 @@ async function readText({ body }: PlainRequest): Promise<string> {
   try {
     for await (const chunk of body) {
       bytes += chunk.byteLength;
-      if (bytes > BODY_BYTES_MAX) throw tooLarge();
+      if (bytes > bytesMax) throw tooLarge(bytesMax);
       text += decode(decoder, chunk);
     }
   } catch (error) {
@@ -60,9 +64,9 @@ function decode(decoder: TextDecoder, chunk?: Uint8Array): string {
   }
 }
 
-function tooLarge(): ApiProblem {
-  return new ApiProblem("too_large", `The body is larger than ${BODY_BYTES_MAX} bytes.`, {
-    extra: { maximumBytes: BODY_BYTES_MAX },
+function tooLarge(bytesMax: number): ApiProblem {
+  return new ApiProblem("too_large", `The body is larger than ${bytesMax} bytes.`, {
+    extra: { maximumBytes: bytesMax },
   });
 }
 

@@ -4,7 +4,9 @@ import type { ServerDeps } from "../deps.ts";
 import type { PlainRequest } from "../http/messages.ts";
 import { isOwnRequest } from "../auth/session-token.ts";
 import { ApiProblem } from "./answers.ts";
+import { externalIdSchema } from "./request-schemas.ts";
 import type { Route } from "./route.ts";
+import { invalidField, percentDecoded } from "./validate.ts";
 
 export const UNAUTHORIZED_HEADERS = { "www-authenticate": 'Bearer realm="holdfast"' };
 
@@ -16,7 +18,11 @@ export function readCaller(route: Route, request: PlainRequest, deps: ServerDeps
   if (route.auth === "none") return { kind: "server" };
   const mayBeSession = route.acceptsSession && readCredential(request.headers).kind === "missing";
   const accessToken = mayBeSession ? deps.readSessionToken(request) : null;
-  if (accessToken === null) return readKeyCaller(request.headers, mayBeSession ? ", or sign in" : "");
+  const customer = route.auth === "account" ? readCustomer(request.headers) : undefined;
+  if (accessToken === null || customer !== undefined) {
+    const key = readKeyCaller(request.headers, mayBeSession && customer === undefined ? ", or sign in" : "");
+    return customer === undefined ? key : { ...key, customer };
+  }
   if (!isOwnRequest(request)) {
     throw new ApiProblem("forbidden", "The session answers to pages of this site only. Use an API key.");
   }
@@ -24,7 +30,10 @@ export function readCaller(route: Route, request: PlainRequest, deps: ServerDeps
 }
 
 /** The key behind an Authorization header. Throws `ApiProblem` (`unauthorized`). */
-export function readKeyCaller(headers: PlainRequest["headers"], orElse = ""): Caller {
+export function readKeyCaller(
+  headers: PlainRequest["headers"],
+  orElse = "",
+): Extract<Caller, { kind: "key" }> {
   const credential = readCredential(headers);
   if (credential.kind === "key") return credential;
   throw unauthorized(
@@ -49,4 +58,15 @@ export function explainToSession(error: unknown): unknown {
 
 function unauthorized(detail: string): ApiProblem {
   return new ApiProblem("unauthorized", detail, { headers: UNAUTHORIZED_HEADERS });
+}
+
+export const CUSTOMER_HEADER = "Holdfast-Customer";
+
+/** The external id that a service key acts for. It may be percent-encoded, as in a path. */
+export function readCustomer(headers: PlainRequest["headers"]): string | undefined {
+  const header = headers.get("holdfast-customer");
+  if (header === null) return undefined;
+  const parsed = externalIdSchema.safeParse(percentDecoded(CUSTOMER_HEADER, header));
+  if (!parsed.success) throw invalidField(CUSTOMER_HEADER, `${parsed.error.issues[0]?.message}.`);
+  return parsed.data;
 }

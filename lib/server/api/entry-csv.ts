@@ -20,7 +20,7 @@ const COLUMNS: readonly (readonly [name: string, cell: (entry: Entry) => string 
   ["job", ({ origin }) => (origin.kind === "job" ? origin.jobKey : "")],
   ["corrects", ({ origin }) => ("correctsEntryId" in origin ? origin.correctsEntryId : "")],
   ["review", ({ origin }) => ("reviewId" in origin ? origin.reviewId : "")],
-  ["key", ({ key }) => key],
+  ["key", ({ key, origin }) => (origin.kind === "event" ? origin.eventKey : key)],
 ];
 
 const row = (cells: readonly string[]): string => `${cells.join(",")}\r\n`;

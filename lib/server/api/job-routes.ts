@@ -34,6 +34,7 @@ export const jobRoutes: readonly Route[] = [
       "limit_reached",
       "held_by_running_jobs",
       "payment_overdue",
+      "no_plan",
       "key_conflict",
       "rate_limited",
       "limit_unknown",
@@ -63,7 +64,7 @@ export const jobRoutes: readonly Route[] = [
     problems: ["out_of_range", "limit_unknown"],
     async handle({ body, backend, deps }) {
       const ask = () => backend.query(gate.preview, { ...body, afterMs: deps.nowMs() });
-      const refresh = () => backend.action(limits.refreshForPreview, {});
+      const refresh = () => backend.action(limits.refreshForPreview, { feature: body.feature });
       const answer = await askWithLimit(ask, ({ kind }) => kind === "refresh_needed", refresh, deps);
       if (answer.kind === "refresh_needed") {
         return refusalResponse({ code: "limit_unknown", retryAfterMs: 1000 });
@@ -167,6 +168,8 @@ export const jobRoutes: readonly Route[] = [
       "limit_reached",
       "held_by_running_jobs",
       "cycle_ended",
+      "payment_overdue",
+      "no_plan",
       "not_found",
       "lease_lost",
       "not_running",
@@ -229,10 +232,11 @@ export const jobRoutes: readonly Route[] = [
     tag: "Usage",
     auth: "account",
     scope: "usage:read",
+    query: requests.featureQuery,
     answers: { 200: { description: "The state of the cycle", schema: answers.usage } },
-    async handle({ backend, deps }) {
-      const ask = () => backend.query(gate.usage, { afterMs: deps.nowMs() });
-      const refresh = () => backend.action(limits.refreshForUsage, {});
+    async handle({ query, backend, deps }) {
+      const ask = () => backend.query(gate.usage, { ...query, afterMs: deps.nowMs() });
+      const refresh = () => backend.action(limits.refreshForUsage, query);
       return jsonResponse(await askWithLimit(ask, ({ limit }) => limit === null, refresh, deps));
     },
   }),

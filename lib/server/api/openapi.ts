@@ -1,5 +1,8 @@
 import { z } from "zod";
 import { PROBLEMS, problemType, type ProblemCode } from "../../shared/problem.ts";
+import { CUSTOMER_HEADER } from "./caller.ts";
+import { customerSchema } from "./customer-routes.ts";
+import { PROBLEM_FIELDS, PROBLEM_SCHEMAS, problemSchemaName } from "./problem-schemas.ts";
 import type { Route } from "./route.ts";
 import * as answers from "./answer-schemas.ts";
 import { billingEvent } from "./event-schemas.ts";
@@ -19,6 +22,18 @@ const NAMED_SCHEMAS: Readonly<Record<string, z.ZodType>> = {
   Link: answers.link,
   Reminder: reminder,
   BillingEvent: billingEvent,
+  Customer: customerSchema,
+  ...PROBLEM_SCHEMAS,
+};
+
+const CUSTOMER_PARAMETER = {
+  name: CUSTOMER_HEADER,
+  in: "header",
+  required: false,
+  schema: {
+    type: "string",
+    description: "With a service key: the customer's external id, percent-encoded if needed",
+  },
 };
 
 type Json = Record<string, unknown>;
@@ -49,6 +64,11 @@ export function buildOpenApi(routes: readonly Route[], prefix: string): Json {
       responses: problemResponses(),
       securitySchemes: {
         accountKey: { type: "http", scheme: "bearer", description: "An API key of an account, hf_live_…" },
+        serviceKey: {
+          type: "http",
+          scheme: "bearer",
+          description: "A service key of your backend, hf_svc_…",
+        },
         operatorKey: { type: "http", scheme: "bearer", description: "The operator key of this installation" },
         session: {
           type: "apiKey",
@@ -125,7 +145,10 @@ function operation(route: Route, schemas: Schemas): Json {
         ? { $ref: `#/components/responses/${codes[0]}` }
         : problemAnswer(codes, codes.map((code) => `${code}: ${PROBLEMS[code].title}`).join(" · "));
   }
-  const parameters = queryParameters(route.query);
+  const parameters = [
+    ...queryParameters(route.query),
+    ...(route.auth === "account" ? [CUSTOMER_PARAMETER] : []),
+  ];
   return {
     operationId: route.operationId,
     summary: route.summary,
@@ -153,13 +176,14 @@ function plainSchema(contentType: string): Json {
 function security(route: Route): Json[] {
   if (route.auth === "none") return [];
   if (route.auth === "operator") return [{ operatorKey: [] }];
-  return route.acceptsSession ? [{ accountKey: [] }, { session: [] }] : [{ accountKey: [] }];
+  if (route.auth === "service") return [{ serviceKey: [] }];
+  return [{ accountKey: [] }, { serviceKey: [] }, ...(route.acceptsSession ? [{ session: [] }] : [])];
 }
 
 /** The codes that a route can answer: its own and those of its kind. */
 function problemsOf(route: Route): ProblemCode[] {
   const codes = new Set<ProblemCode>(["invalid", ...route.problems, "internal"]);
-  if (route.path.includes("{")) codes.add("not_found");
+  if (route.path.includes("{") || route.auth === "account") codes.add("not_found");
   if (route.body) codes.add("too_large");
   if (route.auth !== "none") {
     for (const code of ["unauthorized", "forbidden", "too_many_requests", "busy", "unavailable"] as const)
@@ -213,9 +237,12 @@ function problemAnswer(codes: readonly ProblemCode[], description: string): Json
           allOf: [
             { $ref: "#/components/schemas/Problem" },
             { type: "object", properties: { code: { type: "string", enum: codes } } },
+            { oneOf: codes.map((each) => ({ $ref: `#/components/schemas/${problemSchemaName(each)}` })) },
           ],
         },
-        example: { type: problemType(code), code, title, status, detail: `${title}.` },
+        ...(PROBLEM_FIELDS[code] === undefined
+          ? { example: { type: problemType(code), code, title, status, detail: `${title}.` } }
+          : {}),
       },
     },
   };

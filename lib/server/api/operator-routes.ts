@@ -119,10 +119,11 @@ export const operatorRoutes: readonly Route[] = [
     tag: "Accounts",
     auth: "operator",
     answers: { 200: { description: "The limit is removed", schema: answers.limitRemovedAnswer } },
+    query: requests.featureQuery,
     problems: ["not_found"],
-    async handle({ params, backend }) {
+    async handle({ params, query, backend }) {
       const id = accountId(params);
-      const answer = await backend.mutation(accounts.removeLimit, { accountId: id });
+      const answer = await backend.mutation(accounts.removeLimit, { accountId: id, ...query });
       return found(answer, NO_ACCOUNT, () => ({ accountId: id, removed: true }));
     },
   }),

@@ -23,7 +23,7 @@ export function refusalResponse(refused: Refusal): PlainResponse {
   });
 }
 
-function refusalDetail(refused: Refusal): string {
+export function refusalDetail(refused: Refusal): string {
   switch (refused.code) {
     case "limit_reached":
       return `${refused.requestedUnits} units do not fit: ${refused.usedUnits} used and ${refused.heldUnits} held of ${refused.limitUnits}.`;
@@ -31,6 +31,8 @@ function refusalDetail(refused: Refusal): string {
       return `${refused.requestedUnits} units would fit once running jobs return part of the ${refused.heldUnits} units that they hold.`;
     case "limit_unknown":
       return "The limit of this account could not be read and no recent one is known. Try again later.";
+    case "no_plan":
+      return "This customer has no plan and no limit for this feature.";
     case "rate_limited":
       return refused.limitPerMinute === 0
         ? "An operator has stopped new jobs of this account."
@@ -52,7 +54,13 @@ type JobFault =
   | { kind: "not_found" }
   | { kind: "lease_lost"; job: Job }
   | { kind: "not_running"; job: Job }
-  | { kind: "step_conflict"; job: Job; expectedStep: number };
+  | {
+      kind: "step_conflict";
+      job: Job;
+      expectedStep: number;
+      recordedUnits?: number;
+      requestedUnits?: number;
+    };
 
 /** The answer when a job is not there, has moved on without the caller, or expects another step. */
 export function jobFaultResponse(fault: JobFault): PlainResponse {
@@ -76,10 +84,14 @@ export function jobFaultResponse(fault: JobFault): PlainResponse {
           : `The job has ended as ${fault.job.status}.`,
         { extra: { job: fault.job } },
       );
-    case "step_conflict":
-      return problemResponse("step_conflict", `The next step of this job is ${fault.expectedStep}.`, {
-        extra: { job: fault.job, expectedStep: fault.expectedStep },
-      });
+    case "step_conflict": {
+      const { kind, ...extra } = fault;
+      const repeat =
+        fault.recordedUnits === undefined
+          ? ""
+          : `Step ${fault.job.step} was already sent with ${fault.recordedUnits} units, not ${fault.requestedUnits}. `;
+      return problemResponse(kind, `${repeat}The next step of this job is ${fault.expectedStep}.`, { extra });
+    }
     default:
       return unreachable(fault);
   }

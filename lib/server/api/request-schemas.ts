@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { KEY_PATTERN, KEY_RULE } from "../../billing/features.ts";
 import { LEASE_MS_MAX, LEASE_MS_MIN } from "../../gate/lease.ts";
 import { JOBS_PER_MINUTE_MAX } from "../../gate/rate.ts";
 import {
@@ -8,11 +9,11 @@ import {
   RUNNER_STEP_MS_MIN,
   RUNNER_STEP_UNITS_MIN,
   RUNNER_STEPS_MAX,
+  WORKER_ID_LENGTH_MAX,
 } from "../../gate/request.ts";
-import { FEATURE_TOKENS } from "../../gate/types.ts";
 import { ENTRY_CURSOR } from "../../ledger/entry-order.ts";
-import { FEATURE_CLICKS } from "../../ledger/meter.ts";
 import { UNITS_MAX } from "../../shared/units.ts";
+import { METADATA_KEYS_MAX, METADATA_VALUE_LENGTH_MAX } from "../../usage/metadata.ts";
 import { jobStatus, outcome, scope } from "./answer-schemas.ts";
 
 /**
@@ -20,13 +21,13 @@ import { jobStatus, outcome, scope } from "./answer-schemas.ts";
  * that is not known here is a fault, so that a misspelt one is not passed over.
  */
 
-const NAME_LENGTH_MAX = 200;
+export const NAME_LENGTH_MAX = 200;
 const PAGE_LIMIT_MAX = 100;
 export const PAGE_LIMIT_DEFAULT = 50;
 /** Only keeps nonsense small: the rules of a link, which name what is wrong, are in lib/ledger. */
 const LINK_TEXT_MAX = 8_192;
 
-const units = (minimum: number, description: string) =>
+export const units = (minimum: number, description: string) =>
   z.number().int().min(minimum).max(UNITS_MAX).describe(description);
 
 /** The form of an instant; the backend reads it. */
@@ -40,13 +41,36 @@ function isCalendarDay(instant: string): boolean {
 }
 
 /** Text that a person or a program chose; control characters would break logs and lists. */
-const text = (lengthMax: number) =>
+export const text = (lengthMax: number) =>
   z
     .string()
     .min(1)
     .max(lengthMax)
     // eslint-disable-next-line no-control-regex -- the point of the pattern
     .regex(/^[^\u0000-\u001f\u007f]*$/, "Must not hold control characters");
+
+export const catalogKey = z.string().regex(KEY_PATTERN, `A key ${KEY_RULE}`);
+/** Any text passes here, so that the error for an unknown feature can list the known ones. */
+export const featureField = text(NAME_LENGTH_MAX)
+  .optional()
+  .describe("The key of a feature. Defaults to tokens");
+export const featureQuery = z.strictObject({ feature: featureField });
+export const limitsByFeature = z.record(
+  catalogKey,
+  units(0, "Units per cycle; null is unlimited").nullable(),
+);
+export const externalIdSchema = text(256).refine(
+  (id) => id === id.trim(),
+  "Must not start or end with a space",
+);
+export const metadataSchema = z
+  .record(
+    catalogKey,
+    z.union([z.string(), z.number(), z.boolean()], "Must be a string, number or boolean").transform(String),
+  )
+  .describe(
+    `Up to ${METADATA_KEYS_MAX} labels of up to ${METADATA_VALUE_LENGTH_MAX} characters, stored as strings`,
+  );
 
 const kind = text(KIND_LENGTH_MAX);
 const fence = z.number().int().min(0).max(UNITS_MAX).describe("The fence of the job as last answered");
@@ -62,7 +86,15 @@ const runner = z
 
 export const admitBody = z.strictObject({
   key: text(KEY_LENGTH_MAX).describe("Chosen by the caller and kept across its retries"),
-  units: units(1, "Units to hold"),
+  units: z
+    .union([units(1, "Units to hold"), z.literal("auto")], 'Must be a whole number or "auto"')
+    .describe('Units to hold, or "auto" for an estimate from recent jobs of the same kind'),
+  fallbackUnits: units(1, 'Required with "auto": the hold until there is history').optional(),
+  feature: featureField,
+  metadata: metadataSchema.optional(),
+  workerId: text(WORKER_ID_LENGTH_MAX)
+    .optional()
+    .describe("Stored on the job and ignored on replay, so that a worker can recognize its own job"),
   acceptUnits: units(1, "Smallest hold to accept when there is not room for all, as a hard cap").optional(),
   kind: kind.optional(),
   leaseMs: z.number().int().min(LEASE_MS_MIN).max(LEASE_MS_MAX).optional(),
@@ -94,10 +126,11 @@ export const extendBody = z.strictObject({
   fence,
 });
 export const settleBody = z.strictObject({
+  estimated: z.boolean().optional().describe("Marks usedUnits as an estimate"),
   outcome,
   usedUnits: units(
     0,
-    "Use in all; never lowers what was charged. Not counted once the lease has ended: look at job.status",
+    "Total usage. It never lowers what was charged. After the lease has ended it is kept as lateUnits and not billed",
   ).optional(),
   fence: fence.optional(),
 });
@@ -116,7 +149,7 @@ export const jobsQuery = z.strictObject({
   cursor,
   limit: pageLimit,
 });
-export const estimatesQuery = z.strictObject({ kind: kind.optional() });
+export const estimatesQuery = z.strictObject({ feature: featureField, kind: kind.optional() });
 export const pageQuery = z.strictObject({ cursor, limit: pageLimit });
 export const entriesQuery = z.strictObject({
   cycle: z
@@ -124,7 +157,7 @@ export const entriesQuery = z.strictObject({
     .regex(/^\d{4}-(?:0[1-9]|1[0-2])$/, "Must be the name of a cycle, such as 2026-10")
     .optional()
     .describe("The month a cycle starts in, UTC; left out it is the current one"),
-  feature: z.enum([FEATURE_CLICKS, FEATURE_TOKENS]).optional().describe("Left out: every feature"),
+  feature: featureField.describe("Left out: every feature"),
   all: z
     .enum(["true", "false"])
     .transform((value) => value === "true")
@@ -172,7 +205,7 @@ export const apiKeyBody = z.strictObject({
     .default([...scope.options]),
 });
 export const limitBody = z.strictObject({
-  feature: z.literal(FEATURE_TOKENS).optional(),
+  feature: featureField,
   limitUnits: units(0, "Limit of each cycle; null is unlimited").nullable(),
 });
 

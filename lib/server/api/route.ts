@@ -12,6 +12,8 @@ export type Scope = z.output<typeof scopeSchema>;
 
 /** Calls to Convex in the name of the caller; conflicts are retried where repeating is safe. */
 export interface CallerBackend {
+  /** The same key, acting for one of the developer's customers. */
+  forCustomer(externalId: string): CallerBackend;
   query<F extends PublicFunction<"query">>(ref: F, args: Sent<F>): Promise<Answered<F>>;
   mutation<F extends PublicFunction<"mutation">>(ref: F, args: Sent<F>): Promise<Answered<F>>;
   action<F extends PublicFunction<"action">>(ref: F, args: Sent<F>): Promise<Answered<F>>;
@@ -39,13 +41,13 @@ interface AnswerDoc {
 /** One line of the route table: what dispatches a request and what the OpenAPI document says about it. */
 export interface Route {
   readonly method: HttpMethod;
-  /** Below `/api/v1`, with parameters in braces: `/jobs/{jobId}`. Every parameter is a document id. */
+  /** Below `/api/v1`, with parameters in braces: `/jobs/{jobId}`. All but `key` and `externalId` are document ids. */
   readonly path: string;
   readonly operationId: string;
   readonly summary: string;
   readonly tag: string;
   /** Whose key the route takes. Scopes and the operator's right are checked by the Convex function itself. */
-  readonly auth: "account" | "operator" | "none";
+  readonly auth: "account" | "service" | "operator" | "none";
   /**
    * True when a request without an Authorization header may come from the signed-in session, for what a page links to.
    * Only for reads: nothing that another site can make a browser send may change anything.
@@ -55,6 +57,8 @@ export interface Route {
   readonly body: z.ZodObject | undefined;
   /** True when an empty body stands for `{}`. */
   readonly bodyOptional: boolean;
+  /** Overrides `BODY_BYTES_MAX`. Only for paths without parameters. */
+  readonly bodyBytesMax?: number;
   readonly query: z.ZodObject;
   readonly answers: Readonly<Record<number, AnswerDoc>>;
   /** Codes of this route beside those that every route of its kind can answer. */
@@ -76,6 +80,7 @@ interface RouteDefinition<B extends z.ZodObject, Q extends z.ZodObject> {
   readonly acceptsSession?: boolean;
   readonly scope?: Scope;
   readonly body?: B;
+  readonly bodyBytesMax?: number;
   readonly query?: Q;
   readonly answers: Readonly<Record<number, AnswerDoc>>;
   readonly problems?: readonly ProblemCode[];

@@ -1,11 +1,14 @@
+import { assert } from "../../shared/assert.ts";
 import { retryForCaller } from "../backend/conflict-retry.ts";
 import { BackendError, type Caller } from "../backend/convex.ts";
 import type { LogEvent, ServerDeps } from "../deps.ts";
 import type { Answer, PlainRequest, PlainResponse } from "../http/messages.ts";
 import { requestIdOf, withRequestId } from "../observability/request-id.ts";
 import { ApiProblem, jsonResponse, problemResponse } from "./answers.ts";
-import { readJsonBody } from "./body.ts";
+import { BODY_BYTES_MAX, readJsonBody } from "./body.ts";
 import { explainToSession, readCaller, UNAUTHORIZED_HEADERS } from "./caller.ts";
+import { catalogRoutes } from "./catalog-routes.ts";
+import { customerRoutes } from "./customer-routes.ts";
 import { jobRoutes } from "./job-routes.ts";
 import { entryRoutes } from "./entry-routes.ts";
 import { eventRoutes } from "./event-routes.ts";
@@ -16,7 +19,9 @@ import { ledgerOpsRoutes } from "./ledger-ops-routes.ts";
 import { operatorRoutes } from "./operator-routes.ts";
 import { reminderRoutes } from "./reminder-routes.ts";
 import { route, type CallerBackend, type Route } from "./route.ts";
-import { validate } from "./validate.ts";
+import { usageRoutes } from "./usage-routes.ts";
+import { percentDecoded, validate } from "./validate.ts";
+import { webhookRoutes } from "./webhook-routes.ts";
 
 export const API_PREFIX = "/api/v1";
 
@@ -24,6 +29,9 @@ const BUSY_RETRY_AFTER_MS = 1000;
 const UNAVAILABLE_RETRY_AFTER_MS = 2000;
 /** A document id as Convex writes it. A path with anything else in its place leads nowhere. */
 const DOCUMENT_ID = /^[0-9a-z]{31,37}$/;
+
+/** Path parameters that the caller chooses. Their handlers validate them. */
+const OWN_IDS = new Set(["{key}", "{externalId}"]);
 
 const openApiRoute = route({
   method: "GET",
@@ -40,6 +48,10 @@ const openApiRoute = route({
 /** Every route of the API: what is served, what is checked and what the OpenAPI document lists. */
 export const routes: readonly Route[] = [
   ...jobRoutes,
+  ...usageRoutes,
+  ...customerRoutes,
+  ...catalogRoutes,
+  ...webhookRoutes,
   ...linkRoutes,
   ...entryRoutes,
   ...reminderRoutes,
@@ -54,6 +66,16 @@ export const routes: readonly Route[] = [
 export const openPaths: ReadonlySet<string> = new Set(
   routes.filter(({ auth }) => auth === "none").map(({ path }) => API_PREFIX + path),
 );
+
+const bodyLimits = new Map(
+  routes.flatMap(({ path, bodyBytesMax }) =>
+    bodyBytesMax === undefined ? [] : [[API_PREFIX + path, bodyBytesMax] as const],
+  ),
+);
+
+export function bodyBytesMaxOf(pathname: string): number {
+  return bodyLimits.get(pathname) ?? BODY_BYTES_MAX;
+}
 
 let document: Record<string, unknown> | undefined;
 /** Built at the first request for it and kept: it depends on the table alone. */
@@ -102,13 +124,18 @@ function findRoute(request: PlainRequest): Found | PlainResponse {
 }
 
 async function dispatch(
-  { route, params, searchParams }: Found,
+  { route, params: encoded, searchParams }: Found,
   request: PlainRequest,
   deps: ServerDeps,
 ): Promise<Answer> {
   const caller = readCaller(route, request, deps);
+  const params = Object.fromEntries(
+    Object.entries(encoded).map(([name, value]) => [name, percentDecoded(name, value)]),
+  );
   const query = validate(route.query, readQuery(searchParams));
-  const body = route.body ? validate(route.body, await readJsonBody(request, route.bodyOptional)) : {};
+  const body = route.body
+    ? validate(route.body, await readJsonBody(request, route.bodyOptional, route.bodyBytesMax))
+    : {};
   const { headers } = request;
   try {
     return await route.handle({ params, query, body, headers, deps, backend: callerBackend(deps, caller) });
@@ -142,7 +169,7 @@ function matchSegments(segments: readonly string[], given: readonly string[]): M
     const value = given[index] ?? "";
     if (!segment.startsWith("{")) {
       if (segment !== value) return undefined;
-    } else if (DOCUMENT_ID.test(value)) {
+    } else if (OWN_IDS.has(segment) ? value !== "" : DOCUMENT_ID.test(value)) {
       params[segment.slice(1, -1)] = value;
     } else {
       return undefined;
@@ -174,6 +201,10 @@ function readQuery(params: URLSearchParams): Record<string, string> {
 function callerBackend(deps: ServerDeps, caller: Caller): CallerBackend {
   const { convex } = deps;
   return {
+    forCustomer(customer) {
+      assert(caller.kind === "key", "only a key can act for a customer");
+      return callerBackend(deps, { ...caller, customer });
+    },
     query: (ref, args) => retryForCaller(() => convex.query(ref, args, caller), deps),
     mutation: (ref, args) => retryForCaller(() => convex.mutation(ref, args, caller), deps),
     // An action is not one transaction, so it is not repeated.
@@ -228,11 +259,23 @@ function adviceOf({ method, body, repeatAdvice }: Asked): string {
 function refusedCallResponse(error: BackendError, deps: ServerDeps): PlainResponse {
   switch (error.refusedCode) {
     case "unauthorized":
-      return problemResponse("unauthorized", "This API key is not known or has been revoked.", {
-        headers: UNAUTHORIZED_HEADERS,
-      });
+      return problemResponse(
+        "unauthorized",
+        sentence(error.message, "This API key is not known or has been revoked"),
+        {
+          headers: UNAUTHORIZED_HEADERS,
+        },
+      );
     case "forbidden":
       return problemResponse("forbidden", sentence(error.message, "This API key may not do this"));
+    case "not_found":
+    case "customer_conflict":
+    case "limit_of_plan":
+      return problemResponse(error.refusedCode, sentence(error.message, "The request was refused"));
+    case "unavailable":
+      return problemResponse("unavailable", sentence(error.message, "Try again later"), {
+        retryAfterMs: UNAVAILABLE_RETRY_AFTER_MS,
+      });
     case "invalid": {
       const message = sentence(error.message, "The request was refused");
       return problemResponse("invalid", message, { errors: [{ path: "", message }] });

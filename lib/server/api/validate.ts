@@ -71,7 +71,9 @@ function toFaults(issue: z.core.$ZodIssue, schema: z.ZodType, input: unknown): F
       },
     ];
   }
-  const missing = issue.code === "invalid_type" && valueAt(input, issue.path) === undefined;
+  const missing =
+    (issue.code === "invalid_type" || issue.code === "invalid_union") &&
+    valueAt(input, issue.path) === undefined;
   return [{ path: path.join("."), message: missing ? "This field is needed." : `${issue.message}.` }];
 }
 
@@ -93,6 +95,8 @@ function numericRange(schema: z.ZodType, path: readonly PropertyKey[]): Range | 
     if (!next) return undefined;
     node = unwrap(next);
   }
+  // A number or a keyword, such as `units: "auto"`.
+  if (node.type === "union") node = (node as z.ZodUnion<[z.ZodType]>).options[0];
   if (node.type !== "number") return undefined;
   const { minValue, maxValue } = node as z.ZodNumber;
   return { minimum: minValue ?? Number.MIN_SAFE_INTEGER, maximum: maxValue ?? Number.MAX_SAFE_INTEGER };
@@ -118,4 +122,18 @@ function withoutNegativeZero<T extends Record<string, unknown>>(value: T): T {
     if (Object.is(value[key], -0)) (value as Record<string, unknown>)[key] = 0;
   }
   return value;
+}
+
+export function invalidField(path: string, message: string): ApiProblem {
+  return new ApiProblem("invalid", `${path}: ${message}`, { errors: [{ path, message }] });
+}
+
+/** Raw non-ASCII bytes are refused, because a header does not say which encoding they are in. */
+export function percentDecoded(name: string, text: string): string {
+  if (/[^ -~]/.test(text)) throw invalidField(name, "Percent-encode characters outside ASCII.");
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    throw invalidField(name, "The percent-encoding is malformed. Write a percent sign as %25.");
+  }
 }

@@ -24,7 +24,15 @@ export function hashApiKey(secret: string): string {
 
 /** Makes a key `hf_live_` + 43 characters. `random` is `crypto.randomBytes` outside tests. */
 export function createApiKey(random: (size: number) => Uint8Array = randomBytes): NewApiKey {
-  const secret = `hf_live_${Buffer.from(random(KEY_BYTES)).toString("base64url")}`;
+  return createKey("hf_live_", random);
+}
+
+export function createServiceKey(): NewApiKey {
+  return createKey("hf_svc_", randomBytes);
+}
+
+function createKey(start: string, random: (size: number) => Uint8Array): NewApiKey {
+  const secret = `${start}${Buffer.from(random(KEY_BYTES)).toString("base64url")}`;
   return { secret, keyHash: hashApiKey(secret), prefix: secret.slice(0, PREFIX_LENGTH) };
 }
 

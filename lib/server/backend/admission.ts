@@ -27,12 +27,12 @@ export async function admitWithRefresh<Answer extends { readonly kind: string }>
 export async function askWithLimit<Answer>(
   ask: () => Promise<Answer>,
   isLimitUnknown: (answer: Answer) => boolean,
-  refresh: () => Promise<unknown>,
+  refresh: (answer: Answer) => Promise<unknown>,
   deps: ServerDeps,
 ): Promise<Answer> {
   const answer = await ask();
   if (!isLimitUnknown(answer)) return answer;
-  const reading = logFailure(refresh, deps);
+  const reading = logFailure(() => refresh(answer), deps);
   await Promise.race([reading, deps.sleep(LIMIT_WAIT_MS_MAX)]);
   return await ask();
 }

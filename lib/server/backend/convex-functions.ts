@@ -12,7 +12,7 @@ export type PublicFunction<Type extends "query" | "mutation" | "action"> = Funct
 /** What a caller sends: the gateway adds the server's secret and the hash of the caller's key. */
 export type Sent<F extends PublicFunction<"query" | "mutation" | "action">> = Omit<
   FunctionArgs<F>,
-  "serverSecret" | "keyHash"
+  "serverSecret" | "keyHash" | "onBehalfOf" | "asAccount"
 >;
 
 export type Answered<F extends PublicFunction<"query" | "mutation" | "action">> = FunctionReturnType<F>;

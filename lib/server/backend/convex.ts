@@ -41,7 +41,9 @@ export class BackendError extends Error {
  */
 export type Caller =
   | { readonly kind: "server" }
-  | { readonly kind: "key"; readonly keyHash: string }
+  | { readonly kind: "key"; readonly keyHash: string; readonly customer?: string }
+  /** The server does the work for an account itself, with the rights of a service key. */
+  | { readonly kind: "account"; readonly accountId: string }
   | { readonly kind: "session"; readonly accessToken: string };
 
 /** The door to the Convex deployment. Every call throws `BackendError` and nothing else; without a caller it is the server's. */
@@ -85,9 +87,10 @@ export function createConvexGateway(options: ConvexGatewayOptions): ConvexGatewa
   const actionsOf = makeClients(Math.max(callTimeoutMs, ACTION_TIMEOUT_MS));
   const sign = (args: object, caller: Caller): object => {
     if (caller.kind === "session") return args;
+    if (caller.kind === "account") return { ...args, serverSecret, asAccount: caller.accountId };
     return caller.kind === "server"
       ? { ...args, serverSecret }
-      : { ...args, serverSecret, keyHash: caller.keyHash };
+      : { ...args, serverSecret, keyHash: caller.keyHash, onBehalfOf: caller.customer };
   };
 
   return {
@@ -171,7 +174,7 @@ async function explain<V>(serverSecret: string, call: Promise<V>): Promise<V> {
   }
 }
 
-const KEY_OR_HASH = /hf_[\w-]+|\b[0-9a-f]{64}\b|\beyJ[\w-]+\.[\w-]+\.[\w-]*/g;
+const KEY_OR_HASH = /hf_[\w-]+|whsec_[\w+/=]+|\b[0-9a-f]{64}\b|\beyJ[\w-]+\.[\w-]+\.[\w-]*/g;
 
 /**
  * A message that may be logged. When Convex refuses arguments it quotes them, the server secret among them.

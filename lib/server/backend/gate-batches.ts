@@ -50,15 +50,15 @@ interface Waiting {
  * Every caller has the answer that its call would have had alone. Other calls pass through.
  */
 export function gatherGateCalls(gateway: ConvexGateway, nowMs: () => number): ConvexGateway {
-  /** By key hash; a key is here while one of its calls is on its way. */
+  /** By key hash and customer; an entry is here while one of its calls is on its way. */
   const waitingByKey = new Map<string, Waiting[]>();
 
-  const run = async (keyHash: string, first: () => Promise<unknown>): Promise<void> => {
+  const run = async (queue: string, caller: Caller, first: () => Promise<unknown>): Promise<void> => {
     const waiting: Waiting[] = [];
-    waitingByKey.set(keyHash, waiting);
+    waitingByKey.set(queue, waiting);
     await first().catch(ignore);
-    while (waiting.length > 0) await sendBatch(gateway, keyHash, takeBatch(waiting, nowMs()), nowMs);
-    waitingByKey.delete(keyHash);
+    while (waiting.length > 0) await sendBatch(gateway, caller, takeBatch(waiting, nowMs()), nowMs);
+    waitingByKey.delete(queue);
   };
 
   return {
@@ -68,11 +68,12 @@ export function gatherGateCalls(gateway: ConvexGateway, nowMs: () => number): Co
       const name = GATE_CALLS[getFunctionName(ref)];
       const send = () => gateway.mutation(ref, args, caller);
       if (name === undefined || caller?.kind !== "key") return send();
-      const waiting = waitingByKey.get(caller.keyHash);
+      const queue = caller.keyHash + (caller.customer ?? "");
+      const waiting = waitingByKey.get(queue);
       if (waiting === undefined) {
         const answer = send();
         batchCounts().single += 1;
-        void run(caller.keyHash, () => answer);
+        void run(queue, caller, () => answer);
         return answer;
       }
       if (waiting.length >= WAITING_MAX) return Promise.reject(tooMany());
@@ -113,14 +114,14 @@ function withoutLate(calls: readonly Waiting[], nowMs: number): Waiting[] {
 /** Settles every call of the batch. Never rejects. */
 async function sendBatch(
   gateway: ConvexGateway,
-  keyHash: string,
+  caller: Caller,
   batch: readonly Waiting[],
   nowMs: () => number,
 ): Promise<void> {
   if (batch.length <= 1) return await sendAlone(batch);
   try {
     const calls = batch.map(({ call }) => call);
-    const answers = await gateway.mutation(convexApi.gateBatch.run, { calls }, { kind: "key", keyHash });
+    const answers = await gateway.mutation(convexApi.gateBatch.run, { calls }, caller);
     const counts = batchCounts();
     counts.batches += 1;
     counts.batched += batch.length;

@@ -3,8 +3,7 @@ import type { IncomingMessage, RequestListener, ServerResponse } from "node:http
 import { isCode } from "../../links/code.ts";
 import { BODY_BYTES_MAX as WEBHOOK_BYTES_MAX } from "../../inbox/verify.ts";
 import { ApiProblem, problemResponse } from "../api/answers.ts";
-import { BODY_BYTES_MAX as API_BYTES_MAX } from "../api/body.ts";
-import { API_PREFIX, handleApi, openPaths } from "../api/router.ts";
+import { API_PREFIX, bodyBytesMaxOf, handleApi, openPaths } from "../api/router.ts";
 import { BodyRoom } from "../rate-limit/buffer-budget.ts";
 import { answerBrowserToken } from "../auth/browser-token.ts";
 import { clientReader } from "../rate-limit/client-address.ts";
@@ -45,7 +44,7 @@ export interface FastRoute {
 const API_METHODS = new Set(["DELETE", "GET", "HEAD", "OPTIONS", "PATCH", "POST", "PUT"]);
 
 /** One for the API and the metrics: a key that is guessed may be tried at either. */
-const keys = keyGuard(API_BYTES_MAX);
+const keys = keyGuard(bodyBytesMaxOf);
 
 const answerApi = guarded(handleApi);
 

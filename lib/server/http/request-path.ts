@@ -18,6 +18,9 @@ const ESCAPE = /%[0-9A-Fa-f]{2}/g;
 /** What means the same with and without an escape (RFC 3986, section 2.3). */
 const UNRESERVED = /[\w.~-]/;
 
+/** The last segment is the developer's own id, which may need escapes. The API's router decodes it. */
+const OWN_ID = /^\/api\/v1\/(?:customers|features|plans)\/(?!(?:\.|%2[eE]){1,2}$)[^/\\#\s]+$/;
+
 const NEXT_OWN = "/_next/";
 const NEXT_FILES = "/_next/static/";
 
@@ -39,7 +42,7 @@ export function readPath(target: string): RequestPath {
 }
 
 function isPlain(pathname: string): boolean {
-  return pathname === "/" || PLAIN.test(pathname);
+  return pathname === "/" || PLAIN.test(pathname) || OWN_ID.test(pathname);
 }
 
 /** The plain spelling as browsers make it: one round of escapes, backslashes as slashes, steps taken. */

@@ -110,7 +110,7 @@ function inTurn(visit: Visit, rules: TurnRules): Admission | Promise<Admission> 
  * lately is refused without being looked at; of the rest a client without a try has a few looked at at a time, so that
  * a good key is answered whatever others do at its address.
  */
-export function keyGuard(bodyBytesMax: number): Guard {
+export function keyGuard(bodyBytesMaxOf: (pathname: string) => number): Guard {
   const known = new KnownCredentials();
   const kinds = {
     key: {
@@ -152,7 +152,7 @@ export function keyGuard(bodyBytesMax: number): Guard {
       if (shown === null) return inTurn(visit, { ...kind, isFailure, mayProve: false });
       if (known.isGood(shown)) return passOfGood(visit, shown);
       const mayProve = !known.isWrong(shown);
-      return withBodyRead(visit.request, bodyBytesMax).then(async (request) => {
+      return withBodyRead(visit.request, bodyBytesMaxOf(visit.pathname)).then(async (request) => {
         const admission = await inTurn({ ...visit, request }, { ...kind, isFailure, mayProve });
         return notingPass(admission, shown);
       });

@@ -86,6 +86,8 @@ describe("a signed-in customer", () => {
       planKey: "customer_free_plan",
       overdueSinceMs: null,
       isOperator: false,
+      isTeam: false,
+      canManageBilling: true,
       deletedAtMs: null,
     });
     expect(await user("kp_a").query("gate:usage", {})).toMatchObject({ accountId: id, limit: null });

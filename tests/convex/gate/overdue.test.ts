@@ -47,7 +47,7 @@ describe("an overdue invoice", () => {
     expect(await backend.readAll("jobs")).toHaveLength(1);
   });
 
-  test("touches no job that runs: it is charged, extended, renewed, settled, and its start is answered again", async () => {
+  test("lets a running job be replayed, charged, renewed and settled, but not extended", async () => {
     const job = await tenant.start({ key: "a", units: 10 });
     await set(0);
     await owe(START_MS);
@@ -56,7 +56,9 @@ describe("an overdue invoice", () => {
     expect(await tenant.charge({ jobId: job.id, step: 1, units: 4, fence })).toMatchObject({
       kind: "charged",
     });
-    expect(await tenant.extend({ jobId: job.id, units: 5, fence })).toMatchObject({ kind: "extended" });
+    expect(await tenant.extend({ jobId: job.id, units: 5, fence })).toMatchObject({
+      refusal: { code: "payment_overdue" },
+    });
     expect(await tenant.heartbeat({ jobId: job.id, fence })).toMatchObject({ kind: "renewed" });
     const settled = await tenant.settle({ jobId: job.id, outcome: "completed", usedUnits: 2, fence });
     expect(settled).toMatchObject({ kind: "settled" });

@@ -122,8 +122,11 @@ async function keepAlive(job: ModelJob): Promise<void> {
 }
 
 async function settle(job: ModelJob, usedUnits: number): Promise<void> {
+  const before = await tenant.job(job.id);
+  const isLate =
+    before.status !== "completed" && usedUnits > job.used + before.overCapUnits + before.lateUnits;
   const answer = await tenant.settle({ jobId: job.id, outcome: "completed", usedUnits });
-  expect(answer).toMatchObject({ kind: "settled", replayed: !job.isRunning });
+  expect(answer).toMatchObject({ kind: "settled", replayed: !job.isRunning && !isLate });
   if (job.isRunning) job.used = Math.min(Math.max(job.used, usedUnits), job.held);
   job.isRunning = false;
 }

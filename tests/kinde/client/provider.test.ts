@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { fixedProvider, type MeterRef } from "../../../lib/billing/provider.ts";
+import { fixedProvider, type MeterRef, NO_PLAN } from "../../../lib/billing/provider.ts";
 import { kindeProvider } from "../../../lib/kinde/provider.ts";
 import { ENTITLEMENTS_PATH, METER_PATH, OK, START_MS, emptyEntitlements, row, useBench } from "./fixtures.ts";
 import { cut, json } from "./scripted-server.ts";
@@ -37,7 +37,7 @@ test.each<[name: string, entitlements: object[], limitUnits: number | null]>([
 test("an account without a customer cannot be read, and nobody is asked", async () => {
   expect(await provider(null).readLimit("account_1", "tokens")).toEqual({
     kind: "failed",
-    reason: "the account has no Kinde customer yet",
+    reason: NO_PLAN,
   });
 });
 

@@ -165,19 +165,14 @@ test.each([
   expect(wantedFormat(accept)).toBe(format);
 });
 
-test.each([
-  "?cycle=2026-13",
-  "?cycle=october",
-  "?feature=coffee",
-  "?limit=101",
-  "?limit=0",
-  "?cursor=x",
-  "?all=1",
-])("GET /usage/entries%s is refused before anything is read", async (search) => {
-  const answer = await api.call(`/usage/entries${search}`);
-  expect(answer.status).toBe(400);
-  expect(api.convex.calls).toEqual([]);
-});
+test.each(["?cycle=2026-13", "?cycle=october", "?feature=", "?limit=101", "?limit=0", "?cursor=x", "?all=1"])(
+  "GET /usage/entries%s is refused before anything is read",
+  async (search) => {
+    const answer = await api.call(`/usage/entries${search}`);
+    expect(answer.status).toBe(400);
+    expect(api.convex.calls).toEqual([]);
+  },
+);
 
 test("an entry of nobody's, or of another account, is a 404", async () => {
   api.convex.on("entries:why", { value: null });

@@ -1,4 +1,8 @@
 import { describe, expect, test } from "vitest";
+import { catalogRoutes } from "../../../lib/server/api/catalog-routes.ts";
+import { customerRoutes } from "../../../lib/server/api/customer-routes.ts";
+import { usageRoutes } from "../../../lib/server/api/usage-routes.ts";
+import { webhookRoutes } from "../../../lib/server/api/webhook-routes.ts";
 import { hashApiKey } from "../../../lib/server/auth/api-keys.ts";
 import { routes } from "../../../lib/server/api/router.ts";
 import { API_KEY, SERVER_SECRET, apiHarness } from "../helpers/api.ts";
@@ -473,6 +477,10 @@ describe("a good request makes one Convex call and its answer has the documented
     const tested = HAPPY_PATHS.map((path) => path.operationId).toSorted();
     const known = routes
       .filter(({ answers }) => answers[200]?.contentType === undefined)
+      // These are tested against the real functions, through tests/helpers/product.ts.
+      .filter(
+        (route) => ![...usageRoutes, ...customerRoutes, ...catalogRoutes, ...webhookRoutes].includes(route),
+      )
       .map((route) => route.operationId)
       .filter((id) => id !== "getOpenApi");
     expect(tested).toEqual(known.toSorted());

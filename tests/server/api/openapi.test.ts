@@ -1,8 +1,9 @@
 import { Validator } from "@seriousme/openapi-schema-validator";
 import { Ajv2020 } from "ajv/dist/2020.js";
 import { describe, expect, test } from "vitest";
+import { PROBLEM_FIELDS } from "../../../lib/server/api/problem-schemas.ts";
 import { openApiDocument, routes } from "../../../lib/server/api/router.ts";
-import { PROBLEMS } from "../../../lib/shared/problem.ts";
+import { makeProblem, PROBLEMS } from "../../../lib/shared/problem.ts";
 import { apiHarness, SERVER_SECRET } from "../helpers/api.ts";
 import {
   account,
@@ -106,8 +107,15 @@ test("every path parameter is declared, and every declared one is in its path", 
 test("every route but the description asks for a key, operator routes for the operator's", () => {
   for (const { path, operation } of operations) {
     const scheme = operation.security.map((requirement) => Object.keys(requirement)).flat();
-    const isOperators = /^\/(?:accounts|ops)\b/.test(path);
-    const expected = path === "/openapi.json" ? [] : [isOperators ? "operatorKey" : "accountKey"];
+    const isOperators = /^\/(?:accounts|ops|features|plans|service-keys|webhook)\b/.test(path);
+    const expected =
+      path === "/openapi.json"
+        ? []
+        : isOperators
+          ? ["operatorKey"]
+          : path.startsWith("/customers")
+            ? ["serviceKey"]
+            : ["accountKey", "serviceKey"];
     if (routes.some((route) => route.path === path && route.acceptsSession)) expected.push("session");
     expect([path, scheme]).toEqual([path, expected]);
   }
@@ -181,7 +189,8 @@ const ANSWERS: Readonly<Record<string, unknown>> = {
 describe("the schemas of the document take what the routes answer, and refuse less", () => {
   test.each(
     operations
-      .filter(({ path }) => !/\/qr\.(svg|png)$/.test(path))
+      // The other operations are checked against real responses by tests/helpers/product.ts.
+      .filter(({ operation }) => operation.operationId in ANSWERS)
       .map(({ path, method, operation }) => [operation.operationId, path, method, operation] as const),
   )("%s", (operationId, path, method, operation) => {
     const good = Object.keys(operation.responses).filter((status) => status.startsWith("2"));
@@ -195,16 +204,28 @@ describe("the schemas of the document take what the routes answer, and refuse le
     }
   });
 
-  test.each(Object.keys(PROBLEMS))("the example of the problem %s is a Problem", (code) => {
-    const response = resolve(`#/components/responses/${code}`) as {
-      content: Record<string, { example: unknown }>;
-    };
+  test("each error requires its own fields", () => {
     const validate = compile(
-      `#/components/responses/${code}/content/${escape("application/problem+json")}/schema`,
+      `#/paths/${escape("/jobs")}/post/responses/402/content/${escape("application/problem+json")}/schema`,
     );
-    expect(validate(response.content["application/problem+json"]?.example)).toBe(true);
-    expect(validate({ code })).toBe(false);
+    expect(validate(makeProblem("limit_reached", "", room))).toBe(true);
+    expect(validate(makeProblem("limit_reached", ""))).toBe(false);
+    expect(validate(makeProblem("no_plan", ""))).toBe(true);
   });
+
+  test.each(Object.keys(PROBLEMS).filter((code) => !(code in PROBLEM_FIELDS)))(
+    "the example of the problem %s is a Problem",
+    (code) => {
+      const response = resolve(`#/components/responses/${code}`) as {
+        content: Record<string, { example: unknown }>;
+      };
+      const validate = compile(
+        `#/components/responses/${code}/content/${escape("application/problem+json")}/schema`,
+      );
+      expect(validate(response.content["application/problem+json"]?.example)).toBe(true);
+      expect(validate({ code })).toBe(false);
+    },
+  );
 
   test("request schemas are closed: an unknown field is refused there too", () => {
     for (const { path, method, operation } of operations) {

@@ -2,29 +2,11 @@ import { describe, expect, test } from "vitest";
 import { createApiKey, hashApiKey, readCredential } from "../../../lib/server/auth/api-keys.ts";
 import { routes } from "../../../lib/server/api/router.ts";
 import { API_KEY, SERVER_SECRET, apiHarness } from "../helpers/api.ts";
-import {
-  ACCOUNT_ID,
-  ENTRY_ID,
-  EVENT_ID,
-  JOB_ID,
-  KEY_ID,
-  LINK_ID,
-  REMINDER_ID,
-  REVIEW_ID,
-} from "../helpers/samples.ts";
+import { JOB_ID } from "../helpers/samples.ts";
 
 const api = await apiHarness();
 
-const fill = (path: string): string =>
-  path
-    .replace("{jobId}", JOB_ID)
-    .replace("{accountId}", ACCOUNT_ID)
-    .replace("{keyId}", KEY_ID)
-    .replace("{linkId}", LINK_ID)
-    .replace("{reviewId}", REVIEW_ID)
-    .replace("{entryId}", ENTRY_ID)
-    .replace("{eventId}", EVENT_ID)
-    .replace("{reminderId}", REMINDER_ID);
+const fill = (path: string): string => path.replaceAll(/\{\w+\}/g, JOB_ID);
 
 const guarded = routes.filter((route) => route.path !== "/openapi.json");
 
@@ -88,7 +70,11 @@ test.each([
 test("only the hash of a key goes on to Convex", async () => {
   api.convex.on("gate:usage", { value: null });
   await api.call("/usage");
-  expect(api.convex.calls[0]?.args).toEqual({ serverSecret: SERVER_SECRET, keyHash: hashApiKey(API_KEY) });
+  expect(api.convex.calls[0]?.args).toEqual({
+    serverSecret: SERVER_SECRET,
+    keyHash: hashApiKey(API_KEY),
+    afterMs: api.deps.nowMs(),
+  });
   expect(JSON.stringify(api.convex.calls)).not.toContain(API_KEY);
 });
 

@@ -24,6 +24,11 @@ export const job = {
   startedAtMs: 1_790_000_000_000,
   endedAtMs: null,
   runner: null,
+  lateUnits: 0,
+  metadata: {},
+  estimated: false,
+  startedByService: false,
+  workerId: null,
 };
 
 export const limit = { limitUnits: 100_000, readAtMs: 1_790_000_000_000, stale: false, provider: "fixed" };
@@ -72,6 +77,8 @@ export const usage = {
   cycle: { name: "2026-10", startMs: 1_790_000_000_000, endMs: 1_793_000_000_000 },
   usedUnits: 20,
   heldUnits: 80,
+  lateUnits: 0,
+  overCapUnits: 0,
   limitState: "known",
   limit,
   limitAgeMs: 1_000,

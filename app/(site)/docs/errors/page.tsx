@@ -14,6 +14,8 @@ const NEXT: Record<ProblemCode, string> = {
   limit_reached: "Ask for less, take a larger plan, or wait for nextCycleStartMs.",
   held_by_running_jobs:
     "Wait: earliestLeaseExpiresAtMs says when the first hold comes back, unless its worker renews the lease.",
+  no_plan: "Assign a plan or set a limit for the customer. Retrying does not help.",
+  customer_conflict: "The detail names what must change first.",
   no_credits: "Wait for the next month, or take a larger plan.",
   payment_overdue: "Pay the invoice. Running jobs go on.",
   forbidden: "Use a key with the scope that the operation needs.",

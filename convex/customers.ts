@@ -1,0 +1,65 @@
+import { v } from "convex/values";
+import { requireCustomer, serviceAction, serviceMutation, serviceQuery } from "./lib/functions";
+import { nextCursor } from "./lib/lookups";
+import { saveLinkedCustomer } from "./model/accounts/customerLink";
+import {
+  customerArgs,
+  customerValidator,
+  deleteCustomer,
+  saveCustomer,
+  type SavedCustomer,
+  savedCustomerValidator,
+  viewCustomer,
+} from "./model/accounts/customers";
+import { featureUsageValidator, usageOfAllFeatures } from "./model/usage/featureUsage";
+
+/** Customers by the developer's own ids. Only our server calls these, after it has validated the fields. */
+
+export const put = serviceMutation({
+  args: customerArgs,
+  returns: savedCustomerValidator,
+  handler: (ctx, change) => saveCustomer(ctx, change, null, ctx.actor, Date.now()),
+});
+
+/** `ownerId` is a Kinde user id or organization code. */
+export const putLinked = serviceAction({
+  args: { ...customerArgs, ownerId: v.string() },
+  returns: savedCustomerValidator,
+  handler: (ctx, { ownerId, ...change }): Promise<SavedCustomer> =>
+    saveLinkedCustomer(ctx, change, ownerId, ctx.actor),
+});
+
+export const get = serviceQuery({
+  args: { externalId: v.string(), nowMs: v.number() },
+  returns: v.object({ customer: customerValidator, usage: v.array(featureUsageValidator) }),
+  handler: async (ctx, { externalId, nowMs }) => {
+    const account = await requireCustomer(ctx, externalId);
+    return {
+      customer: await viewCustomer(ctx, account),
+      usage: await usageOfAllFeatures(ctx, account, nowMs),
+    };
+  },
+});
+
+/** Sorted by external id. */
+export const list = serviceQuery({
+  args: { cursor: v.union(v.string(), v.null()), limit: v.number() },
+  returns: v.object({ customers: v.array(customerValidator), cursor: v.union(v.string(), v.null()) }),
+  handler: async (ctx, { cursor, limit }) => {
+    const page = await ctx.db
+      .query("accounts")
+      .withIndex("by_external_id", (q) => q.gt("externalId", ""))
+      .paginate({ numItems: limit, cursor });
+    const customers = await Promise.all(page.page.map((account) => viewCustomer(ctx, account)));
+    return { customers, cursor: nextCursor(page) };
+  },
+});
+
+export const remove = serviceMutation({
+  args: { externalId: v.string() },
+  returns: v.null(),
+  handler: async (ctx, { externalId }) => {
+    await deleteCustomer(ctx, await requireCustomer(ctx, externalId), ctx.actor, Date.now());
+    return null;
+  },
+});

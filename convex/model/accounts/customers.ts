@@ -1,0 +1,197 @@
+import { type Infer, type ObjectType, v } from "convex/values";
+import { FEATURE_TOKENS } from "../../../lib/billing/features";
+import { isAtProvider } from "../../../lib/billing/provider";
+import { JOBS_PER_MINUTE_DEFAULT } from "../../../lib/gate/rate";
+import { viewOwner } from "../../../lib/kinde/owner";
+import { must } from "../../../lib/shared/assert";
+import type { Doc, Id } from "../../_generated/dataModel";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { refuse } from "../../lib/functions";
+import { findCustomerAccount, findLimit } from "../../lib/lookups";
+import { limitsValidator, providerValidator } from "../../tables/validators";
+import { queueWebhook } from "../alerts/queue";
+import { checkLimits, type LocalPlan, requirePlan } from "../catalog/plans";
+import { ownLimits } from "../gate/limits";
+import { agreementsOf } from "../ledger/ledger";
+import { recordAct } from "../operations/auditLog";
+import { insertAccount } from "./accounts";
+import { obstaclesOf } from "./deletion";
+import { type KindeOwner, linkOwner } from "./linkOwner";
+import { hasUsage, mergeAccounts } from "./merge";
+import { buryAccount } from "./softDelete";
+
+/** Accounts that the developer's backend addresses by its own ids. */
+
+const nullableString = v.union(v.string(), v.null());
+
+export const customerValidator = v.object({
+  externalId: v.string(),
+  accountId: v.string(),
+  name: v.string(),
+  email: nullableString,
+  plan: nullableString,
+  limits: limitsValidator,
+  kindeUserId: nullableString,
+  kindeOrgCode: nullableString,
+  provider: providerValidator,
+  createdAtMs: v.number(),
+});
+
+/** An omitted field stays as it is. */
+export const customerArgs = {
+  externalId: v.string(),
+  name: v.optional(v.string()),
+  email: v.optional(nullableString),
+  plan: v.optional(nullableString),
+  limits: v.optional(limitsValidator),
+};
+export type CustomerChange = ObjectType<typeof customerArgs>;
+
+export const savedCustomerValidator = v.object({ customer: customerValidator, created: v.boolean() });
+export type SavedCustomer = Infer<typeof savedCustomerValidator>;
+
+export async function viewCustomer(
+  ctx: Pick<QueryCtx, "db">,
+  account: Doc<"accounts">,
+): Promise<Infer<typeof customerValidator>> {
+  const { _id: accountId, name, email, provider, createdAtMs } = account;
+  return {
+    externalId: must(account.externalId, `account ${accountId} has no external id`),
+    accountId,
+    name,
+    email,
+    plan: await planOf(ctx, account),
+    limits: Object.fromEntries((await ownLimits(ctx, accountId)).map((row) => [row.feature, row.limitUnits])),
+    ...viewOwner(account.kindeUserId),
+    provider,
+    createdAtMs,
+  };
+}
+
+/** Until a billing event has set the plan, the provider's last response is the only source. */
+async function planOf(ctx: Pick<QueryCtx, "db">, account: Doc<"accounts">): Promise<string | null> {
+  if (!isAtProvider(account)) return account.localPlanKey ?? null;
+  if (account.planSetBy !== null) return account.planKey;
+  return (await findLimit(ctx, account._id, FEATURE_TOKENS))?.planKey ?? null;
+}
+
+/** The upsert. Concurrent calls conflict on the index of external ids, so exactly one creates the account. */
+export async function saveCustomer(
+  ctx: MutationCtx,
+  change: CustomerChange,
+  owner: KindeOwner | null,
+  actor: string,
+  nowMs: number,
+): Promise<SavedCustomer> {
+  const { externalId, plan, limits } = change;
+  const known = await findCustomerAccount(ctx, externalId);
+  const before = known === null ? null : await viewCustomer(ctx, known);
+  const accountId =
+    owner !== null
+      ? await linkCustomer(ctx, known, owner, actor, nowMs)
+      : (known?._id ??
+        (await insertAccount(ctx, {
+          name: externalId,
+          email: null,
+          source: "service",
+          anchorMs: null,
+          jobsPerMinute: JOBS_PER_MINUTE_DEFAULT,
+          limitUnits: undefined,
+          nowMs,
+        })));
+  const stored = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
+
+  if (typeof plan === "string") {
+    if (isAtProvider(stored))
+      refuse("limit_of_plan", "Kinde sets this customer's plan. Change it there, or override it with limits");
+    await requirePlan(ctx, plan);
+  }
+  const { name = stored.name, email = stored.email } = change;
+  const localPlanKey = plan === undefined ? stored.localPlanKey : (plan ?? undefined);
+  const fields = { externalId, name, email, localPlanKey };
+  const account = { ...stored, ...fields };
+  // Every request of the customer reads this row, so a repeated upsert must not write it.
+  const isSame =
+    externalId === stored.externalId &&
+    name === stored.name &&
+    email === stored.email &&
+    localPlanKey === stored.localPlanKey;
+  if (!isSame) await ctx.db.patch(accountId, fields);
+  if (limits !== undefined) await replaceLimits(ctx, accountId, limits, nowMs);
+
+  const customer = await viewCustomer(ctx, account);
+  if (JSON.stringify(customer) !== JSON.stringify(before)) {
+    const details = { plan: customer.plan, limits: JSON.stringify(customer.limits) };
+    await recordAct(ctx, { actor, action: "customer_saved", accountId, details, nowMs });
+  }
+  if (known !== null && localPlanKey !== stored.localPlanKey) {
+    const data = { plan: localPlanKey ?? null, previousPlan: stored.localPlanKey ?? null };
+    await queueWebhook(ctx, { type: "plan.changed", account, data, nowMs });
+  }
+  return { customer, created: known === null };
+}
+
+/** The account of a Kinde user or organization: the same one that sign-in and billing events find. */
+async function linkCustomer(
+  ctx: MutationCtx,
+  known: Doc<"accounts"> | null,
+  owner: KindeOwner,
+  actor: string,
+  nowMs: number,
+): Promise<Id<"accounts">> {
+  const ownerId = owner.kindeUserId;
+  if (known !== null && known.kindeUserId !== null && known.kindeUserId !== ownerId) {
+    refuse("customer_conflict", `This customer is already linked to ${known.kindeUserId}`);
+  }
+  const accountId = await linkOwner(ctx, owner, nowMs);
+  const account = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
+  if (account.deletedAtMs !== null) refuse("customer_conflict", `The account of ${ownerId} was deleted`);
+  if (account.externalId !== undefined && account.externalId !== known?.externalId) {
+    refuse(
+      "customer_conflict",
+      `The Kinde id ${ownerId} is already linked to the customer ${JSON.stringify(account.externalId)}`,
+    );
+  }
+  if (known !== null && !isAtProvider(known)) {
+    if (await hasUsage(ctx, known._id)) {
+      refuse(
+        "customer_conflict",
+        "This customer already has usage in its own billing cycles. Delete it, then create it again with the Kinde id",
+      );
+    }
+    for (const { _id } of await agreementsOf(ctx, known._id)) await ctx.db.delete(_id);
+    await mergeAccounts(ctx, { survivor: account, merged: known, actor, nowMs });
+  }
+  return accountId;
+}
+
+async function replaceLimits(
+  ctx: MutationCtx,
+  accountId: Id<"accounts">,
+  limits: LocalPlan["limits"],
+  nowMs: number,
+): Promise<void> {
+  await checkLimits(ctx, limits);
+  const missing = new Map(Object.entries(limits));
+  for (const row of await ownLimits(ctx, accountId)) {
+    if (missing.get(row.feature) === row.limitUnits) missing.delete(row.feature);
+    else await ctx.db.delete(row._id);
+  }
+  for (const [feature, limitUnits] of missing)
+    await ctx.db.insert("fixedLimits", { accountId, feature, limitUnits, setAtMs: nowMs });
+}
+
+export async function deleteCustomer(
+  ctx: MutationCtx,
+  account: Doc<"accounts">,
+  actor: string,
+  nowMs: number,
+): Promise<void> {
+  const [obstacle] = await obstaclesOf(ctx, account);
+  if (obstacle?.code === "paid_plan")
+    refuse("customer_conflict", `Cancel the plan ${obstacle.planKey} in Kinde first`);
+  if (obstacle?.code === "jobs_running")
+    refuse("customer_conflict", "This customer has running jobs. Settle them first");
+  await buryAccount(ctx, account, nowMs);
+  await recordAct(ctx, { actor, action: "account_deleted", accountId: account._id, details: {}, nowMs });
+}

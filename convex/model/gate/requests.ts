@@ -1,0 +1,51 @@
+import { ESTIMATE_SPAN_MS, estimateKinds } from "../../../lib/gate/estimates";
+import { type AdmissionRequest, parseRequest, type RequestInput } from "../../../lib/gate/request";
+import type { OutOfRange } from "../../../lib/shared/units";
+import { metadataError } from "../../../lib/usage/metadata";
+import type { Doc, Id } from "../../_generated/dataModel";
+import type { QueryCtx } from "../../_generated/server";
+import { type Principal, refuse } from "../../lib/functions";
+import { findJobsThatTellCost, findOwnJob } from "../../lib/lookups";
+import { featureError } from "../catalog/features";
+
+/** An admission reads far fewer jobs than the estimates endpoint, because it runs on every request. */
+const AUTO_JOBS_MAX = 200;
+
+export type RequestReader = (input: RequestInput) => Promise<AdmissionRequest | OutOfRange>;
+
+/** Validates job requests and resolves `units: "auto"`. Requests of one transaction share the history that it reads. */
+export function requestReader(
+  ctx: Pick<QueryCtx, "db">,
+  accountId: Id<"accounts">,
+  nowMs: number,
+): RequestReader {
+  let history: Doc<"jobs">[] | undefined;
+  return async (input) => {
+    const request = parseRequest(input);
+    if ("code" in request) return request;
+    const error = metadataError(request.metadata) ?? (await featureError(ctx, request.feature));
+    if (error !== null) refuse("invalid", error);
+    if (!request.isAuto) return request;
+
+    history ??= await findJobsThatTellCost(ctx, accountId, nowMs - ESTIMATE_SPAN_MS, AUTO_JOBS_MAX);
+    const [estimate] = estimateKinds(
+      history.filter(({ kind, feature }) => kind === request.kind && feature === request.feature),
+    );
+    return {
+      ...request,
+      units: Math.max(estimate?.suggestedUnits ?? request.units, request.acceptUnits ?? 1),
+    };
+  };
+}
+
+/** A job that the caller may change. A customer could otherwise settle the service's job at zero. */
+export async function findWritableJob(
+  ctx: Pick<QueryCtx, "db">,
+  { accountId, isService }: Principal,
+  jobId: string,
+): Promise<Doc<"jobs"> | null> {
+  const job = await findOwnJob(ctx, accountId, jobId);
+  if (job?.startedByService && !isService)
+    refuse("forbidden", "The service started this job, so changing it needs a service key");
+  return job;
+}

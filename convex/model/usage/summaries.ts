@@ -1,0 +1,166 @@
+import { type Infer, v } from "convex/values";
+import { cycleAt, cycleByName } from "../../../lib/billing/cycle";
+import { sumUnits } from "../../../lib/gate/audit";
+import { assert } from "../../../lib/shared/assert";
+import { SECOND_MS } from "../../../lib/shared/durations";
+import {
+  addGroups,
+  EMPTY_BREAKDOWN,
+  type Group,
+  GROUP_BY_PATTERN,
+  labelsOf,
+} from "../../../lib/usage/summary";
+import { internal } from "../../_generated/api";
+import type { Doc } from "../../_generated/dataModel";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { refuse } from "../../lib/functions";
+import { cycleValidator, groupValidator } from "../../tables/validators";
+import { requireFeature } from "../catalog/features";
+import type { BudgetId } from "../gate/budgets";
+import { SETTLED_AGE_MS } from "../ledger/entrySums";
+
+/**
+ * Breakdowns of a budget's entries. A summary is a stored checkpoint plus the entries after it, so recording usage pays
+ * for no extra write and a query never reads more than one page.
+ */
+
+/** Each entry may need a read for its job, and a function has 4,096 reads. */
+const PAGE = 2_000;
+const CHECKPOINT_EVERY = 1_000;
+/** Day, kind and 30 metadata keys. Further keys are still exact, but are computed from the entries alone. */
+const DIMENSIONS_MAX = 32;
+
+type Reader = Pick<QueryCtx, "db">;
+
+interface LabelledUnits {
+  readonly units: number;
+  readonly labels: ReadonlyMap<string, string>;
+}
+
+export const summaryPageValidator = v.object({
+  cycle: cycleValidator,
+  feature: v.string(),
+  totalUnits: v.number(),
+  groups: v.array(groupValidator),
+  otherUnits: v.number(),
+  /** Pass it as `after` and add the next page to this one. Null on the last page. */
+  next: v.union(v.number(), v.null()),
+});
+
+export async function readSummaryPage(
+  ctx: Reader,
+  account: Doc<"accounts">,
+  args: { feature?: string; cycle?: string; groupBy: string; after?: number },
+  nowMs: number,
+): Promise<Infer<typeof summaryPageValidator>> {
+  if (!GROUP_BY_PATTERN.test(args.groupBy)) refuse("invalid", "groupBy must be day, kind or metadata.<key>");
+  const feature = await requireFeature(ctx, args.feature);
+  const { name, startMs, endMs } =
+    args.cycle === undefined
+      ? cycleAt(account.cycleAnchorMs, nowMs)
+      : (cycleByName(account.cycleAnchorMs, args.cycle) ??
+        refuse("invalid", "cycle must be a month, such as 2026-10"));
+  const id = { accountId: account._id, feature, cycle: name };
+
+  const stored = args.after === undefined ? await checkpointsOf(ctx, id) : [];
+  const own = stored.find(({ dimension }) => dimension === args.groupBy);
+  // While there is room for more dimensions, a missing one means that no earlier entry had it.
+  const position = own ?? (stored.length < DIMENSIONS_MAX ? stored[0] : undefined);
+  const { rows, next } = await readEntries(ctx, id, args.after ?? position?.untilCreationTime ?? 0, Infinity);
+  // The caller applies the bound on groups, since it alone sees all pages.
+  const breakdown = addGroups(own ?? EMPTY_BREAKDOWN, groupsOf(rows, args.groupBy), Infinity);
+  return {
+    cycle: { name, startMs, endMs },
+    feature,
+    totalUnits: (position?.totalUnits ?? 0) + sumUnits(rows),
+    ...breakdown,
+    next,
+  };
+}
+
+/** Schedules a checkpoint each time the budget has gained enough entries. */
+export async function scheduleSummary(
+  ctx: MutationCtx,
+  id: BudgetId,
+  countBefore: number,
+  count: number,
+): Promise<void> {
+  if (Math.floor(countBefore / CHECKPOINT_EVERY) === Math.floor(count / CHECKPOINT_EVERY)) return;
+  await ctx.scheduler.runAfter(SETTLED_AGE_MS + SECOND_MS, internal.usage.checkpoint, id);
+}
+
+/** Adds one page of entries to the checkpoint. It reads only old entries, so it never conflicts with new usage. */
+export async function advanceCheckpoint(ctx: MutationCtx, id: BudgetId, nowMs: number): Promise<void> {
+  const stored = await checkpointsOf(ctx, id);
+  const settledMs = nowMs - SETTLED_AGE_MS;
+  const { rows, next } = await readEntries(ctx, id, stored[0]?.untilCreationTime ?? 0, settledMs);
+  if (rows.length === 0) return;
+  const position = {
+    untilCreationTime: next ?? settledMs,
+    totalUnits: (stored[0]?.totalUnits ?? 0) + sumUnits(rows),
+  };
+  const dimensions = new Set([
+    "day",
+    "kind",
+    ...stored.map(({ dimension }) => dimension),
+    ...rows.flatMap(({ labels }) => [...labels.keys()]),
+  ]);
+  for (const dimension of [...dimensions].slice(0, DIMENSIONS_MAX)) {
+    const row = stored.find((each) => each.dimension === dimension);
+    const fields = { ...position, ...addGroups(row ?? EMPTY_BREAKDOWN, groupsOf(rows, dimension)) };
+    if (row === undefined) await ctx.db.insert("usageSummaries", { ...id, dimension, ...fields });
+    else await ctx.db.patch(row._id, fields);
+  }
+  if (next !== null) await ctx.scheduler.runAfter(0, internal.usage.checkpoint, id);
+}
+
+function checkpointsOf(
+  ctx: Reader,
+  { accountId, feature, cycle }: BudgetId,
+): Promise<Doc<"usageSummaries">[]> {
+  return ctx.db
+    .query("usageSummaries")
+    .withIndex("by_account_feature_cycle", (q) =>
+      q.eq("accountId", accountId).eq("feature", feature).eq("cycle", cycle),
+    )
+    .take(DIMENSIONS_MAX);
+}
+
+/** A page of entries by creation time, `from` included. Entries with the same creation time stay on one page. */
+async function readEntries(
+  ctx: Reader,
+  { accountId, feature, cycle }: BudgetId,
+  from: number,
+  until: number,
+): Promise<{ rows: LabelledUnits[]; next: number | null }> {
+  const entries = await ctx.db
+    .query("entries")
+    .withIndex("by_account_feature_budgetCycle", (q) =>
+      q
+        .eq("accountId", accountId)
+        .eq("feature", feature)
+        .eq("budgetCycle", cycle)
+        .gte("_creationTime", from)
+        .lt("_creationTime", until),
+    )
+    .take(PAGE + 1);
+  const next = entries[PAGE]?._creationTime ?? null;
+  assert(next !== from, `more than ${PAGE} entries share the creation time ${from}`);
+  const rows: LabelledUnits[] = [];
+  for (const { _creationTime, origin, units, atMs } of entries) {
+    if (_creationTime === next) break;
+    const job = origin.kind === "job" ? await ctx.db.get(origin.jobId) : null;
+    rows.push({
+      units,
+      labels: labelsOf(atMs, job?.kind, origin.kind === "event" ? origin.metadata : job?.metadata),
+    });
+  }
+  return { rows, next };
+}
+
+function groupsOf(rows: readonly LabelledUnits[], dimension: string): Group[] {
+  return rows.flatMap(({ units, labels }) => {
+    const key = labels.get(dimension);
+    return key === undefined ? [] : [{ key, units, count: 1 }];
+  });
+}

@@ -1,0 +1,23 @@
+import { defineTable } from "convex/server";
+import { v } from "convex/values";
+
+import { limitsValidator, webhookEventValidator } from "./validators";
+
+/** What operators configure for their product. */
+export const catalogTables = {
+  /** Added features, and renamed built-in ones. Never deleted, because ledger entries refer to them. */
+  features: defineTable({ key: v.string(), name: v.string() }).index("by_key", ["key"]),
+
+  /** Plans for customers that have no billing provider. */
+  plans: defineTable({ key: v.string(), name: v.string(), limits: limitsValidator }).index("by_key", ["key"]),
+
+  /** Receivers of outgoing webhooks. Their deliveries are rows of `alerts`. */
+  webhookEndpoints: defineTable({
+    url: v.string(),
+    /** Needed for signing, so it cannot be hashed. No public function returns it. */
+    secret: v.string(),
+    events: v.array(webhookEventValidator),
+    thresholds: v.array(v.number()),
+    createdAtMs: v.number(),
+  }),
+};

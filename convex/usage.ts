@@ -1,0 +1,52 @@
+import { v } from "convex/values";
+import { internalMutation } from "./_generated/server";
+import { accountMutation, accountQuery, operatorQuery } from "./lib/functions";
+import { findAccount } from "./lib/lookups";
+import { eventResultValidator, recordEvents, usageEventValidator } from "./model/usage/events";
+import { featureUsageValidator, usageOfAllFeatures } from "./model/usage/featureUsage";
+import { advanceCheckpoint, readSummaryPage, summaryPageValidator } from "./model/usage/summaries";
+import { afterArgs, refreshNeededValidator, refreshPendingValidator } from "./tables/validators";
+
+/** Usage events and breakdowns. */
+
+export const record = accountMutation({
+  scope: "jobs:write",
+  args: { events: v.array(usageEventValidator), skipRefresh: v.optional(v.boolean()) },
+  returns: v.union(
+    v.object({ kind: v.literal("processed"), results: v.array(eventResultValidator) }),
+    refreshNeededValidator,
+    refreshPendingValidator,
+  ),
+  handler: (ctx, args) => recordEvents(ctx, ctx.principal, args, Date.now()),
+});
+
+export const summaryPage = accountQuery({
+  scope: "usage:read",
+  args: {
+    feature: v.optional(v.string()),
+    cycle: v.optional(v.string()),
+    groupBy: v.string(),
+    after: v.optional(v.number()),
+    nowMs: v.number(),
+  },
+  returns: summaryPageValidator,
+  handler: (ctx, { nowMs, ...args }) => readSummaryPage(ctx, ctx.principal.account, args, nowMs),
+});
+
+export const ofAccount = operatorQuery({
+  args: { accountId: v.string(), ...afterArgs },
+  returns: v.array(featureUsageValidator),
+  handler: async (ctx, { accountId }) => {
+    const account = await findAccount(ctx, accountId);
+    return account === null ? [] : await usageOfAllFeatures(ctx, account, Date.now());
+  },
+});
+
+export const checkpoint = internalMutation({
+  args: { accountId: v.id("accounts"), feature: v.string(), cycle: v.string() },
+  returns: v.null(),
+  handler: async (ctx, id): Promise<null> => {
+    await advanceCheckpoint(ctx, id, Date.now());
+    return null;
+  },
+});

@@ -1,0 +1,71 @@
+import { stream } from "convex-helpers/server/stream";
+import { v } from "convex/values";
+import { operatorMutation, operatorQuery, refuse } from "./lib/functions";
+import { checkPageSize, livePage } from "./lib/pagination";
+import {
+  addEndpoint,
+  deliveryValidator,
+  endpointArgs,
+  endpointValidator,
+  requeueDelivery,
+  requireEndpoint,
+  viewDelivery,
+  viewEndpoint,
+} from "./model/alerts/endpoints";
+import { allEndpoints } from "./model/alerts/queue";
+import { recordAct } from "./model/operations/auditLog";
+import schema from "./schema";
+
+/** Endpoints of outgoing webhooks and their deliveries. The alert sender (alerts.ts) sends them. */
+
+export const createEndpoint = operatorMutation({
+  args: endpointArgs,
+  returns: v.object({ endpoint: endpointValidator }),
+  handler: async (ctx, args) => ({ endpoint: await addEndpoint(ctx, args, ctx.actor, Date.now()) }),
+});
+
+export const listEndpoints = operatorQuery({
+  args: {},
+  returns: v.object({ endpoints: v.array(endpointValidator) }),
+  handler: async (ctx) => ({ endpoints: (await allEndpoints(ctx)).map(viewEndpoint) }),
+});
+
+export const removeEndpoint = operatorMutation({
+  args: { endpointId: v.string() },
+  returns: v.null(),
+  handler: async (ctx, { endpointId }) => {
+    await ctx.db.delete((await requireEndpoint(ctx, endpointId))._id);
+    await recordAct(ctx, {
+      actor: ctx.actor,
+      action: "webhook_endpoint_deleted",
+      accountId: null,
+      details: { endpointId },
+      nowMs: Date.now(),
+    });
+    return null;
+  },
+});
+
+/** Newest first. The deliveries of a deleted endpoint stay readable until they expire. */
+export const listDeliveries = operatorQuery({
+  args: { endpointId: v.string(), cursor: v.union(v.string(), v.null()), limit: v.number() },
+  returns: v.object({ deliveries: v.array(deliveryValidator), cursor: v.union(v.string(), v.null()) }),
+  handler: async (ctx, { endpointId, cursor, limit }) => {
+    checkPageSize(limit);
+    const id =
+      ctx.db.normalizeId("webhookEndpoints", endpointId) ?? refuse("not_found", "No such webhook endpoint");
+    const rows = stream(ctx.db, schema)
+      .query("alerts")
+      .withIndex("by_endpoint", (q) => q.eq("endpointId", id));
+    const page = await livePage(rows.order("desc"), { numItems: limit, cursor });
+    return { deliveries: page.rows.map(viewDelivery), cursor: page.cursor };
+  },
+});
+
+export const replayDelivery = operatorMutation({
+  args: { deliveryId: v.string() },
+  returns: v.object({ delivery: deliveryValidator }),
+  handler: async (ctx, { deliveryId }) => ({
+    delivery: viewDelivery(await requeueDelivery(ctx, deliveryId, ctx.actor, Date.now())),
+  }),
+});

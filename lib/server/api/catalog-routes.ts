@@ -1,0 +1,136 @@
+import { z } from "zod";
+import { createServiceKey } from "../auth/api-keys.ts";
+import { convexApi } from "../backend/convex-functions.ts";
+import { apiKey } from "./answer-schemas.ts";
+import { jsonResponse } from "./answers.ts";
+import { limitsByFeature, NAME_LENGTH_MAX, text } from "./request-schemas.ts";
+import { type Route, route } from "./route.ts";
+
+const { catalog, apiKeys } = convexApi;
+
+const name = text(NAME_LENGTH_MAX);
+const feature = z.object({ key: z.string(), name: z.string() });
+const plan = feature.extend({ limits: limitsByFeature });
+const serviceKey = apiKey.omit({ scopes: true }).describe("A service key without its secret");
+const newServiceKey = z.object({
+  serviceKey,
+  secret: z.string().describe("The key. It is returned only once"),
+});
+
+/** What an operator sets up before a backend can use Holdfast. */
+export const catalogRoutes: readonly Route[] = [
+  route({
+    method: "PUT",
+    path: "/features/{key}",
+    operationId: "putFeature",
+    summary: "Create or rename a feature",
+    tag: "Features and plans",
+    auth: "operator",
+    body: z.strictObject({ name }),
+    answers: { 200: { description: "The feature", schema: z.object({ feature }) } },
+    handle: async ({ params, body, backend }) =>
+      jsonResponse(await backend.mutation(catalog.putFeature, { key: params.key ?? "", ...body })),
+  }),
+  route({
+    method: "GET",
+    path: "/features",
+    operationId: "listFeatures",
+    summary: "List features",
+    tag: "Features and plans",
+    auth: "operator",
+    answers: {
+      200: { description: "Built-in and added features", schema: z.object({ features: z.array(feature) }) },
+    },
+    handle: async ({ backend }) => jsonResponse(await backend.query(catalog.features, {})),
+  }),
+  route({
+    method: "PUT",
+    path: "/plans/{key}",
+    operationId: "putPlan",
+    summary: "Create or replace a local plan",
+    tag: "Features and plans",
+    auth: "operator",
+    body: z.strictObject({
+      name,
+      limits: limitsByFeature.describe(
+        "Units per cycle by feature. null is unlimited; an omitted feature has a limit of 0",
+      ),
+    }),
+    answers: { 200: { description: "The plan", schema: z.object({ plan }) } },
+    handle: async ({ params, body, backend }) =>
+      jsonResponse(await backend.mutation(catalog.putPlan, { key: params.key ?? "", ...body })),
+  }),
+  route({
+    method: "GET",
+    path: "/plans",
+    operationId: "listPlans",
+    summary: "List local plans",
+    tag: "Features and plans",
+    auth: "operator",
+    answers: { 200: { description: "The plans", schema: z.object({ plans: z.array(plan) }) } },
+    handle: async ({ backend }) => jsonResponse(await backend.query(catalog.plans, {})),
+  }),
+  route({
+    method: "POST",
+    path: "/service-keys",
+    operationId: "createServiceKey",
+    summary: "Create a key that acts for any of your customers",
+    tag: "Service keys",
+    auth: "operator",
+    body: z.strictObject({ name: name.default("Service key") }),
+    answers: { 201: { description: "The key and its secret", schema: newServiceKey } },
+    async handle({ body, backend }) {
+      const { secret, keyHash: keyHashNew, prefix } = createServiceKey();
+      return jsonResponse(
+        { ...(await backend.mutation(apiKeys.createService, { ...body, keyHashNew, prefix })), secret },
+        201,
+      );
+    },
+  }),
+  route({
+    method: "GET",
+    path: "/service-keys",
+    operationId: "listServiceKeys",
+    summary: "List service keys",
+    tag: "Service keys",
+    auth: "operator",
+    answers: { 200: { description: "The keys", schema: z.object({ serviceKeys: z.array(serviceKey) }) } },
+    handle: async ({ backend }) => jsonResponse(await backend.query(apiKeys.listService, {})),
+  }),
+  route({
+    method: "DELETE",
+    path: "/service-keys/{keyId}",
+    operationId: "revokeServiceKey",
+    summary: "Revoke a service key",
+    tag: "Service keys",
+    auth: "operator",
+    answers: { 200: { description: "The revoked key", schema: z.object({ serviceKey }) } },
+    handle: async ({ params, backend }) =>
+      jsonResponse(await backend.mutation(apiKeys.revokeService, { apiKeyId: params.keyId ?? "" })),
+  }),
+  route({
+    method: "POST",
+    path: "/service-keys/{keyId}/rotate",
+    operationId: "rotateServiceKey",
+    summary: "Replace the secret of a service key",
+    tag: "Service keys",
+    auth: "operator",
+    answers: {
+      200: {
+        description: "The key and its new secret. The old one stops working immediately",
+        schema: newServiceKey,
+      },
+    },
+    async handle({ params, backend }) {
+      const { secret, keyHash: keyHashNew, prefix } = createServiceKey();
+      return jsonResponse({
+        ...(await backend.mutation(apiKeys.rotateService, {
+          apiKeyId: params.keyId ?? "",
+          keyHashNew,
+          prefix,
+        })),
+        secret,
+      });
+    },
+  }),
+];

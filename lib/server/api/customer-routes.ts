@@ -1,0 +1,154 @@
+import { z } from "zod";
+import { isAtProvider } from "../../billing/provider.ts";
+import { isOrgCode } from "../../kinde/owner.ts";
+import { askWithLimit } from "../backend/admission.ts";
+import { type Answered, convexApi } from "../backend/convex-functions.ts";
+import { account, usage } from "./answer-schemas.ts";
+import { jsonResponse } from "./answers.ts";
+import {
+  catalogKey,
+  externalIdSchema,
+  limitsByFeature,
+  NAME_LENGTH_MAX,
+  pageQuery,
+  text,
+} from "./request-schemas.ts";
+import { type Route, route } from "./route.ts";
+import { validate } from "./validate.ts";
+
+const TAG = "Customers";
+const { customers, limits } = convexApi;
+
+export const customerSchema = z
+  .object({
+    externalId: z.string().describe("Your own id for the customer"),
+    accountId: z.string().describe("The id that operator routes use"),
+    name: z.string(),
+    email: z.string().nullable(),
+    plan: z.string().nullable().describe("The key of the local plan, or of the plan in Kinde"),
+    limits: limitsByFeature.describe("The customer's own limits, which override the plan's"),
+    kindeUserId: z.string().nullable(),
+    kindeOrgCode: z.string().nullable(),
+    provider: account.shape.provider,
+    createdAtMs: z.number(),
+  })
+  .describe("One of your customers");
+
+const customerBody = z
+  .strictObject({
+    name: text(NAME_LENGTH_MAX).optional(),
+    email: z.email().max(254).nullable().optional(),
+    plan: catalogKey.nullable().optional().describe("The key of a local plan; null removes it"),
+    limits: limitsByFeature
+      .optional()
+      .describe("Replaces all of the customer's own limits. null is unlimited"),
+    kindeUserId: text(NAME_LENGTH_MAX)
+      .refine((id) => !isOrgCode(id), "Send an organization code as kindeOrgCode")
+      .optional(),
+    kindeOrgCode: text(NAME_LENGTH_MAX).refine(isOrgCode, "Must start with org_").optional(),
+  })
+  .refine((body) => body.kindeUserId === undefined || body.kindeOrgCode === undefined, {
+    path: ["kindeOrgCode"],
+    message: "Send kindeUserId or kindeOrgCode, not both",
+  });
+
+const saved = z.object({ customer: customerSchema, created: z.boolean() });
+const pathParams = z.object({ externalId: externalIdSchema });
+
+export const customerRoutes: readonly Route[] = [
+  route({
+    method: "PUT",
+    path: "/customers/{externalId}",
+    operationId: "putCustomer",
+    summary: "Create or update a customer; omitted fields are unchanged",
+    tag: TAG,
+    auth: "service",
+    body: customerBody,
+    answers: {
+      201: { description: "The customer was created", schema: saved },
+      200: { description: "The customer existed", schema: saved },
+    },
+    problems: ["customer_conflict", "limit_of_plan"],
+    repeatAdvice: "It is safe to retry.",
+    async handle({ params, body: { kindeUserId, kindeOrgCode, ...fields }, backend }) {
+      const change = { ...fields, ...validate(pathParams, params) };
+      const ownerId = kindeUserId ?? kindeOrgCode;
+      const result = await (ownerId === undefined
+        ? backend.mutation(customers.put, change)
+        : backend.action(customers.putLinked, { ...change, ownerId }));
+      return jsonResponse(result, result.created ? 201 : 200);
+    },
+  }),
+  route({
+    method: "GET",
+    path: "/customers/{externalId}",
+    operationId: "getCustomer",
+    summary: "Retrieve a customer with the current usage of every feature",
+    tag: TAG,
+    auth: "service",
+    answers: {
+      200: {
+        description: "The customer and its usage",
+        schema: z.object({
+          customer: customerSchema,
+          usage: z.array(usage.omit({ accountId: true, running: true })),
+        }),
+      },
+    },
+    async handle({ params, backend, deps }) {
+      const { externalId } = validate(pathParams, params);
+      const read = () => backend.query(customers.get, { externalId, nowMs: deps.nowMs() });
+      // Refreshing one feature refreshes all of them.
+      const staleFeature = (result: Answered<typeof customers.get>): string | undefined =>
+        isAtProvider(result.customer)
+          ? result.usage.find(({ limit }) => limit === null || limit.stale)?.feature
+          : undefined;
+      return jsonResponse(
+        await askWithLimit(
+          read,
+          (result) => staleFeature(result) !== undefined,
+          (result) =>
+            backend.forCustomer(externalId).action(limits.refreshForUsage, { feature: staleFeature(result) }),
+          deps,
+        ),
+      );
+    },
+  }),
+  route({
+    method: "GET",
+    path: "/customers",
+    operationId: "listCustomers",
+    summary: "List customers by external id",
+    tag: TAG,
+    auth: "service",
+    query: pageQuery,
+    answers: {
+      200: {
+        description: "A page of customers",
+        schema: z.object({ customers: z.array(customerSchema), cursor: z.string().nullable() }),
+      },
+    },
+    handle: async ({ query, backend }) =>
+      jsonResponse(await backend.query(customers.list, { ...query, cursor: query.cursor ?? null })),
+  }),
+  route({
+    method: "DELETE",
+    path: "/customers/{externalId}",
+    operationId: "deleteCustomer",
+    summary: "Delete a customer; its ledger entries are kept",
+    tag: TAG,
+    auth: "service",
+    answers: {
+      200: {
+        description: "The customer was deleted",
+        schema: z.object({ externalId: z.string(), removed: z.literal(true) }),
+      },
+    },
+    problems: ["customer_conflict"],
+    async handle({ params, backend }) {
+      const { externalId } = validate(pathParams, params);
+      await backend.mutation(customers.remove, { externalId });
+      return jsonResponse({ externalId, removed: true });
+    },
+  }),
+];

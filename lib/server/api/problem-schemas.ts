@@ -1,0 +1,45 @@
+import { z } from "zod";
+import { type ProblemCode, PROBLEMS } from "../../shared/problem.ts";
+import { job, refusal } from "./answer-schemas.ts";
+
+const retry = { retryAfterMs: z.number().optional() };
+
+/** The fields that each error has in addition to those of every problem. */
+export const PROBLEM_FIELDS: Readonly<Partial<Record<ProblemCode, z.ZodRawShape>>> = {
+  // A refusal's `message` becomes the problem's `detail`.
+  ...Object.fromEntries(
+    refusal.options.map(({ shape: { code, ...shape } }) => [
+      code.value,
+      Object.fromEntries(Object.entries(shape).filter(([name]) => name !== "message")),
+    ]),
+  ),
+  lease_lost: { job },
+  not_running: { job },
+  step_conflict: {
+    job,
+    expectedStep: z.number().int(),
+    recordedUnits: z
+      .number()
+      .int()
+      .optional()
+      .describe("If the last step was repeated with a different amount: the first amount"),
+    requestedUnits: z.number().int().optional(),
+  },
+  too_large: { maximumBytes: z.number().int() },
+  too_many_requests: retry,
+  busy: retry,
+  unavailable: { ...retry, errorId: z.string().optional() },
+  internal: { errorId: z.string().optional() },
+};
+
+/** `LimitReachedProblem` for `limit_reached`. */
+export function problemSchemaName(code: ProblemCode): string {
+  return `${code.replaceAll(/(?:^|_)(\w)/g, (_all, letter: string) => letter.toUpperCase())}Problem`;
+}
+
+export const PROBLEM_SCHEMAS: Readonly<Record<string, z.ZodType>> = Object.fromEntries(
+  (Object.keys(PROBLEMS) as ProblemCode[]).map((code) => [
+    problemSchemaName(code),
+    z.object({ code: z.literal(code), ...PROBLEM_FIELDS[code] }),
+  ]),
+);

@@ -1,0 +1,106 @@
+import { z } from "zod";
+import { FEATURE_TOKENS } from "../../billing/features.ts";
+import { KEY_LENGTH_MAX } from "../../gate/request.ts";
+import { assert, must } from "../../shared/assert.ts";
+import { atOnce } from "../../shared/at-once.ts";
+import { BACKDATE_DAYS_MAX, type UsageEvent } from "../../usage/event.ts";
+import { admitWithRefresh } from "../backend/admission.ts";
+import { convexApi } from "../backend/convex-functions.ts";
+import { BackendError } from "../backend/convex.ts";
+import type { ServerDeps } from "../deps.ts";
+import { refusal } from "./answer-schemas.ts";
+import { ApiProblem } from "./answers.ts";
+import { refusalDetail } from "./outcomes.ts";
+import { externalIdSchema, featureField, metadataSchema, text, units } from "./request-schemas.ts";
+import type { CallerBackend } from "./route.ts";
+import { validate } from "./validate.ts";
+
+export const usageEvent = z.strictObject({
+  key: text(KEY_LENGTH_MAX).describe("Idempotency key, unique per customer"),
+  feature: featureField.default(FEATURE_TOKENS),
+  units: units(0, "Units that were used"),
+  customer: externalIdSchema
+    .optional()
+    .describe("With a service key: overrides the Holdfast-Customer header"),
+  atMs: units(0, `When it happened, at most ${BACKDATE_DAYS_MAX} days ago. Defaults to now`).optional(),
+  metadata: metadataSchema.optional(),
+  enforce: z
+    .boolean()
+    .optional()
+    .describe("Refuse the event unless it fits within the limit, counting holds"),
+});
+
+export const usageEventResult = z.object({
+  status: z.enum(["recorded", "duplicate", "conflict", "refused", "invalid"]),
+  reason: z.string().optional().describe("Present for conflict, refused and invalid"),
+  refusal: refusal.optional(),
+});
+type Result = z.output<typeof usageEventResult>;
+
+/** Customers of one batch that are written in parallel. */
+const CUSTOMERS_AT_ONCE = 16;
+
+/**
+ * Validates each event on its own and records each customer's events in one transaction. Unrelated accounts never share
+ * one, because that would cause write conflicts on Convex.
+ */
+export async function processEvents(
+  inputs: readonly unknown[],
+  headerCustomer: string | undefined,
+  backend: CallerBackend,
+  deps: ServerDeps,
+): Promise<Result[]> {
+  const results: Result[] = [];
+  const batches = new Map<string | undefined, { indexes: number[]; events: UsageEvent[] }>();
+  for (const [index, input] of inputs.entries()) {
+    try {
+      const { customer = headerCustomer, ...event } = validate(usageEvent, input);
+      const batch = batches.get(customer) ?? { indexes: [], events: [] };
+      batch.indexes.push(index);
+      batch.events.push(event);
+      batches.set(customer, batch);
+    } catch (error) {
+      if (!(error instanceof ApiProblem)) throw error;
+      results[index] = { status: "invalid", reason: error.message };
+    }
+  }
+  const record = async ([customer, { indexes, events }]: [
+    string | undefined,
+    { indexes: number[]; events: UsageEvent[] },
+  ]): Promise<void> => {
+    const recorded = await recordFor(
+      customer === undefined ? backend : backend.forCustomer(customer),
+      events,
+      deps,
+    );
+    for (const [place, index] of indexes.entries())
+      results[index] = must(recorded[place], "one result per event");
+  };
+  // The first call authenticates the key, even when no event is valid, before any others are made. Named customers come
+  // first, so that an account key that names one is rejected before anything is recorded.
+  const [first, ...others] = [...batches].toSorted(
+    ([a], [b]) => Number(a === undefined) - Number(b === undefined),
+  );
+  await record(first ?? [undefined, { indexes: [], events: [] }]);
+  await atOnce(others, CUSTOMERS_AT_ONCE, record);
+  return results;
+}
+
+async function recordFor(backend: CallerBackend, events: UsageEvent[], deps: ServerDeps): Promise<Result[]> {
+  const { record } = convexApi.usage;
+  try {
+    const waited = await admitWithRefresh(() => backend.mutation(record, { events }), backend, deps);
+    // A slow provider must not keep events that need no limit out of the ledger.
+    const outcome =
+      waited.kind === "processed" ? waited : await backend.mutation(record, { events, skipRefresh: true });
+    assert(outcome.kind === "processed", "skipRefresh never asks for a refresh");
+    return outcome.results.map((result) =>
+      result.status === "refused" ? { ...result, reason: refusalDetail(result.refusal) } : result,
+    );
+  } catch (error) {
+    const isBadCustomer =
+      error instanceof BackendError && (error.refusedCode === "not_found" || error.refusedCode === "invalid");
+    if (!isBadCustomer) throw error;
+    return events.map(() => ({ status: "invalid", reason: error.message }));
+  }
+}

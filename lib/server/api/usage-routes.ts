@@ -1,0 +1,92 @@
+import { z } from "zod";
+import { sumUnits } from "../../gate/audit.ts";
+import { EVENTS_MAX } from "../../usage/event.ts";
+import { addGroups, GROUP_BY_PATTERN, GROUPS_MAX } from "../../usage/summary.ts";
+import { convexApi } from "../backend/convex-functions.ts";
+import { usage } from "./answer-schemas.ts";
+import { jsonResponse } from "./answers.ts";
+import { readCustomer } from "./caller.ts";
+import { entriesQuery, featureField } from "./request-schemas.ts";
+import { type Route, route } from "./route.ts";
+import { processEvents, usageEvent, usageEventResult } from "./usage-events.ts";
+
+const { $schema: _dialect, ...eventJsonSchema } = z.toJSONSchema(usageEvent, { io: "input" });
+
+const summary = z.object({
+  feature: z.string(),
+  cycle: usage.shape.cycle,
+  groupBy: z.string(),
+  totalUnits: z.number().int(),
+  groups: z
+    .array(z.object({ key: z.string(), units: z.number().int(), count: z.number().int() }))
+    .describe("UTC days in order; other groups by units, largest first"),
+  ungroupedUnits: z.number().int().describe("Usage that has no value for groupBy"),
+  otherUnits: z.number().int().describe(`Usage of values beyond the first ${GROUPS_MAX}`),
+});
+export type UsageSummary = z.output<typeof summary>;
+
+export const usageRoutes: readonly Route[] = [
+  route({
+    method: "POST",
+    path: "/usage/events",
+    operationId: "recordUsageEvents",
+    summary: "Record usage events",
+    tag: "Usage",
+    auth: "account",
+    scope: "jobs:write",
+    // Events are validated one by one, so that an invalid one does not reject the batch.
+    body: z.strictObject({ events: z.array(z.unknown().meta(eventJsonSchema)).max(EVENTS_MAX) }),
+    bodyBytesMax: 1024 * 1024,
+    answers: {
+      200: {
+        description: "One result per event, in order",
+        schema: z.object({ results: z.array(usageEventResult) }),
+      },
+    },
+    repeatAdvice: "Retry the whole batch: each key counts once.",
+    handle: async ({ body, headers, backend, deps }) =>
+      jsonResponse({ results: await processEvents(body.events, readCustomer(headers), backend, deps) }),
+  }),
+  route({
+    method: "GET",
+    path: "/usage/summary",
+    operationId: "getUsageSummary",
+    summary: "Group a cycle's usage by day, job kind or metadata key",
+    tag: "Usage",
+    auth: "account",
+    acceptsSession: true,
+    scope: "usage:read",
+    query: z.strictObject({
+      feature: featureField,
+      cycle: entriesQuery.shape.cycle,
+      groupBy: z.string().regex(GROUP_BY_PATTERN, "Must be day, kind or metadata.<key>").default("day"),
+    }),
+    answers: { 200: { description: "The breakdown", schema: summary } },
+    async handle({ query, backend, deps }) {
+      const args = { ...query, nowMs: deps.nowMs() };
+      let page = await backend.query(convexApi.usage.summaryPage, args);
+      let { totalUnits } = page;
+      let breakdown = addGroups({ groups: [], otherUnits: page.otherUnits }, page.groups);
+      while (page.next !== null) {
+        page = await backend.query(convexApi.usage.summaryPage, { ...args, after: page.next });
+        totalUnits += page.totalUnits;
+        breakdown = addGroups(breakdown, page.groups);
+      }
+      const { groupBy } = query;
+      const { otherUnits } = breakdown;
+      const groups = breakdown.groups.toSorted(
+        (a, b) => (groupBy === "day" ? 0 : b.units - a.units) || (a.key < b.key ? -1 : 1),
+      );
+      const ungroupedUnits = totalUnits - sumUnits(groups) - otherUnits;
+      return jsonResponse({
+        feature: page.feature,
+        cycle: page.cycle,
+        groupBy,
+        totalUnits,
+        groups,
+        ungroupedUnits,
+        otherUnits,
+      } satisfies UsageSummary);
+    },
+  }),
+];

@@ -1,0 +1,24 @@
+/** The events that an endpoint can subscribe to. */
+export const WEBHOOK_EVENTS = [
+  "usage.threshold_reached",
+  "job.expired",
+  "plan.changed",
+  "reminder.due",
+  "review.opened",
+] as const;
+export type WebhookEvent = (typeof WEBHOOK_EVENTS)[number];
+
+/** Percentages of a limit. */
+export const THRESHOLDS_DEFAULT: readonly number[] = [80, 100];
+export const THRESHOLDS_MAX = 5;
+export const THRESHOLD_PERCENT_MAX = 1_000;
+
+/** Exact for any amount of units, which a floating-point product is not. */
+export function hasReached(usedUnits: number, limitUnits: number, percent: number): boolean {
+  return usedUnits > 0 && BigInt(usedUnits) * 100n >= BigInt(limitUnits) * BigInt(percent);
+}
+
+/** A signing secret in the Standard Webhooks format, from 24 to 64 random bytes. */
+export function webhookSecret(bytes: Uint8Array): string {
+  return `whsec_${btoa(String.fromCharCode(...bytes))}`;
+}

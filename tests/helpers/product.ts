@@ -1,0 +1,129 @@
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { text } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Webhook } from "standardwebhooks";
+import { expect, onTestFinished, vi } from "vitest";
+import { PROBLEM_SCHEMAS, problemSchemaName } from "../../lib/server/api/problem-schemas.ts";
+import { handleApi, routes } from "../../lib/server/api/router.ts";
+import { startServer } from "../../lib/local-convex/server.ts";
+import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
+import { readSessionToken } from "../../lib/server/auth/session-token.ts";
+import { createConvexGateway } from "../../lib/server/backend/convex.ts";
+import { gatherGateCalls } from "../../lib/server/backend/gate-batches.ts";
+import { toResponse } from "../../lib/server/http/messages.ts";
+import { must } from "../../lib/shared/assert.ts";
+import { BACKEND_ENV, SERVER_SECRET } from "./backend.ts";
+import { foldersTogether } from "./functions-folder.ts";
+import { localBackend, type LocalBackendOptions } from "./local-backend.ts";
+
+export const OPERATOR = `hf_op_${"o".repeat(43)}`;
+
+/** The real HTTP handlers on the real functions, with a service key. Every response is checked against its schema. */
+export async function openProduct({ env = {}, ...options }: Partial<LocalBackendOptions> = {}) {
+  const backend = await localBackend({
+    functionsDir: foldersTogether(),
+    env: { ...BACKEND_ENV, HOLDFAST_OPERATOR_KEY_HASH: hashApiKey(OPERATOR), ...env },
+    ...options,
+  });
+  await backend.engine.settled();
+  const server = await startServer(backend.engine, { host: "127.0.0.1", port: 0, adminKey: "a".repeat(40) });
+  onTestFinished(async () => {
+    await server.close();
+    await backend.close();
+  });
+  const gateway = createConvexGateway({
+    url: `http://127.0.0.1:${server.port}`,
+    serverSecret: SERVER_SECRET,
+    callTimeoutMs: 30_000,
+  });
+  const convex = gatherGateCalls(gateway, () => 0);
+
+  const client = (key: string, customer?: string) => async (line: string, body?: unknown) => {
+    const [method, path] = line.split(" ");
+    const headers = {
+      authorization: `Bearer ${key}`,
+      "content-type": "application/json",
+      ...(customer === undefined ? {} : { "holdfast-customer": customer }),
+    };
+    let operationId = "";
+    const response = toResponse(
+      await handleApi(
+        new Request(`http://localhost/api/v1${path}`, { method, headers, body: JSON.stringify(body) }),
+        {
+          convex,
+          readSessionToken,
+          nowMs: () => backend.nowMs(),
+          sleep,
+          random: () => 0.5,
+          elapsedMs: () => 0,
+          answered: ({ operation }) => void (operationId = operation),
+          newId: () => "id",
+          log: (event) => console.error(event),
+        },
+      ),
+    );
+    const json = await response.json();
+    const schema = response.ok
+      ? routes.find((route) => route.operationId === operationId)?.answers[response.status]?.schema
+      : PROBLEM_SCHEMAS[problemSchemaName(json.code)];
+    must(schema, `${line} has no schema for ${response.status}`).parse(json);
+    return { ...json, status: response.status };
+  };
+
+  const operator = client(OPERATOR);
+  const { secret } = await operator("POST /service-keys");
+  const service = client(secret);
+  await operator("PUT /features/images", { name: "Images" });
+  return {
+    backend,
+    client,
+    operator,
+    service,
+    secret,
+    /** Creates a customer and returns the service's client for it. */
+    async customer(id: string, fields: object) {
+      const saved = await service(`PUT /customers/${encodeURIComponent(id)}`, fields);
+      expect(saved).toMatchObject({ created: true });
+      return Object.assign(client(secret, id), { accountId: saved.customer.accountId as string });
+    },
+    /** A client with an API key of the customer's own. */
+    async ownKey({ accountId }: { accountId: string }) {
+      return client((await operator(`POST /accounts/${accountId}/keys`)).secret);
+    },
+  };
+}
+
+export const statuses = ({ results }: { results: { status: string }[] }) =>
+  results.map(({ status }) => status);
+
+/** A webhook receiver on loopback. */
+export async function openReceiver() {
+  const requests: { body: string; headers: Record<string, string> }[] = [];
+  const state = { status: 200 };
+  const server = createServer((request, response) => {
+    void text(request).then((body) => {
+      requests.push({ body, headers: request.headers as Record<string, string> });
+      response.writeHead(state.status).end();
+    });
+  });
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  onTestFinished(() => {
+    server.close().closeAllConnections();
+  });
+  return {
+    url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/hook`,
+    state,
+    requests,
+    /** The events so far, verified by the official library at the time of the sender's clock. */
+    events: (secret: string) =>
+      requests.map(({ body, headers }) => {
+        const now = vi.spyOn(Date, "now").mockReturnValue(Number(headers["webhook-timestamp"]) * 1000);
+        try {
+          return new Webhook(secret).verify(body, headers) as { type: string; data: Record<string, unknown> };
+        } finally {
+          now.mockRestore();
+        }
+      }),
+  };
+}
