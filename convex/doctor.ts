@@ -3,6 +3,7 @@ import { v } from "convex/values";
 import { sharedSettings } from "../lib/doctor/shared-settings";
 import { inboxFaults } from "../lib/inbox/environment";
 import { serverQuery } from "./lib/functions";
+import { meteredFeatures } from "./model/catalog/features";
 
 /** For `npm run doctor`: what this deployment was told, without a secret among it. */
 
@@ -23,13 +24,20 @@ export const settings = serverQuery({
     missing: v.array(v.string()),
     faults: v.array(v.object({ variable: v.string(), message: v.string() })),
     allowances: v.string(),
+    features: v.array(v.string()),
   }),
-  handler: async () => {
+  handler: async (ctx) => {
     const env = process.env;
     const shared = await sharedSettings(env);
     const missing: string[] = NEEDED.filter((name) => (env[name] ?? "") === "");
     // Short links need an address of their own, or that of the site.
     if (shared.shortUrl === "") missing.push("KINDE_SITE_URL");
-    return { ...shared, missing, faults: inboxFaults(env), allowances: env.HOLDFAST_ALLOWANCES ?? "" };
+    return {
+      ...shared,
+      missing,
+      features: await meteredFeatures(ctx),
+      faults: inboxFaults(env),
+      allowances: env.HOLDFAST_ALLOWANCES ?? "",
+    };
   },
 });

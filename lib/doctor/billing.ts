@@ -120,7 +120,11 @@ const USERS_READ = 50;
 /** One who has cancelled has no plan, and says nothing about the others. */
 const CUSTOMERS_READ_MAX = 10;
 
-export async function checkPlans(api: Management, allowances: AllowanceCatalogue): Promise<Finding> {
+export async function checkPlans(
+  api: Management,
+  allowances: AllowanceCatalogue,
+  features: readonly string[] = [],
+): Promise<Finding> {
   const users = await read(api, `/api/v1/users?expand=billing&page_size=${USERS_READ}`);
   if (users.kind === "no_answer") return unreachable("the management API of", api.issuerUrl, users);
   if (users.status === 403) return scopesMissing(["read:users"]);
@@ -149,6 +153,7 @@ export async function checkPlans(api: Management, allowances: AllowanceCatalogue
       plans.map(({ key }) => key),
       rows.map(({ featureKey }) => featureKey),
       allowances,
+      features,
     );
   }
   return failed(
@@ -162,6 +167,7 @@ function judgePlans(
   planKeys: readonly string[],
   featureKeys: readonly string[],
   allowances: AllowanceCatalogue,
+  features: readonly string[],
 ): Finding {
   const missing = NEEDED_FEATURES.filter((key) => !featureKeys.includes(key));
   const plan = planKeys.join(", ");
@@ -180,7 +186,12 @@ function judgePlans(
       `set HOLDFAST_ALLOWANCES, where the functions run (the Convex deployment, or here without CONVEX_URL), the free plan first: ${unknown[0]}=10,…`,
     );
   }
-  return ok(`${plan} with ${NEEDED_FEATURES.join(" and ")}`);
+  // A plan may leave out an added feature on purpose, so this is reported but is not a failure.
+  const absent = features.filter((key) => !featureKeys.includes(key));
+  const note = absent.length === 0 ? "" : `; it does not include ${absent.join(", ")} (limit 0)`;
+  return ok(
+    `${plan} with ${new Intl.ListFormat("en").format(new Set([...NEEDED_FEATURES, ...featureKeys]))}${note}`,
+  );
 }
 
 function read(api: Management, path: string): Promise<Answered | NoAnswer> {

@@ -34,6 +34,7 @@ const settingsAnswer = z.object({
   missing: z.array(z.string()),
   faults: z.array(z.object({ variable: z.string(), message: z.string() })),
   allowances: z.string(),
+  features: z.array(z.string()).optional(),
 });
 export type DeploymentSettings = z.output<typeof settingsAnswer>;
 

@@ -74,11 +74,15 @@ function audienceMissing(audience: string, why: string): Finding {
 }
 
 /** Whether the machine has every scope: all at once, and one by one only to name what is missing. */
-export async function checkScopes(probe: Probe, app: MachineApplication): Promise<Finding> {
-  const all = await askForToken(probe, app, NEEDED_SCOPES.join(" "));
+export async function checkScopes(
+  probe: Probe,
+  app: MachineApplication,
+  needed: readonly string[] = NEEDED_SCOPES,
+): Promise<Finding> {
+  const all = await askForToken(probe, app, needed.join(" "));
   if (all.kind === "no_answer") return unreachable("the token endpoint of", app.issuerUrl, all);
   const accessToken = tokenOf(all.json);
-  if (accessToken !== null) return judgeGranted(grantedScopes(all.json, accessToken));
+  if (accessToken !== null) return judgeGranted(grantedScopes(all.json, accessToken), needed);
   if (readErrorCode(all.json) !== "invalid_scope") {
     const detail = `the token endpoint answered ${all.status} when asked for the scopes`;
     return failed(
@@ -88,7 +92,7 @@ export async function checkScopes(probe: Probe, app: MachineApplication): Promis
     );
   }
   const missing: string[] = [];
-  for (const scope of NEEDED_SCOPES) {
+  for (const scope of needed) {
     // One after the other: Kinde sheds what comes at the same time.
     // oxlint-disable-next-line no-await-in-loop
     const one = await askForToken(probe, app, scope);
@@ -98,12 +102,12 @@ export async function checkScopes(probe: Probe, app: MachineApplication): Promis
 }
 
 /** A provider may answer with a token of fewer scopes instead of an error. */
-export function judgeGranted(granted: readonly string[]): Finding {
+export function judgeGranted(granted: readonly string[], needed: readonly string[] = NEEDED_SCOPES): Finding {
   if (granted.length === 0) {
     return skipped("the token does not say which scopes it has; the lines below show what it may read");
   }
-  const missing = NEEDED_SCOPES.filter((scope) => !granted.includes(scope));
-  return missing.length === 0 ? ok(NEEDED_SCOPES.join(", ")) : scopesMissing(missing);
+  const missing = needed.filter((scope) => !granted.includes(scope));
+  return missing.length === 0 ? ok(needed.join(", ")) : scopesMissing(missing);
 }
 
 export function scopesMissing(scopes: readonly string[]): Finding {

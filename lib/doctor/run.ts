@@ -1,4 +1,5 @@
 import { DEFAULT_ALLOWANCES, parseAllowances } from "../inbox/allowance.ts";
+import { billsOrganizations } from "../kinde/owner.ts";
 import { hashApiKey } from "../server/auth/api-keys.ts";
 import { checkPlans, checkWebhook, type Management } from "./billing.ts";
 import {
@@ -11,7 +12,7 @@ import {
 } from "./deployment.ts";
 import type { SecretPlaces } from "./convex-commands.ts";
 import { checkIssuer, checkKeys } from "./issuer.ts";
-import { checkMachineToken, checkScopes } from "./machine.ts";
+import { checkMachineToken, checkScopes, NEEDED_SCOPES } from "./machine.ts";
 import type { Probe } from "./probe.ts";
 import { type Finding, skipped, type Step } from "./report.ts";
 import { sharedSettings } from "./shared-settings.ts";
@@ -107,13 +108,23 @@ class Doctor {
     });
     const noToken = accessToken === null ? "there is no machine token" : null;
     const api: Management = { probe, issuerUrl, accessToken: accessToken ?? "" };
-    await this.step("scopes", [], noToken, () => checkScopes(probe, app));
+    const hasTeams = billsOrganizations(this.input.env);
+    const scopes = hasTeams ? [...NEEDED_SCOPES, "read:organizations"] : NEEDED_SCOPES;
+    await this.step("scopes", [], noToken, () => checkScopes(probe, app, scopes));
     await this.step("webhook", ["KINDE_SITE_URL"], noToken, () =>
       checkWebhook(api, this.value("KINDE_SITE_URL")),
     );
     const { allowances, because } = this.allowances();
-    await this.step("plans and features", [], noToken ?? because, () =>
-      checkPlans(api, allowances === "" ? DEFAULT_ALLOWANCES : parseAllowances(allowances)),
+    await this.step(
+      "plans and features",
+      [],
+      noToken ?? because ?? (hasTeams ? "the doctor reads only the plans of users" : null),
+      () =>
+        checkPlans(
+          api,
+          allowances === "" ? DEFAULT_ALLOWANCES : parseAllowances(allowances),
+          this.deployed?.features,
+        ),
     );
   }
 

@@ -6,11 +6,12 @@ import { EventFieldError, object, optionalObject, optionalText, text } from "./f
 
 /** Who an event is about. At least one of the ids is there. */
 export interface Subject {
+  /** The owner: a user id, or the code of an organization. */
   readonly userId: string | null;
   readonly customerId: string | null;
   /**
-   * The event names an organization and does not say whether the customer is it. Then it is, as the provider's own code
-   * reads it, unless the customer is known to be the user's.
+   * The customer is an organization, or the event names one without saying who the customer is. Kinde's own code then
+   * assumes the organization, and so do we, unless the customer is known to be the user's.
    */
   readonly mayBeOrganization: boolean;
 }
@@ -42,7 +43,9 @@ type Reader = (data: Fields, identity: Identity) => EventContent;
 const CANCELLED = "customer.agreement_cancelled";
 
 /** The types with a handler. The subject is in `data` for customers, in `data.user` for users. */
-const READERS: Readonly<Record<string, { readonly about: "customer" | "user"; readonly read: Reader }>> = {
+const READERS: Readonly<
+  Record<string, { readonly about: "customer" | "user" | "organization"; readonly read: Reader }>
+> = {
   "customer.agreement_created": { about: "customer", read: readAgreementCreated },
   [CANCELLED]: { about: "customer", read: readAgreementCancelled },
   "customer.plan_assigned": { about: "customer", read: planReader("plan_assigned") },
@@ -50,17 +53,20 @@ const READERS: Readonly<Record<string, { readonly about: "customer" | "user"; re
   "customer.payment_succeeded": { about: "customer", read: paymentReader("succeeded") },
   "customer.payment_failed": { about: "customer", read: paymentReader("failed") },
   "customer.invoice_overdue": { about: "customer", read: paymentReader("overdue") },
+  "organization.deleted": { about: "organization", read: () => ({ kind: "deleted" }) },
   "user.created": { about: "user", read: readProfile },
   "user.updated": { about: "user", read: readProfile },
   "user.deleted": { about: "user", read: () => ({ kind: "deleted" }) },
 };
 
-/** What a webhook has to ask the provider for; every other type is stored and passed over. */
-export const HANDLED_TYPES: readonly string[] = Object.keys(READERS);
+/** The types that every installation must subscribe to. One with teams also needs `organization.deleted`. */
+export const HANDLED_TYPES: readonly string[] = Object.keys(READERS).filter(
+  (type) => READERS[type]?.about !== "organization",
+);
 
 const NAMELESS_REASON = "it names no customer; the hourly drift check finds what has ended";
 const METER_REASON = "the meter is a copy of our ledger; the reconciler reads it";
-export const ORGANIZATION_REASON = "it is about an organization; customers here are users";
+export const ORGANIZATION_REASON = "it is about an organization that is not a customer";
 
 /** Reads a stored body. Never throws for whatever it holds; asks nothing that the handler of its type does not need. */
 export function readEvent(body: unknown): ReadEvent {
@@ -82,12 +88,7 @@ function readOrThrow(body: unknown): ReadEvent {
   const atNs = readTime(body);
   const data = object(body, "data");
   if (type === CANCELLED && isNameless(data)) return { kind: "ignored", reason: NAMELESS_REASON };
-  const isOrganization = reader.about === "customer" ? isAboutOrganization(data) : false;
-  if (isOrganization === true) return { kind: "ignored", reason: ORGANIZATION_REASON };
-  const subject =
-    reader.about === "customer"
-      ? { ...customerOf(data), mayBeOrganization: isOrganization === "maybe" }
-      : userOf(data);
+  const subject = { customer: customerOf, user: userOf, organization: organizationOf }[reader.about](data);
   return { kind: "read", eventId, atNs, subject, content: reader.read(data, { eventId, atNs }) };
 }
 
@@ -117,15 +118,21 @@ function isAboutOrganization(data: Fields): boolean | "maybe" {
   return optionalText(data, "data.user_id") === null ? true : "maybe";
 }
 
-function customerOf(data: Fields): Omit<Subject, "mayBeOrganization"> {
+function customerOf(data: Fields): Subject {
+  const isOrganization = isAboutOrganization(data);
   const nested = optionalObject(data, "data.customer");
-  const userId = optionalText(data, "data.user_id");
+  const userId = optionalText(data, isOrganization === true ? "data.org_code" : "data.user_id");
   const customerId =
     optionalText(data, "data.customer_id") ?? (nested && optionalText(nested, "data.customer.id"));
   if (userId === null && customerId === null) {
     throw new EventFieldError("data.customer_id", "is missing, and so is data.user_id");
   }
-  return { userId, customerId };
+  return { userId, customerId, mayBeOrganization: isOrganization !== false };
+}
+
+function organizationOf(data: Fields): Subject {
+  const userId = text(object(data, "data.organization"), "data.organization.code");
+  return { userId, customerId: null, mayBeOrganization: true };
 }
 
 function userOf(data: Fields): Subject {

@@ -1,3 +1,4 @@
+import { isOrgCode } from "../kinde/owner.ts";
 import { ORGANIZATION_REASON, type Subject } from "./read-event.ts";
 
 /** Whose accounts the ids of an event or a sign-in lead to. No id ever moves from one user's account to another's. */
@@ -14,9 +15,15 @@ export function matchSubject<Account extends { readonly kindeUserId: string | nu
   { userId, mayBeOrganization }: Subject,
   byUser: Account | null,
   byCustomer: Account | null,
+  createsTeams: boolean = false,
 ): Match<Account> {
   const ownerId = byCustomer?.kindeUserId ?? null;
-  if (mayBeOrganization && ownerId !== userId) {
+  // The customer id decides, since the event of a team may also name the member who acted.
+  if (mayBeOrganization && isOrgCode(ownerId)) return { kind: "one", account: byCustomer };
+  const isCustomer = isOrgCode(userId)
+    ? byUser !== null || createsTeams
+    : userId !== null && ownerId === userId;
+  if (mayBeOrganization && !isCustomer) {
     return { kind: "refused", reason: ORGANIZATION_REASON, owner: null };
   }
   if (userId !== null && ownerId !== null && ownerId !== userId) {

@@ -1,4 +1,5 @@
 /** The account API, for a signed-in user with their access token. */
+import { BILLING_PERMISSION } from "../kinde/permissions.ts";
 import { apiRefusal, json, type Answer } from "./answers.ts";
 import { cutPage } from "./api-input.ts";
 import { requireUser } from "./bearer.ts";
@@ -88,8 +89,13 @@ function getFeatureFlags(emulator: Emulator, call: Call): Answer {
   return list({ feature_flags: [] });
 }
 
-/** `subnav` and `sub_nav` are both in use and both let through: there is one page. */
+/** `subnav` and `sub_nav` are both in use and select whose plan page opens: the user's or the organization's. */
 function getPortalLink(emulator: Emulator, call: Call): Answer {
   const { user } = requireUser(emulator, call);
-  return json(200, { url: makePortalLink(emulator, user, call.query.get("return_url")) });
+  const isForTeam = (call.query.get("subnav") ?? call.query.get("sub_nav"))?.startsWith("organization_");
+  const team = user.permissions.includes(BILLING_PERMISSION) ? user.organization : undefined;
+  const ownerId = isForTeam ? team?.code : user.id;
+  if (ownerId === undefined)
+    throw apiRefusal(403, "PERMISSION_MISSING", `This page needs ${BILLING_PERMISSION}.`);
+  return json(200, { url: makePortalLink(emulator, ownerId, call.query.get("return_url")) });
 }

@@ -2,6 +2,7 @@
 import type { z } from "zod";
 import { apiRefusal } from "./answers.ts";
 import type { Call, Emulator } from "./context.ts";
+import { findOrganization, type Organization } from "./organizations.ts";
 import { pageOf, readPageRequest } from "./paging.ts";
 import { findUser, findUserByCustomer, type User } from "./users.ts";
 
@@ -11,12 +12,12 @@ export function requiredQuery({ query }: Call, name: string): string {
   return value;
 }
 
-export function customerFromQuery(emulator: Emulator, call: Call): User {
+export function customerFromQuery(emulator: Emulator, call: Call): User | Organization {
   return customerOf(emulator, requiredQuery(call, "customer_id"));
 }
 
-export function customerOf(emulator: Emulator, customerId: string): User {
-  const user = findUserByCustomer(emulator, customerId);
+export function customerOf(emulator: Emulator, customerId: string): User | Organization {
+  const user = findUserByCustomer(emulator, customerId) ?? findOrganization(emulator, customerId);
   if (user === null) throw apiRefusal(404, "CUSTOMER_NOT_FOUND", "There is no such customer.");
   return user;
 }

@@ -6,6 +6,7 @@ import { findPlan } from "./catalogue.ts";
 import { recordChange } from "./changes.ts";
 import type { Call, Emulator, Route } from "./context.ts";
 import { html, page, pageRefusal } from "./html.ts";
+import { addMember, createOrganization } from "./organizations.ts";
 import { issueCode } from "./sessions.ts";
 import { signInPage } from "./sign-in-page.ts";
 import { createUser, findUser, newUser, offeredUsers, type User } from "./users.ts";
@@ -55,7 +56,12 @@ function signIn(emulator: Emulator, call: Call): Answer {
       "A test user with this email exists already. Pick it from the list.",
     );
   }
-  startAgreement(emulator, created.user.customerId, signUpPlan(emulator, request));
+  const team =
+    call.query.get("is_create_org") === "true"
+      ? createOrganization(emulator, call.query.get("org_name") || "Team")
+      : null;
+  if (team !== null) addMember(emulator, team.code, created.user.id, true);
+  startAgreement(emulator, (team ?? created.user).customerId, signUpPlan(emulator, request));
   return goOn(emulator, request, created.user);
 }
 

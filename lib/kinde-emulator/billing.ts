@@ -125,3 +125,11 @@ function toAgreement(row: Row | null): Agreement | null {
     endedAtMs: row.ended_at_ms,
   };
 }
+
+export function deleteBilling({ storage }: Emulator, customerId: string): void {
+  storage.run(
+    "DELETE FROM meter_records WHERE agreement_id IN (SELECT id FROM agreements WHERE customer_id = ?)",
+    customerId,
+  );
+  storage.run("DELETE FROM agreements WHERE customer_id = ?", customerId);
+}

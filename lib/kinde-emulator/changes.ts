@@ -14,7 +14,13 @@ interface OfAgreement {
 
 export type Change =
   | {
-      readonly kind: "user_created" | "user_updated" | "user_deleted" | "user_signed_in";
+      readonly kind:
+        | "user_created"
+        | "user_updated"
+        | "user_deleted"
+        | "user_signed_in"
+        | "organization_deleted";
+      /** A user id or an organization code. */
       readonly userId: string;
     }
   | ({ readonly kind: "agreement_created" | "plan_assigned" | "payment_succeeded" } & OfAgreement)

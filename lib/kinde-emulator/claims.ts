@@ -4,7 +4,7 @@ import type { Claims } from "./jwt.ts";
 import type { User } from "./users.ts";
 import { OPERATOR_PERMISSION } from "../kinde/permissions.ts";
 
-/** Customers are users, so all of them are in the one organization that every Kinde tenant has from the start. */
+/** The default organization that every Kinde tenant has. It is not a billing customer. */
 export const ORGANIZATION = { code: "org_0000000000a", name: "Holdfast (emulated)" } as const;
 
 export interface TokenFrame {
@@ -35,8 +35,8 @@ export function accessClaims(
     ...frameClaims(frame),
     aud: grant.audience,
     sub: user.id,
-    org_code: ORGANIZATION.code,
-    org_name: ORGANIZATION.name,
+    org_code: (user.organization ?? ORGANIZATION).code,
+    org_name: (user.organization ?? ORGANIZATION).name,
     permissions: user.permissions,
     roles: rolesOf(user),
     feature_flags: {},
@@ -64,7 +64,7 @@ export function idClaims(
     at_hash: digest.subarray(0, 16).toString("base64url"),
     auth_time: sign.authTimeSeconds,
     rat: sign.authTimeSeconds,
-    org_codes: [ORGANIZATION.code],
+    org_codes: [(user.organization ?? ORGANIZATION).code],
     ...(sign.nonce === null ? {} : { nonce: sign.nonce }),
     ...profileClaims(user, sign.scope),
   };

@@ -153,7 +153,7 @@ function numberAfter({ query }: Call): number {
   return after;
 }
 
-function knownPlan({ catalogue }: Emulator, planKey: string): string {
+export function knownPlan({ catalogue }: Emulator, planKey: string): string {
   if (findPlan(catalogue, planKey) === null)
     throw apiRefusal(400, "PLAN_NOT_FOUND", "There is no such plan.");
   return planKey;

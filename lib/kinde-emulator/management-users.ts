@@ -57,7 +57,7 @@ function userAnswer(user: User, call: Call): Record<string, unknown> {
     picture: null,
     is_suspended: false,
     created_on: timestampText(user.signedUpAtMs, { twoDigitOffset }),
-    organizations: [ORGANIZATION.code],
+    organizations: [(user.organization ?? ORGANIZATION).code],
     ...(expands(call, "billing") ? { billing: { customer_id: user.customerId } } : {}),
   };
 }
@@ -68,5 +68,5 @@ function generatePortalUrl(emulator: Emulator, call: Call): Answer {
   const user = findUser(emulator, requiredText(body, "user_id"));
   if (user === null) throw apiRefusal(404, "USER_NOT_FOUND", "There is no such user.");
   const returnUrl = typeof body["return_url"] === "string" ? body["return_url"] : null;
-  return json(200, { url: makePortalLink(emulator, user, returnUrl) });
+  return json(200, { url: makePortalLink(emulator, user.id, returnUrl) });
 }

@@ -1,10 +1,11 @@
 import type { Answer } from "./answers.ts";
 import type { Feature, Plan } from "./catalogue.ts";
 import { html, page, type Html } from "./html.ts";
+import type { Organization } from "./organizations.ts";
 import type { User } from "./users.ts";
 
 export interface PlanPage {
-  readonly user: User;
+  readonly user: User | Organization;
   readonly plans: readonly Plan[];
   readonly currentPlanKey: string | null;
   readonly action: string;
@@ -15,7 +16,7 @@ export interface PlanPage {
 export function planPage(view: PlanPage): Answer {
   const { user, plans, returnUrl, siteOrigin } = view;
   const main = html`<h1>Choose a plan</h1>
-    <p class="note">${user.givenName} ${user.familyName}, ${user.email}</p>
+    <p class="note">${"code" in user ? user.name : `${user.givenName} ${user.familyName}, ${user.email}`}</p>
     <ul>
       ${plans.map((plan) => card(view, plan))}
     </ul>

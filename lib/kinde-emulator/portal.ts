@@ -12,6 +12,7 @@ import { findPlan } from "./catalogue.ts";
 import type { Call, Emulator, Route } from "./context.ts";
 import { pageRefusal } from "./html.ts";
 import { hashOf, secretId } from "./ids.ts";
+import { findOrganization, type Organization } from "./organizations.ts";
 import { planPage } from "./plan-page.ts";
 import { findUser, type User } from "./users.ts";
 
@@ -23,7 +24,7 @@ export const portalRoutes: readonly Route[] = [
 ];
 
 /** Throws Refusal 400 when the way back does not lead to the site. */
-export function makePortalLink(emulator: Emulator, user: User, returnUrl: string | null): string {
+export function makePortalLink(emulator: Emulator, ownerId: string, returnUrl: string | null): string {
   const { storage, config, issuer } = emulator;
   const target = returnUrl === null || returnUrl === "" ? config.siteOrigin : returnUrl;
   if (!isAllowedRedirect(target, config.siteOrigin)) {
@@ -35,7 +36,7 @@ export function makePortalLink(emulator: Emulator, user: User, returnUrl: string
   storage.run(
     "INSERT INTO portal_links (hash, user_id, return_url, expires_at_ms) VALUES (?, ?, ?, ?)",
     hashOf(token),
-    user.id,
+    ownerId,
     target,
     nowMs + LINK_LIFE_MS,
   );
@@ -44,7 +45,7 @@ export function makePortalLink(emulator: Emulator, user: User, returnUrl: string
 
 interface Visit {
   readonly token: string;
-  readonly user: User;
+  readonly user: User | Organization;
   readonly returnUrl: string;
 }
 
@@ -100,7 +101,10 @@ function openLink(emulator: Emulator, { query }: Call, hash = hashOf): Visit | n
   const { siteOrigin } = emulator.config;
   return {
     token,
-    user: must(findUser(emulator, row.user_id), `no user ${row.user_id}`),
+    user: must(
+      findUser(emulator, row.user_id) ?? findOrganization(emulator, row.user_id),
+      `no user ${row.user_id}`,
+    ),
     returnUrl: isAllowedRedirect(asked, siteOrigin) ? asked : row.return_url,
   };
 }

@@ -25,6 +25,7 @@ export function knownAudiences(issuer: string): string[] {
 /** Scopes of the machine-to-machine application: all that its endpoints ask for. */
 export const MACHINE_SCOPES = [
   "read:users",
+  "read:organizations",
   "read:billing_entitlements",
   "read:billing_agreements",
   "create:billing_agreements",

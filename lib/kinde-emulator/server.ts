@@ -19,6 +19,7 @@ import { isLoopbackHost, isLoopbackHostHeader } from "./loopback.ts";
 import { managementBillingRoutes } from "./management-billing.ts";
 import { managementMeterRoutes } from "./management-meters.ts";
 import { managementUserRoutes } from "./management-users.ts";
+import { organizationRoutes } from "./organization-routes.ts";
 import { portalRoutes } from "./portal.ts";
 import { readBody } from "./request-body.ts";
 import { RequestLog } from "./request-log.ts";
@@ -60,6 +61,7 @@ export const PUBLIC_ROUTES: readonly Route[] = [
   ...managementMeterRoutes,
   ...managementWebhookRoutes,
   ...portalRoutes,
+  ...organizationRoutes,
 ];
 
 /** Throws Error with one line when the host is not loopback or the port is taken. The caller closes the storage. */

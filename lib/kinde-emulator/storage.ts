@@ -9,7 +9,7 @@ import { closeDatabaseToOthers, PRIVATE_FILE_MODE } from "../shared/private-file
 
 /** "KEMU": a file of another program is never written to. */
 const APPLICATION_ID = 0x4b454d55;
-const FORMAT_VERSION = 2;
+const FORMAT_VERSION = 3;
 
 /** Who writes: keys.ts; users.ts; sessions.ts (codes, sessions, refresh tokens, revoked); billing.ts; portal.ts; meters.ts; changes.ts. */
 const FIRST_TABLES = `
@@ -63,6 +63,12 @@ const WEBHOOK_TABLES = `
   CREATE INDEX webhook_attempts_by_delivery ON webhook_attempts (delivery_id, seq);
 `;
 
+/** New in format 3. Written by organizations.ts. */
+const ORGANIZATION_TABLES = `
+CREATE TABLE organizations (code TEXT PRIMARY KEY, name TEXT NOT NULL, customer_id TEXT NOT NULL UNIQUE);
+CREATE TABLE organization_members (user_id TEXT PRIMARY KEY, org_code TEXT NOT NULL, manages_billing INTEGER NOT NULL);
+`;
+
 type Value = string | number | null;
 
 /** The file cannot be used. The message is one line. */
@@ -88,6 +94,7 @@ export class Storage {
       const version = isNew ? 0 : formatOf(db, file);
       if (version < 1) db.exec(FIRST_TABLES);
       if (version < 2) db.exec(WEBHOOK_TABLES);
+      if (version < 3) db.exec(ORGANIZATION_TABLES);
       if (version < FORMAT_VERSION) {
         db.pragma(`application_id = ${APPLICATION_ID}`);
         db.pragma(`user_version = ${FORMAT_VERSION}`);

@@ -1,8 +1,9 @@
 import { z } from "zod";
+import { deleteBilling } from "./billing.ts";
 import { recordChange } from "./changes.ts";
 import type { Emulator } from "./context.ts";
 import { timedId } from "./ids.ts";
-import { OPERATOR_PERMISSION } from "../kinde/permissions.ts";
+import { BILLING_PERMISSION, OPERATOR_PERMISSION } from "../kinde/permissions.ts";
 
 /** The test users that the sign-in page offers. */
 const OFFERED_MAX = 50;
@@ -16,6 +17,8 @@ export interface User {
   readonly customerId: string;
   /** Business time. Their billing cycles start with the first plan, which may come later. */
   readonly signedUpAtMs: number;
+  /** Absent for a user in the default organization. */
+  readonly organization?: { readonly code: string; readonly name: string };
 }
 
 const name = z.string().trim().min(1, "is missing").max(100, "has more than 100 characters");
@@ -35,10 +38,13 @@ interface Row {
   permissions: string;
   customer_id: string;
   signed_up_at_ms: number;
+  org_code: string | null;
+  org_name: string;
+  manages_billing: number | null;
 }
 
-const SELECT =
-  "SELECT id, email, given_name, family_name, permissions, customer_id, signed_up_at_ms FROM users";
+const SELECT = `SELECT users.*, org_code, manages_billing, (SELECT name FROM organizations WHERE code = org_code) AS org_name
+  FROM users LEFT JOIN organization_members ON user_id = id`;
 
 export type SavedUser = { kind: "saved"; user: User } | { kind: "email_taken" };
 
@@ -98,11 +104,8 @@ export function deleteUser(emulator: Emulator, { id, customerId }: User): void {
   );
   storage.run("DELETE FROM sessions WHERE json_extract(grant_json, '$.userId') = ?", id);
   storage.run("DELETE FROM portal_links WHERE user_id = ?", id);
-  storage.run(
-    "DELETE FROM meter_records WHERE agreement_id IN (SELECT id FROM agreements WHERE customer_id = ?)",
-    customerId,
-  );
-  storage.run("DELETE FROM agreements WHERE customer_id = ?", customerId);
+  deleteBilling(emulator, customerId);
+  storage.run("DELETE FROM organization_members WHERE user_id = ?", id);
   storage.run("DELETE FROM users WHERE id = ?", id);
 }
 
@@ -145,7 +148,11 @@ function toUser(row: Row | null): User | null {
     email: row.email,
     givenName: row.given_name,
     familyName: row.family_name,
-    permissions: JSON.parse(row.permissions) as string[],
+    permissions: [
+      ...(JSON.parse(row.permissions) as string[]),
+      ...(row.manages_billing ? [BILLING_PERMISSION] : []),
+    ],
+    ...(row.org_code === null ? {} : { organization: { code: row.org_code, name: row.org_name } }),
     customerId: row.customer_id,
     signedUpAtMs: row.signed_up_at_ms,
   };

@@ -2,6 +2,7 @@
  * What events say. Kinde documents the frame and the `data` of users; that of billing is composed from what published
  * handlers look for. Pure.
  */
+import { isOrgCode } from "../kinde/owner.ts";
 import { must } from "../shared/assert.ts";
 import { findPlan, type Catalogue } from "./catalogue.ts";
 import type { Change } from "./changes.ts";
@@ -32,6 +33,7 @@ const TYPES = {
   user_created: "user.created",
   user_updated: "user.updated",
   user_deleted: "user.deleted",
+  organization_deleted: "organization.deleted",
   user_signed_in: "user.authenticated",
   agreement_created: "customer.agreement_created",
   plan_assigned: "customer.plan_assigned",
@@ -64,6 +66,7 @@ function dataOf(
   subject: Subject,
   catalogue: Catalogue,
 ): Record<string, unknown> {
+  if (type === "organization.deleted") return { organization: { code: subject.userId } };
   if (type === "user.created" || type === "user.updated") return { user: profile(subject) };
   if (!type.startsWith("customer.") || !("customerId" in change)) return { user: { id: subject.userId } };
   if (type === "customer.agreement_cancelled") {
@@ -77,9 +80,9 @@ function dataOf(
   }
   const plan = change.planKey === null ? null : findPlan(catalogue, change.planKey);
   return {
-    user_id: subject.userId,
+    [isOrgCode(subject.userId) ? "org_code" : "user_id"]: subject.userId,
     customer_id: subject.customerId,
-    customer_type: "user",
+    customer_type: isOrgCode(subject.userId) ? "organization" : "user",
     ...(change.agreementId === null ? {} : { agreement_id: change.agreementId }),
     ...(plan === null ? {} : { plan: { key: plan.key, name: plan.name } }),
     ...(isPayment(type) ? { amount: plan?.monthlyPriceCents ?? 0, currency: "USD" } : {}),

@@ -66,7 +66,8 @@ function timeOf({ storage, nowMs }: Emulator, change: Change, afterMs: number): 
 /** Read here, because users.ts records changes itself. */
 function subjectOf({ storage }: Emulator, change: Change): Subject {
   const sql = `SELECT id AS userId, customer_id AS customerId, email, given_name AS givenName,
-    family_name AS familyName, permissions FROM users`;
+    family_name AS familyName, permissions FROM (SELECT id, customer_id, email, given_name, family_name, permissions
+    FROM users UNION ALL SELECT code, customer_id, '', name, '', '[]' FROM organizations)`;
   const row =
     "userId" in change
       ? storage.get<SubjectRow>(`${sql} WHERE id = ?`, change.userId)

@@ -13,8 +13,8 @@ const BILLING = [
 
 const USERS = ["user.created", "user.updated", "user.deleted", "user.authenticated"] as const;
 
-/** Known, but nothing here makes them happen. */
-const NEVER_SENT = [
+/** Of these, only `organization.deleted` is ever sent. */
+const OTHERS = [
   "user.authentication_failed",
   "organization.created",
   "organization.updated",
@@ -30,10 +30,10 @@ const NEVER_SENT = [
 ] as const;
 
 /** In this order they are numbered, so new ones go to the end. */
-export const EVENT_TYPES = [...BILLING, ...USERS, ...NEVER_SENT] as const;
+export const EVENT_TYPES = [...BILLING, ...USERS, ...OTHERS] as const;
 
 /** Those that something here makes happen, and that can be told by hand. */
-export const SENT_TYPES = [...BILLING, ...USERS] as const;
+export const SENT_TYPES = [...BILLING, ...USERS, "organization.deleted"] as const;
 
 export type SentType = (typeof SENT_TYPES)[number];
 

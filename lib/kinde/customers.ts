@@ -1,7 +1,8 @@
 import type { ManagementApi } from "./api.ts";
 import { failure, type Failure } from "./failure.ts";
+import { isOrgCode } from "./owner.ts";
 import { personName } from "./person-name.ts";
-import { userAnswer } from "./schemas.ts";
+import { organizationAnswer, userAnswer } from "./schemas.ts";
 
 const PATH = "/api/v1/user";
 
@@ -15,11 +16,12 @@ export type CustomerLookup =
     }
   | { readonly kind: "not_found" };
 
-/** The billing customer of a user. */
+/** The billing customer of a user, or of an organization if `userId` is its code. */
 export async function findCustomer(
   api: ManagementApi,
   { userId }: { readonly userId: string },
 ): Promise<CustomerLookup | Failure> {
+  if (isOrgCode(userId)) return await findOrganization(api, userId);
   const answer = await api.read(PATH, { id: userId, expand: "billing" }, userAnswer, api.startBudget());
   if (answer.kind === "failed") return isNotFound(answer) ? { kind: "not_found" } : answer;
   const { id, billing, preferred_email, email, first_name, last_name } = answer.value;
@@ -31,6 +33,25 @@ export async function findCustomer(
     customerId: textOrNull(billing?.customer_id),
     email: textOrNull(preferred_email ?? email),
     name: personName(first_name, last_name),
+  };
+}
+
+async function findOrganization(api: ManagementApi, code: string): Promise<CustomerLookup | Failure> {
+  const path = "/api/v1/organization";
+  const answer = await api.read(path, { code, expand: "billing" }, organizationAnswer, api.startBudget());
+  if (answer.kind === "failed") return isNotFound(answer) ? { kind: "not_found" } : answer;
+  if (answer.value.code !== code)
+    return failure({
+      code: "bad_answer",
+      status: 200,
+      message: `GET ${path} returned a different organization`,
+    });
+  const { billing, name } = answer.value;
+  return {
+    kind: "found",
+    customerId: textOrNull(billing?.billing_customer_id),
+    email: null,
+    name: textOrNull(name),
   };
 }
 

@@ -146,6 +146,12 @@ export const userAnswer = z.object({
   billing: z.object({ customer_id: z.string().nullish() }).nullish(),
 });
 
+export const organizationAnswer = z.object({
+  code: name,
+  name: z.string().nullish(),
+  billing: z.object({ billing_customer_id: z.string().nullish() }).nullish(),
+});
+
 /** `errors` in a success would be a contradiction, which is no confirmation. */
 export const acknowledgement = z.object({ errors: z.array(z.unknown()).max(0).nullish() });
 

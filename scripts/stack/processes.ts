@@ -4,6 +4,7 @@ import type { ChildSpec } from "./children.ts";
 import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
 import type { Secrets } from "./secrets.ts";
 import { SERVE_FILE } from "../build/serve-bundle.ts";
+import { resolve } from "node:path";
 
 /** Named in the log lines and in the line that says which part ended. */
 export const ENGINE = "local-convex";
@@ -65,6 +66,9 @@ export function emulatorSpec(options: {
       "tsx",
       "lib/kinde-emulator/main.ts",
       ...flags({ "data-file": options.dataFile, port: options.port }),
+      ...(process.env.KINDE_EMULATOR_CATALOGUE
+        ? flags({ catalogue: resolve(process.env.KINDE_EMULATOR_CATALOGUE) })
+        : []),
       "--exit-with-parent",
       ...(options.clockFile === null ? [] : flags({ "test-clock": options.clockFile })),
     ],

@@ -187,13 +187,15 @@ describe("what an event says", () => {
     },
   );
 
-  test("a meter hint and an organization's event are ignored with their reasons", () => {
+  test("a meter hint is ignored, and an organization's event is never about its member", () => {
     expect(readEvent(event("customer.meter_usage_updated", AT))).toMatchObject({ kind: "ignored" });
     const of = (data: object) =>
       readEvent(event("customer.plan_changed", AT, { plan: { key: "pro" }, ...data }));
-    expect(of({ customer_type: "organization" })).toMatchObject({ kind: "ignored" });
+    expect(of({ customer_type: "organization" })).toMatchObject({
+      subject: { userId: null, mayBeOrganization: true },
+    });
     expect(of({ customer_type: undefined, user_id: undefined, org_code: "org_1" })).toMatchObject({
-      kind: "ignored",
+      subject: { userId: "org_1", mayBeOrganization: true },
     });
     const ofMember = of({ customer_type: undefined, org_code: "org_1" });
     expect(ofMember).toMatchObject({ kind: "read", subject: { mayBeOrganization: true } });

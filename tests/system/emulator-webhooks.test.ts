@@ -145,7 +145,9 @@ test("a state file from before webhooks goes on, with all that is in it", { time
   await kill();
   const db = new Database(file);
   const names = db
-    .prepare("SELECT name FROM sqlite_schema WHERE type = 'table' AND name LIKE 'webhook%'")
+    .prepare(
+      "SELECT name FROM sqlite_schema WHERE type = 'table' AND (name LIKE 'webhook%' OR name LIKE 'org%')",
+    )
     .pluck()
     .all() as string[];
   for (const name of names) db.exec(`DROP TABLE ${name}`);

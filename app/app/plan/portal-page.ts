@@ -21,7 +21,8 @@ export function purposeOf(address: string): keyof typeof PAGES {
 }
 
 /** Where the SDK makes a link to the page and leads on to it. */
-export function portalAddress(siteUrl: string, purpose: keyof typeof PAGES): string {
-  const query = new URLSearchParams({ subNav: PAGES[purpose], returnUrl: `${siteUrl}${PLAN_PATH}/return` });
+export function portalAddress(siteUrl: string, purpose: keyof typeof PAGES, isTeam: boolean = false): string {
+  const subNav: SubNav = isTeam ? `organization_${PAGES[purpose]}` : PAGES[purpose];
+  const query = new URLSearchParams({ subNav, returnUrl: `${siteUrl}${PLAN_PATH}/return` });
   return `${siteUrl}/api/auth/portal?${query.toString()}`;
 }

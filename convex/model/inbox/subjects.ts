@@ -1,5 +1,6 @@
 import type { Subject } from "../../../lib/inbox/read-event";
 import { type Match, matchSubject } from "../../../lib/inbox/subject";
+import { billsOrganizations } from "../../../lib/kinde/owner";
 import { must } from "../../../lib/shared/assert";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
@@ -56,7 +57,7 @@ async function lookUp(
   const { userId, customerId } = subject;
   const byUser = userId === null ? null : await findAccountOfUser(ctx, userId);
   const byCustomer = customerId === null ? null : await findAccountOfCustomer(ctx, customerId);
-  const match = matchSubject(subject, byUser, byCustomer);
+  const match = matchSubject(subject, byUser, byCustomer, billsOrganizations(process.env));
   if (match.kind !== "two") return match;
   const { survivor: own, merged: named } = match;
   const survivor = await chooseSurvivor(ctx, own, named);

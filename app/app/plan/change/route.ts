@@ -1,4 +1,5 @@
 import { fetchAction, fetchQuery } from "convex/nextjs";
+import type { FunctionReturnType } from "convex/server";
 import { NextResponse } from "next/server";
 import { api } from "../../../../convex/_generated/api";
 import { isOwnRequest } from "../../../../lib/server/auth/session-token.ts";
@@ -20,7 +21,7 @@ export async function GET(request: Request): Promise<Response> {
   // A page elsewhere can send somebody here. It may send them to the plan, but it sets nothing going.
   if (!isOwnRequest(request)) return NextResponse.redirect(`${site}/app/plan`);
   const session = await readSession();
-  let planKey: string | null = null;
+  let me = null as FunctionReturnType<typeof api.signIn.me>;
   if (session !== null) {
     await Promise.all([
       tryForAccount(
@@ -31,20 +32,22 @@ export async function GET(request: Request): Promise<Response> {
       tryForAccount(
         session,
         async (options) => {
-          planKey = (await fetchQuery(api.signIn.me, {}, options))?.planKey ?? null;
+          me = await fetchQuery(api.signIn.me, {}, options);
         },
         "plan_not_read_before_plan_page",
       ),
     ]);
   }
+  // Kinde enforces the permission too. The plan screen explains it.
+  if (me?.canManageBilling === false) return NextResponse.redirect(`${site}/app/plan`);
   const purpose = purposeOf(request.url);
-  const response = NextResponse.redirect(portalAddress(site, purpose));
+  const response = NextResponse.redirect(portalAddress(site, purpose, me?.isTeam));
   // Who pays is told nothing of the plan: the notice of the invoice says what becomes of it.
   if (purpose === "payment") {
     response.cookies.delete({ name: PLAN_BEFORE_COOKIE, path: PLAN_PATH });
     return response;
   }
   // Whoever comes back is told what has changed. In a cookie, because a provider may know the way back by its exact text.
-  if (planKey !== null) response.cookies.set(PLAN_BEFORE_COOKIE, planKey, planBeforeOptions(site));
+  if (me !== null) response.cookies.set(PLAN_BEFORE_COOKIE, me.planKey, planBeforeOptions(site));
   return response;
 }

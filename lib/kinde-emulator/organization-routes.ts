@@ -1,0 +1,80 @@
+import { z } from "zod";
+import { type Answer, apiRefusal, json } from "./answers.ts";
+import { existingUser, expands, parseBody, requiredQuery } from "./api-input.ts";
+import { requireMachine } from "./bearer.ts";
+import { currentAgreement, startAgreement } from "./billing.ts";
+import { ORGANIZATION } from "./claims.ts";
+import type { Call, Emulator, Route } from "./context.ts";
+import { knownPlan } from "./control.ts";
+import {
+  addMember,
+  createOrganization,
+  deleteOrganization,
+  findOrganization,
+  type Organization,
+} from "./organizations.ts";
+
+export const organizationRoutes: readonly Route[] = [
+  { method: "GET", path: "/api/v1/organization", handler: getOrganization },
+  { method: "POST", path: "/control/organizations", handler: create },
+  { method: "POST", path: "/control/organizations/{code}/members", handler: join },
+  { method: "POST", path: "/control/organizations/{code}/plan", handler: changePlan },
+  { method: "DELETE", path: "/control/organizations/{code}", handler: remove },
+];
+
+function getOrganization(emulator: Emulator, call: Call): Answer {
+  requireMachine(emulator, call, "read:organizations");
+  const code = requiredQuery(call, "code");
+  if (code === ORGANIZATION.code) return json(200, ORGANIZATION);
+  const { name, customerId } = existing(emulator, code);
+  const agreement = currentAgreement(emulator, customerId);
+  const agreements = agreement === null ? [] : [{ agreement_id: agreement.id, plan_code: agreement.planKey }];
+  return json(200, {
+    code,
+    name,
+    ...(expands(call, "billing") ? { billing: { billing_customer_id: customerId, agreements } } : {}),
+  });
+}
+
+function create(emulator: Emulator, call: Call): Answer {
+  const { name, planKey = emulator.catalogue.signUpPlan } = parseBody(
+    z.strictObject({ name: z.string().trim().min(1).max(100), planKey: z.string().optional() }),
+    call,
+  );
+  const organization = createOrganization(emulator, name);
+  return json(201, {
+    organization,
+    agreement: startAgreement(emulator, organization.customerId, knownPlan(emulator, planKey)),
+  });
+}
+
+function join(emulator: Emulator, call: Call): Answer {
+  const { userId, managesBilling } = parseBody(
+    z.strictObject({ userId: z.string(), managesBilling: z.boolean().default(false) }),
+    call,
+  );
+  addMember(
+    emulator,
+    existing(emulator, call.params["code"]).code,
+    existingUser(emulator, userId).id,
+    managesBilling,
+  );
+  return json(200, { user: existingUser(emulator, userId) });
+}
+
+function changePlan(emulator: Emulator, call: Call): Answer {
+  const { planKey } = parseBody(z.strictObject({ planKey: z.string() }), call);
+  const { customerId } = existing(emulator, call.params["code"]);
+  return json(200, { agreement: startAgreement(emulator, customerId, knownPlan(emulator, planKey)) });
+}
+
+function remove(emulator: Emulator, call: Call): Answer {
+  deleteOrganization(emulator, existing(emulator, call.params["code"]));
+  return json(200, { removed: true });
+}
+
+function existing(emulator: Emulator, code: string = ""): Organization {
+  const organization = findOrganization(emulator, code);
+  if (organization?.code !== code) throw apiRefusal(404, "ORGANIZATION_NOT_FOUND", "No such organization.");
+  return organization;
+}

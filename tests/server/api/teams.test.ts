@@ -1,0 +1,125 @@
+import { expect, onTestFinished, test } from "vitest";
+import { ORGANIZATION } from "../../../lib/kinde-emulator/claims.ts";
+import { BILLING_PERMISSION } from "../../../lib/kinde/permissions.ts";
+import { SYSTEM_CALLER } from "../../../lib/local-convex/invocation.ts";
+import { openProduct } from "../../helpers/product.ts";
+import { addCustomer, control } from "../../kinde-emulator/calls.ts";
+import { deliver, PRO } from "../../helpers/inbox.ts";
+import { EMULATOR_ENV, openEmulator } from "../../kinde-emulator/emulator-server.ts";
+
+async function openTenant(env: Record<string, string> = {}) {
+  const emulator = await openEmulator();
+  onTestFinished(() => emulator.close());
+  const product = await openProduct({
+    startMs: emulator.nowMs(),
+    env: { ...EMULATOR_ENV, KINDE_ISSUER_URL: emulator.url, ...env },
+  });
+  const kinde = control(emulator.url);
+  const { organization } = (await kinde("/control/organizations", { name: "Acme" })).json;
+  const session = (subject: string, orgCode: string = organization.code, permissions: string[] = []) =>
+    product.backend.as({
+      ...SYSTEM_CALLER,
+      admin: false,
+      identity: { tokenIdentifier: subject, issuer: emulator.url, subject, org_code: orgCode, permissions },
+    });
+  const send = async (type: string, data: object) => {
+    await deliver(product.backend, {
+      type,
+      event_id: `event_${type}`,
+      timestamp: new Date(emulator.nowMs()).toISOString(),
+      data,
+    });
+    await product.backend.advanceMs(0);
+  };
+  return { ...product, emulator, kinde, organization, session, send };
+}
+
+test("a linked user has Kinde's limits without signing in, and the same account afterwards", async () => {
+  const { emulator, customer, service, session } = await openTenant();
+  const { userId } = await addCustomer(emulator.url, "user@example.com", PRO);
+  const user = await customer("u1", { kindeUserId: userId, name: "Own name", limits: { images: 3 } });
+  expect(await session(userId, "org_default").action("signIn:enter", {})).toEqual({
+    accountId: user.accountId,
+  });
+  expect(await service("GET /customers/u1")).toMatchObject({
+    customer: { name: "Own name", plan: PRO },
+    usage: [{ freeUnits: 3 }, { freeUnits: 100_000 }],
+  });
+  expect(await service("PUT /customers/u1", { kindeUserId: userId })).toMatchObject({ status: 200 });
+  expect(await service("PUT /customers/u1", { plan: "pro" })).toMatchObject({ code: "limit_of_plan" });
+  expect(await service("DELETE /customers/u1")).toMatchObject({ code: "customer_conflict" });
+  expect(await service("PUT /customers/u2", { kindeUserId: userId })).toMatchObject({
+    code: "customer_conflict",
+  });
+  expect(await service("PUT /customers/u2", { kindeUserId: "kp_unknown" })).toMatchObject({ status: 400 });
+});
+
+test("a local customer can be linked until it has usage", async () => {
+  const { customer, service, organization } = await openTenant();
+  const link = { kindeOrgCode: organization.code };
+  await (
+    await customer("used", {})
+  )("POST /usage/events", { events: [{ key: "k", units: 1 }] });
+  expect(await service("PUT /customers/used", link)).toMatchObject({ code: "customer_conflict" });
+  await customer("unused", { name: "Kept", limits: { images: 2 } });
+  expect(await service("PUT /customers/unused", link)).toMatchObject({
+    status: 200,
+    customer: { ...link, name: "Kept", provider: "kinde", limits: { images: 2 } },
+  });
+});
+
+test("members share the team's budget, and keys and deletion need the billing permission", async () => {
+  const { customer, organization, session } = await openTenant();
+  const team = await customer("team", { kindeOrgCode: organization.code });
+  const [member, admin] = [
+    session("kp_member"),
+    session("kp_admin", organization.code, [BILLING_PERMISSION]),
+  ];
+  await member.mutation("gate:admit", { key: "a", units: 6_000 });
+  expect(await admin.mutation("gate:admit", { key: "b", units: 6_000 })).toMatchObject({ kind: "refused" });
+
+  const forbidden = { data: { code: "forbidden" } };
+  const key = { keyHashNew: "e".repeat(64), prefix: "hf_live_test", name: "k", scopes: ["jobs:read"] };
+  await expect(member.mutation("apiKeys:createOwn", key)).rejects.toMatchObject(forbidden);
+  await expect(member.mutation("accountDeletion:remove", { typed: "Acme" })).rejects.toMatchObject(forbidden);
+  const { apiKey } = await admin.mutation<{ apiKey: { id: string } }>("apiKeys:createOwn", key);
+  await expect(member.mutation("apiKeys:revokeOwn", { apiKeyId: apiKey.id })).rejects.toMatchObject(
+    forbidden,
+  );
+  const { job } = await team("POST /jobs", { key: "c", units: 1 });
+  await expect(admin.mutation("gate:settle", { jobId: job.id, outcome: "cancelled" })).rejects.toMatchObject(
+    forbidden,
+  );
+});
+
+test("the team's billing events apply, a member's deletion spares it, and its own deletion ends it", async () => {
+  const { customer, organization, service, send } = await openTenant();
+  await customer("team", { kindeOrgCode: organization.code });
+  await send("customer.plan_changed", {
+    customer_id: organization.customerId,
+    org_code: organization.code,
+    user_id: "kp_member",
+    plan: { key: PRO },
+  });
+  await send("user.deleted", { user: { id: "kp_member" } });
+  expect(await service("GET /customers/team")).toMatchObject({ customer: { plan: PRO, name: "Acme" } });
+  await send("organization.deleted", { organization: { code: organization.code } });
+  expect(await service("GET /customers/team")).toMatchObject({ status: 404 });
+});
+
+test("when organizations are billed, the first sign-in creates the team; one without billing has no plan", async () => {
+  const { session } = await openTenant({ HOLDFAST_CUSTOMER_TYPE: "organization" });
+  expect(await session("kp_a").action("signIn:enter", {})).toEqual(
+    await session("kp_b").action("signIn:enter", {}),
+  );
+  expect(await session("kp_b").query("signIn:me", {})).toMatchObject({
+    name: "Acme",
+    isTeam: true,
+    canManageBilling: false,
+  });
+  const unbilled = session("kp_c", ORGANIZATION.code);
+  await unbilled.action("signIn:enter", {});
+  expect(await unbilled.mutation("gate:admit", { key: "k", units: 1 })).toMatchObject({
+    refusal: { code: "no_plan" },
+  });
+});
