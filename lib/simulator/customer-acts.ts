@@ -1,6 +1,7 @@
 /** What customers do at the provider, and what else happens there. */
 import { SYSTEM_CALLER, type Caller } from "../local-convex/invocation.ts";
 import type { Chance } from "./chance.ts";
+import { FEATURES } from "./features.ts";
 import type { Scene } from "./perform.ts";
 import type { Customer } from "./provider.ts";
 
@@ -49,7 +50,7 @@ export async function writeBesideUs(scene: Scene, chance: Chance): Promise<void>
   const { provider, trace } = scene.world;
   const customer = chance.pick(customersOf(scene));
   const agreement = provider.current(customer)!;
-  const feature = chance.pick(["clicks", "tokens"]);
+  const feature = chance.pick(["clicks", ...FEATURES]);
   const refusal = provider.write(agreement, feature, { units: chance.between(1, DELTA_MAX), type: "delta" });
   trace.note(`second writer at ${customer.givenName}'s ${feature}: ${refusal?.code ?? "done"}`);
 }

@@ -2,6 +2,7 @@
 import type { ReportState } from "../ledger/report-state.ts";
 import { DEFAULT_ALLOWANCES, periodAt } from "../inbox/allowance.ts";
 import { cycleByName } from "../billing/cycle.ts";
+import { FEATURES } from "./features.ts";
 import type { Row } from "./mirror.ts";
 import type { Actor, Scene } from "./perform.ts";
 import type { Customer } from "./provider.ts";
@@ -161,10 +162,14 @@ function checkActor(world: World, actor: Actor): void {
     "in the end the agreement is the provider's",
     tell(agreements),
   );
-  const limit = [...mirror.rows("limits").values()].find((row) => row["accountId"] === accountId);
   const plan = world.provider.catalogue.plans.find(({ key }) => key === current.planKey)!;
-  const units = plan.features.find(({ key }) => key === "tokens")!.limit;
-  check(limit?.["limitUnits"] === units, "in the end the limit is the plan's", tell(limit));
+  for (const feature of FEATURES) {
+    const limit = [...mirror.rows("limits").values()].find(
+      (row) => row["accountId"] === accountId && row["feature"] === feature,
+    );
+    const units = plan.features.find(({ key }) => key === feature)!.limit;
+    check(limit?.["limitUnits"] === units, "in the end the limit is the plan's", tell(limit));
+  }
   checkCredits(world, actor, customer);
 }
 

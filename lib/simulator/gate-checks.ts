@@ -1,3 +1,5 @@
+import { FEATURE_TOKENS } from "../billing/features.ts";
+import type { Metadata } from "../usage/metadata.ts";
 import type { Change, Mirror, Row } from "./mirror.ts";
 import { named, Sums, Unique } from "./sums.ts";
 import { check } from "./violation.ts";
@@ -16,6 +18,7 @@ interface EntryRow extends Row {
   readonly feature: string;
   readonly budgetCycle: string | null;
   readonly units: number;
+  readonly origin: { readonly kind: string; readonly metadata?: Metadata };
 }
 
 const limitName = named("accountId", "feature");
@@ -26,11 +29,13 @@ export class GateChecks {
   private readonly held = new Sums();
   private readonly used = new Sums();
   private readonly limits = new Unique("limits", limitName);
+  private readonly ownLimits = new Unique("fixedLimits", limitName);
   private readonly budgets = new Unique("budgets", budgetName);
   private readonly unique = [
     new Unique("jobs", named("accountId", "key")),
     new Unique("billing", named("accountId")),
     this.limits,
+    this.ownLimits,
     this.budgets,
   ];
 
@@ -48,7 +53,17 @@ export class GateChecks {
       else if (change.table === "billing" && change.after !== null) checkRate(change.after);
     }
     for (const name of touched) this.budget(name);
-    if (isCommit) for (const job of raised) this.limit(job);
+    if (!isCommit) return;
+    for (const job of raised) this.limit(job);
+    // An enforced event must fit, not counting the events of its batch that came after it.
+    const later = new Sums();
+    for (const { after } of changes.filter(({ table }) => table === "entries").toReversed()) {
+      const entry = after as EntryRow | null;
+      if (entry?.origin.kind !== "event") continue;
+      const spent = { ...entry, cycle: entry.budgetCycle };
+      if (entry.origin.metadata?.["enforced"] === "true") this.limit(spent, later.of(budgetName(spent)));
+      later.add(budgetName(spent), entry.units);
+    }
   }
 
   private job({ before, after }: Change, touched: Set<string>, raised: JobRow[], isCommit: boolean): void {
@@ -62,8 +77,8 @@ export class GateChecks {
     check(to!.usedUnits <= to!.heldUnits, "a job uses no more than it held", () => JSON.stringify(to));
     if (isCommit && to!.status === "running" && to!.heldUnits > (from?.heldUnits ?? 0)) raised.push(to!);
     if (from === null || from!.status === "running") return;
-    const { runnerStepId: _was, ...was } = from as Row;
-    const { runnerStepId: _is, ...is } = to as Row;
+    const { runnerStepId: _was, lateUnits: _lateBefore, ...was } = from as Row;
+    const { runnerStepId: _is, lateUnits: _late, ...is } = to as Row;
     check(JSON.stringify(was) === JSON.stringify(is), "a job that ended stays as it ended", () =>
       [JSON.stringify(was), JSON.stringify(is)].join(" became "),
     );
@@ -97,16 +112,20 @@ export class GateChecks {
   }
 
   /** Read in the transaction that raised the hold, so what is stored with it is what it read. */
-  private limit(job: JobRow): void {
-    const limit = this.mirror.rows("limits").get(this.limits.idOf(limitName(job)) ?? "");
+  private limit(job: Row, laterUnits: number = 0): void {
+    const own =
+      job["feature"] === FEATURE_TOKENS
+        ? undefined
+        : this.mirror.rows("fixedLimits").get(this.ownLimits.idOf(limitName(job)) ?? "");
+    const limit = own ?? this.mirror.rows("limits").get(this.limits.idOf(limitName(job)) ?? "");
     const budget = this.mirror.rows("budgets").get(this.budgets.idOf(budgetName(job)) ?? "");
     check(
-      limit !== undefined && typeof limit["readAtMs"] === "number",
+      own !== undefined || typeof limit?.["readAtMs"] === "number",
       "a hold needs a limit that was read",
       () => JSON.stringify(job),
     );
     const { limitUnits } = limit as unknown as { limitUnits: number | null };
-    const sum = (budget?.["usedUnits"] as number) + (budget?.["heldUnits"] as number);
+    const sum = (budget?.["usedUnits"] as number) + (budget?.["heldUnits"] as number) - laterUnits;
     check(
       limitUnits === null || sum <= limitUnits,
       "used + held is within the limit it was checked against",

@@ -12,6 +12,7 @@ export interface Tenant {
 export interface JobRequest {
   readonly key: string;
   readonly units: number;
+  readonly feature: string;
   readonly acceptUnits?: number;
   readonly leaseMs: number;
 }
@@ -26,13 +27,17 @@ interface JobView {
   readonly fence: number;
 }
 
-type Answer = { readonly kind: string; readonly job?: JobView };
+type Answer = {
+  readonly kind: string;
+  readonly job?: JobView;
+  readonly results?: readonly { status: string }[];
+};
 /** Admits to a decision, as the server does it; null when nobody answered. */
 export function admit(world: World, tenant: Tenant, request: JobRequest): Promise<Answer | null> {
-  return decide(world, tenant, "gate:admit", request);
+  return callWithRefresh(world, tenant, "gate:admit", request);
 }
 
-async function decide(
+export async function callWithRefresh(
   { server, clock }: World,
   tenant: Tenant,
   path: string,
@@ -76,7 +81,7 @@ export async function liveJob(
       const units = chance.between(1, request.units);
       const answer =
         act === "extend"
-          ? await decide(world, tenant, "gate:extend", { jobId, units, heldUnits, fence })
+          ? await callWithRefresh(world, tenant, "gate:extend", { jobId, units, heldUnits, fence })
           : await account.mutation<Answer>("gate:heartbeat", { jobId, fence });
       note(`${act} ${answer?.kind ?? "unanswered"}`);
       if (answer === null || ENDED.has(answer.kind)) return;

@@ -1,5 +1,7 @@
+import { FEATURE_TOKENS } from "../billing/features.ts";
 import type { Chance } from "./chance.ts";
 import { recordClicks, type Link } from "./clicks.ts";
+import { FEATURES } from "./features.ts";
 import { admit, liveJob, type JobRequest, type Tenant } from "./job-life.ts";
 import {
   changeLimit,
@@ -14,6 +16,7 @@ import { comeBack, changePlan, pay, writeBesideUs } from "./customer-acts.ts";
 import { changeLink, remind } from "./tenant-acts.ts";
 import type { Step } from "./steps.ts";
 import type { Customer } from "./provider.ts";
+import { sendUsageEvents } from "./usage-events.ts";
 import { check } from "./violation.ts";
 import type { World } from "./world.ts";
 
@@ -44,6 +47,8 @@ export async function perform(scene: Scene, step: Step): Promise<void> {
       return jobBurst(scene, step, chance);
     case "job_again":
       return jobAgain(scene, chance);
+    case "usage_events":
+      return sendUsageEvents(world, chance.pick(scene.actors), step.number, chance);
     case "clicks":
       return recordClicks(world, chance.pick(chance.pick(scene.actors).links), step.number, chance);
     case "link_change":
@@ -85,6 +90,7 @@ async function job(scene: Scene, tenant: Tenant, key: string, chance: Chance): P
   const request = {
     key,
     units,
+    feature: chance.strikes(0.3) ? chance.pick(FEATURES) : FEATURE_TOKENS,
     leaseMs: chance.between(10, 120) * 1_000,
     ...(chance.strikes(0.3) ? { acceptUnits: Math.ceil(units / 3) } : {}),
   };

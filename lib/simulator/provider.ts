@@ -11,6 +11,7 @@ import { draftOf, type EventClaims, type Subject } from "../kinde-emulator/webho
 import { eventTimeText, later, nextEventTime, type EventTime } from "../kinde-emulator/webhooks-times.ts";
 import { cycleAt } from "../billing/cycle.ts";
 import type { Chance } from "./chance.ts";
+import { withAddedFeatures } from "./features.ts";
 
 const CATALOGUE_FILE = fileURLToPath(new URL("../kinde-emulator/catalogue.json", import.meta.url));
 const MADE_WITHIN_MS = 50;
@@ -37,7 +38,7 @@ export interface MeterRecord {
 }
 
 export class Provider {
-  readonly catalogue: Catalogue = readCatalogue(CATALOGUE_FILE);
+  readonly catalogue: Catalogue = withAddedFeatures(readCatalogue(CATALOGUE_FILE));
   readonly customers: Customer[] = [];
   readonly agreements: ProviderAgreement[] = [];
   /** Agreements that were in an answer as they were at that moment. */

@@ -1,5 +1,6 @@
 import { callerOf } from "./customer-acts.ts";
 import type { Link } from "./clicks.ts";
+import { ADDED_LIMITS } from "./features.ts";
 import type { Actor, Scene } from "./perform.ts";
 import type { Customer } from "./provider.ts";
 import { OPERATOR_KEY_HASH } from "./server.ts";
@@ -21,6 +22,8 @@ export async function setScene(world: World): Promise<Scene> {
   await world.deployment.start();
   const actors: Actor[] = [];
   const operator = world.server.as(OPERATOR_KEY_HASH);
+  for (const key of Object.keys(ADDED_LIMITS))
+    await operator.mutation("catalog:putFeature", { key, name: key });
   for (let number = 1; number <= FIXED_ACCOUNTS; number += 1) {
     const name = `tenant ${number}`;
     const made = await operator.mutation<{ account: { id: string } }>("accounts:create", {
@@ -29,6 +32,13 @@ export async function setScene(world: World): Promise<Scene> {
       jobsPerMinute: 30,
       cycleAnchor: "2026-01-01T00:00:00Z",
     });
+    for (const [feature, limitUnits] of Object.entries(ADDED_LIMITS)) {
+      await operator.mutation("accounts:setLimit", {
+        accountId: answered(made).account.id,
+        feature,
+        limitUnits,
+      });
+    }
     actors.push(await equip(world, name, answered(made).account.id, null, actors.length + 1));
   }
   for (const [index, signedUpAtMs] of SIGNED_UP_MS.entries()) {

@@ -19,6 +19,7 @@ const WEIGHTS = {
   job_burst: 5,
   /** A key that was used before, with the same request or another one. */
   job_again: 5,
+  usage_events: 8,
   clicks: 22,
   link_change: 3,
   reminder: 5,
