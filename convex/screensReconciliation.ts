@@ -1,8 +1,10 @@
 import { stream } from "convex-helpers/server/stream";
 import { v } from "convex/values";
 
+import { BUILT_IN_FEATURES } from "../lib/billing/features";
 import { isTrouble } from "../lib/ledger/standing";
 import type { Doc, Id } from "./_generated/dataModel";
+import { listFeatures } from "./model/catalog/features";
 import { accountsNamed } from "./model/operations/idSearch";
 import { operatorQuery } from "./lib/functions";
 import { livePage } from "./lib/pagination";
@@ -62,7 +64,11 @@ export const accounts = operatorQuery({
         found.set(account._id, meters);
         return meters.length > 0;
       });
-    const page = await livePage(rows, { cursor, numItems: PAGE, maximumRowsRead: ACCOUNTS_READ_MAX });
+    // Each added feature adds meters to every account, so fewer accounts fit in one query.
+    const maximumRowsRead = Math.floor(
+      (ACCOUNTS_READ_MAX * BUILT_IN_FEATURES.length) / (await listFeatures(ctx)).length,
+    );
+    const page = await livePage(rows, { cursor, numItems: PAGE, maximumRowsRead });
     return {
       accounts: page.rows.map((row) => ({
         id: row._id,

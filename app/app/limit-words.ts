@@ -1,5 +1,6 @@
 import type { FunctionReturnType } from "convex/server";
 import type { api } from "../../convex/_generated/api";
+import { FEATURE_TOKENS } from "../../lib/billing/features.ts";
 import { limitStateOf } from "../../lib/gate/limit-state.ts";
 import { countRunning, RUNNING_LISTED_MAX } from "../../lib/gate/running.ts";
 import { formatUnits } from "../components/format.ts";
@@ -27,18 +28,18 @@ const NEARLY = 0.8;
  * @param offersPlans whether there is a plan with more
  */
 export function limitWords(
-  usage: Facts,
+  usage: Facts & { readonly feature?: string },
   formatTime: (instantMs: number) => string,
   offersPlans: boolean,
 ): LimitWords | null {
-  const { limit, usedUnits, heldUnits, cycle } = usage;
+  const { limit, usedUnits, heldUnits, cycle, feature = FEATURE_TOKENS } = usage;
   const limitUnits = limit?.limitUnits ?? null;
   if (limitUnits === null) return null;
-  const detail = `${formatUnits(usedUnits)} used and ${formatUnits(heldUnits)} held of ${formatUnits(limitUnits)} tokens.`;
+  const detail = `${formatUnits(usedUnits)} used and ${formatUnits(heldUnits)} held of ${formatUnits(limitUnits)} ${feature}.`;
   const reset = formatTime(cycle.endMs);
 
   if (limitUnits === 0) {
-    const title = "The plan has no tokens";
+    const title = `The plan has no ${feature}`;
     return {
       tone: "bad",
       title,

@@ -2,6 +2,7 @@
 
 import type { FunctionReturnType } from "convex/server";
 import { api } from "../../convex/_generated/api";
+import { FEATURE_CLICKS, FEATURE_TOKENS } from "../../lib/billing/features.ts";
 import { proofText, wasMerelyDue } from "../../lib/ledger/proof.ts";
 import type { Standing } from "../../lib/ledger/standing.ts";
 import { Badge, type Tone } from "../components/badge.tsx";
@@ -10,6 +11,7 @@ import { Figure, Figures, Panel } from "../components/panel.tsx";
 import { Loading } from "../components/states.tsx";
 import { Instant } from "../components/time.tsx";
 import { useArrival } from "../components/use-arrival.ts";
+import { useFeatureName } from "../components/use-features.ts";
 import { useUntilEnd } from "../components/use-until-end.ts";
 import { CheckMeters } from "./check-meters.tsx";
 import { planName } from "./plan/plans.ts";
@@ -46,14 +48,16 @@ type Shown = Meter | { readonly id: string; readonly feature: string; readonly l
 
 /** A feature of which nothing was counted yet has no meter; that it comes to nothing is told all the same. */
 function shownMeters(meters: readonly Meter[]): readonly Shown[] {
-  return ["clicks", "tokens"].flatMap((feature): readonly Shown[] => {
-    const ofFeature = meters.filter((meter) => meter.feature === feature);
-    return ofFeature.length > 0 ? ofFeature : [{ id: feature, feature, ledgerUnits: 0 }];
-  });
+  return [...new Set([FEATURE_CLICKS, FEATURE_TOKENS, ...meters.map(({ feature }) => feature)])].flatMap(
+    (feature): readonly Shown[] => {
+      const ofFeature = meters.filter((meter) => meter.feature === feature);
+      return ofFeature.length > 0 ? ofFeature : [{ id: feature, feature, ledgerUnits: 0 }];
+    },
+  );
 }
 
 function MeterItem({ meter, all }: { meter: Shown; all: readonly Meter[] }) {
-  const name = meter.feature === "clicks" ? "Clicks" : "Tokens";
+  const name = useFeatureName(meter.feature);
   if (!("standing" in meter)) {
     return (
       <p className="text-sm text-pretty">

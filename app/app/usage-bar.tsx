@@ -5,16 +5,16 @@ import type { Usage } from "./limit-words.ts";
 
 /** Used and held tokens of the limit; a limit that is not known is drawn as that, and not as used up. */
 export function UsageBar({
-  usage: { usedUnits, heldUnits, limit },
+  usage: { usedUnits, heldUnits, limit, feature },
   isSmall,
 }: {
-  usage: Pick<Usage, "usedUnits" | "heldUnits" | "limit">;
+  usage: Pick<Usage, "usedUnits" | "heldUnits" | "limit" | "feature">;
   isSmall?: boolean;
 }) {
   return (
     <MeterBar
       isSmall={isSmall === true}
-      label={`${formatUnits(usedUnits)} tokens used and ${formatUnits(heldUnits)} held ${ofLimit(limit)}`}
+      label={`${formatUnits(usedUnits)} ${feature} used and ${formatUnits(heldUnits)} held ${ofLimit(limit)}`}
       whole={wholeOf(limit)}
       parts={[
         { name: "used", units: usedUnits, look: "used" },

@@ -31,7 +31,7 @@ interface UsageByDay {
  * Live, by two spans: the days that are over, which are read once, and the one under way. Undefined until anything is there,
  * null while more is on its way than one answer holds.
  */
-export function useUsageByDay(cycle: Cycle | null): UsageByDay | null | undefined {
+export function useUsageByDay(cycle: Cycle | null, feature: string): UsageByDay | null | undefined {
   const { name, startMs, endMs } = cycle ?? { name: "", startMs: null, endMs: 0 };
   const days = useMemo(() => (startMs === null ? null : cycleDays({ startMs, endMs })), [startMs, endMs]);
   const today = useNowAs((nowMs) =>
@@ -39,8 +39,8 @@ export function useUsageByDay(cycle: Cycle | null): UsageByDay | null | undefine
   );
   const firstMs = days?.startMs ?? 0;
   const todayMs = today === null ? null : firstMs + today * DAY_MS;
-  const over = useSpan(name, firstMs, todayMs === null || today === 0 ? null : firstMs, todayMs);
-  const current = useSpan(name, firstMs, todayMs, null);
+  const over = useSpan(feature, name, firstMs, todayMs === null || today === 0 ? null : firstMs, todayMs);
+  const current = useSpan(feature, name, firstMs, todayMs, null);
   const spans = useMemo(() => (today === 0 ? [current] : [over, current]), [today, over, current]);
   const sums = useMemo(() => {
     if (days === null || today === null || spans.some((span) => span?.answers === undefined))
@@ -52,13 +52,19 @@ export function useUsageByDay(cycle: Cycle | null): UsageByDay | null | undefine
 }
 
 /** The entries are those of the cycle by its name; its days are counted from `firstMs`. */
-function useSpan(name: string, firstMs: number, fromMs: number | null, untilMs: number | null) {
+function useSpan(
+  feature: string,
+  name: string,
+  firstMs: number,
+  fromMs: number | null,
+  untilMs: number | null,
+) {
   const questionFrom = useCallback(
     (partMs: number) => {
-      const args = { cycle: { name, startMs: firstMs }, fromMs: partMs, untilMs };
+      const args = { feature, cycle: { name, startMs: firstMs }, fromMs: partMs, untilMs };
       return { query: api.screensUsage.byDay, args };
     },
-    [name, firstMs, untilMs],
+    [feature, name, firstMs, untilMs],
   );
   return useParts(fromMs, questionFrom, asItIs);
 }
@@ -80,7 +86,7 @@ export function UsageChart({ byDay, limitUnits }: { byDay: UsageByDay; limitUnit
   if (byDay.unitsOf.size === 0) return null;
   const { shifted } = byDay.days;
   return (
-    <Panel id="over-the-cycle" title="Over the cycle" about="Settled tokens by day, and their sum.">
+    <Panel id="over-the-cycle" title="Over the cycle" about="Daily and cumulative usage.">
       <Chart label="Usage over the cycle" data={data} />
       {shifted !== null && (
         <p className="text-xs text-muted">

@@ -4,14 +4,20 @@ import { useAction, useQuery } from "convex/react";
 import { RefreshCw } from "lucide-react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../convex/_generated/api";
+import { FEATURE_CLICKS, FEATURE_TOKENS } from "../../lib/billing/features.ts";
+import { isAtProvider } from "../../lib/billing/provider.ts";
 import { ButtonLink, Button } from "../components/button.tsx";
 import { formatUnits } from "../components/format.ts";
 import { freeFigure, limitFigure } from "../components/limit-text.ts";
+import { FilterField } from "../components/list-controls.tsx";
 import { MeterMark } from "../components/meter-bar.tsx";
 import { Figure, Figures, Panel, ScreenHead } from "../components/panel.tsx";
 import { Loading } from "../components/states.tsx";
 import { Ago, Countdown, Instant, ZoneName } from "../components/time.tsx";
 import { toast } from "../components/toast.tsx";
+import { useFeatures } from "../components/use-features.ts";
+import { useTextFilter } from "../components/use-filter.ts";
+import { BreakdownPanel } from "./breakdown-panel.tsx";
 import { FirstSteps } from "./first-steps.tsx";
 import { HoldList } from "./hold-list.tsx";
 import { LimitNotice } from "./limit-notice.tsx";
@@ -23,10 +29,13 @@ import { UsageBar } from "./usage-bar.tsx";
 import { UsageChart, useUsageByDay } from "./usage-chart.tsx";
 import { useUsage } from "./use-usage.ts";
 
-/** What is used, held and free of the token limit in this cycle, live. */
+/** What is used, held and free of a feature's limit in this cycle, live. */
 export function UsageScreen() {
-  const usage = useUsage();
-  const byDay = useUsageByDay(usage?.cycle ?? null);
+  const features = useFeatures().filter(({ key }) => key !== FEATURE_CLICKS);
+  const [chosen, choose] = useTextFilter("feature");
+  const feature = features.some(({ key }) => key === chosen) ? chosen : FEATURE_TOKENS;
+  const usage = useUsage(feature);
+  const byDay = useUsageByDay(usage?.cycle ?? null, feature);
   const me = useQuery(api.signIn.me, {});
   const limitUnits = usage?.limit?.limitUnits ?? null;
   return (
@@ -39,14 +48,22 @@ export function UsageScreen() {
           </ButtonLink>
         }
       >
-        Tokens of this billing cycle. A job holds its part of the limit before it starts, and gives back what
-        it did not use.
+        Your usage in the current billing cycle.
       </ScreenHead>
+      {features.length > 1 && (
+        <FilterField
+          label="Feature"
+          className="sm:w-56"
+          options={features.map(({ key, name }) => [key, name] as const)}
+          value={feature}
+          onChange={choose}
+        />
+      )}
       {usage === undefined || byDay === undefined ? (
         <Loading what="your usage" rows={8} />
       ) : (
         <>
-          <PlanNews planKey={me?.planKey ?? null} usage={usage} />
+          {feature === FEATURE_TOKENS && <PlanNews planKey={me?.planKey ?? null} usage={usage} />}
           <LimitNotice usage={usage} />
           <Panel
             id="usage"
@@ -93,7 +110,7 @@ export function UsageScreen() {
                 ) : (
                   <>
                     <Ago ms={usage.limit.readAtMs} />
-                    {usage.limit.provider === "kinde" ? " from Kinde" : ", set by an operator"}
+                    {isAtProvider(usage.limit) ? " from Kinde" : ", set by an operator"}
                   </>
                 )}{" "}
                 <RefreshLimit hasLimit={usage.limit !== null} />
@@ -108,6 +125,14 @@ export function UsageScreen() {
             </Panel>
           ) : (
             <UsageChart byDay={byDay} limitUnits={limitUnits} />
+          )}
+          {usage.usedUnits > 0 && (
+            <BreakdownPanel
+              key={feature}
+              feature={feature}
+              cycle={usage.cycle.name}
+              usedUnits={usage.usedUnits}
+            />
           )}
           <FirstSteps />
         </>

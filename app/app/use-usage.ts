@@ -18,8 +18,12 @@ const clockLead = new ClockLead();
  * Usage of the current cycle, live, also over the end of that cycle. A limit is read when a job needs it, so whoever
  * comes back after a while would see none, and whoever changes the plan the old one: it is read then.
  */
-export function useUsage(): Usage | undefined {
-  const usage = useUntilEnd(api.gate.usage, {}, ({ cycle }) => cycle.endMs);
+export function useUsage(feature?: string): Usage | undefined {
+  const usage = useUntilEnd(
+    api.gate.usage,
+    feature === undefined ? {} : { feature },
+    ({ cycle }) => cycle.endMs,
+  );
   // The gate of the screens asks for the same, so this is no question more.
   const planKey = useQuery(api.signIn.me, {})?.planKey;
   const refresh = useAction(api.limits.refreshNow);

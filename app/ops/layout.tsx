@@ -18,6 +18,8 @@ const SECTIONS: readonly NavSection[] = [
   { href: "/ops/inbox", name: "Inbox", icon: "inbox" },
   { href: "/ops/drift", name: "Plan drift", icon: "events" },
   { href: "/ops/accounts", name: "Accounts", icon: "users" },
+  { href: "/ops/product", name: "Product", icon: "card" },
+  { href: "/ops/webhooks", name: "Webhooks", icon: "bell" },
   { href: "/ops/audit", name: "Audit", icon: "log" },
   { href: "/ops/faults", name: "Faults", icon: "faults" },
   { href: "/ops/settings", name: "Settings", icon: "settings" },

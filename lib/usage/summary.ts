@@ -1,3 +1,4 @@
+import { sumUnits } from "../gate/audit.ts";
 import type { Metadata } from "./metadata.ts";
 
 /** Groups of one dimension. Keeps a stored summary far below Convex's document size. */
@@ -45,4 +46,47 @@ export function addGroups(
     else groups.set(key, { key, units: units + (known?.units ?? 0), count: count + (known?.count ?? 0) });
   }
   return { groups: [...groups.values()], otherUnits };
+}
+
+interface SummaryFields extends Breakdown {
+  readonly feature: string;
+  readonly cycle: { name: string; startMs: number; endMs: number };
+  readonly totalUnits: number;
+  readonly metadataKeys: string[];
+}
+
+export interface UsageSummary extends SummaryFields {
+  readonly groupBy: string;
+  readonly ungroupedUnits: number;
+}
+
+/** Adds up the pages of a summary. Days are sorted by date, other groups by units. */
+export async function readSummary(
+  groupBy: string,
+  readPage: (after?: number) => Promise<SummaryFields & { next: number | null }>,
+): Promise<UsageSummary> {
+  let page = await readPage();
+  let { totalUnits, metadataKeys } = page;
+  let breakdown = addGroups({ groups: [], otherUnits: page.otherUnits }, page.groups);
+  while (page.next !== null) {
+    page = await readPage(page.next);
+    totalUnits += page.totalUnits;
+    metadataKeys = [...new Set([...metadataKeys, ...page.metadataKeys])];
+    breakdown = addGroups(breakdown, page.groups);
+  }
+  const { otherUnits } = breakdown;
+  const groups = breakdown.groups.toSorted(
+    (a, b) => (groupBy === "day" ? 0 : b.units - a.units) || (a.key < b.key ? -1 : 1),
+  );
+  const ungroupedUnits = totalUnits - sumUnits(groups) - otherUnits;
+  return {
+    feature: page.feature,
+    cycle: page.cycle,
+    groupBy,
+    totalUnits,
+    groups,
+    ungroupedUnits,
+    otherUnits,
+    metadataKeys: metadataKeys.toSorted(),
+  };
 }

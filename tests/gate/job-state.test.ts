@@ -93,7 +93,7 @@ describe("charge", () => {
     ["an older fence", { ...live, fence: 2 }, { step: 4, units: 5, fence: 1 }, { kind: "lease_lost" }],
     [
       "the capping step again, after it ended the job",
-      makeJob({ status: "capped", step: 1, lastStepUnits: 100, usedUnits: 100 }),
+      makeJob({ status: "capped", step: 1, lastStepUnits: 100, usedUnits: 100, overCapUnits: 200 }),
       { step: 1, units: 300, fence: 1 },
       { kind: "replay", chargedUnits: 100, capped: true, leaseExpiresAtMs: null },
     ],

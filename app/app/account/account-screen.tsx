@@ -8,6 +8,7 @@ import { ButtonLink } from "../../components/button.tsx";
 import { Panel, ScreenHead } from "../../components/panel.tsx";
 import { LoadingNote, Placeholder } from "../../components/states.tsx";
 import { Instant, ZoneName } from "../../components/time.tsx";
+import { BillingPermissionNotice, useCanManageBilling } from "../billing-permission.tsx";
 import { planName } from "../plan/plans.ts";
 import { DeleteAccount } from "./delete-account.tsx";
 import { ExportData } from "./export-data.tsx";
@@ -17,6 +18,7 @@ export type Standing = FunctionReturnType<typeof api.accountDeletion.standing>;
 /** Who the account is, a copy of all it has, and its end. */
 export function AccountScreen({ signInName }: { signInName: string }) {
   const standing = useQuery(api.accountDeletion.standing, {});
+  const canManage = useCanManageBilling();
   return (
     <>
       <ScreenHead title="Your data">
@@ -49,7 +51,8 @@ export function AccountScreen({ signInName }: { signInName: string }) {
         </p>
       </Panel>
       <ExportData />
-      {standing !== undefined && <DeleteAccount standing={standing} />}
+      <BillingPermissionNotice action="delete the account" />
+      {standing !== undefined && canManage && <DeleteAccount standing={standing} />}
     </>
   );
 }

@@ -35,7 +35,7 @@ export function ExportData() {
   async function run(controller: AbortController): Promise<void> {
     const startedAt = new Date().toISOString();
     const { obstacles: _obstacles, ...account } = await client.query(api.accountDeletion.standing, {});
-    const parts = await gatherExport(exportParts(client), {
+    const parts = await gatherExport(exportParts(client, await client.query(api.catalog.featureNames, {})), {
       rowsMax: ROWS_MAX,
       signal: controller.signal,
       onProgress: (progress) => setState({ kind: "running", progress }),

@@ -1,13 +1,14 @@
 import type { ConvexReactClient } from "convex/react";
 import type { FunctionArgs } from "convex/server";
 import { api } from "../../../convex/_generated/api";
+import { type Feature, FEATURE_CLICKS, FEATURE_TOKENS } from "../../../lib/billing/features.ts";
 import type { ExportPage, ExportPart } from "./gather-export.ts";
 
 /** What the lists of the API take at once. */
 const LIST_LIMIT = 100;
 
 /** What the file has, in its order. Secrets of keys are not stored, so no export can have them. */
-export function exportParts(client: ConvexReactClient): ExportPart[] {
+export function exportParts(client: ConvexReactClient, features: readonly Feature[]): ExportPart[] {
   const { dataExport } = api;
   const list = (cursor: string | null) => ({ cursor, limit: LIST_LIMIT });
   const entries = async (
@@ -29,6 +30,9 @@ export function exportParts(client: ConvexReactClient): ExportPart[] {
     { name: "refusals", read: (cursor) => client.query(dataExport.refusals, { cursor }) },
     { name: "entries", read: (cursor) => entries("tokens", cursor) },
     { name: "clicks", read: (cursor) => entries("clicks", cursor) },
+    ...features
+      .filter(({ key }) => key !== FEATURE_TOKENS && key !== FEATURE_CLICKS)
+      .map(({ key }): ExportPart => ({ name: `entries.${key}`, read: (cursor) => entries(key, cursor) })),
     { name: "links", read: (cursor) => client.query(dataExport.links, { cursor }) },
     {
       name: "reminders",

@@ -1,14 +1,14 @@
 "use client";
 
 import { CheckField } from "../../components/field.tsx";
-import { FilterField, ListControls, optionsOf, SearchField } from "../../components/list-controls.tsx";
+import { FilterField, ListControls, SearchField } from "../../components/list-controls.tsx";
+import { useFeatures } from "../../components/use-features.ts";
 import { useFilter, useTextFilter } from "../../components/use-filter.ts";
 import { cyclesBefore } from "./cycles-before.ts";
 import type { EntryFilter } from "./entry-list.tsx";
 
 /** A cycle has the name of the month it starts in. */
 const CYCLE = /^\d{4}-(0[1-9]|1[0-2])$/;
-const FEATURES = { tokens: "Jobs (tokens)", clicks: "Clicks" };
 const UNCOUNTED = { shown: true, hidden: true };
 
 interface ChosenEntries {
@@ -16,7 +16,7 @@ interface ChosenEntries {
   readonly choose: {
     readonly text: (text: string) => void;
     readonly cycle: (cycle: string) => void;
-    readonly feature: (feature: keyof typeof FEATURES | "") => void;
+    readonly feature: (feature: string) => void;
     readonly all: (all: boolean) => void;
   };
 }
@@ -25,7 +25,8 @@ interface ChosenEntries {
 export function useEntryFilter(allFirst: boolean): ChosenEntries {
   const [text, setText] = useTextFilter();
   const [cycle, setCycle] = useTextFilter("cycle");
-  const [feature, setFeature] = useFilter("feature", FEATURES, "");
+  const [feature, setFeature] = useTextFilter("feature");
+  const features = useFeatures();
   const [uncounted, setUncounted] = useFilter("uncounted", UNCOUNTED, allFirst ? "shown" : "hidden");
   return {
     filter: {
@@ -33,7 +34,7 @@ export function useEntryFilter(allFirst: boolean): ChosenEntries {
       text: given(text),
       // An address can name anything, and the ledger knows cycles alone.
       cycle: CYCLE.test(cycle) ? cycle : undefined,
-      feature: given(feature),
+      feature: features.find(({ key }) => key === feature)?.key,
     },
     choose: {
       text: setText,
@@ -53,6 +54,7 @@ export function EntryFilters(props: {
   first: string | null;
 }) {
   const { current, first } = props;
+  const features = useFeatures();
   const { filter, choose } = props.chosen;
   const cycles = current === undefined ? [] : cyclesBefore(current, first);
   // One that the address names is a choice as well, however old it is.
@@ -75,7 +77,7 @@ export function EntryFilters(props: {
       <FilterField
         label="Feature"
         className="sm:w-40"
-        options={[["", "Jobs and clicks"], ...optionsOf(FEATURES)]}
+        options={[["", "All features"], ...features.map(({ key, name }) => [key, name] as const)]}
         value={filter.feature ?? ""}
         onChange={choose.feature}
       />

@@ -5,6 +5,7 @@ import { ReceiptText } from "lucide-react";
 import { useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import type { EntryView } from "../../../convex/model/ledger/entryViews.ts";
+import { amount } from "../../../lib/ledger/proof.ts";
 import { Badge } from "../../components/badge.tsx";
 import { Button } from "../../components/button.tsx";
 import { ListBody } from "../../components/list-body.tsx";
@@ -12,7 +13,6 @@ import { Empty } from "../../components/states.tsx";
 import { type Column, Table } from "../../components/table.tsx";
 import { Instant } from "../../components/time.tsx";
 import { type List, useList } from "../../components/use-list.ts";
-import { formatUnits } from "../../components/format.ts";
 import { CLICK_CLASSES } from "../links/click-classes.ts";
 import { useUsage } from "../use-usage.ts";
 import { WhyDialog, type WhyQuery } from "./why-dialog.tsx";
@@ -26,7 +26,7 @@ const columnsOf = (onWhy: (entry: EntryView) => void): readonly Column<EntryView
   {
     name: "Counted",
     isNumber: true,
-    cell: ({ units, feature }) => `${formatUnits(units)} ${units === 1 ? feature.slice(0, -1) : feature}`,
+    cell: ({ units, feature }) => amount(units, feature),
   },
   {
     name: "Reason",
@@ -97,7 +97,7 @@ export function EntryTable(props: {
 
 /** A correction has the instant of what it corrects, and a time of its own at which it was booked. */
 function When({ entry: { atMs, bookedAtMs, origin } }: { entry: EntryView }) {
-  const isCorrection = origin.kind !== "click" && origin.kind !== "job";
+  const isCorrection = origin.kind !== "click" && origin.kind !== "job" && origin.kind !== "event";
   return (
     <>
       <Instant ms={atMs} />
@@ -124,6 +124,12 @@ function What({ entry: { origin, units } }: { entry: EntryView }) {
           Job <span className="font-mono text-xs">{origin.jobKey}</span>
         </span>
       );
+    case "event":
+      return (
+        <span className="block max-w-64 truncate" title={origin.eventKey}>
+          Event <span className="font-mono text-xs">{origin.eventKey}</span>
+        </span>
+      );
     case "move":
       return "Moved to the meter of another agreement";
     case "take_back":
@@ -140,6 +146,6 @@ function ClassBadge({ entry: { origin, units } }: { entry: EntryView }) {
     const { name, tone } = CLICK_CLASSES[origin.class];
     return <Badge tone={tone}>{name}</Badge>;
   }
-  if (origin.kind !== "job") return <Badge tone="accent">Correction</Badge>;
+  if (origin.kind !== "job" && origin.kind !== "event") return <Badge tone="accent">Correction</Badge>;
   return units > 0 ? <Badge tone="good">Counted</Badge> : <Badge>Nothing used</Badge>;
 }

@@ -14,7 +14,10 @@ import { toast } from "../../components/toast.tsx";
 import { SCOPES } from "./scopes.ts";
 import type { MadeKey } from "./secret-dialog.tsx";
 
-export type KeyView = FunctionReturnType<typeof api.apiKeys.listOwn>["apiKeys"][number];
+/** Service keys have no scopes. */
+export type KeyView = FunctionReturnType<typeof api.apiKeys.listService>["serviceKeys"][number] & {
+  scopes?: string[];
+};
 
 /** Asked about a key before it is done. */
 interface Asked {
@@ -35,7 +38,9 @@ const columnsOf = (ask: (act: Asked["act"], key: KeyView) => void): readonly Col
   {
     name: "May",
     cell: ({ scopes }) => (
-      <span className="text-muted">{scopes.length === SCOPES.length ? "everything" : scopes.join(", ")}</span>
+      <span className="text-muted">
+        {scopes === undefined || scopes.length === SCOPES.length ? "everything" : scopes.join(", ")}
+      </span>
     ),
   },
   { name: "Made", cell: ({ createdAtMs }) => <Instant ms={createdAtMs} /> },
@@ -75,12 +80,16 @@ const columnsOf = (ask: (act: Asked["act"], key: KeyView) => void): readonly Col
 export function KeyTable({
   keys,
   onRotated,
+  isService = false,
+  isReadOnly = false,
 }: {
+  isService?: boolean;
+  isReadOnly?: boolean;
   keys: readonly KeyView[];
   onRotated: (made: MadeKey) => void;
 }) {
-  const revoke = useMutation(api.apiKeys.revokeOwn);
-  const rotate = useMutation(api.apiKeys.rotateOwn);
+  const revoke = useMutation(isService ? api.apiKeys.revokeService : api.apiKeys.revokeOwn);
+  const rotate = useMutation(isService ? api.apiKeys.rotateService : api.apiKeys.rotateOwn);
   const [asked, setAsked] = useState<Asked | null>(null);
   // Kept while the dialog fades out, so that its words do not change on the way.
   const [isAsking, setIsAsking] = useState(false);
@@ -93,21 +102,27 @@ export function KeyTable({
     if (asked === null) return;
     const { act, key } = asked;
     if (act === "revoke") {
-      const { kind } = await revoke({ apiKeyId: key.id });
-      if (kind === "revoked") toast.done(`${key.name} is revoked`);
+      const result = await revoke({ apiKeyId: key.id });
+      if ("serviceKey" in result || result.kind === "revoked") toast.done(`${key.name} is revoked`);
       else toast.failed("Not revoked", "The key is not there any more.");
       return;
     }
-    const { secret, keyHash, prefix } = await makeApiKey();
+    const { secret, keyHash, prefix } = await makeApiKey(isService ? "hf_svc_" : "hf_live_");
     const answer = await rotate({ apiKeyId: key.id, keyHashNew: keyHash, prefix });
-    if (answer.kind === "rotated") onRotated({ name: key.name, secret, isRotated: true });
+    if ("serviceKey" in answer || answer.kind === "rotated")
+      onRotated({ name: key.name, secret, isRotated: true });
     else toast.failed("Not rotated", "The key was revoked meanwhile.");
   }
 
   const isRevoke = asked?.act === "revoke";
   return (
     <>
-      <Table label="API keys" columns={columnsOf(ask)} rows={keys} keyOf={({ id }) => id} />
+      <Table
+        label="API keys"
+        columns={columnsOf(ask).filter(({ isActions }) => !(isActions && isReadOnly))}
+        rows={keys}
+        keyOf={({ id }) => id}
+      />
       <ConfirmDialog
         isOpen={isAsking}
         onClose={() => setIsAsking(false)}

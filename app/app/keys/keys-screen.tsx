@@ -2,19 +2,20 @@
 
 import { useQuery } from "convex/react";
 import { KeyRound, Plus } from "lucide-react";
-import { useEffect, useRef, useState } from "react";
+import { useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import { Button } from "../../components/button.tsx";
 import { CheckField } from "../../components/field.tsx";
 import { ListControls, SearchField } from "../../components/list-controls.tsx";
 import { Panel, ScreenHead } from "../../components/panel.tsx";
 import { Empty, Loading } from "../../components/states.tsx";
-import { toast } from "../../components/toast.tsx";
 import { useFilter, useTextFilter } from "../../components/use-filter.ts";
+import { BillingPermissionNotice, useCanManageBilling } from "../billing-permission.tsx";
 import { FirstCall } from "./first-call.tsx";
 import { type KeyView, KeyTable } from "./key-table.tsx";
 import { NewKeyDialog } from "./new-key-dialog.tsx";
-import { type MadeKey, SecretDialog } from "./secret-dialog.tsx";
+import { SecretDialog } from "./secret-dialog.tsx";
+import { useMadeKeys } from "./use-made-keys.ts";
 
 const REVOKED = { shown: true };
 
@@ -30,7 +31,8 @@ export function KeysScreen() {
   const fits = ({ name, prefix, revokedAtMs }: KeyView) =>
     (isAll || revokedAtMs === null) && `${name} ${prefix}`.toLowerCase().includes(text.toLowerCase());
   const shown = listed?.apiKeys.filter(fits);
-  const make = (
+  const canManage = useCanManageBilling();
+  const make = canManage && (
     <Button look="primary" onClick={() => setIsMaking(true)}>
       <Plus aria-hidden className="size-4" />
       New key
@@ -42,6 +44,7 @@ export function KeysScreen() {
         A program sends its key as a bearer token. A key is shown once, when it is made; here only its hash is
         kept.
       </ScreenHead>
+      <BillingPermissionNotice action="create, rotate or revoke keys" />
       <Panel id="keys" title="Your keys">
         <ListControls>
           <SearchField label="Search keys" placeholder="Name or beginning…" value={text} onSearch={setText} />
@@ -56,7 +59,7 @@ export function KeysScreen() {
         {listed === undefined || shown === undefined ? (
           <Loading what="your keys" />
         ) : shown.length > 0 ? (
-          <KeyTable keys={shown} onRotated={show} />
+          <KeyTable isReadOnly={!canManage} keys={shown} onRotated={show} />
         ) : (
           <Empty
             icon={KeyRound}
@@ -74,27 +77,4 @@ export function KeysScreen() {
       <SecretDialog made={made} onClose={close} />
     </>
   );
-}
-
-/**
- * The keys that are still to be shown. Those that were asked for offline come together when the connection is back, and
- * maybe after their reader has left this screen.
- */
-function useMadeKeys() {
-  const [waiting, setWaiting] = useState<readonly MadeKey[]>([]);
-  const isHere = useRef(false);
-  useEffect(() => {
-    isHere.current = true;
-    return () => {
-      isHere.current = false;
-    };
-  }, []);
-  return {
-    made: waiting[0] ?? null,
-    show: (made: MadeKey) => {
-      if (isHere.current) setWaiting((before) => [...before, made]);
-      else toast.kept(`Nobody saw the secret of ${made.name}`, "Rotate the key to get another one.");
-    },
-    close: () => setWaiting(([, ...later]) => later),
-  };
 }

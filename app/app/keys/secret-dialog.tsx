@@ -23,7 +23,7 @@ export function SecretDialog({ made, onClose }: { made: MadeKey | null; onClose:
       title={shown?.isRotated === true ? `New secret of ${shown.name}` : `Key ${shown?.name ?? ""}`}
     >
       <Notice tone="warn" title="Copy it now">
-        It is stored as a hash and cannot be shown again.
+        It cannot be shown again.
       </Notice>
       {/* Gone with the dialog, not only hidden. */}
       <code className="rounded-md bg-sunken p-3 font-mono text-sm break-all select-all">{made?.secret}</code>

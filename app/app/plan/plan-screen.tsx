@@ -10,6 +10,7 @@ import { Notice } from "../../components/notice.tsx";
 import { Figure, Figures, Panel, ScreenHead } from "../../components/panel.tsx";
 import { Loading } from "../../components/states.tsx";
 import { Instant } from "../../components/time.tsx";
+import { BillingPermissionNotice } from "../billing-permission.tsx";
 import { UsageBar } from "../usage-bar.tsx";
 import { CHANGE_PLAN_HREF } from "./portal-page.ts";
 import { type OfferedPlan, planName, PLANS } from "./plans.ts";
@@ -29,14 +30,17 @@ export function PlanScreen() {
       <ScreenHead
         title="Plan"
         action={
-          <a href={CHANGE_PLAN_HREF} className={buttonClass("primary")}>
-            Change plan
-          </a>
+          me.canManageBilling && (
+            <a href={CHANGE_PLAN_HREF} className={buttonClass("primary")}>
+              Change plan
+            </a>
+          )
         }
       >
         The plan sets how many tokens a cycle has. A larger one counts at once; running jobs keep what they
         hold.
       </ScreenHead>
+      <BillingPermissionNotice action="change the plan" />
       <Panel id="current" title="Your plan">
         <Figures>
           <Figure name="Plan">{planKey === null ? "not known yet" : planName(planKey)}</Figure>

@@ -50,7 +50,8 @@ const COLUMNS: readonly Column<AccountRow>[] = [
   },
   {
     name: "Plan",
-    cell: ({ provider, planKey }) => (isAtProvider({ provider }) ? planName(planKey) : "set by hand"),
+    cell: ({ provider, planKey, localPlanKey }) =>
+      isAtProvider({ provider }) ? planName(planKey) : (localPlanKey ?? "set by hand"),
   },
   { name: "Tokens in this cycle", cell: (account) => <Usage account={account} /> },
   { name: "State", cell: (account) => <AccountState account={account} /> },

@@ -43,6 +43,7 @@ export const summaryPageValidator = v.object({
   totalUnits: v.number(),
   groups: v.array(groupValidator),
   otherUnits: v.number(),
+  metadataKeys: v.array(v.string()),
   /** Pass it as `after` and add the next page to this one. Null on the last page. */
   next: v.union(v.number(), v.null()),
 });
@@ -74,6 +75,9 @@ export async function readSummaryPage(
     feature,
     totalUnits: (position?.totalUnits ?? 0) + sumUnits(rows),
     ...breakdown,
+    metadataKeys: dimensionsOf(stored, rows)
+      .slice(2)
+      .map((dimension) => dimension.slice("metadata.".length)),
     next,
   };
 }
@@ -99,13 +103,7 @@ export async function advanceCheckpoint(ctx: MutationCtx, id: BudgetId, nowMs: n
     untilCreationTime: next ?? settledMs,
     totalUnits: (stored[0]?.totalUnits ?? 0) + sumUnits(rows),
   };
-  const dimensions = new Set([
-    "day",
-    "kind",
-    ...stored.map(({ dimension }) => dimension),
-    ...rows.flatMap(({ labels }) => [...labels.keys()]),
-  ]);
-  for (const dimension of [...dimensions].slice(0, DIMENSIONS_MAX)) {
+  for (const dimension of dimensionsOf(stored, rows)) {
     const row = stored.find((each) => each.dimension === dimension);
     const fields = { ...position, ...addGroups(row ?? EMPTY_BREAKDOWN, groupsOf(rows, dimension)) };
     if (row === undefined) await ctx.db.insert("usageSummaries", { ...id, dimension, ...fields });
@@ -163,4 +161,13 @@ function groupsOf(rows: readonly LabelledUnits[], dimension: string): Group[] {
     const key = labels.get(dimension);
     return key === undefined ? [] : [{ key, units, count: 1 }];
   });
+}
+
+/** Day and kind, then metadata keys in order of first appearance. */
+function dimensionsOf(stored: readonly Doc<"usageSummaries">[], rows: readonly LabelledUnits[]): string[] {
+  const seen = [
+    ...stored.map(({ dimension }) => dimension),
+    ...rows.flatMap(({ labels }) => [...labels.keys()]),
+  ];
+  return [...new Set(["day", "kind", ...seen])].slice(0, DIMENSIONS_MAX);
 }

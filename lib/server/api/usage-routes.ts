@@ -1,7 +1,6 @@
 import { z } from "zod";
-import { sumUnits } from "../../gate/audit.ts";
 import { EVENTS_MAX } from "../../usage/event.ts";
-import { addGroups, GROUP_BY_PATTERN, GROUPS_MAX } from "../../usage/summary.ts";
+import { GROUP_BY_PATTERN, GROUPS_MAX, readSummary } from "../../usage/summary.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import { usage } from "./answer-schemas.ts";
 import { jsonResponse } from "./answers.ts";
@@ -16,6 +15,7 @@ const summary = z.object({
   feature: z.string(),
   cycle: usage.shape.cycle,
   groupBy: z.string(),
+  metadataKeys: z.array(z.string()).describe("Metadata keys seen in this cycle"),
   totalUnits: z.number().int(),
   groups: z
     .array(z.object({ key: z.string(), units: z.number().int(), count: z.number().int() }))
@@ -23,7 +23,6 @@ const summary = z.object({
   ungroupedUnits: z.number().int().describe("Usage that has no value for groupBy"),
   otherUnits: z.number().int().describe(`Usage of values beyond the first ${GROUPS_MAX}`),
 });
-export type UsageSummary = z.output<typeof summary>;
 
 export const usageRoutes: readonly Route[] = [
   route({
@@ -64,29 +63,11 @@ export const usageRoutes: readonly Route[] = [
     answers: { 200: { description: "The breakdown", schema: summary } },
     async handle({ query, backend, deps }) {
       const args = { ...query, nowMs: deps.nowMs() };
-      let page = await backend.query(convexApi.usage.summaryPage, args);
-      let { totalUnits } = page;
-      let breakdown = addGroups({ groups: [], otherUnits: page.otherUnits }, page.groups);
-      while (page.next !== null) {
-        page = await backend.query(convexApi.usage.summaryPage, { ...args, after: page.next });
-        totalUnits += page.totalUnits;
-        breakdown = addGroups(breakdown, page.groups);
-      }
-      const { groupBy } = query;
-      const { otherUnits } = breakdown;
-      const groups = breakdown.groups.toSorted(
-        (a, b) => (groupBy === "day" ? 0 : b.units - a.units) || (a.key < b.key ? -1 : 1),
+      return jsonResponse(
+        await readSummary(query.groupBy, (after) =>
+          backend.query(convexApi.usage.summaryPage, { ...args, after }),
+        ),
       );
-      const ungroupedUnits = totalUnits - sumUnits(groups) - otherUnits;
-      return jsonResponse({
-        feature: page.feature,
-        cycle: page.cycle,
-        groupBy,
-        totalUnits,
-        groups,
-        ungroupedUnits,
-        otherUnits,
-      } satisfies UsageSummary);
     },
   }),
 ];

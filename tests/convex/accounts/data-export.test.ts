@@ -3,6 +3,7 @@ import { type FunctionReference, getFunctionName } from "convex/server";
 import { afterEach, beforeEach, expect, test } from "vitest";
 
 import { exportParts } from "../../../app/app/account/export-parts.ts";
+import { BUILT_IN_FEATURES } from "../../../lib/billing/features.ts";
 import { HOUR_MS } from "../../../lib/shared/durations.ts";
 import { type Backend, type Calls, createBackend, SERVER_SECRET, START_MS } from "../../helpers/backend.ts";
 import { customerEvent, deliver, PRO, settle } from "../../helpers/inbox.ts";
@@ -127,7 +128,7 @@ test("keys that were revoked long ago are exported as well, and none of their se
   const { prefix, ...key } = { prefix: "hf_live_", name: "n", scopes: ["jobs:read"], createdAtMs: 1 };
   const row = { accountId, keyHash: "secret", prefix, ...key, revokedAtMs: 2, lastUsedAtMs: null };
   await backend.mutation("testRows:insert", { table: "apiKeys", row, times: 501 });
-  const part = exportParts(browser(me)).find(({ name }) => name === "keys")!;
+  const part = exportParts(browser(me), BUILT_IN_FEATURES).find(({ name }) => name === "keys")!;
   const first = await part.read(null);
   const second = await part.read(first.cursor);
   expect([first.rows.length, second.rows.length, second.cursor]).toEqual([500, 1, null]);
@@ -147,7 +148,7 @@ test.each([499_000, 600_000, 1_900_000])("a body of %i characters is exported wh
   const event = customerEvent("plan_changed", "event_2", new Date(START_MS).toISOString(), data);
   await deliver(backend, event);
   await settle(backend);
-  const part = exportParts(browser(me)).find(({ name }) => name === "events")!;
+  const part = exportParts(browser(me), BUILT_IN_FEATURES).find(({ name }) => name === "events")!;
   const { rows } = await part.read(null);
   expect(rows).toHaveLength(1);
   const [row] = rows as { body: string; id: string }[];

@@ -3,6 +3,7 @@
 import { useAction, useMutation } from "convex/react";
 import { type FormEvent, type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
+import { PROVIDERS } from "../../../../lib/billing/provider.ts";
 import { SETTLE_NOTE_LENGTH_MAX } from "../../../../lib/gate/overdue.ts";
 import { JOBS_PER_MINUTE_MAX } from "../../../../lib/gate/rate.ts";
 import { Button } from "../../../components/button.tsx";
@@ -16,7 +17,7 @@ import { UnitsField } from "../../../components/units-field.tsx";
 
 /** What an operator can do for one account. Changes are written to the audit. */
 export function ActsPanel({ account }: { account: AccountView }) {
-  const isAtProvider = account.provider === "kinde";
+  const isAtProvider = PROVIDERS[account.provider].isExternal;
   return (
     <Panel id="acts" title="What you can do">
       <ul className="flex flex-col divide-y divide-line">

@@ -4,6 +4,7 @@ import type { FunctionReturnType } from "convex/server";
 import { SearchX } from "lucide-react";
 import type { ReactNode } from "react";
 import { api } from "../../../../convex/_generated/api";
+import { isOrgCode } from "../../../../lib/kinde/owner.ts";
 import { planName } from "../../../app/plan/plans.ts";
 import { BackLink } from "../../../components/back-link.tsx";
 import { ButtonLink } from "../../../components/button.tsx";
@@ -17,6 +18,7 @@ import { Ago, Instant, ZoneName } from "../../../components/time.tsx";
 import { useUntilEnd } from "../../../components/use-until-end.ts";
 import { AccountState } from "../accounts-screen.tsx";
 import { ActsPanel } from "./acts-panel.tsx";
+import { FeatureUsagePanel } from "./feature-usage-panel.tsx";
 import { ToldPanels } from "./told-panels.tsx";
 import { isAtProvider } from "../../../../lib/billing/provider.ts";
 import { nextCycle } from "../../../../lib/billing/cycle.ts";
@@ -51,6 +53,7 @@ export function DetailScreen({ accountId }: { accountId: string }) {
       </div>
       <Standing account={account} />
       <UsagePanel account={account} />
+      <FeatureUsagePanel accountId={account.id} />
       <ToldPanels accountId={account.id} cycle={account.cycle.name} />
       <ActsPanel account={account} />
       <FactsPanel account={account} />
@@ -146,7 +149,7 @@ function FactsPanel({ account }: { account: AccountView }) {
         <Fact name="Plan">
           {isAtProvider({ provider })
             ? `${planName(planKey)} (${planKey})`
-            : "The limit is set here, by hand."}
+            : (account.localPlanKey ?? "The limit is set here, by hand.")}
         </Fact>
         <Fact name="New jobs a minute">{formatUnits(jobsPerMinute)}</Fact>
         <Fact name="Cycle">
@@ -180,7 +183,10 @@ function FactsPanel({ account }: { account: AccountView }) {
         <Fact name="Account id">
           <Id text={account.id} />
         </Fact>
-        <Fact name="User at the provider">
+        <Fact name="External id">
+          <Id text={account.externalId} />
+        </Fact>
+        <Fact name={isOrgCode(account.kindeUserId) ? "Kinde organization" : "Kinde user"}>
           <Id text={account.kindeUserId} />
         </Fact>
         <Fact name="Customer at the provider">

@@ -9,6 +9,7 @@ import { ButtonLink } from "../../../components/button.tsx";
 import { formatUnits } from "../../../components/format.ts";
 import { Panel } from "../../../components/panel.tsx";
 import { Ago } from "../../../components/time.tsx";
+import { useFeatureName } from "../../../components/use-features.ts";
 import { Difference, meterUnitsOf, type MeterView } from "../meter-table.tsx";
 import { STANDING_NAMES, STANDING_REASONS } from "../words.ts";
 
@@ -16,6 +17,7 @@ const GOOD: readonly Standing[] = ["proven", "repaired"];
 
 /** One meter: its three numbers, whether it is right, and how that is known. */
 export function MeterPanel({ meter }: { meter: MeterView }) {
+  const featureName = useFeatureName(meter.feature);
   const { standing, sendError, ledgerUnits, isAtProvider } = meter;
   // Of a copy that is kept here nothing was sent and nothing read.
   const { sent, reading } = isAtProvider ? meter : { sent: null, reading: null };
@@ -27,7 +29,7 @@ export function MeterPanel({ meter }: { meter: MeterView }) {
   return (
     <Panel
       id={`meter-${meter.id}`}
-      title={`${meter.feature === "clicks" ? "Clicks" : "Tokens"}, cycle ${meter.cycle}`}
+      title={`${featureName}, cycle ${meter.cycle}`}
       about={aboutOf(meter)}
       aside={<Badge tone={tone}>{name}</Badge>}
     >

@@ -1,0 +1,116 @@
+"use client";
+
+import { useConvex } from "convex/react";
+import { type ReactNode, useEffect, useRef, useState } from "react";
+import { api } from "../../convex/_generated/api.js";
+import { sumUnits } from "../../lib/gate/audit.ts";
+import { readSummary, type UsageSummary } from "../../lib/usage/summary.ts";
+import { FormError } from "../components/field.tsx";
+import { formatUnits } from "../components/format.ts";
+import { FilterField } from "../components/list-controls.tsx";
+import { MeterBar } from "../components/meter-bar.tsx";
+import { Panel } from "../components/panel.tsx";
+import { Loading } from "../components/states.tsx";
+
+const BARS_MAX = 12;
+
+/** Usage of the cycle by job kind or by a metadata key. */
+export function BreakdownPanel({
+  feature,
+  cycle,
+  usedUnits,
+}: {
+  feature: string;
+  cycle: string;
+  usedUnits: number;
+}): ReactNode {
+  const [groupBy, setGroupBy] = useState("kind");
+  const { summary, hasFailed } = useSummary(feature, cycle, groupBy, usedUnits);
+  const options = [
+    ["kind", "Job kind"] as const,
+    ...(summary?.metadataKeys ?? []).map((key) => [`metadata.${key}`, key] as const),
+  ];
+  return (
+    <Panel
+      id="breakdown"
+      title="Breakdown"
+      aside={
+        <FilterField<string>
+          label="Group by"
+          className="w-44"
+          options={options}
+          value={groupBy}
+          onChange={setGroupBy}
+        />
+      }
+    >
+      {hasFailed && <FormError error="The breakdown could not be loaded. Reload the page to retry." />}
+      {summary === undefined ? (
+        !hasFailed && <Loading what="the breakdown" rows={1} />
+      ) : (
+        <Bars summary={summary} />
+      )}
+    </Panel>
+  );
+}
+
+function Bars({
+  summary: { groups, otherUnits, ungroupedUnits, totalUnits },
+}: {
+  summary: UsageSummary;
+}): ReactNode {
+  const bars = [
+    ...groups.slice(0, BARS_MAX),
+    { key: "(other)", units: otherUnits + sumUnits(groups.slice(BARS_MAX)) },
+    { key: "(not set)", units: ungroupedUnits },
+  ];
+  return (
+    <ul className="flex flex-col gap-3 text-sm">
+      {bars
+        .filter(({ units }) => units > 0)
+        .map(({ key, units }) => (
+          <li key={key} className="flex flex-col gap-1">
+            <span className="flex justify-between gap-4">
+              <span className="truncate">{key}</span>
+              <span className="tabular-nums">{formatUnits(units)}</span>
+            </span>
+            <MeterBar
+              isSmall
+              label={`${Math.round((100 * units) / totalUnits)}% of usage`}
+              whole={totalUnits}
+              parts={[{ name: key, units, look: "used" }]}
+            />
+          </li>
+        ))}
+    </ul>
+  );
+}
+
+/** Reads the summary again when usage has changed, one request at a time. A subscription would rerun on every entry. */
+function useSummary(
+  feature: string,
+  cycle: string,
+  groupBy: string,
+  usedUnits: number,
+): { summary?: UsageSummary; hasFailed: boolean } {
+  const client = useConvex();
+  const wanted = `${groupBy} ${usedUnits}`;
+  const [loaded, setLoaded] = useState<{ of?: string; summary?: UsageSummary; hasFailed: boolean }>({
+    hasFailed: false,
+  });
+  const isLoading = useRef(false);
+  useEffect(() => {
+    if (isLoading.current || loaded.of === wanted) return;
+    isLoading.current = true;
+    const finish = (summary?: UsageSummary): void => {
+      isLoading.current = false;
+      setLoaded({ of: wanted, summary, hasFailed: summary === undefined });
+    };
+    const args = { feature, groupBy, cycle, nowMs: Date.now() };
+    readSummary(groupBy, (after) => client.query(api.usage.summaryPage, { ...args, after })).then(
+      finish,
+      () => finish(),
+    );
+  }, [client, feature, cycle, groupBy, wanted, loaded]);
+  return loaded;
+}

@@ -1,0 +1,56 @@
+"use client";
+
+import { ConvexError } from "convex/values";
+import type { FormEvent, ReactNode } from "react";
+import type { ContractError } from "../../lib/shared/errors.ts";
+import { Button } from "./button.tsx";
+import { Dialog, DialogActions } from "./dialog.tsx";
+import { FormError } from "./field.tsx";
+import { toast } from "./toast.tsx";
+import { useSending } from "./use-sending.ts";
+
+/** A dialog with a form. `submit` returns an error message, or null on success. A refusal by the backend is shown too. */
+export function FormDialog(props: {
+  title: string;
+  isOpen: boolean;
+  onClose: () => void;
+  submit: (form: FormData) => Promise<string | null>;
+  children: ReactNode;
+}): ReactNode {
+  const sending = useSending<string>(props.onClose);
+
+  function onSubmit(event: FormEvent<HTMLFormElement>): void {
+    event.preventDefault();
+    const form = new FormData(event.currentTarget);
+    void sending.send(() => props.submit(form).catch(refusalMessage), {
+      noAnswer: "The request failed. Try again.",
+      onDone: props.onClose,
+      onLateFault: (message) => toast.failed("Not saved", message),
+    });
+  }
+
+  return (
+    <Dialog isOpen={props.isOpen} onClose={sending.close} sending={sending} title={props.title}>
+      <form className="flex flex-col gap-4" onSubmit={onSubmit}>
+        {props.children}
+        <FormError error={sending.fault} />
+        <DialogActions>
+          <Button onClick={sending.close} disabled={sending.isHeld}>
+            Cancel
+          </Button>
+          <Button type="submit" look="primary" isBusy={sending.isBusy}>
+            Save
+          </Button>
+        </DialogActions>
+      </form>
+    </Dialog>
+  );
+}
+
+export const formText = (form: FormData, name: string): string => (form.get(name) as string).trim();
+
+function refusalMessage(error: unknown): string {
+  if (!(error instanceof ConvexError)) throw error;
+  const { message } = error.data as ContractError;
+  return `${message.charAt(0).toUpperCase()}${message.slice(1)}.`;
+}

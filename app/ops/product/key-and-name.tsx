@@ -1,0 +1,51 @@
+import type { ReactNode } from "react";
+import type { Feature } from "../../../lib/billing/features.ts";
+import { Button } from "../../components/button.tsx";
+import { TextField } from "../../components/field.tsx";
+import type { Column } from "../../components/table.tsx";
+
+/** The fields that features and plans share. An empty key means a new one. */
+export function KeyAndName({ value }: { value: Feature | undefined }): ReactNode {
+  return (
+    <>
+      <TextField
+        label="Key"
+        name="key"
+        required
+        maxLength={64}
+        autoComplete="off"
+        defaultValue={value?.key}
+        readOnly={Boolean(value?.key)}
+        hint="Used in API requests. It cannot be changed."
+      />
+      <TextField
+        label="Name"
+        name="name"
+        required
+        maxLength={200}
+        autoComplete="off"
+        defaultValue={value?.name}
+      />
+    </>
+  );
+}
+
+export function keyAndNameColumns<Row extends Feature>(
+  edit: (row: Row) => void,
+  ...others: Column<Row>[]
+): Column<Row>[] {
+  return [
+    { name: "Name", cell: ({ name }) => <span className="font-medium">{name}</span> },
+    { name: "Key", cell: ({ key }) => <code className="font-mono text-xs">{key}</code> },
+    ...others,
+    {
+      name: "Actions",
+      isActions: true,
+      cell: (row) => (
+        <Button size="sm" onClick={() => edit(row)}>
+          Edit<span className="sr-only"> {row.name}</span>
+        </Button>
+      ),
+    },
+  ];
+}

@@ -1,0 +1,63 @@
+"use client";
+
+import { useMutation, useQuery } from "convex/react";
+import { KeyRound } from "lucide-react";
+import { type ReactNode, useState } from "react";
+import { api } from "../../../convex/_generated/api.js";
+import { KeyTable } from "../../app/keys/key-table.tsx";
+import { SecretDialog } from "../../app/keys/secret-dialog.tsx";
+import { useMadeKeys } from "../../app/keys/use-made-keys.ts";
+import { makeApiKey } from "../../components/api-key.ts";
+import { Button } from "../../components/button.tsx";
+import { TextField } from "../../components/field.tsx";
+import { FormDialog, formText } from "../../components/form-dialog.tsx";
+import { Panel } from "../../components/panel.tsx";
+import { Empty, Loading } from "../../components/states.tsx";
+
+export function ServiceKeysPanel(): ReactNode {
+  const keys = useQuery(api.apiKeys.listService, {})?.serviceKeys;
+  const create = useMutation(api.apiKeys.createService);
+  const [isCreating, setIsCreating] = useState(false);
+  const { made, show, close } = useMadeKeys();
+
+  async function submit(form: FormData): Promise<null> {
+    const name = formText(form, "name");
+    const { secret, keyHash, prefix } = await makeApiKey("hf_svc_");
+    await create({ name, keyHashNew: keyHash, prefix });
+    show({ name, secret, isRotated: false });
+    return null;
+  }
+
+  return (
+    <Panel
+      id="service-keys"
+      title="Service keys"
+      about="A service key acts for any customer. Keep it on your server."
+      aside={<Button onClick={() => setIsCreating(true)}>Create service key</Button>}
+    >
+      {keys === undefined ? (
+        <Loading what="service keys" />
+      ) : keys.length === 0 ? (
+        <Empty icon={KeyRound} title="No service keys" />
+      ) : (
+        <KeyTable isService keys={keys} onRotated={show} />
+      )}
+      <FormDialog
+        title="Create service key"
+        isOpen={isCreating}
+        onClose={() => setIsCreating(false)}
+        submit={submit}
+      >
+        <TextField
+          label="Name"
+          name="name"
+          required
+          maxLength={200}
+          placeholder="Production backend"
+          autoComplete="off"
+        />
+      </FormDialog>
+      <SecretDialog made={made} onClose={close} />
+    </Panel>
+  );
+}

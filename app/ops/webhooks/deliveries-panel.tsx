@@ -1,0 +1,84 @@
+"use client";
+
+import { useMutation } from "convex/react";
+import type { FunctionReturnType } from "convex/server";
+import { Send } from "lucide-react";
+import type { ReactNode } from "react";
+import { api } from "../../../convex/_generated/api.js";
+import { Badge, type Tone } from "../../components/badge.tsx";
+import { Button } from "../../components/button.tsx";
+import { ListBody } from "../../components/list-body.tsx";
+import { Panel } from "../../components/panel.tsx";
+import { Empty } from "../../components/states.tsx";
+import { type Column, Table } from "../../components/table.tsx";
+import { Ago } from "../../components/time.tsx";
+import { toast } from "../../components/toast.tsx";
+import { useList } from "../../components/use-list.ts";
+
+type Delivery = FunctionReturnType<typeof api.webhooks.listDeliveries>["deliveries"][number];
+
+const STATUSES: Record<Delivery["status"], { name: string; tone: Tone }> = {
+  pending: { name: "Pending", tone: "accent" },
+  delivered: { name: "Delivered", tone: "good" },
+  failed: { name: "Failed", tone: "bad" },
+};
+
+const COLUMNS: readonly Column<Delivery>[] = [
+  {
+    name: "Event",
+    cell: ({ type, payload }) => (
+      <details>
+        <summary className="cursor-pointer font-medium">{type}</summary>
+        <pre className="mt-2 font-mono text-xs break-all whitespace-pre-wrap">
+          {JSON.stringify(JSON.parse(payload), null, 2)}
+        </pre>
+      </details>
+    ),
+  },
+  {
+    name: "Status",
+    cell: ({ status, error }) => (
+      <>
+        <Badge tone={STATUSES[status].tone}>{STATUSES[status].name}</Badge>
+        <span className="block text-xs text-muted">{error}</span>
+      </>
+    ),
+  },
+  { name: "Attempts", isNumber: true, cell: ({ attempts }) => attempts },
+  { name: "Created", cell: ({ createdAtMs }) => <Ago ms={createdAtMs} /> },
+  { name: "Actions", isActions: true, cell: ({ id }) => <ReplayButton deliveryId={id} /> },
+];
+
+export function DeliveriesPanel({ endpointId, url }: { endpointId: string; url: string }): ReactNode {
+  const list = useList(api.webhooks.listDeliveries, { endpointId, limit: 20 });
+  return (
+    <Panel id="deliveries" title="Deliveries" about={<span className="break-all">{url}</span>}>
+      <ListBody
+        list={list}
+        rows={list.page?.deliveries}
+        what="deliveries"
+        loading="deliveries"
+        noneFits={<Empty icon={Send} title="No deliveries yet" />}
+      >
+        {(rows) => <Table label="Deliveries" columns={COLUMNS} rows={rows} keyOf={({ id }) => id} />}
+      </ListBody>
+    </Panel>
+  );
+}
+
+function ReplayButton({ deliveryId }: { deliveryId: string }): ReactNode {
+  const replay = useMutation(api.webhooks.replayDelivery);
+  return (
+    <Button
+      size="sm"
+      onClick={() =>
+        void replay({ deliveryId }).then(
+          () => toast.done("Delivery queued"),
+          () => toast.failed("Replay failed", "The endpoint may have been deleted."),
+        )
+      }
+    >
+      Replay
+    </Button>
+  );
+}

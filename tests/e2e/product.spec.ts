@@ -1,0 +1,91 @@
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { bearer } from "../kinde-emulator/calls.ts";
+import { expectAccessible } from "./screen-checks.ts";
+import { expect, figure, open, rowsOf, signIn, signUp, test } from "./stack.ts";
+
+// A stack of its own, because added features show on the screens of every customer.
+test.use({ tokenLifeSeconds: 86_399 });
+
+test("an operator sets up a product, and a team sees its usage by model", async ({
+  page,
+  stack,
+  browser,
+}) => {
+  const receiver = createServer((_request, response) => response.end())
+    .listen(0, "127.0.0.1")
+    .unref();
+  const dialog = page.getByRole("dialog");
+  const add = async (button: string, fields: Record<string, string>) => {
+    await expect(dialog).toHaveCount(0);
+    await page.getByRole("button", { name: button }).click();
+    for (const [label, value] of Object.entries(fields))
+      await dialog.getByLabel(label, { exact: true }).fill(value);
+    await dialog.getByRole("button", { name: "Save" }).click();
+  };
+  const takeSecret = async () => {
+    const secret = await dialog.locator("code").innerText();
+    await dialog.getByRole("button", { name: "I have it" }).click();
+    return secret;
+  };
+
+  await signUp(page, stack, { isOperator: true, target: "/ops/product" });
+  await add("Add feature", { Key: "two words", Name: "Images" });
+  await expect(dialog.getByRole("alert")).toContainText("letters");
+  await dialog.getByLabel("Key").fill("images");
+  await dialog.getByRole("button", { name: "Save" }).click();
+  await add("Add plan", { Key: "pro", Name: "Pro", "Tokens per cycle": "40k", "Images per cycle": "100" });
+  await expect(rowsOf(page, "Local plans")).toContainText("100 images · 40,000 tokens");
+  await add("Create service key", { Name: "Backend" });
+  const service = bearer(`${stack.url}/api/v1`, await takeSecret());
+  await expect(dialog).toHaveCount(0);
+  await expectAccessible(page, "product");
+  await open(page, "Webhooks");
+  await add("Add endpoint", { URL: `http://127.0.0.1:${(receiver.address() as AddressInfo).port}/hook` });
+  expect(await takeSecret()).toMatch(/^whsec_/);
+
+  const kinde = bearer(stack.kindeUrl, stack.kindeControlKey);
+  const { code } = (await kinde("/control/organizations", { name: "Acme" })).json.organization;
+  const { customer } = (
+    await service("/customers/acme", { kindeOrgCode: code, limits: { images: 100 } }, "PUT")
+  ).json;
+  const events = Object.entries({ large: 60, small: 25 }).map(([model, units]) => ({
+    key: model,
+    feature: "images",
+    units,
+    customer: "acme",
+    metadata: { model },
+  }));
+  await service("/usage/events", { events });
+  await expect(rowsOf(page, "Deliveries")).toContainText("Delivered");
+  await expectAccessible(page, "webhooks");
+  await page.goto(`${stack.siteUrl}/ops/accounts/${customer.accountId}`);
+  await expect(rowsOf(page, "Usage by feature").first()).toContainText("85");
+
+  const member = async (email: string, managesBilling: boolean) => {
+    const { user } = (await kinde("/control/users", { givenName: "Test", familyName: "Member", email })).json;
+    await kinde(`/control/organizations/${code}/members`, { userId: user.id, managesBilling });
+    const own = await (await browser.newContext()).newPage();
+    await signIn(own, stack, { name: "Test Member", email });
+    return own;
+  };
+  const viewer = await member("member@example.org", false);
+  await viewer.getByLabel("Feature").selectOption("Images");
+  await expect(figure(viewer, "Used")).toHaveText("85");
+  await viewer.getByLabel("Group by").selectOption("model");
+  await expect(viewer.getByRole("region", { name: "Breakdown" }).getByRole("listitem")).toHaveText([
+    "large60",
+    "small25",
+  ]);
+  await expectAccessible(viewer, "breakdown");
+  await viewer.goto(`${stack.siteUrl}/app/plan/change`);
+  await expect(viewer.getByText("Billing permission required")).toBeVisible();
+
+  const admin = await member("admin@example.org", true);
+  await admin.goto(`${stack.siteUrl}/app/plan/change`);
+  await admin.getByRole("button", { name: "Choose Pro" }).click();
+  await expect
+    .poll(async () => (await service("/customers/acme")).json.customer.plan)
+    .toBe("customer_pro_plan");
+  receiver.close();
+});
