@@ -12,6 +12,7 @@ import {
   viewCustomer,
 } from "./model/accounts/customers";
 import { featureUsageValidator, usageOfAllFeatures } from "./model/usage/featureUsage";
+import { afterArgs } from "./tables/validators";
 
 /** Customers by the developer's own ids. Only our server calls these, after it has validated the fields. */
 
@@ -30,13 +31,13 @@ export const putLinked = serviceAction({
 });
 
 export const get = serviceQuery({
-  args: { externalId: v.string(), nowMs: v.number() },
+  args: { externalId: v.string(), ...afterArgs },
   returns: v.object({ customer: customerValidator, usage: v.array(featureUsageValidator) }),
-  handler: async (ctx, { externalId, nowMs }) => {
+  handler: async (ctx, { externalId }) => {
     const account = await requireCustomer(ctx, externalId);
     return {
       customer: await viewCustomer(ctx, account),
-      usage: await usageOfAllFeatures(ctx, account, nowMs),
+      usage: await usageOfAllFeatures(ctx, account, Date.now()),
     };
   },
 });

@@ -27,10 +27,10 @@ export const summaryPage = accountQuery({
     cycle: v.optional(v.string()),
     groupBy: v.string(),
     after: v.optional(v.number()),
-    nowMs: v.number(),
+    ...afterArgs,
   },
   returns: summaryPageValidator,
-  handler: (ctx, { nowMs, ...args }) => readSummaryPage(ctx, ctx.principal.account, args, nowMs),
+  handler: (ctx, args) => readSummaryPage(ctx, ctx.principal.account, args, Date.now()),
 });
 
 export const ofAccount = operatorQuery({

@@ -106,7 +106,7 @@ function useSummary(
       isLoading.current = false;
       setLoaded({ of: wanted, summary, hasFailed: summary === undefined });
     };
-    const args = { feature, groupBy, cycle, nowMs: Date.now() };
+    const args = { feature, groupBy, cycle };
     readSummary(groupBy, (after) => client.query(api.usage.summaryPage, { ...args, after })).then(
       finish,
       () => finish(),

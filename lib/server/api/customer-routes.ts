@@ -97,7 +97,7 @@ export const customerRoutes: readonly Route[] = [
     },
     async handle({ params, backend, deps }) {
       const { externalId } = validate(pathParams, params);
-      const read = () => backend.query(customers.get, { externalId, nowMs: deps.nowMs() });
+      const read = () => backend.query(customers.get, { externalId, afterMs: deps.nowMs() });
       // Refreshing one feature refreshes all of them.
       const staleFeature = (result: Answered<typeof customers.get>): string | undefined =>
         isAtProvider(result.customer)

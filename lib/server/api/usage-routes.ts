@@ -62,7 +62,7 @@ export const usageRoutes: readonly Route[] = [
     }),
     answers: { 200: { description: "The breakdown", schema: summary } },
     async handle({ query, backend, deps }) {
-      const args = { ...query, nowMs: deps.nowMs() };
+      const args = { ...query, afterMs: deps.nowMs() };
       return jsonResponse(
         await readSummary(query.groupBy, (after) =>
           backend.query(convexApi.usage.summaryPage, { ...args, after }),
