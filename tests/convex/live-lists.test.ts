@@ -2,6 +2,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 
+import { webhookSecret } from "../../lib/usage/webhook-events.ts";
 import { argumentsFor, listFunctions } from "../attack/function-list.ts";
 import { createCustomer, type Customer, OPERATOR_KEYS, openWorld, type World } from "../attack/world.ts";
 import { subscribed, wireClient } from "../helpers/sync-wire.ts";
@@ -19,9 +20,14 @@ const { publicOnes } = await listFunctions();
 
 let world: World;
 let customer: Customer;
+let endpointId: string;
 beforeAll(async () => {
   world = await openWorld();
   customer = await createCustomer(world);
+  const endpoint = { ...OPERATOR_KEYS, url: `${world.url}/hook`, secret: webhookSecret(new Uint8Array(32)) };
+  endpointId = (
+    await world.inside.mutation<{ endpoint: { id: string } }>("webhooks:createEndpoint", endpoint)
+  ).endpoint.id;
 });
 afterAll(() => world.close());
 
@@ -36,6 +42,7 @@ describe("a page that a screen watches does not grow with the list", () => {
     const fn = publicOnes.find((one) => one.path === path)!;
     const named: Record<string, unknown> = {
       cycle: "2026-10",
+      endpointId,
       ...customer.ids,
       accountId: customer.accountId,
     };

@@ -106,7 +106,7 @@ export async function saveCustomer(
       refuse("limit_of_plan", "Kinde sets this customer's plan. Change it there, or override it with limits");
     await requirePlan(ctx, plan);
   }
-  const { name = stored.name, email = stored.email } = change;
+  const { name = (known ?? stored).name, email = known?.email ?? stored.email } = change;
   const localPlanKey = plan === undefined ? stored.localPlanKey : (plan ?? undefined);
   const fields = { externalId, name, email, localPlanKey };
   const account = { ...stored, ...fields };
