@@ -1,6 +1,5 @@
-// The gate's calls as the benches make them, in the engine and over HTTP: a key, jobs, life cycles.
+// The gate's calls as the benches make them on an engine in this process: a key, jobs, life cycles.
 import { createHash, randomBytes } from "node:crypto";
-import { answerFault, mustCall, type ApiClient } from "../support/api-client.mjs";
 import type { LocalEngine } from "../support/temp/engine.ts";
 
 export interface GateAccount {
@@ -79,33 +78,5 @@ export function engineAccount(engine: LocalEngine, auth: EngineAuth): GateAccoun
       await insist("settled", "gate:settle", { jobId: id, outcome: "completed", fence });
       return id;
     },
-  };
-}
-
-/** Opens accounts through the HTTP API. */
-export function httpAccounts(client: ApiClient, operatorKey: string): OpenAccount {
-  const post = (path: string, token: string, body: object) =>
-    mustCall(client, { method: "POST", path, token, body });
-  return async (name) => {
-    const body = { name, limitUnits: LIMIT_UNITS, jobsPerMinute: JOBS_PER_MINUTE };
-    const { account } = await post("/accounts", operatorKey, body);
-    const { secret } = await post(`/accounts/${account.id}/keys`, operatorKey, { name });
-    const admit = async (key: string, units: number) => {
-      const call = { method: "POST", path: "/jobs", token: secret, body: { key, units } } as const;
-      const answer = await client.call(call);
-      if (answer.status !== 201) throw new Error(answerFault(call, answer));
-      return answer.body.job;
-    };
-    return {
-      admit,
-      async lifeCycle(key) {
-        const { id, fence } = await admit(key, 1000);
-        for (const [index, units] of CYCLE_STEPS.entries()) {
-          await post(`/jobs/${id}/charge`, secret, { step: index + 1, units, fence });
-        }
-        await post(`/jobs/${id}/settle`, secret, { outcome: "completed", fence });
-        return id;
-      },
-    };
   };
 }

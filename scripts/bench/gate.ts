@@ -1,15 +1,30 @@
-// `npm run bench:gate -- --json`: admissions and life cycles a second, on one account and on 100, by calls inside the
-// engine's process and through HTTP, 50 at a time; and what PostgreSQL does for the same two writes on this machine, where
-// it is installed. Its 50 clients ask over a socket, which the engine's calls do not, so none is divided by the other.
+// `npm run bench:gate`: job life cycles (admit, charge, settle) over HTTP, against Holdfast and against a minimal server on
+// PostgreSQL, in alternating rounds of one run. Also usage events against clicks.
+import { fork } from "node:child_process";
+import { once } from "node:events";
+import { setTimeout as sleep } from "node:timers/promises";
+import { assert } from "../../lib/shared/assert.ts";
+import { rounded } from "../support/statistics.mjs";
 import { join } from "node:path";
-import { createApiClient, readOperatorKey } from "../support/api-client.mjs";
+import { readOperatorKey } from "../support/api-client.mjs";
 import { helpText, parseOptions, runMain } from "../support/cli.mjs";
 import { twoColumns } from "../support/progress.mjs";
 import { openEngine, withTempFolder } from "../support/temp/engine.ts";
 import { startTempStack } from "../support/temp/stack.ts";
-import { engineAccounts, httpAccounts, type GateAccount, type OpenAccount } from "./gate-calls.ts";
-import { AT_A_TIME, callsPerSecond, inRounds } from "./measure.ts";
-import { benchPostgres } from "./postgres.ts";
+import { engineAccounts } from "./gate-calls.ts";
+import {
+  createCallers,
+  lifeCycle,
+  loneLatencyMs,
+  nextKey,
+  p99LatencyMs,
+  type Send,
+  sender,
+  throughput,
+} from "./gate-load.ts";
+import { AT_A_TIME, inRounds } from "./measure.ts";
+import { withPostgres } from "./postgres.ts";
+import { followMany } from "./raw-http.ts";
 import { flatten, makeResult, saveResult } from "./results.ts";
 
 const OPTIONS = {
@@ -17,36 +32,33 @@ const OPTIONS = {
     type: "integer",
     minimum: 1,
     maximum: 100,
-    default: 5,
+    default: 3,
     help: "rounds; figures are their medians",
   },
   url: { type: "url", help: "a running server instead of one started for the bench" },
   "data-dir": { type: "string", default: ".holdfast", help: "with --url: where to find its operator key" },
   "operator-key": { type: "string", help: "with --url: its operator key" },
-  "skip-http": { type: "boolean", help: "only the engine and PostgreSQL" },
+  "skip-http": { type: "boolean", help: "measure only the engine, in this process" },
   json: { type: "boolean", help: "print one JSON object as the last line" },
   save: { type: "boolean", help: "append to scripts/bench/results.json and rewrite RESULTS.md" },
 } as const;
 
 type Options = ReturnType<typeof parseOptions<typeof OPTIONS>>;
 
-const ACCOUNTS = 100;
+const ACCOUNTS = 200;
+const ARRIVALS_PER_SECOND = 200;
 
 await runMain("bench:gate", async (argv) => {
   const options = parseOptions(OPTIONS, argv);
   if (options.help) {
-    console.log(helpText("npm run bench:gate -- [options]: speed of the gate", OPTIONS));
+    console.log(
+      helpText("npm run bench:gate -- [options]: compares the gate with one on PostgreSQL", OPTIONS),
+    );
     return 0;
   }
-  console.log("the accounts of this bench may start 10,000,000 jobs a minute");
-  const engine = await withTempFolder((folder) => benchEngine(folder, options.rounds));
-  const http = options["skip-http"] ? null : await benchHttp(options);
-  const postgres = await benchPostgres(AT_A_TIME);
-  const figures = {
-    "inside the engine's process": engine,
-    ...(http && { "through HTTP": http }),
-    [`PostgreSQL, one budget row, ${AT_A_TIME} clients on a socket`]: postgres,
-  };
+  const figures = await withTempFolder((folder) =>
+    options["skip-http"] ? benchEngine(folder, options) : benchHttp(folder, options),
+  );
   const result = makeResult("gate", figures);
   console.log(twoColumns(flatten(figures)));
   if (options.save) saveResult(result);
@@ -54,63 +66,103 @@ await runMain("bench:gate", async (argv) => {
   return 0;
 });
 
-async function benchEngine(folder: string, rounds: number) {
+async function benchEngine(folder: string, { rounds }: Options): Promise<object> {
   const engine = await openEngine(join(folder, "gate.sqlite"));
   try {
-    return await measureGate(engineAccounts(engine), rounds, { admissions: 2000, cycles: 400 });
+    const account = await engineAccounts(engine)("bench");
+    return await inRounds(rounds, {
+      "life cycles/s in process, three charges each": () =>
+        throughput(AT_A_TIME, () => account.lifeCycle(nextKey())),
+    });
   } finally {
     await engine.close();
   }
 }
 
-async function benchHttp(options: Options) {
-  const { url } = options;
-  if (url !== undefined) {
-    const key = readOperatorKey({ operatorKey: options["operator-key"], dataDir: options["data-dir"] });
-    return measureHttp(url, key, options.rounds);
+async function benchHttp(folder: string, options: Options): Promise<object> {
+  const stack = options.url === undefined ? await startTempStack(folder) : null;
+  try {
+    const url = stack?.url ?? options.url!;
+    const key =
+      stack?.operatorKey ??
+      readOperatorKey({ operatorKey: options["operator-key"], dataDir: options["data-dir"] });
+    const callers = await createCallers(url, key, ACCOUNTS);
+    const jobs = await withBaseline((baseline) => compareJobs(callers, baseline, options.rounds));
+    return {
+      ...jobs,
+      "recorded/s, one account": await compareRecording(url, callers.customers[0]!, options.rounds),
+    };
+  } finally {
+    await stack?.stop();
   }
-  return withTempFolder(async (folder) => {
-    const stack = await startTempStack(folder);
+}
+
+function withBaseline(work: (baseline: Send[] | null) => Promise<object>): Promise<object> {
+  return withPostgres(async (postgresPort) => {
+    if (postgresPort === null) return await work(null);
+    const server = fork(join(import.meta.dirname, "baseline-server.ts"), [String(postgresPort)]);
     try {
-      return await measureHttp(stack.url, stack.operatorKey, options.rounds);
+      const [port] = await once(server, "message", { signal: AbortSignal.timeout(60_000) });
+      return await work(
+        Array.from({ length: ACCOUNTS }, (_, account) => sender(`http://127.0.0.1:${port}`, String(account))),
+      );
     } finally {
-      await stack.stop();
+      server.kill();
     }
   });
 }
 
-async function measureHttp(url: string, operatorKey: string, rounds: number) {
-  const client = createApiClient({ url, connections: AT_A_TIME, timeoutMs: 60_000 });
-  try {
-    return await measureGate(httpAccounts(client, operatorKey), rounds, { admissions: 400, cycles: 80 });
-  } finally {
-    client.close();
-  }
+async function compareJobs(
+  { accounts, customers }: { accounts: Send[]; customers: Send[] },
+  baseline: Send[] | null,
+  rounds: number,
+): Promise<object> {
+  const compare = async (callers: Send[], measure: (callers: Send[]) => Promise<number>): Promise<object> => {
+    const holdfast = (): Promise<number> => measure(callers);
+    // The first round of each side warms it up.
+    await holdfast();
+    if (baseline === null) return await inRounds(rounds, { holdfast });
+    const postgres = (): Promise<number> => measure(baseline.slice(0, callers.length));
+    await postgres();
+    const medians = await inRounds(rounds, { holdfast, postgres });
+    return { ...medians, ratio: rounded(medians.holdfast / medians.postgres) };
+  };
+  const rate = (callers: Send[]): Promise<number> => throughput(AT_A_TIME, () => lifeCycle(callers));
+  return {
+    "life cycles/s, one account": await compare(accounts.slice(0, 1), rate),
+    [`life cycles/s, ${ACCOUNTS} accounts`]: await compare(accounts, rate),
+    [`life cycles/s, one service key, ${ACCOUNTS} customers`]: await compare(customers, rate),
+    "lone admission, median ms": await compare(customers, loneLatencyMs),
+    [`admission at ${ARRIVALS_PER_SECOND} jobs/s, p99 ms`]: await compare(customers, (callers) =>
+      p99LatencyMs(callers, ARRIVALS_PER_SECOND),
+    ),
+  };
 }
 
-/** Each count is one round; a first round of each, on an account of its own, is not counted. */
-async function measureGate(
-  openAccount: OpenAccount,
-  rounds: number,
-  { admissions, cycles }: { admissions: number; cycles: number },
-) {
-  const one = await openAccount("bench one");
-  const many: GateAccount[] = [];
-  for (let index = 0; index < ACCOUNTS; index++) many.push(await openAccount(`bench ${index}`));
-  const oneOf = () => one;
-  const eachOf = (index: number) => many[index % ACCOUNTS] ?? one;
-  const admit = (pick: (index: number) => GateAccount) => (round: number) =>
-    callsPerSecond(admissions, (index) => pick(index).admit(`admit-${round}-${index}`, 1));
-  const cycle = (pick: (index: number) => GateAccount) => (round: number) =>
-    callsPerSecond(cycles, (index) => pick(index).lifeCycle(`cycle-${round}-${index}`));
-
-  const warm = await openAccount("bench warm-up");
-  await callsPerSecond(admissions, (index) => warm.lifeCycle(`warm-${index}`));
-  for (const [index, account] of many.entries()) await account.admit(`first-${index}`, 1);
+/** Both are timed until they are in the ledger. */
+function compareRecording(url: string, send: Send, rounds: number): Promise<object> {
+  const [batch, clicks] = [100, 20_000];
   return inRounds(rounds, {
-    "admissions a second, one account": admit(oneOf),
-    [`admissions a second, ${ACCOUNTS} accounts`]: admit(eachOf),
-    "life cycles a second, one account": cycle(oneOf),
-    [`life cycles a second, ${ACCOUNTS} accounts`]: cycle(eachOf),
+    [`usage events in batches of ${batch}`]: async () =>
+      batch *
+      (await throughput(4, async () => {
+        const events = Array.from({ length: batch }, () => ({ key: nextKey(), units: 1 }));
+        const { results } = await send<{ results: { status: string }[] }>("/usage/events", { events });
+        assert(
+          results.every(({ status }) => status === "recorded"),
+          "every event is recorded",
+        );
+      })),
+    clicks: async () => {
+      type Linked = { link: { id: string; code: string; billedUnits: number } };
+      const { link } = await send<Linked>("/links", { target: "https://example.com/" });
+      const startMs = performance.now();
+      await followMany({ port: Number(new URL(url).port), path: `/${link.code}` }, clicks, AT_A_TIME);
+      while ((await send<Linked>(`/links/${link.id}`, undefined, "GET")).link.billedUnits < clicks) {
+        assert(performance.now() - startMs < 120_000, "the clicks are recorded within two minutes");
+        await sleep(50);
+      }
+      return (clicks * 1000) / (performance.now() - startMs);
+    },
   });
 }

@@ -1,40 +1,23 @@
-// What PostgreSQL does on this machine for what an admission writes: a conditional update of the budget row and an
-// insert of the job row, durable (fsync on), in a throw-away cluster that only a unix socket reaches.
+// A throw-away PostgreSQL cluster on loopback, with fsync on.
 import { execFileSync, spawnSync } from "node:child_process";
-import { chownSync, existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { chownSync, existsSync, mkdirSync, readdirSync } from "node:fs";
 import { delimiter, join } from "node:path";
-import { rounded } from "../support/statistics.mjs";
+import { freePort } from "../stack/ports.ts";
+import { undoneAtSignal } from "../support/interrupts.ts";
 import { withTempFolder } from "../support/temp/engine.ts";
 
-const SECONDS = 10;
-
-const SCHEMA = `
-  CREATE TABLE budgets (id int PRIMARY KEY, used bigint NOT NULL, held bigint NOT NULL, lim bigint NOT NULL);
-  CREATE TABLE jobs (id bigserial PRIMARY KEY, budget int NOT NULL, key text NOT NULL, held bigint NOT NULL,
-    lease_expires_at timestamptz NOT NULL, UNIQUE (budget, key));
-  CREATE INDEX jobs_by_lease ON jobs (lease_expires_at);
-  INSERT INTO budgets VALUES (1, 0, 0, 1000000000000);`;
-
-const UPDATE = "UPDATE budgets SET held = held + 1 WHERE id = 1 AND used + held + 1 <= lim";
-const VALUES = "1, gen_random_uuid()::text, 1, now() + interval '2 minutes'";
-
-/** Two ways to write it. */
-const SCRIPTS = {
-  "transactions a second, four statements": `BEGIN;\n${UPDATE};\nINSERT INTO jobs (budget, key, held, lease_expires_at) VALUES (${VALUES});\nCOMMIT;\n`,
-  "transactions a second, one statement": `WITH hold AS (${UPDATE} RETURNING id) INSERT INTO jobs (budget, key, held, lease_expires_at) SELECT ${VALUES} FROM hold;\n`,
-};
-
-interface Postgres {
-  readonly run: (program: string, args: readonly string[]) => string;
-  readonly folder: string;
-}
-
-/** Transactions a second with `clients` clients, or one figure that says why there are none. */
-export async function benchPostgres(clients: number): Promise<Record<string, number | string>> {
-  const programs = findPrograms(["initdb", "pg_ctl", "psql", "pgbench"]);
-  if (!programs) return { missing: "initdb, pg_ctl, psql or pgbench is not installed" };
+/** Runs `work` with the cluster's port, or with null, after saying why, when PostgreSQL cannot run here. */
+export async function withPostgres<T>(work: (port: number | null) => Promise<T>): Promise<T> {
+  const programs = findPrograms(["initdb", "pg_ctl"]);
   const user = unprivilegedUser();
-  if (!user) return { missing: "PostgreSQL refuses to run as root, and there is no other user" };
+  if (!programs || !user) {
+    console.log(
+      programs
+        ? "No baseline: PostgreSQL does not run as root, and there is no other user."
+        : "No baseline: install PostgreSQL (apt-get install postgresql, or brew install postgresql).",
+    );
+    return await work(null);
+  }
   return withTempFolder(async (folder) => {
     const data = join(folder, "postgres");
     mkdirSync(data);
@@ -47,47 +30,19 @@ export async function benchPostgres(clients: number): Promise<Record<string, num
         env: { ...process.env, LC_ALL: "C", HOME: folder },
         stdio: ["ignore", "pipe", "ignore"],
       });
-    return withCluster({ run, folder }, data, (postgres) => measure(postgres, clients));
+    const port = await freePort();
+    run("initdb", ["-D", data, "-U", "postgres", "-A", "trust", "--no-sync"]);
+    const settings = `-k ${folder} -h 127.0.0.1 -p ${port} -c fsync=on -c synchronous_commit=on`;
+    run("pg_ctl", ["-D", data, "-w", "-l", join(folder, "postgres.log"), "-o", settings, "start"]);
+    const stop = (): string => run("pg_ctl", ["-D", data, "-m", "immediate", "-w", "stop"]);
+    const forget = undoneAtSignal(stop);
+    try {
+      return await work(port);
+    } finally {
+      forget();
+      stop();
+    }
   });
-}
-
-function withCluster<T>(postgres: Postgres, data: string, work: (postgres: Postgres) => T): T {
-  const { run, folder } = postgres;
-  run("initdb", ["-D", data, "-U", "bench", "-A", "trust", "--no-sync"]);
-  const settings = `-k ${folder} -c listen_addresses='' -c max_connections=100 -c fsync=on -c synchronous_commit=on`;
-  run("pg_ctl", ["-D", data, "-w", "-l", join(folder, "postgres.log"), "-o", settings, "start"]);
-  try {
-    return work(postgres);
-  } finally {
-    run("pg_ctl", ["-D", data, "-m", "immediate", "-w", "stop"]);
-  }
-}
-
-function measure({ run, folder }: Postgres, clients: number): Record<string, number> {
-  const connection = ["-h", folder, "-U", "bench"];
-  run("psql", [...connection, "-d", "postgres", "-q", "-v", "ON_ERROR_STOP=1", "-c", SCHEMA]);
-  const rates = Object.entries(SCRIPTS).map(([name, script]) => {
-    const file = join(folder, "script.sql");
-    writeFileSync(file, script);
-    const load = [
-      "-c",
-      String(clients),
-      "-j",
-      "2",
-      "-T",
-      String(SECONDS),
-      "-M",
-      "prepared",
-      "-n",
-      "-f",
-      file,
-    ];
-    const report = run("pgbench", [...connection, ...load, "postgres"]);
-    const rate = /tps = ([\d.]+)/.exec(report)?.[1];
-    if (rate === undefined) throw new Error(`pgbench said: ${report}`);
-    return [name, rounded(Number(rate))] as const;
-  });
-  return Object.fromEntries(rates);
 }
 
 /** Where each program is: on the PATH, or where Debian keeps the newest version. Null when one is nowhere. */
