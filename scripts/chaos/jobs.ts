@@ -119,12 +119,12 @@ class JobRun {
     if (reply.kind === "answered") this.see(jobIn(reply.body));
   }
 
-  private async settle({ id }: JobView): Promise<void> {
+  private async settle({ id, fence }: JobView): Promise<void> {
     const { chance, note, load } = this;
     const usedUnits = chance.strikes(STATES_USE) ? chance.below(note.units * 2) : null;
     const outcome = chance.pick(OUTCOMES);
     note.settle = { outcome, usedUnits };
-    const body = { outcome, ...(usedUnits === null ? {} : { usedUnits }) };
+    const body = { outcome, fence, ...(usedUnits === null ? {} : { usedUnits }) };
     for (let sends = chance.strikes(ASKS_AGAIN) ? 2 : 1; sends > 0; sends--) {
       const answer = await sendUntilAnswered(load, chance, this.post(`/jobs/${id}/settle`, body));
       if (answer === null) return;

@@ -57,7 +57,7 @@ export default async function GettingStartedPage() {
           text={`API=${origin}/api/v1; JSON='content-type: application/json'
 curl -s $API/jobs -H "authorization: Bearer KEY" -H "$JSON" -d '{"key":"report-1","units":4000}'
 curl -s $API/jobs/JOB_ID/charge -H "authorization: Bearer KEY" -H "$JSON" -d '{"step":1,"units":3100,"fence":FENCE}'
-curl -s $API/jobs/JOB_ID/settle -H "authorization: Bearer KEY" -H "$JSON" -d '{"outcome":"completed"}'`}
+curl -s $API/jobs/JOB_ID/settle -H "authorization: Bearer KEY" -H "$JSON" -d '{"outcome":"completed","fence":FENCE}'`}
         />
         <List>
           <li>
