@@ -1,15 +1,25 @@
-// `npm run codegen`: writes convex/_generated, offline. With --check: fails when what is committed is not what the
-// sources generate, and changes nothing.
+// `npm run codegen`: writes convex/_generated and the SDK's types, offline. With --check it changes nothing and fails
+// when the committed files are stale.
 import { spawnSync } from "node:child_process";
-import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { generateSdkTypes, SDK_TYPES_PATH } from "./codegen/sdk-types.ts";
 import { CliError, helpText, parseOptions, runMain } from "./support/cli.mjs";
 import { removedAfter } from "./support/interrupts.ts";
 import { ROOT } from "./support/root.ts";
 
 const OPTIONS = {
-  check: { type: "boolean", help: "compare instead of writing; exit 1 when convex/_generated is stale" },
+  check: { type: "boolean", help: "compare instead of writing; exit 1 when a generated file is stale" },
 } as const;
 
 /** The Convex command needs a deployment for what it calls codegen; this hidden flag works from the files alone. */
@@ -19,16 +29,21 @@ const GENERATED = "convex/_generated";
 await runMain("codegen", async (argv) => {
   const options = parseOptions(OPTIONS, argv);
   if (options.help) {
-    console.log(helpText("npm run codegen -- [options]: generates convex/_generated", OPTIONS));
+    console.log(
+      helpText("npm run codegen -- [options]: generates convex/_generated and the SDK's types", OPTIONS),
+    );
     return 0;
   }
   if (!options.check) {
     generate(ROOT);
+    writeFileSync(join(ROOT, SDK_TYPES_PATH), await generateSdkTypes());
     return 0;
   }
   const copy = mkdtempSync(join(tmpdir(), "holdfast-codegen-"));
-  const stale = await removedAfter(copy, async () => staleFiles(copy));
-  for (const file of stale) console.error(`${GENERATED}/${file} is stale; run: npm run codegen`);
+  const stale = await removedAfter(copy, async () => staleFiles(copy).map((file) => `${GENERATED}/${file}`));
+  if (readFileSync(join(ROOT, SDK_TYPES_PATH), "utf8") !== (await generateSdkTypes()))
+    stale.push(SDK_TYPES_PATH);
+  for (const file of stale) console.error(`${file} is stale; run: npm run codegen`);
   return stale.length === 0 ? 0 : 1;
 });
 

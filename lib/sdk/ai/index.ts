@@ -1,0 +1,3 @@
+export { holdfastMiddleware } from "./middleware.ts";
+export { refusalResponse } from "./refusal.ts";
+export type { MiddlewareOptions, ModelUsage } from "./types.ts";

@@ -1,0 +1,141 @@
+import type { LanguageModelMiddleware } from "ai";
+import { requireInteger } from "../errors.ts";
+import type { Outcome } from "../job.ts";
+import { sleep } from "../transport.ts";
+import { holdModelCall, type ModelCall } from "./model-call.ts";
+import type { CallParams, FinishPart, MiddlewareOptions, StreamPart } from "./types.ts";
+
+const CHARGE_EVERY_MS = 1_000;
+/**
+ * A result waits for its settlement, so that the next tool step or retry finds the unused hold released. During an
+ * outage the result is delivered after this long and the settlement continues in the background.
+ */
+const SETTLE_WAIT_MS = 5_000;
+
+/** AI SDK middleware that runs every model call, retry and tool step under its own hold. */
+export function holdfastMiddleware(options: MiddlewareOptions): LanguageModelMiddleware {
+  for (const name of ["defaultMaxOutputTokens", "minOutputTokens", "chargeEveryMs"] as const) {
+    if (options[name] !== undefined) requireInteger(name, options[name], 1);
+  }
+  return {
+    specificationVersion: "v3",
+    async wrapGenerate({ model, params }) {
+      const call = await begin(options, model.modelId, params);
+      const result = await request(call, () => model.doGenerate(call.params));
+      for (const part of result.content) {
+        if (part.type === "text" || part.type === "reasoning") call.output.add(part.text);
+        if (part.type === "tool-call") call.output.add(part.input);
+      }
+      await call.end(
+        call.settle(result.finishReason.unified === "error" ? "failed" : "completed", result.usage),
+      );
+      return result;
+    },
+    async wrapStream({ model, params }) {
+      const call = await begin(options, model.modelId, params);
+      const result = await request(call, () => model.doStream(call.params));
+      return { ...result, stream: eagerStream((emit) => drain(options, call, result.stream, emit)) };
+    },
+  };
+}
+
+interface TrackedCall extends ModelCall {
+  /** The outcome of a call that ends early. */
+  failure(): Outcome;
+  /** Waits briefly for the settlement. Its failure goes to the client's `onError`. */
+  end(settlement: Promise<void>): Promise<void>;
+}
+
+/** Registers the settlement before the model is called, while a serverless host still accepts `waitUntil`. */
+async function begin(options: MiddlewareOptions, modelId: string, params: CallParams): Promise<TrackedCall> {
+  const call = await holdModelCall(options, modelId, params);
+  const settled = new AbortController();
+  let adopt: (settlement: Promise<void>) => void;
+  const pending = new Promise<void>((resolve) => (adopt = resolve));
+  options.client.defer(
+    pending.finally(() => settled.abort()),
+    options.waitUntil,
+  );
+  return {
+    ...call,
+    failure: () => (params.abortSignal?.aborted ? "cancelled" : "failed"),
+    end(settlement) {
+      adopt(settlement);
+      return sleep(SETTLE_WAIT_MS, settled.signal);
+    },
+  };
+}
+
+/** Sends the request. One that the provider never accepted is free; one that was interrupted pays for its input. */
+async function request<Result>(call: TrackedCall, send: () => PromiseLike<Result>): Promise<Result> {
+  try {
+    return await send();
+  } catch (error) {
+    const wasAccepted =
+      call.job.signal.aborted || (error as { statusCode?: unknown } | null)?.statusCode === 200;
+    await call.end(wasAccepted ? call.settle(call.failure()) : call.job.settle("failed"));
+    throw error;
+  }
+}
+
+/** Reads the provider's stream to its end, charging on the way, and settles however it ends. */
+async function drain(
+  options: MiddlewareOptions,
+  call: TrackedCall,
+  source: ReadableStream<StreamPart>,
+  emit: (part: StreamPart) => void,
+): Promise<void> {
+  let isCharging = false;
+  const timer = setInterval(() => {
+    if (isCharging || call.job.signal.aborted) return;
+    isCharging = true;
+    options.client.defer(call.chargeProgress().then(() => (isCharging = false)));
+  }, options.chargeEveryMs ?? CHARGE_EVERY_MS);
+
+  let finish: FinishPart | undefined;
+  let outcome: Outcome = "completed";
+  const write = (part: StreamPart): void => {
+    if ("delta" in part) call.output.add(part.delta);
+    if (part.type === "error" || (part.type === "finish" && part.finishReason.unified === "error"))
+      outcome = call.failure();
+    if (part.type === "finish") finish = part;
+    else emit(part);
+  };
+  try {
+    await source.pipeTo(new WritableStream({ write }), { signal: call.job.signal });
+  } catch (error) {
+    outcome = call.failure();
+    throw error;
+  } finally {
+    clearInterval(timer);
+    await call.end(call.settle(outcome, finish?.usage));
+  }
+  if (finish) emit(finish);
+}
+
+/**
+ * A stream whose producer runs to its end even if the reader is slow or leaves, because usage arrives in the last
+ * chunk. The output cap bounds the buffer. An error is delivered after the buffered parts, not instead of them.
+ */
+function eagerStream<Part>(produce: (emit: (part: Part) => void) => Promise<void>): ReadableStream<Part> {
+  let isCancelled = false;
+  let failure: { error: unknown } | undefined;
+  const failIfDrained = (controller: ReadableStreamDefaultController<Part>): void => {
+    if (failure && controller.desiredSize === 1) controller.error(failure.error);
+  };
+  return new ReadableStream<Part>({
+    start(controller) {
+      produce((part) => isCancelled || controller.enqueue(part)).then(
+        () => isCancelled || controller.close(),
+        (error: unknown) => {
+          failure = { error };
+          failIfDrained(controller);
+        },
+      );
+    },
+    pull: failIfDrained,
+    cancel() {
+      isCancelled = true;
+    },
+  });
+}

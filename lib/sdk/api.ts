@@ -1,0 +1,120 @@
+import { type Operations, type Problem, ROUTES } from "./api.generated.ts";
+import { HoldfastApiError, HoldfastConnectionError, HoldfastError, requireInteger } from "./errors.ts";
+import { type Fetch, fetchTransport, type HttpResponse, jsonHeaders, send } from "./transport.ts";
+
+export interface ApiOptions {
+  /** The origin of your Holdfast site, such as `https://usage.example.com`. */
+  readonly baseUrl: string | undefined;
+  /** A service key or an account key. */
+  readonly apiKey: string | undefined;
+  /** Timeout of each attempt. Default: 20,000. */
+  readonly timeoutMs?: number;
+  /** How long to keep retrying after the first failure. Default: 5,000. 0 disables retries. */
+  readonly retryForMs?: number;
+  readonly fetch?: Fetch;
+}
+
+export interface RequestOptions extends Pick<ApiOptions, "timeoutMs" | "retryForMs"> {
+  /** Your id for the customer. Required with a service key; omit it with an account key. */
+  readonly customer?: string;
+  readonly signal?: AbortSignal;
+}
+
+export type Input<Id extends keyof Operations> = Operations[Id]["input"];
+export type Output<Id extends keyof Operations> = Operations[Id]["output"];
+
+/** Calls an operation by its OpenAPI id. `input` holds its path parameters and its query or body fields. */
+export type Call = <Id extends keyof Operations>(
+  id: Id,
+  input: Input<Id> & RequestOptions,
+) => Promise<Output<Id>>;
+
+/** The longest the API takes to respond, when it first has to read a limit from the billing provider. */
+const TIMEOUT_MS = 20_000;
+const RETRY_FOR_MS = 5_000;
+
+/** POST operations that are safe to repeat without a `key` field. */
+const IDEMPOTENT_POSTS: readonly (keyof Operations)[] = [
+  "previewJob",
+  "chargeStep",
+  "renewLease",
+  "settleJob",
+  "recordUsageEvents",
+];
+
+export function createCall(options: ApiOptions): Call {
+  const apiUrl = apiUrlOf(options.baseUrl);
+  const apiKey = options.apiKey?.trim() ?? "";
+  // Validated here because fetch quotes an invalid header value in its error message.
+  if (!/^[!-~]+$/.test(apiKey)) throw new TypeError("apiKey must be a Holdfast service key or account key");
+
+  return async (id, input) => {
+    const {
+      customer,
+      signal,
+      timeoutMs = options.timeoutMs ?? TIMEOUT_MS,
+      retryForMs = options.retryForMs ?? RETRY_FOR_MS,
+      ...fields
+    } = input as RequestOptions & Record<string, unknown>;
+    requireInteger("timeoutMs", timeoutMs, 1);
+    requireInteger("retryForMs", retryForMs);
+    const [method, template] = ROUTES[id];
+    const path = template.replaceAll(/\{(\w+)\}/g, (_, name: string) => {
+      const segment = encodeId(name, fields[name]);
+      delete fields[name];
+      return segment;
+    });
+    const hasBody = method !== "GET" && method !== "DELETE";
+    const response = await send(fetchTransport(options.fetch ?? fetch), {
+      method,
+      url: apiUrl + path + (hasBody ? "" : queryString(fields)),
+      headers: {
+        ...jsonHeaders(apiKey),
+        ...(customer !== undefined && { "holdfast-customer": encodeId("customer", customer) }),
+      },
+      body: hasBody ? JSON.stringify(fields) : undefined,
+      isIdempotent:
+        method !== "POST" || IDEMPOTENT_POSTS.includes(id) || (fields.key ?? fields.heldUnits) !== undefined,
+      retryRateLimits: true,
+      timeoutMs,
+      retryForMs,
+      signal,
+    });
+    return unwrap(response, apiUrl) as Output<typeof id>;
+  };
+}
+
+function apiUrlOf(baseUrl = ""): string {
+  if (!/^\s*https?:\/\//i.test(baseUrl) || !URL.canParse(baseUrl)) {
+    throw new TypeError("baseUrl must be an http or https URL, such as http://localhost:3000");
+  }
+  const { origin, pathname } = new URL(baseUrl);
+  return `${origin}${pathname.replace(/(?:\/api\/v1)?\/*$/, "")}/api/v1`;
+}
+
+function encodeId(name: string, value: unknown): string {
+  // URL parsers resolve "." and ".." even when encoded, which would address another route.
+  if (typeof value !== "string" || /^\.{0,2}$/.test(value)) {
+    throw new TypeError(`${name} must be a non-empty string other than "." and ".."`);
+  }
+  return encodeURIComponent(value);
+}
+
+function queryString(fields: Record<string, unknown>): string {
+  const given = Object.entries(fields).filter(([, value]) => value !== undefined && value !== null);
+  const query = new URLSearchParams(given.map(([name, value]) => [name, String(value)])).toString();
+  return query && `?${query}`;
+}
+
+function unwrap(response: HttpResponse, apiUrl: string): unknown {
+  const { status, body } = response;
+  if (typeof body === "object" && body !== null) {
+    if (status >= 200 && status < 300) return body;
+    if ("code" in body && "detail" in body) throw new HoldfastApiError(body as Problem, response);
+  }
+  if (status >= 500) throw new HoldfastConnectionError(`HTTP ${status}`);
+  throw new HoldfastError(
+    "unexpected_response",
+    `${apiUrl} returned HTTP ${status} without a Holdfast response body. Check baseUrl.`,
+  );
+}

@@ -1,0 +1,106 @@
+import type { Operations } from "./api.generated.ts";
+import { type ApiOptions, type Call, createCall, type Input, type RequestOptions } from "./api.ts";
+import type { RunningJob, StartedJob } from "./job.ts";
+import { type JobOptions, startJob } from "./start-job.ts";
+
+export interface HoldfastOptions extends ApiOptions {
+  /** Receives errors that no caller can catch, such as a failed settlement of a stream. Default: `console.error`. */
+  readonly onError?: (error: unknown) => void;
+}
+
+type Params<Id extends keyof Operations> = Omit<Input<Id>, "externalId" | "linkId" | "jobId"> &
+  RequestOptions;
+
+export type UsageEvent = Input<"recordUsageEvents">["events"][number];
+
+export class Holdfast {
+  /** Calls any account or service operation of the API by its OpenAPI id. */
+  readonly call: Call;
+  readonly #onError: (error: unknown) => void;
+  readonly #deferred = new Set<Promise<unknown>>();
+
+  constructor(options: HoldfastOptions) {
+    this.call = createCall(options);
+    // oxlint-disable-next-line no-console -- unbilled usage must be visible by default
+    this.#onError = options.onError ?? ((error) => console.error("[holdfast]", error));
+  }
+
+  readonly customers = {
+    upsert: (externalId: string, params?: Params<"putCustomer">) =>
+      this.call("putCustomer", { ...params, externalId }),
+    get: (externalId: string, params?: Params<"getCustomer">) =>
+      this.call("getCustomer", { ...params, externalId }),
+    list: (params: Params<"listCustomers"> = {}) => this.call("listCustomers", params),
+    delete: (externalId: string, params?: RequestOptions) =>
+      this.call("deleteCustomer", { ...params, externalId }),
+  };
+
+  readonly usage = {
+    get: (params: Params<"getUsage"> = {}) => this.call("getUsage", params),
+    summary: (params: Params<"getUsageSummary"> = {}) => this.call("getUsageSummary", params),
+    entries: (params: Omit<Params<"listEntries">, "format"> = {}) => this.call("listEntries", params),
+  };
+
+  readonly events = {
+    /** Records up to 500 usage events. Check the status of each result: one bad event does not fail the batch. */
+    record: (events: UsageEvent[], params?: RequestOptions) =>
+      this.call("recordUsageEvents", { ...params, events }),
+  };
+
+  readonly jobs = {
+    get: (jobId: string, params?: RequestOptions) => this.call("getJob", { ...params, jobId }),
+    list: (params: Params<"listJobs"> = {}) => this.call("listJobs", params),
+    preview: (params: Params<"previewJob">) => this.call("previewJob", params),
+  };
+
+  readonly links = {
+    create: (params: Params<"createLink">) => this.call("createLink", params),
+    get: (linkId: string, params?: RequestOptions) => this.call("getLink", { ...params, linkId }),
+    list: (params: Params<"listLinks"> = {}) => this.call("listLinks", params),
+    update: (linkId: string, params: Params<"updateLink">) => this.call("updateLink", { ...params, linkId }),
+    delete: (linkId: string, params?: RequestOptions) => this.call("removeLink", { ...params, linkId }),
+    stats: (linkId: string, params?: Params<"getLinkStats">) =>
+      this.call("getLinkStats", { ...params, linkId }),
+  };
+
+  /** Holds units, runs `work`, and settles with what it charged or reported, whether it returns or throws. */
+  async run<Result>(
+    options: JobOptions,
+    work: (job: RunningJob) => Result | Promise<Result>,
+  ): Promise<Result> {
+    const job = await this.start(options);
+    let result: Result;
+    try {
+      job.signal.throwIfAborted();
+      result = await work(job);
+    } catch (error) {
+      // A failed settlement must not hide the error of the work.
+      await job.settle(options.signal?.aborted ? "cancelled" : "failed").catch(this.#onError);
+      throw error;
+    }
+    await job.settle(options.signal?.aborted ? "cancelled" : "completed");
+    return result;
+  }
+
+  /** Like `run`, for work that does not fit in one function. The job sends heartbeats until you settle it. */
+  start(options: JobOptions): Promise<StartedJob> {
+    return startJob(this.call, options, (work) => this.defer(work, options.waitUntil));
+  }
+
+  /** Tracks background work: `flush` and `waitUntil` wait for it, and `onError` receives its failure. */
+  defer(work: Promise<unknown>, waitUntil?: JobOptions["waitUntil"]): void {
+    const tracked: Promise<unknown> = work.catch(this.#onError).finally(() => this.#deferred.delete(tracked));
+    this.#deferred.add(tracked);
+    try {
+      waitUntil?.(tracked);
+    } catch (error) {
+      // Hosts throw outside a request. The work is already running and still has to settle.
+      this.#onError(error);
+    }
+  }
+
+  /** Waits for model calls to settle and for fail-open usage to be reported. Call it before the process exits. */
+  async flush(): Promise<void> {
+    while (this.#deferred.size > 0) await Promise.all(this.#deferred);
+  }
+}

@@ -1,0 +1,155 @@
+import type { Job } from "./api.generated.ts";
+import type { Call, RequestOptions } from "./api.ts";
+import { HoldfastJobError, isApiError, requireInteger } from "./errors.ts";
+import type { Charge, Outcome, StartedJob } from "./job.ts";
+import { ATTEMPTS_PER_LEASE, JOB_LOST_STATUSES, Lease } from "./lease.ts";
+
+const ATTEMPT_TIMEOUT_MAX_MS = 10_000;
+/** Other jobs can take the remaining quota between a refusal and the smaller request that follows it. */
+const EXTEND_ATTEMPTS = 3;
+
+interface HeldJobOptions extends Pick<RequestOptions, "customer" | "signal"> {
+  readonly extend?: boolean;
+}
+
+/** An admitted job: keeps its lease, sends its charges in order with the fencing token, and settles once. */
+export class HeldJob implements StartedJob {
+  readonly signal: AbortSignal;
+  readonly #call: Call;
+  readonly #options: HeldJobOptions;
+  readonly #lease: Lease;
+  readonly #stopped = new AbortController();
+  #job: Job;
+  #queue: Promise<unknown> = Promise.resolve();
+  /** Includes charges that never reached the server, so that the settlement makes up for them. */
+  #submittedUnits: number;
+  #reported = { totalUnits: 0, estimated: false };
+  #settled: Promise<void> | undefined;
+
+  constructor(call: Call, job: Job, options: HeldJobOptions) {
+    this.#call = call;
+    this.#job = job;
+    this.#options = options;
+    this.#submittedUnits = job.usedUnits;
+    this.signal = options.signal
+      ? AbortSignal.any([options.signal, this.#stopped.signal])
+      : this.#stopped.signal;
+    const expired = `No request reached Holdfast for ${job.leaseMs / 1000} s, so the lease of job ${job.id} expired.`;
+    this.#lease = new Lease(
+      job.leaseMs,
+      (signal) => this.#heartbeat(signal),
+      () => this.#stop(new HoldfastJobError("lease_lost", expired, this.#job)),
+    );
+  }
+
+  get id(): string {
+    return this.#job.id;
+  }
+
+  get heldUnits(): number {
+    return this.#job.heldUnits;
+  }
+
+  get usedUnits(): number {
+    return this.#job.usedUnits;
+  }
+
+  readonly charge = (units: number): Promise<Charge> => {
+    requireInteger("units", units);
+    this.#requireOpen();
+    this.#submittedUnits += units;
+    const charged = this.#queue.then(() => this.#chargeStep(units));
+    // After a failure the next step number is unknown, so the job cannot continue.
+    this.#queue = charged.catch((error: unknown) => this.#stop(error));
+    return charged;
+  };
+
+  readonly report: StartedJob["report"] = (totalUnits, { estimated = false } = {}) => {
+    requireInteger("totalUnits", totalUnits);
+    this.#requireOpen();
+    this.#reported = { totalUnits, estimated };
+  };
+
+  settle(outcome: Outcome): Promise<void> {
+    this.#settled ??= this.#queue.then(() => this.#settle(outcome)).finally(() => this.#lease.release());
+    return this.#settled;
+  }
+
+  #requireOpen(): void {
+    if (this.#settled)
+      throw new HoldfastJobError("job_ended", `Job ${this.id} is already settled.`, this.#job);
+  }
+
+  async #chargeStep(units: number): Promise<Charge> {
+    this.#stopped.signal.throwIfAborted();
+    await this.#extendTo(this.usedUnits + units);
+    const { job, chargedUnits, capped } = await this.#lease.renewWith(() =>
+      this.#call("chargeStep", { ...this.#request(), step: this.#job.step + 1, units }),
+    );
+    this.#job = job;
+    if (capped)
+      this.#stop(new HoldfastJobError("capped", `Job ${job.id} was capped at ${job.heldUnits} units.`, job));
+    return { chargedUnits, capped };
+  }
+
+  /** Grows the hold as far toward `totalUnits` as the limit allows. */
+  async #extendTo(totalUnits: number): Promise<void> {
+    if (this.#options.extend === false) return;
+    const { heldUnits } = this;
+    let units = totalUnits - heldUnits;
+    for (let attempt = 0; attempt < EXTEND_ATTEMPTS && units > 0; attempt++) {
+      try {
+        this.#job = (await this.#call("extendHold", { ...this.#request(), units, heldUnits })).job;
+        return;
+      } catch (error) {
+        if (!isApiError(error)) throw error;
+        // The charge or settlement that follows records the excess as over-cap, or reports that the job is lost.
+        if (!isApiError(error, "limit_reached", "held_by_running_jobs")) return;
+        units = Math.min(units, error.problem.freeUnits);
+      }
+    }
+  }
+
+  async #settle(outcome: Outcome): Promise<void> {
+    // The charge that capped the job also settled it.
+    if (this.#job.status === "capped") return;
+    const usedUnits = Math.max(this.#submittedUnits, this.#reported.totalUnits);
+    await this.#extendTo(usedUnits);
+    // Sent even after the lease has expired: the server then keeps the unbilled amount for operators.
+    const { job } = await this.#call("settleJob", {
+      ...this.#request(),
+      outcome,
+      usedUnits,
+      ...(this.#reported.estimated && { estimated: true }),
+    });
+    this.#job = job;
+    if (job.status === outcome && job.usedUnits + job.overCapUnits >= usedUnits) return;
+    const message = `Job ${job.id} had already ended as ${job.status}: ${job.usedUnits} of ${usedUnits} units were billed.`;
+    throw new HoldfastJobError(job.status === "expired" ? "lease_lost" : "job_ended", message, job);
+  }
+
+  async #heartbeat(signal: AbortSignal): Promise<void> {
+    try {
+      await this.#call("renewLease", { ...this.#request(), signal });
+    } catch (error) {
+      if (!this.#settled && isApiError(error) && JOB_LOST_STATUSES.includes(error.status)) this.#stop(error);
+      throw error;
+    }
+  }
+
+  /** Requests for a running job are retried for as long as its lease lasts. */
+  #request(): RequestOptions & { jobId: string; fence: number } {
+    return {
+      jobId: this.id,
+      fence: this.#job.fence,
+      customer: this.#options.customer,
+      timeoutMs: Math.min(ATTEMPT_TIMEOUT_MAX_MS, Math.ceil(this.#job.leaseMs / ATTEMPTS_PER_LEASE)),
+      retryForMs: this.#lease.remainingMs,
+    };
+  }
+
+  #stop(reason: unknown): void {
+    this.#lease.release();
+    this.#stopped.abort(reason);
+  }
+}

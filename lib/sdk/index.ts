@@ -1,0 +1,14 @@
+export type * from "./api.generated.ts";
+export type { Input, Output, RequestOptions } from "./api.ts";
+export { Holdfast, type HoldfastOptions, type UsageEvent } from "./client.ts";
+export {
+  type ErrorCode,
+  HoldfastApiError,
+  HoldfastConnectionError,
+  HoldfastError,
+  HoldfastJobError,
+  isApiError,
+} from "./errors.ts";
+export type { Charge, Outcome, RunningJob, StartedJob } from "./job.ts";
+export type { JobOptions } from "./start-job.ts";
+export { verifyWebhook, type WebhookDelivery, type WebhookEvent } from "./webhooks.ts";

@@ -1,0 +1,46 @@
+/** With three attempts per lease, one can be lost and the next still arrives in time. */
+export const ATTEMPTS_PER_LEASE = 3;
+/** The key was revoked, the job is gone, or another worker has it. No later heartbeat can succeed. */
+export const JOB_LOST_STATUSES = [401, 403, 404, 409];
+
+/** Sends heartbeats and tracks a lease on the local clock, because the server cannot notify a disconnected worker. */
+export class Lease {
+  readonly #durationMs: number;
+  readonly #onExpiry: () => void;
+  readonly #released = new AbortController();
+  readonly #heartbeats: ReturnType<typeof setInterval>;
+  #renewedAtMs = performance.now();
+  #expiry: ReturnType<typeof setTimeout>;
+
+  /** The signal passed to `heartbeat` aborts when the lease is released. */
+  constructor(durationMs: number, heartbeat: (signal: AbortSignal) => Promise<void>, onExpiry: () => void) {
+    this.#durationMs = durationMs;
+    this.#onExpiry = onExpiry;
+    this.#expiry = setTimeout(onExpiry, durationMs);
+    this.#heartbeats = setInterval(() => {
+      // One failed heartbeat ends nothing. If they keep failing, the lease expires.
+      this.renewWith(() => heartbeat(this.#released.signal)).catch(() => undefined);
+    }, durationMs / ATTEMPTS_PER_LEASE);
+  }
+
+  get remainingMs(): number {
+    return Math.max(0, Math.floor(this.#renewedAtMs + this.#durationMs - performance.now()));
+  }
+
+  /** Runs a request that renews the lease. The new lease is counted from before the request was sent. */
+  async renewWith<Result>(request: () => Promise<Result>): Promise<Result> {
+    const sentAtMs = performance.now();
+    const result = await request();
+    // Responses can arrive out of order.
+    this.#renewedAtMs = Math.max(this.#renewedAtMs, sentAtMs);
+    clearTimeout(this.#expiry);
+    if (!this.#released.signal.aborted) this.#expiry = setTimeout(this.#onExpiry, this.remainingMs);
+    return result;
+  }
+
+  release(): void {
+    clearTimeout(this.#expiry);
+    clearInterval(this.#heartbeats);
+    this.#released.abort();
+  }
+}

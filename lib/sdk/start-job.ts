@@ -1,0 +1,94 @@
+import type { Call, Input, RequestOptions } from "./api.ts";
+import { HoldfastError, HoldfastJobError, isOutage, requireInteger } from "./errors.ts";
+import { HeldJob } from "./held-job.ts";
+import type { StartedJob } from "./job.ts";
+
+export interface JobOptions extends Omit<Input<"startJob">, "key" | "runner" | "workerId">, RequestOptions {
+  /** Idempotency key: work runs at most once under it. Default: a random key. */
+  readonly key?: string;
+  /** Whether usage above the hold extends it when quota remains. Default: true. */
+  readonly extend?: boolean;
+  /** If Holdfast is unreachable, run without a hold and report the usage afterwards. Default: false. */
+  readonly failOpen?: boolean;
+  /** Receives work that outlives the call, so that a serverless host keeps the function alive for it. */
+  readonly waitUntil?: (promise: Promise<unknown>) => void;
+}
+
+/** How long the usage of a fail-open job waits in memory for Holdfast to return. */
+const REPORT_RETRY_MS = 10 * 60_000;
+
+/** Places the hold. `defer` takes work that continues after the job has settled. */
+export async function startJob(
+  call: Call,
+  options: JobOptions,
+  defer: (work: Promise<void>) => void,
+): Promise<StartedJob> {
+  const { key = crypto.randomUUID(), extend, failOpen, signal, waitUntil: _, ...request } = options;
+  signal?.throwIfAborted();
+  const workerId = crypto.randomUUID();
+  let admitted;
+  try {
+    // Not abortable: an abandoned request could leave a hold that nobody settles.
+    admitted = await call("startJob", { ...request, key, workerId });
+  } catch (error) {
+    if (!failOpen || !isOutage(error)) throw error;
+    return unheldJob(options, (units) => defer(reportUsage(call, options, key, units)));
+  }
+  const { job } = admitted;
+  if (job.status !== "running") {
+    throw new HoldfastJobError(
+      "job_ended",
+      `The job with key "${key}" has ended as ${job.status}. Use a new key.`,
+      job,
+    );
+  }
+  // A replay with our own worker id is a retry after a lost response.
+  if (admitted.replayed && job.workerId !== workerId) {
+    throw new HoldfastJobError("job_running", `The job with key "${key}" is already running.`, job);
+  }
+  return new HeldJob(call, job, { customer: options.customer, signal, extend });
+}
+
+/** Counts usage in memory and passes the total to `onSettled`. */
+function unheldJob(options: JobOptions, onSettled: (units: number) => void): StartedJob {
+  let usedUnits = 0;
+  let reportedUnits = 0;
+  let isSettled = false;
+  return {
+    id: null,
+    heldUnits: options.units === "auto" ? (options.fallbackUnits ?? 0) : options.units,
+    signal: options.signal ?? new AbortController().signal,
+    get usedUnits() {
+      return usedUnits;
+    },
+    async charge(units) {
+      requireInteger("units", units);
+      usedUnits += units;
+      return { chargedUnits: units, capped: false };
+    },
+    report(totalUnits) {
+      requireInteger("totalUnits", totalUnits);
+      reportedUnits = totalUnits;
+    },
+    async settle() {
+      usedUnits = Math.max(usedUnits, reportedUnits);
+      if (!isSettled && usedUnits > 0) onSettled(usedUnits);
+      isSettled = true;
+    },
+  };
+}
+
+async function reportUsage(call: Call, options: JobOptions, key: string, units: number): Promise<void> {
+  const { customer, feature, metadata } = options;
+  try {
+    const events = [{ key, feature, units, metadata }];
+    const { results } = await call("recordUsageEvents", { customer, events, retryForMs: REPORT_RETRY_MS });
+    const rejected = results.find(({ status }) => status !== "recorded" && status !== "duplicate");
+    if (rejected) throw new Error(JSON.stringify(rejected));
+  } catch (cause) {
+    const usage = JSON.stringify({ customer, key, feature, units });
+    throw new HoldfastError("usage_not_recorded", `Usage of a fail-open job was not recorded: ${usage}`, {
+      cause,
+    });
+  }
+}

@@ -1,0 +1,148 @@
+import { HoldfastConnectionError } from "./errors.ts";
+
+export type Fetch = (url: string, init: RequestInit & { signal: AbortSignal }) => Promise<Response>;
+
+/** Sends a request once and rejects when no response arrives within its timeout. */
+export type Transport = (request: HttpRequest) => Promise<HttpResponse>;
+
+export interface HttpRequest {
+  readonly method: string;
+  readonly url: string;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: string | undefined;
+  /** Timeout of each attempt, including the response body. */
+  readonly timeoutMs: number;
+  /** How long to keep retrying, counted from the first failure. */
+  readonly retryForMs: number;
+  /** Whether a request that may have succeeded can be sent again. */
+  readonly isIdempotent: boolean;
+  readonly retryRateLimits: boolean;
+  readonly signal?: AbortSignal;
+}
+
+export interface HttpResponse {
+  readonly status: number;
+  /** Parsed JSON, or the text of any other body. */
+  readonly body: unknown;
+  readonly requestId: string | null;
+  readonly retryAfterMs: number | null;
+}
+
+const BACKOFF_FIRST_MS = 100;
+const BACKOFF_MAX_MS = 1_000;
+/** During a restart the web process returns 503, and a proxy in front of it 502 or 504. */
+const RESTART_STATUSES = [502, 503, 504];
+const NEVER_CONNECTED = ["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN"];
+
+/**
+ * Sends a request and retries it with the same bytes, so its idempotency key never changes. Returns the last response,
+ * whatever its status.
+ */
+export async function send(transport: Transport, request: HttpRequest): Promise<HttpResponse> {
+  let deadlineMs: number | undefined;
+  for (let attempt = 0; ; attempt++) {
+    request.signal?.throwIfAborted();
+    const result = await transport(request).catch((cause: unknown) => {
+      request.signal?.throwIfAborted();
+      return new HoldfastConnectionError(reasonOf(cause), { cause });
+    });
+    const hasFailed = result instanceof HoldfastConnectionError;
+    const isLost = hasFailed
+      ? !NEVER_CONNECTED.includes(result.reason)
+      : RESTART_STATUSES.includes(result.status);
+    const canRetry = isLost
+      ? request.isIdempotent
+      : hasFailed || (result.status === 429 && request.retryRateLimits);
+    const waitMs = backoffMs(attempt, hasFailed ? null : result.retryAfterMs);
+    deadlineMs ??= performance.now() + request.retryForMs;
+    if (!canRetry || performance.now() + waitMs > deadlineMs) {
+      if (hasFailed) throw result;
+      return result;
+    }
+    await sleep(waitMs, request.signal);
+  }
+}
+
+export function fetchTransport(fetch: Fetch): Transport {
+  return async ({ method, url, headers, body, timeoutMs, signal }) => {
+    const attempt = new AbortController();
+    const abort = (): void => attempt.abort();
+    const timer = setTimeout(() => attempt.abort(new Error("ETIMEDOUT")), timeoutMs);
+    signal?.addEventListener("abort", abort);
+    try {
+      // Following a redirect would turn a POST into a GET.
+      const response = await fetch(url, {
+        method,
+        headers,
+        body,
+        redirect: "manual",
+        signal: attempt.signal,
+      });
+      return parseResponse(response.status, await response.text(), (name) => response.headers.get(name));
+    } finally {
+      clearTimeout(timer);
+      signal?.removeEventListener("abort", abort);
+    }
+  };
+}
+
+export function jsonHeaders(apiKey: string): Record<string, string> {
+  return {
+    authorization: `Bearer ${apiKey}`,
+    accept: "application/json",
+    "content-type": "application/json",
+  };
+}
+
+export function parseResponse(
+  status: number,
+  text: string,
+  header: (name: string) => string | null,
+): HttpResponse {
+  return {
+    status,
+    body: parseBody(text),
+    requestId: header("x-request-id"),
+    retryAfterMs: parseRetryAfter(header("retry-after")),
+  };
+}
+
+function parseBody(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return text;
+  }
+}
+
+function parseRetryAfter(header: string | null): number | null {
+  if (header === null) return null;
+  const ms = /^[\d.]+$/.test(header) ? Number(header) * 1000 : Date.parse(header) - Date.now();
+  return Number.isNaN(ms) ? null : Math.max(0, ms);
+}
+
+/** `fetch` wraps the system error, and a host with several addresses wraps one error per address. */
+function reasonOf(error: unknown): string {
+  if (!(error instanceof Error)) return String(error);
+  if ("code" in error && typeof error.code === "string") return error.code;
+  const inner: unknown = error instanceof AggregateError ? error.errors[0] : error.cause;
+  return inner === undefined ? error.message : reasonOf(inner);
+}
+
+function backoffMs(attempt: number, retryAfterMs: number | null): number {
+  if (retryAfterMs) return retryAfterMs * (1 + Math.random() / 10);
+  return Math.min(BACKOFF_FIRST_MS * 2 ** attempt, BACKOFF_MAX_MS) * (0.5 + Math.random() / 2);
+}
+
+/** Resolves after `ms`, or as soon as `signal` aborts. */
+export function sleep(ms: number, signal?: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    const wake = (): void => {
+      clearTimeout(timer);
+      signal?.removeEventListener("abort", wake);
+      resolve();
+    };
+    const timer = setTimeout(wake, signal?.aborted ? 0 : ms);
+    signal?.addEventListener("abort", wake);
+  });
+}

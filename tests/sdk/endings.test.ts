@@ -1,0 +1,253 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { join } from "node:path";
+import { afterAll, afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { z } from "zod";
+import type { Job } from "../../lib/sdk/index.ts";
+import { AI_VERSIONS, gatedModel } from "./gated-model.ts";
+import { startHoldfast } from "./holdfast-server.ts";
+import { INPUT_TOKENS, type Reply, startModel, WORD } from "./model-server.ts";
+
+const holdfast = await startHoldfast();
+afterAll(() => holdfast.close());
+afterEach(() => void vi.useRealTimers());
+
+const TEXT = WORD.repeat(30);
+const REPORTED = INPUT_TOKENS + 30;
+/** A 16-character prompt and its template, and 30 chunks. */
+const ESTIMATED = 4 + 4 + 30;
+/** Half of the prompt's four words, and a sixth of the 120 characters of output. */
+const PROGRESS = 2 + 20;
+
+async function setUp(version: number, replies: Reply[]) {
+  const server = await startModel(...replies);
+  onTestFinished(() => server.close());
+  const failedUrls: string[] = [];
+  const account = await holdfast.createCustomer(10_000, {
+    fetch: (url, init) =>
+      fetch(url, init).catch((error: unknown) => (failedUrls.push(url), Promise.reject(error))),
+  });
+  const { ai, request } = gatedModel(version, server.url, account);
+  const abort = new AbortController();
+  const streamErrors: unknown[] = [];
+  const common = { ...request, abortSignal: abort.signal };
+  const tools = { look: ai.tool({ inputSchema: z.object({}), execute: () => "found" }) };
+  return {
+    ...account,
+    version,
+    server,
+    abort,
+    failedUrls,
+    streamErrors,
+    generate: () => ai.generateText(common),
+    stream: () => ai.streamText({ ...common, onError: ({ error }) => void streamErrors.push(error) }),
+    streamWithTools: () => ai.streamText({ ...common, tools, stopWhen: ai.stepCountIs(5) }),
+    progressCharged: () =>
+      vi.waitUntil(async () => (await account.jobs())[0]?.usedUnits === PROGRESS, 20_000),
+  };
+}
+
+interface Ending {
+  readonly name: string;
+  readonly replies: Reply[];
+  readonly act: (call: Awaited<ReturnType<typeof setUp>>) => PromiseLike<unknown>;
+  /** What `act` resolves to. */
+  readonly result?: unknown;
+  readonly jobs: [status: Job["status"], usedUnits: number, estimated?: "estimated"][];
+}
+
+const ENDINGS: Ending[] = [
+  {
+    name: "normal end",
+    replies: [],
+    act: (call) => call.stream().text,
+    result: TEXT,
+    jobs: [["completed", REPORTED]],
+  },
+  {
+    name: "abort",
+    replies: [{ pause: true }],
+    async act(call) {
+      const consumed = call.stream().consumeStream();
+      await call.progressCharged();
+      call.abort.abort();
+      await consumed;
+    },
+    jobs: [["cancelled", ESTIMATED, "estimated"]],
+  },
+  {
+    name: "reader leaves",
+    replies: [{ pause: true }],
+    async act(call) {
+      for await (const _ of call.stream().textStream) break;
+      call.server.release();
+    },
+    jobs: [["completed", REPORTED]],
+  },
+  {
+    name: "nobody reads",
+    replies: [{ pause: true }],
+    async act(call) {
+      call.stream();
+      await call.progressCharged();
+      call.server.release();
+    },
+    jobs: [["completed", REPORTED]],
+  },
+  {
+    name: "cut socket",
+    replies: [{ pause: true, ending: "cut" }],
+    async act(call) {
+      const text = call.stream().text.then(String, () => "rejected");
+      await call.progressCharged();
+      call.server.release();
+      return text;
+    },
+    result: "rejected",
+    jobs: [["failed", ESTIMATED, "estimated"]],
+  },
+  {
+    name: "error chunk",
+    replies: [{ ending: "error" }],
+    act: async (call) => [await call.stream().text, call.streamErrors.length],
+    result: [TEXT, 1],
+    jobs: [["failed", ESTIMATED, "estimated"]],
+  },
+  {
+    name: "missing usage",
+    replies: [{ ending: "no usage" }],
+    act: (call) => call.stream().text,
+    result: TEXT,
+    jobs: [["completed", ESTIMATED, "estimated"]],
+  },
+  {
+    name: "retries",
+    replies: [{ status: 500 }, { status: 429 }],
+    act: (call) => call.stream().text,
+    result: TEXT,
+    jobs: [
+      ["failed", 0],
+      ["failed", 0],
+      ["completed", REPORTED],
+    ],
+  },
+  {
+    name: "three tool steps",
+    replies: [
+      { inputTokens: 120, ending: "tool call" },
+      { inputTokens: 320, ending: "tool call" },
+      { inputTokens: 520 },
+    ],
+    act: async (call) => (await call.streamWithTools().totalUsage).totalTokens,
+    result: 1_050,
+    jobs: [
+      ["completed", 150],
+      ["completed", 350],
+      ["completed", 550],
+    ],
+  },
+  {
+    name: "silence for longer than the lease",
+    replies: [{ pause: true }],
+    async act(call) {
+      vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
+      const { text } = call.stream();
+      await call.progressCharged();
+      for (let beat = 0; beat < 4; beat++) {
+        await holdfast.backend.advanceMs(40_000);
+        vi.advanceTimersByTime(40_000);
+        const renewedUntilMs = holdfast.backend.nowMs() + 120_000;
+        await vi.waitUntil(async () => (await call.jobs())[0]?.leaseExpiresAtMs === renewedUntilMs, 20_000);
+      }
+      call.server.release();
+      return text;
+    },
+    result: TEXT,
+    jobs: [["completed", REPORTED]],
+  },
+  {
+    name: "Holdfast restarts",
+    replies: [{ pause: true }],
+    async act(call) {
+      const { text } = call.stream();
+      await call.progressCharged();
+      await holdfast.whileDown(async () => {
+        call.server.release();
+        await vi.waitUntil(() => call.failedUrls.length >= 2, 20_000);
+      });
+      return text;
+    },
+    result: TEXT,
+    jobs: [["completed", REPORTED]],
+  },
+  {
+    name: "SIGKILL of the caller",
+    replies: [{ pause: true }],
+    async act({ version, server, apiKey, customer, progressCharged }) {
+      const settings = JSON.stringify({
+        version,
+        modelUrl: server.url,
+        baseUrl: holdfast.baseUrl,
+        apiKey,
+        customer,
+      });
+      const script = join(import.meta.dirname, "caller-process.ts");
+      const caller = spawn(process.execPath, ["--import", "tsx", script, settings], { stdio: "inherit" });
+      await progressCharged().finally(() => caller.kill("SIGKILL"));
+      await once(caller, "exit");
+      await holdfast.backend.advanceMs(180_000);
+    },
+    jobs: [["expired", PROGRESS]],
+  },
+  {
+    name: "generate with a retry",
+    replies: [{ status: 503 }],
+    act: async (call) => (await call.generate()).text,
+    result: TEXT,
+    jobs: [
+      ["failed", 0],
+      ["completed", REPORTED],
+    ],
+  },
+  {
+    name: "generate with missing usage",
+    replies: [{ ending: "no usage" }],
+    act: async (call) => (await call.generate()).text,
+    result: TEXT,
+    jobs: [["completed", ESTIMATED, "estimated"]],
+  },
+  {
+    name: "generate with a reported usage of zero",
+    replies: [{ inputTokens: 0, tokens: 0 }],
+    act: async (call) => (await call.generate()).text,
+    result: "",
+    jobs: [["completed", 0]],
+  },
+  {
+    name: "generate aborted",
+    replies: [{ pause: true }],
+    async act(call) {
+      const result = call.generate().catch((error: Error) => error.name);
+      await vi.waitUntil(() => call.server.requests.length > 0, 20_000);
+      call.abort.abort();
+      return result;
+    },
+    result: "AbortError",
+    jobs: [["cancelled", 4 + 4, "estimated"]],
+  },
+];
+
+describe.each(AI_VERSIONS)("AI SDK %i bills the right amount and leaves nothing held", (version) => {
+  test.each(ENDINGS)("$name", async ({ replies, act, result, jobs }) => {
+    const call = await setUp(version, replies);
+    expect(await act(call)).toEqual(result);
+    await call.client.flush();
+
+    const stored = await call.jobs();
+    expect(stored.map((job) => [job.status, job.usedUnits, ...(job.estimated ? ["estimated"] : [])])).toEqual(
+      jobs,
+    );
+    expect(await call.balance()).toEqual({ used: jobs.reduce((sum, [, units]) => sum + units, 0), held: 0 });
+    expect(call.errors).toEqual([]);
+  });
+});

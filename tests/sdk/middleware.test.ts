@@ -1,0 +1,138 @@
+import { afterAll, describe, expect, onTestFinished, test } from "vitest";
+import { estimateInput, OutputEstimate } from "../../lib/sdk/ai/estimate.ts";
+import { type MiddlewareOptions, refusalResponse } from "../../lib/sdk/ai/index.ts";
+import { Holdfast } from "../../lib/sdk/index.ts";
+import { AI_VERSIONS, gatedModel } from "./gated-model.ts";
+import { startHoldfast } from "./holdfast-server.ts";
+import { INPUT_TOKENS, type Reply, startModel, WORD } from "./model-server.ts";
+
+const holdfast = await startHoldfast();
+afterAll(() => holdfast.close());
+
+describe.each(AI_VERSIONS)("AI SDK %i", (version) => {
+  async function setUp(limit: number, reply: Reply = {}, options: Partial<MiddlewareOptions> = {}) {
+    const server = await startModel(reply);
+    onTestFinished(() => server.close());
+    const account = await holdfast.createCustomer(limit, { retryForMs: 0 });
+    const { ai, request } = gatedModel(version, server.url, {
+      ...account,
+      countInputTokens: () => INPUT_TOKENS,
+      ...options,
+    });
+    return {
+      ...account,
+      server,
+      ai,
+      request,
+      stream: () => ai.streamText({ ...request, onError: () => {} }),
+    };
+  }
+
+  test("lowers the output cap to fit a partial hold", async () => {
+    const call = await setUp(
+      100,
+      { tokens: 500 },
+      { cost: (usage) => usage.inputTokens + 3 * usage.outputTokens },
+    );
+    expect(await call.stream().text).toBe(WORD.repeat(26));
+    expect(await call.jobs()).toMatchObject([
+      { requestedUnits: 320, heldUnits: 100, usedUnits: 98, metadata: { model: "tiny" } },
+    ]);
+  });
+
+  test("caps a call that sets no cap", async () => {
+    const call = await setUp(10_000);
+    await call.ai.generateText({ ...call.request, maxOutputTokens: undefined });
+    expect(call.server.requests).toMatchObject([{ max_tokens: 4_096 }]);
+  });
+
+  test.each([
+    { provider: "openai", settings: { maxCompletionTokens: 900 }, heldUnits: 920 },
+    {
+      provider: "anthropic",
+      settings: { thinking: { type: "enabled", budgetTokens: 2_000 } },
+      heldUnits: 2_120,
+    },
+  ])("holds for $provider options that raise the cap", async ({ provider, settings, heldUnits }) => {
+    const call = await setUp(10_000);
+    await call.ai.generateText({ ...call.request, providerOptions: { [provider]: settings } });
+    expect(await call.jobs()).toMatchObject([{ heldUnits }]);
+  });
+
+  test.each([
+    { limit: 1_000, usedUnits: 530, overCapUnits: 0 },
+    { limit: 400, usedUnits: 400, overCapUnits: 130 },
+  ])("bills $usedUnits of 530 units used above the hold at a limit of $limit", async ({ limit, ...job }) => {
+    const call = await setUp(limit, { inputTokens: 500 });
+    await call.stream().text;
+    expect(await call.jobs()).toMatchObject([job]);
+  });
+
+  test("keeps interim charges below the cost of a cached prompt", async () => {
+    const call = await setUp(
+      10_000,
+      { cachedTokens: INPUT_TOKENS, tokens: 100, pause: true },
+      {
+        cost: (usage) => 100 * (usage.inputTokens - usage.cacheReadTokens) + 1.1 * usage.outputTokens,
+      },
+    );
+    const { text } = call.stream();
+    await expect.poll(async () => (await call.jobs())[0]?.usedUnits).toBeGreaterThan(0);
+    call.server.release();
+    await text;
+    expect(await call.balance()).toEqual({ used: 110, held: 0 });
+  });
+
+  test("rejects an invalid cost before calling the model", async () => {
+    const call = await setUp(1_000, {}, { cost: () => Number.NaN });
+    await expect(call.ai.generateText(call.request)).rejects.toThrow(RangeError);
+    expect(call.server.requests).toEqual([]);
+  });
+
+  test("gives waitUntil a promise that covers the settlement", async () => {
+    const pending: Promise<unknown>[] = [];
+    const call = await setUp(1_000, { pause: true }, { waitUntil: (promise) => pending.push(promise) });
+    await refusalResponse(call.stream());
+    call.server.release();
+    await Promise.all(pending);
+    expect(await call.balance()).toEqual({ used: 50, held: 0 });
+  });
+
+  test("responds with 402 before the stream starts", async () => {
+    const call = await setUp(35);
+    const response = await refusalResponse(call.stream());
+    expect(response?.status).toBe(402);
+    expect(await response?.json()).toMatchObject({ code: "limit_reached", freeUnits: 35 });
+    expect(call.server.requests).toEqual([]);
+  });
+
+  test("leaves an admitted stream complete after the refusal check", async () => {
+    const result = (await setUp(1_000)).stream();
+    expect(await refusalResponse(result)).toBeNull();
+    expect(await result.toTextStreamResponse().text()).toBe(WORD.repeat(30));
+  });
+
+  test("responds with 503 when Holdfast is unreachable", async () => {
+    const call = await setUp(1_000);
+    expect((await holdfast.whileDown(() => refusalResponse(call.stream())))?.status).toBe(503);
+    expect(call.server.requests).toEqual([]);
+  });
+
+  test("throws an invalid API key instead of passing it on to the end user", async () => {
+    const client = new Holdfast({ baseUrl: holdfast.baseUrl, apiKey: "hf_live_unknown" });
+    const call = await setUp(1_000, {}, { client, customer: undefined });
+    await expect(refusalResponse(call.stream())).rejects.toMatchObject({ code: "unauthorized" });
+  });
+});
+
+test("the input estimate of a file does not depend on its encoded size", () => {
+  const estimate = (data: string | Uint8Array) =>
+    estimateInput({ prompt: [{ role: "user", content: [{ type: "file", mediaType: "image/png", data }] }] });
+  expect(estimate("A".repeat(1_000_000))).toEqual(estimate(new Uint8Array(10)));
+});
+
+test("the low output estimate stays below the word count when a proxy sends single characters", () => {
+  const output = new OutputEstimate();
+  for (const char of "the quick brown fox jumps over the lazy dog") output.add(char);
+  expect(output.low).toBeLessThan(9);
+});

@@ -1,0 +1,57 @@
+import { afterAll, expect, test } from "vitest";
+import { Holdfast, isApiError } from "../../lib/sdk/index.ts";
+import { startHoldfast } from "./holdfast-server.ts";
+
+const holdfast = await startHoldfast();
+afterAll(() => holdfast.close());
+
+test.each(["auth0|42", "a+b@example.com", "Köln/東京 50%"])(
+  "manages and bills the customer %s",
+  async (customer) => {
+    const { client } = await holdfast.createCustomer(0);
+    await client.customers.upsert(customer, { name: "Team", limits: { tokens: 100 } });
+    await client.run({ customer, units: 10 }, (job) => job.charge(3));
+    expect(await client.usage.get({ customer })).toMatchObject({ usedUnits: 3, freeUnits: 97 });
+    expect(await client.customers.get(customer)).toMatchObject({
+      customer: { externalId: customer, name: "Team" },
+    });
+    expect((await client.customers.list()).customers.map(({ externalId }) => externalId)).toContain(customer);
+    await client.customers.delete(customer);
+    await expect(client.start({ customer, units: 1 })).rejects.toSatisfy(isApiError);
+  },
+);
+
+test("records events for any feature", async () => {
+  const { client, customer } = await holdfast.createCustomer(0);
+  await holdfast.operator("PUT", "/features/images", { name: "Images" });
+  await client.customers.upsert(customer, { limits: { images: 5 } });
+  const event = { customer, key: "a", feature: "images", units: 3, enforce: true };
+  const { results } = await client.events.record([event, event, { ...event, key: "b" }]);
+  expect(results.map(({ status }) => status)).toEqual(["recorded", "duplicate", "refused"]);
+  expect((await client.usage.entries({ customer, feature: "images" })).entries).toMatchObject([{ units: 3 }]);
+  expect(
+    (await client.usage.summary({ customer, cycle: "2026-10", feature: "images" })).groups,
+  ).toMatchObject([{ units: 3 }]);
+});
+
+test("manages links with an account key", async () => {
+  const { account } = await holdfast.operator<{ account: { id: string } }>("POST", "/accounts", {
+    name: "Links",
+  });
+  const { secret } = await holdfast.operator<{ secret: string }>("POST", `/accounts/${account.id}/keys`, {});
+  const { links } = new Holdfast({ baseUrl: holdfast.baseUrl, apiKey: secret });
+  const { link } = await links.create({ target: "https://example.com/" });
+  await links.update(link.id, { title: "Home" });
+  expect(await links.get(link.id)).toMatchObject({ link: { title: "Home" } });
+  await links.delete(link.id);
+  expect(await links.list({ limit: 1 })).toMatchObject({ links: [] });
+});
+
+test("an API error carries its typed fields and the request id", async () => {
+  const { client, customer } = await holdfast.createCustomer(5);
+  const error = await client.start({ customer, units: 10 }).catch((thrown: unknown) => thrown);
+  if (!isApiError(error, "limit_reached")) throw error;
+  expect(error.problem.freeUnits).toBe(5);
+  expect(error.requestId).toEqual(expect.any(String));
+  expect(isApiError(error, "not_found")).toBe(false);
+});
