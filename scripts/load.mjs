@@ -4,12 +4,15 @@
 // Exit 0: as many were started and refused and as much was spent as follows from the options, nothing is left held, no
 // request failed. 1: one of these is not so, the run was interrupted, or there is no server. 2: bad options.
 import { randomBytes } from "node:crypto";
-import { createApiClient, mustCall, readOperatorKey } from "./support/api-client.mjs";
+import "tsx";
 import { helpText, parseOptions, runMain, usageError } from "./support/cli.mjs";
-import { loadClicks } from "./load/clicks.mjs";
 import { expectedOf, problemsOf, report, summary } from "./load/jobs-result.mjs";
-import { emptyTally, inParallel, runJob } from "./load/jobs.mjs";
 import { progressBar } from "./support/progress.mjs";
+
+// These modules use the SDK, which is TypeScript, so they load after tsx has registered.
+const { createApiClient, mustCall, readOperatorKey } = await import("./support/api-client.mjs");
+const { loadClicks } = await import("./load/clicks.mjs");
+const { emptyTally, inParallel, runJob } = await import("./load/jobs.mjs");
 
 /** @import { ApiClient } from "./support/api-client.mjs" */
 /** @import { Expected, Usage } from "./load/jobs-result.mjs" */

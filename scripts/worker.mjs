@@ -3,12 +3,16 @@
 // Each step is charged before its work begins, so a step that ran is never free and a capped one never runs.
 // Exit 0: completed. 1: refused, lease lost, or no server. 2: bad options. 3: capped. 130: cancelled by Ctrl-C.
 import { setTimeout as sleep } from "node:timers/promises";
-import { answerFault, createApiClient, mustCall } from "./support/api-client.mjs";
+import "tsx";
 import { CliError, helpText, parseOptions, runMain, usageError } from "./support/cli.mjs";
+
+// These modules use the SDK, which is TypeScript, so they load after tsx has registered.
+const { ATTEMPTS_PER_LEASE, JOB_LOST_STATUSES, Lease } = await import("../lib/sdk/lease.ts");
+const { answerFault, createApiClient, mustCall } = await import("./support/api-client.mjs");
 
 /** @import { ApiClient, Call } from "./support/api-client.mjs" */
 /** @typedef {ReturnType<typeof parseOptions<typeof OPTIONS>>} Options */
-/** @typedef {{id: string, key: string, status: string, fence: number, step: number, leaseMs: number, heldUnits: number, usedUnits: number, returnedUnits: number}} Job */
+/** @import { Job } from "../lib/sdk/index.ts" */
 
 const OPTIONS = /** @type {const} */ ({
   key: { type: "string", help: "the job's key: the same key is the same job" },
@@ -35,12 +39,6 @@ const OPTIONS = /** @type {const} */ ({
 
 const EXIT_CAPPED = 3;
 const EXIT_CANCELLED = 130;
-/** Heartbeats a lease: one may be lost and the next still comes in time. */
-const HEARTBEATS_PER_LEASE = 3;
-/** An answer may be lost without a word, and the call has to be repeated while the lease lasts. */
-const CALLS_PER_LEASE = 3;
-/** The key was revoked or may not do this, the job is gone, or another worker has it: no later heartbeat does better. */
-const JOB_LOST_STATUSES = [401, 403, 404, 409];
 const ANSWER_TIMEOUT_MAX_MS = 10_000;
 /** Before there is a lease to keep, somebody waits to hear that no server runs. */
 const BEGIN_RETRY_SECONDS = 8;
@@ -59,7 +57,7 @@ async function main(argv) {
   const client = createApiClient({
     url: options.url,
     connections: 2,
-    timeoutMs: Math.min(ANSWER_TIMEOUT_MAX_MS, options["lease-ms"] / CALLS_PER_LEASE),
+    timeoutMs: Math.min(ANSWER_TIMEOUT_MAX_MS, options["lease-ms"] / ATTEMPTS_PER_LEASE),
     // What a repeat finds after that is a lost lease.
     retrySeconds: options["lease-ms"] / 1000,
   });
@@ -85,6 +83,7 @@ async function begin(client, token, key, options) {
     units: options.units,
     acceptUnits: options["accept-units"],
     kind: options.kind,
+    workerId: crypto.randomUUID(),
     leaseMs: options["lease-ms"],
   };
   const retrySeconds = BEGIN_RETRY_SECONDS;
@@ -95,8 +94,8 @@ async function begin(client, token, key, options) {
     if (job.status === "running") console.log(`job ${job.id}: holds ${job.heldUnits} units`);
     return job;
   }
-  // The client asked again because an answer was lost: then the job is the one of that call, and nothing of it has run.
-  const isOwn = client.lostAnswers > 0 && job.step === 0;
+  // A replay with our own worker id is a retry after a lost response.
+  const isOwn = job.workerId === body.workerId;
   if (!options["take-over"] && !isOwn) {
     throw new CliError(`job ${job.id} already runs under the key ${key}; resume it with --take-over`);
   }
@@ -117,13 +116,12 @@ async function work(client, token, job, options) {
   const stop = new AbortController();
   const onInterrupt = () => stop.abort("cancelled");
   process.once("SIGINT", onInterrupt);
-  const renewed = watchLease(job, stop);
-  const heartbeat = startHeartbeat(client, token, job, stop, renewed);
+  const lease = keepLease(client, token, job, stop);
   try {
     for (let step = job.step + 1; step <= options.steps && !stop.signal.aborted; step++) {
-      const sentAtMs = performance.now();
-      const charged = await chargeStep(client, token, job, step, options["step-units"]);
-      renewed(sentAtMs);
+      const charged = await lease.renewWith(() =>
+        chargeStep(client, token, job, step, options["step-units"]),
+      );
       console.log(
         `step ${step}: charged ${charged.chargedUnits}, used ${charged.job.usedUnits} of ${job.heldUnits}`,
       );
@@ -131,7 +129,7 @@ async function work(client, token, job, options) {
       await sleep(options["step-ms"], undefined, { signal: stop.signal }).catch(() => undefined);
     }
   } finally {
-    clearInterval(heartbeat);
+    lease.release();
     process.removeListener("SIGINT", onInterrupt);
   }
   if (stop.signal.aborted && stop.signal.reason !== "cancelled") throw stop.signal.reason;
@@ -147,52 +145,24 @@ async function work(client, token, job, options) {
 }
 
 /**
- * Stops the work once the lease must have ended: a worker that is cut off is told by nobody. Returns what to call after each
- * charge and heartbeat that succeeded, with the instant before it was sent: the lease was renewed then or later.
- * @param {Job} job
- * @param {AbortController} stop
- */
-function watchLease({ id, leaseMs }, stop) {
-  const ended = `no charge or heartbeat got through for ${leaseMs / 1000} s, so the lease of job ${id} has ended`;
-  let renewedAtMs = -Infinity;
-  /** @type {NodeJS.Timeout | undefined} */
-  let timer;
-  /** @param {number} sentAtMs */
-  const renewed = (sentAtMs) => {
-    // Answers may come in another order than their calls were sent.
-    renewedAtMs = Math.max(renewedAtMs, sentAtMs);
-    clearTimeout(timer);
-    timer = setTimeout(() => stop.abort(new CliError(ended)), renewedAtMs + leaseMs - performance.now());
-    // A heartbeat may be answered after the work: nothing is left to stop then, nor to wait for.
-    timer.unref();
-  };
-  // The lease is a little older, but no step runs before its own charge has renewed it.
-  renewed(performance.now());
-  return renewed;
-}
-
-/**
- * Renews the lease between charges; what says that the job is lost stops the work.
+ * Renews the lease between charges, and stops the work when the lease is lost.
  * @param {ApiClient} client
  * @param {string} token
  * @param {Job} job
  * @param {AbortController} stop
- * @param {(sentAtMs: number) => void} renewed
  */
-function startHeartbeat(client, token, job, stop, renewed) {
+function keepLease(client, token, { id, fence, leaseMs }, stop) {
   /** @type {Call} */
-  const call = { method: "POST", path: `/jobs/${job.id}/heartbeat`, token, body: { fence: job.fence } };
-  const beat = async () => {
-    const sentAtMs = performance.now();
-    try {
-      const answer = await client.call(call);
-      if (answer.status === 200) renewed(sentAtMs);
-      if (JOB_LOST_STATUSES.includes(answer.status)) stop.abort(new CliError(answerFault(call, answer)));
-    } catch {
-      // The next beat or the next charge tells; a lost heartbeat alone ends nothing.
-    }
+  const call = { method: "POST", path: `/jobs/${id}/heartbeat`, token, body: { fence } };
+  const heartbeat = async () => {
+    const answer = await client.call(call);
+    if (answer.status === 200) return;
+    const error = new CliError(answerFault(call, answer));
+    if (JOB_LOST_STATUSES.includes(answer.status)) stop.abort(error);
+    throw error;
   };
-  return setInterval(() => void beat(), Math.floor(job.leaseMs / HEARTBEATS_PER_LEASE));
+  const ended = `no charge or heartbeat got through for ${leaseMs / 1000} s, so the lease of job ${id} has ended`;
+  return new Lease(leaseMs, heartbeat, () => stop.abort(new CliError(ended)));
 }
 
 /**

@@ -1,5 +1,6 @@
 // The life cycles of a load run: admit, a few numbered charges, settle. Counts outcomes; decides nothing.
-import { answerFault, ConnectionError } from "../support/api-client.mjs";
+import { HoldfastConnectionError } from "../../lib/sdk/errors.ts";
+import { answerFault } from "../support/api-client.mjs";
 import { splitEvenly } from "../support/statistics.mjs";
 
 /** @import { Answer, ApiClient, Call } from "../support/api-client.mjs" */
@@ -85,7 +86,7 @@ function isRefusal({ status, body }) {
 
 /** @param {unknown} error */
 function faultText(error) {
-  if (error instanceof ConnectionError) return error.message;
+  if (error instanceof HoldfastConnectionError) return `no answer (${error.reason})`;
   return error instanceof Error ? error.message : String(error);
 }
 

@@ -1,165 +1,50 @@
-// A small HTTP client for /api/v1: keep-alive, timeouts, and repeats that are safe because every call names its
-// key or step. On node:http rather than fetch: on two cores the client shares the machine it measures.
+// The scripts' client for /api/v1: the SDK's timeouts and retries, with a key per call and raw responses.
+import { setMaxListeners } from "node:events";
 import { readFileSync } from "node:fs";
-import http from "node:http";
-import https from "node:https";
 import { join, resolve } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
+import { HoldfastConnectionError } from "../../lib/sdk/errors.ts";
+import { jsonHeaders, send } from "../../lib/sdk/transport.ts";
 import { CliError } from "./cli.mjs";
+import { createPool } from "./http-pool.ts";
 
 /**
  * @typedef {{status: number, body: any, retryAfterMs: number | null}} Answer  `body` is the parsed JSON, or the text
- * @typedef {{method: "GET" | "POST" | "DELETE", path: string, token: string, body?: unknown, retrySeconds?: number}} Call
- * @typedef {{call(request: Call): Promise<Answer>, close(): void, requests: number, lostAnswers: number}} ApiClient
+ * @typedef {{method: "GET" | "POST" | "PUT" | "DELETE", path: string, token: string, body?: unknown, retrySeconds?: number}} Call
+ * @typedef {{call(request: Call): Promise<Answer>, close(): void, readonly requests: number}} ApiClient
  */
 
-/** No answer came: the connection failed or the time ran out. `code` is the system's (ECONNREFUSED, ETIMEDOUT, ...). */
-export class ConnectionError extends Error {
-  /**
-   * @param {string} code
-   * @param {unknown} cause
-   * @param {boolean} staleSocket
-   */
-  constructor(code, cause, staleSocket) {
-    super(`no answer (${code})`, { cause });
-    this.name = "ConnectionError";
-    this.code = code;
-    /** A kept-alive connection that the server had closed in the meantime. */
-    this.staleSocket = staleSocket;
-  }
-}
-
-const RETRY_WAIT_FIRST_MS = 100;
-const RETRY_WAIT_MAX_MS = 1000;
-/** Of a restart: 503 from the web process without its engine, 502 or 504 from a proxy without its web process. */
-const RESTART_STATUSES = [502, 503, 504];
-
 /**
- * `retrySeconds`: for how long a call is repeated after connection errors and the answers of a restart; 0 = not at all.
- * A call may have its own.
- * Only calls that are safe to send twice belong here.
+ * `retrySeconds` is how long a call is retried after connection errors, 502, 503 and 504. A call can override it.
+ * Only use retries for calls that are safe to send twice.
  * @param {{url: string, connections: number, timeoutMs: number, retrySeconds?: number}} options
  * @returns {ApiClient}
  */
 export function createApiClient({ url, connections, timeoutMs, retrySeconds = 0 }) {
-  const base = new URL(`${url}/api/v1`);
-  const agent = new (base.protocol === "https:" ? https : http).Agent({
-    keepAlive: true,
-    maxSockets: connections,
-    maxFreeSockets: connections,
-    noDelay: true,
-  });
-  let isClosed = false;
-  /** @type {ApiClient} */
-  const client = {
-    requests: 0,
-    // Of calls that may have been carried out.
-    lostAnswers: 0,
+  const pool = createPool(url, connections);
+  const closed = new AbortController();
+  setMaxListeners(0, closed.signal);
+  return {
+    get requests() {
+      return pool.requests;
+    },
     close() {
-      isClosed = true;
-      agent.destroy();
+      closed.abort(new HoldfastConnectionError("closed"));
+      pool.close();
     },
-    async call(request) {
-      const deadline = performance.now() + (request.retrySeconds ?? retrySeconds) * 1000;
-      for (let attempt = 0; ; attempt++) {
-        if (isClosed) throw new ConnectionError("closed", undefined, false);
-        client.requests++;
-        const outcome = await once(base, agent, timeoutMs, request).catch((/** @type {unknown} */ error) => {
-          if (error instanceof ConnectionError) return error;
-          throw error;
-        });
-        if (!(outcome instanceof ConnectionError) && !RESTART_STATUSES.includes(outcome.status))
-          return outcome;
-        if (!(outcome instanceof ConnectionError && outcome.code === "ECONNREFUSED")) client.lostAnswers++;
-        // A stale connection says nothing about the server: once more, at once.
-        if (outcome instanceof ConnectionError && outcome.staleSocket && attempt === 0) continue;
-        const waitMs = retryWaitMs(attempt, outcome instanceof ConnectionError ? null : outcome.retryAfterMs);
-        if (performance.now() + waitMs > deadline) {
-          if (outcome instanceof ConnectionError) throw outcome;
-          return outcome;
-        }
-        await sleep(waitMs);
-      }
-    },
+    call: (call) =>
+      send(pool.transport, {
+        method: call.method,
+        url: `${url}/api/v1${call.path}`,
+        headers: jsonHeaders(call.token),
+        body: JSON.stringify(call.body),
+        timeoutMs,
+        retryForMs: (call.retrySeconds ?? retrySeconds) * 1000,
+        isIdempotent: true,
+        // A load run counts a 429 as a refusal.
+        retryRateLimits: false,
+        signal: closed.signal,
+      }),
   };
-  return client;
-}
-
-/**
- * @param {number} attempt
- * @param {number | null} retryAfterMs
- */
-function retryWaitMs(attempt, retryAfterMs) {
-  const growing = Math.min(RETRY_WAIT_FIRST_MS * 2 ** attempt, RETRY_WAIT_MAX_MS);
-  // A server that says when to come back is not asked before, nor by everybody at once.
-  if (retryAfterMs !== null) return retryAfterMs * (1 + Math.random() / 10);
-  return growing * (0.5 + Math.random() / 2);
-}
-
-/**
- * @param {URL} base
- * @param {http.Agent} agent
- * @param {number} timeoutMs
- * @param {Call} call
- * @returns {Promise<Answer>}
- */
-function once(base, agent, timeoutMs, { method, path, token, body }) {
-  const payload = body === undefined ? undefined : JSON.stringify(body);
-  /** @type {Record<string, string | number>} */
-  const headers = { authorization: `Bearer ${token}`, accept: "application/json" };
-  if (payload !== undefined) {
-    headers["content-type"] = "application/json";
-    headers["content-length"] = Buffer.byteLength(payload);
-  }
-  return new Promise((resolve, reject) => {
-    const transport = base.protocol === "https:" ? https : http;
-    const request = transport.request(`${base.href}${path}`, { method, agent, headers }, (response) => {
-      /** @type {Buffer[]} */
-      const chunks = [];
-      response.on("data", (chunk) => chunks.push(chunk));
-      response.on("end", () => {
-        clearTimeout(timer);
-        resolve(readAnswer(response, Buffer.concat(chunks).toString("utf8")));
-      });
-      response.on("error", fail);
-    });
-    const timer = setTimeout(() => {
-      request.destroy(Object.assign(new Error("timeout"), { code: "ETIMEDOUT" }));
-    }, timeoutMs);
-    /** @param {Error & {code?: string}} error */
-    function fail(error) {
-      clearTimeout(timer);
-      const code = connectionCode(error);
-      reject(new ConnectionError(code, error, request.reusedSocket && code !== "ETIMEDOUT"));
-    }
-    request.on("error", fail);
-    request.end(payload);
-  });
-}
-
-/**
- * When both addresses of "localhost" refuse, Node wraps the two errors in one without a code of its own.
- * @param {Error & {code?: string, errors?: (Error & {code?: string})[]}} error
- */
-function connectionCode(error) {
-  return error.code ?? error.errors?.[0]?.code ?? error.message;
-}
-
-/**
- * @param {http.IncomingMessage} response
- * @param {string} text
- * @returns {Answer}
- */
-function readAnswer(response, text) {
-  const seconds = Number(response.headers["retry-after"]);
-  const retryAfterMs = Number.isFinite(seconds) && seconds >= 0 ? seconds * 1000 : null;
-  let body;
-  try {
-    body = JSON.parse(text);
-  } catch {
-    body = text;
-  }
-  return { status: response.statusCode ?? 0, body, retryAfterMs };
 }
 
 /**
@@ -185,9 +70,9 @@ export async function mustCall(client, call) {
   try {
     answer = await client.call(call);
   } catch (error) {
-    if (error instanceof ConnectionError) {
+    if (error instanceof HoldfastConnectionError) {
       throw new CliError(
-        `the server does not answer (${error.code}); is it running? Start it with: npm start`,
+        `the server does not answer (${error.reason}); is it running? Start it with: npm start`,
         {
           cause: error,
         },

@@ -30,6 +30,7 @@ export interface FakeGate {
 
 interface Job {
   id: string;
+  workerId?: string;
   status: string;
   fence: number;
   step: number;
@@ -49,6 +50,7 @@ interface Account {
 /** Every field that some request has. What a request leaves out is not read for it. */
 interface Body {
   key: string;
+  workerId?: string;
   units: number;
   step: number;
   fence: number;
@@ -193,6 +195,7 @@ function admit(gate: FakeGate, account: Account, body: Body): [number, object] {
   const id = `job${account.jobs.size}`;
   const job = {
     id,
+    workerId: body.workerId,
     status: "running",
     fence: 1,
     step: 0,

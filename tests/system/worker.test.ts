@@ -1,6 +1,6 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { createApiClient } from "../../scripts/support/api-client.mjs";
 import { startFakeGate, type FakeGate } from "../scripts/fake-gate.ts";
 import { runScript } from "../scripts/run-script.ts";
@@ -124,19 +124,12 @@ describe("a worker", () => {
     expect(run.stdout).toContain("job job0: completed, used 2000");
   });
 
-  test("takes no job for its own that it cannot have begun: nobody was there to hear of it", async () => {
-    const call = { method: "GET", path: "/usage", token: "account0" } as const;
-    const options = { url: gate.url, connections: 1, timeoutMs: 1_000 };
-    const heard = createApiClient({ ...options, retrySeconds: 1 });
-    onTestFinished(() => heard.close());
+  test("does not take another worker's job for its own after a lost response", async () => {
+    await post("/jobs", "account0", { key: "k", units: 10_000 });
     let isLost = false;
     gate.fault = () => (isLost ? null : ((isLost = true), "lost_reply"));
-    await heard.call(call);
-    expect(heard.lostAnswers).toBe(1);
-    await gate.close();
-    const unheard = createApiClient(options);
-    await expect(unheard.call(call)).rejects.toThrow("no answer (ECONNREFUSED)");
-    expect(unheard.lostAnswers).toBe(0);
+    expect(await worker()).toMatchObject({ status: 1, stdout: "" });
+    expect(gate.seen).not.toContain("POST /jobs/job0/heartbeat");
   });
 
   test("works on past the length of its lease while its heartbeats are answered", async () => {
@@ -169,7 +162,7 @@ describe("a worker", () => {
     const client = createApiClient({ url: gate.url, connections: 1, timeoutMs: 1_000, retrySeconds: 2 });
     gate.fault = () => (client.close(), "silence");
     const call = client.call({ method: "GET", path: "/usage", token: "account0" });
-    await expect(call).rejects.toThrow("no answer");
+    await expect(call).rejects.toMatchObject({ reason: "closed" });
     expect(gate.seen.filter((request) => request === "GET /usage")).toHaveLength(1);
   });
 

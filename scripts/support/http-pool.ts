@@ -1,0 +1,54 @@
+// An SDK transport on node:http. A load run shares the machine it measures, and fetch and its signals cost more CPU.
+import http from "node:http";
+import https from "node:https";
+import {
+  type HttpRequest,
+  type HttpResponse,
+  parseResponse,
+  type Transport,
+} from "../../lib/sdk/transport.ts";
+
+interface Pool {
+  readonly transport: Transport;
+  /** Requests sent, including retries. */
+  requests: number;
+  close(): void;
+}
+
+export function createPool(origin: string, connections: number): Pool {
+  const protocol = new URL(origin).protocol === "https:" ? https : http;
+  const agent = new protocol.Agent({
+    keepAlive: true,
+    maxSockets: connections,
+    maxFreeSockets: connections,
+    noDelay: true,
+  });
+
+  const transport = (request: HttpRequest, mayRepeat = true): Promise<HttpResponse> =>
+    new Promise((resolve, reject) => {
+      const { url, method, headers, body, timeoutMs, signal } = request;
+      pool.requests++;
+      const outgoing = protocol.request(url, { method, headers, agent }, (response) => {
+        const chunks: Buffer[] = [];
+        const header = (name: string): string | null => response.headers[name]?.toString() ?? null;
+        response.on("data", (chunk: Buffer) => chunks.push(chunk)).on("error", reject);
+        response.on("end", () =>
+          resolve(parseResponse(response.statusCode ?? 0, Buffer.concat(chunks).toString(), header)),
+        );
+      });
+      const timer = setTimeout(() => {
+        mayRepeat = false;
+        outgoing.destroy(new Error("ETIMEDOUT"));
+      }, timeoutMs);
+      outgoing.on("close", () => clearTimeout(timer));
+      outgoing.on("error", (error) => {
+        // The server may have closed an idle connection, which says nothing about its health.
+        if (outgoing.reusedSocket && mayRepeat && !signal?.aborted) resolve(transport(request, false));
+        else reject(error);
+      });
+      outgoing.end(body);
+    });
+
+  const pool: Pool = { transport, requests: 0, close: () => agent.destroy() };
+  return pool;
+}
