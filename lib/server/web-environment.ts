@@ -1,5 +1,6 @@
 import type { SettingsFault } from "../kinde/environment.ts";
 import { shortLinksFrom } from "../links/short-links.ts";
+import { modelProblems } from "./model-jobs/settings.ts";
 
 /** The settings of the web server that are neither the provider's nor the inbox's. No value is shown. */
 
@@ -11,6 +12,7 @@ export function serverFaults(env: Environment): SettingsFault[] {
     CONVEX_URL: judgeConvexUrl(env["CONVEX_URL"]?.trim() ?? ""),
     HOLDFAST_SERVER_SECRET: env["HOLDFAST_SERVER_SECRET"]?.trim() ? null : "is not set",
     HOLDFAST_SHORT_URL: judgeShortUrl(env["HOLDFAST_SHORT_URL"] ?? ""),
+    ...modelProblems(env),
   };
   return Object.entries(problems).flatMap(([variable, problem]) =>
     problem === null ? [] : [{ variable, message: `${variable} ${problem}` }],

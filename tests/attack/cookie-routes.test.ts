@@ -23,6 +23,8 @@ const GUARDS: Readonly<Record<string, RegExp | null>> = {
   "api/auth/[kindeAuth]/route.ts": /name === "logout" && !isOwnRequest\(request\)/,
   "api/health/route.ts": null,
   "api/metrics/route.ts": null,
+  // lib/server/model-jobs/handler.ts rejects requests from other sites.
+  "api/model-jobs/route.ts": /handleModelJob\(/,
   // lib/server/auth/browser-token.ts: for acts of this site's own pages.
   "api/session/route.ts": /answerBrowserToken\(request\)/,
   // lib/server/api/caller.ts: a session may only read, and only from this site.
@@ -40,7 +42,9 @@ test("every route of app/ is listed", () => {
 
 test.each(routeFiles)("%s: what looks at a session tells who asks", (name, source) => {
   const guard = GUARDS[name] ?? null;
-  const looksAtSession = /readSession|answerBrowserToken|handleAuth|handleApi|cookies\(/.test(source);
+  const looksAtSession = /readSession|answerBrowserToken|handleAuth|handleApi|handleModelJob|cookies\(/.test(
+    source,
+  );
   expect(looksAtSession).toBe(guard !== null);
   expect(source).toMatch(guard ?? /./);
 });

@@ -1,6 +1,7 @@
 "use client";
 
 import { useQuery } from "convex/react";
+import { lazy } from "react";
 import { api } from "../../../convex/_generated/api";
 import { formatUnits } from "../../components/format.ts";
 import { limitName } from "../../components/limit-text.ts";
@@ -16,7 +17,10 @@ import { LiveJobs, NEWEST } from "./live-jobs.tsx";
 import { FIRST_REFUSED, RefusedJobs } from "./refused-jobs.tsx";
 import { StartJobs } from "./start-jobs.tsx";
 
-export function JobsScreen() {
+/** Downloaded only where a model is configured. */
+const PromptPanel = lazy(async () => ({ default: (await import("./prompt-panel.tsx")).PromptPanel }));
+
+export function JobsScreen({ model }: { model: string | null }) {
   // Three of the panels are there only for who has something in them, so none is shown before it is known whether they
   // are, and how long the list is that stands above the last.
   const known = [
@@ -34,7 +38,8 @@ export function JobsScreen() {
         and watch the hold come back.
       </ScreenHead>
       <Room />
-      <StartJobs />
+      {model !== null && <PromptPanel model={model} />}
+      <StartJobs hasModel={model !== null} />
       {known.includes(undefined) ? (
         <Loading what="your jobs" rows={6} />
       ) : (

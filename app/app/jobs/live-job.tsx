@@ -10,11 +10,11 @@ import { Badge } from "../../components/badge.tsx";
 import { Button } from "../../components/button.tsx";
 import { ConfirmDialog } from "../../components/dialog.tsx";
 import { formatUnits } from "../../components/format.ts";
-import { MeterBar } from "../../components/meter-bar.tsx";
 import { Countdown } from "../../components/time.tsx";
 import { toast } from "../../components/toast.tsx";
 import { refusalWords } from "../refusal-words.ts";
 import { whyNotDone } from "./act-words.ts";
+import { HoldBar } from "./hold-bar.tsx";
 import { feedLines } from "./job-feed.ts";
 import { JobStatus } from "./job-status.tsx";
 import { useAdmission } from "./use-admission.ts";
@@ -26,7 +26,6 @@ export function LiveJob(props: { job: JobView; isKilled: boolean; onKilled: () =
   const { job, isKilled } = props;
   const lines = useFeed(job);
   const isRunning = job.status === "running";
-  const over = job.overCapUnits;
   return (
     <li className="flex min-w-0 flex-col gap-3 rounded-lg border border-line p-4 text-sm">
       <div className="flex items-center justify-between gap-3">
@@ -39,16 +38,7 @@ export function LiveJob(props: { job: JobView; isKilled: boolean; onKilled: () =
           <JobStatus status={job.status} />
         </span>
       </div>
-      <MeterBar
-        isSmall
-        label={`${formatUnits(job.usedUnits)} of a hold of ${formatUnits(job.heldUnits)} used`}
-        whole={job.heldUnits + over}
-        parts={[
-          { name: "used", units: job.usedUnits, look: "used" },
-          { name: "held", units: isRunning ? job.heldUnits - job.usedUnits : 0, look: "held" },
-          { name: "over", units: over, look: "over" },
-        ]}
-      />
+      <HoldBar job={job} />
       <p className="flex flex-wrap justify-between gap-x-4 text-muted tabular-nums">
         <span>
           <span className="text-ink">
@@ -70,7 +60,7 @@ export function LiveJob(props: { job: JobView; isKilled: boolean; onKilled: () =
           </li>
         ))}
       </ol>
-      {isRunning && <Acts {...props} />}
+      {isRunning && !job.startedByService && <Acts {...props} />}
     </li>
   );
 }

@@ -18,6 +18,9 @@ import { type AdmissionArgs, useAdmission } from "./use-admission.ts";
 import { unitsOf } from "../../components/parse-units.ts";
 import { UnitsField } from "../../components/units-field.tsx";
 
+const SIMULATED = "This worker is simulated: it charges tokens on a timer and calls no model.";
+const CONNECT_MODEL =
+  "To run real prompts, start Holdfast with HOLDFAST_MODEL_URL and HOLDFAST_MODEL set to an OpenAI-compatible server and its model.";
 const AT_ONCE = 5;
 /** Of the free plan's 10,000 five such jobs would hold 15,000: three start, and two are told why they do not. */
 const DEFAULTS = {
@@ -50,7 +53,7 @@ const PACES = [
 ];
 
 /** Starts jobs that a worker here runs step by step. */
-export function StartJobs() {
+export function StartJobs({ hasModel }: { hasModel: boolean }) {
   const { admit } = useAdmission();
   const estimates = useQuery(api.gate.estimates, {});
   const usage = useUsage();
@@ -98,11 +101,7 @@ export function StartJobs() {
   }
 
   return (
-    <Panel
-      id="start"
-      title="Start jobs"
-      about="A worker on this server runs them. Your own worker does the same over the API."
-    >
+    <Panel id="start" title="Start jobs" about={hasModel ? SIMULATED : `${SIMULATED} ${CONNECT_MODEL}`}>
       <form
         noValidate
         className="flex flex-col gap-4"

@@ -12,4 +12,5 @@ export interface GuardedPaths {
 export const guardedPaths: readonly GuardedPaths[] = [
   { matches: (pathname) => pathname.startsWith("/api/auth/"), hold: signInHold() },
   { matches: (pathname) => /^\/(?:docs(?:\/.*)?)?$/.test(pathname), hold: pageHold() },
+  { matches: (pathname) => pathname === "/api/model-jobs", hold: pageHold() },
 ];
