@@ -1,0 +1,79 @@
+import { execFile } from "node:child_process";
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { promisify } from "node:util";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { ROOT } from "../../scripts/support/root.ts";
+import { startHoldfast } from "../sdk/holdfast-server.ts";
+import { startModel, WORD } from "../sdk/model-server.ts";
+
+const exec = promisify(execFile);
+const EXAMPLE = readFileSync(join(ROOT, "examples/quickstart.mjs"), "utf8");
+const folder = mkdtempSync(join(tmpdir(), "holdfast-sdk-"));
+const installed = join(folder, "installed");
+afterAll(() => rmSync(folder, { recursive: true, force: true }));
+
+beforeAll(async () => {
+  // Packs a copy, because files that appear under lib/ would invalidate the web build of other tests.
+  const source = join(folder, "source");
+  cpSync(join(ROOT, "lib/sdk"), source, { recursive: true });
+  symlinkSync(join(ROOT, "node_modules"), join(source, "node_modules"));
+  const { stdout: tarball } = await exec("npm", ["pack", "--silent"], { cwd: source });
+  mkdirSync(installed);
+  writeFileSync(join(installed, "package.json"), '{"type":"module"}');
+  const offline = ["--offline", "--no-audit", "--legacy-peer-deps"];
+  await exec("npm", ["install", ...offline, join(source, tarball.trim())], { cwd: installed });
+}, 120_000);
+
+test("the package loads without any other package", async () => {
+  const script = 'import("@holdfast/sdk").then((sdk) => process.stdout.write(typeof sdk.Holdfast))';
+  expect((await exec(process.execPath, ["-e", script], { cwd: installed })).stdout).toBe("function");
+});
+
+test.for([
+  { version: 6, ai: "ai", provider: "@ai-sdk/openai-compatible" },
+  { version: 7, ai: "ai-v7", provider: "openai-compatible-v3" },
+])(
+  "the quickstart type-checks and runs with AI SDK $version",
+  { timeout: 120_000 },
+  async ({ version, ai, provider }, { onTestFinished }) => {
+    const cwd = join(folder, `ai-${version}`);
+    cpSync(installed, cwd, { recursive: true });
+    for (const [name, source] of Object.entries({ ai, "@ai-sdk/openai-compatible": provider })) {
+      const link = join(cwd, "node_modules", name);
+      mkdirSync(dirname(link), { recursive: true });
+      symlinkSync(join(ROOT, "node_modules", source), link);
+    }
+    writeFileSync(join(cwd, "quickstart.mjs"), EXAMPLE);
+    writeFileSync(
+      join(cwd, "typed.ts"),
+      `declare const process: { env: Record<string, string>; stdout: { write(text: string): void } };
+    ${EXAMPLE}
+    import { refusalResponse } from "@holdfast/sdk/ai";
+    await refusalResponse(result);
+    // @ts-expect-error The types must not degrade to any.
+    usage.unknownField;`,
+    );
+    const flags = ["--noEmit", "--strict", "--skipLibCheck", "--module", "nodenext"];
+    const checked = await exec(join(ROOT, "node_modules/.bin/tsc"), [...flags, "typed.ts"], { cwd });
+    expect(checked.stdout).toBe("");
+
+    const [holdfast, model] = await Promise.all([startHoldfast(), startModel()]);
+    onTestFinished(() => holdfast.close());
+    onTestFinished(() => model.close());
+    const env = {
+      ...process.env,
+      HOLDFAST_URL: holdfast.baseUrl,
+      HOLDFAST_API_KEY: holdfast.apiKey,
+      MODEL_URL: model.url,
+      MODEL: "tiny",
+    };
+    const { stdout } = await exec(process.execPath, ["quickstart.mjs"], { cwd, env });
+    expect(stdout).toBe(`${WORD.repeat(30)}\n50 tokens used, 950 left\n`);
+  },
+);
+
+test("the quickstart page shows the example that is tested", () => {
+  expect(readFileSync(join(ROOT, "docs/quickstart.md"), "utf8")).toContain(EXAMPLE);
+});
