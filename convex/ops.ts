@@ -2,10 +2,10 @@ import { v } from "convex/values";
 
 import { internal } from "./_generated/api";
 import type { Id } from "./_generated/dataModel";
-import type { ActionCtx } from "./_generated/server";
+import { type ActionCtx, internalMutation } from "./_generated/server";
 import { auditBudgets, type Audited, auditedValidator } from "./model/gate/budgetAudit";
 import { noteRun } from "./model/operations/auditLog";
-import { operatorAction } from "./lib/functions";
+import { operatorAction, operatorMutation, operatorQuery } from "./lib/functions";
 import {
   reconcile as reconcileMeters,
   reconcileOne,
@@ -15,6 +15,17 @@ import {
 import { report as reportTotals, type ReportCounts, reportOne } from "./model/ledger/reportRun";
 import { sweep as sweepLeases, type SweepCounts } from "./model/gate/sweep";
 import { notFoundValidator } from "./tables/validators";
+import { internalAction } from "./lib/conflictRetry";
+import { findAccount } from "./lib/lookups";
+import {
+  removeWhenOld,
+  type RunView,
+  runViewValidator,
+  startOrJoin,
+  viewRun,
+} from "./model/operations/operationRuns";
+import { performStep, resumeValidator } from "./model/operations/operationSteps";
+import { operationValidator } from "./tables/operations";
 
 /** The periodic workers on demand: for an operator, and for the supervisor before it lets admissions in. */
 
@@ -59,6 +70,53 @@ export const reconcile = operatorAction({
     if (accountId === undefined) return NOT_FOUND;
     await noteRun(ctx, "meters_reconciled", accountId);
     return accountId === null ? await reconcileMeters(ctx) : await reconcileOne(ctx, accountId);
+  },
+});
+
+/** Starts an operation in the background, or joins the same one in progress. Null when the account does not exist. */
+export const startRun = operatorMutation({
+  args: { operation: operationValidator, ...oneOrAll },
+  returns: v.union(v.string(), v.null()),
+  handler: async (ctx, { operation, accountId: given }): Promise<string | null> => {
+    // An audit always covers all accounts.
+    const accountId =
+      given === undefined || operation === "audit" ? null : (await findAccount(ctx, given))?._id;
+    if (accountId === undefined) return null;
+    return await startOrJoin(ctx, { operation, accountId }, ctx.actor, Date.now());
+  },
+});
+
+export const getRun = operatorQuery({
+  args: { runId: v.string() },
+  returns: v.union(runViewValidator, v.null()),
+  handler: async (ctx, { runId }): Promise<RunView | null> => {
+    const id = ctx.db.normalizeId("operationRuns", runId);
+    const run = id === null ? null : await ctx.db.get(id);
+    return run === null ? null : await viewRun(ctx, run);
+  },
+});
+
+export const runStep = internalAction({
+  args: {
+    runId: v.id("operationRuns"),
+    operation: operationValidator,
+    accountId: v.union(v.id("accounts"), v.null()),
+    startedAtMs: v.number(),
+    resume: resumeValidator,
+  },
+  returns: v.null(),
+  handler: async (ctx, { runId, operation, ...step }): Promise<null> => {
+    const outcome = await performStep(ctx, operation, step);
+    return await ctx.runMutation(internal.model.operations.operationRuns.finishStep, { runId, ...outcome });
+  },
+});
+
+export const removeRun = internalMutation({
+  args: { runId: v.id("operationRuns") },
+  returns: v.null(),
+  handler: async (ctx, { runId }): Promise<null> => {
+    await removeWhenOld(ctx, runId, Date.now());
+    return null;
   },
 });
 

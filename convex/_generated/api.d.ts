@@ -124,6 +124,8 @@ import type * as model_links_links from "../model/links/links.js";
 import type * as model_operations_auditLog from "../model/operations/auditLog.js";
 import type * as model_operations_displayNames from "../model/operations/displayNames.js";
 import type * as model_operations_idSearch from "../model/operations/idSearch.js";
+import type * as model_operations_operationRuns from "../model/operations/operationRuns.js";
+import type * as model_operations_operationSteps from "../model/operations/operationSteps.js";
 import type * as model_operations_retention from "../model/operations/retention.js";
 import type * as model_operations_reviews from "../model/operations/reviews.js";
 import type * as model_operations_settings from "../model/operations/settings.js";
@@ -289,6 +291,8 @@ declare const fullApi: ApiFromModules<{
   "model/operations/auditLog": typeof model_operations_auditLog;
   "model/operations/displayNames": typeof model_operations_displayNames;
   "model/operations/idSearch": typeof model_operations_idSearch;
+  "model/operations/operationRuns": typeof model_operations_operationRuns;
+  "model/operations/operationSteps": typeof model_operations_operationSteps;
   "model/operations/retention": typeof model_operations_retention;
   "model/operations/reviews": typeof model_operations_reviews;
   "model/operations/settings": typeof model_operations_settings;

@@ -13,6 +13,13 @@ import {
 /** Small facts of an audit line or a run: numbers and words, never a secret. */
 const details = v.record(v.string(), v.union(v.string(), v.number(), v.boolean(), v.null()));
 
+export const operationValidator = v.union(
+  v.literal("report"),
+  v.literal("reconcile"),
+  v.literal("audit"),
+  v.literal("drift"),
+);
+
 /** Tables of customers, their keys, and what those who run this look at. */
 export const operationTables = {
   /**
@@ -201,6 +208,22 @@ export const operationTables = {
     /** The newest run that wake.ts started. */
     jobId: v.optional(v.id("_scheduled_functions")),
   }).index("by_name", ["name"]),
+
+  /** An operation requested over HTTP, kept for polling. Written by model/operations/operationRuns.ts. */
+  operationRuns: defineTable({
+    operation: operationValidator,
+    /** Null for all accounts. */
+    accountId: v.union(v.id("accounts"), v.null()),
+    startedAtMs: v.number(),
+    finishedAtMs: v.union(v.number(), v.null()),
+    /** The current step. If it ends without finishing the run or scheduling another step, the run has failed. */
+    jobId: v.optional(v.id("_scheduled_functions")),
+    /** The counts of the completed steps. */
+    counts: v.record(v.string(), v.number()),
+    /** The meters or accounts that the result lists. */
+    findings: v.array(details),
+    hasErrors: v.boolean(),
+  }).index("by_operation_account", ["operation", "accountId"]),
 
   /** How runs of the less frequent workers ended, the newest 50 of each. Written by runs.ts. */
   runHistory: defineTable({

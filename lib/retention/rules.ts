@@ -84,5 +84,6 @@ export const RETENTION = {
   settings: bounded("one"),
   audit: forEver("who changed what"),
   runs: bounded("one a worker"),
+  operationRuns: bounded("those of the last two days; each run schedules its own removal"),
   runHistory: bounded("50 a worker"),
 } as const satisfies Record<string, RetentionRule>;

@@ -20,7 +20,10 @@ import { localBackend, type LocalBackendOptions } from "./local-backend.ts";
 export const OPERATOR = `hf_op_${"o".repeat(43)}`;
 
 /** The real HTTP handlers on the real functions, with a service key. Every response is checked against its schema. */
-export async function openProduct({ env = {}, ...options }: Partial<LocalBackendOptions> = {}) {
+export async function openProduct(
+  { env = {}, ...options }: Partial<LocalBackendOptions> = {},
+  elapsedMs = (): number => 0,
+) {
   const backend = await localBackend({
     functionsDir: foldersTogether(),
     env: { ...BACKEND_ENV, HOLDFAST_OPERATOR_KEY_HASH: hashApiKey(OPERATOR), ...env },
@@ -39,37 +42,40 @@ export async function openProduct({ env = {}, ...options }: Partial<LocalBackend
   });
   const convex = gatherGateCalls(gateway, () => 0);
 
-  const client = (key: string, customer?: string) => async (line: string, body?: unknown) => {
-    const [method, path] = line.split(" ");
-    const headers = {
-      authorization: `Bearer ${key}`,
-      "content-type": "application/json",
-      ...(customer === undefined ? {} : { "holdfast-customer": customer }),
+  const client =
+    (key: string, customer?: string) =>
+    async (line: string, body?: unknown, moreHeaders: object = {}) => {
+      const [method, path] = line.split(" ");
+      const headers = {
+        authorization: `Bearer ${key}`,
+        "content-type": "application/json",
+        ...moreHeaders,
+        ...(customer === undefined ? {} : { "holdfast-customer": customer }),
+      };
+      let operationId = "";
+      const response = toResponse(
+        await handleApi(
+          new Request(`http://localhost/api/v1${path}`, { method, headers, body: JSON.stringify(body) }),
+          {
+            convex,
+            readSessionToken,
+            nowMs: () => backend.nowMs(),
+            sleep,
+            random: () => 0.5,
+            elapsedMs,
+            answered: ({ operation }) => void (operationId = operation),
+            newId: () => "id",
+            log: (event) => console.error(event),
+          },
+        ),
+      );
+      const json = await response.json();
+      const schema = response.ok
+        ? routes.find((route) => route.operationId === operationId)?.answers[response.status]?.schema
+        : PROBLEM_SCHEMAS[problemSchemaName(json.code)];
+      must(schema, `${line} has no schema for ${response.status}`).parse(json);
+      return { ...json, status: response.status };
     };
-    let operationId = "";
-    const response = toResponse(
-      await handleApi(
-        new Request(`http://localhost/api/v1${path}`, { method, headers, body: JSON.stringify(body) }),
-        {
-          convex,
-          readSessionToken,
-          nowMs: () => backend.nowMs(),
-          sleep,
-          random: () => 0.5,
-          elapsedMs: () => 0,
-          answered: ({ operation }) => void (operationId = operation),
-          newId: () => "id",
-          log: (event) => console.error(event),
-        },
-      ),
-    );
-    const json = await response.json();
-    const schema = response.ok
-      ? routes.find((route) => route.operationId === operationId)?.answers[response.status]?.schema
-      : PROBLEM_SCHEMAS[problemSchemaName(json.code)];
-    must(schema, `${line} has no schema for ${response.status}`).parse(json);
-    return { ...json, status: response.status };
-  };
 
   const operator = client(OPERATOR);
   const { secret } = await operator("POST /service-keys");

@@ -25,6 +25,8 @@ interface Round {
   readonly timeMs: number;
   /** The creation time of the last account that was checked before; null for a round that no other goes on with. */
   readonly place: number | null;
+  /** A position of the caller's own, which the round starts from and advances. The hourly audit's stays as it is. */
+  readonly cursor?: { after: number };
 }
 
 /** On demand, from the first account on: what a start waits for, or all. */
@@ -42,11 +44,11 @@ export async function audit(ctx: ActionCtx, round: Round): Promise<Audited> {
   return { ...counts, isWhole };
 }
 
-async function goThrough(ctx: ActionCtx, { which, timeMs, place }: Round): Promise<Audited> {
+async function goThrough(ctx: ActionCtx, { which, timeMs, place, cursor }: Round): Promise<Audited> {
   const startMs = performance.now();
   const isTimeUp = (): boolean => performance.now() - startMs >= timeMs;
   const counts = { budgets: 0, repaired: 0 };
-  let after = place ?? 0;
+  let after = cursor?.after ?? place ?? 0;
   const tell = () => noteProgress(ctx, NAME, counts, place === null ? undefined : after);
   try {
     for (;;) {
@@ -69,6 +71,7 @@ async function goThrough(ctx: ActionCtx, { which, timeMs, place }: Round): Promi
     after = 0;
     return { ...counts, isWhole: true };
   } finally {
+    if (cursor !== undefined) cursor.after = after;
     await tell();
   }
 }

@@ -94,14 +94,20 @@ export async function checkAccount(ctx: ActionCtx, accountId: Id<"accounts">): P
   return { kind: "ran", status, counts: work.place.counts, accounts: [outcome] };
 }
 
-export async function drive(ctx: ActionCtx, place: Place): Promise<Ran> {
+/** Runs until it is done or its time is up. `onPause` receives the place to resume from. */
+export async function drive(
+  ctx: ActionCtx,
+  place: Place,
+  onPause: (next: Place) => unknown = (next) =>
+    ctx.scheduler.runAfter(0, internal.drift.goOn, { place: next }),
+): Promise<Ran> {
   const work = new Run(ctx, place);
   const startMs = performance.now();
   try {
     let isDone = false;
     while (!isDone) {
       if (performance.now() - startMs >= HAND_ON_AFTER_MS) {
-        await ctx.scheduler.runAfter(0, internal.drift.goOn, { place: work.place });
+        await onPause(work.place);
         return work.ran("running");
       }
       isDone = await work.nextPage();

@@ -106,7 +106,13 @@ export async function reconcileOne(ctx: ActionCtx, accountId: Id<"accounts">): P
   return work.ran(statusOf(work));
 }
 
-export async function drive(ctx: ActionCtx, place: Place): Promise<Reconciled> {
+/** Runs until it is done or its time is up. `onPause` receives the place to resume from. */
+export async function drive(
+  ctx: ActionCtx,
+  place: Place,
+  onPause: (next: Place) => unknown = (next) =>
+    ctx.scheduler.runAfter(0, internal.reconciler.goOn, { place: next }),
+): Promise<Reconciled> {
   const startMs = performance.now();
   const isTimeUp = (): boolean => performance.now() - startMs >= HAND_ON_AFTER_MS;
   const work = new Run(ctx, place, { isTimeUp, onProgress: (counts) => noteProgress(ctx, NAME, counts) });
@@ -115,7 +121,7 @@ export async function drive(ctx: ActionCtx, place: Place): Promise<Reconciled> {
     await noteProgress(ctx, NAME, work.counts);
     for (let isDone = false; !isDone;) {
       if (isTimeUp()) {
-        await ctx.scheduler.runAfter(0, internal.reconciler.goOn, { place: work.place });
+        await onPause(work.place);
         return work.ran("running");
       }
       isDone = await work.nextPage();

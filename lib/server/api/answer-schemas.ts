@@ -347,9 +347,7 @@ export const sweepAnswer = z.object({
 export const auditAnswer = z.object({
   budgets: z.number().int(),
   repaired: z.number().int(),
-  isWhole: z
-    .boolean()
-    .describe("False when 20 seconds were too short for all; the hourly audits go through them in turn"),
+  isWhole: z.boolean().describe("Always true: a long audit continues as a run until all budgets are checked"),
 });
 export const linkAnswer = z.object({ link });
 export const linkPage = z.object({ links: z.array(link), cursor: z.string().nullable() });

@@ -1,31 +1,12 @@
 import { convexApi } from "../backend/convex-functions.ts";
 import { jsonResponse, problemResponse } from "./answers.ts";
 import * as schemas from "./inbox-ops-schemas.ts";
-import { oneOrAllBody } from "./ledger-ops-schemas.ts";
 import { route, type Route } from "./route.ts";
 
-const { alerts, drift, driftRows, overdue, settings } = convexApi;
+const { alerts, driftRows, overdue, settings } = convexApi;
 
 /** What an operator does about billing state: drift, alerts, what is done about debtors. Operator key. */
 export const inboxOpsRoutes: readonly Route[] = [
-  route({
-    method: "POST",
-    path: "/ops/drift",
-    operationId: "checkDrift",
-    summary:
-      "Compare plans with the provider, now; a difference is repaired when it is seen again after 5 minutes",
-    tag: "Operations",
-    auth: "operator",
-    body: oneOrAllBody,
-    answers: { 200: { description: "What the check found", schema: schemas.driftAnswer } },
-    problems: ["not_found"],
-    async handle({ body, backend }) {
-      const answer = await backend.action(drift.check, body);
-      if (answer.kind === "not_found") return problemResponse("not_found", "There is no such account.");
-      const { status, counts, accounts } = answer;
-      return jsonResponse({ status, counts, accounts });
-    },
-  }),
   route({
     method: "GET",
     path: "/ops/drift",

@@ -3,46 +3,12 @@ import { jsonResponse, problemResponse } from "./answers.ts";
 import * as schemas from "./ledger-ops-schemas.ts";
 import { route, type Route } from "./route.ts";
 
-const { evidence, ops, reviews } = convexApi;
+const { evidence, reviews } = convexApi;
 
-const NO_ACCOUNT = "There is no such account.";
 const NO_REVIEW = "There is no such review.";
 
-/** What an operator does about meters: report, reconcile, decide. Each route needs the operator key. */
+/** Reviews and reconciliation evidence. Each route needs the operator key. */
 export const ledgerOpsRoutes: readonly Route[] = [
-  route({
-    method: "POST",
-    path: "/ops/report",
-    operationId: "report",
-    summary: "Send the totals of marked meters, now",
-    tag: "Operations",
-    auth: "operator",
-    body: schemas.oneOrAllBody,
-    answers: { 200: { description: "What the run did", schema: schemas.reportAnswer } },
-    problems: ["not_found"],
-    async handle({ body, backend }) {
-      const answer = await backend.action(ops.report, body);
-      if (answer.kind === "not_found") return problemResponse("not_found", NO_ACCOUNT);
-      return jsonResponse({ counts: answer.counts });
-    },
-  }),
-  route({
-    method: "POST",
-    path: "/ops/reconcile",
-    operationId: "reconcile",
-    summary: "Compare ledger and meters, repair and read back, now",
-    tag: "Operations",
-    auth: "operator",
-    body: schemas.oneOrAllBody,
-    answers: { 200: { description: "What the run found", schema: schemas.reconcileAnswer } },
-    problems: ["not_found"],
-    async handle({ body, backend }) {
-      const answer = await backend.action(ops.reconcile, body);
-      if (answer.kind === "not_found") return problemResponse("not_found", NO_ACCOUNT);
-      const { status, counts, meters } = answer;
-      return jsonResponse({ status, counts, meters });
-    },
-  }),
   route({
     method: "GET",
     path: "/ops/reviews",

@@ -209,16 +209,4 @@ export const operatorRoutes: readonly Route[] = [
       return jsonResponse(await backend.action(ops.sweep, {}));
     },
   }),
-  route({
-    method: "POST",
-    path: "/ops/audit",
-    operationId: "audit",
-    summary: "Recompute held and used units and repair a difference, now",
-    tag: "Operations",
-    auth: "operator",
-    answers: { 200: { description: "What the audit did", schema: answers.auditAnswer } },
-    async handle({ backend }) {
-      return jsonResponse(await backend.action(ops.audit, {}));
-    },
-  }),
 ];

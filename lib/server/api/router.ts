@@ -19,6 +19,7 @@ import { ledgerOpsRoutes } from "./ledger-ops-routes.ts";
 import { operatorRoutes } from "./operator-routes.ts";
 import { reminderRoutes } from "./reminder-routes.ts";
 import { route, type CallerBackend, type Route } from "./route.ts";
+import { runRoutes } from "./run-routes.ts";
 import { usageRoutes } from "./usage-routes.ts";
 import { percentDecoded, validate } from "./validate.ts";
 import { webhookRoutes } from "./webhook-routes.ts";
@@ -57,6 +58,7 @@ export const routes: readonly Route[] = [
   ...reminderRoutes,
   ...eventRoutes,
   ...operatorRoutes,
+  ...runRoutes,
   ...ledgerOpsRoutes,
   ...inboxOpsRoutes,
   openApiRoute,

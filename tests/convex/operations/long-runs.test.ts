@@ -54,6 +54,28 @@ async function addEntries(): Promise<void> {
   await backend.advanceMs(2 * MINUTE_MS);
 }
 
+test.each([
+  { operation: "reconcile", table: "evidence", counts: { accounts: 21, meters: 20 } },
+  { operation: "report", table: "fixedTotals", counts: { keptHere: 20 } },
+  { operation: "audit", table: "budgets", counts: { budgets: 20, repaired: 20 } },
+])(
+  "a requested $operation spans several actions and counts everything once",
+  async ({ operation, table, counts }) => {
+    for (let index = 0; index < 20; index += 1) {
+      const owner = await createTenant(backend, { limitUnits: 100 });
+      const job = await owner.start({ key: "k", units: 10 });
+      await owner.settle({ jobId: job.id, outcome: "completed", usedUnits: 10 });
+    }
+    for (const { _id } of await backend.readAll("budgets")) await backend.patchRow(_id, { usedUnits: 3 });
+    slow = { table, ms: 2 * MINUTE_MS };
+    const operator = operatorOf(backend);
+    const runId = await operator.mutation<string>("ops:startRun", { operation });
+    await backend.advanceMs(0);
+    expect(await operator.query("ops:getRun", { runId })).toMatchObject({ status: "completed", counts });
+    expect(await partsOf("ops.js:runStep")).toBeGreaterThan(1);
+  },
+);
+
 describe("a reconciliation that takes longer than an action may", () => {
   const onwards = "reconciler.js:goOn";
 

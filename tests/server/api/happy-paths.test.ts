@@ -18,7 +18,6 @@ import {
   alertPage,
   apiKey,
   billingEvent,
-  driftChecked,
   driftPage,
   entry,
   entryFacts,
@@ -35,6 +34,7 @@ import {
   REVIEW_ID,
   usage,
 } from "../helpers/samples.ts";
+import { runRoutes } from "../../../lib/server/api/run-routes.ts";
 
 const api = await apiHarness();
 
@@ -357,28 +357,6 @@ const HAPPY_PATHS: readonly HappyPath[] = [
     status: 200,
   },
   {
-    operationId: "audit",
-    request: ["POST", "/ops/audit"],
-    calls: ["ops:audit", { budgets: 2, repaired: 0, isWhole: true }, {}],
-    status: 200,
-  },
-  {
-    operationId: "report",
-    request: ["POST", "/ops/report", { accountId: ACCOUNT_ID }],
-    calls: ["ops:report", { kind: "ran", counts: { sent: 1 } }, { accountId: ACCOUNT_ID }],
-    status: 200,
-  },
-  {
-    operationId: "reconcile",
-    request: ["POST", "/ops/reconcile"],
-    calls: [
-      "ops:reconcile",
-      { kind: "ran", status: "good", counts: { match: 1 }, meters: [meterResult] },
-      {},
-    ],
-    status: 200,
-  },
-  {
     operationId: "listReviews",
     request: ["GET", "/ops/reviews?status=decided"],
     calls: [
@@ -406,12 +384,6 @@ const HAPPY_PATHS: readonly HappyPath[] = [
       { evidence: [{ ...meterResult, id: "e1", counterUnits: 10, atMs: 1, seenAtMs: 2 }], cursor: null },
       { accountId: ACCOUNT_ID, limit: 50, cursor: null },
     ],
-    status: 200,
-  },
-  {
-    operationId: "checkDrift",
-    request: ["POST", "/ops/drift", { accountId: ACCOUNT_ID }],
-    calls: ["drift:check", { kind: "ran", ...driftChecked }, { accountId: ACCOUNT_ID }],
     status: 200,
   },
   {
@@ -479,7 +451,10 @@ describe("a good request makes one Convex call and its answer has the documented
       .filter(({ answers }) => answers[200]?.contentType === undefined)
       // These are tested against the real functions, through tests/helpers/product.ts.
       .filter(
-        (route) => ![...usageRoutes, ...customerRoutes, ...catalogRoutes, ...webhookRoutes].includes(route),
+        (route) =>
+          ![...usageRoutes, ...customerRoutes, ...catalogRoutes, ...webhookRoutes, ...runRoutes].includes(
+            route,
+          ),
       )
       .map((route) => route.operationId)
       .filter((id) => id !== "getOpenApi");
@@ -530,14 +505,4 @@ test("a decision that the numbers do not allow is a 409 with its reason", async 
   const answer = await api.call(`/ops/reviews/${REVIEW_ID}/decide`, { method: "POST", body });
   expect(answer.status).toBe(409);
   expect(answer.json).toMatchObject({ code: "review_conflict", reason: "numbers_changed" });
-});
-
-test.each([
-  ["/ops/report", "ops:report"],
-  ["/ops/reconcile", "ops:reconcile"],
-  ["/ops/drift", "drift:check"],
-])("%s of an account that there is not is a 404", async (path, convexPath) => {
-  api.convex.on(convexPath, { value: { kind: "not_found" } });
-  const answer = await api.call(path, { method: "POST", body: { accountId: "nobody" } });
-  expect(answer.json).toMatchObject({ code: "not_found", status: 404 });
 });

@@ -27,6 +27,7 @@ import {
   room,
   usage,
 } from "../helpers/samples.ts";
+import { runRoutes } from "../../../lib/server/api/run-routes.ts";
 
 type Json = Record<string, unknown>;
 interface Operation {
@@ -177,6 +178,19 @@ const ANSWERS: Readonly<Record<string, unknown>> = {
     evidence: [{ ...meterResult, id: "e1", counterUnits: 10, atMs: 1, seenAtMs: 2 }],
     cursor: null,
   },
+  getRun: {
+    run: {
+      id: "run",
+      operation: "audit",
+      accountId: null,
+      status: "running",
+      startedAtMs: 1,
+      finishedAtMs: null,
+      progress: { budgets: 3 },
+      result: null,
+      error: null,
+    },
+  },
   checkDrift: driftChecked,
   listDrift: driftPage,
   listAlerts: alertPage,
@@ -198,7 +212,8 @@ describe("the schemas of the document take what the routes answer, and refuse le
     for (const status of good) {
       const place = `#/paths/${escape(path)}/${method}/responses/${status}/content/${escape("application/json")}/schema`;
       const validate = compile(place);
-      validate(ANSWERS[operationId]);
+      const isRun = status === "202" && runRoutes.some((route) => route.path === path);
+      validate(ANSWERS[isRun ? "getRun" : operationId]);
       expect(validate.errors).toBeNull();
       expect(validate(operationId === "getOpenApi" ? [] : {})).toBe(false);
     }
