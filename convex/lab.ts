@@ -3,13 +3,11 @@ import { v } from "convex/values";
 
 import { JOBS_PER_MINUTE_DEFAULT } from "../lib/gate/rate";
 import { checkLab, LAB_JOBS_MAX, LAB_STEPS_OF_ALL_MAX } from "../lib/lab/bounds";
-import { must } from "../lib/shared/assert";
-import { MINUTE_MS } from "../lib/shared/durations";
 import { internal } from "./_generated/api";
 import { insertAccount } from "./model/accounts/accounts";
 import { createKey } from "./model/accounts/apiKeys";
 import { findApiKey, operatorMutation, operatorQuery, refuse } from "./lib/functions";
-import { KEPT_MS } from "./model/labs/purge";
+import { Removal, removeWarmUp } from "./model/labs/removal";
 import { livePage } from "./lib/pagination";
 import schema from "./schema";
 import { labRunValidator, labSummaryValidator, viewLabRun } from "./model/labs/lanes";
@@ -22,13 +20,11 @@ import { labStepFields } from "./tables/validators";
 
 /** Far above what one warm-up starts, so that the rate window does not end it. */
 const WARM_UP_JOBS_PER_MINUTE = 10_000;
-/** A warm-up takes a few seconds, in which nothing else should keep the engine busy. */
-const WARM_UP_OVER_MS = MINUTE_MS;
 
 /**
  * The account of the warm-up of `npm start`, one for an installation: it is found again by its key. Its jobs run
- * through the gate as any other's, and as a lab account it never reaches a meter. Each start adds some hundred rows, so
- * after 30 days a new account takes over the key.
+ * through the gate as any other's, and as a lab account it never reaches a meter. Each start replaces the previous
+ * account and its rows, so restarts do not grow the database.
  */
 export const openWarmUp = operatorMutation({
   args: { keyHashNew: v.string(), prefix: v.string() },
@@ -38,13 +34,11 @@ export const openWarmUp = operatorMutation({
     const known = await findApiKey(ctx, keyHashNew);
     if (known !== null && known.accountId !== null) {
       const { accountId } = known;
-      const { createdAtMs } = must(await ctx.db.get(accountId), `account ${accountId} is gone`);
-      if (nowMs - createdAtMs < KEPT_MS) {
-        await ctx.db.patch(accountId, { isThrowAway: true });
-        return null;
-      }
       await ctx.db.delete(known._id);
-      await ctx.scheduler.runAfter(WARM_UP_OVER_MS, internal.labPurge.removePastWarmUp, { accountId });
+      const removal = new Removal(ctx);
+      await removeWarmUp(removal, accountId);
+      // Earlier versions kept the rows of up to 30 days of starts, which take several batches.
+      if (!removal.isDone) await ctx.scheduler.runAfter(0, internal.labPurge.removePastWarmUp, { accountId });
     }
     const name = "Start-up warm-up";
     const accountId = await insertAccount(ctx, {

@@ -71,7 +71,7 @@ export const RETENTION = {
   engineRoomRuns: removed(30, "all but the newest 20, and all but the newest 50 at once", LOOKED_BACK),
 
   // Customers, keys, operators
-  accounts: forEver("customers; those of the labs go with their runs, that of the warm-ups after 30 days"),
+  accounts: forEver("customers; those of the labs go with their runs, that of the warm-up at the next start"),
   apiKeys: forEver("the audit names them, and a revoked one stays revoked"),
   billing: bounded("one an account"),
   providerTokens: bounded("one a provider"),

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 
-import { DAY_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
+import { MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { framesOf, type LabStep, stateAfter } from "../../../lib/lab/replay.ts";
 import { type Backend, createBackend, SERVER_SECRET, type StoredRow } from "../../helpers/backend.ts";
 import { createTenant, operatorOf } from "../../helpers/tenant.ts";
@@ -41,7 +41,7 @@ describe("the warm-up account", () => {
     expect(admitted).toMatchObject({ kind: "admitted", job: { heldUnits: 1 } });
   });
 
-  test("gives way to a new one after 30 days, and goes with its rows", async () => {
+  test("is replaced with all its rows at each start", async () => {
     const operator = operatorOf(backend);
     const keyHash = "ab".repeat(32);
     const open = () => operator.mutation("lab:openWarmUp", { keyHashNew: keyHash, prefix: "hf_live_warm" });
@@ -51,10 +51,6 @@ describe("the warm-up account", () => {
     await open();
     await admit("old");
     const [old] = await accounts();
-    await backend.patchRow(old!._id, { createdAtMs: backend.nowMs() - 30 * DAY_MS + 1 });
-    await open();
-    expect(await accounts()).toHaveLength(1);
-    await backend.advanceMs(1);
     await open();
     expect(await admit("new")).toMatchObject({ kind: "admitted" });
     await backend.advanceMs(MINUTE_MS);
