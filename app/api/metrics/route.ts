@@ -1,8 +1,7 @@
 import { guarded } from "../../../lib/server/with-deps.ts";
-import { toResponse } from "../../../lib/server/http/messages.ts";
+import { throttled } from "../../../lib/server/http/fast-path.ts";
 import { metricsResponse } from "../../../lib/server/observability/metrics.ts";
 
 export const dynamic = "force-dynamic";
 
-const answer = guarded(metricsResponse);
-export const GET = async (request: Request): Promise<Response> => toResponse(await answer(request));
+export const GET = throttled(guarded(metricsResponse));

@@ -6,7 +6,7 @@ import { ApiProblem, problemResponse } from "../api/answers.ts";
 import { API_PREFIX, bodyBytesMaxOf, handleApi, openPaths } from "../api/router.ts";
 import { BodyRoom } from "../rate-limit/buffer-budget.ts";
 import { answerBrowserToken } from "../auth/browser-token.ts";
-import { clientReader } from "../rate-limit/client-address.ts";
+import { clientOf, clientReader, parseTrustedProxies } from "../rate-limit/client-address.ts";
 import { guarded } from "../with-deps.ts";
 import type { GuardedPaths } from "../rate-limit/guarded-paths.ts";
 import {
@@ -20,7 +20,7 @@ import {
   webhookGuard,
 } from "../rate-limit/guards.ts";
 import { healthResponse } from "../observability/health-response.ts";
-import type { Answer, PlainRequest, PlainResponse } from "./messages.ts";
+import { type Answer, type PlainRequest, type PlainResponse, toResponse } from "./messages.ts";
 import { metricsResponse } from "../observability/metrics.ts";
 import { commonHeaders, sendAnswer, toRequest } from "./node-http.ts";
 import { NO_STORE, noticePage } from "./notice-page.ts";
@@ -126,11 +126,11 @@ export function createFrontDoor(options: FrontDoorOptions): RequestListener {
   const { routes, siteUrl, headers, rest, guardedRest = [], trustedProxies = 0 } = options;
   const { elapsedMs = () => performance.now(), bodyRoom = new BodyRoom() } = options;
   const common = commonHeaders(headers);
-  const clientOf = clientReader(trustedProxies, logLine);
+  const readClient = clientReader(trustedProxies, logLine);
   const visitOf = (request: PlainRequest, pathname: string, { socket }: IncomingMessage): Visit => ({
     request,
     pathname,
-    client: () => clientOf(socket.remoteAddress, request.headers.get("x-forwarded-for")),
+    client: () => readClient(socket.remoteAddress, request.headers.get("x-forwarded-for")),
     nowMs: elapsedMs,
     hasLeft: () => socket.destroyed,
   });
@@ -163,6 +163,32 @@ export function createFrontDoor(options: FrontDoorOptions): RequestListener {
     const held = guarded?.hold(visitOf(request, pathname, incoming)) ?? null;
     if (held !== null) return send(held);
     void pass(rest, incoming, outgoing);
+  };
+}
+
+/**
+ * Wraps a Next.js route in the guard of its fast route, for hosts that run without the front door. Next.js does not
+ * expose the peer's address, so all callers count as one client unless HOLDFAST_TRUSTED_PROXIES is set.
+ */
+export function throttled(
+  handle: (request: PlainRequest) => Promise<Answer>,
+): (request: Request) => Promise<Response> {
+  return async (request) => {
+    const { pathname } = new URL(request.url);
+    const route = fastRoutes.find(({ matches }) => matches(pathname, request.method));
+    const trustedProxies = parseTrustedProxies(process.env.HOLDFAST_TRUSTED_PROXIES) ?? 0;
+    const visit: Visit = {
+      request,
+      pathname,
+      client: () => clientOf(undefined, request.headers.get("x-forwarded-for"), trustedProxies),
+      nowMs: () => performance.now(),
+      hasLeft: () => request.signal.aborted,
+    };
+    const response = toResponse(await answer(() => respond({ ...route, handle }, visit), undefined));
+    if (OF_API.test(pathname) && !response.headers.has(REQUEST_ID_HEADER)) {
+      response.headers.set(REQUEST_ID_HEADER, requestIdOf(request.headers, randomUUID));
+    }
+    return response;
   };
 }
 
@@ -204,7 +230,7 @@ function faultResponse(error: unknown, requestId: string | undefined): PlainResp
   return problemResponse("internal", detail, { extra: { errorId } });
 }
 
-async function respond(route: FastRoute, visit: Visit): Promise<Answer> {
+async function respond(route: Omit<FastRoute, "matches">, visit: Visit): Promise<Answer> {
   const admission = route.guard?.admit(visit) ?? null;
   // Most are admitted at once: waiting for nothing would cost each of them a turn of the loop.
   const admitted = admission instanceof Promise ? await admission : admission;
@@ -213,7 +239,7 @@ async function respond(route: FastRoute, visit: Visit): Promise<Answer> {
 }
 
 /** Whatever comes of the handler, its guard is told. */
-async function answerUnder(pass: Pass, { handle }: FastRoute, visit: Visit): Promise<Answer> {
+async function answerUnder(pass: Pass, { handle }: Pick<FastRoute, "handle">, visit: Visit): Promise<Answer> {
   let status = 500;
   let instead: PlainResponse | null = null;
   let response: Answer;

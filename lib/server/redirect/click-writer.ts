@@ -23,7 +23,7 @@ export interface ClickWriterOptions {
   /** Null where there is no disk: every click is then written before its answer, or under `waitUntil`. */
   readonly spool: Spool | null;
   /**
-   * Whether a click may be answered that neither a file nor the ledger has. Only where no disk was promised: with one,
+   * Whether a click may be answered that neither a file nor the ledger has. Only by explicit choice. Otherwise
    * an answered click is counted, and an answer that cannot keep this is not given.
    */
   readonly maySpeculate: boolean;
@@ -102,7 +102,7 @@ export function createClickWriter(options: ClickWriterOptions): ClickWriter {
   });
 
   if (spool === null) {
-    const when = options.waitUntil ? "after the answer" : "before the answer";
+    const when = options.waitUntil && options.maySpeculate ? "after the answer" : "before the answer";
     log({ event: "clicks_without_spool", message: `There is no spool: each click is written ${when}.` });
   }
   loadCold();

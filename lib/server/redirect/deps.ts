@@ -19,8 +19,9 @@ const AGENTS_MAX = 2_000;
 
 /**
  * The redirects of this process, made at the first call; what ended processes left in the spool is written then.
- * `HOLDFAST_SPOOL_DIR` names the folder of the spool; without it clicks are written directly, under `waitUntil` where
- * the host has one. The deployment is looked up with each call, so that a process that is not configured yet answers.
+ * `HOLDFAST_SPOOL_DIR` names the folder of the spool; without it each click is recorded before its redirect, unless
+ * `HOLDFAST_ALLOW_CLICK_LOSS` is set.
+ * The deployment is looked up with each call, so that a process that is not configured yet answers.
  */
 export function processRedirects(
   options: Pick<RedirectsOptions, "waitUntil"> = {},
@@ -37,6 +38,8 @@ export function openRedirects(): Redirects | undefined {
 function redirectSettings(env: NodeJS.ProcessEnv): RedirectsOptions {
   const { links, clicks } = convexApi;
   const { HOLDFAST_SPOOL_DIR: folder = "", HOLDFAST_SPOOL_FSYNC } = env;
+  // The disk of a serverless function disappears with its instance, so a spool there protects nothing.
+  const hasSpool = folder !== "" && !env["VERCEL"] && !env["AWS_LAMBDA_FUNCTION_NAME"];
   const clock = processClock(env);
   let shortLinks: ShortLinks | undefined;
   const agents = new LRUCache<string, { readonly bot: string | null }>({
@@ -54,7 +57,8 @@ function redirectSettings(env: NodeJS.ProcessEnv): RedirectsOptions {
       shortLinks ??= shortLinksFrom(env["HOLDFAST_SHORT_URL"], env["KINDE_SITE_URL"]);
       return isTargetStill(location, shortLinks);
     },
-    spool: folder === "" ? null : { folder, fsync: HOLDFAST_SPOOL_FSYNC === "1" },
+    spool: hasSpool ? { folder, fsync: HOLDFAST_SPOOL_FSYNC === "1" } : null,
+    allowsLoss: /^(?:1|true)$/i.test(env["HOLDFAST_ALLOW_CLICK_LOSS"] ?? ""),
     nowMs: () => clock.nowMs(),
     elapsedMs: () => performance.now(),
     after,

@@ -23,6 +23,8 @@ export interface RedirectsOptions {
   readonly isAllowedTarget: RedirectDeps["isAllowedTarget"];
   /** Null where there is no disk. */
   readonly spool: SpoolPlace | null;
+  /** Without a spool, redirect before the click is recorded. An outage then loses clicks instead of redirects. */
+  readonly allowsLoss?: boolean;
   readonly waitUntil?: (work: Promise<void>) => void;
   readonly nowMs: () => number;
   readonly elapsedMs: () => number;
@@ -49,7 +51,7 @@ export function createRedirects(options: RedirectsOptions): Redirects {
   const { nowMs, elapsedMs, after, random, log, newKey } = options;
   const links = createLinkCache({ read: options.readLink, nowMs, elapsedMs, after, log });
   const spool = openSpool(options);
-  const maySpeculate = options.spool === null;
+  const maySpeculate = options.spool === null && options.allowsLoss === true;
   const writer = createClickWriter({
     write: options.writeClicks,
     spool,
@@ -73,7 +75,8 @@ export function createRedirects(options: RedirectsOptions): Redirects {
     handle,
     links,
     metrics: () => writer.metrics(),
-    spoolState: () => (maySpeculate ? null : (spool?.state() ?? { status: "down", code: "unusable" })),
+    spoolState: () =>
+      options.spool === null ? null : (spool?.state() ?? { status: "down", code: "unusable" }),
     close: (waitMs) => writer.close(waitMs),
   };
 }

@@ -1,12 +1,11 @@
 import { handleApi } from "../../../../lib/server/api/router.ts";
 import { guarded } from "../../../../lib/server/with-deps.ts";
-import { toResponse } from "../../../../lib/server/http/messages.ts";
+import { throttled } from "../../../../lib/server/http/fast-path.ts";
 
 // Every answer depends on the request and on the environment of the running process.
 export const dynamic = "force-dynamic";
 
-const answer = guarded(handleApi);
-const handler = async (request: Request): Promise<Response> => toResponse(await answer(request));
+const handler = throttled(guarded(handleApi));
 
 export {
   handler as DELETE,
