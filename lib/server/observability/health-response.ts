@@ -1,3 +1,4 @@
+import { statfsSync } from "node:fs";
 import { jsonResponse } from "../api/answers.ts";
 import { checkHealth, type HealthReport } from "./health.ts";
 import type { PlainResponse } from "../http/messages.ts";
@@ -12,10 +13,13 @@ const RETRY_AFTER_SECONDS = 5;
 /** The state of this process and of what it needs, asked for now. */
 export async function currentHealth(): Promise<HealthReport> {
   const redirects = openRedirects();
+  const clicks = redirects?.metrics();
   return await checkHealth({
     convex: configuredGateway(),
     spool: redirects?.spoolState() ?? null,
-    oldestClickAtMs: redirects?.metrics().oldestQueuedAtMs ?? null,
+    oldestClickAtMs: clicks?.oldestQueuedAtMs ?? null,
+    backlog: clicks && { queuedClicks: clicks.queued, files: clicks.segments },
+    freeDiskBytes: freeBytesAt(process.env.HOLDFAST_SPOOL_DIR),
     nowMs: () => processClock().nowMs(),
     elapsedMs: () => performance.now(),
     uptimeSeconds: () => process.uptime(),
@@ -31,6 +35,17 @@ export async function healthResponse(): Promise<PlainResponse> {
   const answer = jsonResponse(report, report.status === "down" ? 503 : 200);
   if (report.status !== "down") return answer;
   return { ...answer, headers: { ...answer.headers, "retry-after": String(RETRY_AFTER_SECONDS) } };
+}
+
+function freeBytesAt(folder: string | undefined): number | undefined {
+  if (!folder) return undefined;
+  try {
+    const { bavail, bsize } = statfsSync(folder);
+    return bavail * bsize;
+  } catch {
+    // The spool part reports a folder that cannot be used.
+    return undefined;
+  }
 }
 
 function configuredGateway(): ConvexGateway | undefined {

@@ -18,6 +18,17 @@ const CLICK_LATE_MS = 5 * MINUTE_MS;
 /** Well above the difference between synchronized clocks. */
 const CLOCK_OFF_MS = 10 * SECOND_MS;
 
+/** Enough for the database's log and several hours of spooled clicks. */
+const DISK_LOW_BYTES = 512 * 1024 * 1024;
+/** A spool file holds up to 1,000 clicks, and memory holds ten files' worth. */
+const BACKLOG_FILES_MAX = 50;
+
+/** Clicks that are not in the ledger yet: those queued in memory, and the spool files. */
+interface Backlog {
+  readonly queuedClicks: number;
+  readonly files: number;
+}
+
 interface RunPart {
   readonly status: WorkerState;
   readonly lastGoodAtMs: number | null;
@@ -49,7 +60,9 @@ export interface HealthReport {
       readonly reason?: string;
     };
     /** Where clicks wait for the ledger. `none`: this process keeps no file of them. */
-    readonly spool: SpoolPart;
+    readonly spool: SpoolPart & { readonly backlog?: Backlog };
+    /** The disk of the spool, which is also that of the embedded database. Absent without a spool. */
+    readonly disk?: { readonly status: "ok" | "degraded"; readonly freeBytes: number };
   } & Readonly<Record<WorkerName, RunPart | { readonly status: "unknown" }>>;
 }
 
@@ -58,6 +71,8 @@ export interface HealthDeps {
   readonly convex: ConvexGateway | undefined;
   /** Null when this process keeps no spool, or has not answered a click yet. */
   readonly spool: SpoolState | null;
+  readonly backlog?: Backlog;
+  readonly freeDiskBytes?: number;
   /** When the oldest click happened that is not in the ledger yet; null when none waits. */
   readonly oldestClickAtMs: number | null;
   /** The time of day as this process has it, which is what its clicks are booked by. */
@@ -71,7 +86,8 @@ export interface HealthDeps {
 export async function checkHealth(deps: HealthDeps): Promise<HealthReport> {
   const startedMs = deps.elapsedMs();
   const web = { status: "ok", uptimeSeconds: Math.floor(deps.uptimeSeconds()) } as const;
-  const spool = spoolPart(deps);
+  const spool = { ...spoolPart(deps), backlog: deps.backlog };
+  const disk = diskPart(deps.freeDiskBytes);
   const down = (reason: string): HealthReport => ({
     status: "down",
     atMs: deps.nowMs(),
@@ -79,6 +95,7 @@ export async function checkHealth(deps: HealthDeps): Promise<HealthReport> {
       web,
       convex: { status: "down", latencyMs: null, reason },
       spool,
+      disk,
       ...eachWorker(() => ({ status: "unknown" as const })),
     },
   });
@@ -97,6 +114,7 @@ export async function checkHealth(deps: HealthDeps): Promise<HealthReport> {
   const workers = eachWorker((worker) => runPart(answer, worker));
   const isDegraded =
     clockFault !== null ||
+    disk?.status === "degraded" ||
     spool.status === "down" ||
     spool.status === "degraded" ||
     Object.values(workers).some(({ status }) => isTroubled(status));
@@ -107,6 +125,7 @@ export async function checkHealth(deps: HealthDeps): Promise<HealthReport> {
       web: clockFault === null ? web : { ...web, status: "degraded", reason: clockFault },
       convex: { status: "ok", latencyMs },
       spool,
+      disk,
       ...workers,
     },
   };
@@ -126,9 +145,17 @@ function faultOfClock(askedAtMs: number, backendMs: number, answeredAtMs: number
     : `its clock is ${seconds(behindMs)} behind the database's`;
 }
 
+function diskPart(freeBytes: number | undefined): HealthReport["parts"]["disk"] {
+  if (freeBytes === undefined) return undefined;
+  return { status: freeBytes < DISK_LOW_BYTES ? "degraded" : "ok", freeBytes };
+}
+
 /** A process without a spool has clicks that wait as well, in memory. */
-function spoolPart({ spool, oldestClickAtMs, nowMs }: HealthDeps): SpoolPart {
+function spoolPart({ spool, backlog, oldestClickAtMs, nowMs }: HealthDeps): SpoolPart {
   if (spool?.status === "down") return spool;
+  if (backlog !== undefined && backlog.files > BACKLOG_FILES_MAX) {
+    return { status: "degraded", reason: `${backlog.files} files of clicks are waiting for the ledger` };
+  }
   const waitedMs = oldestClickAtMs === null ? 0 : nowMs() - oldestClickAtMs;
   if (waitedMs <= CLICK_LATE_MS) return spool ?? { status: "none" };
   const minutes = Math.floor(waitedMs / MINUTE_MS);

@@ -220,3 +220,19 @@ describe("the health check", () => {
     expect(json.parts.convex).toEqual({ status: "down", latencyMs: null, reason: "not configured" });
   });
 });
+
+test.each([
+  { freeDiskBytes: 1e9, files: 2, status: "ok" },
+  { freeDiskBytes: 1e8, files: 2, status: "degraded" },
+  { freeDiskBytes: 1e9, files: 51, status: "degraded" },
+])(
+  "$freeDiskBytes free bytes and $files spool files are $status",
+  async ({ freeDiskBytes, files, status }) => {
+    api.convex.on("health:get", { value: { nowMs: NOW_MS, runs: [] } });
+    const backlog = { queuedClicks: 1_500, files };
+    expect(await checkHealth({ ...deps, freeDiskBytes, backlog })).toMatchObject({
+      status,
+      parts: { spool: { backlog }, disk: { freeBytes: freeDiskBytes } },
+    });
+  },
+);
