@@ -40,7 +40,7 @@ export interface KillerOptions {
   readonly onKill: (number: number, kill: Kill) => void;
 }
 
-/** Kills and starts again until so many kills are done. Everything is up then. */
+/** Kills and waits for the restart until so many kills are done. Everything is up then. */
 export async function killAndRestart(options: KillerOptions): Promise<readonly Kill[]> {
   const { stack, chance, kills, killWorker, onKill } = options;
   const done: Kill[] = [];
@@ -59,12 +59,11 @@ export async function killAndRestart(options: KillerOptions): Promise<readonly K
     const victims = VICTIMS[aim];
     await stack.kill(victims);
     note(aim, victims.length);
-    stack.start(victims);
+    await stack.respawned(victims);
     if (chance.strikes(AGAIN) && done.length < kills) {
       await sleep(chance.between(WHILE_STARTING_MS.first, WHILE_STARTING_MS.last));
       await stack.kill(victims);
       note("what was starting", victims.length);
-      stack.start(victims);
     }
     await stack.ready(victims);
   }

@@ -45,7 +45,7 @@ export async function runChaos({ kills, seed, keepsData, say }: ChaosOptions): P
   const stack = await ChaosStack.prepare(dataDir);
   let isKept = true;
   const endListening = onStopSignal((exitCode) => {
-    void stack.kill(PARTS).then(() => {
+    void stack.abort().then(() => {
       rmSync(dataDir, { recursive: true, force: true });
       process.exit(exitCode);
     });

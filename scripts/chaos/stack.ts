@@ -1,8 +1,10 @@
 // The processes of `npm start`, each of which can be killed and started again on its port and its data.
 import { spawn, type ChildProcess } from "node:child_process";
-import { closeSync, mkdirSync, openSync } from "node:fs";
+import { appendFileSync, closeSync, mkdirSync, openSync } from "node:fs";
 import { join } from "node:path";
-import type { ChildSpec } from "../stack/children.ts";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { ChildExit, ChildSpec } from "../stack/children.ts";
+import { keepRunning } from "../stack/restart.ts";
 import { planKinde } from "../stack/kinde.ts";
 import { ROOT } from "../support/root.ts";
 import { openDataDir } from "../stack/data-dir.ts";
@@ -29,7 +31,7 @@ interface Part {
   ended: Promise<void>;
 }
 
-/** The stack under the hammer. There is no supervisor: what is killed is started again by whoever killed it. */
+/** The stack under test. Killed parts come back through the supervisor's own restart loop. */
 export class ChaosStack {
   readonly url: string;
   readonly convexUrl: string;
@@ -38,6 +40,9 @@ export class ChaosStack {
   readonly dataDir: string;
   readonly #parts: Readonly<Record<PartName, Part>>;
   readonly #logDir: string;
+  readonly #stopping = new AbortController();
+  readonly #killed = new WeakSet<ChildProcess>();
+  readonly #dead = new Set<PartName>();
 
   private constructor(dataDir: string, ports: { port: number; convexPort: number; kindePort: number }) {
     openDataDir(dataDir);
@@ -101,7 +106,17 @@ export class ChaosStack {
 
   /** Starts parts without waiting for them. */
   start(names: readonly PartName[]): void {
-    for (const name of names) this.#start(this.#parts[name]);
+    for (const name of names) {
+      void keepRunning({
+        start: () => this.#start(name),
+        readyUrl: this.#parts[name].healthUrl,
+        mayRestart: () => true,
+        signal: this.#stopping.signal,
+        log: (line) => appendFileSync(join(this.#logDir, "supervisor.log"), `${line}\n`),
+        // A long run kills more often than the supervisor tolerates.
+        crashesMax: Infinity,
+      }).then(() => this.#dead.add(name));
+    }
   }
 
   /** Resolves when the parts answer. Throws CliError when one does not within two minutes. */
@@ -116,23 +131,36 @@ export class ChaosStack {
     }
   }
 
+  /** Resolves when the parts have processes again, which may not respond yet. */
+  async respawned(names: readonly PartName[]): Promise<void> {
+    const isWaiting = (name: PartName) => this.#parts[name].process === null && !this.#dead.has(name);
+    while (names.some(isWaiting)) await sleep(10);
+  }
+
+  /** Kills everything for good. */
+  async abort(): Promise<void> {
+    this.#stopping.abort();
+    await this.kill(PARTS);
+  }
+
   /** SIGKILL to all of them at one instant, with whatever they started. Resolves when they are gone. */
   async kill(names: readonly PartName[]): Promise<void> {
     const parts = names.map((name) => this.#parts[name]);
-    for (const { process: child } of parts) signalGroup(child, "SIGKILL");
+    for (const { process: child } of parts) {
+      if (child !== null) this.#killed.add(child);
+      signalGroup(child, "SIGKILL");
+    }
     await Promise.all(parts.map(({ ended }) => ended));
   }
 
   /** The parts that ended although nobody killed them; asked between kills. */
   dead(): PartName[] {
-    return PARTS.filter((name) => {
-      const child = this.#parts[name].process;
-      return child !== null && (child.exitCode !== null || child.signalCode !== null);
-    });
+    return [...this.#dead];
   }
 
   /** Ends everything as Ctrl-C does, the web process first, so that it can hand its clicks over. */
   async stop(): Promise<void> {
+    this.#stopping.abort();
     for (const name of PARTS.toReversed()) {
       const { process: child, ended } = this.#parts[name];
       signalGroup(child, "SIGTERM");
@@ -142,7 +170,8 @@ export class ChaosStack {
     }
   }
 
-  #start(part: Part): void {
+  async #start(name: PartName): Promise<ChildExit> {
+    const part = this.#parts[name];
     const { spec } = part;
     const log = openSync(join(this.#logDir, `${spec.name}.log`), "a", 0o600);
     const child = spawn(process.execPath, spec.args, {
@@ -155,10 +184,14 @@ export class ChaosStack {
     closeSync(log);
     child.stdin?.on("error", () => undefined);
     part.process = child;
-    part.ended = new Promise((resolve) => {
+    part.ended = new Promise<void>((resolve) => {
       child.once("error", () => resolve());
       child.once("close", () => resolve());
     });
+    await part.ended;
+    part.process = null;
+    if (!this.#killed.has(child)) this.#dead.add(name);
+    return { name: spec.name, code: child.exitCode, signal: child.signalCode };
   }
 }
 

@@ -25,7 +25,7 @@ export function describeExit({ code, signal }: Pick<ChildExit, "code" | "signal"
 const STOP_GRACE_MS = 5000;
 
 interface Running {
-  readonly name: string;
+  readonly position: number;
   readonly process: ChildProcess;
   readonly exit: Promise<ChildExit>;
 }
@@ -33,7 +33,8 @@ interface Running {
 export class Children {
   readonly #folder: string;
   readonly #running = new Set<Running>();
-  #started = 0;
+  /** In the order of their first start, which a restart does not change. */
+  readonly #names: string[] = [];
   #stopped: Promise<void> | null = null;
 
   /** `folder`: where the children work. */
@@ -58,7 +59,12 @@ export class Children {
     });
     // A write end that breaks when the child dies is no news: its exit is.
     child.stdin.on("error", () => undefined);
-    const position = this.#started++;
+    // A helper that outlived a crash would keep the child's port and output open.
+    child.once("exit", () => {
+      if (!this.stopping) killHelpers(child);
+    });
+    if (!this.#names.includes(spec.name)) this.#names.push(spec.name);
+    const position = this.#names.indexOf(spec.name);
     copyLines(child.stdout, process.stdout, prefixOf(spec.name, position, process.stdout.isTTY));
     copyLines(child.stderr, process.stderr, prefixOf(spec.name, position, process.stderr.isTTY));
     const exit = new Promise<ChildExit>((resolve) => {
@@ -66,7 +72,7 @@ export class Children {
       // "close" comes after the last line of output, "exit" may come before it.
       child.once("close", (code, signal) => resolve({ name: spec.name, code, signal }));
     });
-    const running: Running = { name: spec.name, process: child, exit };
+    const running: Running = { position, process: child, exit };
     this.#running.add(running);
     void exit.then(() => this.#running.delete(running));
     return exit;
@@ -87,7 +93,8 @@ export class Children {
   }
 
   async #endAll(): Promise<void> {
-    for (const child of [...this.#running].toReversed()) await endOne(child);
+    const inOrder = [...this.#running].toSorted((a, b) => a.position - b.position);
+    for (const child of inOrder.toReversed()) await endOne(child);
   }
 }
 
@@ -103,6 +110,14 @@ async function endOne({ process, exit }: Running): Promise<void> {
 async function sleepUnless(ms: number, signal: AbortSignal): Promise<boolean> {
   await sleep(ms, undefined, { signal }).catch(() => undefined);
   return !signal.aborted;
+}
+
+function killHelpers({ pid }: ChildProcess): void {
+  try {
+    if (pid !== undefined) process.kill(-pid, "SIGKILL");
+  } catch {
+    // The group is empty.
+  }
 }
 
 /** The whole group, so that helpers of a child end with it. */

@@ -3,11 +3,12 @@ import { join } from "node:path";
 import { isLoopbackHost } from "../../lib/kinde-emulator/loopback.ts";
 import { type LockOwner, takeLock } from "../../lib/shared/file-lock.ts";
 import { ensureBuilt } from "../build/next-build.ts";
-import { Children, describeExit, type ChildExit, type ChildSpec } from "./children.ts";
+import { Children, type ChildSpec } from "./children.ts";
 import { CliError } from "../support/cli.mjs";
 import { runAudit } from "../support/convex-call.ts";
 import { dropDraft, isHalfExchanged } from "../backup/replace-data.ts";
 import { hasTenant, type KindeStack, planKinde, requireOwnSettings } from "./kinde.ts";
+import { keepRunning } from "./restart.ts";
 import { requirePort } from "./ports.ts";
 import { requireBuildPackages, requireSqlite } from "./preflight.ts";
 import { beingCopied, isStack, openDataDir } from "./data-dir.ts";
@@ -43,8 +44,8 @@ const ENGINE_IS_SLOW = `waiting for ${ENGINE}; after an upgrade it may have to m
 const ORPHAN_GRACE_MS = 7000;
 
 /**
- * Runs the stack until `stop` is aborted or a part ends by itself. Returns the exit code: 0 when asked to stop,
- * 1 when a part ended. Throws CliError for whatever keeps it from starting; nothing is left running then.
+ * Runs the stack until `stop` is aborted, restarting parts that crash. Returns the exit code: 0 when asked to stop,
+ * 1 after a crash loop. Throws CliError for whatever keeps it from starting; nothing is left running then.
  */
 export async function supervise(options: SupervisorOptions, stop: AbortController): Promise<number> {
   openDataDir(options.dataDir);
@@ -62,11 +63,18 @@ export async function supervise(options: SupervisorOptions, stop: AbortControlle
   const { lock } = outcome;
   const children = new Children(options.root);
   stop.signal.addEventListener("abort", () => void children.stopAll(), { once: true });
-  let death: ChildExit | null = null;
-  const watch = async (spec: ChildSpec) => {
-    const exit = await children.start(spec);
+  let failure: string | null = null;
+  let hasStarted = false;
+  const watch = async (spec: ChildSpec, readyUrl: string) => {
+    const reason = await keepRunning({
+      start: () => children.start(spec),
+      readyUrl,
+      mayRestart: () => hasStarted,
+      signal: stop.signal,
+      log: (line) => console.error(`holdfast: ${line}`),
+    });
     if (children.stopping) return;
-    death = exit;
+    failure = reason;
     stop.abort();
   };
   try {
@@ -76,6 +84,7 @@ export async function supervise(options: SupervisorOptions, stop: AbortControlle
       signal: stop.signal,
       graceMs: lock.takenOver ? ORPHAN_GRACE_MS : 0,
     });
+    hasStarted = true;
     await aborted(stop.signal);
   } catch (error) {
     // What fails because everything is being stopped is not the fault to tell about.
@@ -84,7 +93,7 @@ export async function supervise(options: SupervisorOptions, stop: AbortControlle
     await children.stopAll();
     lock.release();
   }
-  return report(death);
+  return report(failure);
 }
 
 /** For `npm run clock`, `npm run backup` and a build, which find the running stack by its lock. */
@@ -96,8 +105,8 @@ function noteOf({ testClock, convexUrl, convexPort, kindePort, dev }: Supervisor
 
 interface Starting {
   readonly children: Children;
-  /** Starts a part that must not end by itself. Settles when it has ended, so nobody waits for it. */
-  readonly watch: (spec: ChildSpec) => Promise<void>;
+  /** Starts a part and keeps it running. Settles when it has ended, so nobody waits for it. */
+  readonly watch: (spec: ChildSpec, readyUrl: string) => Promise<void>;
   readonly signal: AbortSignal;
   readonly graceMs: number;
 }
@@ -132,7 +141,11 @@ async function startStack(options: SupervisorOptions, starting: Starting): Promi
   const web = { host, port, convexUrl, serverSecret, kindeEnv: kinde.webEnv, clockFile, dev };
   const clicks = { spoolDir: join(options.dataDir, "spool"), spoolFsync: options.spoolFsync };
   if (!dev) bundleServe(options.root);
-  void starting.watch(webSpec({ ...web, ...clicks, shortUrl: kinde.shortUrl }));
+  // Not the health check, which also fails while the engine restarts.
+  void starting.watch(
+    webSpec({ ...web, ...clicks, shortUrl: kinde.shortUrl }),
+    `${webUrl}/api/v1/openapi.json`,
+  );
   const timeoutMs = dev ? HEALTHY_TIMEOUT_DEV_MS : HEALTHY_TIMEOUT_MS;
   if (!(await waitHealthy("the app", `${webUrl}/api/health`, { timeoutMs, signal }))) return;
   if (!dev) console.log(`warm-up: ${await warmUp({ webUrl, convexUrl, secrets, signal })}`);
@@ -163,9 +176,10 @@ async function startEmulator(
   if (emulator === null) return;
   requireSqlite();
   const dataFile = join(options.dataDir, "kinde.sqlite");
-  void starting.watch(emulatorSpec({ ...emulator, dataFile, clockFile }));
+  const readyUrl = `${issuerUrl}/.well-known/openid-configuration`;
+  void starting.watch(emulatorSpec({ ...emulator, dataFile, clockFile }), readyUrl);
   const waiting = { timeoutMs: HEALTHY_TIMEOUT_MS, signal: starting.signal };
-  await waitHealthy(EMULATOR, `${issuerUrl}/.well-known/openid-configuration`, waiting);
+  await waitHealthy(EMULATOR, readyUrl, waiting);
 }
 
 /** The URL of the Convex deployment, once it answers. */
@@ -193,6 +207,7 @@ async function startConvex(
       shortUrl: kinde.shortUrl,
       watch: options.dev,
     }),
+    `${url}/version`,
   );
   const slow = setTimeout(() => console.log(ENGINE_IS_SLOW), ENGINE_IS_SLOW_AFTER_MS);
   // As long as it lives: its end ends the waiting. Cut off after a time, it would begin again at the next start.
@@ -232,11 +247,11 @@ function aborted(signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => signal.addEventListener("abort", () => resolve(), { once: true }));
 }
 
-function report(death: ChildExit | null): number {
-  if (death === null) {
+function report(failure: string | null): number {
+  if (failure === null) {
     console.log("stopped");
     return 0;
   }
-  console.error(`holdfast: ${death.name} ended by itself (${describeExit(death)}); stopped the rest`);
+  console.error(`holdfast: ${failure}; stopped the rest`);
   return 1;
 }

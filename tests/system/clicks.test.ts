@@ -83,10 +83,11 @@ test(
     while (answered.length <= 100) await sleep(50);
     process.kill(webPid(first), "SIGKILL");
     await ended;
-    expect(await first.ended).toBe(1);
+    await expect
+      .poll(async () => (await fetch(`${first.url}/api/health`)).ok, { timeout: 60_000 })
+      .toBe(true);
 
-    const second = await start();
-    const recorded = await recordedReferrers(second.url, secret, answered);
+    const recorded = await recordedReferrers(first.url, secret, answered);
     expect(answered.filter((referer) => !recorded.includes(referer))).toEqual([]);
     expect(new Set(recorded).size).toBe(recorded.length);
   },

@@ -9,6 +9,7 @@ import { createApiClient, mustCall } from "../../scripts/support/api-client.mjs"
 import { probePort } from "../../scripts/stack/ports.ts";
 import { freePorts, startTempStack, type TempStack } from "../../scripts/support/temp/stack.ts";
 import { lastLine, runScript } from "../scripts/run-script.ts";
+import { recordedReferrers } from "../scripts/clicking.ts";
 
 /** The real processes on free ports: supervisor, local-convex on a real file, Next.js. The first start may build. */
 const TIMEOUT_MS = 5 * 60_000;
@@ -111,7 +112,7 @@ describe("the stack", () => {
   });
 
   test(
-    "SIGKILL of the engine in a load run: all stop; after a restart the run ends with nothing lost or spent twice",
+    "SIGKILL of the engine in a load run: it restarts, cached links redirect meanwhile, and the run ends with nothing lost or spent twice",
     { timeout: TIMEOUT_MS },
     async () => {
       const ports = await freePorts();
@@ -130,13 +131,19 @@ describe("the stack", () => {
       ];
       const load = runScript(["scripts/load.mjs", "--url", first.url, ...argv]);
       await until(async () => (await usage(first, token)).usedUnits > 50_000);
+      const created = await fetch(`${first.url}/api/v1/links`, {
+        method: "POST",
+        headers: { authorization: `Bearer ${token}`, "content-type": "application/json" },
+        body: JSON.stringify({ target: "https://example.com/" }),
+      });
+      const { link } = await created.json();
+      const referrers = ["https://before.example.com/", "https://during.example.com/"] as const;
+      const click = (referer: string) =>
+        fetch(`${first.url}/${link.code}`, { redirect: "manual", headers: { referer } });
+      await click(referrers[0]);
       process.kill(partPid(first, "local-convex"), "SIGKILL");
-      expect(await first.ended).toBe(1);
-      expect(first.output()).toContain(
-        "holdfast: local-convex ended by itself (signal SIGKILL); stopped the rest",
-      );
+      expect((await click(referrers[1])).status).toBe(302);
 
-      const second = await start({ ports });
       const run = await load;
       expect(run.stderr).toBe("");
       expect(JSON.parse(lastLine(run.stdout))).toMatchObject({
@@ -146,7 +153,9 @@ describe("the stack", () => {
         spent: 300_000,
       });
       expect(run.status).toBe(0);
-      expect(await usage(second, token)).toMatchObject({ usedUnits: 300_000, heldUnits: 0 });
+      await until(async () => (await fetch(`${first.url}/api/health`)).ok);
+      expect(await usage(first, token)).toMatchObject({ usedUnits: 300_000, heldUnits: 0 });
+      expect((await recordedReferrers(first.url, token, referrers)).toSorted()).toEqual(referrers);
     },
   );
 
