@@ -2,12 +2,12 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { lockOwner, takeLock, type Lock } from "../../lib/shared/file-lock.ts";
-import { hashSources, isBuilt, stampBuild } from "./stamp.ts";
+import { hashSources, isBuilt, isPrebuilt, stampBuild } from "./stamp.ts";
 import { describeExit, type Children } from "../stack/children.ts";
 import { CliError } from "../support/cli.mjs";
 import { BUILD_ENV } from "../stack/kinde.ts";
 import { requireBuildPackages } from "../stack/preflight.ts";
-import { bundleServe } from "./serve-bundle.ts";
+import { bundleProcesses } from "./serve-bundle.ts";
 
 const ASK_EVERY_MS = 500;
 /** Longer than the slowest build seen by far (2 cores, cold: under 2 min). */
@@ -22,7 +22,8 @@ export async function ensureBuilt(
   children: Children,
   { force = false }: { force?: boolean } = {},
 ): Promise<void> {
-  if (!force && isBuilt(root, hashSources(root))) return;
+  if (isPrebuilt(root)) return;
+  if (!force && isBuilt(root, hashSources(root))) return bundleProcesses(root);
   const lock = await takeBuildLock(root, children);
   if (!lock) return;
   try {
@@ -38,18 +39,13 @@ export async function ensureBuilt(
     }
     const exit = await children.start({
       name: "build",
-      args: [
-        "--import",
-        "./scripts/stack/exit-with-parent.mjs",
-        "node_modules/next/dist/bin/next",
-        "build",
-      ],
+      args: ["--import", "./scripts/stack/exit-with-parent.mjs", "node_modules/next/dist/bin/next", "build"],
       env: { NODE_ENV: "production", NEXT_TELEMETRY_DISABLED: "1", ...BUILD_ENV },
     });
     if (children.stopping) return;
     if (exit.code !== 0)
       throw new CliError(`the build failed (${describeExit(exit)}); its lines above say why`);
-    bundleServe(root);
+    bundleProcesses(root);
     stampBuild(root, hash);
   } finally {
     lock.release();

@@ -2,9 +2,11 @@ import { randomUUID } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { buildSync } from "esbuild";
+import { isPrebuilt } from "./stamp.ts";
 
 /** As far below the root as scripts/support, from where the code inside finds the root. */
 export const SERVE_FILE = ".next/holdfast/serve.mjs";
+export const ENGINE_BUNDLE = ".next/holdfast/local-convex.mjs";
 
 /**
  * Writes the web process as one file of plain JavaScript. Run from its sources through tsx it names each function again
@@ -13,11 +15,22 @@ export const SERVE_FILE = ".next/holdfast/serve.mjs";
  * read-only.
  */
 export function bundleServe(root: string): void {
+  bundle(root, "scripts/serve.ts", SERVE_FILE);
+}
+
+/** The web process and the engine. */
+export function bundleProcesses(root: string): void {
+  if (isPrebuilt(root)) return;
+  bundleServe(root);
+  bundle(root, "lib/local-convex/main.ts", ENGINE_BUNDLE);
+}
+
+function bundle(root: string, entry: string, output: string): void {
   // The other way leaves a process of the bundler beside whoever asked.
   const { outputFiles } = buildSync({
-    entryPoints: [join(root, "scripts/serve.ts")],
+    entryPoints: [join(root, entry)],
     absWorkingDir: root,
-    outfile: join(root, SERVE_FILE),
+    outfile: join(root, output),
     bundle: true,
     write: false,
     packages: "external",
@@ -29,7 +42,7 @@ export function bundleServe(root: string): void {
     sourcesContent: false,
     logLevel: "silent",
   });
-  const file = join(root, SERVE_FILE);
+  const file = join(root, output);
   const { contents } = outputFiles[0]!;
   if (existsSync(file) && readFileSync(file).equals(contents)) return;
   const draft = `${file}.${randomUUID()}`;

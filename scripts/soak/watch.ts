@@ -3,12 +3,12 @@ import { existsSync, readdirSync, readFileSync, readlinkSync, statSync } from "n
 import { join } from "node:path";
 import { EMULATOR_FILE, ENGINE_FILE, SPOOL_FOLDER } from "../backup/files.ts";
 import { CliError } from "../support/cli.mjs";
-import { SERVE_FILE } from "../build/serve-bundle.ts";
+import { ENGINE_BUNDLE, SERVE_FILE } from "../build/serve-bundle.ts";
 import { EMULATOR, ENGINE, WEB } from "../stack/processes.ts";
 
 /** What the command line of each process has in it. */
 const MARKS: readonly (readonly [name: string, mark: string])[] = [
-  [ENGINE, "lib/local-convex/main.ts"],
+  [ENGINE, ENGINE_BUNDLE],
   [EMULATOR, "lib/kinde-emulator/main.ts"],
   [WEB, SERVE_FILE],
 ];

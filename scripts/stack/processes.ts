@@ -3,7 +3,7 @@ import { createHmac } from "node:crypto";
 import type { ChildSpec } from "./children.ts";
 import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
 import type { Secrets } from "./secrets.ts";
-import { SERVE_FILE } from "../build/serve-bundle.ts";
+import { ENGINE_BUNDLE, SERVE_FILE } from "../build/serve-bundle.ts";
 import { resolve } from "node:path";
 
 /** Named in the log lines and in the line that says which part ended. */
@@ -28,9 +28,9 @@ export function engineSpec(options: {
   return {
     name: ENGINE,
     args: [
-      "--import",
-      "tsx",
-      "lib/local-convex/main.ts",
+      ...(options.watch
+        ? ["--import", "tsx", "lib/local-convex/main.ts"]
+        : ["--enable-source-maps", ENGINE_BUNDLE]),
       ...flags({ "data-file": options.dataFile, port: options.port, functions: "convex" }),
       "--exit-with-parent",
       ...(options.watch ? ["--watch"] : []),

@@ -13,7 +13,6 @@ import { requirePort } from "./ports.ts";
 import { requireBuildPackages, requireSqlite } from "./preflight.ts";
 import { beingCopied, isStack, openDataDir } from "./data-dir.ts";
 import { openSecretsFor, type Secrets } from "./secrets.ts";
-import { bundleServe } from "../build/serve-bundle.ts";
 import { EMULATOR, emulatorSpec, ENGINE, engineSpec, localUrl, webSpec } from "./processes.ts";
 import { prepareClock } from "./test-clock.ts";
 import { waitHealthy } from "./wait-healthy.ts";
@@ -140,7 +139,6 @@ async function startStack(options: SupervisorOptions, starting: Starting): Promi
   const { serverSecret } = secrets;
   const web = { host, port, convexUrl, serverSecret, kindeEnv: kinde.webEnv, clockFile, dev };
   const clicks = { spoolDir: join(options.dataDir, "spool"), spoolFsync: options.spoolFsync };
-  if (!dev) bundleServe(options.root);
   // Not the health check, which also fails while the engine restarts.
   void starting.watch(
     webSpec({ ...web, ...clicks, shortUrl: kinde.shortUrl }),
