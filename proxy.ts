@@ -12,7 +12,7 @@ import { NOT_AN_OPERATOR, WRONG_AUDIENCE } from "./lib/server/http/notice-page.t
 import { createSessionCheck } from "./lib/server/auth/session-check.ts";
 import { tokenCookieOptions } from "./lib/server/auth/session-cookies.ts";
 import { readTokenCookie } from "./lib/server/auth/session-token.ts";
-import { siteRedirect } from "./lib/server/site.ts";
+import { browserConvexUrl, siteRedirect } from "./lib/server/site.ts";
 
 /**
  * In front of the pages. Each gets a policy with a nonce of its own, so that no script runs but Next's. In front of the
@@ -82,7 +82,7 @@ export async function proxy(request: NextRequest): Promise<NextResponse> {
   const development = { isDevelopment: process.env.NODE_ENV === "development" };
   const isScreen = /^\/(?:app|ops)(?:\/|$)/.test(request.nextUrl.pathname);
   const policy = isScreen
-    ? livePolicy(nonce, process.env.CONVEX_URL ?? request.nextUrl.origin, development)
+    ? livePolicy(nonce, browserConvexUrl(process.env) ?? request.nextUrl.origin, development)
     : sitePolicy(nonce, development);
   // Next takes the nonce for its own scripts from the policy on the request.
   const headers = new Headers(request.headers);

@@ -2,13 +2,13 @@
 // Runs as one file of JavaScript (support/serve-bundle.ts) and expects a production build. Ends when its stdin closes
 // (exit-with-parent) and on SIGTERM or SIGINT.
 import { createServer } from "node:http";
-import next from "next";
 import { parseTrustedProxies, proxyFaults } from "../lib/server/rate-limit/client-address.ts";
-import { createFrontDoor, fastRoutes } from "../lib/server/http/fast-path.ts";
+import { apiOnlyRoutes, createFrontDoor, fastRoutes } from "../lib/server/http/fast-path.ts";
 import { guardedPaths } from "../lib/server/rate-limit/guarded-paths.ts";
 import { createWebServer } from "../lib/server/http/node-http.ts";
 import { logLine } from "../lib/server/process-deps.ts";
 import { processRedirects } from "../lib/server/redirect/deps.ts";
+import { createSyncRelay } from "../lib/server/http/sync-relay.ts";
 import { runServer } from "../lib/server/http/run-server.ts";
 import { answerPolicy } from "../lib/server/http/content-security.ts";
 import { securityHeaders } from "../lib/server/http/security-headers.ts";
@@ -18,6 +18,7 @@ import { ROOT } from "./support/root.ts";
 const OPTIONS = {
   hostname: { type: "string", default: "127.0.0.1", help: "address to bind" },
   port: { type: "integer", minimum: 1, maximum: 65_535, default: 3000, help: "port to bind" },
+  "api-only": { type: "boolean", help: "serve the API and redirects without Next.js" },
 } as const;
 
 /** Together shorter than the five seconds that the supervisor gives a part to end in. What is not written by then is in the spool. */
@@ -25,7 +26,7 @@ const ANSWERS_WAIT_MS = 2_000;
 const FLUSH_WAIT_MS = 2_000;
 
 await runMain("serve", async (argv) => {
-  const { hostname, port } = parseOptions(OPTIONS, argv);
+  const { hostname, port, "api-only": isApiOnly } = parseOptions(OPTIONS, argv);
   const trustedProxies = parseTrustedProxies(process.env.HOLDFAST_TRUSTED_PROXIES);
   if (trustedProxies === null) {
     throw new CliError(
@@ -34,27 +35,30 @@ await runMain("serve", async (argv) => {
         .join("; "),
     );
   }
-  // Next listens for upgrades on the server it is given. Nothing here upgrades: left out, an Upgrade header is
-  // ignored as HTTP allows, where Next would close the connection (curl --http2 sends one).
   // Now and not at the first click: clicks of a process that was killed are written at the start.
   const redirects = processRedirects();
-  const app = next({ dev: false, dir: ROOT, hostname, port, httpServer: createServer() });
-  await app.prepare();
-  const siteUrl = process.env.KINDE_SITE_URL;
+  const next = isApiOnly ? undefined : (await import("next")).default;
+  // Next listens for upgrades on the server it is given and closes those connections, so it gets an unused one.
+  const app = next?.({ dev: false, dir: ROOT, hostname, port, httpServer: createServer() });
+  await app?.prepare();
+  const { KINDE_SITE_URL: siteUrl, CONVEX_URL: engineUrl, HOLDFAST_SYNC_RELAY: relays } = process.env;
+  const stop = new AbortController();
+  const upgrades =
+    relays === "1" && siteUrl && engineUrl
+      ? createSyncRelay({ engineUrl, siteUrl, trustedProxies, stop: stop.signal })
+      : undefined;
   const headers = { ...securityHeaders, "Content-Security-Policy": answerPolicy({ isDevelopment: false }) };
-  const handleRest = app.getRequestHandler();
   const server = createWebServer(
     createFrontDoor({
-      routes: fastRoutes,
+      routes: isApiOnly ? apiOnlyRoutes : fastRoutes,
       siteUrl,
       headers,
-      rest: handleRest,
+      rest: app?.getRequestHandler(),
       guardedRest: guardedPaths,
       trustedProxies,
     }),
-    { siteUrl },
+    { siteUrl, upgrades },
   );
-  const stop = new AbortController();
   // Each time: the supervisor's may not be the only one, and a signal that nobody listens to cuts the answers off.
   for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => stop.abort());
   await runServer(server, {
@@ -65,6 +69,6 @@ await runMain("serve", async (argv) => {
     log: logLine,
   });
   await redirects.close(FLUSH_WAIT_MS);
-  await app.close();
+  await app?.close();
   return 0;
 });

@@ -27,6 +27,8 @@ const OPTIONS = {
     help: "port of the Kinde emulator",
   },
   host: { type: "string", default: "127.0.0.1", help: "address the app binds" },
+  "site-url": { type: "url", help: "the public address of the app; overrides KINDE_SITE_URL" },
+  "api-only": { type: "boolean", help: "serve only the API and redirects, without pages or sign-in" },
   "data-dir": { type: "string", default: ".holdfast", help: "where data and secrets live" },
   "env-file": { type: "string", help: "variables to add to the environment; those of the file win" },
   "test-clock": { type: "boolean", help: "time that `npm run clock` moves; for tests, not for real data" },
@@ -51,6 +53,7 @@ async function main(argv: string[]): Promise<number> {
   }
   // Every part of the stack reads the environment of this process.
   if (options["env-file"] !== undefined) Object.assign(process.env, readEnvFile(options["env-file"]));
+  if (options["site-url"] !== undefined) process.env.KINDE_SITE_URL = options["site-url"];
   for (const warning of unknownVariableWarnings(process.env)) console.error(`holdfast: ${warning}`);
   Object.assign(process.env, normalizedOrigins(process.env));
   const stop = new AbortController();
@@ -72,11 +75,12 @@ function followStdin(onGone: () => void): void {
 }
 
 function supervisorOptions(options: ReturnType<typeof parseOptions<typeof OPTIONS>>): SupervisorOptions {
+  if (options.dev && options["api-only"]) throw usageError("--api-only cannot be combined with --dev");
   const convexUrl = convexUrlFrom(process.env.CONVEX_URL);
   checkPortsDiffer({
     "--port": options.port,
     ...(convexUrl === null ? { "--convex-port": options["convex-port"] } : {}),
-    ...(hasTenant(process.env) ? {} : { "--kinde-port": options["kinde-port"] }),
+    ...(options["api-only"] || hasTenant(process.env) ? {} : { "--kinde-port": options["kinde-port"] }),
   });
   if (convexUrl !== null && options["test-clock"]) {
     throw usageError(
@@ -93,6 +97,7 @@ function supervisorOptions(options: ReturnType<typeof parseOptions<typeof OPTION
     testClock: options["test-clock"],
     spoolFsync: options["spool-fsync"],
     dev: options.dev,
+    apiOnly: options["api-only"],
     convexUrl,
   };
 }

@@ -7,6 +7,7 @@ import { Live } from "../components/live.tsx";
 import type { NavSection } from "../components/nav-links.tsx";
 import { readSession } from "../session.ts";
 import { Arrivals } from "./reminders/arrivals.tsx";
+import { browserConvexUrl } from "../../lib/server/site.ts";
 
 export const metadata: Metadata = { title: "Your account" };
 
@@ -27,7 +28,7 @@ export default async function CustomerLayout({ children }: { children: ReactNode
   if (session === null) redirect("/api/auth/login?post_login_redirect_url=/app");
   const { name, email, isOperator } = session;
   return (
-    <Live convexUrl={process.env.CONVEX_URL ?? ""}>
+    <Live convexUrl={browserConvexUrl(process.env) ?? ""}>
       <AppShell name={name} email={email} isOperator={isOperator} current="app" sections={SECTIONS}>
         <AccountGate home="/app">
           <Arrivals />

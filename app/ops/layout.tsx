@@ -6,6 +6,7 @@ import { AccountGate } from "../components/account-gate.tsx";
 import { Live } from "../components/live.tsx";
 import type { NavSection } from "../components/nav-links.tsx";
 import { readSession } from "../session.ts";
+import { browserConvexUrl } from "../../lib/server/site.ts";
 
 export const metadata: Metadata = { title: "Operations" };
 
@@ -31,7 +32,7 @@ export default async function OperatorLayout({ children }: { children: ReactNode
   if (session === null) redirect("/api/auth/login?post_login_redirect_url=/ops");
   if (!session.isOperator) notFound();
   return (
-    <Live convexUrl={process.env.CONVEX_URL ?? ""}>
+    <Live convexUrl={browserConvexUrl(process.env) ?? ""}>
       <AppShell name={session.name} email={session.email} isOperator current="ops" sections={SECTIONS}>
         <AccountGate home="/ops">{children}</AccountGate>
       </AppShell>

@@ -22,7 +22,7 @@ const SOURCES: Readonly<Record<string, string>> = {
   KINDE_M2M_CLIENT_SECRET:
     "the Client secret of the machine-to-machine application, at Kinde under Settings > Applications",
   CONVEX_URL:
-    "the deployment URL that npx convex deploy prints, which ends in .convex.cloud; without it npm start runs local-convex, for browsers on this machine",
+    "the deployment URL that npx convex deploy prints, which ends in .convex.cloud; without it npm start runs local-convex",
 };
 
 /** Judges every variable. A faulty one is a step of its own; without any, one step says so. */
@@ -32,7 +32,7 @@ export function variableSteps(env: Environment): Step[] {
   const faults = [...kinde, ...inboxFaults(env), ...proxyFaults(env), ...convexFaults(env)];
   const steps: Step[] = faults.map((fault) => faultStep(fault, env));
   if (kinde.length === 0) steps.unshift({ name: "Kinde variables", ...ok("all set, in a usable form") });
-  if ((env["CONVEX_URL"] ?? "") === "" && browserFaults(env).length === 0) {
+  if ((env["CONVEX_URL"] ?? "") === "") {
     const because = "CONVEX_URL is not set: npm start runs local-convex, which needs no check";
     steps.push({ name: "CONVEX_URL", ...skipped(because) });
   }
@@ -100,8 +100,11 @@ export function browserFaults(env: Environment): SettingsFault[] {
   const { KINDE_SITE_URL: siteUrl = "", CONVEX_URL: convexUrl = "" } = env;
   if (!URL.canParse(siteUrl) || isLoopback(new URL(siteUrl).hostname)) return [];
   const unreached = `the browsers of ${new URL(siteUrl).origin} cannot reach`;
-  if (convexUrl === "") return [convexFault(`is not set, and ${unreached} the local-convex of this machine`)];
-  const isHere = URL.canParse(convexUrl) && isLoopback(new URL(convexUrl).hostname);
+  // Without CONVEX_URL the site relays to the embedded engine.
+  if (!URL.canParse(convexUrl)) return [];
+  const isHere = isLoopback(new URL(convexUrl).hostname);
+  if (!isHere && new URL(convexUrl).protocol === "http:")
+    return [convexFault(`uses plain http, which ${unreached}`)];
   return isHere ? [convexFault(`is an address of this machine, which ${unreached}`)] : [];
 }
 

@@ -128,7 +128,7 @@ function judgeRegex(pattern: string): string | null {
 }
 
 /** A URL of scheme and host alone; plain http only on this machine. */
-function judgeOrigin(value: string): string | null {
+export function judgeOrigin(value: string): string | null {
   if (!URL.canParse(value)) return "is not a URL; it begins with https://";
   const url = new URL(value);
   if (url.protocol !== "https:" && url.protocol !== "http:") return "is not a URL; it begins with https://";

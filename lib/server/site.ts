@@ -4,6 +4,11 @@ type AskedHeaders = Pick<Headers, "get">;
 
 const SCREENS = /^\/(?:app|ops|api\/auth)(?:\/|$)/;
 
+/** Where browsers open their sync socket: the site itself when it relays to the embedded engine, else the deployment. */
+export function browserConvexUrl(env: Readonly<Record<string, string | undefined>>): string | undefined {
+  return env["HOLDFAST_SYNC_RELAY"] === "1" ? env["KINDE_SITE_URL"] : env["CONVEX_URL"];
+}
+
 /** Whether people reach the site without encryption, which the settings allow on their own machine alone. */
 export function isHttpSite(siteUrl: string | undefined): boolean {
   return siteUrl?.startsWith("http:") ?? false;

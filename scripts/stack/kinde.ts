@@ -3,7 +3,12 @@ import { isLoopbackHost } from "../../lib/kinde-emulator/loopback.ts";
 import { browserFaults } from "../../lib/doctor/variables.ts";
 import { inboxFaults } from "../../lib/inbox/environment.ts";
 import { proxyFaults } from "../../lib/server/rate-limit/client-address.ts";
-import { type KindeEnvironment, readKindeEnvironment, signInVariables } from "../../lib/kinde/environment.ts";
+import {
+  judgeOrigin,
+  type KindeEnvironment,
+  readKindeEnvironment,
+  signInVariables,
+} from "../../lib/kinde/environment.ts";
 import { isLoopback } from "../../lib/kinde/settings.ts";
 import { shortLinksFrom } from "../../lib/links/short-links.ts";
 import { CliError } from "../support/cli.mjs";
@@ -35,6 +40,9 @@ export interface KindeStackOptions {
   readonly kindePort: number;
   /** A Convex deployment that runs elsewhere. */
   readonly convexUrl: string | null;
+  /** No pages and no sign-in. A configured tenant is still used for billing. */
+  readonly apiOnly?: boolean;
+  readonly dev?: boolean;
 }
 
 export const TENANT_CREDENTIALS = [
@@ -59,10 +67,37 @@ export function planKinde(options: KindeStackOptions): KindeStack {
         "set the issuer, or unset them to use the passwordless emulator",
     );
   }
-  return planEmulator(options);
+  return options.apiOnly ? planNoProvider(options) : planEmulator(options);
 }
 
-function planTenant({ env, port, convexUrl }: KindeStackOptions): KindeStack {
+function planNoProvider({ env, port }: KindeStackOptions): KindeStack {
+  const siteUrl = env["KINDE_SITE_URL"] || `http://localhost:${port}`;
+  const shared = { KINDE_ISSUER_URL: "", KINDE_SITE_URL: siteUrl };
+  return {
+    emulator: null,
+    issuerUrl: "",
+    siteUrl,
+    shortUrl: shortUrlOf(env, siteUrl),
+    webEnv: shared,
+    functionsEnv: shared,
+  };
+}
+
+function emulatorSiteUrl({ env, port }: KindeStackOptions): string {
+  const siteUrl = env["KINDE_SITE_URL"];
+  if (!siteUrl) return `http://localhost:${port}`;
+  if (URL.canParse(siteUrl) && !isLoopback(new URL(siteUrl).hostname)) {
+    throw new CliError(
+      "KINDE_SITE_URL is a public address, where the passwordless emulator would let anyone sign in: " +
+        "set KINDE_ISSUER_URL and the other KINDE_* variables of a tenant, use --api-only, or unset the site URL",
+    );
+  }
+  const problem = judgeOrigin(siteUrl);
+  if (problem !== null) throw new CliError(`KINDE_SITE_URL ${problem}`);
+  return siteUrl;
+}
+
+function planTenant({ env, port, convexUrl, apiOnly, dev }: KindeStackOptions): KindeStack {
   const siteUrl = env["KINDE_SITE_URL"] || `http://localhost:${port}`;
   const given = { ...env, KINDE_SITE_URL: siteUrl };
   const answer = readKindeEnvironment(given);
@@ -70,8 +105,14 @@ function planTenant({ env, port, convexUrl }: KindeStackOptions): KindeStack {
     throw new CliError(answer.faults.map(({ message }) => message).join("; "));
   }
   const [unreached] = browserFaults({ KINDE_SITE_URL: siteUrl, CONVEX_URL: convexUrl ?? "" });
-  if (unreached !== undefined) {
-    throw new CliError(`${unreached.message}; set it to a Convex deployment: /docs/going-live says how`);
+  if (unreached !== undefined && !apiOnly) {
+    throw new CliError(
+      `${unreached.message}; use a public https URL, or unset it to use the embedded engine`,
+    );
+  }
+  const relays = convexUrl === null && !apiOnly && siteUrl.startsWith("https:");
+  if (relays && dev && !isLoopback(new URL(siteUrl).hostname)) {
+    throw new CliError("--dev cannot serve the embedded engine at a public KINDE_SITE_URL; use npm start");
   }
   const { KINDE_API_AUDIENCE: apiAudience } = env;
   return {
@@ -79,7 +120,11 @@ function planTenant({ env, port, convexUrl }: KindeStackOptions): KindeStack {
     issuerUrl: answer.settings.issuerUrl,
     siteUrl,
     shortUrl: shortUrlOf(env, siteUrl),
-    webEnv: { ...webEnv(answer.settings), ...signInVariables(given) },
+    webEnv: {
+      ...webEnv(answer.settings),
+      ...signInVariables(given),
+      HOLDFAST_SYNC_RELAY: relays && !dev ? "1" : "",
+    },
     functionsEnv: {
       ...functionsEnv(answer.settings),
       ...(apiAudience === undefined ? {} : { KINDE_API_AUDIENCE: apiAudience }),
@@ -98,13 +143,13 @@ function planEmulator(options: KindeStackOptions): KindeStack {
   if (!isLoopbackHost(host)) {
     throw new CliError(
       `--host ${host} would let others sign in as anybody, because the Kinde emulator asks for no password: ` +
-        "set KINDE_ISSUER_URL and the other KINDE_* variables of a tenant, or leave --host out",
+        "set KINDE_ISSUER_URL and the other KINDE_* variables of a tenant, use --api-only, or leave --host out",
     );
   }
   const settings: KindeEnvironment = {
     // Cookies ignore ports: on another host name than the app's, the emulator sees none of the app's and sets none of its own.
     issuerUrl: `http://127.0.0.1:${kindePort}`,
-    siteUrl: `http://localhost:${port}`,
+    siteUrl: emulatorSiteUrl(options),
     clientId: EMULATOR_CLIENT_ID,
     clientSecret: secrets.kindeClientSecret,
     m2mClientId: EMULATOR_M2M_CLIENT_ID,

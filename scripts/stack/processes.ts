@@ -91,6 +91,7 @@ export function webSpec(options: {
   spoolFsync: boolean;
   clockFile: string | null;
   dev: boolean;
+  apiOnly?: boolean;
 }): ChildSpec {
   return {
     name: WEB,
@@ -98,6 +99,7 @@ export function webSpec(options: {
       ...EXIT_WITH_PARENT,
       ...(options.dev ? ["node_modules/next/dist/bin/next", "dev"] : ["--enable-source-maps", SERVE_FILE]),
       ...flags({ hostname: options.host, port: options.port }),
+      ...(options.apiOnly ? ["--api-only"] : []),
     ],
     env: {
       NODE_ENV: options.dev ? "development" : "production",
@@ -107,6 +109,7 @@ export function webSpec(options: {
       HOLDFAST_SHORT_URL: options.shortUrl,
       HOLDFAST_SPOOL_DIR: options.spoolDir,
       HOLDFAST_SPOOL_FSYNC: options.spoolFsync ? "1" : "",
+      HOLDFAST_SYNC_RELAY: "",
       HOLDFAST_TEST_CLOCK: options.clockFile ?? "",
       ...options.kindeEnv,
     },

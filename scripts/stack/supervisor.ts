@@ -13,6 +13,7 @@ import { requirePort } from "./ports.ts";
 import { requireBuildPackages, requireSqlite } from "./preflight.ts";
 import { beingCopied, isStack, openDataDir } from "./data-dir.ts";
 import { openSecretsFor, type Secrets } from "./secrets.ts";
+import { bundleProcesses } from "../build/serve-bundle.ts";
 import { EMULATOR, emulatorSpec, ENGINE, engineSpec, localUrl, webSpec } from "./processes.ts";
 import { prepareClock } from "./test-clock.ts";
 import { waitHealthy } from "./wait-healthy.ts";
@@ -29,6 +30,7 @@ export interface SupervisorOptions {
   /** Answers of redirects wait for the disk. */
   readonly spoolFsync: boolean;
   readonly dev: boolean;
+  readonly apiOnly: boolean;
   /** A Convex deployment that runs elsewhere: then no local-convex is started. */
   readonly convexUrl: string | null;
 }
@@ -96,9 +98,16 @@ export async function supervise(options: SupervisorOptions, stop: AbortControlle
 }
 
 /** For `npm run clock`, `npm run backup` and a build, which find the running stack by its lock. */
-function noteOf({ testClock, convexUrl, convexPort, kindePort, dev }: SupervisorOptions): LockOwner["note"] {
+function noteOf({
+  testClock,
+  convexUrl,
+  convexPort,
+  kindePort,
+  dev,
+  apiOnly,
+}: SupervisorOptions): LockOwner["note"] {
   const engineUrl = convexUrl === null ? `http://${LOOPBACK}:${convexPort}` : "";
-  const emulatorUrl = hasTenant(process.env) ? "" : `http://${LOOPBACK}:${kindePort}`;
+  const emulatorUrl = apiOnly || hasTenant(process.env) ? "" : `http://${LOOPBACK}:${kindePort}`;
   return { testClock, engineUrl, emulatorUrl, servesBuild: !dev };
 }
 
@@ -122,6 +131,7 @@ async function startStack(options: SupervisorOptions, starting: Starting): Promi
   const kinde = planKinde({ ...options, env: process.env, secrets });
   await requirePorts(options, kinde, starting.graceMs);
   if (options.dev) requireBuildPackages(options.root);
+  else if (options.apiOnly) bundleProcesses(options.root);
   else await ensureBuilt(options.root, starting.children);
   if (signal.aborted) return;
 
@@ -134,10 +144,10 @@ async function startStack(options: SupervisorOptions, starting: Starting): Promi
   const audit = await runAudit(convexUrl, secrets, signal);
   console.log(`audit: ${audit.budgets} open budgets checked, ${audit.repaired} repaired`);
 
-  const { host, port, dev } = options;
+  const { host, port, dev, apiOnly } = options;
   const webUrl = localUrl(host, port);
   const { serverSecret } = secrets;
-  const web = { host, port, convexUrl, serverSecret, kindeEnv: kinde.webEnv, clockFile, dev };
+  const web = { host, port, convexUrl, serverSecret, kindeEnv: kinde.webEnv, clockFile, dev, apiOnly };
   const clicks = { spoolDir: join(options.dataDir, "spool"), spoolFsync: options.spoolFsync };
   // Not the health check, which also fails while the engine restarts.
   void starting.watch(
@@ -222,16 +232,16 @@ interface Running {
 }
 
 function welcome(options: SupervisorOptions, { convexUrl, webUrl, secrets, kinde }: Running): string {
-  const url = options.host === LOOPBACK ? kinde.siteUrl : webUrl;
+  const url = options.host === LOOPBACK || process.env.KINDE_SITE_URL ? kinde.siteUrl : webUrl;
+  const emulated = kinde.emulator === null ? "" : " (emulator: any name signs in, no password)";
   return [
     "",
     "Holdfast runs.",
-    `  app           ${url}`,
+    options.apiOnly ? `  short links   ${kinde.shortUrl}` : `  app           ${url}`,
     `  API           ${url}/api/v1`,
+    `  listening on  ${options.host}, port ${options.port}`,
     `  Convex        ${convexUrl}`,
-    kinde.emulator === null
-      ? `  sign-in       ${kinde.issuerUrl}`
-      : `  sign-in       ${kinde.issuerUrl} (emulator: any name signs in, no password)`,
+    `  sign-in       ${options.apiOnly ? "none (--api-only)" : kinde.issuerUrl}${emulated}`,
     `  data          ${options.dataDir}`,
     `  operator key  in ${secrets.operatorKeyFile}`,
     ...(options.testClock ? ["  test clock    on; move it with: npm run clock -- --advance 10m"] : []),

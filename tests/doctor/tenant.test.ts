@@ -160,15 +160,18 @@ describe("variables", () => {
   });
 
   test.each([
-    ["", "variable_missing"],
+    ["http://convex.invalid", "variable_malformed"],
     ["http://localhost:3210", "variable_malformed"],
-  ])("a Convex of this machine (%j) does not serve the browsers of a site for others", async (url, fault) => {
-    const site = { KINDE_ISSUER_URL: "", KINDE_SITE_URL: "https://app.invalid", CONVEX_URL: url };
-    const { steps, step } = await examine(site);
-    expect(step("CONVEX_URL")).toEqual(failedWith(fault));
-    expect(step("CONVEX_URL")?.detail).toContain("the browsers of https://app.invalid cannot reach");
-    expect(steps.filter(({ name }) => name === "CONVEX_URL")).toHaveLength(1);
-  });
+  ])(
+    "a local or unencrypted Convex (%j) does not serve the browsers of a site for others",
+    async (url, fault) => {
+      const site = { KINDE_ISSUER_URL: "", KINDE_SITE_URL: "https://app.invalid", CONVEX_URL: url };
+      const { steps, step } = await examine(site);
+      expect(step("CONVEX_URL")).toEqual(failedWith(fault));
+      expect(step("CONVEX_URL")?.detail).toContain("the browsers of https://app.invalid cannot reach");
+      expect(steps.filter(({ name }) => name === "CONVEX_URL")).toHaveLength(1);
+    },
+  );
 });
 
 describe("a host that is not reached", () => {

@@ -25,3 +25,15 @@ test("the emulator, which asks for no password, is for this machine alone", () =
   for (const host of ["127.0.0.1", "127.8.0.1", "localhost", "::1"]) expect(plan(host)).not.toThrow();
   for (const host of ["0.0.0.0", "::", "192.0.2.1"]) expect(plan(host)).toThrow(/would let others sign in/);
 });
+
+test("a site URL is used or refused, never ignored", () => {
+  const plan = (url: string, more: object = {}) =>
+    planKinde({ ...address, env: { KINDE_SITE_URL: url }, secrets, ...more });
+  expect(plan("http://localhost:8080").siteUrl).toBe("http://localhost:8080");
+  for (const url of ["https://app.example.com", "app.example.com"])
+    expect(() => plan(url)).toThrow(/KINDE_SITE_URL/);
+  expect(plan("https://app.example.com", { apiOnly: true, host: "0.0.0.0" })).toMatchObject({
+    emulator: null,
+    shortUrl: "https://app.example.com",
+  });
+});

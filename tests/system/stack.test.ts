@@ -1,6 +1,6 @@
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -156,6 +156,24 @@ describe("the stack", () => {
       await until(async () => (await fetch(`${first.url}/api/health`)).ok);
       expect(await usage(first, token)).toMatchObject({ usedUnits: 300_000, heldUnits: 0 });
       expect((await recordedReferrers(first.url, token, referrers)).toSorted()).toEqual(referrers);
+    },
+  );
+
+  test(
+    "--api-only serves the API without pages or a provider, and exits with 1 on a crash loop",
+    { timeout: TIMEOUT_MS },
+    async () => {
+      const stack = await start({ more: ["--api-only", "--site-url", "https://api.example.com"] });
+      expect(await usage(stack, await openAccount(stack, 500))).toMatchObject({ usedUnits: 0 });
+      expect(await probePort("127.0.0.1", stack.ports.kindePort)).toBe("free");
+      for (const path of ["/", "/app", "/api/auth/login"]) {
+        expect((await fetch(`${stack.url}${path}`, { redirect: "manual" })).status).toBe(404);
+      }
+      rmSync(join(dataDir, "convex.sqlite"));
+      mkdirSync(join(dataDir, "convex.sqlite"));
+      process.kill(partPid(stack, "local-convex"), "SIGKILL");
+      expect(await stack.ended).toBe(1);
+      expect(stack.output()).toContain("crash loop");
     },
   );
 

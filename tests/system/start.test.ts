@@ -85,7 +85,8 @@ describe("a start that cannot be", () => {
     [{ KINDE_CLIENT_ID: "web" }, [], "KINDE_ISSUER_URL is not set"],
     [TENANT_WITH_BAD_SECRET, [], "KINDE_CLIENT_SECRET must be 40 to 60 letters and digits"],
     [TENANT_WITHOUT_MACHINE, [], "KINDE_M2M_CLIENT_SECRET is not set"],
-    [LIVE_TENANT, [], "CONVEX_URL is not set, and the browsers of https://app.example.com cannot reach"],
+    [LIVE_TENANT, ["--dev"], "--dev cannot serve the embedded engine"],
+    [{}, ["--site-url", "https://app.example.com"], "KINDE_SITE_URL is a public address"],
     [
       { ...LIVE_TENANT, CONVEX_URL: "http://127.0.0.1:3210" },
       [],

@@ -21,6 +21,7 @@ import {
   type CallMessage,
   type ClientMessage,
 } from "./protocol.ts";
+import { PUBLIC_LIMITS } from "./public-access.ts";
 import { QuerySet } from "./query-set.ts";
 import { Transitions } from "./transitions.ts";
 
@@ -63,16 +64,23 @@ export class Connection {
   private signIn: SignIn;
   private readonly transitions: Transitions;
   private isClosed = false;
+  private window = { startMs: 0, messages: 0 };
 
   constructor(
     private readonly host: SyncHost,
     private readonly socket: WebSocket,
     origin: Pick<Caller, "ip" | "userAgent">,
+    private readonly isPublic: boolean,
   ) {
     this.signIn = { caller: { admin: false, identity: null, ...origin }, expiresAtMs: null };
     this.outbox = new Outbox(socket, host.nowMs);
     const { live, runtime } = host;
-    this.queries = new QuerySet(live, () => this.transitions.update(false));
+    this.queries = new QuerySet(
+      live,
+      () => this.transitions.update(false),
+      isPublic,
+      (udfPath, error) => this.logRedacted(udfPath, error),
+    );
     this.transitions = new Transitions({
       runtime,
       live,
@@ -83,6 +91,7 @@ export class Connection {
     });
     // Messages are Buffers: the binaryType of a new socket.
     socket.on("message", (data, isBinary) => this.receive((data as Buffer).toString(), isBinary));
+    socket.on("ping", () => this.admits(1));
     socket.on("pong", () => (this.unansweredProbes = 0));
     // A broken frame or a lost connection: the close event follows.
     socket.on("error", () => undefined);
@@ -109,9 +118,14 @@ export class Connection {
     try {
       if (isBinary) throw new ProtocolError("Only text frames are understood.");
       const message = parseClientMessage(text);
+      const added =
+        message.type === "ModifyQuerySet"
+          ? message.modifications.filter(({ type }) => type === "Add").length
+          : 0;
+      if (!this.admits(1 + added)) return;
       if (
         (message.type === "Mutation" || message.type === "Action") &&
-        ++this.callsWaiting > CALLS_WAITING_MAX
+        ++this.callsWaiting > (this.isPublic ? PUBLIC_LIMITS.callsWaiting : CALLS_WAITING_MAX)
       )
         return this.close(CLOSE_TRY_AGAIN, "TooManyConcurrentRequests");
       this.inbox.push(message);
@@ -119,6 +133,18 @@ export class Connection {
       return this.fail(error);
     }
     if (!this.isReading) void this.read();
+  }
+
+  /** Counts messages of a public client, and closes the connection when it sends too many or stops reading. */
+  private admits(messages: number): boolean {
+    if (!this.isPublic) return true;
+    const { windowMs, messagesPerWindow, unsentBytes } = PUBLIC_LIMITS;
+    const nowMs = this.host.nowMs();
+    if (Math.abs(nowMs - this.window.startMs) >= windowMs) this.window = { startMs: nowMs, messages: 0 };
+    this.window.messages += messages;
+    if (this.window.messages <= messagesPerWindow && this.socket.bufferedAmount <= unsentBytes) return true;
+    this.close(CLOSE_TRY_AGAIN, "TooManyRequests");
+    return false;
   }
 
   /** Takes in messages one after another: what follows an Authenticate waits for its outcome. */
@@ -139,6 +165,8 @@ export class Connection {
   private take(message: Exclude<ClientMessage, AuthenticateMessage>): void {
     switch (message.type) {
       case "Connect":
+        if (this.isPublic && message.clientTs !== null)
+          this.transitions.clockSkewMs = message.clientTs - this.host.nowMs();
         return this.connect(message.sessionId, message.maxObservedTimestamp);
       case "ModifyQuerySet": {
         const { querySet } = this.transitions.asked;
@@ -186,6 +214,8 @@ export class Connection {
         `Base version ${baseVersion} passed up doesn't match the current identity version ${identity}`,
       );
     }
+    if (this.isPublic && tokenType === "Admin")
+      return this.refuseToken("Admin access is not available here.", true);
     const found =
       tokenType === "None"
         ? { kind: "ok" as const, admin: false, identity: null, expiresAtMs: null }
@@ -243,14 +273,25 @@ export class Connection {
     try {
       const { valueText, logLines, ts } = await run(signIn.caller);
       const isMutation = call.type === "Mutation";
-      this.outbox.send(successText(call, valueText, logLines, isMutation ? ts : null));
+      this.outbox.send(successText(call, valueText, this.isPublic ? [] : logLines, isMutation ? ts : null));
       if (isMutation) this.transitions.update(true);
     } catch (error) {
       if (!(error instanceof FunctionError)) return this.fail(error);
-      this.outbox.send(failureText(call, clientText(error.message), error.data, error.logLines));
+      this.logRedacted(call.udfPath, error);
+      const logLines = this.isPublic ? [] : error.logLines;
+      this.outbox.send(failureText(call, clientText(error.message, this.isPublic), error.data, logLines));
     } finally {
       this.callsWaiting--;
     }
+  }
+
+  /**
+   * Logs the reason that a public client does not see. Only its first line, because later ones quote the arguments, and
+   * only for signed-in users, so that anonymous clients cannot fill the log.
+   */
+  private logRedacted(udfPath: string, { data, message }: FunctionError): void {
+    if (!this.isPublic || data !== undefined || this.signIn.caller.identity === null) return;
+    this.host.runtime.report("sync", JSON.stringify(`${udfPath}: ${message.split("\n")[0]}`.slice(0, 300)));
   }
 
   private fail(error: unknown): void {

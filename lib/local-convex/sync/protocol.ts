@@ -15,7 +15,7 @@ export interface AddQuery {
 export type QuerySetChange = AddQuery | { type: "Remove"; queryId: number };
 
 export type ClientMessage =
-  | { type: "Connect"; sessionId: string; maxObservedTimestamp: bigint | null }
+  | { type: "Connect"; sessionId: string; maxObservedTimestamp: bigint | null; clientTs: number | null }
   | { type: "ModifyQuerySet"; baseVersion: number; newVersion: number; modifications: QuerySetChange[] }
   | { type: "Mutation" | "Action"; requestId: number; udfPath: string; args: JsonObject }
   | {
@@ -88,6 +88,7 @@ function parseConnect(fields: JsonObject): ClientMessage {
   return {
     type: "Connect",
     sessionId,
+    clientTs: Number.isSafeInteger(fields["clientTs"]) ? (fields["clientTs"] as number) : null,
     maxObservedTimestamp: observed == null ? null : decodeTs(string(fields, "maxObservedTimestamp")),
   };
 }
@@ -167,8 +168,7 @@ function decodeTs(text: string): bigint {
 }
 
 /**
- * By the clock skew a client knows how much of its token's life is left; without one it takes all of it. Clients are on
- * this machine and have its clock.
+ * By the clock skew a client knows how much of its token's life is left; without one it takes all of it.
  *
  * @param modifications JSON texts of QueryUpdated, QueryFailed and QueryRemoved
  */
@@ -176,10 +176,11 @@ export function transitionText(
   start: StateVersion,
   end: StateVersion,
   modifications: readonly string[],
+  clockSkewMs: number,
 ): string {
   return (
     `{"type":"Transition","startVersion":${versionText(start)},"endVersion":${versionText(end)},` +
-    `"modifications":[${modifications.join(",")}],"clientClockSkew":0}`
+    `"modifications":[${modifications.join(",")}],"clientClockSkew":${clockSkewMs}}`
   );
 }
 

@@ -1,7 +1,9 @@
 /** The queries of one connection: which they are, what the client has been sent of each, and what it lacks. */
+import type { FunctionError } from "../errors.ts";
 import { clientText } from "./client-text.ts";
 import type { Holder, LiveCaller, LiveQueries, LiveQuery, LiveResult } from "./live-queries.ts";
 import { ProtocolError, type AddQuery, type QuerySetChange } from "./protocol.ts";
+import { PUBLIC_LIMITS } from "./public-access.ts";
 
 interface Subscription extends Holder {
   readonly add: AddQuery;
@@ -17,6 +19,8 @@ export class QuerySet {
   constructor(
     private readonly live: LiveQueries,
     private readonly onInvalidated: () => void,
+    private readonly isPublic: boolean,
+    private readonly onFailure: (udfPath: string, error: FunctionError) => void,
   ) {}
 
   /** @throws ProtocolError when a query is added twice */
@@ -53,8 +57,10 @@ export class QuerySet {
     this.removed = [];
     for (const [queryId, subscription] of this.subscriptions) {
       const result = subscription.live.result!;
-      if (subscription.sent === null || !isSame(subscription.sent, result))
-        changes.push(changeText(queryId, result));
+      if (subscription.sent === null || !isSame(subscription.sent, result)) {
+        changes.push(changeText(queryId, result, this.isPublic));
+        if (result.outcome.kind !== "value") this.onFailure(subscription.add.udfPath, result.outcome.error);
+      }
       subscription.sent = result;
     }
     return changes;
@@ -69,6 +75,13 @@ export class QuerySet {
   private add(add: AddQuery, caller: LiveCaller): void {
     if (this.subscriptions.has(add.queryId))
       throw new ProtocolError(`Query ${add.queryId} is there already.`);
+    if (this.isPublic) {
+      const { subscriptions, subscriptionChars } = PUBLIC_LIMITS;
+      if (this.subscriptions.size >= subscriptions)
+        throw new ProtocolError(`A connection can have at most ${subscriptions} subscriptions.`);
+      if (JSON.stringify(add).length > subscriptionChars)
+        throw new ProtocolError(`A subscription can have at most ${subscriptionChars} characters.`);
+    }
     const holder: Holder = { invalidated: this.onInvalidated };
     const live = this.live.acquire(holder, add.udfPath, add.args, caller, add.journal);
     this.subscriptions.set(add.queryId, Object.assign(holder, { add, live, sent: null }));
@@ -104,7 +117,9 @@ function outcomeText({ outcome }: LiveResult): string {
   return `failed ${JSON.stringify([outcome.error.message, outcome.error.data])}`;
 }
 
-function changeText(queryId: number, { outcome, logLines, journal }: LiveResult): string {
+function changeText(queryId: number, result: LiveResult, isPublic: boolean): string {
+  const { outcome, journal } = result;
+  const logLines = isPublic ? [] : result.logLines;
   if (outcome.kind === "value") {
     return (
       `{"type":"QueryUpdated","queryId":${queryId},"value":${outcome.valueText},` +
@@ -115,7 +130,7 @@ function changeText(queryId: number, { outcome, logLines, journal }: LiveResult)
   return JSON.stringify({
     type: "QueryFailed",
     queryId,
-    errorMessage: clientText(error.message),
+    errorMessage: clientText(error.message, isPublic),
     ...(error.data === undefined ? {} : { errorData: error.data }),
     logLines,
     journal,

@@ -12,6 +12,7 @@ import { Connection, type SyncHost } from "./connection.ts";
 import { HEARTBEAT, heartbeatOf, type HeartbeatTimes } from "./heartbeat.ts";
 import { LiveQueries } from "./live-queries.ts";
 import { MutationRecords } from "./mutation-records.ts";
+import { PUBLIC_LIMITS, PUBLIC_SYNC_PATH } from "./public-access.ts";
 
 export interface SyncOptions {
   authenticate: Authenticate;
@@ -33,6 +34,11 @@ export class SyncServer {
     noServer: true,
     clientTracking: false,
     maxPayload: FRAME_BYTES_MAX,
+  });
+  private readonly publicSockets = new WebSocketServer({
+    noServer: true,
+    clientTracking: false,
+    maxPayload: PUBLIC_LIMITS.messageBytes,
   });
   private readonly host: SyncHost;
   private readonly timer: NodeJS.Timeout;
@@ -57,14 +63,20 @@ export class SyncServer {
     const { host, origin } = request.headers;
     if (!isLoopbackHost(host) || (origin !== undefined && !isLoopbackOrigin(origin)))
       return refuse(socket, "403 Forbidden", "Only loopback hosts and origins are served.");
-    if (!SYNC_PATH.test(request.url ?? ""))
+    const isPublic = request.url === PUBLIC_SYNC_PATH;
+    if (!isPublic && !SYNC_PATH.test(request.url ?? ""))
       return refuse(socket, "404 Not Found", "There is no WebSocket here.");
     if (this.isClosed) return refuse(socket, "503 Service Unavailable", "Shutting down.");
-    this.sockets.handleUpgrade(request, socket, head, (client) => {
-      const connection = new Connection(this.host, client, {
-        ip: request.socket.remoteAddress ?? null,
-        userAgent: request.headers["user-agent"] ?? null,
-      });
+    (isPublic ? this.publicSockets : this.sockets).handleUpgrade(request, socket, head, (client) => {
+      const connection = new Connection(
+        this.host,
+        client,
+        {
+          ip: request.socket.remoteAddress ?? null,
+          userAgent: request.headers["user-agent"] ?? null,
+        },
+        isPublic,
+      );
       this.connections.set(client, connection);
       client.once("close", () => this.connections.delete(client));
     });

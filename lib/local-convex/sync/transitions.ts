@@ -26,6 +26,8 @@ export interface TransitionHost {
 export class Transitions {
   /** What the client has asked for so far. */
   readonly asked = { querySet: 0, identity: 0 };
+  /** How far the client's clock is ahead of ours. */
+  clockSkewMs = 0;
   private sent: StateVersion = { querySet: 0, identity: 0, ts: 0n };
   private isSending = false;
   private isStopped = false;
@@ -115,7 +117,7 @@ export class Transitions {
     // show the mutation's effects and its optimistic update at the same time.
     await nextTurn(runtime.host);
     if (this.isStopped) return;
-    outbox.sendTransition(transitionText(this.sent, taken.end, taken.changes));
+    outbox.sendTransition(transitionText(this.sent, taken.end, taken.changes, this.clockSkewMs));
     this.sent = taken.end;
   }
 }

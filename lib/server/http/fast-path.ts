@@ -104,14 +104,16 @@ export const fastRoutes: readonly FastRoute[] = [
   linkRoute,
 ];
 
+export const apiOnlyRoutes: readonly FastRoute[] = fastRoutes.filter((route) => route !== browserTokenRoute);
+
 export interface FrontDoorOptions {
   readonly routes: readonly FastRoute[];
   /** The one address that sign-in works at; screens asked for at another host are sent there. */
   readonly siteUrl: string | undefined;
   /** Sent with every answer of the fast lane; the rest has its own. */
   readonly headers: Readonly<Record<string, string>>;
-  /** Takes everything that no route matches. */
-  readonly rest: (incoming: IncomingMessage, outgoing: ServerResponse) => Promise<void>;
+  /** Takes everything that no route matches. Without it, those requests get 404. */
+  readonly rest?: (incoming: IncomingMessage, outgoing: ServerResponse) => Promise<void>;
   readonly guardedRest?: readonly GuardedPaths[];
   /** How many proxies in front are believed about who asks; 0 unless given. */
   readonly trustedProxies?: number;
@@ -154,6 +156,7 @@ export function createFrontDoor(options: FrontDoorOptions): RequestListener {
       void answer(() => bodyRoom.during(visit, (held) => respond(route, held)), requestId).then(send);
       return;
     }
+    if (rest === undefined) return send(problemResponse("not_found", "There is nothing at this path."));
     const elsewhere = siteRedirect(request.headers, { pathname, search }, siteUrl);
     if (elsewhere !== null) {
       outgoing.writeHead(307, [...common.flat, "location", elsewhere]).end();
@@ -255,7 +258,7 @@ async function answerUnder(pass: Pass, { handle }: Pick<FastRoute, "handle">, vi
 }
 
 async function pass(
-  rest: FrontDoorOptions["rest"],
+  rest: NonNullable<FrontDoorOptions["rest"]>,
   incoming: IncomingMessage,
   outgoing: ServerResponse,
 ): Promise<void> {

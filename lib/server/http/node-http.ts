@@ -1,11 +1,12 @@
 import {
   createServer,
-  type IncomingMessage,
+  IncomingMessage,
   type RequestListener,
   type Server,
   type ServerOptions,
   ServerResponse,
 } from "node:http";
+import type { Duplex } from "node:stream";
 import type { Answer, PlainRequest } from "./messages.ts";
 import { isHttpSite } from "../site.ts";
 
@@ -33,7 +34,14 @@ export const REQUEST_TIMES = {
  */
 const STILL_MS_MAX = 60_000;
 
+/** The requests that may switch protocols. On all others an Upgrade header is ignored, as HTTP allows. */
+export interface Upgrades {
+  readonly matches: (incoming: IncomingMessage) => boolean;
+  readonly handle: (incoming: IncomingMessage, socket: Duplex, head: Buffer) => void;
+}
+
 export interface WebServerOptions {
+  readonly upgrades?: Upgrades | undefined;
   /** Who is slower gets a 408, and the connection is closed. */
   readonly times?: ServerOptions;
   readonly stillMsMax?: number;
@@ -43,7 +51,7 @@ export interface WebServerOptions {
 
 /** A server of the web process. */
 export function createWebServer(listener: RequestListener, options: WebServerOptions = {}): Server {
-  const { times = REQUEST_TIMES, stillMsMax = STILL_MS_MAX, siteUrl } = options;
+  const { times = REQUEST_TIMES, stillMsMax = STILL_MS_MAX, siteUrl, upgrades } = options;
   const isHttp = isHttpSite(siteUrl);
   /** Every head passes here, also one that Node writes by itself. */
   class Outgoing extends ServerResponse {
@@ -54,9 +62,30 @@ export function createWebServer(listener: RequestListener, options: WebServerOpt
       return super.writeHead(status, ...rest);
     }
   }
-  const server: Server = createServer({ ...times, ServerResponse: Outgoing }, listener);
+  const Incoming = upgrades === undefined ? IncomingMessage : upgradingOnly(upgrades);
+  const server: Server = createServer(
+    { ...times, IncomingMessage: Incoming, ServerResponse: Outgoing },
+    listener,
+  );
+  if (upgrades !== undefined) server.on("upgrade", upgrades.handle);
   server.timeout = stillMsMax;
   return server;
+}
+
+/**
+ * With an upgrade listener, Node sends it every request that has an Upgrade header, including API calls of
+ * `curl --http2`. Node decides by this property. Replace with `shouldUpgradeCallback` once Node 20 is dropped.
+ */
+function upgradingOnly({ matches }: Upgrades): typeof IncomingMessage {
+  return class extends IncomingMessage {
+    declare private wantsUpgrade: boolean;
+    get upgrade(): boolean {
+      return this.wantsUpgrade && (this.method === "CONNECT" || matches(this));
+    }
+    set upgrade(value: boolean) {
+      this.wantsUpgrade = value;
+    }
+  };
 }
 
 /**

@@ -83,3 +83,5 @@ export const SIGN_INS: LimitRule = { burst: 120, everyMs: SECOND_MS / 2 };
 export const HEALTH_CHECKS: LimitRule = { burst: 120, everyMs: SECOND_MS / 20 };
 /** A page has those it links to fetched ahead, and each takes some tens of milliseconds to render. */
 export const PUBLIC_PAGES: LimitRule = { burst: 240, everyMs: SECOND_MS / 10 };
+/** After a restart, every tab behind one address reconnects several times. */
+export const SYNC_CONNECTS: LimitRule = { burst: 240, everyMs: SECOND_MS / 4 };

@@ -59,6 +59,7 @@ export async function startTempStack(
       ...process.env,
       CONVEX_URL: "",
       KINDE_ISSUER_URL: "",
+      KINDE_SITE_URL: "",
       ...Object.fromEntries(TENANT_CREDENTIALS.map((name) => [name, ""])),
       ...env,
     },
