@@ -14,6 +14,7 @@ const OPTIONS = {
   "env-file": { type: "string", help: "variables to add to the environment; those of the file win" },
   "data-dir": { type: "string", default: ".holdfast", help: "where server secret and operator key lie" },
   timeout: { type: "duration", default: 10_000, help: "how long to wait for one answer, such as 10s" },
+  "api-only": { type: "boolean", help: "the server runs with --api-only and needs no tenant" },
   json: { type: "boolean", help: "prints the steps as JSON and nothing else" },
 } as const;
 
@@ -53,6 +54,7 @@ async function main(argv: string[]): Promise<number> {
     },
     probe: createProbe(fetch, options.timeout),
     nowMs: Date.now(),
+    apiOnly: options["api-only"],
     onStep,
   });
   const summary = summarize(steps);

@@ -3,6 +3,7 @@
 import { resolve } from "node:path";
 import { helpText, parseOptions, runMain, usageError } from "./support/cli.mjs";
 import { readEnvFile, unknownVariableWarnings } from "./stack/env-file.ts";
+import { devEnvironment } from "./stack/convex-dev.ts";
 import { hasTenant } from "./stack/kinde.ts";
 import { watchNpmParent } from "./stack/npm-parent.ts";
 import { ROOT } from "./support/root.ts";
@@ -43,7 +44,7 @@ const OPTIONS = {
 const USAGE = `npm start -- [options]: runs Holdfast on this machine.
 With CONVEX_URL in the environment that deployment is used and no local-convex is started.
 With KINDE_ISSUER_URL in the environment that tenant is used and no Kinde emulator is started.
---env-file reads them from a file, as npm run doctor does.`;
+--env-file reads them from a file, as npm run doctor does. --dev also reads .env.local, which npx convex dev writes.`;
 
 async function main(argv: string[]): Promise<number> {
   const options = parseOptions(OPTIONS, argv);
@@ -53,6 +54,7 @@ async function main(argv: string[]): Promise<number> {
   }
   // Every part of the stack reads the environment of this process.
   if (options["env-file"] !== undefined) Object.assign(process.env, readEnvFile(options["env-file"]));
+  if (options.dev) Object.assign(process.env, devEnvironment(ROOT, process.env));
   if (options["site-url"] !== undefined) process.env.KINDE_SITE_URL = options["site-url"];
   for (const warning of unknownVariableWarnings(process.env)) console.error(`holdfast: ${warning}`);
   Object.assign(process.env, normalizedOrigins(process.env));

@@ -44,6 +44,11 @@ export function acceptOperatorKey({ operatorKeyFile }: SecretPlaces): string {
   );
 }
 
-function forShell(path: string): string {
+/** Adapts advice to the deployment that `env` selects: Convex's CLI refuses `--prod` on a self-hosted one. */
+export function forDeployment(advice: string, env: Readonly<Record<string, string | undefined>>): string {
+  return env["CONVEX_SELF_HOSTED_URL"] ? advice.replaceAll(" --prod", "") : advice;
+}
+
+export function forShell(path: string): string {
   return /^[\w./@%+=:,-]+$/.test(path) ? path : `'${path.replaceAll("'", String.raw`'\''`)}'`;
 }

@@ -10,7 +10,7 @@ import {
   type DeploymentSettings,
   judgeSettings,
 } from "./deployment.ts";
-import type { SecretPlaces } from "./convex-commands.ts";
+import { forDeployment, type SecretPlaces } from "./convex-commands.ts";
 import { checkIssuer, checkKeys } from "./issuer.ts";
 import { checkMachineToken, checkScopes, NEEDED_SCOPES } from "./machine.ts";
 import type { Probe } from "./probe.ts";
@@ -39,6 +39,8 @@ export interface DoctorInput {
   readonly places: SecretPlaces;
   readonly probe: Probe;
   readonly nowMs: number;
+  /** The server runs with `--api-only`, where a tenant is optional. */
+  readonly apiOnly?: boolean;
   /** Told of each step as soon as it is known. */
   readonly onStep: (step: Step) => void;
 }
@@ -58,6 +60,7 @@ class Doctor {
   constructor(private readonly input: DoctorInput) {}
 
   async run(): Promise<void> {
+    if (this.input.apiOnly && this.value("KINDE_ISSUER_URL") === "") return await this.runWithoutTenant();
     for (const step of variableSteps(this.input.env)) this.add(step);
     const isReached = await this.step("issuer", ["KINDE_ISSUER_URL"], null, () =>
       checkIssuer(this.input.probe, this.value("KINDE_ISSUER_URL")),
@@ -70,6 +73,14 @@ class Doctor {
     await this.convex(noIssuer);
     await this.management(noIssuer);
     this.add(BILLING_POLICY);
+    await this.step("site", ["KINDE_SITE_URL"], null, () =>
+      checkSite(this.input.probe, this.value("KINDE_SITE_URL")),
+    );
+  }
+
+  private async runWithoutTenant(): Promise<void> {
+    for (const step of variableSteps(this.input.env)) if (!step.name.startsWith("KINDE_")) this.add(step);
+    await this.convex("there is no sign-in provider");
     await this.step("site", ["KINDE_SITE_URL"], null, () =>
       checkSite(this.input.probe, this.value("KINDE_SITE_URL")),
     );
@@ -190,7 +201,11 @@ class Doctor {
     return finding.kind === "ok";
   }
 
-  private add(step: Step): void {
+  private add(found: Step): void {
+    const step =
+      "next" in found && found.next !== undefined
+        ? { ...found, next: forDeployment(found.next, this.input.env) }
+        : found;
     this.steps.push(step);
     this.input.onStep(step);
   }

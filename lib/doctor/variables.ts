@@ -22,7 +22,7 @@ const SOURCES: Readonly<Record<string, string>> = {
   KINDE_M2M_CLIENT_SECRET:
     "the Client secret of the machine-to-machine application, at Kinde under Settings > Applications",
   CONVEX_URL:
-    "the deployment URL that npx convex deploy prints, which ends in .convex.cloud; without it npm start runs local-convex",
+    "the deployment URL that npx convex deploy prints, which ends in .convex.cloud, or a self-hosted backend's CONVEX_CLOUD_ORIGIN; without it npm start runs local-convex",
 };
 
 /** Judges every variable. A faulty one is a step of its own; without any, one step says so. */
@@ -31,6 +31,7 @@ export function variableSteps(env: Environment): Step[] {
   const kinde = read.kind === "ok" ? [] : read.faults;
   const faults = [...kinde, ...inboxFaults(env), ...proxyFaults(env), ...convexFaults(env)];
   const steps: Step[] = faults.map((fault) => faultStep(fault, env));
+  steps.push(...selfHostedSteps(env));
   if (kinde.length === 0) steps.unshift({ name: "Kinde variables", ...ok("all set, in a usable form") });
   if ((env["CONVEX_URL"] ?? "") === "") {
     const because = "CONVEX_URL is not set: npm start runs local-convex, which needs no check";
@@ -38,6 +39,36 @@ export function variableSteps(env: Environment): Step[] {
   }
   if ((env["CONVEX_URL"] ?? "") !== "") steps.push(...deploymentSteps(env));
   return steps;
+}
+
+function selfHostedSteps(env: Environment): Step[] {
+  if (!env["CONVEX_SELF_HOSTED_URL"]) return [];
+  const name = "self-hosted Convex";
+  if (!env["CONVEX_URL"]) {
+    return [
+      {
+        name,
+        ...failed(
+          "variable_missing",
+          "CONVEX_URL is not set, so the server would use the embedded engine",
+          "set CONVEX_URL to the backend's public address, its CONVEX_CLOUD_ORIGIN",
+        ),
+      },
+    ];
+  }
+  if (env["CONVEX_DEPLOYMENT"]) {
+    return [
+      {
+        name,
+        ...failed(
+          "variable_malformed",
+          "CONVEX_DEPLOYMENT selects a cloud deployment as well",
+          "unset CONVEX_DEPLOYMENT, also in .env.local",
+        ),
+      },
+    ];
+  }
+  return [{ name, ...ok("npx convex needs CONVEX_SELF_HOSTED_ADMIN_KEY and takes no --prod") }];
 }
 
 /** Read by the functions alone. With a deployment they are in its environment, and a value here reaches nobody. */
@@ -64,7 +95,9 @@ function deploymentSteps(env: Environment): Step[] {
  * local-convex itself then, and there is nothing of anybody else to check.
  */
 export function isLocalOnly(env: Environment): boolean {
-  return Object.keys(withoutEmpty(env)).every((name) => !Object.hasOwn(SOURCES, name));
+  return Object.keys(withoutEmpty(env)).every(
+    (name) => !Object.hasOwn(SOURCES, name) && name !== "CONVEX_SELF_HOSTED_URL",
+  );
 }
 
 /** Whether a variable is set and of a usable form, so that what depends on it can be tried. */

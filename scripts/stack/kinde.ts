@@ -137,7 +137,7 @@ function planEmulator(options: KindeStackOptions): KindeStack {
   if (convexUrl !== null && !isLoopback(new URL(convexUrl).hostname)) {
     throw new CliError(
       "CONVEX_URL is another machine, which cannot reach the Kinde emulator on this one: " +
-        "set KINDE_ISSUER_URL and the other KINDE_* variables of a tenant, or unset CONVEX_URL",
+        "set KINDE_ISSUER_URL and the other KINDE_* variables of a tenant, or set CONVEX_URL= (empty) to use the embedded engine",
     );
   }
   if (!isLoopbackHost(host)) {

@@ -8,6 +8,7 @@ import { CliError } from "../support/cli.mjs";
 import { runAudit } from "../support/convex-call.ts";
 import { dropDraft, isHalfExchanged } from "../backup/replace-data.ts";
 import { hasTenant, type KindeStack, planKinde, requireOwnSettings } from "./kinde.ts";
+import { devSetupError } from "./convex-dev.ts";
 import { keepRunning } from "./restart.ts";
 import { requirePort } from "./ports.ts";
 import { requireBuildPackages, requireSqlite } from "./preflight.ts";
@@ -141,7 +142,11 @@ async function startStack(options: SupervisorOptions, starting: Starting): Promi
   if (signal.aborted) return;
   const convexUrl = await startConvex(options, { secrets, kinde, clockFile }, starting);
   if (signal.aborted) return;
-  const audit = await runAudit(convexUrl, secrets, signal);
+  const audit = await runAudit(convexUrl, secrets, signal).catch((cause: unknown) => {
+    throw options.dev && options.convexUrl !== null
+      ? devSetupError(options.dataDir, secrets, kinde, cause)
+      : cause;
+  });
   console.log(`audit: ${audit.budgets} open budgets checked, ${audit.repaired} repaired`);
 
   const { host, port, dev, apiOnly } = options;
@@ -198,6 +203,8 @@ async function startConvex(
 ): Promise<string> {
   const { signal } = starting;
   if (options.convexUrl !== null) {
+    // A developer should hear at once that it is not running, which the audit reports.
+    if (options.dev) return options.convexUrl;
     const waiting = { timeoutMs: HEALTHY_TIMEOUT_MS, signal };
     await waitHealthy("the Convex deployment in CONVEX_URL", `${options.convexUrl}/version`, waiting);
     return options.convexUrl;

@@ -3,6 +3,7 @@ import { CliError } from "./cli.mjs";
 import {
   acceptOperatorKey,
   acceptServerSecret,
+  forDeployment,
   type SecretPlaces,
 } from "../../lib/doctor/convex-commands.ts";
 import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
@@ -95,7 +96,7 @@ function faultIn(answer: object, text: string, places: SecretPlaces): string {
   if (errorData !== undefined) {
     const message = errorData.message.slice(0, REASON_CHARACTERS_MAX);
     const mended = MENDED_BY[errorData.code]?.(places);
-    return mended === undefined ? message : `${message}; ${mended}`;
+    return mended === undefined ? message : `${message}; ${forDeployment(mended, process.env)}`;
   }
   if (errorMessage === undefined) return message.slice(0, REASON_CHARACTERS_MAX);
   // Convex's own line, and below it the reason, which a production deployment keeps to its log.
