@@ -1,0 +1,88 @@
+// `npm run export -- --to snapshot.zip`: the embedded database as a snapshot for `npx convex import`.
+import { createWriteStream, existsSync, renameSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { StorageError } from "../lib/local-convex/errors.ts";
+import { Storage } from "../lib/local-convex/storage.ts";
+import { type Lock, takeLock } from "../lib/shared/file-lock.ts";
+import { PRIVATE_FILE_MODE } from "../lib/shared/private-files.ts";
+import { EMULATOR_FILE, ENGINE_FILE, segmentsOf } from "./backup/files.ts";
+import { isHalfExchanged } from "./backup/replace-data.ts";
+import { unfinishedWork, writeSnapshot } from "./backup/snapshot.ts";
+import { beingCopied, errorCode, folderFault, isStack } from "./stack/data-dir.ts";
+import { CliError, helpText, parseOptions, runMain, usageError } from "./support/cli.mjs";
+import { removedAfter } from "./support/interrupts.ts";
+
+const OPTIONS = {
+  to: { type: "string", help: "the .zip file to create" },
+  "data-dir": { type: "string", default: ".holdfast", help: "the data directory to export" },
+} as const;
+
+const USAGE = `npm run export -- --to snapshot.zip [options]: exports the database for npx convex import.
+Stop Holdfast first. Document ids are kept. The file contains customer data and webhook secrets.`;
+
+const FINISH_FIRST = "run Holdfast without traffic for a minute, stop it and export again";
+
+await runMain("export", async (argv) => {
+  const options = parseOptions(OPTIONS, argv);
+  if (options.help) {
+    console.log(helpText(USAGE, OPTIONS));
+    return 0;
+  }
+  if (!options.to?.endsWith(".zip")) throw usageError("--to must name a file that ends in .zip");
+  const to = resolve(options.to);
+  const dataDir = resolve(options["data-dir"]);
+  if (!existsSync(join(dataDir, ENGINE_FILE)))
+    throw new CliError(`${dataDir} has no database; check --data-dir`);
+  if (existsSync(to)) throw new CliError(`${to} already exists; choose another name`);
+
+  const lock = lockStopped(dataDir);
+  try {
+    if (isHalfExchanged(dataDir))
+      throw new CliError(`a restore into ${dataDir} was interrupted; repeat it first`);
+    if (segmentsOf(dataDir).length > 0)
+      throw new CliError(`the spool has clicks that are not in the database; ${FINISH_FIRST}`);
+    const counts = await exportDatabase(join(dataDir, ENGINE_FILE), to);
+    for (const [table, count] of counts)
+      if (count > 0) console.log(`${String(count).padStart(10)}  ${table}`);
+    console.log(`Wrote ${counts.size} tables to ${to}. Keep this server stopped after the import.`);
+    if (existsSync(join(dataDir, EMULATOR_FILE))) {
+      console.log("Users of the Kinde emulator do not exist in a tenant and will not be able to sign in.");
+    }
+    return 0;
+  } catch (cause) {
+    if (cause instanceof StorageError) throw new CliError(cause.message, { cause });
+    if (errorCode(cause) === undefined) throw cause;
+    throw new CliError(`${to} cannot be written: ${folderFault(cause)}`, { cause });
+  } finally {
+    lock.release();
+  }
+});
+
+/** A snapshot of a running server would miss the usage recorded after it. */
+function lockStopped(dataDir: string): Lock {
+  const outcome = takeLock(join(dataDir, "supervisor.lock"));
+  if (outcome.kind === "taken") return outcome.lock;
+  if (outcome.kind === "contended") throw new CliError(`the lock of ${dataDir} cannot be taken; try again`);
+  if (!isStack(outcome.owner)) throw beingCopied(dataDir, outcome.owner);
+  throw new CliError(`Holdfast is running on ${dataDir} (process ${outcome.owner.pid}); stop it first`);
+}
+
+async function exportDatabase(file: string, to: string): Promise<Map<string, number>> {
+  const storage = Storage.open(file);
+  try {
+    const unfinished = unfinishedWork(storage);
+    if (unfinished.length > 0)
+      throw new CliError(`scheduled work would be lost (${unfinished.join(", ")}); ${FINISH_FIRST}`);
+    const draft = `${to}.${process.pid}.part`;
+    return await removedAfter(draft, async () => {
+      const counts = await writeSnapshot(
+        storage,
+        createWriteStream(draft, { mode: PRIVATE_FILE_MODE, flush: true }),
+      );
+      renameSync(draft, to);
+      return counts;
+    });
+  } finally {
+    storage.close();
+  }
+}
