@@ -3,6 +3,7 @@
 import { resolve } from "node:path";
 import { helpText, parseOptions, runMain, usageError } from "./support/cli.mjs";
 import { readEnvFile, unknownVariableWarnings } from "./stack/env-file.ts";
+import { isPrebuilt } from "./build/stamp.ts";
 import { devEnvironment } from "./stack/convex-dev.ts";
 import { hasTenant } from "./stack/kinde.ts";
 import { watchNpmParent } from "./stack/npm-parent.ts";
@@ -54,6 +55,7 @@ async function main(argv: string[]): Promise<number> {
   }
   // Every part of the stack reads the environment of this process.
   if (options["env-file"] !== undefined) Object.assign(process.env, readEnvFile(options["env-file"]));
+  if (options.dev && isPrebuilt(ROOT)) throw usageError("--dev needs a checkout of the sources");
   if (options.dev) Object.assign(process.env, devEnvironment(ROOT, process.env));
   if (options["site-url"] !== undefined) process.env.KINDE_SITE_URL = options["site-url"];
   for (const warning of unknownVariableWarnings(process.env)) console.error(`holdfast: ${warning}`);

@@ -1,4 +1,4 @@
-import { mkdirSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { lockOwner, takeLock, type Lock } from "../../lib/shared/file-lock.ts";
@@ -46,9 +46,30 @@ export async function ensureBuilt(
     if (exit.code !== 0)
       throw new CliError(`the build failed (${describeExit(exit)}); its lines above say why`);
     bundleProcesses(root);
+    aliasExternals(root);
     stampBuild(root, hash);
   } finally {
     lock.release();
+  }
+}
+
+/**
+ * The build loads unbundled packages through symbolic links such as .next/node_modules/pino-<hash>. npm packs no links,
+ * so each gets a module of the same name that finds the package wherever it is installed.
+ */
+function aliasExternals(root: string): void {
+  const links = join(root, ".next/node_modules");
+  if (!existsSync(links)) return;
+  const aliases = readdirSync(links).flatMap((name) =>
+    name.startsWith("@") ? readdirSync(join(links, name)).map((inner) => `${name}/${inner}`) : [name],
+  );
+  for (const alias of aliases) {
+    const folder = join(root, ".next/server/node_modules", alias);
+    mkdirSync(folder, { recursive: true });
+    writeFileSync(
+      join(folder, "index.js"),
+      `module.exports = require("${alias.replace(/-[0-9a-f]+$/, "")}");\n`,
+    );
   }
 }
 

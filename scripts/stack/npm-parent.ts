@@ -4,7 +4,7 @@
 /** A person who stopped npm waits no longer than this for the stack to notice. */
 const LOOK_EVERY_MS = 500;
 /** The scripts of package.json whose process is the stack itself; another script may put one in the background. */
-const SCRIPTS: ReadonlySet<string | undefined> = new Set(["start", "dev"]);
+const SCRIPTS: ReadonlySet<string | undefined> = new Set(["start", "dev", "npx"]);
 /** Whoever has no parent left at the start (init adopts it) was let go on purpose. */
 const INIT_PID = 1;
 

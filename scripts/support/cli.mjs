@@ -179,7 +179,11 @@ export function helpText(usage, specs) {
   });
   rows.push(["--help", "this text"]);
   const width = Math.max(...rows.map(([left]) => left?.length ?? 0));
-  return [usage, "", ...rows.map(([left, right]) => `  ${left?.padEnd(width)}  ${right}`)].join("\n");
+  const text = [usage, "", ...rows.map(([left, right]) => `  ${left?.padEnd(width)}  ${right}`)].join("\n");
+  const isBin = /\/holdfast(?:\.mjs)?$/.test(process.argv[1] ?? "");
+  return isBin
+    ? text.replaceAll(/(?:npm (?:run )?|node scripts\/)(?!clock|run)(\w+)(?:\.mjs| --(?= ))?/g, "holdfast $1")
+    : text;
 }
 
 /**

@@ -1,0 +1,43 @@
+#!/bin/sh
+//bin/sh -c :; exec node -- "$0" "$@"
+// The `holdfast` command. The shell line above passes "--" to Node, which would otherwise take --env-file for itself.
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+
+const COMMANDS = [
+  { name: "start", script: "./start.ts", help: "run Holdfast with its data in ./.holdfast" },
+  { name: "doctor", script: "./doctor.ts", help: "check the configuration, Kinde and Convex" },
+  { name: "backup", script: "./backup.ts", help: "copy the data, also while Holdfast runs" },
+  { name: "restore", script: "./restore.ts", help: "restore a backup" },
+  { name: "export", script: "./export.ts", help: "write a snapshot for npx convex import" },
+  {
+    name: "load",
+    script: "./load.mjs",
+    help: "send jobs or clicks to a running server and verify the totals",
+  },
+  { name: "lab", script: "./lab.ts", help: "compare a plain limit check with holds" },
+];
+
+const HELP = `Usage: holdfast <command> [options]
+
+${COMMANDS.map(({ name, help }) => `  ${name.padEnd(9)}${help}`).join("\n")}
+
+holdfast <command> --help lists its options. holdfast --version prints the version.`;
+
+const root = join(import.meta.dirname, "..");
+const [word = "--help"] = process.argv.splice(2, 1);
+const command = COMMANDS.find(({ name }) => name === word);
+
+if (command !== undefined) {
+  // Otherwise tsx reads the tsconfig.json of the project that Holdfast is installed in.
+  process.env.TSX_TSCONFIG_PATH = join(root, "tsconfig.json");
+  (await import("tsx/esm/api")).register();
+  await import(command.script);
+} else if (["--version", "-v"].includes(word)) {
+  console.log(JSON.parse(readFileSync(join(root, "package.json"), "utf8")).version);
+} else if (["--help", "-h", "help"].includes(word)) {
+  console.log(HELP);
+} else {
+  console.error(`holdfast: unknown command "${word}" (--help lists them)`);
+  process.exitCode = 2;
+}

@@ -1,0 +1,95 @@
+// `npm run test:install`: installs Holdfast into empty projects, from `npm pack` and from a git URL of HEAD, and uses
+// every command there. It needs the npm registry and takes several minutes, so it is not part of `npm run check`.
+import assert from "node:assert/strict";
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { waitHealthy } from "./stack/wait-healthy.ts";
+import { helpText, parseOptions, runMain, usageError } from "./support/cli.mjs";
+import { ROOT } from "./support/root.ts";
+import { withTempFolder } from "./support/temp/engine.ts";
+import { freePorts } from "./support/temp/stack.ts";
+
+const OPTIONS = { only: { type: "string", help: "pack or git" } } as const;
+
+/** Without this shell's settings, and without what `npm run` says about the checkout. */
+const env = { ...process.env };
+for (const name of Object.keys(env))
+  if (/^(?:KINDE_|CONVEX_|HOLDFAST_|npm_config_local_prefix$)/.test(name)) delete env[name];
+
+const run = (cwd: string, command: string, ...args: string[]): string =>
+  execFileSync(command, args, { cwd, env, encoding: "utf8", stdio: ["ignore", "pipe", "inherit"] }).trim();
+
+const SOURCES: Readonly<Record<string, (folder: string) => string>> = {
+  pack: (folder) => join(folder, run(ROOT, "npm", "pack", "--silent", "--pack-destination", folder)),
+  git: () => `git+${pathToFileURL(ROOT).href}#${run(ROOT, "git", "rev-parse", "HEAD")}`,
+};
+
+await runMain("test:install", async (argv) => {
+  const options = parseOptions(OPTIONS, argv);
+  if (options.help) {
+    console.log(helpText("npm run test:install -- [options]: tests the installed package", OPTIONS));
+    return 0;
+  }
+  const sources = Object.entries(SOURCES).filter(([name]) => name === (options.only ?? name));
+  if (sources.length === 0) throw usageError("--only must be pack or git");
+  for (const [name, sourceIn] of sources) {
+    await withTempFolder(async (project) => {
+      writeFileSync(join(project, "package.json"), "{}");
+      run(project, "npm", "install", "--no-audit", "--no-fund", "--prefer-offline", sourceIn(project));
+      await checkInstall(project);
+    });
+    console.log(`${name}: passed`);
+  }
+  return 0;
+});
+
+async function checkInstall(project: string): Promise<void> {
+  const bin = join(project, "node_modules/.bin/holdfast");
+  const holdfast = (...args: string[]): string => run(project, bin, ...args);
+  for (const path of ["holdfast/tests", "holdfast/scripts/bench", "vitest", "tailwindcss"]) {
+    assert(!existsSync(join(project, "node_modules", path)), `${path} is installed`);
+  }
+  assert.equal(holdfast("--version"), JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")).version);
+
+  const { port, convexPort, kindePort } = await freePorts();
+  const flags = [
+    `--port=${port}`,
+    `--convex-port=${convexPort}`,
+    `--kinde-port=${kindePort}`,
+    "--exit-with-parent",
+  ];
+  const server = spawn(bin, ["start", ...flags], {
+    cwd: project,
+    env,
+    stdio: ["pipe", "inherit", "inherit"],
+  });
+  const exited = new AbortController();
+  const ended = once(server, "close").finally(() => exited.abort());
+  try {
+    const url = `http://localhost:${port}`;
+    assert(
+      await waitHealthy("the app", `${url}/api/health`, { timeoutMs: 180_000, signal: exited.signal }),
+      "start failed",
+    );
+    for (const path of ["/", "/docs"]) {
+      const page = await fetch(`${url}${path}`);
+      assert.equal(page.status, 200, path);
+      const [script] = /\/_next\/static\/[^"]+\.js/.exec(await page.text())!;
+      assert.equal((await fetch(`${url}${script}`)).status, 200, script);
+    }
+    assert.equal((await fetch(`${url}/api/auth/login`)).status, 200, "the sign-in page");
+    console.log(holdfast("load", "--url", url));
+    console.log(holdfast("load", "new", "--clicks", "500", "--url", url));
+    holdfast("backup", "--to", "backup");
+  } finally {
+    server.kill();
+    await ended;
+  }
+  holdfast("restore", "--from", "backup", "--data-dir", "restored");
+  holdfast("export", "--to", "snapshot.zip");
+  holdfast("doctor");
+  holdfast("lab");
+}

@@ -1,0 +1,23 @@
+import { spawnSync } from "node:child_process";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { ROOT } from "../../scripts/support/root.ts";
+
+const holdfast = (...args: string[]) =>
+  spawnSync(join(ROOT, "scripts/holdfast.mjs"), args, { cwd: tmpdir(), encoding: "utf8" });
+
+test.each(["start", "doctor", "backup", "restore", "export", "load", "lab"])(
+  "holdfast %s runs from any directory",
+  (command) => {
+    expect(holdfast(command, "--help")).toMatchObject({
+      status: 0,
+      stdout: expect.stringContaining(`holdfast ${command} `),
+    });
+  },
+);
+
+test("an unknown command is a usage error, and --env-file reaches Holdfast instead of Node", () => {
+  expect(holdfast("strat").status).toBe(2);
+  expect(holdfast("doctor", "--env-file", "missing.env").stderr).toMatch(/^doctor: .*missing\.env/);
+});
