@@ -2,7 +2,6 @@
 // on an engine as a process of its own: rows a second, and the most memory that the engine had.
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { cycleAt } from "../../lib/billing/cycle.ts";
@@ -14,9 +13,12 @@ import { ROOT } from "../support/root.ts";
 import { rounded } from "../support/statistics.mjs";
 import { engineEnvironment, openEngine, withTempFolder } from "../support/temp/engine.ts";
 import { flatten, makeResult, saveResult } from "./results.ts";
+import { memoryMb } from "./peak-memory.ts";
+import { ENGINE_FILE } from "../backup/files.ts";
 
 const OPTIONS = {
   rows: { type: "integer", minimum: 64, maximum: 10_000_000, help: "one size instead of the three" },
+  export: { type: "boolean", help: "measure holdfast export of the rows instead; not saved" },
   json: { type: "boolean", help: "print one JSON object as the last line" },
   save: { type: "boolean", help: "append to scripts/bench/results.json and rewrite RESULTS.md" },
 } as const;
@@ -35,18 +37,21 @@ await runMain("bench:reconcile", async (argv) => {
   }
   const figures: Record<string, object> = {};
   for (const rows of options.rows === undefined ? SIZES : [options.rows]) {
-    figures[`${rows.toLocaleString("en")} rows`] = await withTempFolder((folder) => benchSize(folder, rows));
+    figures[`${rows.toLocaleString("en")} rows`] = await withTempFolder((folder) =>
+      benchSize(folder, rows, options.export),
+    );
   }
   const result = makeResult("reconcile", figures);
   console.log(twoColumns(flatten(figures)));
-  if (options.save) saveResult(result);
+  if (options.save && !options.export) saveResult(result);
   if (options.json) console.log(JSON.stringify(result));
   return 0;
 });
 
-async function benchSize(folder: string, rows: number) {
-  const dataFile = join(folder, "ledger.sqlite");
+async function benchSize(folder: string, rows: number, isExport: boolean) {
+  const dataFile = join(folder, ENGINE_FILE);
   const accountId = await fill(dataFile, rows);
+  if (isExport) return benchExport(folder);
   const port = await freePort();
   const args = ["--data-file", dataFile, "--port", String(port), "--exit-with-parent"];
   const engine = spawn(process.execPath, ["--import", "tsx", "lib/local-convex/main.ts", ...args], {
@@ -134,10 +139,25 @@ async function call<T>(port: number, kind: "action" | "query", path: string, arg
   return answer.value;
 }
 
-/** The most resident memory that the process had, where the system tells; else what it has now. */
-function memoryMb(pid: number): number {
-  const status = `/proc/${pid}/status`;
-  const peak = existsSync(status) ? /VmHWM:\s+(\d+) kB/.exec(readFileSync(status, "utf8"))?.[1] : undefined;
-  const kilobytes = peak ?? execFileSync("ps", ["-o", "rss=", "-p", String(pid)], { encoding: "utf8" });
-  return rounded(Number(kilobytes) / 1024);
+function benchExport(folder: string) {
+  const printPeak =
+    'data:text/javascript,process.on("exit", () => console.log(process.resourceUsage().maxRSS))';
+  const command = [
+    "scripts/holdfast.mjs",
+    "export",
+    "--data-dir",
+    folder,
+    "--to",
+    join(folder, "snapshot.zip"),
+  ];
+  const startMs = performance.now();
+  const output = execFileSync(process.execPath, ["--import", printPeak, ...command], {
+    cwd: ROOT,
+    encoding: "utf8",
+  });
+  return {
+    "entries exported": Number(/(\d+) +entries$/m.exec(output)?.[1]),
+    "export, seconds": rounded((performance.now() - startMs) / 1_000, 1),
+    "export peak memory, MB": rounded(Number(output.trim().split("\n").at(-1)) / 1024),
+  };
 }

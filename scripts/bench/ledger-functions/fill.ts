@@ -4,6 +4,8 @@ import { internalMutation } from "../../../convex/_generated/server";
 import { openMeter } from "../../../convex/model/ledger/ledger";
 import { SHARDS } from "../../../lib/ledger/shard";
 import { must } from "../../../lib/shared/assert";
+import { insertAccount } from "../../../convex/model/accounts/accounts";
+import { cycleAt } from "../../../lib/billing/cycle";
 
 /** Adds clicks to the meter of an account, over all shards in turn: as many as one transaction takes. */
 export const clicks = internalMutation({
@@ -64,6 +66,37 @@ export const totals = internalMutation({
       await ctx.db.insert("shards", { meterId: meter._id, shard, units });
     }
     await ctx.db.insert("fixedTotals", { meterId: meter._id, totalUnits: count, writtenAtMs: Date.now() });
+    return null;
+  },
+});
+
+/** Customers at the provider, each with one empty meter. Without a customer id, the hourly drift check skips them. */
+export const customers = internalMutation({
+  args: { count: v.number() },
+  returns: v.null(),
+  handler: async (ctx, { count }) => {
+    const nowMs = Date.now();
+    const fields = {
+      name: "bench",
+      email: null,
+      anchorMs: null,
+      jobsPerMinute: 60,
+      limitUnits: undefined,
+      nowMs,
+    };
+    for (let index = 0; index < count; index += 1) {
+      const accountId = await insertAccount(ctx, { ...fields, source: "event" });
+      await ctx.db.patch(accountId, { cycleAnchorFrozenAtMs: nowMs });
+      const agreementId = `agreement_${accountId}`;
+      await ctx.db.insert("agreements", { accountId, agreementId, planKey: null, fromMs: 0, untilMs: null });
+      const account = must(await ctx.db.get(accountId), `account ${accountId} is gone`);
+      await openMeter(ctx, account, {
+        accountId,
+        agreementId,
+        feature: "tokens",
+        cycle: cycleAt(nowMs, nowMs).name,
+      });
+    }
     return null;
   },
 });

@@ -1,0 +1,86 @@
+// `npm run bench:runs`: POST /ops/reconcile on the real stack for 2,000 and 20,000 customers, polled to its end. The
+// provider is a stand-in on loopback that takes 100 ms for each request.
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { ENGINE_FILE } from "../backup/files.ts";
+import { ENGINE_BUNDLE } from "../build/serve-bundle.ts";
+import { TENANT_CREDENTIALS } from "../stack/kinde.ts";
+import { helpText, parseOptions, runMain } from "../support/cli.mjs";
+import { rounded } from "../support/statistics.mjs";
+import { openEngine, withTempFolder } from "../support/temp/engine.ts";
+import { startTempStack } from "../support/temp/stack.ts";
+import { memoryMb } from "./peak-memory.ts";
+
+const OPTIONS = {
+  customers: { type: "integer", minimum: 1, maximum: 1_000_000, help: "one size instead of the two" },
+} as const;
+
+const PROVIDER_MS = 100;
+const BATCH = 100;
+const TOKEN = { access_token: "bench", expires_in: 86_400 };
+const EMPTY_METER = { current_usage: 0, meter_usages: [], has_more: false };
+
+await runMain("bench:runs", async (argv) => {
+  const options = parseOptions(OPTIONS, argv);
+  if (options.help) {
+    console.log(
+      helpText("npm run bench:runs -- [options]: time and memory of a long reconciliation", OPTIONS),
+    );
+    return 0;
+  }
+  const provider = createServer(({ url }, response) => {
+    response.setHeader("content-type", "application/json");
+    setTimeout(
+      () => response.end(JSON.stringify(url === "/oauth2/token" ? TOKEN : EMPTY_METER)),
+      PROVIDER_MS,
+    );
+  });
+  await once(provider.listen(0, "127.0.0.1").unref(), "listening");
+  const issuerUrl = `http://127.0.0.1:${(provider.address() as AddressInfo).port}`;
+  for (const customers of options.customers === undefined ? [2_000, 20_000] : [options.customers]) {
+    console.log(JSON.stringify(await withTempFolder((folder) => measure(folder, customers, issuerUrl))));
+  }
+  return 0;
+});
+
+async function measure(folder: string, customers: number, issuerUrl: string): Promise<object> {
+  const engine = await openEngine(join(folder, ENGINE_FILE), "scripts/bench/ledger-functions");
+  for (let left = customers; left > 0; left -= BATCH)
+    await engine.mutation("fill:customers", { count: Math.min(BATCH, left) });
+  await engine.close();
+
+  const credentials = Object.fromEntries(TENANT_CREDENTIALS.map((name) => [name, "x".repeat(40)]));
+  const stack = await startTempStack(folder, {
+    more: ["--api-only"],
+    env: { ...credentials, KINDE_ISSUER_URL: issuerUrl },
+  });
+  const call = async (method: string, path: string) => {
+    const response = await fetch(`${stack.url}/api/v1${path}`, {
+      method,
+      headers: { authorization: `Bearer ${stack.operatorKey}` },
+    });
+    assert(response.ok, `${path} returned ${response.status}`);
+    return await response.json();
+  };
+  try {
+    const startMs = performance.now();
+    let body = await call("POST", "/ops/reconcile");
+    while (body.run?.status === "running") {
+      await sleep(500);
+      body = await call("GET", `/ops/runs/${body.run.id}`);
+    }
+    const seconds = rounded((performance.now() - startMs) / 1_000, 1);
+    assert.equal((body.run?.result ?? body).counts?.match, customers, JSON.stringify(body).slice(0, 1_000));
+    const pid = Number(
+      execFileSync("pgrep", ["-P", String(stack.pid), "-f", ENGINE_BUNDLE], { encoding: "utf8" }),
+    );
+    return { customers, seconds, enginePeakMb: memoryMb(pid) };
+  } finally {
+    await stack.stop();
+  }
+}
