@@ -1,5 +1,6 @@
 import type { Doc, Id, TableNames } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
+import { operationValidator } from "../../tables/operations";
 import { eventsOf } from "./engineRoomState";
 
 /**
@@ -136,6 +137,14 @@ async function removeRowsOf(removal: Removal, accountId: Id<"accounts">): Promis
       .withIndex("by_account_period", (q) => q.eq("accountId", accountId))
       .take(count),
   );
+  for (const { value: operation } of operationValidator.members) {
+    await removal.rows((count) =>
+      db
+        .query("operationRuns")
+        .withIndex("by_operation_account", (q) => q.eq("operation", operation).eq("accountId", accountId))
+        .take(count),
+    );
+  }
   await removeParents(removal, accountId);
 }
 
