@@ -31,7 +31,10 @@ function readBody(request: IncomingMessage): Promise<Buffer> {
       reject(new RequestError(413, "BodyTooLarge", `The body is larger than ${BODY_BYTES_MAX} bytes.`));
     });
     request.once("end", () => resolve(chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks)));
-    const onCut = () => reject(new RequestError(400, "BodyAborted", "The body ended early."));
+    const onCut = (): void => {
+      // Every request closes, and building an error captures a stack trace.
+      if (!request.readableEnded) reject(new RequestError(400, "BodyAborted", "The body ended early."));
+    };
     request.once("error", onCut);
     request.once("close", onCut);
   });

@@ -9,6 +9,7 @@ import { randomBytes } from "node:crypto";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { endServer, spareAnswers } from "../shared/end-server.ts";
+import { BATCH_CALLS_MAX, BATCH_HEADER, BATCH_PATH } from "../shared/mutation-batch.ts";
 import { backUp } from "./backup-route.ts";
 import { callerOf } from "./caller.ts";
 import { FunctionError, RequestError } from "./errors.ts";
@@ -174,6 +175,8 @@ async function route(
   if (path === "/api/query_ts")
     return sendJson(response, 200, JSON.stringify({ ts: encodeTs(engine.timestamp) }));
   if (path === "/api/backup") return backUp(engine, options.backupKey, request, response);
+  if (path === "/api/mutation") response.setHeader(BATCH_HEADER, "1");
+  if (path === BATCH_PATH) return answerMutations(engine, response, request, options);
   if (path === "/api/query_batch") return answerBatch(engine, response, request, options);
   if (path.startsWith("/api/run/")) {
     const caller = await callerOf(engine, options.adminKey, request);
@@ -221,6 +224,31 @@ async function answerBatch(
     const results = answers.map((call) => call.text).join(",");
     return sendJson(response, 200, `{"results":[${results}]}`);
   }
+}
+
+async function answerMutations(
+  engine: Engine,
+  response: ServerResponse,
+  request: IncomingMessage,
+  options: ServerOptions,
+): Promise<void> {
+  const caller = await callerOf(engine, options.adminKey, request);
+  const calls = await readJson(request);
+  if (!Array.isArray(calls) || calls.length > BATCH_CALLS_MAX)
+    throw new RequestError(
+      400,
+      "BadRequest",
+      `The body must be an array of at most ${BATCH_CALLS_MAX} calls.`,
+    );
+  const lines = calls.map(async (call) => {
+    try {
+      return `200 ${(await runCall(engine, parseBody(call, "json"), caller, "mutation")).text}`;
+    } catch (error) {
+      const { status, code, message } = asRequestError(engine, error);
+      return `${status} ${JSON.stringify({ code, message })}`;
+    }
+  });
+  sendText(response, 200, (await Promise.all(lines)).join("\n"));
 }
 
 /** The response text of one call, with the timestamp it ran at. A function that failed is an answer too. */
@@ -318,11 +346,13 @@ function sendFailure(engine: Engine, response: ServerResponse, error: unknown): 
     response.destroy();
     return;
   }
-  const known = error instanceof RequestError;
-  if (!known) engine.report("http", error);
-  const failure = known
-    ? error
-    : new RequestError(500, "InternalServerError", "Your request couldn't be completed.");
+  const failure = asRequestError(engine, error);
   if (failure.status === 413) response.setHeader("connection", "close");
   sendJson(response, failure.status, JSON.stringify({ code: failure.code, message: failure.message }));
+}
+
+function asRequestError(engine: Engine, error: unknown): RequestError {
+  if (error instanceof RequestError) return error;
+  engine.report("http", error);
+  return new RequestError(500, "InternalServerError", "Your request couldn't be completed.");
 }

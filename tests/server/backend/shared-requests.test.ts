@@ -1,0 +1,35 @@
+import { expect, onTestFinished, test } from "vitest";
+import { convexApi } from "../../../lib/server/backend/convex-functions.ts";
+import { createConvexGateway } from "../../../lib/server/backend/convex.ts";
+import { createCustomer, openWorld } from "../../attack/world.ts";
+import { SERVER_SECRET } from "../helpers/api.ts";
+
+test("mutations that share a request keep their own caller, transaction and result", async () => {
+  const world = await openWorld();
+  onTestFinished(() => world.close());
+  const [first, second] = [await createCustomer(world), await createCustomer(world)];
+  const gateway = createConvexGateway({ url: world.url, serverSecret: SERVER_SECRET });
+  const callers = [
+    { kind: "session", accessToken: first.token },
+    { kind: "key", keyHash: second.keys.keyHash },
+    { kind: "key", keyHash: "unknown" },
+    { kind: "session", accessToken: second.token },
+  ] as const;
+  const admit = (index: number) =>
+    gateway.mutation(convexApi.gate.admit, { key: `line\n${index}`, units: 1 }, callers[index % 4]);
+  // The first response announces batches.
+  await admit(0);
+
+  const results = await Promise.allSettled(Array.from({ length: 80 }, (_, index) => admit(index)));
+  expect(results).toMatchObject(
+    results.map((_, index) =>
+      index % 4 === 2
+        ? { reason: { refusedCode: "unauthorized" } }
+        : { value: { job: { key: `line\n${index}` } } },
+    ),
+  );
+  expect(await world.backend.readAll("budgets")).toMatchObject([
+    { heldUnits: 50 + 20 },
+    { heldUnits: 50 + 40 },
+  ]);
+});
