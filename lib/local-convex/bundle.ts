@@ -6,6 +6,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join, relative, sep } from "node:path";
 import { build, type BuildOptions } from "esbuild";
 import { shims } from "./bundle-shims.ts";
+import { libraryFastPaths } from "./library-fast-paths.ts";
 import { hasUseNode } from "./use-node.ts";
 
 export interface Bundle {
@@ -103,7 +104,7 @@ async function bundleRuntime(
     target: "node20",
     jsx: "automatic",
     platform,
-    plugins: [shims(platform)],
+    plugins: [shims(platform), libraryFastPaths],
     conditions: ["convex", "module"],
     define: { "process.env.NODE_ENV": '"production"' },
     sourcemap: "external",

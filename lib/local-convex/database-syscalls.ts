@@ -12,10 +12,8 @@ import type { JsonObject, JsonValue } from "./values/json.ts";
 export function databaseSync(runtime: Runtime, invocation: Invocation, op: string, args: JsonObject): string {
   switch (op) {
     case "1.0/queryStream": {
-      const query = args["query"] as unknown as SerializedQuery;
-      const range = resolveRange(runtime.catalog, query, sourceIsSystem(query));
       const queryId = invocation.nextQueryId++;
-      invocation.queries.set(queryId, new QueryRun(transaction(invocation), range, query.operators));
+      invocation.queries.set(queryId, startQuery(runtime, transaction(invocation), args));
       return `{"queryId":${queryId}}`;
     }
     case "1.0/queryCleanup":
@@ -47,6 +45,12 @@ export function databaseAsync(
       const value = invocation.queries.get(args["queryId"] as number)?.next() ?? null;
       return value === null ? '{"value":null,"done":true}' : `{"value":${value},"done":false}`;
     }
+    case "local/collect": {
+      const run = startQuery(runtime, tx, args);
+      const rows: string[] = [];
+      for (let row = run.next(); row !== null; row = run.next()) rows.push(row);
+      return `[${rows.join(",")}]`;
+    }
     case "1.0/queryPage":
       return pageText(runtime, invocation, tx, args);
     case "1.0/count": {
@@ -74,6 +78,11 @@ export function databaseAsync(
     default:
       throw new Error(`Unknown async operation ${op}`);
   }
+}
+
+function startQuery(runtime: Runtime, tx: Transaction, args: JsonObject): QueryRun {
+  const query = args["query"] as unknown as SerializedQuery;
+  return new QueryRun(tx, resolveRange(runtime.catalog, query, sourceIsSystem(query)), query.operators);
 }
 
 function transaction(invocation: Invocation): Transaction {

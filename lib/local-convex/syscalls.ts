@@ -16,9 +16,7 @@ export const SYSCALLS: SyscallTable = {
   syscall(op, args) {
     const invocation = active(op);
     const { runtime } = invocation;
-    return timed(runtime, invocation, () =>
-      databaseSync(runtime, invocation, op, JSON.parse(args) as JsonObject),
-    );
+    return timed(runtime, invocation, () => databaseSync(runtime, invocation, op, parsed(args)));
   },
   asyncSyscall(op, args) {
     let invocation: Invocation;
@@ -27,12 +25,17 @@ export const SYSCALLS: SyscallTable = {
     } catch (error) {
       return Promise.reject(error);
     }
-    return inOrder(invocation.runtime, invocation, op, JSON.parse(args) as JsonObject);
+    return inOrder(invocation.runtime, invocation, op, parsed(args));
   },
   jsSyscall(op) {
     throw notSupported(`File storage (${op})`);
   },
 };
+
+/** The fast paths (library-fast-paths.ts) pass objects. */
+function parsed(args: string | JsonObject): JsonObject {
+  return typeof args === "string" ? (JSON.parse(args) as JsonObject) : args;
+}
 
 function active(op: string): Invocation {
   const invocation = currentInvocation.getStore();

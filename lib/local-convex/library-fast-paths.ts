@@ -1,0 +1,96 @@
+import { readFile } from "node:fs/promises";
+import type { Plugin } from "esbuild";
+
+/*
+ * Convex's library talks to its backend in JSON text, one call per row, and copies every value it converts. In one process
+ * that is a large part of a small transaction. The bundle therefore appends shortcuts to three of the library's modules. Anything
+ * unusual falls through to the library's own code, so results and errors are the same (tests/contract).
+ */
+const ADDITIONS: Readonly<Record<string, string>> = {
+  // Arguments are already JSON values, and need no round trip through text.
+  "server/impl/syscall.js": `
+    performSyscall = (op, args) => JSON.parse(Convex.syscall(op, args));
+    const throughText = performAsyncSyscall;
+    const DIRECT = new Set(["1.0/get", "1.0/insert", "1.0/shallowMerge", "1.0/queryStreamNext", "local/collect"]);
+    performAsyncSyscall = (op, args) => (DIRECT.has(op) ? direct(op, args) : throughText(op, args));
+    async function direct(op, args) {
+      try {
+        return JSON.parse(await Convex.asyncSyscall(op, args));
+      } catch (error) {
+        throw new Error(error.message);
+      }
+    }`,
+
+  // take(), first() and unique() all end here.
+  "server/impl/query_impl.js": `
+    const rowByRow = QueryImpl.prototype.collect;
+    QueryImpl.prototype.collect = async function () {
+      if (this.state.type !== "preparing") return await rowByRow.call(this);
+      const { query } = this.state;
+      this.state = { type: "consumed" };
+      return jsonToConvex(await performAsyncSyscall("local/collect", { query }));
+    };`,
+
+  // Objects of one shape have their field names validated and sorted once.
+  "values/value.js": `
+    const UNUSUAL = Symbol();
+    let shapes = { next: new Map(), count: 0 };
+    function shapeOf(object) {
+      if (shapes.count > 20000) shapes = { next: new Map(), count: 0 };
+      let shape = shapes;
+      for (const key in object) {
+        let next = shape.next.get(key);
+        if (next === undefined) {
+          if (key === "__proto__" || !/^(?!\\$)[ -~]{1,128}$/.test(key)) return null;
+          shape.next.set(key, (next = { next: new Map(), sorted: undefined }));
+          shapes.count++;
+        }
+        shape = next;
+      }
+      return shape;
+    }
+    function plainCopy(value) {
+      if (typeof value === "string" || typeof value === "boolean" || value === null) return value;
+      if (typeof value === "number") return isSpecial(value) ? UNUSUAL : value;
+      if (Array.isArray(value)) {
+        const items = [];
+        for (const item of value) items.push(plainCopy(item));
+        return items.includes(UNUSUAL) ? UNUSUAL : items;
+      }
+      const isObject = typeof value === "object" && Object.getPrototypeOf(value) === Object.prototype;
+      const shape = isObject ? shapeOf(value) : null;
+      if (shape === null) return UNUSUAL;
+      const copy = {};
+      for (const key of (shape.sorted ??= Object.keys(value).sort())) {
+        const field = value[key];
+        if (field !== undefined && (copy[key] = plainCopy(field)) === UNUSUAL) return UNUSUAL;
+      }
+      return copy;
+    }
+    const encode = convexToJson;
+    convexToJson = (value) => {
+      const copy = plainCopy(value);
+      return copy === UNUSUAL ? encode(value) : copy;
+    };
+    function hasEncoding(value) {
+      if (Array.isArray(value)) return value.some(hasEncoding);
+      if (typeof value !== "object") return false;
+      for (const key in value) {
+        if (key.charCodeAt(0) === 36 || (typeof value[key] === "object" && hasEncoding(value[key]))) return true;
+      }
+      return false;
+    }
+    const decode = jsonToConvex;
+    jsonToConvex = (value) => (hasEncoding(value) ? decode(value) : value);`,
+};
+
+export const libraryFastPaths: Plugin = {
+  name: "convex-fast-paths",
+  setup(build) {
+    for (const [file, addition] of Object.entries(ADDITIONS)) {
+      build.onLoad({ filter: new RegExp(`/convex/dist/esm/${file}$`) }, async ({ path }) => ({
+        contents: (await readFile(path, "utf8")) + addition,
+      }));
+    }
+  },
+};
