@@ -12,11 +12,15 @@ import Database from "better-sqlite3";
 import { makeCommitsDurable } from "../shared/durable-commits.ts";
 import { closeDatabaseToOthers, PRIVATE_FILE_MODE } from "../shared/private-files.ts";
 import { StorageError } from "./errors.ts";
+import { isPackReference, PACK_ROWS, Packs, PACKS_TABLE } from "./packs.ts";
 import { Trees } from "./trees.ts";
+import { decodeId } from "./values/doc-id.ts";
 
 /** "HOLD": marks the file as ours, so that a foreign database is never written to. */
 const APPLICATION_ID = 0x484f4c44;
-const FORMAT_VERSION = 2;
+const FORMAT_VERSION = 3;
+/** Format 2 lacks only the table of packs, and is upgraded when it is opened. */
+const OLDEST_VERSION = 2;
 /** Where SQLite keeps these in the first bytes of a file. */
 const SQLITE_MAGIC = "SQLite format 3\0";
 const HEADER_BYTES = 100;
@@ -67,6 +71,9 @@ export class Storage {
   private readonly db: Database.Database;
   private readonly statements;
   private readonly trees: Trees;
+  private readonly packs: Packs;
+  /** Per table: the newest appended rows, stored as they are until there are enough for a pack. */
+  private readonly unpacked = new Map<number, Row[]>();
 
   private constructor(
     db: Database.Database,
@@ -75,6 +82,7 @@ export class Storage {
     this.db = db;
     this.statements = prepare(db);
     this.trees = new Trees(db);
+    this.packs = new Packs(db);
   }
 
   /**
@@ -97,6 +105,11 @@ export class Storage {
       db.pragma(`wal_autocheckpoint = ${CHECKPOINT_PAGES}`);
       // Taking the write lock now makes a second opener fail at once instead of at its first write.
       db.exec("BEGIN IMMEDIATE; COMMIT");
+      if (db.pragma("user_version", { simple: true }) !== FORMAT_VERSION) {
+        db.exec(`BEGIN; ${PACKS_TABLE}; PRAGMA user_version = ${FORMAT_VERSION}; COMMIT`);
+        // An older release reads the version from the file's header, and must refuse the file from now on.
+        db.pragma("wal_checkpoint(TRUNCATE)");
+      }
       if (options.pagesMax !== undefined) db.pragma(`max_page_count = ${options.pagesMax}`);
       return new Storage(db, file);
     } catch (error) {
@@ -111,7 +124,7 @@ export class Storage {
   getDocument(tableNumber: number, id: string): string | null {
     try {
       const row = this.trees.documents(tableNumber)?.get.get(createdOf(id), toBuffer(id));
-      return row === undefined ? null : (row as [string])[0];
+      return row === undefined ? null : this.packs.resolve((row as [string])[0]);
     } catch (error) {
       throw this.readFailed(error);
     }
@@ -150,13 +163,47 @@ export class Storage {
 
   /** @throws StorageError when another document of the table has the same creation time */
   putDocument(tableNumber: number, id: string, json: string): void {
+    this.unpacked.delete(tableNumber);
+    this.put(tableNumber, id, json);
+  }
+
+  /** Inserts new rows into a table whose rows rarely change, and packs them. */
+  appendDocuments(tableNumber: number, rows: readonly Row[]): void {
+    const stored = this.unpacked.get(tableNumber) ?? [];
+    const waiting = [...stored, ...rows];
+    const isFull = waiting.length >= PACK_ROWS;
+    // Deleted and inserted again, because shrinking a row in place would leave its page almost empty.
+    if (isFull) for (const [id] of stored) this.deleteDocument(tableNumber, id);
+    while (waiting.length >= PACK_ROWS) {
+      const pack = waiting.splice(0, PACK_ROWS);
+      const references = this.packs.add(pack.map(([, json]) => json));
+      for (const [line, [id]] of pack.entries()) this.put(tableNumber, id, references[line]!);
+    }
+    for (const [id, json] of isFull ? waiting : rows) this.put(tableNumber, id, json);
+    this.unpacked.set(tableNumber, waiting);
+  }
+
+  private put(tableNumber: number, id: string, json: string): void {
     const { put } = this.trees.documentsForWrite(tableNumber);
     if (put.run(createdOf(id), toBuffer(id), json).changes === 1) return;
+    if (this.unpack(tableNumber, id)) return this.put(tableNumber, id, json);
     throw new StorageError("corrupt", `${this.file}: two documents have one creation time.`);
   }
 
   deleteDocument(tableNumber: number, id: string): void {
-    this.trees.documents(tableNumber)?.delete.run(createdOf(id));
+    this.unpacked.delete(tableNumber);
+    const result = this.trees.documents(tableNumber)?.delete.run(createdOf(id));
+    if (result?.changes === 0 && this.unpack(tableNumber, id)) this.deleteDocument(tableNumber, id);
+  }
+
+  /** Dissolves the pack of a document, so that no old text outlives a change. False if it is not packed. */
+  private unpack(tableNumber: number, id: string): boolean {
+    const { get, restore } = this.trees.documentsForWrite(tableNumber);
+    const [stored] = (get.get(createdOf(id), toBuffer(id)) ?? []) as [string?];
+    if (stored === undefined || !isPackReference(stored)) return false;
+    for (const json of this.packs.remove(stored))
+      restore.run(json, createdOf(decodeId((JSON.parse(json) as { _id: string })._id)!.internal));
+    return true;
   }
 
   /** Every key ends with the internal id of its document. */
@@ -201,6 +248,9 @@ export class Storage {
   }
 
   rollback(): void {
+    // SQLite may have rolled back by itself.
+    this.unpacked.clear();
+    this.packs.forget();
     if (!this.db.inTransaction) return;
     this.statements.rollback.run();
     this.trees.forget();
@@ -251,7 +301,8 @@ export class Storage {
   private rows(scan: Database.Statement | null, ...parameters: unknown[]): Row[] {
     if (scan === null) return [];
     try {
-      return latin1Keys(scan.all(...parameters));
+      const rows = scan.all(...parameters) as [Buffer, string][];
+      return rows.map(([key, stored]) => [key.toString("latin1"), this.packs.resolve(stored)]);
     } catch (error) {
       throw this.readFailed(error);
     }
@@ -274,12 +325,6 @@ function prepare(db: Database.Database) {
   };
 }
 
-function latin1Keys(rows: unknown[]): Row[] {
-  const typed = rows as [Buffer | string, string][];
-  for (const row of typed) row[0] = (row[0] as Buffer).toString("latin1");
-  return typed as Row[];
-}
-
 /** Builds the file beside its place and moves it there whole: a crash leaves no half-made database. */
 function createFile(file: string): void {
   const draft = `${file}.new`;
@@ -292,6 +337,7 @@ function createFile(file: string): void {
       PRAGMA page_size = ${PAGE_BYTES};
       BEGIN;
       CREATE TABLE meta (name TEXT PRIMARY KEY, value TEXT NOT NULL) WITHOUT ROWID;
+      ${PACKS_TABLE};
       PRAGMA application_id = ${APPLICATION_ID};
       PRAGMA user_version = ${FORMAT_VERSION};
       COMMIT;
@@ -325,7 +371,7 @@ export function checkFile(file: string): void {
     );
   }
   const version = header.readUInt32BE(USER_VERSION_AT);
-  if (version !== FORMAT_VERSION) {
+  if (version < OLDEST_VERSION || version > FORMAT_VERSION) {
     throw new StorageError(
       "wrong_version",
       `${file} has format version ${version}, this program reads version ${FORMAT_VERSION}; it was left as it is.`,

@@ -7,6 +7,7 @@
  */
 import { ConflictError, notSupported } from "./errors.ts";
 import { indexKey, type Catalog, type IndexInfo, type TableInfo } from "./catalog.ts";
+import { PACKED_TABLES } from "./packs.ts";
 import { after, contains, ReadSet, type ReadInterval, type WrittenKeys } from "./read-set.ts";
 import { Limits } from "./limits.ts";
 import { OverlayIndex } from "./overlay-index.ts";
@@ -174,16 +175,20 @@ export class Transaction {
   apply(): WrittenKeys {
     const written: WrittenKeys = new Map();
     const { storage } = this.host;
+    const appended = new Map<number, Row[]>();
     for (const { table, internalId, storedKeys, version } of this.pending.values()) {
       if (storedKeys === null && version.keys === null) continue;
       addKey(written, -table.number, internalId);
       if (version.json === null) storage.deleteDocument(table.number, internalId);
+      else if (storedKeys === null && PACKED_TABLES.has(table.name))
+        addKey(appended, table.number, [internalId, version.json]);
       else storage.putDocument(table.number, internalId, version.json);
       for (const [position, index] of table.indexes.entries()) {
         const from = storedKeys?.[position] ?? null;
         applyIndex(storage, written, index, from, version.keys?.[position] ?? null);
       }
     }
+    for (const [tableNumber, rows] of appended) storage.appendDocuments(tableNumber, rows);
     return written;
   }
 
@@ -331,7 +336,7 @@ function applyIndex(
   }
 }
 
-function addKey(written: WrittenKeys, space: number, key: string): void {
+function addKey<Key>(written: Map<number, Key[]>, space: number, key: Key): void {
   const keys = written.get(space);
   if (keys === undefined) written.set(space, [key]);
   else keys.push(key);

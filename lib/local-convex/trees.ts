@@ -10,8 +10,10 @@ type Order = "asc" | "desc";
 interface DocumentStatements {
   /** Creation time and id: an id with another tail is another document's. */
   readonly get: Database.Statement;
+  /** Neither changes a packed row (packs.ts), which is restored with `restore` first. */
   readonly put: Database.Statement;
   readonly delete: Database.Statement;
+  readonly restore: Database.Statement;
 }
 
 interface IndexStatements {
@@ -42,11 +44,12 @@ export class Trees {
     const { db } = this;
     const made: DocumentStatements = {
       get: db.prepare(`SELECT value FROM ${name} WHERE created = ? AND id = ?`).raw(),
+      restore: db.prepare(`UPDATE ${name} SET value = ? WHERE created = ?`),
       put: db.prepare(
         `INSERT INTO ${name} (created, id, value) VALUES (?, ?, ?)
-         ON CONFLICT (created) DO UPDATE SET value = excluded.value WHERE id = excluded.id`,
+         ON CONFLICT (created) DO UPDATE SET value = excluded.value WHERE id = excluded.id AND value >= '{'`,
       ),
-      delete: db.prepare(`DELETE FROM ${name} WHERE created = ?`),
+      delete: db.prepare(`DELETE FROM ${name} WHERE created = ? AND value >= '{'`),
     };
     this.documentTrees.set(tableNumber, made);
     return made;

@@ -1,0 +1,77 @@
+import type Database from "better-sqlite3";
+import { LRUCache } from "lru-cache";
+import { deflateSync, inflateSync } from "node:zlib";
+import { StorageError } from "./errors.ts";
+
+/*
+ * Neighbouring rows of an append-only table repeat their field names and most values, so they are compressed together. A
+ * packed row keeps its place in the table, and its text becomes a reference: "<pack>:<line>". New in format 3.
+ */
+
+/** A Convex schema cannot say that a table is append-only. Packing any table is safe, but changing a packed row is slow. */
+export const PACKED_TABLES: ReadonlySet<string> = new Set(["entries"]);
+
+/** More rows compress slightly better, but reading one row inflates all of them. */
+export const PACK_ROWS = 32;
+const CACHED_CHARS_MAX = 8 * 1024 * 1024;
+
+export const PACKS_TABLE =
+  "CREATE TABLE IF NOT EXISTS packs (id INTEGER PRIMARY KEY AUTOINCREMENT, data BLOB NOT NULL)";
+
+/** A document's own text is a JSON object. */
+export const isPackReference = (stored: string): boolean => !stored.startsWith("{");
+
+export class Packs {
+  private readonly cache = new LRUCache<number, string[]>({ maxSize: CACHED_CHARS_MAX });
+  private readonly statements: Record<"insert" | "select" | "delete", Database.Statement>;
+
+  constructor(private readonly db: Database.Database) {
+    this.statements = {
+      insert: db.prepare("INSERT INTO packs (data) VALUES (?)"),
+      select: db.prepare("SELECT data FROM packs WHERE id = ?").pluck(),
+      delete: db.prepare("DELETE FROM packs WHERE id = ?"),
+    };
+  }
+
+  /** Stores documents together and returns a reference for each. */
+  add(texts: readonly string[]): string[] {
+    const { lastInsertRowid } = this.statements.insert.run(
+      deflateSync(texts.join("\n"), { level: 1, memLevel: 5 }),
+    );
+    return texts.map((_, line) => `${lastInsertRowid}:${line}`);
+  }
+
+  /** The document behind a stored value, packed or not. */
+  resolve(stored: string): string {
+    if (!isPackReference(stored)) return stored;
+    return this.lines(Number.parseInt(stored))[Number(stored.slice(stored.indexOf(":") + 1))]!;
+  }
+
+  /** Deletes the pack of a reference and returns all of its documents. */
+  remove(reference: string): string[] {
+    const id = Number.parseInt(reference);
+    const lines = this.lines(id);
+    this.statements.delete.run(id);
+    this.cache.delete(id);
+    return lines;
+  }
+
+  /** After a rollback, when ids may be used again. */
+  forget(): void {
+    this.cache.clear();
+  }
+
+  private lines(id: number): string[] {
+    const cached = this.cache.get(id);
+    if (cached !== undefined) return cached;
+    const data = this.statements.select.get(id) as Buffer;
+    try {
+      const text = inflateSync(data).toString();
+      const lines = text.split("\n");
+      this.cache.set(id, lines, { size: text.length });
+      return lines;
+    } catch (cause) {
+      throw new StorageError("corrupt", `${this.db.name} is damaged: pack ${id} cannot be read.`, { cause });
+    }
+  }
+}
