@@ -2,10 +2,8 @@ import { v } from "convex/values";
 
 import type { QueryCtx } from "./_generated/server";
 import { operatorQuery, serverQuery } from "./lib/functions";
+import { latestRuns } from "./model/operations/idleChecks";
 import { afterArgs } from "./tables/validators";
-
-/** Far above the number of periodic workers there are. */
-const RUNS_MAX = 50;
 
 const healthValidator = v.object({
   nowMs: v.number(),
@@ -27,7 +25,7 @@ export const get = serverQuery({ args: afterArgs, returns: healthValidator, hand
 export const forOperators = operatorQuery({ args: afterArgs, returns: healthValidator, handler: readHealth });
 
 async function readHealth(ctx: Pick<QueryCtx, "db">) {
-  const rows = await ctx.db.query("runs").withIndex("by_name").take(RUNS_MAX);
+  const rows = await latestRuns(ctx);
   const runs = rows.map(({ name, status, lastStartedAtMs, lastFinishedAtMs, lastGoodAtMs, counts }) => {
     return { name, status, lastStartedAtMs, lastFinishedAtMs, lastGoodAtMs, counts };
   });

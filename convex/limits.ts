@@ -19,6 +19,7 @@ import { learnAnchor } from "./model/ledger/cycleAnchor";
 import { accountAction } from "./lib/functions";
 import { internalAction } from "./lib/conflictRetry";
 import { findFixedLimit, findLimit } from "./lib/lookups";
+import { prefetch, type Prefetched, prefetchedValidator, storedToken } from "./model/providers/prefetch";
 import { limitUnitsValidator } from "./tables/validators";
 import {
   type Refreshed,
@@ -46,8 +47,13 @@ export const refresh = accountAction({
     const { accountId } = ctx;
     const lease = parseRefreshLease(refreshLease);
     if (lease === null) return { kind: "failed" };
-    const isMine: boolean = await ctx.runMutation(internal.limits.useLease, { accountId, ...lease });
-    return isMine ? await readAndStore(ctx, accountId, lease) : { kind: "failed" };
+    const prefetched: Prefetched | null = await ctx.runMutation(internal.limits.useLease, {
+      accountId,
+      ...lease,
+    });
+    if (prefetched === null) return { kind: "failed" };
+    prefetch(ctx, prefetched);
+    return await readAndStore(ctx, accountId, lease);
   },
 });
 
@@ -98,16 +104,17 @@ export const readInBackground = internalAction({
 
 const leaseArgs = { accountId: v.id("accounts"), feature: v.string(), fence: v.number() };
 
-/** Whether this is the refresh lease, unused till now. */
+/** Uses up the refresh lease. Null if it is not the current one, or was used before. */
 export const useLease = internalMutation({
   args: leaseArgs,
-  returns: v.boolean(),
+  returns: v.union(prefetchedValidator, v.null()),
   handler: async (ctx, { accountId, feature, fence }) => {
     const row = await findLimit(ctx, accountId, feature);
-    if (row === null || row.refreshFence !== fence || row.refreshLeaseExpiresAtMs === null) return false;
-    if (row.refreshUsedFence === fence) return false;
+    if (row === null || row.refreshFence !== fence || row.refreshLeaseExpiresAtMs === null) return null;
+    if (row.refreshUsedFence === fence) return null;
     await ctx.db.patch(row._id, { refreshUsedFence: fence });
-    return true;
+    const { provider, customerId } = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
+    return { token: await storedToken(ctx), account: { id: accountId, provider, customerId } };
   },
 });
 

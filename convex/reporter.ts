@@ -2,7 +2,8 @@ import { v } from "convex/values";
 import { internal } from "./_generated/api";
 import { accountAction } from "./lib/functions";
 import { internalAction } from "./lib/conflictRetry";
-import { report, reportOne, sendDue } from "./model/ledger/reportRun";
+import { startedValidator } from "./model/ledger/reportRounds";
+import { report, reportOne } from "./model/ledger/reportRun";
 
 /**
  * Sends the totals of marked meters to the provider, oldest mark first. Each meter is claimed right before its write,
@@ -11,11 +12,14 @@ import { report, reportOne, sendDue } from "./model/ledger/reportRun";
  */
 
 export const run = internalAction({
-  args: {},
+  /** wake.ts starts the run in its own transaction. */
+  args: { started: v.optional(startedValidator) },
   returns: v.null(),
-  handler: async (ctx) => {
-    await ctx.runMutation(internal.model.ledger.flushes.planFlushes, {});
-    await report(ctx);
+  handler: async (ctx, { started }): Promise<null> => {
+    await report(
+      ctx,
+      started ?? (await ctx.runMutation(internal.model.ledger.reportRounds.start, { isPeriodic: true })),
+    );
     return null;
   },
 });
@@ -25,7 +29,7 @@ export const flush = internalAction({
   args: {},
   returns: v.null(),
   handler: async (ctx) => {
-    await sendDue(ctx, null, () => Promise.resolve());
+    await reportOne(ctx, null);
     return null;
   },
 });

@@ -8,9 +8,11 @@ import { waitingAlerts } from "./model/alerts/queue";
 import { eventsDue } from "./model/inbox/worker";
 import { remindersDue } from "./model/accounts/reminders";
 import { isClosingSoon } from "./model/ledger/flushes";
+import { startReport } from "./model/ledger/reportRounds";
 import { metersDue } from "./model/ledger/reports";
 import { findRun, noteIdleRun, save } from "./lib/runs";
 import { jobsDue, jobsLeasedTooLong } from "./model/gate/sweep";
+import { hasUnfinishedRun, timesAfterIdleCheck } from "./model/operations/idleChecks";
 
 /**
  * Starts the workers that look for work every minute or more often, when there is some. On Convex's cloud each call of a
@@ -59,18 +61,37 @@ export const run = internalMutation({
   args: { workers: v.array(workerValidator) },
   returns: v.null(),
   handler: async (ctx, { workers }) => {
+    const nowMs = Date.now();
+    const group = workers[0] ?? "";
+    const check = await ctx.db
+      .query("idleChecks")
+      .withIndex("by_group", (q) => q.eq("group", group))
+      .unique();
+    const idle: string[] = [];
     for (const name of workers) {
+      const isWanted = await WORKERS[name].isWanted(ctx);
+      // A check in the future comes from a clock that was set back.
+      const wasIdle = check !== null && check.atMs <= nowMs && check.workers.includes(name);
+      if (wasIdle && !isWanted && !(await hasUnfinishedRun(ctx, name))) {
+        idle.push(name);
+        continue;
+      }
       const last = await findRun(ctx, name);
+      if (wasIdle && last !== null) await ctx.db.patch(last._id, timesAfterIdleCheck(last, check.atMs));
       // One run at a time, as of a cron.
       if (await isAtIt(ctx, last)) continue;
       // Whether one that failed is good again is its own to judge.
-      if (last?.status === "good" && !(await WORKERS[name].isWanted(ctx))) {
-        await noteIdleRun(ctx, name, Date.now());
+      if (last?.status === "good" && !isWanted) {
+        await noteIdleRun(ctx, name, nowMs);
+        idle.push(name);
         continue;
       }
-      const jobId = await ctx.scheduler.runAfter(0, WORKERS[name].run, {});
+      const args = name === "reporter" ? { started: await startReport(ctx, true, nowMs) } : {};
+      const jobId = await ctx.scheduler.runAfter(0, WORKERS[name].run, args);
       await save(ctx, name, { jobId });
     }
+    if (check === null) await ctx.db.insert("idleChecks", { group, workers: idle, atMs: nowMs });
+    else await ctx.db.patch(check._id, { workers: idle, atMs: nowMs });
     return null;
   },
 });

@@ -102,8 +102,7 @@ export const begin = internalMutation({
   args: { name: v.string() },
   returns: v.null(),
   handler: async (ctx, { name }) => {
-    const nowMs = Date.now();
-    await save(ctx, name, { status: "running", lastStartedAtMs: nowMs, progressAtMs: nowMs });
+    await markRunning(ctx, name, Date.now());
     return null;
   },
 });
@@ -116,13 +115,26 @@ export const finish = internalMutation({
   },
   returns: v.null(),
   handler: async (ctx, { name, status, counts }) => {
-    const nowMs = Date.now();
-    const good = status === "good" ? { lastGoodAtMs: nowMs } : {};
-    await save(ctx, name, { status, counts, lastFinishedAtMs: nowMs, ...good });
-    if (KEPT.has(name)) await keepRun(ctx, name, status, counts, nowMs);
+    await markFinished(ctx, name, status, counts, Date.now());
     return null;
   },
 });
+
+export async function markRunning(ctx: MutationCtx, name: string, nowMs: number): Promise<void> {
+  await save(ctx, name, { status: "running", lastStartedAtMs: nowMs, progressAtMs: nowMs });
+}
+
+export async function markFinished(
+  ctx: MutationCtx,
+  name: string,
+  status: "good" | "failed",
+  counts: RunCounts,
+  nowMs: number,
+): Promise<void> {
+  const good = status === "good" ? { lastGoodAtMs: nowMs } : {};
+  await save(ctx, name, { status, counts, lastFinishedAtMs: nowMs, ...good });
+  if (KEPT.has(name)) await keepRun(ctx, name, status, counts, nowMs);
+}
 
 async function keepRun(
   ctx: MutationCtx,

@@ -207,7 +207,13 @@ export const operationTables = {
     goOnAfter: v.optional(v.number()),
     /** The newest run that wake.ts started. */
     jobId: v.optional(v.id("_scheduled_functions")),
-  }).index("by_name", ["name"]),
+  }).index("by_name", ["name", "status"]),
+
+  /** When a cron last found these workers idle. One small row stands in for a write to each of their `runs`. */
+  idleChecks: defineTable({ group: v.string(), workers: v.array(v.string()), atMs: v.number() }).index(
+    "by_group",
+    ["group"],
+  ),
 
   /** An operation requested over HTTP, kept for polling. Written by model/operations/operationRuns.ts. */
   operationRuns: defineTable({

@@ -7,7 +7,7 @@ import { Authenticator } from "./auth.ts";
 import { readAuthConfig, strictEnv } from "./auth-config.ts";
 import { buildFunctions, type FunctionsBuild } from "./bundle.ts";
 import { Catalog, type TableSpec } from "./catalog.ts";
-import { systemClock, type EngineClock } from "./clock.ts";
+import { systemClock, type EngineClock, type ManualClock } from "./clock.ts";
 import { Crons } from "./crons.ts";
 import { Executor, type ExecutorCounts } from "./executor.ts";
 import { SYSTEM_CALLER, type Caller, type UdfType } from "./invocation.ts";
@@ -192,6 +192,19 @@ export class Engine {
     const times = [await this.runtime.scheduler.nextDueMs(), await this.runtime.crons.nextDueMs()];
     const due = times.filter((time): time is number => time !== null);
     return due.length === 0 ? null : Math.min(...due);
+  }
+
+  /** Moves the engine's manual clock and runs everything that falls due on the way, in order. */
+  async advance(clock: ManualClock, ms: number): Promise<void> {
+    const targetMs = clock.nowMs() + ms;
+    for (;;) {
+      await this.settled();
+      const dueMs = await this.nextDueMs();
+      if (dueMs === null || dueMs > targetMs) break;
+      clock.setMs(Math.max(dueMs, clock.nowMs()));
+    }
+    clock.setMs(targetMs);
+    await this.settled();
   }
 
   /** Resolves when nothing is running and nothing that is due is waiting. */

@@ -65,6 +65,8 @@ export async function invoke(
 ): Promise<string> {
   const { host } = runtime;
   runtime.functionCalls += 1;
+  const limits = invocation.depth === 0 ? invocation.tx?.limits : undefined;
+  const bytesBefore = limits?.bytesRead ?? 0;
   const started = { elapsedMs: host.elapsedMs(), cpuMs: host.recentCpuMs() };
   try {
     const running = currentInvocation.run(invocation, () => record.invoke(argsText, invocation.requestId));
@@ -74,6 +76,7 @@ export async function invoke(
     return checkReturn(runtime, record, value);
   } finally {
     invocation.over = true;
+    runtime.bytesRead += (limits?.bytesRead ?? 0) - bytesBefore;
   }
 }
 

@@ -69,6 +69,8 @@ export class Runtime {
   queryCache: QueryCache | null = null;
   /** Queries, mutations and actions that were run, whoever called them. */
   functionCalls = 0;
+  /** Document bytes that functions have read, as Convex would bill them. */
+  bytesRead = 0;
   /** Told of every commit, inside it, and of every change of the functions. */
   readonly listeners = new Set<ChangeListener>();
 

@@ -85,5 +85,6 @@ export const RETENTION = {
   audit: forEver("who changed what"),
   runs: bounded("one a worker"),
   operationRuns: bounded("those of the last two days; each run schedules its own removal"),
+  idleChecks: bounded("one per cron that wakes workers"),
   runHistory: bounded("50 a worker"),
 } as const satisfies Record<string, RetentionRule>;

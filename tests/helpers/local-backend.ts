@@ -69,17 +69,7 @@ export async function localBackend(options: LocalBackendOptions): Promise<LocalB
     ...as(caller),
     as,
     nowMs: () => clock.nowMs(),
-    async advanceMs(ms) {
-      const targetMs = clock.nowMs() + ms;
-      for (;;) {
-        await engine.settled();
-        const dueMs = await engine.nextDueMs();
-        if (dueMs === null || dueMs > targetMs) break;
-        clock.setMs(Math.max(dueMs, clock.nowMs()));
-      }
-      clock.setMs(targetMs);
-      await engine.settled();
-    },
+    advanceMs: (ms) => engine.advance(clock, ms),
     async readAll<Row>(name: string) {
       const table = catalog.find(name);
       const rows: Row[] = [];

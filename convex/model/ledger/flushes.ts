@@ -1,9 +1,7 @@
-import { v } from "convex/values";
-
 import { FLUSH_SPAN_MS, nextFlushMs } from "../../../lib/ledger/report-state";
 import { SECOND_MS } from "../../../lib/shared/durations";
 import { internal } from "../../_generated/api";
-import { internalMutation, type QueryCtx } from "../../_generated/server";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
 
 /** When meters close, and the runs that send their last minute before they do. */
 
@@ -19,24 +17,18 @@ type Reader = Pick<QueryCtx, "db">;
  * kept; two flushes at one instant are harmless, since a claim gives each meter to one of them, to send or to read back. On whole
  * seconds, so that many meters share them: one transaction schedules no more than 1,000 functions.
  */
-export const planFlushes = internalMutation({
-  args: {},
-  returns: v.number(),
-  handler: async (ctx) => {
-    const nowMs = Date.now();
-    const dueAtMs = new Set<number>();
-    for (const closesAtMs of await closingsAfter(ctx, nowMs)) {
-      let atMs = nextFlushMs(closesAtMs, nowMs);
-      while (atMs !== null && atMs < nowMs + PLAN_AHEAD_MS) {
-        const secondMs = Math.floor(atMs / SECOND_MS) * SECOND_MS;
-        if (secondMs > nowMs) dueAtMs.add(secondMs);
-        atMs = nextFlushMs(closesAtMs, atMs);
-      }
+export async function planFlushes(ctx: MutationCtx, nowMs: number): Promise<void> {
+  const dueAtMs = new Set<number>();
+  for (const closesAtMs of await closingsAfter(ctx, nowMs)) {
+    let atMs = nextFlushMs(closesAtMs, nowMs);
+    while (atMs !== null && atMs < nowMs + PLAN_AHEAD_MS) {
+      const secondMs = Math.floor(atMs / SECOND_MS) * SECOND_MS;
+      if (secondMs > nowMs) dueAtMs.add(secondMs);
+      atMs = nextFlushMs(closesAtMs, atMs);
     }
-    for (const atMs of dueAtMs) await ctx.scheduler.runAt(atMs, internal.reporter.flush, {});
-    return dueAtMs.size;
-  },
-});
+  }
+  for (const atMs of dueAtMs) await ctx.scheduler.runAt(atMs, internal.reporter.flush, {});
+}
 
 /** Whether a run has flushes to plan: usage of the last minute is sent by them alone. */
 export async function isClosingSoon(ctx: Reader, nowMs: number): Promise<boolean> {

@@ -4,10 +4,12 @@ import { RUN_MS, SENDS_AT_ONCE } from "../../../lib/ledger/report-state";
 import { internal } from "../../_generated/api";
 import type { Id } from "../../_generated/dataModel";
 import type { ActionCtx } from "../../_generated/server";
+import { prefetch } from "../providers/prefetch";
 import { type Learnt, learnAgreements } from "./agreements";
 import { readTotal, writeTotal } from "../providers/providers";
+import type { Started } from "./reportRounds";
 import type { Claimed } from "./reports";
-import { noteProgress, withRun } from "../../lib/runs";
+import { finishRun } from "../../lib/runs";
 
 const NAME = "reporter";
 
@@ -43,42 +45,34 @@ const NO_COUNTS: ReportCounts = {
 };
 
 /** One run for all accounts. */
-export async function report(ctx: ActionCtx): Promise<ReportCounts> {
-  const before: { status: string } | null = await ctx.runQuery(internal.lib.runs.get, { name: NAME });
-  return await withRun(
-    ctx,
-    NAME,
-    () => sendDue(ctx, null, (counts) => noteProgress(ctx, NAME, counts)),
-    (counts) => judgeRun(ctx, counts, before?.status === "failed"),
-  );
+export async function report(ctx: ActionCtx, started?: Started): Promise<ReportCounts> {
+  const { start, next } = internal.model.ledger.reportRounds;
+  const { due, hadFailed }: Started = started ?? (await ctx.runMutation(start, { isPeriodic: false }));
+  try {
+    return await sendRounds(ctx, due, (round) => ctx.runMutation(next, { ...round, hadFailed }));
+  } catch (error) {
+    await finishRun(ctx, NAME, "failed", {});
+    throw error;
+  }
 }
 
-/**
- * A run that tried and got nothing through has failed: the provider does not take totals. Meters that it failed with wait
- * for their next try, so a run without one to try tells nothing new: it is what the run before it was.
- */
-async function judgeRun(
-  ctx: ActionCtx,
-  { sent, failed, refused, unknown }: ReportCounts,
-  hadFailed: boolean,
-): Promise<"good" | "failed"> {
-  if (sent + refused > 0) return "good";
-  if (failed + unknown > 0) return "failed";
-  const isWaiting = hadFailed && (await ctx.runQuery(internal.model.ledger.reports.hasMarks, {}));
-  return isWaiting ? "failed" : "good";
-}
-
-/** The same for one account. Not a run of its own: that the others are behind must still be seen. */
-export function reportOne(ctx: ActionCtx, accountId: Id<"accounts">): Promise<ReportCounts> {
-  return sendDue(ctx, accountId, () => Promise.resolve());
+/** For one account, or for all between two runs. It leaves the run's row alone, so that a backlog stays visible. */
+export async function reportOne(ctx: ActionCtx, accountId: Id<"accounts"> | null): Promise<ReportCounts> {
+  const list = async (nowMs: number | null): Promise<Id<"meters">[]> =>
+    nowMs === null ? [] : await ctx.runQuery(internal.model.ledger.reports.listDue, { nowMs, accountId });
+  return await sendRounds(ctx, await list(Date.now()), ({ dueAtMs }) => list(dueAtMs));
 }
 
 type Count = Exclude<keyof ReportCounts, number>;
 
-export async function sendDue(
+async function sendRounds(
   ctx: ActionCtx,
-  accountId: Id<"accounts"> | null,
-  onRound: (counts: ReportCounts) => Promise<void>,
+  first: Id<"meters">[],
+  next: (round: {
+    counts: ReportCounts;
+    hasError: boolean;
+    dueAtMs: number | null;
+  }) => Promise<Id<"meters">[]>,
 ): Promise<ReportCounts> {
   const startMs = performance.now();
   const isTimeLeft = (): boolean => performance.now() - startMs < RUN_MS;
@@ -88,13 +82,8 @@ export async function sendDue(
   });
   // A meter that cannot be handled keeps its mark; it is left to the next run, and keeps no other from its turn.
   const broken = new Map<Id<"meters">, unknown>();
-  while (isTimeLeft()) {
-    const due: Id<"meters">[] = await ctx.runQuery(internal.model.ledger.reports.listDue, {
-      nowMs: Date.now(),
-      accountId,
-    });
-    const meterIds = due.filter((meterId) => !broken.has(meterId));
-    if (meterIds.length === 0) break;
+  let meterIds = first;
+  do {
     const queue = meterIds.values();
     const work = async (): Promise<void> => {
       for (const meterId of queue) {
@@ -108,8 +97,9 @@ export async function sendDue(
       }
     };
     await Promise.all(Array.from({ length: SENDS_AT_ONCE }, work));
-    await onRound(counts);
-  }
+    const due = await next({ counts, hasError: broken.size > 0, dueAtMs: isTimeLeft() ? Date.now() : null });
+    meterIds = due.filter((meterId) => !broken.has(meterId));
+  } while (meterIds.length > 0);
   // The run has failed all the same, and its error is that of the first one.
   for (const error of broken.values()) throw error;
   return counts;
@@ -153,6 +143,7 @@ class Sender {
 
   private async send(claimed: Extract<Claimed, { kind: "send" }>): Promise<void> {
     const { target, totalUnits, version, startBeforeMs } = claimed;
+    prefetch(this.ctx, { token: claimed.token });
     const { outcome, isRefused } = await attemptWrite(this.ctx, target, totalUnits, startBeforeMs);
     await this.ctx.runMutation(internal.model.ledger.reports.settleSend, {
       meterId: target.meterId,

@@ -15,6 +15,7 @@ import { isDue, lastDueMs, WAIT_MS_MAX } from "../../../lib/shared/due";
 import { MINUTE_MS } from "../../../lib/shared/durations";
 import type { Doc, Id } from "../../_generated/dataModel";
 import { internalMutation, internalQuery, type MutationCtx, type QueryCtx } from "../../_generated/server";
+import { storedToken, storedTokenValidator } from "../providers/prefetch";
 import { isAnchorOpen } from "./cycleAnchor";
 import { agreementsOf, markMeter, openMeter } from "./ledger";
 import { reviewLate, withdraw } from "./meterReviews";
@@ -77,13 +78,6 @@ export async function metersDue(ctx: Reader, nowMs: number, countMax: number): P
   return [...new Set(meterIds)].slice(0, countMax);
 }
 
-/** Whether any meter may be behind, due or not. */
-export const hasMarks = internalQuery({
-  args: {},
-  returns: v.boolean(),
-  handler: async (ctx) => (await ctx.db.query("marks").first()) !== null,
-});
-
 async function dueOfAccount(ctx: Reader, accountId: Id<"accounts">, nowMs: number): Promise<Id<"meters">[]> {
   const meters = await metersOfAccount(ctx, accountId);
   const due: Id<"meters">[] = [];
@@ -103,6 +97,7 @@ const claimedValidator = v.union(
     totalUnits: v.number(),
     version: v.number(),
     startBeforeMs: v.number(),
+    token: storedTokenValidator,
   }),
   v.object({ kind: v.literal("read_back"), target: meterTargetValidator, version: v.number() }),
   /** Counted under no agreement; the provider may know one by now. */
@@ -150,7 +145,14 @@ export const claim = internalMutation({
     const target = await meterTarget(ctx, meter, account);
     const { kind, version } = step;
     if (kind === "read_back") return { kind, target, version };
-    return { kind, target, version, totalUnits: step.totalUnits, startBeforeMs: step.startBeforeMs };
+    return {
+      kind,
+      target,
+      version,
+      totalUnits: step.totalUnits,
+      startBeforeMs: step.startBeforeMs,
+      token: isAtProvider(account) ? await storedToken(ctx) : null,
+    };
   },
 });
 

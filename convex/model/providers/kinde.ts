@@ -11,6 +11,7 @@ import { newestPeriodStartMs } from "../../../lib/kinde/agreements";
 import { firstSubscribedMs } from "../../../lib/kinde/entitlements";
 import { anchorOfPeriod } from "../../../lib/billing/cycle";
 import type { AgreementsRead } from "../../../lib/billing/provider";
+import { prefetchedAccount, storedToken, storedTokenValidator, takePrefetchedToken } from "./prefetch";
 
 /** The provider as the actions here reach it: where it is, who we are to it, and the token between calls. */
 
@@ -42,7 +43,9 @@ function newClient(ctx: ActionCtx): KindeClient {
     clientSecret: configured("KINDE_M2M_CLIENT_SECRET"),
     ...(audience === undefined || audience === "" ? {} : { audience }),
     tokenStore: {
-      read: () => ctx.runQuery(internal.model.providers.kinde.readToken, { issuerUrl }),
+      read: async () =>
+        takePrefetchedToken(ctx) ??
+        (await ctx.runQuery(internal.model.providers.kinde.readToken, { issuerUrl })),
       write: async (token) => {
         await ctx.runMutation(internal.model.providers.kinde.writeToken, { issuerUrl, ...token });
       },
@@ -63,6 +66,8 @@ export async function customerIdOf(
   client: KindeClient,
   accountId: Id<"accounts">,
 ): Promise<string | null> {
+  const known = prefetchedAccount(ctx, accountId)?.customerId ?? null;
+  if (known !== null) return known;
   const ids = await ctx.runQuery(internal.model.providers.kinde.providerIds, { accountId });
   if (ids.customerId !== null || ids.kindeUserId === null) return ids.customerId;
   const found = await client.findCustomer({ userId: ids.kindeUserId });
@@ -105,14 +110,8 @@ export const providerIds = internalQuery({
 
 export const readToken = internalQuery({
   args: { issuerUrl: v.string() },
-  returns: v.union(v.object({ accessToken: v.string(), expiresAtMs: v.number() }), v.null()),
-  handler: async (ctx, { issuerUrl }) => {
-    const row = await ctx.db
-      .query("providerTokens")
-      .withIndex("by_issuer", (q) => q.eq("issuerUrl", issuerUrl))
-      .unique();
-    return row === null ? null : { accessToken: row.accessToken, expiresAtMs: row.expiresAtMs };
-  },
+  returns: storedTokenValidator,
+  handler: (ctx, { issuerUrl }) => storedToken(ctx, issuerUrl),
 });
 
 export const writeToken = internalMutation({

@@ -21,6 +21,7 @@ import { customerIdOf, kindeClient, readKindeAgreements } from "./kinde";
 import { closingOf, findAgreement, reportStateOf } from "../ledger/meterState";
 import { limitUnitsValidator, providerValidator } from "../../tables/validators";
 import { findFixedLimit } from "../../lib/lookups";
+import { prefetchedAccount } from "./prefetch";
 
 /** Which provider an account is on, and the rows of ours that stand in for one. */
 
@@ -49,7 +50,9 @@ export const ADAPTERS: Readonly<Record<ProviderName, ProviderAdapter>> = {
 
 /** The limits of an account. */
 export async function limitProvider(ctx: ActionCtx, accountId: Id<"accounts">): Promise<LimitProvider> {
-  const name: ProviderName = await ctx.runQuery(internal.model.providers.providers.nameOf, { accountId });
+  const name: ProviderName =
+    prefetchedAccount(ctx, accountId)?.provider ??
+    (await ctx.runQuery(internal.model.providers.providers.nameOf, { accountId }));
   return ADAPTERS[name].connect(ctx, accountId, null);
 }
 

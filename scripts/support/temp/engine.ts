@@ -2,7 +2,7 @@
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createEngine, type EngineOptions } from "../../../lib/local-convex/engine.ts";
+import { createEngine, type EngineOptions, type Engine } from "../../../lib/local-convex/engine.ts";
 import type { ExecutorCounts } from "../../../lib/local-convex/executor.ts";
 import type { JsonObject } from "../../../lib/local-convex/values/json.ts";
 import { removedAfter } from "../interrupts.ts";
@@ -12,6 +12,7 @@ import { hashApiKey } from "../../../lib/server/auth/api-keys.ts";
 export type Call = <T>(path: string, args: JsonObject) => Promise<T>;
 
 export interface LocalEngine {
+  readonly engine: Engine;
   readonly query: Call;
   readonly mutation: Call;
   readonly action: Call;
@@ -44,7 +45,7 @@ export const engineEnvironment = {
 export async function openEngine(
   dataFile: string,
   functions = "convex",
-  more: Pick<EngineOptions, "clock" | "concurrency" | "inject"> = {},
+  more: Pick<EngineOptions, "clock" | "concurrency" | "inject" | "env"> = {},
 ): Promise<LocalEngine> {
   const engine = await createEngine({
     dataFile,
@@ -53,6 +54,7 @@ export async function openEngine(
     ...more,
   });
   return {
+    engine,
     query: async (path, args) => JSON.parse((await engine.query(path, args)).valueText),
     mutation: async (path, args) => JSON.parse((await engine.mutation(path, args)).valueText),
     action: async (path, args) => JSON.parse((await engine.action(path, args)).valueText),

@@ -75,7 +75,12 @@ describe("a marked meter", () => {
   test("shares the flushes before its end with those that close in the same second", async () => {
     const ledger = ledgerOf(backend);
     const endMs = Math.ceil(backend.nowMs() / 1_000) * 1_000 + 130_000;
-    const plan = () => backend.mutation<number>("model/ledger/flushes:planFlushes", {});
+    const scheduled = async () => (await backend.readAll("_scheduled_functions")).length;
+    const plan = async () => {
+      const before = await scheduled();
+      await backend.mutation("model/ledger/reportRounds:start", { isPeriodic: true });
+      return (await scheduled()) - before;
+    };
     const closeAt = async (cycleEndMs: number) => {
       const { accountId } = await createTenant(backend);
       await ledger.clicks(accountId, 1);

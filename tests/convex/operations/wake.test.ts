@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 
 import { HOUR_MS, SECOND_MS } from "../../../lib/shared/durations.ts";
 import { PERIODIC_WORKERS, workerState } from "../../../lib/shared/periodic-workers.ts";
-import { type Backend, createBackend, type StoredRow } from "../../helpers/backend.ts";
+import { type Backend, createBackend, SERVER_SECRET, type StoredRow } from "../../helpers/backend.ts";
 import { createTenant } from "../../helpers/tenant.ts";
 
 interface RunRow extends StoredRow {
@@ -31,7 +31,9 @@ test("a deployment that nobody uses needs less than half of them, and its worker
   expect(calls).toBeGreaterThan(0);
   expect(calls * HOURS_A_MONTH).toBeLessThan(CALLS_A_MONTH_MAX);
 
-  const rows = await runs();
+  const { runs: rows } = await backend.query<{ runs: RunRow[] }>("health:get", {
+    serverSecret: SERVER_SECRET,
+  });
   const unwell = PERIODIC_WORKERS.filter((worker) => {
     const row = rows.find(({ name }) => name === worker.name);
     return workerState(worker, row, backend.nowMs()) !== "ok";

@@ -1,0 +1,60 @@
+import { type Infer, v } from "convex/values";
+import { MARKS_PER_ROUND } from "../../../lib/ledger/report-state";
+import type { Id } from "../../_generated/dataModel";
+import { internalMutation, type MutationCtx } from "../../_generated/server";
+import { findRun, markFinished, markRunning, type RunCounts, save } from "../../lib/runs";
+import { planFlushes } from "./flushes";
+import { metersDue } from "./reports";
+
+/* The reporter's bookkeeping, in as few function calls as possible: on Convex each one is billed. */
+
+const NAME = "reporter";
+
+export const startedValidator = v.object({ due: v.array(v.id("meters")), hadFailed: v.boolean() });
+export type Started = Infer<typeof startedValidator>;
+
+/** Marks the run as started and returns its first meters. A periodic run also schedules the flushes before cycle ends. */
+export async function startReport(ctx: MutationCtx, isPeriodic: boolean, nowMs: number): Promise<Started> {
+  if (isPeriodic) await planFlushes(ctx, nowMs);
+  const hadFailed = (await findRun(ctx, NAME))?.status === "failed";
+  await markRunning(ctx, NAME, nowMs);
+  return { due: await metersDue(ctx, nowMs, MARKS_PER_ROUND), hadFailed };
+}
+
+export const start = internalMutation({
+  args: { isPeriodic: v.boolean() },
+  returns: startedValidator,
+  handler: (ctx, { isPeriodic }): Promise<Started> => startReport(ctx, isPeriodic, Date.now()),
+});
+
+/** Records progress and returns the next meters. If there are none, it finishes the run, unless that is about to fail. */
+export const next = internalMutation({
+  args: {
+    counts: v.record(v.string(), v.number()),
+    hadFailed: v.boolean(),
+    hasError: v.boolean(),
+    /** Fixed by the caller, so that a retry does not conflict with newer marks. Null when its time is up. */
+    dueAtMs: v.union(v.number(), v.null()),
+  },
+  returns: v.array(v.id("meters")),
+  handler: async (ctx, { counts, hadFailed, hasError, dueAtMs }): Promise<Id<"meters">[]> => {
+    const due = dueAtMs === null ? [] : await metersDue(ctx, dueAtMs, MARKS_PER_ROUND);
+    if (due.length > 0 || hasError) await save(ctx, NAME, { counts, progressAtMs: Date.now() });
+    else await markFinished(ctx, NAME, await statusOf(ctx, counts, hadFailed), counts, Date.now());
+    return due;
+  },
+});
+
+/**
+ * A run that tried and got nothing through has failed. Its meters then wait for their next attempt, so a run with nothing
+ * to try keeps the status of the run before it.
+ */
+async function statusOf(
+  ctx: MutationCtx,
+  { sent = 0, failed = 0, refused = 0, unknown = 0 }: RunCounts,
+  hadFailed: boolean,
+): Promise<"good" | "failed"> {
+  if (sent + refused > 0) return "good";
+  if (failed + unknown > 0) return "failed";
+  return hadFailed && (await ctx.db.query("marks").first()) !== null ? "failed" : "good";
+}

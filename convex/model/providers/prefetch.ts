@@ -1,0 +1,52 @@
+import { type Infer, v } from "convex/values";
+import type { Id } from "../../_generated/dataModel";
+import type { ActionCtx, QueryCtx } from "../../_generated/server";
+import { providerValidator } from "../../tables/validators";
+
+/* A mutation that precedes a request to the provider returns what that request needs. Each field saves a billed query. */
+
+export const storedTokenValidator = v.union(
+  v.object({ accessToken: v.string(), expiresAtMs: v.number() }),
+  v.null(),
+);
+
+export const prefetchedValidator = v.object({
+  token: v.optional(storedTokenValidator),
+  account: v.optional(
+    v.object({
+      id: v.id("accounts"),
+      provider: providerValidator,
+      customerId: v.union(v.string(), v.null()),
+    }),
+  ),
+});
+export type Prefetched = Infer<typeof prefetchedValidator>;
+
+const byAction = new WeakMap<ActionCtx, Prefetched>();
+
+export function prefetch(ctx: ActionCtx, values: Prefetched): void {
+  byAction.set(ctx, { ...byAction.get(ctx), ...values });
+}
+
+export function prefetchedAccount(ctx: ActionCtx, accountId: Id<"accounts">): Prefetched["account"] {
+  const account = byAction.get(ctx)?.account;
+  return account?.id === accountId ? account : undefined;
+}
+
+/** Given out once: a client that asks again has had this token rejected, and needs the stored one. */
+export function takePrefetchedToken(ctx: ActionCtx): Prefetched["token"] {
+  const token = byAction.get(ctx)?.token;
+  prefetch(ctx, { token: undefined });
+  return token;
+}
+
+export async function storedToken(
+  ctx: Pick<QueryCtx, "db">,
+  issuerUrl: string = process.env.KINDE_ISSUER_URL ?? "",
+): Promise<Infer<typeof storedTokenValidator>> {
+  const row = await ctx.db
+    .query("providerTokens")
+    .withIndex("by_issuer", (q) => q.eq("issuerUrl", issuerUrl))
+    .unique();
+  return row === null ? null : { accessToken: row.accessToken, expiresAtMs: row.expiresAtMs };
+}
