@@ -25,7 +25,7 @@ afterEach(async () => {
   await server.close();
 });
 const readLimits = (callTimeoutMs = 5_000) =>
-  backend.action("model/providers/kinde:readLimits", {
+  backend.action("kinde:readLimits", {
     issuerUrl: server.url,
     clientSecret: SECRET,
     callTimeoutMs,

@@ -19,11 +19,9 @@ const internalQuery = internalQueryGeneric as QueryBuilder<Model, "internal">;
 const internalMutation = internalMutationGeneric as MutationBuilder<Model, "internal">;
 const action = actionGeneric as ActionBuilder<Model, "public">;
 
-const readRef = makeFunctionReference<"query", Record<string, never>, StoredToken | null>(
-  "model/providers/kinde:readToken",
-);
+const readRef = makeFunctionReference<"query", Record<string, never>, StoredToken | null>("kinde:readToken");
 const writeRef = makeFunctionReference<"mutation", { accessToken: string; expiresAtMs: number }, null>(
-  "model/providers/kinde:writeToken",
+  "kinde:writeToken",
 );
 
 export const readToken = internalQuery({
