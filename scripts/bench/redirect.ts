@@ -1,5 +1,6 @@
 // `npm run bench:redirect -- --json`: redirects a second and their times through the front door of `npm start`, every
 // click recorded, beside a bare Next.js route that answers a constant 302; 20 and 100 at a time. The two take turns.
+// Then one link is flooded, to see what that does to the clicks and admissions of another account.
 import { setTimeout as sleep } from "node:timers/promises";
 import { createApiClient, mustCall, type ApiClient } from "../support/api-client.mjs";
 import { CliError, helpText, parseOptions, runMain } from "../support/cli.mjs";
@@ -21,6 +22,13 @@ const OPTIONS = {
     help: "rounds; figures are their medians",
   },
   clicks: { type: "integer", minimum: 100, maximum: 1_000_000, default: 5000, help: "clicks of each run" },
+  flood: {
+    type: "integer",
+    minimum: 0,
+    maximum: 1_000_000,
+    default: 100_000,
+    help: "clicks of the flood; 0 skips it",
+  },
   fsync: { type: "boolean", help: "with a spool that waits for the disk" },
   json: { type: "boolean", help: "print one JSON object as the last line" },
   save: { type: "boolean", help: "append to scripts/bench/results.json and rewrite RESULTS.md" },
@@ -31,7 +39,9 @@ const AT_A_TIME = [20, 100] as const;
 const WARM_UP_CLICKS = 3000;
 /** Clicks are written behind their answers, and an engine on a busy machine may be a while behind. */
 const DRAIN_TIMEOUT_MS = 300_000;
-const DRAIN_ASK_MS = 250;
+const DRAIN_ASK_MS = 25;
+const IDLE_ADMISSIONS = 500;
+const ADMISSION_PAUSE_MS = 10;
 
 interface RunFigures {
   readonly "redirects a second": number;
@@ -64,12 +74,12 @@ await runMain("bench:redirect", async (argv) => {
 
 async function measure(
   folder: string,
-  options: { rounds: number; clicks: number; fsync: boolean },
+  options: { rounds: number; clicks: number; flood: number; fsync: boolean },
   started: Started,
 ) {
   const bareNext = await started(startBareNext());
   const stack = await started(startTempStack(folder, { more: options.fsync ? ["--spool-fsync"] : [] }));
-  const client = createApiClient({ url: stack.url, connections: 1, timeoutMs: 60_000 });
+  const client = createApiClient({ url: stack.url, connections: 2, timeoutMs: 60_000 });
   try {
     const link = await createLink(client, stack.operatorKey);
     const bare: Server = { name: "bare Next.js route", port: bareNext.port, path: "/code", clicks: 0 };
@@ -94,10 +104,69 @@ async function measure(
         AT_A_TIME.flatMap((each) => beside(medians, bare, front, each)),
       ),
       clicks: { redirected: front.clicks, recorded },
+      ...(options.flood > 0 && {
+        flood: await flood(client, front, link, await createLink(client, stack.operatorKey), options.flood),
+      }),
     };
   } finally {
     client.close();
   }
+}
+
+/** Floods one link, while another account clicks its own link and admits jobs, one at a time. */
+async function flood(
+  client: ApiClient,
+  front: Server,
+  link: Link,
+  other: Link,
+  clicks: number,
+): Promise<Record<string, number>> {
+  let jobs = 0;
+  const admissions = async (goesOn: () => boolean): Promise<number[]> => {
+    const times: number[] = [];
+    while (goesOn()) {
+      const sentAtMs = performance.now();
+      await mustCall(client, {
+        method: "POST",
+        path: "/jobs",
+        token: other.token,
+        body: { key: `job-${jobs++}`, units: 1, leaseMs: 120_000 },
+      });
+      times.push(performance.now() - sentAtMs);
+      await sleep(ADMISSION_PAUSE_MS);
+    }
+    return times;
+  };
+  const clickDelays = async (goesOn: () => boolean): Promise<number[]> => {
+    const times: number[] = [];
+    while (goesOn()) {
+      const sentAtMs = performance.now();
+      await followMany({ port: front.port, path: `/${other.code}` }, 1, 1);
+      await drained(client, other, times.length + 1);
+      times.push(performance.now() - sentAtMs);
+    }
+    return times;
+  };
+  const idle = await admissions(() => jobs < IDLE_ADMISSIONS);
+  let isFlooding = true;
+  const startMs = performance.now();
+  const [answered, busy, delays] = await Promise.all([
+    run(front, clicks, AT_A_TIME[1]).finally(() => (isFlooding = false)),
+    admissions(() => isFlooding),
+    clickDelays(() => isFlooding),
+  ]);
+  await drained(client, link, front.clicks);
+  const p99 = (times: number[]): number => quantile(times, 0.99) ?? Number.NaN;
+  return {
+    "clicks answered a second": rounded(answered["redirects a second"], 0),
+    "clicks recorded a second": rounded((clicks * 1000) / (performance.now() - startMs), 0),
+    "another account's click recorded, slowest, ms": rounded(Math.max(...delays), 0),
+    "admission p50 idle, ms": rounded(median(idle)),
+    "admission p50 in the flood, ms": rounded(median(busy)),
+    "admission p99 idle, ms": rounded(p99(idle)),
+    "admission p99 in the flood, ms": rounded(p99(busy)),
+    "admission p99, times idle": rounded(p99(busy) / p99(idle)),
+  };
 }
 
 interface Link {
@@ -109,7 +178,11 @@ interface Link {
 async function createLink(client: ApiClient, token: string): Promise<Link> {
   const post = (path: string, key: string, body: object) =>
     mustCall(client, { method: "POST", path, token: key, body }) as Promise<unknown>;
-  const { account } = (await post("/accounts", token, { name: "bench redirect" })) as {
+  const { account } = (await post("/accounts", token, {
+    name: "bench redirect",
+    limitUnits: null,
+    jobsPerMinute: 10_000,
+  })) as {
     account: { id: string };
   };
   const { secret } = (await post(`/accounts/${account.id}/keys`, token, {})) as { secret: string };

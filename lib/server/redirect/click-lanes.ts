@@ -77,6 +77,10 @@ export class ClickLanes {
     return this.#inFlight;
   }
 
+  queuedOf(linkId: string): number {
+    return this.#lanes.get(linkId)?.queue.length ?? 0;
+  }
+
   add(queued: QueuedClick): void {
     const key = queued.click.linkId;
     let lane = this.#lanes.get(key);

@@ -13,6 +13,9 @@ const FLUSH_AFTER_MS = 200;
 /** Clicks kept in memory. With a spool what comes on top is kept in its files only; without one it is lost. */
 const QUEUED_MAX = 10_000;
 const QUEUED_BYTES_MAX = 8 * 1024 * 1024;
+/** As shares of `QUEUED_MAX`: the queue of a link that counts as quiet, and the extra memory for such links. */
+const QUIET_SHARE = 0.02;
+const EXTRA_SHARE = 0.2;
 /** Without a spool an answer waits this long for its click to be written; then it goes out and the click stays queued. */
 const DIRECT_WAIT_MS = 2 * SECOND_MS;
 /** How long `close` tries to write what is queued. */
@@ -112,8 +115,8 @@ export function createClickWriter(options: ClickWriterOptions): ClickWriter {
     const bytes = clickBytes(click);
     if (isClosed) return giveUp("closed");
     if (spool !== null) {
-      // As long as files wait to be loaded, new clicks line up behind them.
-      const keepsCopy = hasRoom(bytes) && !spool.hasCold;
+      // While files wait to be loaded, the clicks of busy links line up behind them.
+      const keepsCopy = (hasRoom(bytes) && !spool.hasCold) || maySkipBacklog(click);
       if (keepsCopy) reserve(1, bytes);
       const outcome = await spool.append(click, keepsCopy);
       if (outcome.kind === "appended") {
@@ -194,6 +197,11 @@ export function createClickWriter(options: ClickWriterOptions): ClickWriter {
       }
       loadCold();
     });
+  }
+
+  /** A flood on one link must not delay the others, so links with a short queue share some extra memory. */
+  function maySkipBacklog({ linkId }: Click): boolean {
+    return lanes.queuedOf(linkId) < queuedMax * QUIET_SHARE && counts.queued < queuedMax * (1 + EXTRA_SHARE);
   }
 
   function hasRoom(bytes: number): boolean {

@@ -68,7 +68,8 @@ export class Spool {
   readonly #lock: Lock;
   /** Every segment whose file is there, oldest first. */
   readonly #segments = new Set<Segment>();
-  #open: Segment | null = null;
+  /** By `isWarm`. Under a flood both kinds of append alternate, and must not start a new file each time. */
+  readonly #open = new Map<boolean, Segment>();
   #nextNumber = 1;
   #pending: Pending[] = [];
   #flushing: Promise<void> | null = null;
@@ -115,7 +116,7 @@ export class Spool {
   async loadCold(): Promise<{ readonly segment: Segment; readonly clicks: readonly Click[] } | null> {
     for (const segment of this.#segments) {
       if (segment.isWarm) continue;
-      if (segment === this.#open) this.#sealOpen();
+      if (segment === this.#open.get(false)) this.#seal(false);
       const decoded = await this.#read(segment);
       if (decoded === null) continue;
       if (segment.records === 0) this.#stats.replayed += decoded.clicks.length;
@@ -129,7 +130,7 @@ export class Spool {
   /** So many clicks of a segment are in the ledger. A file goes as soon as that is true of all that is in it. */
   acknowledge(segment: Segment, clicks: number): void {
     segment.acknowledge(clicks);
-    if (segment === this.#open && segment.isAcknowledged) this.#sealOpen();
+    if (segment === this.#open.get(true) && segment.isAcknowledged) this.#seal(true);
     else this.#forgetDone(segment);
   }
 
@@ -189,8 +190,8 @@ export class Spool {
   *#runs(group: readonly Pending[]): Generator<readonly Pending[]> {
     for (let start = 0; start < group.length;) {
       const keepsCopy = group[start]?.keepsCopy;
-      const open = this.#open;
-      const goesOn = open && open.isWarm === keepsCopy && hasRoom(open);
+      const open = this.#open.get(keepsCopy === true);
+      const goesOn = open && hasRoom(open);
       const room = SEGMENT_RECORDS_MAX - (goesOn ? open.records : 0);
       let end = start + 1;
       while (end < group.length && end - start < room && group[end]?.keepsCopy === keepsCopy) end += 1;
@@ -239,19 +240,24 @@ export class Spool {
   }
 
   #segmentFor(isWarm: boolean): Segment {
-    const open = this.#open;
-    if (open && open.isWarm === isWarm && hasRoom(open)) return open;
-    this.#sealOpen();
+    const open = this.#open.get(isWarm);
+    if (open && hasRoom(open)) return open;
+    this.#seal(isWarm);
     const path = files.segmentPath(this.#options.folder, this.#options.spoolId, this.#nextNumber);
     this.#nextNumber += 1;
-    this.#open = Segment.create(path, isWarm, this.#options.fsync);
-    this.#segments.add(this.#open);
-    return this.#open;
+    const segment = Segment.create(path, isWarm, this.#options.fsync);
+    this.#open.set(isWarm, segment);
+    this.#segments.add(segment);
+    return segment;
   }
 
   #sealOpen(): void {
-    const segment = this.#open;
-    this.#open = null;
+    for (const isWarm of this.#open.keys()) this.#seal(isWarm);
+  }
+
+  #seal(isWarm: boolean): void {
+    const segment = this.#open.get(isWarm);
+    this.#open.delete(isWarm);
     segment?.seal();
     if (segment) this.#forgetDone(segment);
   }

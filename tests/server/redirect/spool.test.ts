@@ -161,7 +161,8 @@ describe("the writer with a spool", () => {
       await Promise.all(
         Array.from({ length: 100 }, (_, index) => writer.record(makeClick({ linkId: `link-${index}` }))),
       );
-      expect(writer.metrics().queued).toBeLessThanOrEqual(2_000);
+      // Quiet links may use a fifth more than the queue's size.
+      expect(writer.metrics().queued).toBeLessThanOrEqual(2_400);
     }
     expect(writer.metrics()).toMatchObject({ recorded: 7_500, spooled: 7_500, lost: 0 });
     ledger.up();
@@ -170,7 +171,7 @@ describe("the writer with a spool", () => {
       most = Math.max(most, writer.metrics().queued);
       return ledger.rows.size === 7_500;
     });
-    expect(most).toBeLessThanOrEqual(2_000);
+    expect(most).toBeLessThanOrEqual(2_400);
     expect(writer.metrics()).toMatchObject({
       written: 7_500,
       queued: 0,
@@ -417,4 +418,18 @@ describe("what an ended process left", () => {
     await replay();
     expect(readdirSync(folder)).toEqual(["notes.txt"]);
   });
+});
+
+test("the backlog of one link does not delay another link's clicks", async () => {
+  const writer = makeWriter(openSpool(), 1_000);
+  ledger.next = ({ linkId, clicks }) =>
+    linkId === "quiet" ? { kind: "written", count: clicks.length } : new Promise(() => undefined);
+  await Promise.all(Array.from({ length: 1_000 }, () => writer.record(makeClick())));
+  for (let round = 0; round < 10; round++) {
+    await writer.record(makeClick());
+    await writer.record(makeClick({ linkId: "quiet" }));
+  }
+  expect(names(".clicks")).toHaveLength(3);
+  await time.pass(200);
+  expect(ledger.rows.size).toBe(10);
 });
