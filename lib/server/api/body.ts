@@ -6,6 +6,7 @@ import { jsonErrorPosition } from "./json-position.ts";
 /** Largest request body, in bytes. Ours are under 1 KB; the rest is room for long keys and names. */
 export const BODY_BYTES_MAX = 64 * 1024;
 
+const UTF8 = new TextDecoder("utf-8", { fatal: true });
 const JSON_TYPE = /^application\/(?:[\w.!#$&^-]+\+)?json\s*(?:;|$)/i;
 
 /**
@@ -18,9 +19,7 @@ export async function readJsonBody(
   optional: boolean,
   bytesMax: number = BODY_BYTES_MAX,
 ): Promise<unknown> {
-  const declared = Number(request.headers.get("content-length") ?? "0");
-  if (declared > bytesMax) throw tooLarge(bytesMax);
-  const text = await readText(request, bytesMax);
+  const text = decode(await readBytes(request, bytesMax));
   if (text === "" && optional) return {};
   if (text === "") throw invalidBody("A JSON object is needed as the body.");
   const type = request.headers.get("content-type") ?? "";
@@ -37,28 +36,28 @@ export async function readJsonBody(
   }
 }
 
-async function readText({ body }: PlainRequest, bytesMax: number): Promise<string> {
-  if (body === null) return "";
-  const decoder = new TextDecoder("utf-8", { fatal: true });
+/** Reads a whole body. Throws `ApiProblem` (`too_large`, `invalid`). */
+export async function readBytes({ body, headers }: PlainRequest, bytesMax: number): Promise<Uint8Array> {
+  if (Number(headers.get("content-length") ?? "0") > bytesMax) throw tooLarge(bytesMax);
+  const chunks: Uint8Array[] = [];
   let bytes = 0;
-  let text = "";
   try {
-    for await (const chunk of body) {
+    for await (const chunk of body ?? []) {
       bytes += chunk.byteLength;
       if (bytes > bytesMax) throw tooLarge(bytesMax);
-      text += decode(decoder, chunk);
+      chunks.push(chunk);
     }
   } catch (error) {
     if (error instanceof ApiProblem) throw error;
     // The caller went before the end. Nobody reads this answer, and it is no fault of ours to be logged.
     throw invalidBody("The body ended before it was complete.");
   }
-  return text + decode(decoder);
+  return Buffer.concat(chunks);
 }
 
-function decode(decoder: TextDecoder, chunk?: Uint8Array): string {
+function decode(bytes: Uint8Array): string {
   try {
-    return decoder.decode(chunk, { stream: chunk !== undefined });
+    return UTF8.decode(bytes);
   } catch {
     throw invalidBody("The body is not UTF-8 text.");
   }
@@ -70,6 +69,6 @@ function tooLarge(bytesMax: number): ApiProblem {
   });
 }
 
-function invalidBody(message: string): ApiProblem {
+export function invalidBody(message: string): ApiProblem {
   return new ApiProblem("invalid", message, { errors: [{ path: "", message }] });
 }

@@ -1,5 +1,6 @@
 import type { z } from "zod";
 import type { entry as entrySchema } from "./answer-schemas.ts";
+import { csvRow } from "../../shared/csv.ts";
 
 type Entry = z.output<typeof entrySchema>;
 
@@ -23,32 +24,8 @@ const COLUMNS: readonly (readonly [name: string, cell: (entry: Entry) => string 
   ["key", ({ key, origin }) => (origin.kind === "event" ? origin.eventKey : key)],
 ];
 
-const row = (cells: readonly string[]): string => `${cells.join(",")}\r\n`;
-
-export const CSV_HEADER = row(COLUMNS.map(([name]) => name));
+export const CSV_HEADER = csvRow(COLUMNS.map(([name]) => name));
 
 export function csvLine(entry: Entry): string {
-  return row(
-    COLUMNS.map(([, cellOf]) => {
-      const cell = cellOf(entry);
-      // A number is ours and may be negative; a text may be anybody's.
-      return typeof cell === "number" ? String(cell) : quoted(harmless(cell));
-    }),
-  );
-}
-
-/** What spreadsheets take for the start of a formula, also behind spaces. */
-const FORMULA = /^\s*[=+\-@\t\r\uFF1D\uFF0B\uFF0D\uFF20]/;
-/** The same inside a text, where a spreadsheet that separates by semicolons or tabs begins a cell. */
-const INNER_FORMULA = /([;\t\r\n][\s"]*)(?=[=+\-@\uFF1D\uFF0B\uFF0D\uFF20])/g;
-
-/** A link's code, a referrer and an agent come from outside: an apostrophe keeps a spreadsheet from running them. */
-function harmless(text: string): string {
-  const inside = text.replaceAll(INNER_FORMULA, "$1'");
-  return FORMULA.test(text) ? `'${inside}` : inside;
-}
-
-/** RFC 4180, section 2: quotes where a separator, a quote or a line break is inside; and where a guess may separate. */
-function quoted(text: string): string {
-  return /[",;\t\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
+  return csvRow(COLUMNS.map(([, cellOf]) => cellOf(entry)));
 }

@@ -1,0 +1,53 @@
+import type { ServerDeps } from "../deps.ts";
+
+export const CSV_TYPE = "text/csv; charset=utf-8; header=present";
+
+export interface TextPage {
+  readonly text: string;
+  readonly cursor: string | null;
+}
+
+export function downloadHeaders(type: string, filename: string): Record<string, string> {
+  return {
+    "content-type": type,
+    "content-disposition": `attachment; filename="${filename}"`,
+    "cache-control": "no-store",
+    vary: "accept",
+  };
+}
+
+/**
+ * Streams pages as one text, one page in memory at a time. The caller reads the first, so that a refusal is a normal
+ * error response. A later failure cuts the connection: a reader would take an error message for a row.
+ */
+export function streamPages(
+  first: TextPage,
+  readPage: (cursor: string) => Promise<TextPage>,
+  deps: Pick<ServerDeps, "log" | "newId">,
+): ReadableStream<Uint8Array> {
+  const encoder = new TextEncoder();
+  let { text, cursor } = first;
+  return new ReadableStream<Uint8Array>(
+    {
+      async pull(controller) {
+        try {
+          // A page may hold nothing but rows that count for nothing; a pull must give something or end.
+          while (text === "" && cursor !== null) {
+            const page = await readPage(cursor);
+            cursor = page.cursor;
+            text = page.text;
+          }
+        } catch (error) {
+          const message = error instanceof Error ? error.message : String(error);
+          deps.log({ event: "export_cut", errorId: deps.newId(), message });
+          controller.error(error);
+          return;
+        }
+        if (text !== "") controller.enqueue(encoder.encode(text));
+        text = "";
+        if (cursor === null) controller.close();
+      },
+    },
+    { highWaterMark: 0 },
+  );
+}
