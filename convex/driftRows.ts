@@ -27,6 +27,8 @@ import {
   lastSignedAtMs,
   lastArrivalMs,
 } from "./model/inbox/driftFindings";
+import { recordProviderPrices } from "./model/billing/prices";
+import { entitlementsValidator } from "./tables/validators";
 
 /** The transactions of the drift check: what a reading means for an account, and what the readings say of webhooks. */
 
@@ -72,9 +74,10 @@ export const judge = internalMutation({
     }),
     /** The start of the cycle that the provider is in; null where it tells none. */
     periodStartMs: v.union(v.number(), v.null()),
+    entitlements: v.optional(entitlementsValidator),
   },
   returns: judgedValidator,
-  handler: async (ctx, { accountId, reading, periodStartMs }) => {
+  handler: async (ctx, { accountId, reading, periodStartMs, entitlements }) => {
     const nowMs = Date.now();
     const account = await ctx.db.get(accountId);
     const before = {
@@ -83,6 +86,9 @@ export const judge = internalMutation({
       hasMoreToTell: false,
     };
     if (account === null || checked(account) === null) return { kind: "skipped" as const, ...before };
+    // Customers who only use links never have their limits read.
+    if (entitlements !== undefined)
+      await recordProviderPrices(ctx, account, { ...reading, entitlements }, reading.sentAtMs);
     if (periodStartMs !== null) await tellOfOtherCycle(ctx, account, periodStartMs, nowMs);
     const state = await customerState(ctx, account);
     const row = await findSighting(ctx, accountId);

@@ -6,8 +6,9 @@ import { eventResultValidator, recordEvents, usageEventValidator } from "./model
 import { featureUsageValidator, usageOfAllFeatures } from "./model/usage/featureUsage";
 import { advanceCheckpoint, readSummaryPage, summaryPageValidator } from "./model/usage/summaries";
 import { afterArgs, refreshNeededValidator, refreshPendingValidator } from "./tables/validators";
+import { readStatement, statementValidator } from "./model/billing/statement";
 
-/** Usage events and breakdowns. */
+/** Usage events, breakdowns and statements. */
 
 export const record = accountMutation({
   scope: "jobs:write",
@@ -31,6 +32,13 @@ export const summaryPage = accountQuery({
   },
   returns: summaryPageValidator,
   handler: (ctx, args) => readSummaryPage(ctx, ctx.principal.account, args, Date.now()),
+});
+
+export const statement = accountQuery({
+  scope: "usage:read",
+  args: { cycle: v.optional(v.string()), ...afterArgs },
+  returns: statementValidator,
+  handler: (ctx, { cycle }) => readStatement(ctx, ctx.principal.account, cycle, Date.now()),
 });
 
 export const ofAccount = operatorQuery({

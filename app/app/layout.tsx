@@ -16,6 +16,7 @@ const SECTIONS: readonly NavSection[] = [
   { href: "/app/jobs", name: "Jobs", icon: "play" },
   { href: "/app/links", name: "Links", icon: "link" },
   { href: "/app/entries", name: "Entries", icon: "receipt" },
+  { href: "/app/statement", name: "Statement", icon: "scale" },
   { href: "/app/reminders", name: "Reminders", icon: "bell" },
   { href: "/app/plan", name: "Plan", icon: "card" },
   { href: "/app/events", name: "Billing events", icon: "events" },

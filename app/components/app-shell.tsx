@@ -19,8 +19,8 @@ export function AppShell(props: {
 }) {
   return (
     <Toasts>
-      <div className="min-h-dvh lg:grid lg:grid-cols-[15rem_minmax(0,1fr)]">
-        <header className="flex flex-col border-b border-line bg-card lg:sticky lg:top-0 lg:h-dvh lg:border-r lg:border-b-0">
+      <div className="min-h-dvh lg:grid lg:grid-cols-[15rem_minmax(0,1fr)] print:block">
+        <header className="flex flex-col border-b border-line bg-card lg:sticky lg:top-0 lg:h-dvh lg:border-r lg:border-b-0 print:hidden">
           <div className="flex items-center justify-between gap-3 px-4 pt-3 lg:px-5 lg:pt-5">
             {/* Plain links between the areas: each has a sign-in of its own to ask for. */}
             <a href={`/${props.current}`} className="flex items-center gap-2 font-semibold tracking-tight">
@@ -59,7 +59,10 @@ export function AppShell(props: {
         </header>
         <div className="min-w-0">
           <ConnectionState />
-          <main id="main" className="mx-auto flex max-w-6xl flex-col gap-6 px-4 py-6 sm:px-8 sm:py-8">
+          <main
+            id="main"
+            className="mx-auto flex max-w-6xl flex-col gap-6 px-4 py-6 sm:px-8 sm:py-8 print:p-0"
+          >
             {props.children}
           </main>
         </div>

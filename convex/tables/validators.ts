@@ -121,6 +121,16 @@ export const jobViewValidator = v.object({
 /** Null means unlimited. */
 export const limitUnitsValidator = v.union(v.number(), v.null());
 
+export const entitlementsValidator = v.array(
+  v.object({ featureKey: v.string(), limitUnits: limitUnitsValidator, unitCents: v.optional(v.number()) }),
+);
+
+/** Unit prices by feature, as decimal strings (lib/billing/money.ts). */
+export const priceFields = {
+  currency: v.optional(v.string()),
+  prices: v.optional(v.record(v.string(), v.string())),
+};
+
 /** The words of lib/gate/limit-state.ts. */
 export const limitStateValidator = v.union(v.literal("known"), v.literal("unlimited"), v.literal("unknown"));
 

@@ -28,7 +28,7 @@ export type LimitRead =
       /** Since when the account has had a plan without a break, which is where its cycles start; null when not known. */
       readonly subscribedAtMs: number | null;
       /** The limits of all features, from a provider that returns them together. */
-      readonly entitlements?: { featureKey: string; limitUnits: number | null }[];
+      readonly entitlements?: { featureKey: string; limitUnits: number | null; unitCents?: number }[];
     }
   | { readonly kind: "failed"; readonly reason: string };
 

@@ -77,6 +77,7 @@ const OF_DEPLOYMENT = [
   "HOLDFAST_ALERT_SECRET",
   "HOLDFAST_WEBHOOK_SILENCE_HOURS",
   "HOLDFAST_CUSTOMER_TYPE",
+  "HOLDFAST_CURRENCY",
 ];
 
 function deploymentSteps(env: Environment): Step[] {

@@ -3,6 +3,7 @@ import { isLoopback } from "../kinde/settings.ts";
 import { parseAlertSecret } from "./alert.ts";
 import { parseAllowances, REMINDERS_OF_PERIOD_MAX } from "./allowance.ts";
 import { parseSilenceHours } from "./silence.ts";
+import { hasCents } from "../billing/money.ts";
 
 /** The settings of the inbox as environment variables, judged once at start. Each may be left out. */
 
@@ -24,6 +25,9 @@ export function inboxFaults(env: Environment): SettingsFault[] {
   if (!["", "user", "organization"].includes(env["HOLDFAST_CUSTOMER_TYPE"] ?? "")) {
     note("HOLDFAST_CUSTOMER_TYPE", "must be user or organization");
   }
+  const { HOLDFAST_CURRENCY: currency = "" } = env;
+  if (currency !== "" && !hasCents(currency))
+    note("HOLDFAST_CURRENCY", "must be the ISO 4217 code of a currency with two decimal places, such as USD");
   return faults;
 }
 

@@ -9,6 +9,8 @@ export interface Entitlement {
   readonly featureKey: string;
   /** The most units of a cycle; null means unlimited. A whole number from 0 to 2^53 - 1. */
   readonly limitUnits: number | null;
+  /** The price of one unit, if Kinde states it. May be a fraction. */
+  readonly unitCents?: number;
 }
 
 export interface EntitlementsRead {
@@ -40,7 +42,7 @@ export async function readEntitlements(
     kind: "read",
     sentAtMs: answer.sentAtMs,
     plans: [...plans.values()],
-    entitlements: [...rows.values()].map(({ featureKey, limitUnits }) => ({ featureKey, limitUnits })),
+    entitlements: [...rows.values()].map(({ id: _id, ...entitlement }) => entitlement),
   };
 }
 

@@ -6,7 +6,7 @@ import { parseInstantMs } from "./instant.ts";
 
 /*
  * The answers of Kinde as far as they are used. Strict about what a decision hangs on, tolerant where public sources
- * disagree. Fields that are not named here are ignored, prices with odd decimals among them.
+ * disagree. Fields that are not named here are ignored.
  */
 
 /** What a third party saw in place of null for a feature without a maximum. */
@@ -67,11 +67,14 @@ const entitlement = z
     feature_key: name.nullish(),
     feature_code: name.nullish(),
     entitlement_limit_max: limitMaximum,
+    // An unreadable price is unknown. It must not fail the read of a limit.
+    unit_amount: z.number().min(0).optional().catch(undefined),
   })
   .transform((row, ctx) => ({
     id: row.id,
     featureKey: keyOrCode(ctx, "feature_code", row.feature_key, row.feature_code),
     limitUnits: row.entitlement_limit_max,
+    unitCents: row.unit_amount,
   }));
 
 const agreement = z

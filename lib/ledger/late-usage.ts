@@ -127,7 +127,7 @@ function carryOver(
     return refused("too_much_back", message);
   }
   const opening: LateEntry = {
-    key: `late:${review.reviewId}:in`,
+    key: carriedKey(review.reviewId),
     meter: current.meter,
     units: lateUnits,
     atMs: nowMs,
@@ -143,7 +143,7 @@ function closingRow(review: LateReview, lateUnits: number, reason: LateEntry["re
   return { key: closingKey(reviewId), meter, units: -lateUnits, atMs: closedAtMs - 1, reviewId, reason };
 }
 
-function closingKey(reviewId: string): string {
+export function closingKey(reviewId: string): string {
   return `late:${reviewId}:out`;
 }
 
@@ -160,4 +160,8 @@ export function settlesClosedMeter(
 
 function refused(code: Extract<LateOutcome, { kind: "refused" }>["code"], message: string): LateOutcome {
   return { kind: "refused", code, message };
+}
+
+export function carriedKey(reviewId: string): string {
+  return `late:${reviewId}:in`;
 }

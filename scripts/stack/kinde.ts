@@ -184,7 +184,11 @@ function planEmulator(options: KindeStackOptions): KindeStack {
       KINDE_EMULATOR_CONTROL_KEY: secrets.kindeControlKey,
     },
     // The emulator knows its own audience alone; one that is left from a tenant would have every call refused.
-    functionsEnv: { ...functionsEnv(settings), KINDE_API_AUDIENCE: "" },
+    functionsEnv: {
+      ...functionsEnv(settings),
+      KINDE_API_AUDIENCE: "",
+      HOLDFAST_CURRENCY: options.env["HOLDFAST_CURRENCY"] || "USD",
+    },
   };
 }
 

@@ -15,6 +15,7 @@ export async function openKindeLedger({ aheadMs = 0 }: { aheadMs?: number } = {}
   emulator.advance(aheadMs);
   const env = {
     KINDE_ISSUER_URL: emulator.url,
+    HOLDFAST_CURRENCY: "USD",
     KINDE_M2M_CLIENT_ID: EMULATOR_ENV["KINDE_M2M_CLIENT_ID"]!,
     KINDE_M2M_CLIENT_SECRET: EMULATOR_ENV["KINDE_M2M_CLIENT_SECRET"]!,
   };

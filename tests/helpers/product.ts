@@ -48,14 +48,18 @@ export async function openProduct(
       const [method, path] = line.split(" ");
       const headers = {
         authorization: `Bearer ${key}`,
-        "content-type": "application/json",
+        "content-type": body instanceof Buffer ? "text/csv" : "application/json",
         ...moreHeaders,
         ...(customer === undefined ? {} : { "holdfast-customer": customer }),
       };
       let operationId = "";
       const response = toResponse(
         await handleApi(
-          new Request(`http://localhost/api/v1${path}`, { method, headers, body: JSON.stringify(body) }),
+          new Request(`http://localhost/api/v1${path}`, {
+            method,
+            headers,
+            body: body instanceof Buffer ? new Uint8Array(body) : JSON.stringify(body),
+          }),
           {
             convex,
             readSessionToken,
@@ -69,6 +73,8 @@ export async function openProduct(
           },
         ),
       );
+      if (response.headers.get("content-type")?.startsWith("text/csv"))
+        return { text: await response.text() };
       const json = await response.json();
       const schema = response.ok
         ? routes.find((route) => route.operationId === operationId)?.answers[response.status]?.schema
@@ -88,13 +94,13 @@ export async function openProduct(
     service,
     secret,
     /** Creates a customer and returns the service's client for it. */
-    async customer(id: string, fields: object) {
+    customer: async (id: string, fields: object) => {
       const saved = await service(`PUT /customers/${encodeURIComponent(id)}`, fields);
       expect(saved).toMatchObject({ created: true });
       return Object.assign(client(secret, id), { accountId: saved.customer.accountId as string });
     },
     /** A client with an API key of the customer's own. */
-    async ownKey({ accountId }: { accountId: string }) {
+    ownKey: async ({ accountId }: { accountId: string }) => {
       return client((await operator(`POST /accounts/${accountId}/keys`)).secret);
     },
   };

@@ -124,8 +124,7 @@ function PlanCard(props: {
           reminders a month, one credit each
         </li>
         <li>
-          Any number of clicks, each one counted,{" "}
-          {clickPriceCents === 0 ? "at no extra price" : `$${clickPriceCents / 100} each`}
+          Unlimited clicks, {clickPriceCents === 0 ? "free of charge" : `$${clickPriceCents / 100} each`}
         </li>
         <li className="text-muted">{about}</li>
       </ul>

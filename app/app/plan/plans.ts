@@ -23,7 +23,7 @@ export const PLANS: readonly OfferedPlan[] = [
     name: "Starter",
     monthlyPriceCents: 900,
     tokensUnits: 30_000,
-    clickPriceCents: 0,
+    clickPriceCents: 0.2,
     about: "For one worker.",
   },
   {
@@ -31,7 +31,7 @@ export const PLANS: readonly OfferedPlan[] = [
     name: "Pro",
     monthlyPriceCents: 2_900,
     tokensUnits: 100_000,
-    clickPriceCents: 0,
+    clickPriceCents: 0.1,
     about: "For several at once.",
   },
 ];

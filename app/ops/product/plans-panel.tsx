@@ -7,7 +7,7 @@ import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api.js";
 import { type Feature, FEATURE_CLICKS } from "../../../lib/billing/features.ts";
 import { Button } from "../../components/button.tsx";
-import { CheckField } from "../../components/field.tsx";
+import { CheckField, TextField } from "../../components/field.tsx";
 import { FormDialog, formText } from "../../components/form-dialog.tsx";
 import { formatUnits } from "../../components/format.ts";
 import { Panel } from "../../components/panel.tsx";
@@ -32,10 +32,12 @@ const LIMITS: Column<Plan> = {
 
 export function PlansPanel(): ReactNode {
   const plans = useQuery(api.catalog.plans, {})?.plans;
-  const features = useFeatures().filter(({ key }) => key !== FEATURE_CLICKS);
+  const allFeatures = useFeatures();
+  const features = allFeatures.filter(({ key }) => key !== FEATURE_CLICKS);
   const save = useMutation(api.catalog.putPlan);
   const [editing, setEditing] = useState<Plan>();
   const shown = useKept(editing);
+  const shownPrices = new Map(Object.entries(shown?.prices ?? {}));
   const shownLimits = new Map(Object.entries(shown?.limits ?? {}));
 
   async function submit(form: FormData): Promise<string | null> {
@@ -50,7 +52,12 @@ export function PlansPanel(): ReactNode {
       if (parsed?.kind === "invalid") return `Fix the limit for ${feature.name}.`;
       if (parsed === null || parsed.kind === "units") limits[feature.key] = parsed?.units ?? null;
     }
-    await save({ ...shown, key, name: formText(form, "name"), limits });
+    const typed = allFeatures
+      .map((feature) => [feature.key, formText(form, `price:${feature.key}`)] as const)
+      .filter(([, price]) => price !== "");
+    const prices = typed.length === 0 ? undefined : Object.fromEntries(typed);
+    const currency = formText(form, "currency").toUpperCase() || undefined;
+    await save({ key, name: formText(form, "name"), limits, currency, prices });
     return null;
   }
 
@@ -83,6 +90,23 @@ export function PlansPanel(): ReactNode {
         {features.map((feature) => (
           <LimitField key={feature.key} feature={feature} limit={shownLimits.get(feature.key)} />
         ))}
+        <div className="grid grid-cols-2 gap-4">
+          <TextField
+            label="Currency"
+            name="currency"
+            placeholder="Such as USD"
+            defaultValue={shown?.currency}
+          />
+          {allFeatures.map(({ key, name }) => (
+            <TextField
+              key={key}
+              label={`${name} unit price`}
+              name={`price:${key}`}
+              placeholder="Such as 0.002"
+              defaultValue={shownPrices.get(key)}
+            />
+          ))}
+        </div>
       </FormDialog>
     </Panel>
   );

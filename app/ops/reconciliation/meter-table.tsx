@@ -14,6 +14,7 @@ import {
   STANDING_NAMES,
   STANDING_REASONS,
 } from "./words.ts";
+import { formatMoney, times } from "../../../lib/billing/money.ts";
 
 export type MeterAccount = FunctionReturnType<typeof api.screensReconciliation.accounts>["accounts"][number];
 export type MeterView = MeterAccount["meters"][number];
@@ -97,7 +98,17 @@ export function Difference({ meter }: { meter: MeterView }) {
   if (!meter.isAtProvider) return <span className="text-muted">none</span>;
   if (meterUnits === null) return <span className="text-muted">unknown</span>;
   const units = meterUnits - meter.ledgerUnits;
-  return <span className={differenceTone(units, meter.standing)}>{formatDifference(units)}</span>;
+  return (
+    <span className={differenceTone(units, meter.standing)}>
+      {formatDifference(units)}
+      {units !== 0 && meter.price !== null && meter.price.unitPrice !== "0" && (
+        <span className="block text-xs whitespace-nowrap">
+          {formatMoney(times(meter.price.unitPrice, Math.abs(units)), meter.price.currency)}{" "}
+          {units > 0 ? "over" : "under"}
+        </span>
+      )}
+    </span>
+  );
 }
 
 export function MeterStatus({ meter: { standing, reading, isAtProvider } }: { meter: MeterView }) {

@@ -19,6 +19,7 @@ import { obstaclesOf } from "./deletion";
 import { type KindeOwner, linkOwner } from "./linkOwner";
 import { hasUsage, mergeAccounts } from "./merge";
 import { buryAccount } from "./softDelete";
+import { accountSubject, recordTerms } from "../billing/prices";
 
 /** Accounts that the developer's backend addresses by its own ids. */
 
@@ -117,6 +118,8 @@ export async function saveCustomer(
     email === stored.email &&
     localPlanKey === stored.localPlanKey;
   if (!isSame) await ctx.db.patch(accountId, fields);
+  if (localPlanKey !== stored.localPlanKey)
+    await recordTerms(ctx, accountSubject(accountId), { planKey: localPlanKey ?? null }, nowMs);
   if (limits !== undefined) await replaceLimits(ctx, accountId, limits, nowMs);
 
   const customer = await viewCustomer(ctx, account);

@@ -12,6 +12,7 @@ import { learnAgreements } from "../ledger/agreements";
 import { ACCOUNTS_PAGE, type AccountsPage, type CheckedAccount, type Judged } from "./driftFindings";
 import { kindeClient, learnCustomer } from "../providers/kinde";
 import { finishRun, lastStartedAtMs, noteProgress } from "../../lib/runs";
+import type { Entitlement } from "../../../lib/kinde/entitlements";
 
 export const NAME = "drift";
 const ACCOUNTS_AT_ONCE = 5;
@@ -208,8 +209,13 @@ class Run {
         await this.ctx.runMutation(internal.driftRows.noteGone, { accountId });
       }
       if (read.kind !== "read") return outcomeOf(accountId, { outcome: read.kind, error: read.reason });
-      const { reading, periodStartMs } = read;
-      const args = { accountId, periodStartMs, reading: { ...reading, inForceIds: [...reading.inForceIds] } };
+      const { reading, periodStartMs, entitlements } = read;
+      const args = {
+        accountId,
+        periodStartMs,
+        entitlements,
+        reading: { ...reading, inForceIds: [...reading.inForceIds] },
+      };
       const judged: Judged = await this.ctx.runMutation(internal.driftRows.judge, args);
       const { kind: outcome, beforePlanKey, providerPlanKey, hasMoreToTell } = judged;
       if (hasMoreToTell) await learnAgreements(this.ctx, accountId);
@@ -225,7 +231,8 @@ class Run {
     accountId: Id<"accounts">,
     customerId: string,
   ): Promise<
-    { kind: "read"; reading: DriftReading; periodStartMs: number | null } | { kind: Unread; reason: string }
+    | { kind: "read"; reading: DriftReading; periodStartMs: number | null; entitlements: Entitlement[] }
+    | { kind: Unread; reason: string }
   > {
     const client = kindeClient(this.ctx);
     const entitlements = await client.readEntitlements({ customerId });
@@ -240,7 +247,11 @@ class Run {
     const inForce = agreements.agreements.filter(
       ({ expiresAtMs }) => expiresAtMs === null || expiresAtMs > sentAtMs,
     );
-    return { ...read, periodStartMs: newestPeriodStartMs(inForce) };
+    return {
+      ...read,
+      periodStartMs: newestPeriodStartMs(inForce),
+      entitlements: [...entitlements.entitlements],
+    };
   }
 
   /**

@@ -9,6 +9,7 @@ import { meteredFeatures } from "../catalog/features";
 import { findAgreement, ledgerUnitsOf, reportStateOf } from "./meterState";
 import { evidenceStatusValidator, verdictValidator } from "../../tables/validators";
 import { isAtProvider } from "../../../lib/billing/provider";
+import { pricingOf } from "../billing/prices";
 
 /** A meter with its three numbers and what can be said of it now (lib/ledger/standing.ts), for operators. */
 
@@ -35,6 +36,7 @@ export const meterStandingValidator = v.object({
   agreementId: v.union(v.string(), v.null()),
   /** The plan of the agreement; null without one, and where the provider named none. */
   planKey: v.union(v.string(), v.null()),
+  price: v.union(v.object({ unitPrice: v.string(), currency: v.string() }), v.null()),
   /** False: the account has no customer there, and what is called sent and read is our own copy of the total. */
   isAtProvider: v.boolean(),
   ledgerUnits: v.number(),
@@ -94,7 +96,7 @@ export async function metersOf(
   nowMs: number,
 ): Promise<MeterStanding[]> {
   const account = await ctx.db.get(accountId);
-  const isThere = account !== null && isAtProvider(account);
+  if (account === null) return [];
   const meters: Doc<"meters">[] = [];
   for (const feature of await meteredFeatures(ctx)) {
     const rows = await ctx.db
@@ -105,10 +107,11 @@ export async function metersOf(
     meters.push(...rows.filter(({ cycleEndMs }) => cycleEndMs > nowMs - CLOSED_SPAN_MS));
   }
   const newestFirst = meters.toSorted((a, b) => b.cycleEndMs - a.cycleEndMs);
-  return await Promise.all(newestFirst.map((meter) => view(ctx, meter, isThere)));
+  return await Promise.all(newestFirst.map((meter) => view(ctx, meter, account)));
 }
 
-async function view(ctx: Reader, meter: Doc<"meters">, isThere: boolean): Promise<MeterStanding> {
+async function view(ctx: Reader, meter: Doc<"meters">, account: Doc<"accounts">): Promise<MeterStanding> {
+  const isThere = isAtProvider(account);
   const { _id: id, feature, cycle, cycleEndMs, agreementId } = meter;
   const ledgerUnits = await ledgerUnitsOf(ctx, id);
   const { standing, found, reading, sent, sendError } = await stand(ctx, meter, isThere, ledgerUnits);
@@ -116,7 +119,8 @@ async function view(ctx: Reader, meter: Doc<"meters">, isThere: boolean): Promis
   const agreement = agreementId === null ? null : await findAgreement(ctx, agreementId);
   const planKey = agreement?.planKey ?? null;
   const identity = { id, feature, cycle, cycleEndMs, agreementId, planKey, isAtProvider: isThere };
-  return { ...identity, ledgerUnits, sent, sendError, reading: shown, standing };
+  const { price } = await pricingOf(ctx, account, agreement, meter);
+  return { ...identity, price, ledgerUnits, sent, sendError, reading: shown, standing };
 }
 
 /** What is known of a meter, and what follows from it. */

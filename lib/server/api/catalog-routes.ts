@@ -3,14 +3,24 @@ import { createServiceKey } from "../auth/api-keys.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import { apiKey } from "./answer-schemas.ts";
 import { jsonResponse } from "./answers.ts";
-import { limitsByFeature, NAME_LENGTH_MAX, text } from "./request-schemas.ts";
+import { catalogKey, limitsByFeature, NAME_LENGTH_MAX, text } from "./request-schemas.ts";
 import { type Route, route } from "./route.ts";
+import { PRICE_RULE } from "../../billing/money.ts";
 
 const { catalog, apiKeys } = convexApi;
 
 const name = text(NAME_LENGTH_MAX);
 const feature = z.object({ key: z.string(), name: z.string() });
-const plan = feature.extend({ limits: limitsByFeature });
+const pricing = {
+  currency: z.string().toUpperCase().optional().describe("ISO 4217 code, such as USD. Required with prices"),
+  prices: z
+    .record(catalogKey, z.string(`A price is a string and ${PRICE_RULE}`))
+    .optional()
+    .describe(
+      'Price of one unit by feature, in the main unit of the currency: "0.002". Use "0" for free; an omitted price is unknown',
+    ),
+};
+const plan = feature.extend({ limits: limitsByFeature, ...pricing });
 const serviceKey = apiKey.omit({ scopes: true }).describe("A service key without its secret");
 const newServiceKey = z.object({
   serviceKey,
@@ -55,6 +65,7 @@ export const catalogRoutes: readonly Route[] = [
       limits: limitsByFeature.describe(
         "Units per cycle by feature. null is unlimited; an omitted feature has a limit of 0",
       ),
+      ...pricing,
     }),
     answers: { 200: { description: "The plan", schema: z.object({ plan }) } },
     handle: async ({ params, body, backend }) =>

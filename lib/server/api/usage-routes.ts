@@ -8,6 +8,7 @@ import { readCustomer } from "./caller.ts";
 import { entriesQuery, featureField } from "./request-schemas.ts";
 import { type Route, route } from "./route.ts";
 import { processEvents, usageEvent, usageEventResult } from "./usage-events.ts";
+import { statementRoute } from "./statement-route.ts";
 
 const { $schema: _dialect, ...eventJsonSchema } = z.toJSONSchema(usageEvent, { io: "input" });
 
@@ -70,4 +71,5 @@ export const usageRoutes: readonly Route[] = [
       );
     },
   }),
+  statementRoute,
 ];

@@ -25,7 +25,7 @@ test("plans and entitlements are read with their instants and limits", async () 
     sentAtMs: START_MS,
     plans: [{ key: "customer_pro_plan", subscribedAtMs: Date.UTC(2026, 9, 5, 9) }],
     entitlements: [
-      { featureKey: "tokens", limitUnits: 100_000 },
+      { featureKey: "tokens", limitUnits: 100_000, unitCents: 0.25 },
       { featureKey: "clicks", limitUnits: null },
     ],
   });

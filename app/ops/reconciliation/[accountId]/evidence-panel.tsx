@@ -21,6 +21,7 @@ import {
   STATUS_TITLES,
   VERDICTS,
 } from "../words.ts";
+import { formatMoney, type Price, times } from "../../../../lib/billing/money.ts";
 
 type Evidence = FunctionReturnType<typeof api.evidence.list>["evidence"][number];
 
@@ -98,7 +99,7 @@ function Item({ evidence, meters }: { evidence: Evidence; meters: readonly Meter
         </div>
         <dl className="grid gap-x-4 gap-y-2 text-sm sm:grid-cols-[7rem_minmax(0,1fr)]">
           <Step name="Readings">
-            <Readings evidence={evidence} />
+            <Readings evidence={evidence} price={meter?.price ?? null} />
           </Step>
           <Step name="Decision">
             {(isAtProvider ? VERDICTS : COPY_VERDICTS)[verdict]}
@@ -119,7 +120,9 @@ function titleOf({ status, meterUnits, sentUnits }: Evidence): { title: string; 
 
 function Readings({
   evidence: { meterUnits, ledgerUnits, counterUnits, sentUnits, isAtProvider },
+  price,
 }: {
+  price: Price | null;
   evidence: Evidence;
 }) {
   return (
@@ -133,6 +136,10 @@ function Readings({
             {meterUnits === ledgerUnits
               ? "no difference"
               : `difference ${formatDifference(meterUnits - ledgerUnits)}`}
+            {price !== null &&
+              price.unitPrice !== "0" &&
+              meterUnits !== ledgerUnits &&
+              ` (${formatMoney(times(price.unitPrice, meterUnits - ledgerUnits), price.currency)})`}
           </span>
         )}
       </span>

@@ -1,0 +1,105 @@
+"use client";
+
+import Link from "next/link";
+import type { ReactNode } from "react";
+import type { Statement } from "../../../convex/model/billing/statement.ts";
+import { formatMoney } from "../../../lib/billing/money.ts";
+import type { Standing } from "../../../lib/ledger/standing.ts";
+import { Badge, type Tone } from "../../components/badge.tsx";
+import { linkClass } from "../../components/button.tsx";
+import { countOf, formatUnits } from "../../components/format.ts";
+import { type Column, Table } from "../../components/table.tsx";
+import { planName } from "../plan/plans.ts";
+
+type Line = Statement["lines"][number];
+
+const VERDICTS: Readonly<Record<Standing, readonly [name: string, tone: Tone]>> = {
+  proven: ["Matches", "good"],
+  repaired: ["Matches after update", "good"],
+  confirmed: ["Sent, not checked yet", "accent"],
+  on_its_way: ["Waiting to be sent", "accent"],
+  failing: ["Sending failed", "warn"],
+  unreadable: ["Check failed", "warn"],
+  error: ["Differs", "warn"],
+  needs_review: ["Differs, in review", "warn"],
+  accepted: ["Differs, accepted", "neutral"],
+  empty: ["Nothing to send", "neutral"],
+  kept_here: ["No billing provider", "neutral"],
+  unmetered: ["No plan, not billed", "neutral"],
+};
+
+export function moneyText(amount: string | null, currency: string | null): string {
+  return amount === null || currency === null ? "Unknown" : formatMoney(amount, currency);
+}
+
+function withNote(value: ReactNode, note: ReactNode): ReactNode {
+  return (
+    <>
+      {value}
+      <span className="block text-xs text-muted">{note}</span>
+    </>
+  );
+}
+
+const PROJECTED: Column<Line> = {
+  name: "Projected",
+  isNumber: true,
+  cell: (line) =>
+    withNote(moneyText(line.projectedAmount, line.currency), countOf(line.projectedUnits, "unit")),
+};
+
+function columnsOf({ cycle, isOpen }: Statement): Column<Line>[] {
+  return [
+    {
+      name: "Feature",
+      cell: ({ feature, name, plan }) =>
+        withNote(
+          <Link
+            href={`/app/entries?cycle=${cycle.name}&feature=${feature}`}
+            prefetch={false}
+            className={linkClass}
+          >
+            {name}
+          </Link>,
+          plan !== null && `${planName(plan)} plan`,
+        ),
+    },
+    { name: "Units used", isNumber: true, cell: (line) => formatUnits(line.units - line.correctionUnits) },
+    {
+      name: "Corrections",
+      isNumber: true,
+      cell: (line) =>
+        line.correctionUnits === 0
+          ? "None"
+          : withNote(formatUnits(line.correctionUnits), moneyText(line.correctionAmount, line.currency)),
+    },
+    { name: "Unit price", isNumber: true, cell: (line) => moneyText(line.unitPrice, line.currency) },
+    {
+      name: "Amount",
+      isNumber: true,
+      cell: (line) => <span className="font-semibold">{moneyText(line.amount, line.currency)}</span>,
+    },
+    ...(isOpen ? [PROJECTED] : []),
+    {
+      name: "Provider's meter",
+      cell: ({ reconciliation, providerUnits }) => {
+        const [name, tone] = VERDICTS[reconciliation];
+        return withNote(
+          <Badge tone={tone}>{name}</Badge>,
+          providerUnits !== null && `${formatUnits(providerUnits)} at the last check`,
+        );
+      },
+    },
+  ];
+}
+
+export function StatementLines({ statement }: { statement: Statement }): ReactNode {
+  return (
+    <Table
+      label="Usage charges"
+      columns={columnsOf(statement)}
+      rows={statement.lines}
+      keyOf={(line) => `${line.feature} ${line.agreementId}`}
+    />
+  );
+}

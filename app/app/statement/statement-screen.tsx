@@ -1,0 +1,101 @@
+"use client";
+
+import { useQuery } from "convex/react";
+import { ReceiptText } from "lucide-react";
+import type { ReactNode } from "react";
+import { api } from "../../../convex/_generated/api";
+import { isAtProvider } from "../../../lib/billing/provider.ts";
+import { Button, buttonClass } from "../../components/button.tsx";
+import { formatInstant } from "../../components/format.ts";
+import { FilterField } from "../../components/list-controls.tsx";
+import { Figure, Figures, Panel, ScreenHead } from "../../components/panel.tsx";
+import { Empty, Loading } from "../../components/states.tsx";
+import { useTextFilter } from "../../components/use-filter.ts";
+import { CheckMeters } from "../check-meters.tsx";
+import { cyclesBefore } from "../entries/cycles-before.ts";
+import { useUsage } from "../use-usage.ts";
+import { moneyText, StatementLines } from "./statement-lines.tsx";
+
+export function StatementScreen(): ReactNode {
+  // This hook also refreshes the provider's entitlements, and with them the prices.
+  const current = useUsage()?.cycle.name;
+  const me = useQuery(api.signIn.me, {});
+  const first = useQuery(api.screensEntries.firstCycle, {});
+  const earlier = current === undefined ? [] : cyclesBefore(current, first ?? null);
+  const [chosen, choose] = useTextFilter("cycle");
+  const cycle = earlier.includes(chosen) ? chosen : current;
+  const statement = useQuery(
+    api.usage.statement,
+    cycle === undefined || first === undefined ? "skip" : { cycle },
+  );
+  return (
+    <>
+      <ScreenHead
+        title="Statement"
+        action={
+          <div className="flex flex-wrap gap-2 print:hidden">
+            <FilterField
+              label="Cycle"
+              className="w-36"
+              options={[["", "This cycle"], ...earlier.map((name) => [name, `Cycle ${name}`] as const)]}
+              value={cycle === current ? "" : chosen}
+              onChange={choose}
+            />
+            <a
+              download
+              href={`/api/v1/usage/statement?format=csv${cycle === undefined ? "" : `&cycle=${cycle}`}`}
+              className={buttonClass("secondary")}
+            >
+              Export CSV
+            </a>
+            <Button onClick={() => window.print()}>Print</Button>
+          </div>
+        }
+      >
+        An estimate of the usage charges on your invoice. It excludes subscription fees, discounts and taxes.
+        The billing provider&apos;s invoice is final.
+      </ScreenHead>
+      {statement === undefined || me == null ? (
+        <Loading what="the statement" rows={6} />
+      ) : (
+        <Panel
+          id="charges"
+          title={`${me.name}, cycle ${statement.cycle.name}`}
+          about={`${formatInstant(statement.cycle.startMs)} to ${formatInstant(statement.cycle.endMs)}`}
+          aside={
+            isAtProvider(me) &&
+            statement.lines.length > 0 && (
+              <div className="print:hidden">
+                <CheckMeters />
+              </div>
+            )
+          }
+        >
+          {statement.lines.length === 0 ? (
+            <Empty icon={ReceiptText} title="No usage in this cycle" />
+          ) : (
+            <>
+              <Figures>
+                <Figure name={statement.isOpen ? "Estimated so far" : "Estimated total"}>
+                  {moneyText(statement.amount, statement.currency)}
+                </Figure>
+                {statement.isOpen && (
+                  <Figure name="Projected total" note="At your average rate so far">
+                    {moneyText(statement.projectedAmount, statement.currency)}
+                  </Figure>
+                )}
+              </Figures>
+              <StatementLines statement={statement} />
+              <p className="text-xs text-muted">
+                Amounts are exact; your invoice rounds them. Corrections are units that were written off or
+                carried between cycles.
+                {statement.amount === null &&
+                  " There is no total because a price or the currency is unknown."}
+              </p>
+            </>
+          )}
+        </Panel>
+      )}
+    </>
+  );
+}

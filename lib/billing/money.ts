@@ -1,0 +1,55 @@
+/* Money is a decimal string in the currency's main unit, such as "0.0025". Arithmetic is exact and never rounds. */
+
+/** Twelve decimal places of a cent. */
+const DECIMALS = 14;
+export const PRICE_PATTERN = /^\d{1,12}(?:\.\d{1,14})?$/;
+export const PRICE_RULE = `must be a decimal such as "0.002", with at most ${DECIMALS} decimal places`;
+export const CURRENCY_PATTERN = /^[A-Z]{3}$/;
+export const CURRENCY_RULE = "must be an ISO 4217 code in capitals, such as USD";
+
+export interface Price {
+  readonly unitPrice: string;
+  readonly currency: string;
+}
+
+export function times(unitPrice: string, units: number): string {
+  return fromScaled(toScaled(unitPrice) * BigInt(units));
+}
+
+export function sum(amounts: readonly string[]): string {
+  return fromScaled(amounts.reduce((total, amount) => total + toScaled(amount), 0n));
+}
+
+/** The decimal that a JSON number was written as, divided by 10^shift. Null if that is not a valid price. */
+export function priceFromNumber(value: number, shift = 0): string | null {
+  const [, whole, fraction = "", exponent] = /^(\d)(?:\.(\d+))?e([+-]\d+)$/.exec(value.toExponential()) ?? [];
+  const zeros = DECIMALS + Number(exponent) - fraction.length - shift;
+  if (whole === undefined || zeros < 0) return null;
+  const price = fromScaled(BigInt(whole + fraction + "0".repeat(zeros)));
+  return PRICE_PATTERN.test(price) ? price : null;
+}
+
+/** Shows every digit, and at least the currency's usual ones: $9.00, $0.0025. */
+export function formatMoney(amount: string, currency: string): string {
+  const format = new Intl.NumberFormat("en-US", {
+    style: "currency",
+    currency,
+    maximumFractionDigits: DECIMALS,
+  });
+  return format.format(amount as `${number}`);
+}
+
+export function hasCents(currency: string): boolean {
+  return CURRENCY_PATTERN.test(currency) && formatMoney("1", currency).endsWith(".00");
+}
+
+function toScaled(amount: string): bigint {
+  const [whole = "", fraction = ""] = amount.split(".");
+  return BigInt(whole + fraction.padEnd(DECIMALS, "0"));
+}
+
+function fromScaled(scaled: bigint): string {
+  if (scaled < 0n) return `-${fromScaled(-scaled)}`;
+  const digits = String(scaled).padStart(DECIMALS + 1, "0");
+  return `${digits.slice(0, -DECIMALS)}.${digits.slice(-DECIMALS)}`.replace(/\.?0*$/, "");
+}

@@ -1,0 +1,89 @@
+import { expect, onTestFinished, test } from "vitest";
+import type { Statement } from "../../../convex/model/billing/statement.ts";
+import { DAY_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
+import { openKindeLedger } from "../../helpers/kinde-ledger.ts";
+import { openProduct } from "../../helpers/product.ts";
+
+const plan = { name: "Pro", limits: { tokens: null, images: 4 }, currency: "eur" };
+const events = [
+  { key: "a", feature: "tokens", units: 1001 },
+  { key: "b", feature: "images", units: 3 },
+];
+
+test("a local plan prices and projects a cycle, and a later price change leaves it alone", async () => {
+  const product = await openProduct({ startMs: Date.UTC(2026, 9, 30) });
+  await product.operator("PUT /plans/pro", { ...plan, prices: { tokens: "0.000003", images: "0.10" } });
+  const ada = await product.customer("ada", { plan: "pro" });
+  await ada("POST /usage/events", { events });
+  expect(await ada("GET /usage/statement")).toMatchObject({
+    currency: "EUR",
+    amount: "0.303003",
+    projectedAmount: "0.496096",
+    lines: [
+      { feature: "images", units: 3, amount: "0.3", projectedUnits: 4 },
+      { feature: "tokens", amount: "0.003003", projectedUnits: 32 * 1001 },
+    ],
+  });
+
+  await product.backend.advanceMs(2 * MINUTE_MS);
+  product.backend.clock.setMs(product.backend.nowMs() + 31 * DAY_MS);
+  await product.backend.engine.settled();
+  await product.operator("PUT /plans/pro", { ...plan, prices: { images: "2" } });
+  await ada("POST /usage/events", { events: events.map((event) => ({ ...event, key: `${event.key}2` })) });
+  expect(await ada("GET /usage/statement")).toMatchObject({
+    amount: null,
+    lines: [{ amount: "6" }, { units: 1001, amount: null }],
+  });
+  expect(await ada("GET /usage/statement?cycle=2026-10")).toMatchObject({
+    isOpen: false,
+    amount: "0.303003",
+  });
+  const { text } = await ada("GET /usage/statement?cycle=2026-10&format=csv");
+  expect(text.split("\r\n")[1]).toBe("2026-10,images,pro,3,0,EUR,0.1,0.3,0,3,0.3,kept_here,");
+});
+
+test("invalid prices are rejected", async () => {
+  const { operator } = await openProduct();
+  for (const change of [
+    { prices: { tokens: "1,5" } },
+    { prices: { tokens: "-1" } },
+    { prices: { nope: "1" } },
+    { prices: { clicks: "1" }, currency: undefined },
+    { currency: "€" },
+  ]) {
+    expect(await operator("PUT /plans/pro", { ...plan, ...change })).toMatchObject({ status: 400 });
+  }
+});
+
+test("each Kinde agreement keeps its price, and carried usage shows as a correction", async () => {
+  const kinde = await openKindeLedger();
+  onTestFinished(() => kinde.close());
+  const { ledger, accountId } = kinde;
+  const switchTo = async (planKey: string): Promise<void> => {
+    await kinde.advance(1_000);
+    await kinde.changePlan(planKey);
+    await kinde.advance(1_000);
+    await kinde.signIn();
+  };
+  await switchTo("customer_starter_plan");
+  await ledger.clicks(accountId, 7);
+  await ledger.report();
+  await ledger.clicks(accountId, 2);
+  await switchTo("customer_pro_plan");
+  await ledger.clicks(accountId, 3);
+  await ledger.report();
+  const review = (await ledger.reviews()).find(({ kind }) => kind === "late_usage");
+  await ledger.operator.mutation("reviews:decide", { reviewId: review?._id, decision: "carry_over" });
+  await ledger.report();
+  await ledger.reconcile();
+  expect(
+    await kinde.backend.as({ subject: kinde.customer.userId }).query<Statement>("usage:statement", {}),
+  ).toMatchObject({
+    currency: "USD",
+    amount: "0.019",
+    lines: [
+      { units: 7, correctionUnits: -2, unitPrice: "0.002", correctionAmount: "-0.004", projectedUnits: 7 },
+      { units: 5, correctionUnits: 2, unitPrice: "0.001", reconciliation: "proven", providerUnits: 5 },
+    ],
+  });
+});
