@@ -71,7 +71,7 @@ function meterLines({ reported, meter, verdict, isAtProvider }) {
   if (isAtProvider) {
     return [
       ["sent to the meter", orDash(reported)],
-      ["meter", orDash(meter)],
+      ["provider's meter", orDash(meter)],
       ["verdict", verdict],
     ];
   }

@@ -1,8 +1,8 @@
 // The click mode of load.mjs: follows a short link, counts what the ledger has of it, and has it reported and reconciled.
 // Exit 0: every click was redirected, is in the ledger once and counts (but for those past the cap of a link that has
 // one), and the meter matches. 1: one of these is not so, or the run was interrupted.
-// An account made by the operator key has no customer at the billing provider: its total is kept in a copy of Holdfast's
-// own, and that copy is what is compared. Only the link of somebody who has signed in proves a provider's meter.
+// With the emulator, `new` creates a subscribed customer and checks the provider's meter. With a real tenant it creates
+// no billable customer, and checks Holdfast's own copy of the total.
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createApiClient, mustCall, readOperatorKey } from "../support/api-client.mjs";
@@ -173,8 +173,18 @@ async function findTarget(client, operatorKey, code, apiKey, runId) {
  */
 async function createAccount(client, operatorKey, runId) {
   const body = { name: `load ${runId}` };
-  const { account } = await mustCall(client, { method: "POST", path: "/accounts", token: operatorKey, body });
-  return account.id;
+  const asOperator = /** @type {const} */ ({ method: "POST", token: operatorKey, body });
+  const { kindeUserId } = await mustCall(client, { ...asOperator, path: "/ops/emulator/users", body: {} });
+  if (kindeUserId === null) return (await mustCall(client, { ...asOperator, path: "/accounts" })).account.id;
+  const { serviceKey, secret: token } = await mustCall(client, { ...asOperator, path: "/service-keys" });
+  try {
+    const path = `/customers/load-${runId}`;
+    await mustCall(client, { method: "PUT", path, token, body: { ...body, kindeUserId } });
+    // Reading the customer loads its plan, so the first click already has an agreement.
+    return (await mustCall(client, { method: "GET", path, token })).customer.accountId;
+  } finally {
+    await mustCall(client, { method: "DELETE", path: `/service-keys/${serviceKey.id}`, token: operatorKey });
+  }
 }
 
 /**

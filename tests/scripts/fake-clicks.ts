@@ -102,6 +102,7 @@ export async function startFakeClicks(): Promise<FakeClicks> {
       "GET /health": {},
       "GET /usage": { accountId: "a1" },
       "GET /ops/links?code=sale": { accountId: "a1", linkId: "l1" },
+      "POST /ops/emulator/users": { kindeUserId: null },
       "POST /accounts": { account: { id: "a1" } },
       "POST /accounts/a1/keys": { apiKey: { id: "k1" }, secret: TOKEN },
       "DELETE /accounts/a1/keys/k1": {},

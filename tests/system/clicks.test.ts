@@ -53,6 +53,7 @@ test(
       ledger: 1000,
       reported: 1000,
       meter: 1000,
+      isAtProvider: true,
       verdict: "match",
     });
   },

@@ -4,7 +4,7 @@ import { isOrgCode } from "../../kinde/owner.ts";
 import { askWithLimit } from "../backend/admission.ts";
 import { type Answered, convexApi } from "../backend/convex-functions.ts";
 import { account, usage } from "./answer-schemas.ts";
-import { jsonResponse } from "./answers.ts";
+import { jsonResponse, problemResponse } from "./answers.ts";
 import {
   catalogKey,
   externalIdSchema,
@@ -15,6 +15,7 @@ import {
 } from "./request-schemas.ts";
 import { type Route, route } from "./route.ts";
 import { validate } from "./validate.ts";
+import { emulatorControl } from "../backend/emulator-control.ts";
 
 const TAG = "Customers";
 const { customers, limits } = convexApi;
@@ -149,6 +150,30 @@ export const customerRoutes: readonly Route[] = [
       const { externalId } = validate(pathParams, params);
       await backend.mutation(customers.remove, { externalId });
       return jsonResponse({ externalId, removed: true });
+    },
+  }),
+  route({
+    method: "POST",
+    path: "/ops/emulator/users",
+    operationId: "createEmulatorUser",
+    summary: "Create a subscribed test user in the Kinde emulator",
+    tag: TAG,
+    auth: "operator",
+    answers: {
+      200: {
+        description: "The id to link a customer to. Null with a real tenant, where nothing is created",
+        schema: z.object({ kindeUserId: z.string().nullable() }),
+      },
+    },
+    async handle({ backend, deps }) {
+      // Only the backend can verify the operator key.
+      await backend.query(convexApi.catalog.features, {});
+      const emulator = emulatorControl(process.env);
+      if (emulator === null) return jsonResponse({ kindeUserId: null });
+      const kindeUserId = await emulator.createUser(`test-${deps.newId().slice(0, 8)}@example.com`);
+      return kindeUserId === null
+        ? problemResponse("unavailable", "The Kinde emulator did not create the user.")
+        : jsonResponse({ kindeUserId });
     },
   }),
 ];

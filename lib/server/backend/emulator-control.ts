@@ -20,6 +20,9 @@ const activeFault = z.object({ id: z.string(), settings, hits: z.number() });
 const struckFault = z.object({ settings, hits: z.number(), lastAtMs: z.number() });
 const stateAnswer = z.object({ faults: z.array(activeFault), struck: z.array(struckFault) });
 
+const plansAnswer = z.object({ plans: z.array(z.object({ key: z.string() })) });
+const userAnswer = z.object({ user: z.object({ id: z.string() }) });
+
 export type ActiveFault = z.output<typeof activeFault>;
 /** A kind of fault that has struck since the emulator started, on or off by now. */
 export type StruckFault = z.output<typeof struckFault>;
@@ -37,6 +40,8 @@ export type FaultsOutcome =
   | { readonly kind: "unreachable" };
 
 export interface EmulatorControl {
+  /** Creates a user on the last plan of the catalogue and returns the id. Null if the emulator fails. */
+  createUser(email: string): Promise<string | null>;
   list(): Promise<FaultsOutcome>;
   /** Switches on an offer of lib/kinde/fault-offers.ts for one of its spans. */
   add(offerId: unknown, spanId: unknown): Promise<FaultsOutcome>;
@@ -61,6 +66,18 @@ export function emulatorControl(env: Readonly<Record<string, string | undefined>
   };
   return {
     list,
+    async createUser(email) {
+      const state = await call("GET", "/control/state");
+      const planKey =
+        state.kind === "answered" ? plansAnswer.safeParse(state.json).data?.plans.at(-1)?.key : undefined;
+      const created = await call("POST", "/control/users", {
+        email,
+        givenName: "Test",
+        familyName: "Customer",
+        planKey,
+      });
+      return created.kind === "answered" ? (userAnswer.safeParse(created.json).data?.user.id ?? null) : null;
+    },
     async add(offerId, spanId) {
       const body = faultBody(offerId, spanId);
       if (body === null) return { kind: "refused" };
