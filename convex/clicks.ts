@@ -4,7 +4,9 @@ import { type CheckedClick, CLICKS_MAX, checkClick } from "../lib/links/click";
 import { serverMutation } from "./lib/functions";
 import { meteredAccount, recordNewEntries, unbooked } from "./model/ledger/ledger";
 import { survivorOf } from "./lib/lookups";
-import { refused, findLink, headOf, classified, count } from "./model/links/clicks";
+import { refused, findLink, headOf, countClicks } from "./model/links/clicks";
+import { randomShard } from "./model/links/counters";
+import { addStats } from "./model/links/stats";
 
 /** Clicks on their way into the ledger. */
 
@@ -49,9 +51,20 @@ export const record = serverMutation({
     }
     const metered = await meteredAccount(ctx, account);
     const head = headOf(metered, clicks);
-    const entries = await classified(ctx, link, await unbooked(ctx, head));
+    const entries = await countClicks(ctx, link, await unbooked(ctx, head));
     await recordNewEntries(ctx, account, metered, FEATURE_CLICKS, entries, Date.now());
-    await count(ctx, link, entries);
     return { kind: "written" as const, count: head.length };
+  },
+});
+
+/** Counts clicks beyond the per-client limit. They get no ledger entry and are never billed. */
+export const tallyThrottled = serverMutation({
+  args: { linkId: v.string(), count: v.number() },
+  returns: v.null(),
+  handler: async (ctx, { linkId, count }) => {
+    const link = await findLink(ctx, linkId);
+    if (link !== null)
+      await addStats(ctx, link._id, randomShard(), [{ atMs: Date.now(), class: "throttled", count }]);
+    return null;
   },
 });

@@ -1,28 +1,35 @@
 import { stream } from "convex-helpers/server/stream";
 import { v } from "convex/values";
-import { checkLinkFields } from "../lib/links/link-fields";
+import { IMPORT_BATCH_MAX, type ImportOutcome } from "../lib/links/import/run";
+import { checkLinkFields, hasTag } from "../lib/links/link-fields";
 import { HOUR_MS } from "../lib/shared/durations";
 import { accountMutation, accountQuery, refuse, serverQuery } from "./lib/functions";
 import { livePage } from "./lib/pagination";
 import schema from "./schema";
-import { billedUnitsOf, findLinkByCode, shortLinks } from "./model/links/counters";
+import { billedUnitsOf, releaseReservations, shortLinks } from "./model/links/counters";
 import { notFoundValidator } from "./tables/validators";
 import {
   linkValidator,
   type LinkView,
   invalid,
   codeFaults,
-  freeCode,
+  insertLink,
   findOwnLink,
   isActive,
   inactiveSince,
   view,
-  byHour,
+  optionalFields,
 } from "./model/links/links";
+import { findConflict, findVisitedLink, freeCode } from "./model/links/codes";
+import { importedLinkValidator, importLink, importOutcomeValidator } from "./model/links/importLink";
+import { byPeriod, readBreakdown } from "./model/links/stats";
+import { breakdownFields } from "./tables/ledger";
 
 /** Short links of an account. A deleted one keeps its row, so that its code is never given again. */
 
 const LIST_LIMIT_MAX = 100;
+/** Links that one page of a list filtered by tag looks through. */
+const LIST_ROWS_MAX = 1_000;
 /** Rows of one answer of `stats`: a third of what a query may read. */
 const STATS_ROWS_MAX = 10_000;
 const STATS_SPAN_HOURS_MAX = 31 * 24;
@@ -33,12 +40,6 @@ const invalidValidator = v.object({
   kind: v.literal("invalid"),
   errors: v.array(v.object({ path: v.string(), message: v.string() })),
 });
-
-const optionalFields = {
-  title: v.optional(v.string()),
-  capUnits: v.optional(v.union(v.number(), v.null())),
-  overCapTarget: v.optional(v.union(v.string(), v.null())),
-};
 
 /** Makes a link. Whether its code is free is decided in this transaction, against deleted links as well. */
 export const create = accountMutation({
@@ -54,39 +55,55 @@ export const create = accountMutation({
     const faults = [...codeFaults(wanted), ...(checked.kind === "refused" ? checked.errors : [])];
     if (checked.kind === "refused" || faults.length > 0) return invalid(faults);
     const code = wanted ?? (await freeCode(ctx));
-    if (wanted !== undefined && (await findLinkByCode(ctx, code)) !== null) {
+    const { accountId } = ctx.principal;
+    if (wanted !== undefined && (await findConflict(ctx, accountId, code)) !== null) {
       return { kind: "code_taken" as const, code };
     }
-    const { location = "", displayHost = "", title = "", capUnits = null } = checked.fields;
-    const linkId = await ctx.db.insert("links", {
-      accountId: ctx.principal.accountId,
+    const linkId = await insertLink(ctx, {
+      ...checked.fields,
+      accountId,
       code,
-      location,
-      displayHost,
-      title,
-      capUnits,
-      overCapLocation: checked.fields.overCapLocation ?? null,
       inactiveSinceMs: null,
-      deletedAtMs: null,
       createdAtMs: Date.now(),
     });
     return { kind: "created" as const, link: await view(ctx, (await ctx.db.get(linkId))!) };
   },
 });
 
+/** One batch of an import. Returns an outcome for each link, in order. */
+export const importBatch = accountMutation({
+  scope: "links:write",
+  args: { links: v.array(importedLinkValidator), dryRun: v.boolean() },
+  returns: v.array(importOutcomeValidator),
+  handler: async (ctx, { links, dryRun }) => {
+    if (links.length > IMPORT_BATCH_MAX)
+      refuse("invalid", `A batch can have at most ${IMPORT_BATCH_MAX} links`);
+    const options = { accountId: ctx.principal.accountId, site: shortLinks(), dryRun, nowMs: Date.now() };
+    const outcomes: ImportOutcome[] = [];
+    for (const link of links) outcomes.push(await importLink(ctx, link, options));
+    return outcomes;
+  },
+});
+
 export const list = accountQuery({
   scope: "links:read",
-  args: { cursor: v.union(v.string(), v.null()), limit: v.number() },
+  args: {
+    cursor: v.union(v.string(), v.null()),
+    limit: v.number(),
+    tag: v.optional(v.string()),
+    oldestFirst: v.optional(v.boolean()),
+  },
   returns: v.object({ links: v.array(linkValidator), cursor: v.union(v.string(), v.null()) }),
-  handler: async (ctx, { cursor, limit }) => {
+  handler: async (ctx, { cursor, limit, tag, oldestFirst = false }) => {
     if (!Number.isInteger(limit) || limit < 1 || limit > LIST_LIMIT_MAX) {
       refuse("invalid", `limit must be a whole number from 1 to ${LIST_LIMIT_MAX}`);
     }
     const all = stream(ctx.db, schema)
       .query("links")
       .withIndex("by_account", (q) => q.eq("accountId", ctx.principal.accountId).eq("deletedAtMs", null))
-      .order("desc");
-    const page = await livePage(all, { cursor, numItems: limit });
+      .order(oldestFirst ? "asc" : "desc")
+      .filterWith(({ tags = [] }) => Promise.resolve(tag === undefined || hasTag(tags, tag)));
+    const page = await livePage(all, { cursor, numItems: limit, maximumRowsRead: LIST_ROWS_MAX });
     const links: LinkView[] = [];
     for (const link of page.rows) links.push(await view(ctx, link));
     return { links, cursor: page.cursor };
@@ -124,6 +141,7 @@ export const update = accountMutation({
     if (checked.kind === "refused") return invalid(checked.errors);
     const switched = isActive === undefined ? {} : { inactiveSinceMs: inactiveSince(link, isActive) };
     await ctx.db.patch(link._id, { ...checked.fields, ...switched });
+    if (given.capUnits !== undefined) await releaseReservations(ctx, link._id);
     return { kind: "updated" as const, link: await view(ctx, (await ctx.db.get(link._id))!) };
   },
 });
@@ -148,7 +166,7 @@ export const remove = accountMutation({
  */
 export const stats = accountQuery({
   scope: "links:read",
-  args: { linkId: v.string(), fromMs: v.number(), untilMs: v.number() },
+  args: { linkId: v.string(), fromMs: v.number(), untilMs: v.number(), byQuarter: v.optional(v.boolean()) },
   returns: v.union(
     v.object({
       kind: v.literal("read"),
@@ -158,7 +176,7 @@ export const stats = accountQuery({
     invalidValidator,
     notFoundValidator,
   ),
-  handler: async (ctx, { linkId, fromMs, untilMs }) => {
+  handler: async (ctx, { linkId, fromMs, untilMs, byQuarter = false }) => {
     const link = await findOwnLink(ctx, ctx.principal.accountId, linkId);
     if (link === null) return NOT_FOUND;
     const fromHourMs = Math.floor(fromMs / HOUR_MS) * HOUR_MS;
@@ -175,7 +193,17 @@ export const stats = accountQuery({
     // The last hour may not be complete: it opens the next answer. One hour has far fewer rows than an answer.
     const nextFromMs = rows.length > STATS_ROWS_MAX ? rows[STATS_ROWS_MAX]!.hourMs : null;
     const whole = nextFromMs === null ? rows : rows.filter(({ hourMs }) => hourMs < nextFromMs);
-    return { kind: "read" as const, hours: byHour(whole), nextFromMs };
+    return { kind: "read" as const, hours: byPeriod(whole, byQuarter), nextFromMs };
+  },
+});
+
+export const breakdown = accountQuery({
+  scope: "links:read",
+  args: { linkId: v.string() },
+  returns: v.union(v.object({ ...breakdownFields, earlierClicks: v.number() }), v.null()),
+  handler: async (ctx, { linkId }) => {
+    const link = await findOwnLink(ctx, ctx.principal.accountId, linkId);
+    return link === null ? null : await readBreakdown(ctx, link._id);
   },
 });
 
@@ -190,14 +218,36 @@ export const resolve = serverQuery({
       isActive: v.boolean(),
       isOverCap: v.boolean(),
       overCapLocation: v.union(v.string(), v.null()),
+      forwardQuery: optionalFields.forwardQuery,
+      expiresAtMs: optionalFields.expiresAtMs,
+      expiredLocation: optionalFields.expiredTarget,
     }),
     v.null(),
   ),
   handler: async (ctx, { code }) => {
-    const link = await findLinkByCode(ctx, code);
+    const link = await findVisitedLink(ctx, code);
     if (link === null) return null;
-    const { _id: linkId, accountId, location, capUnits, overCapLocation } = link;
+    const {
+      _id: linkId,
+      accountId,
+      location,
+      capUnits,
+      overCapLocation,
+      forwardQuery,
+      expiresAtMs,
+      expiredLocation,
+    } = link;
     const isOverCap = capUnits !== null && (await billedUnitsOf(ctx, linkId)) >= capUnits;
-    return { linkId, accountId, location, isActive: isActive(link), isOverCap, overCapLocation };
+    return {
+      linkId,
+      accountId,
+      location,
+      isActive: isActive(link),
+      isOverCap,
+      overCapLocation,
+      forwardQuery,
+      expiresAtMs,
+      expiredLocation,
+    };
   },
 });

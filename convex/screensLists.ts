@@ -1,9 +1,9 @@
 import { v } from "convex/values";
 
 import { viewJob } from "../lib/gate/job-view";
-import { shortUrl } from "../lib/links/code";
+import { isCode, shortUrl } from "../lib/links/code";
 import { accountQuery } from "./lib/functions";
-import { shortLinks } from "./model/links/counters";
+import { findLinkByCode, shortLinks } from "./model/links/counters";
 import { linkValidator, type LinkView, view as viewLink } from "./model/links/links";
 import { hasPart } from "./lib/lookups";
 import { jobViewValidator } from "./tables/validators";
@@ -33,7 +33,7 @@ export const jobs = accountQuery({
   },
 });
 
-/** Links with a text in their code, title or target, whatever its case. `hasMore`: older ones were not looked at. */
+/** Links with a text in their code, title, tags or target, whatever its case. `hasMore`: older ones were not looked at. */
 export const links = accountQuery({
   scope: "links:read",
   args: { text: v.string() },
@@ -44,12 +44,17 @@ export const links = accountQuery({
       .withIndex("by_account", (q) => q.eq("accountId", ctx.principal.accountId).eq("deletedAtMs", null))
       .order("desc");
     const found: LinkView[] = [];
+    // An exact code is found however old its link is.
+    const exact = isCode(text) ? await findLinkByCode(ctx, text) : null;
+    if (exact?.accountId === ctx.principal.accountId && exact.deletedAtMs === null)
+      found.push(await viewLink(ctx, exact));
     let read = 0;
     for await (const link of rows) {
       read += 1;
       if (read > LINKS_READ_MAX || found.length === FOUND_MAX) return { links: found, hasMore: true };
       const texts = [link.code, link.title, link.location, shortUrl(shortLinks().baseUrl, link.code)];
-      if (hasPart(texts, text)) found.push(await viewLink(ctx, link));
+      if (link._id !== exact?._id && hasPart([...texts, ...(link.tags ?? [])], text))
+        found.push(await viewLink(ctx, link));
     }
     return { links: found, hasMore: false };
   },

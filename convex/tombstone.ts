@@ -32,9 +32,13 @@ export const disableLinks = internalMutation({
       .query("links")
       .withIndex("by_account", (q) => q.eq("accountId", accountId))
       .paginate({ numItems: BATCH, cursor });
-    for (const { _id: id, inactiveSinceMs, title } of page.page) {
-      if (inactiveSinceMs === null || title !== "") {
-        await ctx.db.patch(id, { inactiveSinceMs: inactiveSinceMs ?? deletedAtMs, title: "" });
+    for (const { _id: id, inactiveSinceMs, title, tags } of page.page) {
+      if (inactiveSinceMs === null || title !== "" || tags !== undefined) {
+        await ctx.db.patch(id, {
+          inactiveSinceMs: inactiveSinceMs ?? deletedAtMs,
+          title: "",
+          tags: undefined,
+        });
       }
     }
     if (!page.isDone) {

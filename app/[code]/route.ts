@@ -1,6 +1,7 @@
 import { after } from "next/server";
 import { toResponse } from "../../lib/server/http/messages.ts";
 import { processRedirects } from "../../lib/server/redirect/deps.ts";
+import { clientOf, parseTrustedProxies } from "../../lib/server/rate-limit/client-address.ts";
 
 // A link may change between two clicks.
 export const dynamic = "force-dynamic";
@@ -8,7 +9,10 @@ export const dynamic = "force-dynamic";
 /** Where the front door does not run, and for single segments that cannot be codes. */
 const handler = async (request: Request): Promise<Response> => {
   const redirects = processRedirects({ waitUntil: (work) => after(work) });
-  return toResponse(await redirects.handle(request));
+  // Next.js does not expose the socket, so only a trusted proxy can identify the client.
+  const proxies = parseTrustedProxies(process.env.HOLDFAST_TRUSTED_PROXIES) ?? 0;
+  const client = clientOf(undefined, request.headers.get("x-forwarded-for"), proxies);
+  return toResponse(await redirects.handle(request, client === "" ? undefined : client));
 };
 
 export { handler as GET, handler as HEAD };

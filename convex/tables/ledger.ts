@@ -10,6 +10,9 @@ import {
   verdictValidator,
 } from "./validators";
 
+const shares = v.array(v.object({ name: v.string(), clicks: v.number() }));
+export const breakdownFields = { referrers: shares, devices: shares, browsers: shares };
+
 /** Tables of the ledger: agreements, meters, entries, counters, what was reported and what was proven, and links. */
 export const ledgerTables = {
   /** A billing agreement of an account, as the provider told it. Written by agreements.ts. */
@@ -150,23 +153,39 @@ export const ledgerTables = {
   links: defineTable({
     accountId: v.id("accounts"),
     code: v.string(),
+    /** The code in lower case. Absent on links from release 89bf7d2. */
+    foldedCode: v.optional(v.string()),
     /** The exact `Location`, and the host as it is shown (lib/links/target.ts). */
     location: v.string(),
     displayHost: v.string(),
     title: v.string(),
     capUnits: v.union(v.number(), v.null()),
     overCapLocation: v.union(v.string(), v.null()),
+    forwardQuery: v.optional(v.boolean()),
+    expiresAtMs: v.optional(v.union(v.number(), v.null())),
+    expiredLocation: v.optional(v.union(v.string(), v.null())),
+    tags: v.optional(v.array(v.string())),
     /** Since when it is disabled or deleted; null while it is active. */
     inactiveSinceMs: v.union(v.number(), v.null()),
     deletedAtMs: v.union(v.number(), v.null()),
     createdAtMs: v.number(),
   })
     .index("by_code", ["code"])
+    .index("by_folded_code", ["foldedCode", "code"])
     .index("by_account", ["accountId", "deletedAtMs"])
     .index("by_owner", ["accountId"]),
 
   /** Billable clicks of a link, in LINK_SHARDS counters. Written with the click. */
-  linkTotals: defineTable({ linkId: v.id("links"), shard: v.number(), billedUnits: v.number() }).index(
+  linkTotals: defineTable({
+    linkId: v.id("links"),
+    shard: v.number(),
+    billedUnits: v.number(),
+    /** The part of the link's cap that this shard may bill without reading the others. */
+    reservedUnits: v.optional(v.number()),
+  }).index("by_link_shard", ["linkId", "shard"]),
+
+  /** Billable clicks of a link by referrer, device and browser, in LINK_SHARDS rows. Written with the click. */
+  linkBreakdowns: defineTable({ linkId: v.id("links"), shard: v.number(), ...breakdownFields }).index(
     "by_link_shard",
     ["linkId", "shard"],
   ),
@@ -175,8 +194,10 @@ export const ledgerTables = {
   linkStats: defineTable({
     linkId: v.id("links"),
     hourMs: v.number(),
-    class: clickClassValidator,
+    class: v.union(...clickClassValidator.members, v.literal("throttled")),
     shard: v.number(),
     count: v.number(),
+    /** The part of `count` in each quarter of the hour after the first. Some time zones change day mid-hour. */
+    quarters: v.optional(v.array(v.number())),
   }).index("by_link_hour", ["linkId", "hourMs", "class", "shard"]),
 };

@@ -161,7 +161,7 @@ const NO_RULE_TEXT =
 
 const CLASS_TEXTS: Record<ClickClass, string> = {
   billable: "A person's browser asked for it, so it counts.",
-  inactive: "The link was disabled or deleted at that instant, so it does not count.",
+  inactive: "The link was disabled, deleted or expired at that instant, so it does not count.",
   head: "It asked for headers only, so it does not count.",
   prefetch: "A browser fetched it before anybody clicked, so it does not count.",
   bot: "A program asked for it, so it does not count.",

@@ -4,7 +4,7 @@ import { isbotMatch } from "isbot";
  * What a click counts for. Every click that reaches a link is stored; one that no person made, or that led nowhere, is
  * stored with 0 units and the rule that matched. The rules in their order, the first that matches decides:
  *
- *   1. inactive   the link was disabled or deleted at the instant of the click
+ *   1. inactive   the link was disabled, deleted or expired at the instant of the click
  *   2. head       the method is HEAD
  *   3. prefetch   a header says that a browser fetched ahead of its user
  *   4. bot        there is no agent, or `isbot` knows it
@@ -16,6 +16,9 @@ import { isbotMatch } from "isbot";
  */
 
 export type ClickClass = "billable" | "inactive" | "head" | "prefetch" | "bot" | "over_cap";
+
+/** Statistics also count clicks beyond the per-client limit, which have no ledger entry. */
+export type StatsClass = ClickClass | "throttled";
 
 /** Agent and referrer are cut to this many characters before anything looks at them: a header may have 64 KB. */
 export const AGENT_CHARS_MAX = 512;
@@ -69,12 +72,13 @@ function requestVerdict({ method, headers }: ClickRequest, agent: string | null,
 }
 
 /** What the visitor was answered: one of the two targets, or a page that says the link is gone. */
-export type Served = "target" | "over_cap_target" | "inactive_page" | "over_cap_page";
+export type Served = "target" | "over_cap_target" | "inactive_page" | "over_cap_page" | "expired";
 
 /** The link when the click is written, read in the same transaction. */
 export interface LinkState {
   /** Since when the link is disabled or deleted; null while it is active. */
   readonly inactiveSinceMs: number | null;
+  readonly expiresAtMs?: number | null;
   /** Billable clicks that the link may have; null for any number. */
   readonly capUnits: number | null;
   /** Billable clicks that it has, before this one. */
@@ -93,6 +97,9 @@ export function classifyClick(
   const { inactiveSinceMs, capUnits, billedUnits } = link;
   if (click.served === "inactive_page" || (inactiveSinceMs !== null && click.atMs >= inactiveSinceMs)) {
     return { class: "inactive", rule: "link inactive" };
+  }
+  if (click.served === "expired" || click.atMs >= (link.expiresAtMs ?? Infinity)) {
+    return { class: "inactive", rule: "link expired" };
   }
   if (click.seen.class !== "billable") return click.seen;
   if (capUnits !== null && billedUnits >= capUnits) {

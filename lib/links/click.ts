@@ -12,7 +12,7 @@ export const CLICKS_MAX = 100;
 /** A rule quotes an agent or a header, both cut; this is well above the longest. */
 const RULE_CHARS_MAX = 256;
 /** The last instant whose cycle JavaScript dates can name to its end: the year 9999. */
-const AT_MS_MAX = 253_402_300_799_999;
+export const AT_MS_MAX = 253_402_300_799_999;
 
 const CLASSES: ReadonlySet<string> = new Set<ClickClass>([
   "billable",
@@ -27,6 +27,7 @@ const SERVED: ReadonlySet<string> = new Set<Served>([
   "over_cap_target",
   "inactive_page",
   "over_cap_page",
+  "expired",
 ]);
 
 /** A click as a web process sends it. It may come from a spool file that another version wrote. */

@@ -1,9 +1,8 @@
 import { assert } from "../shared/assert.ts";
 
 /*
- * The codes of short links. One rule for all of them: 1 to 64 characters out of A-Z a-z 0-9 _ and -, kept and resolved
- * exactly as typed, so `ABC` and `abc` are two codes and what is shown is what resolves. No other letters: two texts
- * that look alike and differ would be two links, and a code travels through mail, print and dictation.
+ * A code has 1 to 64 characters out of A-Z a-z 0-9 _ and -, and is stored as typed. Other letters are not allowed:
+ * look-alike codes would be different links, and a code travels through mail, print and dictation.
  */
 
 export const CODE_CHARS_MAX = 64;
@@ -95,6 +94,47 @@ export function checkCustomCode(typed: string): CheckedCode {
 /** Could a path segment be a code? Spares a look-up for everything that cannot, reserved words among it. */
 export function isCode(segment: string): boolean {
   return CODE.test(segment) && !RESERVED.has(segment.toLowerCase());
+}
+
+/** Punctuation that sticks to a link copied out of a sentence. No code contains any of it. */
+const CODE_IN_SENTENCE = /^([\w-]+)[.,;:!'"*)\]}>»”’…。，）]*$/;
+
+/** The code that a visitor means by a percent-encoded path segment, or null. */
+export function codeInSegment(segment: string): string | null {
+  if (isCode(segment)) return segment;
+  try {
+    const code = CODE_IN_SENTENCE.exec(decodeURIComponent(segment))?.[1];
+    return code !== undefined && isCode(code) ? code : null;
+  } catch {
+    // Malformed percent-encoding.
+    return null;
+  }
+}
+
+/** Of all upper and lower case spellings of `code`, the first that sorts after `after`. */
+export function nextSpelling(code: string, after: string): string | null {
+  if (code === "") return null;
+  for (const letter of new Set([code.charAt(0).toUpperCase(), code.charAt(0).toLowerCase()])) {
+    if (letter > after.charAt(0)) return letter + code.slice(1).toUpperCase();
+    const rest = letter === after.charAt(0) ? nextSpelling(code.slice(1), after.slice(1)) : null;
+    if (rest !== null) return letter + rest;
+  }
+  return null;
+}
+
+/** Longer than a random code, because it cannot be drawn again after a collision. */
+const DERIVED_CODE_CHARS = 10;
+
+/** A code that depends only on `seed` (64-bit FNV-1a), so that a repeated import finds the link it created. */
+export function derivedCode(seed: string): string {
+  let hash = 0xcbf29ce484222325n;
+  for (const byte of new TextEncoder().encode(seed))
+    hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100000001b3n);
+  const base = BigInt(CODE_ALPHABET.length);
+  return Array.from(
+    { length: DERIVED_CODE_CHARS },
+    (_, place) => CODE_ALPHABET[Number((hash / base ** BigInt(place)) % base)],
+  ).join("");
 }
 
 /** One draw of 16 bytes is too short for 7 letters with a chance under 10^-13, so this many never are. */

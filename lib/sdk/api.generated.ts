@@ -464,6 +464,94 @@ export interface Operations {
       otherUnits: number;
     };
   };
+  getStatement: {
+    input: {
+      /**
+       * The month a cycle starts in, UTC; left out it is the current one
+       */
+      cycle?: string;
+      /**
+       * Defaults to the Accept header, else JSON
+       */
+      format?: "json" | "csv";
+    };
+    output: {
+      cycle: {
+        name: string;
+        startMs: number;
+        endMs: number;
+      };
+      isOpen: boolean;
+      /**
+       * Excludes subscription fees, discounts, taxes and the provider's rounding
+       */
+      isEstimate: true;
+      currency: string | null;
+      /**
+       * An exact decimal in the main unit of the currency; null if unknown
+       */
+      amount: string | null;
+      /**
+       * An exact decimal in the main unit of the currency; null if unknown
+       */
+      projectedAmount: string | null;
+      /**
+       * One per feature and agreement
+       */
+      lines: {
+        feature: string;
+        name: string;
+        plan: string | null;
+        agreementId: string | null;
+        /**
+         * The ledger's total, including corrections
+         */
+        units: number;
+        /**
+         * Written off or carried over by an operator
+         */
+        correctionUnits: number;
+        /**
+         * Expected at the end of the cycle
+         */
+        projectedUnits: number;
+        /**
+         * An exact decimal in the main unit of the currency; null if unknown
+         */
+        unitPrice: string | null;
+        /**
+         * An exact decimal in the main unit of the currency; null if unknown
+         */
+        correctionAmount: string | null;
+        currency: string | null;
+        /**
+         * An exact decimal in the main unit of the currency; null if unknown
+         */
+        amount: string | null;
+        /**
+         * An exact decimal in the main unit of the currency; null if unknown
+         */
+        projectedAmount: string | null;
+        reconciliation:
+          | "proven"
+          | "repaired"
+          | "confirmed"
+          | "on_its_way"
+          | "failing"
+          | "unreadable"
+          | "error"
+          | "needs_review"
+          | "accepted"
+          | "empty"
+          | "kept_here"
+          | "unmetered";
+        /**
+         * The provider's meter at its last check
+         */
+        providerUnits: number | null;
+      }[];
+    };
+  };
   putCustomer: {
     input: {
       externalId: string;
@@ -573,6 +661,24 @@ export interface Operations {
        * Where clicks over the cap lead; null is a 410 page
        */
       overCapTarget?: string | null;
+      /**
+       * Append the visitor's query parameters to the target. Defaults to false
+       */
+      forwardQuery?: boolean;
+      /**
+       * When the link expires; null is never
+       */
+      expiresAtMs?: number | null;
+      /**
+       * Where an expired link leads; null is a 410 page
+       */
+      expiredTarget?: string | null;
+      /**
+       * Replaces all tags. Up to 64 characters each
+       *
+       * @maxItems 20
+       */
+      tags?: string[];
     };
     output: {
       link: Link;
@@ -585,6 +691,10 @@ export interface Operations {
        */
       cursor?: string;
       limit?: number;
+      /**
+       * Only links with this tag. A page may be short and still have a cursor
+       */
+      tag?: string;
     };
     output: {
       links: Link[];
@@ -613,6 +723,24 @@ export interface Operations {
        * Where clicks over the cap lead; null is a 410 page
        */
       overCapTarget?: string | null;
+      /**
+       * Append the visitor's query parameters to the target. Defaults to false
+       */
+      forwardQuery?: boolean;
+      /**
+       * When the link expires; null is never
+       */
+      expiresAtMs?: number | null;
+      /**
+       * Where an expired link leads; null is a 410 page
+       */
+      expiredTarget?: string | null;
+      /**
+       * Replaces all tags. Up to 64 characters each
+       *
+       * @maxItems 20
+       */
+      tags?: string[];
     };
     output: {
       link: Link;
@@ -656,6 +784,51 @@ export interface Operations {
        * Where to go on when the span was too full for one answer
        */
       nextFromMs: number | null;
+    };
+  };
+  importLinks: {
+    input: {
+      /**
+       * Validate the file without creating links
+       */
+      dryRun?: "true" | "false";
+    };
+    output: {
+      created: number;
+      /**
+       * Links that already exist with the same code and target
+       */
+      skipped: number;
+      errors: {
+        /**
+         * From 1, counting the header and empty rows
+         */
+        row: number;
+        cause: string;
+      }[];
+    };
+  };
+  getLinkBreakdown: {
+    input: {
+      linkId: string;
+    };
+    output: {
+      referrers: {
+        name: string;
+        clicks: number;
+      }[];
+      devices: {
+        name: string;
+        clicks: number;
+      }[];
+      browsers: {
+        name: string;
+        clicks: number;
+      }[];
+      /**
+       * Billable clicks recorded before this installation kept breakdowns
+       */
+      earlierClicks: number;
     };
   };
   listEntries: {
@@ -1018,6 +1191,10 @@ export interface Link {
   title: string;
   capUnits: number | null;
   overCapTarget: string | null;
+  forwardQuery: boolean;
+  expiresAtMs: number | null;
+  expiredTarget: string | null;
+  tags: string[];
   isActive: boolean;
   /**
    * Billable clicks so far
@@ -1456,6 +1633,7 @@ export const ROUTES = {
   getUsage: ["GET", "/usage"],
   recordUsageEvents: ["POST", "/usage/events"],
   getUsageSummary: ["GET", "/usage/summary"],
+  getStatement: ["GET", "/usage/statement"],
   putCustomer: ["PUT", "/customers/{externalId}"],
   getCustomer: ["GET", "/customers/{externalId}"],
   deleteCustomer: ["DELETE", "/customers/{externalId}"],
@@ -1466,6 +1644,8 @@ export const ROUTES = {
   updateLink: ["PATCH", "/links/{linkId}"],
   removeLink: ["DELETE", "/links/{linkId}"],
   getLinkStats: ["GET", "/links/{linkId}/stats"],
+  importLinks: ["POST", "/links/import"],
+  getLinkBreakdown: ["GET", "/links/{linkId}/breakdown"],
   listEntries: ["GET", "/usage/entries"],
   getEntry: ["GET", "/usage/entries/{entryId}"],
   createReminder: ["POST", "/reminders"],

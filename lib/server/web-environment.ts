@@ -1,6 +1,7 @@
 import type { SettingsFault } from "../kinde/environment.ts";
 import { shortLinksFrom } from "../links/short-links.ts";
 import { modelProblems } from "./model-jobs/settings.ts";
+import { readThrottleSettings } from "./redirect/throttle-settings.ts";
 
 /** The settings of the web server that are neither the provider's nor the inbox's. No value is shown. */
 
@@ -14,9 +15,11 @@ export function serverFaults(env: Environment): SettingsFault[] {
     HOLDFAST_SHORT_URL: judgeShortUrl(env["HOLDFAST_SHORT_URL"] ?? ""),
     ...modelProblems(env),
   };
-  return Object.entries(problems).flatMap(([variable, problem]) =>
-    problem === null ? [] : [{ variable, message: `${variable} ${problem}` }],
-  );
+  return Object.entries(problems)
+    .flatMap(([variable, problem]) =>
+      problem === null ? [] : [{ variable, message: `${variable} ${problem}` }],
+    )
+    .concat(readThrottleSettings(env).faults);
 }
 
 function judgeConvexUrl(value: string): string | null {

@@ -61,6 +61,13 @@ await runMain("bench:conflicts", async (argv) => {
           "admissions, 50 accounts": await admissions(sharded, 50, calls, CONCURRENCY),
           "clicks, 1 shard, one by one": await clicks(one, 1, calls, CONCURRENCY),
           "clicks, 64 shards, one by one": await clicks(sharded, 1, calls, CONCURRENCY),
+          "clicks, 64 shards, one by one, capped link": await clicks(
+            sharded,
+            1,
+            calls,
+            CONCURRENCY,
+            1_000_000,
+          ),
           [`clicks, 64 shards, batches of ${BATCH}`]: await clicks(sharded, BATCH, calls, CONCURRENCY),
         },
         "callers at which one hears busy": {
@@ -123,11 +130,18 @@ async function admissions(
   return await measure(engine, calls, load, (index) => opened[index % accounts]!.admit(`job-${index}`, 1));
 }
 
-async function clicks(engine: LocalEngine, batch: number, calls: number, load: number): Promise<Figures> {
+async function clicks(
+  engine: LocalEngine,
+  batch: number,
+  calls: number,
+  load: number,
+  capUnits: number | null = null,
+): Promise<Figures> {
   const auth = await makeEngineAccount(engine, `conflicts ${++runs}`);
   const { link } = await engine.mutation<{ link: { id: string } }>("links:create", {
     ...auth,
     target: "https://example.com/",
+    capUnits,
   });
   const { accountId } = await engine.query<{ accountId: string }>("gate:usage", { ...auth });
   const run = runs;

@@ -1,12 +1,13 @@
 import { FEATURE_CLICKS } from "../../../lib/billing/features";
-import { classifyClick, type ClickClass, unitsOf } from "../../../lib/links/classify";
+import { classifyClick, unitsOf } from "../../../lib/links/classify";
 import type { CheckedClick } from "../../../lib/links/click";
 import { type MeteredAccount, meterFinder, meterKey } from "../../../lib/ledger/meter";
-import { HOUR_MS } from "../../../lib/shared/durations";
+import { breakdownOf } from "../../../lib/links/breakdown";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import type { EntryInput } from "../ledger/ledger";
-import { addBilledUnits, addStats, billedUnitsOf, LINK_SHARDS } from "./counters";
+import { billWithinCap, randomShard } from "./counters";
+import { addBreakdown, addStats } from "./stats";
 
 export function refused(reason: string) {
   return { kind: "refused" as const, reason };
@@ -26,38 +27,32 @@ export function headOf(metered: MeteredAccount, clicks: readonly CheckedClick[])
   return clicks.slice(0, end === -1 ? clicks.length : end);
 }
 
-type ClickEntry = EntryInput & { readonly origin: { readonly kind: "click"; readonly class: ClickClass } };
-
-/** The final class of each click, one after the other: with a cap, those billed before it count. */
-export async function classified(
+/** Gives each click its final class and updates the link's counters. Returns the ledger entries to write. */
+export async function countClicks(
   ctx: MutationCtx,
   link: Doc<"links">,
   clicks: readonly CheckedClick[],
-): Promise<ClickEntry[]> {
-  const { inactiveSinceMs, capUnits } = link;
-  let billedUnits = capUnits === null ? 0 : await billedUnitsOf(ctx, link._id);
-  return clicks.map(({ key, atMs, served, seen, referrer, agent }) => {
-    const verdict = classifyClick({ atMs, served, seen }, { inactiveSinceMs, capUnits, billedUnits });
+): Promise<EntryInput[]> {
+  const { _id: linkId, inactiveSinceMs, expiresAtMs, capUnits } = link;
+  const shard = randomShard();
+  const uncapped = { inactiveSinceMs, expiresAtMs, capUnits: null, billedUnits: 0 };
+  const wantedUnits = clicks.filter((click) => classifyClick(click, uncapped).class === "billable").length;
+  const billedUnits = await billWithinCap(ctx, link, shard, wantedUnits);
+  const state = billedUnits === null ? uncapped : { ...uncapped, capUnits, billedUnits };
+  const entries = clicks.map((click) => {
+    const { key, atMs, referrer, agent } = click;
+    const verdict = classifyClick(click, state);
     const units = unitsOf(verdict.class);
-    billedUnits += units;
-    return { key, atMs, units, origin: { kind: "click", linkId: link._id, ...verdict, referrer, agent } };
+    state.billedUnits += units;
+    return { key, atMs, units, origin: { kind: "click" as const, linkId, ...verdict, referrer, agent } };
   });
-}
-
-export async function count(
-  ctx: MutationCtx,
-  link: Doc<"links">,
-  entries: readonly ClickEntry[],
-): Promise<void> {
-  const shard = Math.floor(Math.random() * LINK_SHARDS);
-  const units = entries.reduce((sum, entry) => sum + entry.units, 0);
-  await addBilledUnits(ctx, link._id, shard, units);
-  const counts = new Map<string, { hourMs: number; class: ClickClass; count: number }>();
-  for (const { atMs, origin } of entries) {
-    const hourMs = Math.floor(atMs / HOUR_MS) * HOUR_MS;
-    const name = `${hourMs} ${origin.class}`;
-    const known = counts.get(name) ?? { hourMs, class: origin.class, count: 0 };
-    counts.set(name, { ...known, count: known.count + 1 });
-  }
-  for (const counted of counts.values()) await addStats(ctx, { linkId: link._id, shard, ...counted });
+  await addStats(
+    ctx,
+    linkId,
+    shard,
+    entries.map(({ atMs, origin }) => ({ atMs, class: origin.class, count: 1 })),
+  );
+  const billed = entries.filter(({ units }) => units > 0).map(({ origin }) => origin);
+  if (billed.length > 0) await addBreakdown(ctx, linkId, shard, breakdownOf(billed));
+  return entries;
 }

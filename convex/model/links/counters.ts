@@ -25,44 +25,62 @@ export function findLinkByCode(ctx: Reader, code: string): Promise<Doc<"links"> 
     .unique();
 }
 
-/** All billable clicks that a link has. */
-export async function billedUnitsOf(ctx: Reader, linkId: Id<"links">): Promise<number> {
-  const counters = await ctx.db
+function countersOf(ctx: Reader, linkId: Id<"links">): Promise<Doc<"linkTotals">[]> {
+  return ctx.db
     .query("linkTotals")
     .withIndex("by_link_shard", (q) => q.eq("linkId", linkId))
     .take(LINK_SHARDS);
-  return counters.reduce((sum, { billedUnits }) => sum + billedUnits, 0);
 }
 
-export async function addBilledUnits(
+/** All billable clicks that a link has. */
+export async function billedUnitsOf(ctx: Reader, linkId: Id<"links">): Promise<number> {
+  return (await countersOf(ctx, linkId)).reduce((sum, { billedUnits }) => sum + billedUnits, 0);
+}
+
+/**
+ * Adds as many of `units` to a shard as the link's cap allows. Returns null if all fit, else the link's previous total.
+ *
+ * Reading every shard would conflict with every other writer of the link. So a shard reserves part of the remaining
+ * cap, and reads the others only when that runs out. Billed plus reserved units never exceed the cap.
+ */
+export async function billWithinCap(
   ctx: MutationCtx,
-  linkId: Id<"links">,
+  { _id: linkId, capUnits }: Doc<"links">,
   shard: number,
   units: number,
-): Promise<void> {
-  if (units === 0) return;
-  const counter = await ctx.db
+): Promise<number | null> {
+  if (units === 0) return null;
+  const own = await ctx.db
     .query("linkTotals")
     .withIndex("by_link_shard", (q) => q.eq("linkId", linkId).eq("shard", shard))
     .unique();
-  if (counter === null) await ctx.db.insert("linkTotals", { linkId, shard, billedUnits: units });
-  else await ctx.db.patch(counter._id, { billedUnits: counter.billedUnits + units });
+  const add = async (addedUnits: number, reservedUnits?: number): Promise<null> => {
+    const fields = { billedUnits: (own?.billedUnits ?? 0) + addedUnits, reservedUnits };
+    if (own === null) await ctx.db.insert("linkTotals", { linkId, shard, ...fields });
+    else await ctx.db.patch(own._id, fields);
+    return null;
+  };
+  if (capUnits === null) return await add(units);
+  const ownReserved = own?.reservedUnits ?? 0;
+  if (ownReserved >= units) return await add(units, ownReserved - units);
+
+  const counters = await countersOf(ctx, linkId);
+  const billed = counters.reduce((sum, { billedUnits }) => sum + billedUnits, 0);
+  const reserved = counters.reduce((sum, { reservedUnits = 0 }) => sum + reservedUnits, 0);
+  const spare = capUnits - billed - (reserved - ownReserved) - units;
+  if (spare >= 0) return await add(units, Math.floor(spare / LINK_SHARDS));
+  if (reserved > 0) await releaseReservations(ctx, linkId);
+  if (billed < capUnits) await add(Math.min(units, capUnits - billed));
+  return billed + units <= capUnits ? null : billed;
 }
 
-export async function addStats(
-  ctx: MutationCtx,
-  { count, ...counted }: Omit<Doc<"linkStats">, "_id" | "_creationTime">,
-): Promise<void> {
-  const row = await ctx.db
-    .query("linkStats")
-    .withIndex("by_link_hour", (q) =>
-      q
-        .eq("linkId", counted.linkId)
-        .eq("hourMs", counted.hourMs)
-        .eq("class", counted.class)
-        .eq("shard", counted.shard),
-    )
-    .unique();
-  if (row === null) await ctx.db.insert("linkStats", { ...counted, count });
-  else await ctx.db.patch(row._id, { count: row.count + count });
+/** Must be called when a cap changes. */
+export async function releaseReservations(ctx: MutationCtx, linkId: Id<"links">): Promise<void> {
+  for (const { _id, reservedUnits = 0 } of await countersOf(ctx, linkId)) {
+    if (reservedUnits > 0) await ctx.db.patch(_id, { reservedUnits: undefined });
+  }
+}
+
+export function randomShard(): number {
+  return Math.floor(Math.random() * LINK_SHARDS);
 }

@@ -1,12 +1,20 @@
 import { type Infer, v } from "convex/values";
-import { checkCustomCode, randomCode, shortUrl } from "../../../lib/links/code";
+import { checkCustomCode, shortUrl } from "../../../lib/links/code";
 import type { FieldError } from "../../../lib/shared/problem";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { billedUnitsOf, findLinkByCode, shortLinks } from "./counters";
+import { billedUnitsOf, shortLinks } from "./counters";
+import type { StoredLinkFields } from "../../../lib/links/link-fields";
 
-/** A random code is taken once in a thousand tries at ten million links. */
-const CODE_TRIES_MAX = 5;
+export const optionalFields = {
+  title: v.optional(v.string()),
+  capUnits: v.optional(v.union(v.number(), v.null())),
+  overCapTarget: v.optional(v.union(v.string(), v.null())),
+  forwardQuery: v.optional(v.boolean()),
+  expiresAtMs: v.optional(v.union(v.number(), v.null())),
+  expiredTarget: v.optional(v.union(v.string(), v.null())),
+  tags: v.optional(v.array(v.string())),
+};
 
 export const linkValidator = v.object({
   id: v.string(),
@@ -17,6 +25,10 @@ export const linkValidator = v.object({
   title: v.string(),
   capUnits: v.union(v.number(), v.null()),
   overCapTarget: v.union(v.string(), v.null()),
+  forwardQuery: v.boolean(),
+  expiresAtMs: v.union(v.number(), v.null()),
+  expiredTarget: v.union(v.string(), v.null()),
+  tags: v.array(v.string()),
   isActive: v.boolean(),
   billedUnits: v.number(),
   createdAtMs: v.number(),
@@ -33,12 +45,17 @@ export function codeFaults(wanted: string | undefined): FieldError[] {
   return checked.kind === "ok" ? [] : [{ path: "code", message: `code ${checked.message}` }];
 }
 
-export async function freeCode(ctx: MutationCtx): Promise<string> {
-  for (let tries = 0; tries < CODE_TRIES_MAX; tries++) {
-    const code = randomCode((count) => crypto.getRandomValues(new Uint8Array(count)));
-    if ((await findLinkByCode(ctx, code)) === null) return code;
-  }
-  throw new Error(`${CODE_TRIES_MAX} random codes were all taken`);
+export function insertLink(
+  ctx: MutationCtx,
+  link: StoredLinkFields & Pick<Doc<"links">, "accountId" | "code" | "createdAtMs" | "inactiveSinceMs">,
+): Promise<Id<"links">> {
+  const defaults = { location: "", displayHost: "", title: "", capUnits: null, overCapLocation: null };
+  return ctx.db.insert("links", {
+    ...defaults,
+    ...link,
+    foldedCode: link.code.toLowerCase(),
+    deletedAtMs: null,
+  });
 }
 
 /** A link by the id a caller sent, only when it belongs to the account and is not deleted. */
@@ -72,22 +89,12 @@ export async function view(ctx: Pick<QueryCtx, "db">, link: Doc<"links">): Promi
     title,
     capUnits,
     overCapTarget: overCapLocation,
+    forwardQuery: link.forwardQuery ?? false,
+    expiresAtMs: link.expiresAtMs ?? null,
+    expiredTarget: link.expiredLocation ?? null,
+    tags: link.tags ?? [],
     isActive: isActive(link),
     billedUnits: await billedUnitsOf(ctx, id),
     createdAtMs,
   };
-}
-
-/** Rows come by hour, then class, then shard. */
-export function byHour(rows: readonly Doc<"linkStats">[]) {
-  const hours: { hourMs: number; clicks: Record<string, number> }[] = [];
-  for (const { hourMs, class: clickClass, count } of rows) {
-    let hour = hours.at(-1);
-    if (hour?.hourMs !== hourMs) {
-      hour = { hourMs, clicks: {} };
-      hours.push(hour);
-    }
-    hour.clicks[clickClass] = (hour.clicks[clickClass] ?? 0) + count;
-  }
-  return hours;
 }

@@ -71,7 +71,7 @@ export const linkRoutes: readonly Route[] = [
       const answer = await backend.mutation(links.create, body);
       if (answer.kind === "invalid") return invalidResponse(answer.errors);
       if (answer.kind === "code_taken") {
-        const detail = `The code ${answer.code} is taken. A code is never given twice, also after its link is deleted.`;
+        const detail = `The code ${answer.code} is taken. Codes of deleted links stay taken, and another account's code is taken in any letter case.`;
         return problemResponse("code_taken", detail);
       }
       return jsonResponse({ link: answer.link }, 201);
@@ -85,7 +85,7 @@ export const linkRoutes: readonly Route[] = [
     tag: TAG,
     auth: "account",
     scope: "links:read",
-    query: requests.pageQuery,
+    query: requests.linksQuery,
     answers: { 200: { description: "A page of links", schema: answers.linkPage } },
     async handle({ query, backend }) {
       return jsonResponse(await backend.query(links.list, { ...query, cursor: query.cursor ?? null }));

@@ -164,6 +164,9 @@ function operation(route: Route, schemas: Schemas): Json {
           },
         }
       : {}),
+    ...(route.fileType === undefined
+      ? {}
+      : { requestBody: { required: true, content: { [route.fileType]: { schema: { type: "string" } } } } }),
     responses,
   };
 }

@@ -15,6 +15,7 @@ import { ENTRY_CURSOR } from "../../ledger/entry-order.ts";
 import { UNITS_MAX } from "../../shared/units.ts";
 import { METADATA_KEYS_MAX, METADATA_VALUE_LENGTH_MAX } from "../../usage/metadata.ts";
 import { jobStatus, outcome, scope } from "./answer-schemas.ts";
+import { TAG_CHARS_MAX, TAGS_MAX } from "../../links/link-fields.ts";
 
 /**
  * What the API takes, as zod schemas: the source of validation and of the OpenAPI document. They are strict: a field
@@ -220,7 +221,23 @@ const linkFields = {
     .nullable()
     .optional()
     .describe("Where clicks over the cap lead; null is a 410 page"),
+  forwardQuery: z
+    .boolean()
+    .optional()
+    .describe("Append the visitor's query parameters to the target. Defaults to false"),
+  expiresAtMs: z.number().int().nullable().optional().describe("When the link expires; null is never"),
+  expiredTarget: linkTarget.nullable().optional().describe("Where an expired link leads; null is a 410 page"),
+  tags: z
+    .array(z.string())
+    .max(TAGS_MAX)
+    .optional()
+    .describe(`Replaces all tags. Up to ${TAG_CHARS_MAX} characters each`),
 };
+export const linksQuery = pageQuery.extend({
+  tag: text(TAG_CHARS_MAX)
+    .optional()
+    .describe("Only links with this tag. A page may be short and still have a cursor"),
+});
 export const linkBody = z.strictObject({
   target: linkTarget,
   code: z

@@ -24,6 +24,8 @@ export interface RouteContext<Body, Query> {
   readonly body: Body;
   readonly query: Query;
   readonly headers: PlainRequest["headers"];
+  /** Its body is unread only in a route with a `fileType`. */
+  readonly request: PlainRequest;
   readonly backend: CallerBackend;
   readonly deps: ServerDeps;
 }
@@ -55,6 +57,8 @@ export interface Route {
   readonly acceptsSession: boolean;
   readonly scope: Scope | undefined;
   readonly body: z.ZodObject | undefined;
+  /** The media type of a body that is a file instead of JSON. The handler reads it. */
+  readonly fileType?: string;
   /** True when an empty body stands for `{}`. */
   readonly bodyOptional: boolean;
   /** Overrides `BODY_BYTES_MAX`. Only for paths without parameters. */
@@ -80,6 +84,7 @@ interface RouteDefinition<B extends z.ZodObject, Q extends z.ZodObject> {
   readonly acceptsSession?: boolean;
   readonly scope?: Scope;
   readonly body?: B;
+  readonly fileType?: string;
   readonly bodyBytesMax?: number;
   readonly query?: Q;
   readonly answers: Readonly<Record<number, AnswerDoc>>;
@@ -100,7 +105,7 @@ export function route<B extends z.ZodObject = typeof noBody, Q extends z.ZodObje
     !acceptsSession || method === "GET",
     `${definition.operationId} is no read, so a session may not ask`,
   );
-  const takesBody = method !== "GET" && method !== "DELETE";
+  const takesBody = method !== "GET" && method !== "DELETE" && definition.fileType === undefined;
   const body: z.ZodObject | undefined = takesBody ? (definition.body ?? noBody) : undefined;
   return {
     ...definition,

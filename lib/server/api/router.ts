@@ -14,6 +14,7 @@ import { entryRoutes } from "./entry-routes.ts";
 import { eventRoutes } from "./event-routes.ts";
 import { buildOpenApi } from "./openapi.ts";
 import { inboxOpsRoutes } from "./inbox-ops-routes.ts";
+import { linkDataRoutes } from "./link-data-routes.ts";
 import { linkRoutes } from "./link-routes.ts";
 import { ledgerOpsRoutes } from "./ledger-ops-routes.ts";
 import { operatorRoutes } from "./operator-routes.ts";
@@ -54,6 +55,7 @@ export const routes: readonly Route[] = [
   ...catalogRoutes,
   ...webhookRoutes,
   ...linkRoutes,
+  ...linkDataRoutes,
   ...entryRoutes,
   ...reminderRoutes,
   ...eventRoutes,
@@ -140,7 +142,15 @@ async function dispatch(
     : {};
   const { headers } = request;
   try {
-    return await route.handle({ params, query, body, headers, deps, backend: callerBackend(deps, caller) });
+    return await route.handle({
+      params,
+      query,
+      body,
+      headers,
+      request,
+      deps,
+      backend: callerBackend(deps, caller),
+    });
   } catch (error) {
     throw caller.kind === "session" ? explainToSession(error) : error;
   }

@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
-import { isCode } from "../../links/code.ts";
+import { codeInSegment } from "../../links/code.ts";
 import { BODY_BYTES_MAX as WEBHOOK_BYTES_MAX } from "../../inbox/verify.ts";
 import { ApiProblem, problemResponse } from "../api/answers.ts";
 import { API_PREFIX, bodyBytesMaxOf, handleApi, openPaths } from "../api/router.ts";
@@ -83,9 +83,10 @@ const browserTokenRoute: FastRoute = {
 
 /** A word that is reserved in any case is Next's: a page of the app, or nothing. */
 const linkRoute: FastRoute = {
-  matches: (pathname, method) => (method === "GET" || method === "HEAD") && isCode(pathname.slice(1)),
-  handle: (request) => processRedirects().handle(request),
-  guard: codeGuard((code) => processRedirects().links.has(code)),
+  matches: (pathname, method) =>
+    (method === "GET" || method === "HEAD") && codeInSegment(pathname.slice(1)) !== null,
+  handle: (request, visit) => processRedirects().handle(request, visit.client()),
+  guard: codeGuard((segment) => processRedirects().links.has(codeInSegment(segment) ?? segment)),
 };
 
 const webhookRoute: FastRoute = {
@@ -153,7 +154,10 @@ export function createFrontDoor(options: FrontDoorOptions): RequestListener {
     const route = routes.find((candidate) => candidate.matches(pathname, method));
     if (route !== undefined) {
       const visit = visitOf(request, pathname, incoming);
-      void answer(() => bodyRoom.during(visit, (held) => respond(route, held)), requestId).then(send);
+      void answer(
+        () => bodyRoom.during(visit, (held) => respond(route, held), bodyBytesMaxOf(pathname)),
+        requestId,
+      ).then(send);
       return;
     }
     if (rest === undefined) return send(problemResponse("not_found", "There is nothing at this path."));

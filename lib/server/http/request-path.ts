@@ -1,3 +1,5 @@
+import { codeInSegment } from "../../links/code.ts";
+
 /** What a request asks for, as both the routes of the front door and Next take it. */
 export type RequestPath =
   | {
@@ -38,7 +40,10 @@ export function readPath(target: string): RequestPath {
     return isClosed ? { kind: "none" } : { kind: "plain", pathname, search };
   }
   const plain = pathname.startsWith("/") ? respelt(pathname) : "";
-  return isPlain(plain) ? { kind: "moved", to: plain + search } : { kind: "none" };
+  if (isPlain(plain)) return { kind: "moved", to: plain + search };
+  // A short link followed by punctuation that a plain path cannot contain, such as a closing quote.
+  const code = codeInSegment(plain.slice(1));
+  return code === null ? { kind: "none" } : { kind: "moved", to: `/${code}${search}` };
 }
 
 function isPlain(pathname: string): boolean {

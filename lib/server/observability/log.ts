@@ -7,6 +7,7 @@ const LEVELS: Readonly<Record<string, Level>> = {
   spool_claimed: "info",
   spool_works_again: "info",
   clicks_left: "warn",
+  clicks_throttled: "warn",
   clicks_without_spool: "warn",
   clients_not_told_apart: "warn",
   limit_refresh_failed: "warn",

@@ -43,16 +43,19 @@ export class BodyRoom {
 
   /**
    * Lets `act` read the body of a visit, and gives its room back however that ends. Where there is no room left, the body
-   * throws `ApiProblem` to whoever reads it.
+   * throws `ApiProblem` to whoever reads it. A route whose own limit is larger gets room for one such body.
    */
-  async during<T>(visit: Visit, act: (visit: Visit) => Promise<T>): Promise<T> {
+  async during<T>(visit: Visit, act: (visit: Visit) => Promise<T>, routeBytesMax = 0): Promise<T> {
     const { request } = visit;
     const { body } = request;
     if (body === null) return await act(visit);
     const client = visit.client();
+    const usual = this.#limits.clientBytesMax;
+    // Half as much again covers PIECE_BYTES for pieces the size of a network packet.
+    const clientBytesMax = routeBytesMax > LIMITS.clientBytesMax ? routeBytesMax * 1.5 : usual;
     let held = 0;
     const take = (bytes: number): void => {
-      this.#take(client, bytes);
+      this.#take(client, bytes, clientBytesMax);
       held += bytes;
     };
     try {
@@ -62,8 +65,8 @@ export class BodyRoom {
     }
   }
 
-  #take(client: string, bytes: number): void {
-    const { allBytesMax, clientBytesMax, freeBytes } = this.#limits;
+  #take(client: string, bytes: number, clientBytesMax: number): void {
+    const { allBytesMax, freeBytes } = this.#limits;
     const ofClient = (this.#clients.get(client) ?? 0) + bytes;
     if (ofClient > clientBytesMax) {
       throw refusal("too_many_requests", "Too many bodies from this address are under way.");

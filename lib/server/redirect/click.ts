@@ -11,7 +11,7 @@ export const clickSchema = z.strictObject({
   accountId: z.string(),
   atMs: z.int().nonnegative(),
   /** What the visitor was answered. */
-  served: z.enum(["target", "over_cap_target", "inactive_page", "over_cap_page"]),
+  served: z.enum(["target", "over_cap_target", "inactive_page", "over_cap_page", "expired"]),
   /** Its class as far as the request shows it; the ledger has the last word. */
   class: z.string(),
   rule: z.string(),

@@ -2,7 +2,6 @@ import { randomFillSync } from "node:crypto";
 import { isbotMatch } from "isbot";
 import { LRUCache } from "lru-cache";
 import { classifyRequest } from "../../links/classify.ts";
-import { isCode } from "../../links/code.ts";
 import { isTargetStill, type ShortLinks, shortLinksFrom } from "../../links/short-links.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import { logLine, processDeps } from "../process-deps.ts";
@@ -11,6 +10,7 @@ import { processValue } from "../process-value.ts";
 import { createRedirects, type Redirects, type RedirectsOptions } from "./redirects.ts";
 import { clickKeys } from "./click-keys.ts";
 import { after } from "./timers.ts";
+import { readThrottleSettings } from "./throttle-settings.ts";
 
 const kept = processValue<Redirects>("redirects");
 
@@ -52,7 +52,11 @@ function redirectSettings(env: NodeJS.ProcessEnv): RedirectsOptions {
     writeClicks: ({ linkId, accountId, clicks: sent }) =>
       processDeps(env).convex.mutation(clicks.record, { linkId, accountId, clicks: [...sent] }),
     classify: (request) => classifyRequest(request, findBot),
-    isCode,
+    throttle: {
+      ...readThrottleSettings(env),
+      writeTally: (linkId, count) =>
+        processDeps(env).convex.mutation(clicks.tallyThrottled, { linkId, count }),
+    },
     isAllowedTarget(location) {
       shortLinks ??= shortLinksFrom(env["HOLDFAST_SHORT_URL"], env["KINDE_SITE_URL"]);
       return isTargetStill(location, shortLinks);

@@ -1,3 +1,5 @@
+import { codeInSegment } from "../../links/code.ts";
+import { withQuery } from "../../links/forward-query.ts";
 import type { LogEvent } from "../deps.ts";
 import type { Click, RequestFacts } from "./click.ts";
 import { LinksUnavailableError } from "./link-cache.ts";
@@ -17,8 +19,8 @@ export interface RedirectRequest {
 export interface RedirectDeps {
   /** Throws `LinksUnavailableError`. */
   readonly resolve: (code: string) => Promise<ResolvedLink | null>;
-  /** Whether a decoded path segment can be a code at all: whatever else comes is not looked up. */
-  readonly isCode: (segment: string) => boolean;
+  /** Counts a click against its client's limit. False: it was tallied and must not be recorded. */
+  readonly admit: (client: string, linkId: string) => boolean;
   /** The target rule, asked again at the redirect: a link stored before a rule was tightened does not pass. */
   readonly isAllowedTarget: (location: string) => boolean;
   readonly classify: (request: RedirectRequest) => RequestFacts;
@@ -36,35 +38,36 @@ const HEADER_SAFE = /^[\x21-\x7e]+$/;
 /**
  * Makes the handler of `/{code}`: 302 with the stored target, 410 for a link that leads nowhere, 404 for a code nobody
  * has, 503 when that cannot be known or the click cannot be kept. Every click on a known link is recorded once, before
- * the answer is handed out.
+ * the response is sent, unless `client` (see `clientOf`) is over its limit.
  */
 export function createRedirectHandler(deps: RedirectDeps) {
   /** By link as it was read: another read is another object, so what is kept here is as old as the link itself. */
   const kept = new WeakMap<ResolvedLink, Served>();
-  const servedFor = (link: ResolvedLink): Served => {
+  const servedFor = (link: ResolvedLink, atMs: number): Served => {
+    if (link.isActive && atMs >= (link.expiresAtMs ?? Infinity)) return serveExpired(link, deps);
     const before = kept.get(link);
     if (before !== undefined) return before;
     const served = serve(link, deps);
     kept.set(link, served);
     return served;
   };
-  return async (request: RedirectRequest): Promise<PlainResponse> => {
+  return async (request: RedirectRequest, client?: string): Promise<PlainResponse> => {
     // Before anything else: whatever is tried again later is tried under this key.
     const key = deps.newKey();
     const { method } = request;
     if (method !== "GET" && method !== "HEAD") return PAGES.methodNotAllowed;
-    const code = codeOf(request.url, deps.isCode);
-    const answer = code === null ? PAGES.notFound : await follow(code, key, request, deps, servedFor);
+    const code = codeOf(request.url);
+    const answer =
+      code === null ? PAGES.notFound : await follow({ code, key, client }, request, deps, servedFor);
     return method === "HEAD" ? withoutBody(answer) : answer;
   };
 }
 
 async function follow(
-  code: string,
-  key: string,
+  { code, key, client }: { code: string; key: string; client: string | undefined },
   request: RedirectRequest,
   deps: RedirectDeps,
-  servedFor: (link: ResolvedLink) => Served,
+  servedFor: (link: ResolvedLink, atMs: number) => Served,
 ): Promise<PlainResponse> {
   const atMs = deps.nowMs();
   let link: ResolvedLink | null;
@@ -75,8 +78,10 @@ async function follow(
     return PAGES.unavailable;
   }
   if (link === null) return PAGES.notFound;
-  const { answer, served } = servedFor(link);
+  const { answer: stored, served } = servedFor(link, atMs);
+  const answer = link.forwardQuery === true ? forwardQuery(stored, request.url) : stored;
   const { linkId, accountId } = link;
+  if (client !== undefined && !deps.admit(client, linkId)) return answer;
   const isKept = await deps.record({ key, linkId, accountId, atMs, served, ...deps.classify(request) });
   return isKept ? answer : PAGES.notRecorded;
 }
@@ -91,11 +96,28 @@ function serve(link: ResolvedLink, deps: RedirectDeps): Served {
   if (!link.isActive) return { answer: PAGES.gone, served: "inactive_page" };
   const target = link.isOverCap ? link.overCapLocation : link.location;
   if (target === null) return { answer: PAGES.gone, served: "over_cap_page" };
-  if (!HEADER_SAFE.test(target) || !deps.isAllowedTarget(target)) {
-    deps.log({ event: "target_refused", linkId: link.linkId });
-    return { answer: PAGES.gone, served: "inactive_page" };
-  }
+  if (!mayRedirect(link, target, deps)) return { answer: PAGES.gone, served: "inactive_page" };
   return { answer: redirectTo(target), served: link.isOverCap ? "over_cap_target" : "target" };
+}
+
+function serveExpired(link: ResolvedLink, deps: RedirectDeps): Served {
+  const target = link.expiredLocation ?? null;
+  return {
+    answer: target !== null && mayRedirect(link, target, deps) ? redirectTo(target) : PAGES.gone,
+    served: "expired",
+  };
+}
+
+function mayRedirect({ linkId }: ResolvedLink, target: string, deps: RedirectDeps): boolean {
+  if (HEADER_SAFE.test(target) && deps.isAllowedTarget(target)) return true;
+  deps.log({ event: "target_refused", linkId });
+  return false;
+}
+
+function forwardQuery(response: PlainResponse, url: string): PlainResponse {
+  const { location } = response.headers;
+  const query = /^[^?#]*\?([^#]+)/.exec(url)?.[1];
+  return location === undefined || query === undefined ? response : redirectTo(withQuery(location, query));
 }
 
 function redirectTo(location: string): PlainResponse {
@@ -103,21 +125,10 @@ function redirectTo(location: string): PlainResponse {
   return { status: 302, headers: { location, "cache-control": NO_STORE, "content-length": "0" }, text: null };
 }
 
-/** The code in `scheme://host/{code}?…`: one segment, percent-decoded. The query is nobody's business. */
-function codeOf(url: string, isCode: RedirectDeps["isCode"]): string | null {
+/** The code in `scheme://host/{code}?…`. */
+function codeOf(url: string): string | null {
   const pathAt = url.indexOf("/", url.indexOf("://") + 3);
   if (pathAt === -1) return null;
   const [segment = ""] = url.slice(pathAt + 1).split(/[?#]/, 1);
-  if (segment.includes("/")) return null;
-  const code = segment.includes("%") ? decoded(segment) : segment;
-  return code !== null && isCode(code) ? code : null;
-}
-
-/** Null for percent signs that encode nothing. */
-function decoded(segment: string): string | null {
-  try {
-    return decodeURIComponent(segment);
-  } catch {
-    return null;
-  }
+  return codeInSegment(segment);
 }

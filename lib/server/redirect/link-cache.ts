@@ -143,7 +143,12 @@ export function createLinkCache(options: LinkCacheOptions): LinkCache {
       return;
     }
     unknown.delete(code);
-    const bytes = ENTRY_BYTES + code.length + link.location.length + (link.overCapLocation?.length ?? 0);
+    const bytes =
+      ENTRY_BYTES +
+      code.length +
+      link.location.length +
+      (link.overCapLocation?.length ?? 0) +
+      (link.expiredLocation?.length ?? 0);
     links.set(code, { link, readAtMs, failedAtMs: -Infinity }, { size: bytes });
   }
 

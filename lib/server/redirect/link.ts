@@ -9,6 +9,10 @@ export interface ResolvedLink {
   /** Its click cap is used up: `overCapLocation` is the target then, or there is none. */
   readonly isOverCap: boolean;
   readonly overCapLocation: string | null;
+  readonly forwardQuery?: boolean;
+  /** Compared with the time of each click, so that no cache delays it. */
+  readonly expiresAtMs?: number | null;
+  readonly expiredLocation?: string | null;
 }
 
 /** Reads a link by its code from Convex. Null: nobody ever had this code. Throws whatever keeps it from answering. */

@@ -15,12 +15,12 @@ export const PAGES = {
   notFound: linkPage({
     status: 404,
     title: "There is no such link",
-    text: "The address may have a typing error. Short links tell capital letters from small ones.",
+    text: "Check the address for typing errors.",
   }),
   gone: linkPage({
     status: 410,
     title: "This link no longer leads anywhere",
-    text: "Whoever made it has turned it off, or it has been used as often as it may be.",
+    text: "It has expired, reached its click limit or been turned off by its owner.",
   }),
   methodNotAllowed: linkPage({
     status: 405,

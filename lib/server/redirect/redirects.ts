@@ -7,6 +7,7 @@ import type { ReadLink } from "./link.ts";
 import type { PlainResponse } from "../http/messages.ts";
 import { Spool, type SpoolState } from "./spool.ts";
 import type { After } from "./timers.ts";
+import { createClickThrottle, type ThrottleOptions } from "./click-throttle.ts";
 
 export interface SpoolPlace {
   /** A folder on a disk of this machine, shared by its processes and by nobody else. */
@@ -19,7 +20,7 @@ export interface RedirectsOptions {
   readonly readLink: ReadLink;
   readonly writeClicks: WriteClicks;
   readonly classify: RedirectDeps["classify"];
-  readonly isCode: RedirectDeps["isCode"];
+  readonly throttle: Pick<ThrottleOptions, "clicksPerHour" | "isExempt" | "writeTally">;
   readonly isAllowedTarget: RedirectDeps["isAllowedTarget"];
   /** Null where there is no disk. */
   readonly spool: SpoolPlace | null;
@@ -37,7 +38,7 @@ export interface RedirectsOptions {
 
 /** Everything behind `/{code}` in one process. */
 export interface Redirects {
-  readonly handle: (request: RedirectRequest) => Promise<PlainResponse>;
+  readonly handle: (request: RedirectRequest, client?: string) => Promise<PlainResponse>;
   readonly links: Pick<LinkCache, "forget" | "has" | "stats">;
   metrics(): ClickMetrics;
   /** Whether clicks can be appended, as far as the last one showed; null where no disk was named. */
@@ -61,9 +62,10 @@ export function createRedirects(options: RedirectsOptions): Redirects {
     random,
     log,
   });
+  const throttle = createClickThrottle({ ...options.throttle, elapsedMs, after, log });
   const handle = createRedirectHandler({
     resolve: (code) => links.resolve(code),
-    isCode: options.isCode,
+    admit: throttle.admit,
     isAllowedTarget: options.isAllowedTarget,
     classify: options.classify,
     record: (click) => writer.record(click),
@@ -77,7 +79,9 @@ export function createRedirects(options: RedirectsOptions): Redirects {
     metrics: () => writer.metrics(),
     spoolState: () =>
       options.spool === null ? null : (spool?.state() ?? { status: "down", code: "unusable" }),
-    close: (waitMs) => writer.close(waitMs),
+    async close(waitMs) {
+      await Promise.all([writer.close(waitMs), throttle.close()]);
+    },
   };
 }
 

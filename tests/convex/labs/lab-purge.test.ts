@@ -120,7 +120,14 @@ describe("runs of the labs", () => {
 test("every table that points at an account, or at what belongs to one, is known to the removal", () => {
   const text = readFileSync(join(import.meta.dirname, "../../../convex/model/labs/removal.ts"), "utf8");
   // A lab account has no links, and nobody merges or copies it.
-  const without = new Set(["links", "linkTotals", "linkStats", "labRuns", "engineRoomRuns"]);
+  const without = new Set([
+    "links",
+    "linkTotals",
+    "linkStats",
+    "linkBreakdowns",
+    "labRuns",
+    "engineRoomRuns",
+  ]);
   const pointing = Object.entries(schema.tables)
     .filter(([, table]) => /"(accountId|meterId|linkId|inboxEventId|labRunId)"/.test(JSON.stringify(table)))
     .map(([name]) => name);

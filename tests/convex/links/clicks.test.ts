@@ -11,6 +11,7 @@ import {
   type StoredRow,
 } from "../../helpers/backend.ts";
 import { createTenant, type Tenant } from "../../helpers/tenant.ts";
+import { barOf } from "../../../app/app/links/[linkId]/click-bars.ts";
 
 interface Entry extends StoredRow {
   readonly key: string;
@@ -327,5 +328,65 @@ describe("stats", () => {
   ])("from %d until %d is no span", async (fromMs, untilMs) => {
     const answer = await tenant.query("links:stats", { linkId: link.id, fromMs, untilMs });
     expect(answer).toMatchObject({ kind: "invalid", errors: [{ path: "fromMs" }] });
+  });
+});
+
+describe("a capped link", () => {
+  test("bills exactly its cap while shards hold reservations, also after the cap is lowered", async () => {
+    link = await make({ capUnits: 10_000 });
+    for (let batch = 0; batch < 30; batch++) await record(clicks(1));
+    await tenant.mutation("links:update", { linkId: link.id, capUnits: 200 });
+    for (let batch = 1; batch <= 65; batch++) {
+      await record(clicks(3));
+      expect(await billed()).toBe(Math.min(200, 30 + batch * 3));
+    }
+    expect(await counterSum()).toBe(200);
+  });
+});
+
+test("a click at or after the expiry is not billed", async () => {
+  link = await make({ expiresAtMs: START_MS + 1 });
+  await record([click(), click({ atMs: START_MS + 1 }), click({ served: "expired" })]);
+  expect((await entries()).map(({ units }) => units)).toEqual([1, 0, 0]);
+});
+
+test("throttled clicks appear in the statistics only", async () => {
+  await backend.mutation("clicks:tallyThrottled", { serverSecret: SERVER_SECRET, linkId: link.id, count: 7 });
+  expect([await statsOf(), await entries(), await billed()]).toEqual([{ throttled: 7 }, [], 0]);
+});
+
+test("clicks at 18:20 and 18:40 UTC fall on different days of a chart in Kolkata", async () => {
+  await record(["18:20", "18:40"].map((time) => click({ atMs: Date.parse(`2026-10-10T${time}Z`) })));
+  const days = [10, 11, 12].map((day) => Date.parse(`2026-10-${day}T00:00+05:30`));
+  const { hours } = await tenant.query<{ hours: { hourMs: number }[] }>("links:stats", {
+    linkId: link.id,
+    fromMs: days[0],
+    untilMs: days[2],
+    byQuarter: true,
+  });
+  expect(hours.map(({ hourMs }) => barOf(days, hourMs))).toEqual([0, 1]);
+});
+
+test("the breakdown counts each billed click once and stays bounded", async () => {
+  const agent =
+    "Mozilla/5.0 (iPhone; CPU iPhone OS 17_0 like Mac OS X) AppleWebKit/605.1.15 (KHTML, like Gecko) Version/17.0 Mobile/15E148 Safari/604.1";
+  await record(clicks(100).map((each, index) => ({ ...each, referrer: `https://site${index}.test/` })));
+  const sent = [...clicks(3, { agent, referrer: "https://www.News.test/a" }), click({ class: "bot" })];
+  await record(sent);
+  await record(sent);
+  expect(await tenant.query("links:breakdown", { linkId: link.id })).toEqual({
+    referrers: expect.arrayContaining([
+      { name: "(other)", clicks: 51 },
+      { name: "news.test", clicks: 3 },
+    ]),
+    devices: [
+      { name: "(unknown)", clicks: 100 },
+      { name: "mobile", clicks: 3 },
+    ],
+    browsers: [
+      { name: "(unknown)", clicks: 100 },
+      { name: "Safari", clicks: 3 },
+    ],
+    earlierClicks: 0,
   });
 });

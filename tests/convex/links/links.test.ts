@@ -46,10 +46,16 @@ describe("codes", () => {
     },
   );
 
-  test("B07: capital letters tell codes apart", async () => {
-    await make({ code: "ABC" });
-    expect(await resolve("abc")).toBeNull();
-    expect((await make({ code: "abc" })).code).toBe("abc");
+  test("an exact match wins, else the only match in another case", async () => {
+    const first = await make({ code: "Menu" });
+    expect(await resolve("menu")).toMatchObject({ linkId: first.id });
+    expect(await tryToMake({ code: "menu" }, await createTenant(backend))).toMatchObject({
+      kind: "code_taken",
+    });
+    const twin = await make({ code: "menu" });
+    expect(await resolve("menu")).toMatchObject({ linkId: twin.id });
+    expect(await resolve("Menu")).toMatchObject({ linkId: first.id });
+    expect(await resolve("MENU")).toBeNull();
   });
 
   test.each(["", "a b", "köln", "a/b", "API", "x".repeat(65)])(
@@ -243,4 +249,43 @@ describe("a link", () => {
     expect(await backend.query("links:list", list)).toMatchObject({ links: [] });
     await expect(backend.mutation("links:create", { ...keys, target: TARGET })).rejects.toEqual(withoutScope);
   });
+});
+
+test("links stored without a folded code match in any case, and twins of two accounts keep working", async () => {
+  await backend.close();
+  backend = await createBackend({ testFunctions: true });
+  const owners = [await createTenant(backend), await createTenant(backend)] as const;
+  for (const [index, code] of [
+    "Twin",
+    "twin",
+    "mEnU-1",
+    "MENU",
+    "Menu-10",
+    "mEnT-1",
+    "menu-2",
+    "_",
+  ].entries()) {
+    const unset = { capUnits: null, overCapLocation: null, inactiveSinceMs: null, deletedAtMs: null };
+    const row = {
+      ...unset,
+      accountId: owners[index % 2]!.accountId,
+      code,
+      location: code,
+      displayHost: "",
+      title: "",
+      createdAtMs: 0,
+    };
+    await backend.mutation("testRows:insert", { table: "links", row, times: 1 });
+  }
+  const found = await Promise.all(["Twin", "twin", "TWIN", "menu-1", "menu", "MENU-2", "men"].map(resolve));
+  expect(found.map((link) => link?.location ?? null)).toEqual([
+    "Twin",
+    "twin",
+    null,
+    "mEnU-1",
+    "MENU",
+    "menu-2",
+    null,
+  ]);
+  expect(await tryToMake({ code: "Menu-1" }, owners[1])).toMatchObject({ kind: "code_taken" });
 });

@@ -35,6 +35,7 @@ import {
   usage,
 } from "../helpers/samples.ts";
 import { runRoutes } from "../../../lib/server/api/run-routes.ts";
+import { linkDataRoutes } from "../../../lib/server/api/link-data-routes.ts";
 
 const api = await apiHarness();
 
@@ -452,9 +453,14 @@ describe("a good request makes one Convex call and its answer has the documented
       // These are tested against the real functions, through tests/helpers/product.ts.
       .filter(
         (route) =>
-          ![...usageRoutes, ...customerRoutes, ...catalogRoutes, ...webhookRoutes, ...runRoutes].includes(
-            route,
-          ),
+          ![
+            ...usageRoutes,
+            ...linkDataRoutes,
+            ...customerRoutes,
+            ...catalogRoutes,
+            ...webhookRoutes,
+            ...runRoutes,
+          ].includes(route),
       )
       .map((route) => route.operationId)
       .filter((id) => id !== "getOpenApi");

@@ -18,7 +18,7 @@ beforeEach(() => {
 function makeHandler(changes: Partial<RedirectDeps> = {}) {
   return createRedirectHandler({
     resolve: () => Promise.resolve(link),
-    isCode: (segment) => /^[\w-]{1,64}$/.test(segment),
+    admit: () => true,
     isAllowedTarget: (location) => /^https?:/.test(location),
     classify: ({ method, headers }) => ({
       ...(method === "HEAD" ? { class: "head", rule: "method: HEAD" } : { class: "billable", rule: "none" }),
@@ -229,5 +229,47 @@ describe("the pages", () => {
   test("leave their length to whoever sends them, so that it is not sent twice", async () => {
     link = null;
     expect((await makeHandler()(get("/abc"))).headers).not.toHaveProperty("content-length");
+  });
+});
+
+describe("links as people share them", () => {
+  test.each(["/abc.", "/abc)", "/abc).", "/abc%22,", "/abc%E2%80%9D"])(
+    "%s redirects and counts once",
+    async (path) => {
+      const handler = makeHandler({ resolve: (code) => Promise.resolve(code === "abc" ? link : null) });
+      expect((await handler(raw(path))).status).toBe(302);
+      expect(recorded).toHaveLength(1);
+    },
+  );
+
+  test.each([
+    ["/sale?a=1", "?utm_source=mail", "/sale?a=1&utm_source=mail"],
+    ["/s?a=%2f+b#top?x", "?q=%2B&q=2", "/s?a=%2f+b&q=%2B&q=2#top?x"],
+    ["#/route?x", "?x=1", "?x=1#/route?x"],
+    ["/s?", "?x=ä", "/s?x=%C3%A4"],
+    ["/s?ref=owner", "?r%65f=visitor", "/s?ref=owner"],
+    ["/s", "?", "/s"],
+    ["/s", `?long=${"x".repeat(4000)}&b=1`, "/s?b=1"],
+  ])("forwardQuery appends to %s", async (stored, query, sent) => {
+    link = makeLink({ location: `https://shop.test${stored}`, forwardQuery: true });
+    expect((await makeHandler()(raw(`/abc${query}`))).headers["location"]).toBe(`https://shop.test${sent}`);
+  });
+
+  test.each([
+    [null, 410],
+    ["https://shop.test/over", 302],
+  ])("a cached link expires on time, with the fallback %s", async (expiredLocation, status) => {
+    link = makeLink({ expiresAtMs: AT_MS + 1, expiredLocation });
+    let nowMs = AT_MS;
+    const handler = makeHandler({ nowMs: () => nowMs++ });
+    await handler(get("/abc"));
+    const late = await handler(get("/abc"));
+    expect([late.status, late.headers["location"] ?? null]).toEqual([status, expiredLocation]);
+    expect(recorded.map(({ served }) => served)).toEqual(["target", "expired"]);
+  });
+
+  test("a client over its limit is redirected but not recorded", async () => {
+    expect((await makeHandler({ admit: () => false })(get("/abc"), "203.0.113.9")).status).toBe(302);
+    expect(recorded).toEqual([]);
   });
 });

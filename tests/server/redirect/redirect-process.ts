@@ -26,7 +26,7 @@ const redirects = createRedirects({
     referrer: headers.get("referer"),
     agent: headers.get("user-agent"),
   }),
-  isCode: () => true,
+  throttle: { clicksPerHour: 0, isExempt: () => true, writeTally: () => Promise.resolve() },
   isAllowedTarget: () => true,
   spool: { folder, fsync: fsync === "fsync" },
   nowMs: Date.now,

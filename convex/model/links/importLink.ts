@@ -1,0 +1,62 @@
+import { v } from "convex/values";
+import { derivedCode } from "../../../lib/links/code";
+import type { ImportedLink, ImportOutcome } from "../../../lib/links/import/run";
+import { checkLinkFields } from "../../../lib/links/link-fields";
+import type { ShortLinks } from "../../../lib/links/short-links";
+import type { Id } from "../../_generated/dataModel";
+import type { MutationCtx } from "../../_generated/server";
+import { findConflict } from "./codes";
+import { codeFaults, insertLink, optionalFields } from "./links";
+
+export const importedLinkValidator = v.object({
+  target: v.string(),
+  code: v.optional(v.string()),
+  isActive: v.optional(v.boolean()),
+  createdAtMs: v.optional(v.number()),
+  ...optionalFields,
+});
+
+export const importOutcomeValidator = v.union(
+  v.literal("created"),
+  v.literal("skipped"),
+  v.object({ cause: v.string() }),
+);
+
+interface ImportOptions {
+  readonly accountId: Id<"accounts">;
+  readonly site: ShortLinks;
+  readonly dryRun: boolean;
+  readonly nowMs: number;
+}
+
+/** Creates the link unless the account already has it. Never changes an existing link. */
+export async function importLink(
+  ctx: MutationCtx,
+  link: ImportedLink,
+  { accountId, site, dryRun, nowMs }: ImportOptions,
+): Promise<ImportOutcome> {
+  const checked = checkLinkFields(link, site);
+  const faults = [...codeFaults(link.code), ...(checked.kind === "refused" ? checked.errors : [])];
+  if (checked.kind === "refused" || faults.length > 0)
+    return { cause: faults.map(({ message }) => message).join("; ") };
+  const code = link.code ?? derivedCode(`${accountId} ${link.target}`);
+  const existing = await findConflict(ctx, accountId, code);
+  if (existing !== null) {
+    if (existing.accountId !== accountId) return { cause: `code ${code} is taken` };
+    if (existing.deletedAtMs !== null)
+      return { cause: `code ${code} belongs to a deleted link and cannot be reused` };
+    return existing.location === checked.fields.location
+      ? "skipped"
+      : { cause: `code ${code} already exists with a different target` };
+  }
+  if (dryRun) return "created";
+  const { createdAtMs = nowMs, isActive = true } = link;
+  await insertLink(ctx, {
+    ...checked.fields,
+    accountId,
+    code,
+    createdAtMs: createdAtMs >= 0 && createdAtMs <= nowMs ? createdAtMs : nowMs,
+    inactiveSinceMs: isActive ? null : nowMs,
+  });
+  return "created";
+}

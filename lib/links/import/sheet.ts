@@ -1,0 +1,98 @@
+import Papa from "papaparse";
+import { guessMapping } from "./columns.ts";
+
+export const IMPORT_BYTES_MAX = 16 * 1024 * 1024;
+export const IMPORT_ROWS_MAX = 100_000;
+const COLUMNS_MAX = 100;
+/** Bounds the parser's time and memory on a file made of separators. */
+const CELLS_MAX = 3_000_000;
+const HEADER_WITHIN_ROWS = 50;
+const HEADER_WITHIN_CHARS = 64 * 1024;
+
+/** The file, or one row of it, cannot be read. The message is for the user. */
+export class ImportError extends Error {
+  override readonly name = "ImportError";
+}
+
+export interface SheetRow {
+  /** As a spreadsheet numbers it: from 1, including the header and empty rows. */
+  readonly row: number;
+  readonly cells: readonly string[];
+}
+
+export interface Sheet {
+  readonly header: readonly string[];
+  readonly rows: readonly SheetRow[];
+}
+
+/** Reads a CSV file, detecting its encoding, separator and header row. Throws `ImportError`. */
+export function readSheet(bytes: Uint8Array): Sheet {
+  const text = decode(bytes).replaceAll(/\r\n?/g, "\n");
+  if (text.includes("\0")) throw new ImportError("This is not a text file. Save the spreadsheet as CSV.");
+  const { delimiter, cells: header, row: headerRow } = findHeader(text);
+  checkCellCount(text, delimiter);
+  const rows: SheetRow[] = [];
+  let row = 0;
+  Papa.parse<string[]>(text, {
+    delimiter,
+    newline: "\n",
+    step({ data: cells, errors }) {
+      row += 1;
+      // After a broken quote, the borders of all later rows are uncertain.
+      if (errors.length > 0) throw new ImportError(`Row ${row} has a misplaced or unclosed quotation mark.`);
+      if (row > headerRow && cells.some(isFilled)) rows.push({ row, cells });
+      if (rows.length > IMPORT_ROWS_MAX)
+        throw new ImportError(`The file has more than ${IMPORT_ROWS_MAX} rows. Split it.`);
+    },
+  });
+  return { header: header.map((name) => name.trim()), rows };
+}
+
+export const isFilled = (cell: string): boolean => cell.trim() !== "";
+
+function decode(bytes: Uint8Array): string {
+  const [first, second] = bytes;
+  // UTF-16 without a byte order mark shows by the zero byte of its first ASCII letter.
+  if ((first === 0xff && second === 0xfe) || second === 0) return new TextDecoder("utf-16le").decode(bytes);
+  if ((first === 0xfe && second === 0xff) || first === 0) return new TextDecoder("utf-16be").decode(bytes);
+  try {
+    return new TextDecoder("utf-8", { fatal: true }).decode(bytes);
+  } catch {
+    // Streaming avoids a fast path in some Node versions that decodes Windows-1252 as Latin-1.
+    const text = new TextDecoder("windows-1252").decode(bytes, { stream: true });
+    if (/^ï»¿|Ã[\u00a0-\u00bf]|â€/.test(text))
+      throw new ImportError("The file mixes UTF-8 with another encoding. Save it as UTF-8.");
+    return text;
+  }
+}
+
+/** The row and separator that give the most known headers; failing that, the most cells. Data rows hold a URL. */
+function findHeader(text: string): SheetRow & { delimiter: string } {
+  const candidates = [",", ";", "\t"].flatMap((delimiter) => {
+    const { data } = Papa.parse<string[]>(text.slice(0, HEADER_WITHIN_CHARS), {
+      delimiter,
+      newline: "\n",
+      preview: HEADER_WITHIN_ROWS,
+    });
+    return data.flatMap((cells, index) => {
+      if (!cells.some(isFilled) || cells.some((cell) => cell.includes("://"))) return [];
+      const known = guessMapping(cells).filter((field) => field !== null).length;
+      return [{ delimiter, cells, row: index + 1, known, width: cells.filter(isFilled).length }];
+    });
+  });
+  const [best] = candidates.toSorted((a, b) => b.known - a.known || b.width - a.width || a.row - b.row);
+  if (best === undefined)
+    throw new ImportError('The file has no header row. Add one, such as "code,target".');
+  if (best.cells.length > COLUMNS_MAX)
+    throw new ImportError(`The file has more than ${COLUMNS_MAX} columns.`);
+  return best;
+}
+
+function checkCellCount(text: string, delimiter: string): void {
+  let cells = 0;
+  for (const end of [delimiter, "\n"]) {
+    for (let at = text.indexOf(end); at !== -1; at = text.indexOf(end, at + 1)) {
+      if (++cells > CELLS_MAX) throw new ImportError(`The file has more than ${CELLS_MAX} cells. Split it.`);
+    }
+  }
+}

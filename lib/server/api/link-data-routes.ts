@@ -1,0 +1,150 @@
+import { z } from "zod";
+import { guessMapping, hasCodes, mappingError } from "../../links/import/columns.ts";
+import { readRows } from "../../links/import/rows.ts";
+import { type ImportedLink, type ImportRow, runImport } from "../../links/import/run.ts";
+import { IMPORT_BYTES_MAX, ImportError, readSheet } from "../../links/import/sheet.ts";
+import { type Cell, csvRow } from "../../shared/csv.ts";
+import { convexApi } from "../backend/convex-functions.ts";
+import type { link } from "./answer-schemas.ts";
+import { jsonResponse, problemResponse } from "./answers.ts";
+import { invalidBody, readBytes } from "./body.ts";
+import { CSV_TYPE, downloadHeaders, streamPages, type TextPage } from "./download.ts";
+import { entriesQuery } from "./request-schemas.ts";
+import { type Route, route } from "./route.ts";
+
+const { links } = convexApi;
+
+const iso = (ms: number | null): Cell => (ms === null ? null : new Date(ms).toISOString());
+/** Spreadsheets translate true and false when they save a file. */
+const yesNo = (value: boolean): Cell => (value ? "yes" : "no");
+
+/** The names and order of the columns are part of the API. */
+const EXPORTED: Readonly<Record<string, (row: z.output<typeof link>) => Cell>> = {
+  code: (row) => row.code,
+  shortUrl: (row) => row.url,
+  target: (row) => row.target,
+  title: (row) => row.title,
+  tags: (row) => row.tags.join("|"),
+  active: (row) => yesNo(row.isActive),
+  forwardQuery: (row) => yesNo(row.forwardQuery),
+  expiresAt: (row) => iso(row.expiresAtMs),
+  expiredTarget: (row) => row.expiredTarget,
+  capUnits: (row) => row.capUnits,
+  overCapTarget: (row) => row.overCapTarget,
+  createdAt: (row) => iso(row.createdAtMs),
+  billedClicks: (row) => row.billedUnits,
+};
+
+const importResult = z.object({
+  created: z.number().int(),
+  skipped: z.number().int().describe("Links that already exist with the same code and target"),
+  errors: z.array(
+    z.object({
+      row: z.number().int().describe("From 1, counting the header and empty rows"),
+      cause: z.string(),
+    }),
+  ),
+});
+
+const shares = z.array(z.object({ name: z.string(), clicks: z.number().int() }));
+const breakdown = z.object({
+  referrers: shares,
+  devices: shares,
+  browsers: shares,
+  earlierClicks: z
+    .number()
+    .int()
+    .describe("Billable clicks recorded before this installation kept breakdowns"),
+});
+
+/** Import, export and breakdowns of short links. */
+export const linkDataRoutes: readonly Route[] = [
+  route({
+    method: "POST",
+    path: "/links/import",
+    operationId: "importLinks",
+    summary: "Import links from a text/csv body: an export of Bitly, Dub, Shlink, YOURLS or Holdfast",
+    tag: "Links",
+    auth: "account",
+    scope: "links:write",
+    fileType: "text/csv",
+    bodyBytesMax: IMPORT_BYTES_MAX,
+    query: z.strictObject({
+      dryRun: z.enum(["true", "false"]).optional().describe("Validate the file without creating links"),
+    }),
+    answers: { 200: { description: "Counts, and the rows that were not imported", schema: importResult } },
+    problems: ["too_large"],
+    repeatAdvice: "Send the file again: links that already exist are skipped.",
+    async handle({ request, query, backend }) {
+      const send = (batch: ImportedLink[]) =>
+        backend.mutation(links.importBatch, { links: batch, dryRun: query.dryRun === "true" });
+      // An empty batch checks the key before the file is parsed.
+      await send([]);
+      // `curl -d` sends a form type and strips line breaks, which would leave a header without rows.
+      if (/json|form/i.test(request.headers.get("content-type") ?? "")) {
+        throw invalidBody("Send the file itself as the body, with Content-Type: text/csv.");
+      }
+      return jsonResponse(await runImport(rowsOf(await readBytes(request, IMPORT_BYTES_MAX)), send));
+    },
+  }),
+  route({
+    method: "GET",
+    path: "/links/export",
+    operationId: "exportLinks",
+    summary: "Export all links as CSV, oldest first",
+    tag: "Links",
+    auth: "account",
+    scope: "links:read",
+    acceptsSession: true,
+    query: entriesQuery.pick({ bom: true }),
+    answers: { 200: { description: "A file that the import accepts", contentType: "text/csv" } },
+    async handle({ query, backend, deps }) {
+      const readPage = async (cursor: string | null, prefix = ""): Promise<TextPage> => {
+        const page = await backend.query(links.list, { cursor, limit: 100, oldestFirst: true });
+        const lines = page.links.map((row) => csvRow(Object.values(EXPORTED).map((cellOf) => cellOf(row))));
+        return { text: prefix + lines.join(""), cursor: page.cursor };
+      };
+      const first = await readPage(
+        null,
+        (query.bom === true ? "\uFEFF" : "") + csvRow(Object.keys(EXPORTED)),
+      );
+      return new Response(streamPages(first, readPage, deps), {
+        headers: downloadHeaders(CSV_TYPE, "links.csv"),
+      });
+    },
+  }),
+  route({
+    method: "GET",
+    path: "/links/{linkId}/breakdown",
+    operationId: "getLinkBreakdown",
+    summary: "Billable clicks of a link by referrer, device and browser",
+    tag: "Links",
+    auth: "account",
+    scope: "links:read",
+    answers: { 200: { description: "Totals since the link was created, largest first", schema: breakdown } },
+    async handle({ params, backend }) {
+      const found = await backend.query(links.breakdown, { linkId: params.linkId ?? "" });
+      return found === null
+        ? problemResponse("not_found", "This account has no such link.")
+        : jsonResponse(found);
+    },
+  }),
+];
+
+function rowsOf(bytes: Uint8Array): Iterable<ImportRow> {
+  try {
+    const sheet = readSheet(bytes);
+    const mapping = guessMapping(sheet.header);
+    const error = mappingError(mapping);
+    if (error !== null) throw invalidBody(error);
+    // An unrecognized column may hold the codes, and they must not be replaced silently.
+    if (!hasCodes(mapping) && mapping.includes(null)) {
+      throw invalidBody(
+        'No column holds the code. Name it "Code" or "Short link", or add an empty "Code" column to generate codes.',
+      );
+    }
+    return readRows(sheet, mapping);
+  } catch (error) {
+    throw error instanceof ImportError ? invalidBody(error.message) : error;
+  }
+}
