@@ -83,8 +83,8 @@ async function link(page: Page, stack: TempStack): Promise<void> {
   await page.getByRole("button", { name: "New link" }).first().click();
   await page.getByLabel("Target", { exact: true }).fill("https://example.com/spring");
   await page.getByLabel("Title").fill("Spring sale");
-  await page.getByRole("button", { name: "Make the link" }).click();
-  const made = await page.getByText(/^\/\S+ is made$/).textContent();
+  await page.getByRole("button", { name: "Create link" }).click();
+  const made = await page.getByText(/^\/\S+ created$/).textContent();
   const code = made?.split(" ")[0]?.slice(1) ?? "";
   const browser = { "user-agent": "Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0" };
   for (let click = 0; click < 12; click += 1) {

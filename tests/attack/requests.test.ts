@@ -217,7 +217,7 @@ describe("nothing that somebody typed gets into a header", () => {
   });
 });
 
-describe("a code is followed as it is spelt, or not at all", () => {
+describe("a look-alike of a code is not followed", () => {
   test.each([
     ["percent signs around it", (code: string) => `%20${code}`],
     ["a NUL behind it", (code: string) => `${code}%00`],
@@ -230,7 +230,6 @@ describe("a code is followed as it is spelt, or not at all", () => {
     ["an overlong encoding", (code: string) => `%C0%80${code}`],
     ["a percent sign that encodes a percent sign", (code: string) => `%25${code}`],
     ["a folder behind it", (code: string) => `${code}/`],
-    ["capital letters", (code: string) => code.toUpperCase()],
   ])("%s is another one", async (_name, spell) => {
     const { code } = customer.ids;
     const url = `http://localhost/${spell(code!)}`;

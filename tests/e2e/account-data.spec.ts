@@ -23,7 +23,7 @@ async function makeLink(page: Page): Promise<string> {
   await page.getByRole("button", { name: "New link" }).first().click();
   await page.getByLabel("Target", { exact: true }).fill("https://example.com/export");
   await page.getByLabel("Title").fill("A link to export");
-  await page.getByRole("button", { name: "Make the link" }).click();
+  await page.getByRole("button", { name: "Create link" }).click();
   const code = await page.getByRole("table", { name: "Links" }).getByRole("link").first().innerText();
   return code.slice(1);
 }

@@ -83,7 +83,7 @@ test("nothing jumps while screens load that have something to show", async ({ pa
   await open(page, "Links");
   await page.getByRole("button", { name: "New link" }).first().click();
   await page.getByLabel("Target", { exact: true }).fill("https://example.com/");
-  await page.getByRole("button", { name: "Make the link" }).click();
+  await page.getByRole("button", { name: "Create link" }).click();
   const linkPath = await page
     .getByRole("link", { name: /^Details of/ })
     .first()

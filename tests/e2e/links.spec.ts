@@ -12,7 +12,7 @@ test("a link is made and clicked, and the click arrives with the reason why it w
   await page.getByRole("button", { name: "New link" }).first().click();
   const dialog = page.getByRole("dialog", { name: "New link" });
   await dialog.getByLabel("Target", { exact: true }).fill("https://https://example.com");
-  await dialog.getByRole("button", { name: "Make the link" }).click();
+  await dialog.getByRole("button", { name: "Create link" }).click();
   await expect(dialog.getByRole("alert")).toBeVisible();
   await dialog.getByLabel("Target", { exact: true }).fill("example.com/autumn");
   await dialog.getByLabel("Title").fill("Autumn sale");
@@ -21,10 +21,10 @@ test("a link is made and clicked, and the click arrives with the reason why it w
   await cap.pressSequentially("40k");
   await expect(cap).toHaveAccessibleDescription(/40,000/);
   await cap.fill("40.000");
-  await dialog.getByRole("button", { name: "Make the link" }).click();
+  await dialog.getByRole("button", { name: "Create link" }).click();
   await expect(dialog.getByText("40 or 40000")).toBeVisible();
   await cap.fill("1");
-  await dialog.getByRole("button", { name: "Make the link" }).click();
+  await dialog.getByRole("button", { name: "Create link" }).click();
   await expect(page.getByRole("table", { name: "Links" })).toContainText("Autumn sale");
 
   await page.getByRole("link", { name: "Details of /autumn-sale" }).click();
@@ -44,10 +44,7 @@ test("a link is made and clicked, and the click arrives with the reason why it w
 
   await click("Googlebot/2.1");
   await expect(rowsOf(page, "Entries")).toHaveCount(2);
-  await clicks
-    .getByRole("row", { name: /Program/ })
-    .getByRole("button", { name: "Why?" })
-    .click();
+  await clicks.getByRole("row", { name: /Bot/ }).getByRole("button", { name: "Why?" }).click();
   const whyNot = page.getByRole("dialog", { name: "Why was this not counted?" });
   await expect(whyNot.getByText("Not counted", { exact: true })).toBeVisible();
   await expect(whyNot.getByText(/A program asked for it, so it does not count/)).toBeVisible();
@@ -92,7 +89,7 @@ test("disabling and deleting ask first; a deleted link leaves the list and its c
   await page.getByRole("button", { name: "New link" }).first().click();
   await page.getByLabel("Target", { exact: true }).fill("https://example.com/");
   await page.getByLabel("Code").fill("to-be-deleted");
-  await page.getByRole("button", { name: "Make the link" }).click();
+  await page.getByRole("button", { name: "Create link" }).click();
   await page.getByRole("link", { name: "Details of /to-be-deleted" }).click();
 
   await page.getByRole("button", { name: "Disable" }).click();
@@ -107,14 +104,14 @@ test("disabling and deleting ask first; a deleted link leaves the list and its c
   await expect(page.getByText("active", { exact: true })).toBeVisible();
 
   await page.getByRole("button", { name: "Delete" }).click();
-  await page.getByRole("alertdialog").getByRole("button", { name: "Delete for good" }).click();
+  await page.getByRole("alertdialog").getByRole("button", { name: "Delete permanently" }).click();
   await page.waitForURL(`${stack.siteUrl}/app/links`);
   await expect(page.getByText("No link yet")).toBeVisible();
 
   await page.getByRole("button", { name: "New link" }).first().click();
   await page.getByLabel("Target", { exact: true }).fill("https://example.com/");
   await page.getByLabel("Code").fill("to-be-deleted");
-  await page.getByRole("button", { name: "Make the link" }).click();
+  await page.getByRole("button", { name: "Create link" }).click();
   await expect(page.getByText(/The code to-be-deleted is taken/)).toBeVisible();
 });
 
@@ -123,7 +120,7 @@ test("a second Enter while the form fades out makes no second link", async ({ pa
   await open(page, "Links");
   await page.getByRole("button", { name: "New link" }).first().click();
   await expect(page.getByLabel("Target", { exact: true })).toBeFocused();
-  const popup = page.locator("[role=dialog]", { hasText: "Make the link" });
+  const popup = page.locator("[role=dialog]", { hasText: "Create link" });
   await holdFade(popup);
   await page.keyboard.type("https://example.com/");
   await page.keyboard.press("Enter");
@@ -135,7 +132,7 @@ test("a second Enter while the form fades out makes no second link", async ({ pa
   await page.getByRole("button", { name: "New link" }).first().click();
   await page.getByLabel("Target", { exact: true }).fill("https://example.com/");
   await page.getByLabel("Code").fill("made-after-it");
-  await page.getByRole("button", { name: "Make the link" }).click();
+  await page.getByRole("button", { name: "Create link" }).click();
   await expect(page.getByRole("link", { name: "Details of /made-after-it" })).toBeVisible();
   await expect(rowsOf(page, "Links")).toHaveCount(2);
 });

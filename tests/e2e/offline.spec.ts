@@ -16,7 +16,7 @@ test("a confirmation can be left while offline, and what was confirmed is done w
   await page.getByRole("button", { name: "New link" }).first().click();
   await page.getByLabel("Target", { exact: true }).fill("https://example.com/");
   await page.getByLabel("Code").fill("left-offline");
-  await page.getByRole("button", { name: "Make the link" }).click();
+  await page.getByRole("button", { name: "Create link" }).click();
   await page.getByRole("link", { name: "Details of /left-offline" }).click();
   await page.getByRole("button", { name: "Disable" }).click();
 

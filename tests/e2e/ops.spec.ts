@@ -58,7 +58,7 @@ async function makeLink(page: Page, code: string): Promise<void> {
   await page.getByRole("button", { name: "New link" }).first().click();
   await page.getByLabel("Target", { exact: true }).fill("https://example.com/");
   await page.getByLabel("Code").fill(code);
-  await page.getByRole("button", { name: "Make the link" }).click();
+  await page.getByRole("button", { name: "Create link" }).click();
   await expect(page.getByRole("link", { name: `Details of /${code}` })).toBeVisible();
 }
 

@@ -8,6 +8,7 @@ const SECTIONS = [
   "Jobs",
   "Links",
   "Entries",
+  "Statement",
   "Reminders",
   "Plan",
   "Billing events",
@@ -27,7 +28,7 @@ async function prepare(page: Page): Promise<void> {
     .getByLabel("Target", { exact: true })
     .fill("https://example.com/a/rather/long/address?with=a&query=too");
   await page.getByLabel("Title").fill("A link with a title that is long enough to need more than one line");
-  await page.getByRole("button", { name: "Make the link" }).click();
+  await page.getByRole("button", { name: "Create link" }).click();
   await expect(page.getByRole("table", { name: "Links" })).toBeVisible();
   await open(page, "Reminders");
   await page

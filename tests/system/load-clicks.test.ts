@@ -44,6 +44,7 @@ describe("a load run of clicks", () => {
   test("makes an account, a key and a link, opens its connections, and ends its key", async () => {
     await load("new", "--clicks", "3");
     expect(fake.seen).toEqual([
+      "POST /ops/emulator/users",
       "POST /accounts",
       "POST /accounts/a1/keys",
       "POST /links",
@@ -73,7 +74,7 @@ describe("a load run of clicks", () => {
     expect(own.stdout).not.toContain("sent to the meter");
     fake.isAtProvider = true;
     const run = await load("sale", "--clicks", "3");
-    expect(run.stdout).toMatch(/sent to the meter +6\n *meter +6\n/);
+    expect(run.stdout).toMatch(/sent to the meter +6\n *provider's meter +6\n/);
   });
 
   test("waits for clicks that are written after their answers", async () => {

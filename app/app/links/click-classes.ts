@@ -1,4 +1,4 @@
-import type { ClickClass } from "../../../lib/links/classify.ts";
+import type { StatsClass } from "../../../lib/links/classify.ts";
 import type { Tone } from "../../components/badge.tsx";
 
 interface Look {
@@ -8,11 +8,12 @@ interface Look {
 }
 
 /** How the classes of clicks are named and painted; the order is that of the chart, from the bottom. */
-export const CLICK_CLASSES: Readonly<Record<ClickClass, Look>> = {
+export const CLICK_CLASSES: Readonly<Record<StatsClass, Look>> = {
   billable: { name: "Counted", tone: "good", color: 1 },
-  bot: { name: "Program", tone: "neutral", color: 4 },
+  bot: { name: "Bot", tone: "neutral", color: 4 },
   prefetch: { name: "Prefetch", tone: "neutral", color: 3 },
   head: { name: "Headers only", tone: "neutral", color: 6 },
   over_cap: { name: "Over the cap", tone: "warn", color: 2 },
   inactive: { name: "Link inactive", tone: "neutral", color: 5 },
+  throttled: { name: "Over the visitor limit", tone: "warn", color: 2 },
 };

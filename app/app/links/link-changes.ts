@@ -1,6 +1,6 @@
 /** What of a form differs from what it was opened with. The rest may have been changed elsewhere meanwhile. */
 export function changesOf<Fields extends object>(given: Fields, shown: Readonly<Fields>): Partial<Fields> {
   const names = Object.keys(given) as (keyof Fields)[];
-  const changed = names.filter((name) => given[name] !== shown[name]);
+  const changed = names.filter((name) => JSON.stringify(given[name]) !== JSON.stringify(shown[name]));
   return Object.fromEntries(changed.map((name) => [name, given[name]])) as Partial<Fields>;
 }

@@ -6,7 +6,7 @@ import { api } from "../../../convex/_generated/api";
 import type { LinkView } from "../../../convex/model/links/links.ts";
 import { Button } from "../../components/button.tsx";
 import { Dialog, DialogActions } from "../../components/dialog.tsx";
-import { FormError, TextField } from "../../components/field.tsx";
+import { CheckField, FormError, TextField } from "../../components/field.tsx";
 import { type Faults, faultsOf, OF_FORM } from "../../components/field-words.ts";
 import { toast } from "../../components/toast.tsx";
 import { type DialogSending, useSending } from "../../components/use-sending.ts";
@@ -14,6 +14,7 @@ import { changesOf } from "./link-changes.ts";
 import { parseUnits } from "../../components/parse-units.ts";
 import { UnitsField } from "../../components/units-field.tsx";
 import { hasRepeatedScheme, withScheme } from "./typed-target.ts";
+import { splitTags } from "../../../lib/links/link-fields.ts";
 
 const LABELS = {
   target: "Target",
@@ -21,9 +22,19 @@ const LABELS = {
   title: "Title",
   capUnits: "Cap on counted clicks",
   overCapTarget: "Target over the cap",
+  expiresAtMs: "Expires",
+  expiredTarget: "Target after expiry",
+  tags: "Tags",
 };
 
-/** Makes a link, or changes one. What is wrong with a field is said below it. */
+/** The value of a datetime-local input, which is in the browser's time zone. */
+function localTime(ms: number | null = null): string {
+  return ms === null
+    ? ""
+    : new Date(ms - new Date(ms).getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
+}
+
+/** Creates or edits a link. */
 export function LinkForm({
   isOpen,
   onClose,
@@ -39,9 +50,9 @@ export function LinkForm({
       isOpen={isOpen}
       onClose={sending.close}
       sending={sending}
-      title={link === null ? "New link" : `Change /${link.code}`}
+      title={link === null ? "New link" : `Edit /${link.code}`}
       description={
-        link === null ? undefined : "The code stays. A redirect may answer as before for up to 5 seconds."
+        link === null ? undefined : "The code cannot be changed. Edits take up to 5 seconds to apply."
       }
     >
       <Form sending={sending} onDone={onClose} link={link} />
@@ -64,15 +75,25 @@ function Form(props: { sending: DialogSending<Faults>; onDone: () => void; link:
     if (cap.kind === "invalid") return {};
     const given = new FormData(form);
     const text = (name: string) => (given.get(name) as string | null)?.trim() ?? "";
-    const repeated = (["target", "overCapTarget"] as const).find((name) => hasRepeatedScheme(text(name)));
+    const repeated = (["target", "overCapTarget", "expiredTarget"] as const).find((name) =>
+      hasRepeatedScheme(text(name)),
+    );
     if (repeated !== undefined)
       return { [repeated]: `${LABELS[repeated]} starts with http:// or https:// twice. Remove one.` };
     const over = withScheme(text("overCapTarget"));
+    const expiry = form.elements.namedItem("expiresAtMs") as HTMLInputElement;
+    if (expiry.validity.badInput) return { expiresAtMs: "Enter both a date and a time." };
+    const typedExpiryMs = expiry.value === "" ? null : new Date(expiry.value).getTime();
     const fields = {
       target: withScheme(text("target")),
       title: text("title"),
       capUnits: cap.kind === "empty" ? null : cap.units,
       overCapTarget: over === "" ? null : over,
+      // The input has no seconds, so an untouched one must not change the expiry.
+      expiresAtMs: expiry.value === expiry.defaultValue ? (link?.expiresAtMs ?? null) : typedExpiryMs,
+      expiredTarget: withScheme(text("expiredTarget")) || null,
+      tags: splitTags(text("tags")),
+      forwardQuery: given.has("forwardQuery"),
     };
     const answer =
       link === null
@@ -80,17 +101,17 @@ function Form(props: { sending: DialogSending<Faults>; onDone: () => void; link:
         : await update({ linkId: link.id, ...changesOf(fields, link) });
     switch (answer.kind) {
       case "created":
-        toast.done(`/${answer.link.code} is made`, answer.link.url);
+        toast.done(`/${answer.link.code} created`, answer.link.url);
         return null;
       case "updated":
-        toast.done(`/${answer.link.code} is changed`);
+        toast.done(`/${answer.link.code} saved`);
         return null;
       case "code_taken":
-        return { code: `The code ${answer.code} is taken. Codes are never given twice; choose another.` };
+        return { code: `The code ${answer.code} is taken. Choose another.` };
       case "invalid":
         return faultsOf(answer.errors, LABELS);
       case "not_found":
-        return { [OF_FORM]: "This link has been deleted meanwhile." };
+        return { [OF_FORM]: "This link has been deleted." };
     }
   }
 
@@ -98,11 +119,11 @@ function Form(props: { sending: DialogSending<Faults>; onDone: () => void; link:
     event.preventDefault();
     const form = event.currentTarget;
     void sending.send(() => save(form), {
-      noAnswer: { [OF_FORM]: "No answer came. Try again." },
+      noAnswer: { [OF_FORM]: "The server did not respond. Try again." },
       onDone,
       onLateFault: (late) =>
         toast.failed(
-          link === null ? "The link was not made" : `/${link.code} was not changed`,
+          link === null ? "The link was not created" : `/${link.code} was not changed`,
           Object.values(late).join(" "),
         ),
     });
@@ -125,13 +146,14 @@ function Form(props: { sending: DialogSending<Faults>; onDone: () => void; link:
           <TextField
             label={LABELS.code}
             name="code"
-            hint="Left empty: 7 random characters."
+            hint="Leave empty for a random one."
             autoComplete="off"
             error={faults["code"]}
           />
         )}
         <TextField
           label={LABELS.title}
+          className={link === null ? "" : "sm:col-span-2"}
           name="title"
           maxLength={200}
           hint="Only you see it."
@@ -141,7 +163,7 @@ function Form(props: { sending: DialogSending<Faults>; onDone: () => void; link:
         <UnitsField
           label={LABELS.capUnits}
           name="capUnits"
-          hint="Left empty: no cap. Clicks over it are not counted."
+          hint="Optional. Further clicks are not billed."
           value={capText}
           onChange={(event) => setCapText(event.target.value)}
           error={faults["capUnits"]}
@@ -150,18 +172,46 @@ function Form(props: { sending: DialogSending<Faults>; onDone: () => void; link:
           label={LABELS.overCapTarget}
           name="overCapTarget"
           type="url"
-          hint="Left empty: the link then answers 410 (gone), within 5 seconds."
+          hint="Optional. The default is a 410 Gone page."
           defaultValue={link?.overCapTarget ?? ""}
           error={faults["overCapTarget"]}
         />
+        <TextField
+          label={LABELS.expiresAtMs}
+          name="expiresAtMs"
+          type="datetime-local"
+          hint="Optional. In your time zone."
+          defaultValue={localTime(link?.expiresAtMs)}
+          error={faults["expiresAtMs"]}
+        />
+        <TextField
+          label={LABELS.expiredTarget}
+          name="expiredTarget"
+          type="url"
+          hint="Optional. The default is a 410 Gone page."
+          defaultValue={link?.expiredTarget ?? ""}
+          error={faults["expiredTarget"]}
+        />
       </div>
+      <TextField
+        label={LABELS.tags}
+        name="tags"
+        placeholder="newsletter, autumn"
+        defaultValue={link?.tags.join(", ")}
+        error={faults["tags"]}
+      />
+      <CheckField
+        label="Forward query parameters, such as utm_source"
+        name="forwardQuery"
+        defaultChecked={link?.forwardQuery ?? true}
+      />
       <FormError error={faults[OF_FORM]} />
       <DialogActions>
         <Button onClick={sending.close} disabled={sending.isHeld}>
-          {link === null || sending.isStuck ? "Close" : "Keep as it is"}
+          {link === null || sending.isStuck ? "Close" : "Cancel"}
         </Button>
         <Button type="submit" look="primary" isBusy={sending.isBusy}>
-          {link === null ? "Make the link" : "Save"}
+          {link === null ? "Create link" : "Save"}
         </Button>
       </DialogActions>
     </form>

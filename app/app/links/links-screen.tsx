@@ -2,11 +2,11 @@
 
 import { Link2, Plus, SearchX } from "lucide-react";
 import Link from "next/link";
+import { useSearchParams } from "next/navigation";
 import { useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import type { LinkView } from "../../../convex/model/links/links.ts";
-import { Badge } from "../../components/badge.tsx";
-import { Button, ButtonLink, linkClass } from "../../components/button.tsx";
+import { Button, ButtonLink, buttonClass, linkClass } from "../../components/button.tsx";
 import { CopyButton } from "../../components/copy-button.tsx";
 import { formatUnits } from "../../components/format.ts";
 import { FilteredList } from "../../components/filtered-list.tsx";
@@ -17,6 +17,7 @@ import { Instant } from "../../components/time.tsx";
 import { useTextFilter } from "../../components/use-filter.ts";
 import { useList, useSearch } from "../../components/use-list.ts";
 import { LinkForm } from "./link-form.tsx";
+import { LinkState, LinkTags } from "./link-badges.tsx";
 
 const PAGE = 20;
 
@@ -37,11 +38,16 @@ const COLUMNS: readonly Column<LinkView>[] = [
     ),
   },
   {
-    name: "Leads to",
-    cell: (link) => (
-      <span className="block max-w-52 truncate xl:max-w-80" title={link.target}>
-        {link.title === "" ? link.displayHost : `${link.title} · ${link.displayHost}`}
-      </span>
+    name: "Destination",
+    cell: ({ title, target, tags }) => (
+      <>
+        <span className="block max-w-52 truncate xl:max-w-80">{title}</span>
+        {/* The stored target is ASCII, so a look-alike host shows in its xn-- form. */}
+        <span className="block max-w-52 truncate text-muted xl:max-w-80" title={target}>
+          {target.replace(/^https?:\/\//, "")}
+        </span>
+        <LinkTags tags={tags} />
+      </>
     ),
   },
   { name: "State", cell: (link) => <LinkState link={link} /> },
@@ -53,7 +59,7 @@ const COLUMNS: readonly Column<LinkView>[] = [
         ? formatUnits(billedUnits)
         : `${formatUnits(billedUnits)} of ${formatUnits(capUnits)}`,
   },
-  { name: "Made", cell: (link) => <Instant ms={link.createdAtMs} /> },
+  { name: "Created", cell: (link) => <Instant ms={link.createdAtMs} /> },
   {
     name: "Details",
     isActions: true,
@@ -65,21 +71,13 @@ const COLUMNS: readonly Column<LinkView>[] = [
   },
 ];
 
-export function LinkState({ link: { isActive, capUnits, billedUnits } }: { link: LinkView }) {
-  if (!isActive) return <Badge>disabled</Badge>;
-  return capUnits !== null && billedUnits >= capUnits ? (
-    <Badge tone="warn">at its cap</Badge>
-  ) : (
-    <Badge tone="good">active</Badge>
-  );
-}
-
 /** Short links of the account, newest first, live. */
 export function LinksScreen() {
   const [isMaking, setIsMaking] = useState(false);
   const [text, setText] = useTextFilter();
   const isSearch = text !== "";
-  const listed = useList(api.links.list, isSearch ? "skip" : { limit: PAGE });
+  const tag = useSearchParams().get("tag") || undefined;
+  const listed = useList(api.links.list, isSearch ? "skip" : { limit: PAGE, tag });
   const searched = useSearch(api.screensLists.links, isSearch ? { text } : "skip");
   const list = isSearch ? searched : listed;
   // With nothing found as well: a search looks at the newest links alone.
@@ -93,37 +91,61 @@ export function LinksScreen() {
   return (
     <>
       <ScreenHead title="Links" action={make}>
-        Each click on a short link is one row of the ledger. Clicks by programs, prefetches and clicks over
-        the cap are kept and not counted.
+        Known bots, prefetches and clicks over a cap are not billed. Bots are detected by their user agent, so
+        a mail scanner that poses as a browser is billed like a person.
       </ScreenHead>
-      <Panel id="links" title="Your links">
+      <Panel
+        id="links"
+        title="Your links"
+        about={
+          tag === undefined || isSearch ? undefined : (
+            <>
+              Tagged “{tag}”.{" "}
+              <Link href="/app/links" prefetch={false} className={linkClass}>
+                Show all
+              </Link>
+            </>
+          )
+        }
+        aside={
+          <div className="flex gap-2">
+            <ButtonLink size="sm" href="/app/links/import">
+              Import CSV
+            </ButtonLink>
+            <a download href="/api/v1/links/export?bom=true" className={buttonClass("secondary", "sm")}>
+              Export CSV
+            </a>
+          </div>
+        }
+      >
         <FilteredList
           search={{
             label: "Search links",
-            placeholder: "Code, title or target…",
+            placeholder: "Code, title, tag or target…",
             value: text,
             onSearch: setText,
           }}
           list={list}
+          isFiltered={isSearch || tag !== undefined}
           rows={list.page?.links}
           what="links"
           loadingRows={5}
           noneFits={
-            <Empty icon={SearchX} title={isCut ? "None of your newest links fits" : "No link fits"}>
-              The search looks at code, title and target
-              {isCut && ", and not at your older links: they are in the list without a search"}.
+            <Empty icon={SearchX} title="No matching links">
+              {isCut && "The search covers your newest 1,000 links. Find an older one by its exact code."}
+              {list.hasMore && "The next page may have some."}
             </Empty>
           }
           noneYet={
             <Empty icon={Link2} title="No link yet" action={make}>
-              A short link sends people on and counts each click.
+              A short link redirects visitors and counts each click.
             </Empty>
           }
         >
           {(links) => <Table label="Links" columns={COLUMNS} rows={links} keyOf={({ id }) => id} />}
         </FilteredList>
         {isCut && searched.page.links.length > 0 && (
-          <p className="text-sm text-muted">There may be more; type more of it.</p>
+          <p className="text-sm text-muted">There may be more matches. Refine your search.</p>
         )}
       </Panel>
       <LinkForm isOpen={isMaking} onClose={() => setIsMaking(false)} link={null} />

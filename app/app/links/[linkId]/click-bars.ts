@@ -50,7 +50,7 @@ export function askedSpans(startsMs: readonly number[], nowMs: number): { over: 
   };
 }
 
-/** The bar that an hour is in, -1 when it is before the first: a day has the hours that begin in it. */
+/** The bar that contains an instant, or -1 before the first. */
 export function barOf(startsMs: readonly number[], hourMs: number): number {
   return startsMs.findLastIndex((startMs) => startMs <= hourMs);
 }

@@ -35,7 +35,12 @@ export function ClickChart({ linkId }: { linkId: string }) {
       const data = chartOf([...over, ...running], startsMs, span);
       const clicks = data.series.flatMap(({ values }) => values);
       const total = clicks.reduce<number>((sum, count) => sum + (count ?? 0), 0);
-      return { data, about: `${formatUnits(total)} in the last ${span.name}, by class.` };
+      const throttled = [...over, ...running].reduce((sum, hour) => sum + (hour.clicks["throttled"] ?? 0), 0);
+      const note =
+        throttled === 0
+          ? ""
+          : ` ${formatUnits(throttled)} exceeded the limit for a single visitor and were not billed.`;
+      return { data, about: `${formatUnits(total)} in the last ${span.name}, by class.${note}` };
     }, [over, running, startsMs, span]),
   );
   return (
@@ -67,7 +72,7 @@ function useHours(linkId: string, { fromMs, untilMs }: Partial<Asked> = {}): rea
   const questionFrom = useCallback(
     (startMs: number) => ({
       query: api.links.stats,
-      args: { linkId, fromMs: startMs, untilMs: untilMs ?? startMs },
+      args: { linkId, fromMs: startMs, untilMs: untilMs ?? startMs, byQuarter: true },
     }),
     [linkId, untilMs],
   );

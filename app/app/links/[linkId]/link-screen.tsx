@@ -19,7 +19,8 @@ import { Instant } from "../../../components/time.tsx";
 import { toast } from "../../../components/toast.tsx";
 import { EntryList } from "../../entries/entry-list.tsx";
 import { LinkForm } from "../link-form.tsx";
-import { LinkState } from "../links-screen.tsx";
+import { LinkState, LinkTags } from "../link-badges.tsx";
+import { ClickSources } from "./click-sources.tsx";
 import { ClickChart } from "./click-chart.tsx";
 import { QrCode } from "./qr-code.tsx";
 
@@ -47,10 +48,13 @@ export function LinkScreen({ linkId }: { linkId: string }) {
         </ScreenHead>
       </div>
       <div className="grid items-start gap-6 xl:grid-cols-[minmax(0,1fr)_20rem]">
-        <ClickChart linkId={linkId} />
+        <div className="flex min-w-0 flex-col gap-6">
+          <ClickChart linkId={linkId} />
+          <ClickSources linkId={linkId} />
+        </div>
         <About link={link} />
       </div>
-      <Panel id="clicks" title="Newest clicks" about="Of this billing cycle, counted or not.">
+      <Panel id="clicks" title="Newest clicks" about="Billed and unbilled clicks in this billing cycle.">
         <EntryList filter={{ all: true, linkId, feature: "clicks" }} />
       </Panel>
     </>
@@ -78,17 +82,22 @@ function About({ link }: { link: LinkView }) {
               whole={capUnits}
               parts={[{ name: "counted", units: billedUnits, look: "used" }]}
             />
-            <Fact name="Over the cap">{overCapTarget ?? "answers 410 (gone)"}</Fact>
+            <Fact name="Over the cap">{overCapTarget ?? "410 Gone page"}</Fact>
           </>
         )}
-        <Fact name="Made">
+        <Fact name="Expires">{link.expiresAtMs === null ? "never" : <Instant ms={link.expiresAtMs} />}</Fact>
+        {link.expiresAtMs !== null && (
+          <Fact name="After expiry">{link.expiredTarget ?? "410 Gone page"}</Fact>
+        )}
+        <Fact name="Query parameters">{link.forwardQuery ? "forwarded" : "dropped"}</Fact>
+        <Fact name="Created">
           <Instant ms={link.createdAtMs} />
         </Fact>
       </dl>
+      <LinkTags tags={link.tags} />
       {capUnits !== null && (
         <p className="text-xs text-pretty text-muted">
-          Clicks of the first 5 seconds over the cap may still lead to the target. They are stored and not
-          counted: the cap on counted clicks is exact.
+          Visitors may still reach the target for 5 seconds after the cap is hit. Those clicks are not billed.
         </p>
       )}
       <QrCode link={link} />
@@ -137,13 +146,13 @@ function Acts({ link }: { link: LinkView }) {
       </a>
       <Button onClick={() => setOpen("edit")}>
         <Pencil aria-hidden className="size-4" />
-        Change
+        Edit
       </Button>
       <Button
         onClick={() =>
           isActive
             ? setOpen("disable")
-            : void turn(true).catch(() => toast.failed("Not done", "No answer came."))
+            : void turn(true).catch(() => toast.failed("Not done", "The server did not respond."))
         }
       >
         <Power aria-hidden className="size-4" />
@@ -161,16 +170,16 @@ function Acts({ link }: { link: LinkView }) {
         confirm="Disable"
         act={() => turn(false)}
       >
-        <p>People who follow it get a page that says it is gone. It can be enabled again.</p>
+        <p>Visitors will see a 410 Gone page. You can enable the link again later.</p>
       </ConfirmDialog>
       <ConfirmDialog
         isOpen={open === "delete"}
         onClose={close}
         title={`Delete /${code}?`}
-        confirm="Delete for good"
+        confirm="Delete permanently"
         act={onDelete}
       >
-        <p>It stops at once and cannot come back; its code is never given again.</p>
+        <p>This cannot be undone, and the code cannot be reused.</p>
         <p>Its {formatUnits(link.billedUnits)} counted clicks stay in the entries.</p>
       </ConfirmDialog>
     </div>

@@ -1,0 +1,174 @@
+"use client";
+
+import { useMutation } from "convex/react";
+import { type ReactNode, useState } from "react";
+import { api } from "../../../../convex/_generated/api";
+import {
+  COLUMNS,
+  FIELDS,
+  guessMapping,
+  hasCodes,
+  type Mapping,
+  mappingError,
+} from "../../../../lib/links/import/columns.ts";
+import { readRows } from "../../../../lib/links/import/rows.ts";
+import { type ImportResult, runImport } from "../../../../lib/links/import/run.ts";
+import { IMPORT_BYTES_MAX, readSheet, type Sheet } from "../../../../lib/links/import/sheet.ts";
+import { BackLink } from "../../../components/back-link.tsx";
+import { Button } from "../../../components/button.tsx";
+import { FormError, SelectField } from "../../../components/field.tsx";
+import { countOf } from "../../../components/format.ts";
+import { Notice } from "../../../components/notice.tsx";
+import { Panel, ScreenHead } from "../../../components/panel.tsx";
+import { ProgressBar } from "../../../components/progress-bar.tsx";
+import { ImportReport, Preview } from "./import-tables.tsx";
+
+const SIZE_LIMIT = `${IMPORT_BYTES_MAX / 1024 / 1024} MB`;
+
+type Status =
+  | { kind: "idle" }
+  | { kind: "unreadable" | "failed"; message: string }
+  | { kind: "running"; row: number }
+  | { kind: "done"; result: ImportResult; dryRun: boolean };
+
+/** Keeps fast batches below the message rate that the server allows a browser. */
+const pause = (): Promise<void> => new Promise((resolve) => void setTimeout(resolve, 20));
+const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
+
+/** Parses the file in the browser, with the same code as the API, and sends it in batches. */
+export function ImportScreen(): ReactNode {
+  const importBatch = useMutation(api.links.importBatch);
+  const [sheet, setSheet] = useState<Sheet | null>(null);
+  const [mapping, setMapping] = useState<Mapping>([]);
+  const [status, setStatus] = useState<Status>({ kind: "idle" });
+  const isRunning = status.kind === "running";
+
+  function remap(next: Mapping): void {
+    setMapping(next);
+    setStatus({ kind: "idle" });
+  }
+
+  async function choose(file: File | undefined): Promise<void> {
+    setSheet(null);
+    remap([]);
+    if (file === undefined) return;
+    try {
+      if (file.size > IMPORT_BYTES_MAX) throw new Error(`The file is larger than ${SIZE_LIMIT}. Split it.`);
+      const read = readSheet(new Uint8Array(await file.arrayBuffer()));
+      setSheet(read);
+      remap(guessMapping(read.header));
+    } catch (error) {
+      setStatus({ kind: "unreadable", message: messageOf(error) });
+    }
+  }
+
+  async function run(from: Sheet, dryRun: boolean): Promise<void> {
+    const onProgress = (row: number): void => setStatus({ kind: "running", row });
+    onProgress(0);
+    try {
+      const result = await runImport(
+        readRows(from, mapping),
+        async (links) => (await Promise.all([importBatch({ links, dryRun }), pause()]))[0],
+        onProgress,
+      );
+      setStatus({ kind: "done", result, dryRun });
+    } catch (error) {
+      setStatus({
+        kind: "failed",
+        message: `The import stopped. Run it again to continue. ${messageOf(error)}`,
+      });
+    }
+  }
+
+  return (
+    <>
+      <div className="flex flex-col gap-3">
+        <BackLink href="/app/links">All links</BackLink>
+        <ScreenHead title="Import links">
+          Links keep their codes. Existing links are skipped, and old click counts are never billed.
+        </ScreenHead>
+      </div>
+      <Panel
+        id="file"
+        title="File"
+        about={`A CSV export from Bitly, Dub, Shlink, YOURLS or Holdfast, up to ${SIZE_LIMIT}.`}
+      >
+        <input
+          type="file"
+          aria-label="CSV file"
+          accept=".csv,.tsv,.txt"
+          disabled={isRunning}
+          onChange={({ target }) => void choose(target.files?.[0])}
+          className="w-full text-sm file:mr-3 file:h-9 file:cursor-pointer file:rounded-md file:border file:border-edge file:px-3 file:font-medium"
+        />
+        <FormError error={status.kind === "unreadable" ? status.message : null} />
+      </Panel>
+      {sheet !== null && (
+        <Columns header={sheet.header} mapping={mapping} onChange={remap} isDisabled={isRunning} />
+      )}
+      {sheet !== null && mappingError(mapping) === null && (
+        <Panel
+          id="preview"
+          title="Preview"
+          about={`The file has ${countOf(sheet.rows.length, "row")}. Keep this page open while it imports.`}
+        >
+          <Preview sheet={sheet} mapping={mapping} />
+          <div className="flex flex-wrap gap-2">
+            <Button look="primary" disabled={isRunning} onClick={() => void run(sheet, false)}>
+              Import links
+            </Button>
+            <Button disabled={isRunning} onClick={() => void run(sheet, true)}>
+              Check without importing
+            </Button>
+          </div>
+          {isRunning && (
+            <ProgressBar label="Rows processed" done={status.row} whole={sheet.rows.at(-1)?.row ?? 0} />
+          )}
+          {status.kind === "done" && <ImportReport result={status.result} dryRun={status.dryRun} />}
+          <FormError error={status.kind === "failed" ? status.message : null} />
+        </Panel>
+      )}
+    </>
+  );
+}
+
+function Columns({
+  header,
+  mapping,
+  onChange,
+  isDisabled,
+}: {
+  header: Sheet["header"];
+  mapping: Mapping;
+  onChange: (mapping: Mapping) => void;
+  isDisabled: boolean;
+}): ReactNode {
+  return (
+    <Panel id="columns" title="Columns" about="Choose what each column of the file contains.">
+      <div className="grid grid-cols-2 gap-4 break-words lg:grid-cols-4">
+        {header.map((name, index) => (
+          <SelectField
+            key={`${index} ${name}`}
+            label={name || `Column ${index + 1}`}
+            value={mapping[index] ?? ""}
+            disabled={isDisabled}
+            onChange={({ target }) =>
+              onChange(mapping.with(index, FIELDS.find((field) => field === target.value) ?? null))
+            }
+          >
+            <option value="">Ignore</option>
+            {FIELDS.map((field) => (
+              <option key={field} value={field}>
+                {COLUMNS[field].label}
+              </option>
+            ))}
+          </SelectField>
+        ))}
+      </div>
+      <FormError error={mappingError(mapping)} />
+      {!hasCodes(mapping) && (
+        <Notice tone="warn" title="No column holds a code, so every link will get a new one." />
+      )}
+    </Panel>
+  );
+}

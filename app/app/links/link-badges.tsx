@@ -1,0 +1,40 @@
+"use client";
+
+import Link from "next/link";
+import type { ReactNode } from "react";
+import type { LinkView } from "../../../convex/model/links/links.ts";
+import { Badge } from "../../components/badge.tsx";
+import { useNowAs } from "../../components/use-now.ts";
+
+export function LinkState({
+  link: { isActive, capUnits, billedUnits, expiresAtMs },
+}: {
+  link: LinkView;
+}): ReactNode {
+  const isExpired = useNowAs((nowMs) => expiresAtMs !== null && nowMs >= expiresAtMs);
+  if (!isActive) return <Badge>disabled</Badge>;
+  if (isExpired === true) return <Badge>expired</Badge>;
+  return capUnits !== null && billedUnits >= capUnits ? (
+    <Badge tone="warn">at its cap</Badge>
+  ) : (
+    <Badge tone="good">active</Badge>
+  );
+}
+
+/** Each tag opens the list of links that have it. */
+export function LinkTags({ tags }: { tags: readonly string[] }): ReactNode {
+  return (
+    <span className="mt-1 flex flex-wrap gap-1 empty:hidden">
+      {tags.map((tag) => (
+        <Link
+          key={tag}
+          href={`/app/links?tag=${encodeURIComponent(tag)}`}
+          prefetch={false}
+          className="max-w-32 truncate rounded-md bg-sunken px-2 py-1 text-xs hover:underline"
+        >
+          {tag}
+        </Link>
+      ))}
+    </span>
+  );
+}
