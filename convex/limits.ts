@@ -20,7 +20,7 @@ import { accountAction } from "./lib/functions";
 import { internalAction } from "./lib/conflictRetry";
 import { findFixedLimit, findLimit } from "./lib/lookups";
 import { prefetch, type Prefetched, prefetchedValidator, storedToken } from "./model/providers/prefetch";
-import { limitUnitsValidator } from "./tables/validators";
+import { entitlementsValidator, limitUnitsValidator } from "./tables/validators";
 import {
   type Refreshed,
   refreshIfDue,
@@ -29,6 +29,7 @@ import {
   writeOwnLease,
 } from "./model/gate/limitRefresh";
 import { isAtProvider } from "../lib/billing/provider";
+import { recordProviderPrices } from "./model/billing/prices";
 
 /** The refresh of a cached limit: an action reads the provider, mutations store what it answered. */
 
@@ -155,7 +156,7 @@ export const storeRead = internalMutation({
     limitUnits: limitUnitsValidator,
     planKey: v.union(v.string(), v.null()),
     subscribedAtMs: v.union(v.number(), v.null()),
-    entitlements: v.optional(v.array(v.object({ featureKey: v.string(), limitUnits: limitUnitsValidator }))),
+    entitlements: v.optional(entitlementsValidator),
   },
   /** Whether the plan is another one than was stored. */
   returns: v.boolean(),
@@ -170,6 +171,7 @@ export const storeRead = internalMutation({
     if (row !== null) await ctx.db.patch(row._id, applyRead(row, { ...read, limitUnits }, Date.now()));
     if (account !== null) await learnAnchor(ctx, account, subscribedAtMs);
     if (account !== null && entitlements !== undefined) {
+      await recordProviderPrices(ctx, account, { ...read, entitlements }, read.sentAtMs);
       await storeOtherLimits(ctx, account, { ...read, feature, entitlements }, Date.now());
     }
     return hasNewPlan;

@@ -51,6 +51,7 @@ export const RETENTION = {
   ),
   links: forEver("the code of a deleted link is never given again"),
   linkTotals: bounded("64 a link"),
+  linkBreakdowns: bounded("16 a link"),
   linkStats: forEver("what the charts show; never more rows than clicks"),
 
   // The inbox
@@ -79,6 +80,7 @@ export const RETENTION = {
   reviews: forEver("what a person decided, about money"),
   alerts: removed(90, "sent and given up ones", "the review that it told of stays"),
   features: bounded("32"),
+  priceTerms: forEver("earlier statements keep their prices"),
   plans: bounded("200"),
   webhookEndpoints: bounded("10"),
   settings: bounded("one"),
