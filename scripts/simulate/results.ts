@@ -1,4 +1,4 @@
-// The committed results of `npm run simulate -- --save`: runs on code without a known fault.
+// The saved results of `npm run simulate -- --save`: runs on code without a known fault.
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT } from "../support/root.ts";

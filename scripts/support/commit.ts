@@ -4,12 +4,7 @@ import { ROOT } from "./root.ts";
 const CHANGED = " with changes";
 
 /** What the tools write down is no part of what they ran: a second `--save` ran the same code as the first. */
-const RESULTS = [
-  "scripts/*/results.json",
-  "scripts/*/RESULTS.md",
-  "app/(site)/docs/how-we-know/evidence.json",
-  "app/(site)/figures.json",
-];
+const RESULTS = ["scripts/*/results.json", "scripts/*/RESULTS.md", "app/(site)/figures.json"];
 
 /** The commit of this tree, and whether anything but saved results was changed since. */
 export function commitName(root: string = ROOT): string {
@@ -19,16 +14,6 @@ export function commitName(root: string = ROOT): string {
     return `${git(root, "rev-parse", "--short", "HEAD")}${changes === "" ? "" : CHANGED}`;
   } catch {
     return "unknown";
-  }
-}
-
-/** Whether somebody who has this tree can look up the commit of a name that commitName gave. */
-export function isInHistory(name: string, root: string = ROOT): boolean {
-  try {
-    git(root, "merge-base", "--is-ancestor", name.replace(CHANGED, ""), "HEAD");
-    return true;
-  } catch {
-    return false;
   }
 }
 

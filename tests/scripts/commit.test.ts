@@ -3,15 +3,10 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { commitName, isInHistory } from "../../scripts/support/commit.ts";
+import { commitName } from "../../scripts/support/commit.ts";
 
-const RESULTS = [
-  "scripts/bench/results.json",
-  "scripts/soak/RESULTS.md",
-  "app/(site)/docs/how-we-know/evidence.json",
-  "app/(site)/figures.json",
-];
-const SOURCES = ["lib/gate.ts", "scripts/bench/gate.ts", "app/(site)/docs/how-we-know/page.tsx"];
+const RESULTS = ["scripts/bench/results.json", "scripts/soak/RESULTS.md", "app/(site)/figures.json"];
+const SOURCES = ["lib/gate.ts", "scripts/bench/gate.ts", "app/(site)/page.tsx"];
 
 let root = "";
 beforeEach(() => {
@@ -46,14 +41,4 @@ test("results that were saved since the commit are no change of what runs", () =
 test.each(SOURCES)("a change of %s is one", (path) => {
   write(path, "after");
   expect(commitName(root)).toBe(`${git("rev-parse", "--short", "HEAD")} with changes`);
-});
-
-test("a commit that was written anew is not in the history any more", () => {
-  write("lib/gate.ts", "after");
-  const old = commit();
-  expect(isInHistory(`${old} with changes`, root)).toBe(true);
-  git("commit", "-q", "--amend", "-m", "another");
-  expect(isInHistory(old, root)).toBe(false);
-  expect(isInHistory(commitName(root), root)).toBe(true);
-  expect(isInHistory("unknown", root)).toBe(false);
 });

@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
 import { headline, pageOf, type SoakResult } from "../../scripts/soak/report.ts";
-import { soakRows } from "../../scripts/support/evidence.ts";
 
 const RESULT: SoakResult = {
   date: "2026-12-17",
@@ -29,18 +28,4 @@ test("the page has the command that was given, and the time that it took", () =>
 
 test("it says how many meters differ by late usage", () => {
   expect(headline(RESULT).join("\n")).toContain("but for 3 with late usage that a person was told of");
-});
-
-test("the evidence names each line of a run by what it is: what a person was told is no fault", () => {
-  const clean = soakRows(pageOf({ ...RESULT, reviews: ["3 clicks came late"] }));
-  expect(clean.map(([name]) => name)).toEqual([
-    "time",
-    "work",
-    "books",
-    "answers",
-    "verdict",
-    "told to a person",
-  ]);
-  expect(clean.at(-1)![1]).toBe("3 clicks came late");
-  expect(soakRows(pageOf({ ...RESULT, faults: ["a table grew"] })).at(-1)).toEqual(["fault", "a table grew"]);
 });
