@@ -16,6 +16,11 @@ const config: NextConfig = {
   outputFileTracingRoot: import.meta.dirname,
   // Next keeps the body of whatever passes proxy.ts, 10 MB of it unless told otherwise, also for a page that takes none.
   experimental: { proxyClientMaxBodySize: SMALL_BODY_BYTES_MAX },
+  redirects: () =>
+    Promise.resolve([
+      { source: "/docs/going-live", destination: "/docs/deployment", permanent: true },
+      { source: "/docs/how-we-know", destination: "/docs/benchmarks", permanent: true },
+    ]),
   // eslint-disable-next-line require-await -- the type asks for a promise
   headers: async () => [
     { source: "/:path*", headers: everywhere },

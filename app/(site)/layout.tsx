@@ -36,8 +36,8 @@ export default function SiteLayout({ children }: { children: ReactNode }) {
       <footer className="border-t border-line">
         <div className="mx-auto flex max-w-6xl flex-wrap gap-x-6 gap-y-2 px-4 py-6 text-sm text-muted sm:px-8">
           <p className="flex-1">Holdfast, MIT licence</p>
-          <Link href="/docs/going-live" prefetch={false} className="hover:text-ink">
-            Going live
+          <Link href="/docs/deployment" prefetch={false} className="hover:text-ink">
+            Deployment
           </Link>
           {/* oxlint-disable-next-line nextjs/no-html-link-for-pages -- documents, not pages */}
           <a href="/api/v1/openapi.json" className="hover:text-ink">

@@ -36,21 +36,3 @@ export function Part({ id, title, children }: { id: string; title: string; child
 export function Text({ children }: { children: ReactNode }) {
   return <p className="max-w-2xl leading-relaxed text-pretty">{children}</p>;
 }
-
-export function List({ children }: { children: ReactNode }) {
-  return <ul className="flex max-w-2xl list-disc flex-col gap-2 pl-5 leading-relaxed">{children}</ul>;
-}
-
-/** Names and what each is, in two columns where there is room. */
-export function Terms({ terms }: { terms: readonly (readonly [name: string, about: ReactNode])[] }) {
-  return (
-    <dl className="grid max-w-3xl gap-x-6 gap-y-3 sm:grid-cols-[minmax(0,14rem)_minmax(0,1fr)]">
-      {terms.map(([name, about]) => (
-        <div key={name} className="flex flex-col gap-0.5 sm:contents">
-          <dt className="font-mono text-sm break-words sm:pt-0.5">{name}</dt>
-          <dd className="text-muted">{about}</dd>
-        </div>
-      ))}
-    </dl>
-  );
-}

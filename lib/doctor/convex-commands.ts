@@ -8,17 +8,12 @@ export const DEPLOY = "npx convex deploy --codegen disable";
 export const setVariable = (name: string, value: string): string =>
   `npx convex env set --prod ${name} ${value}`;
 
-/** For a deployment that has none yet: it replaces what is there. */
-export const SET_SERVER_SECRETS = setVariable("HOLDFAST_SERVER_SECRETS", '"$(cat .holdfast/server-secret)"');
-
 /** Works wherever this program does: many systems have no sha256sum. The line end of the file is no part of the key. */
 const hashOfKeyIn = (keyFile: string): string =>
   `"$(node -p 'crypto.hash("sha256", fs.readFileSync(0, "utf8").trim())' < ${forShell(keyFile)})"`;
 
 const setOperatorKeyHash = (keyFile: string): string =>
   setVariable("HOLDFAST_OPERATOR_KEY_HASH", hashOfKeyIn(keyFile));
-
-export const SET_OPERATOR_KEY_HASH = setOperatorKeyHash(".holdfast/operator-key");
 
 /** Where this server has from what a deployment has to know of it. */
 export interface SecretPlaces {

@@ -1,15 +1,8 @@
+import { docsPages } from "../../app/(site)/docs/guides.ts";
 import { expectAccessible, scriptBytes, SCRIPT_BYTES_MAX, scrollWidth } from "./screen-checks.ts";
 import { collectErrors, expect, signUp, test } from "./stack.ts";
 
-const PAGES = [
-  "/",
-  "/docs",
-  "/docs/concepts",
-  "/docs/api",
-  "/docs/errors",
-  "/docs/going-live",
-  "/docs/how-we-know",
-];
+const PAGES = ["/", "/docs", ...docsPages().map(({ href }) => href)];
 const MISSING = "/no/such/page";
 
 for (const colorScheme of ["light", "dark"] as const) {
@@ -68,6 +61,17 @@ test("every link of the site leads somewhere, and every anchor to a place on its
     const answer = await page.request.get(address, { maxRedirects: 0 });
     expect(answer.status(), address).toBe(200);
   }
+});
+
+test("old guide URLs redirect, and an unknown guide is a 404", async ({ page, stack }) => {
+  for (const [from, to] of [
+    ["going-live", "deployment"],
+    ["how-we-know", "benchmarks"],
+  ]) {
+    await page.goto(`${stack.siteUrl}/docs/${from}`);
+    await expect(page).toHaveURL(`${stack.siteUrl}/docs/${to}`);
+  }
+  expect((await page.request.get(`${stack.siteUrl}/docs/missing`)).status()).toBe(404);
 });
 
 test("the API reference has every operation of the document", async ({ page, stack }) => {

@@ -2,7 +2,7 @@ import { afterAll, expect, test, vi } from "vitest";
 
 afterAll(() => vi.unstubAllEnvs());
 
-/** The variables that /docs/going-live lists for the web server, and no others. */
+/** The variables that docs/configuration.md requires for the web server, and no others. */
 const LISTED = {
   KINDE_ISSUER_URL: "https://acme.kinde.com",
   KINDE_CLIENT_ID: "web",

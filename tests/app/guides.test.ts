@@ -1,0 +1,35 @@
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { renderToStaticMarkup } from "react-dom/server";
+import { expect, test } from "vitest";
+import { readGuides } from "../../app/(site)/docs/guides.ts";
+import { renderGuide } from "../../app/(site)/docs/markdown.tsx";
+
+const html = (source: string): string => renderToStaticMarkup(renderGuide({ name: "", title: "", source }));
+
+test("relative links in the guides lead to existing files and headings", () => {
+  const pages = new Map(readGuides().map(({ name, source }) => [join("docs", `${name}.md`), html(source)]));
+  const links = readGuides().flatMap(({ name, source }) =>
+    Array.from(source.matchAll(/\]\((?![a-z]+:|\/)([^)#\s]*)(?:#([^)\s]+))?\)/g), ([, file, anchor]) => ({
+      name,
+      path: join("docs", file || `${name}.md`),
+      anchor,
+    })),
+  );
+  expect(links.length).toBeGreaterThan(0);
+  const broken = links.filter(
+    ({ path, anchor }) =>
+      !existsSync(path) || (anchor !== undefined && pages.get(path)?.includes(`id="${anchor}"`) === false),
+  );
+  expect(broken).toEqual([]);
+});
+
+test("links to guides become site URLs, and links to other repository files become text", () => {
+  expect(html("[a](sdk.md#x) [b](../README.md) [c](https://example.com/a.md)")).toBe(
+    '<p><a href="/docs/sdk#x">a</a> <span>b</span> <a href="https://example.com/a.md">c</a></p>',
+  );
+});
+
+test("code is highlighted and has a copy button", () => {
+  expect(html("```ts\nconst a = 1;\n```")).toMatch(/hljs-keyword">const<[^]*<button/);
+});
