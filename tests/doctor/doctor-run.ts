@@ -36,6 +36,14 @@ export interface ExamineOptions {
 
 const { KINDE_EMULATOR_CONTROL_KEY: _key, ...TENANT } = EMULATOR_ENV;
 
+/** Every other host fails as an unknown name does, so no test request leaves this machine. */
+const loopbackFetch: typeof fetch = (url, init) => {
+  const { hostname } = new URL(url instanceof Request ? url.url : url);
+  if (["localhost", "127.0.0.1", "[::1]"].includes(hostname)) return fetch(url, init);
+  const cause = Object.assign(new Error(`getaddrinfo ENOTFOUND ${hostname}`), { code: "ENOTFOUND" });
+  return Promise.reject(new TypeError("fetch failed", { cause }));
+};
+
 /** Runs the checks in this process, over real sockets; fails when they show a secret or a token. */
 export async function examine(
   env: Record<string, string>,
@@ -47,7 +55,7 @@ export async function examine(
     serverSecret: env["HOLDFAST_SERVER_SECRET"] ?? null,
     operatorKey: operatorKey ?? null,
     places: { serverSecretPlace: "/data/server-secret", operatorKeyFile: "/data/operator-key" },
-    probe: createProbe(fetch, timeoutMs),
+    probe: createProbe(loopbackFetch, timeoutMs),
     nowMs: Date.now(),
     onStep: (step) => told.push(step),
   });
