@@ -130,7 +130,9 @@ function seedSource(fixed: readonly number[], forSeconds: number | undefined) {
       if (isStopped) return null;
       const seed = waiting.shift();
       if (seed !== undefined) return seed;
-      return performance.now() < untilMs ? freshFrom + freshCount++ : null;
+      // At least one, however long the fixed seeds took.
+      const isFirst = forSeconds !== undefined && freshCount === 0;
+      return isFirst || performance.now() < untilMs ? freshFrom + freshCount++ : null;
     },
     stop: (): void => {
       isStopped = true;
