@@ -75,7 +75,24 @@ test("a ledger that asks nobody again about a closed meter that was decided on",
     "signed?.ledgerUnits === ledgerUnits && providerUnits === (sentUnits ?? 0)",
     "signed !== null",
   );
-  const violation = await firstViolation([7, 11], 300, blind);
+  // Late usage has to arrive on both sides of a decision, which the usual mix of steps rarely produces.
+  const kinds = [
+    "clicks",
+    "plan_change",
+    "clicks",
+    "usage_events",
+    "clicks",
+    "report",
+    "decide",
+    "decide",
+  ] as const;
+  const steps = Array.from({ length: 160 }, (_, index) => ({
+    number: index + 1,
+    atMs: index * 1_000,
+    what: kinds[index % kinds.length]!,
+  }));
+  expect((await simulate(11, steps, functions)).violation).toBeNull();
+  const { violation } = await simulate(11, steps, blind);
   expect(violation).toMatchObject({ rule: "in the end ledger, sent and meter are one number" });
 }, 90_000);
 
