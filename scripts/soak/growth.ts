@@ -47,6 +47,14 @@ const BOUNDS: Readonly<Record<string, { readonly by: string; readonly each: numb
   providerAsks: { by: "accounts", each: 4 },
   providerTokens: 1,
   settings: 1,
+  usageSummaries: { by: "budgets", each: 32 },
+  linkBreakdowns: { by: "links", each: 16 },
+  features: 32,
+  plans: 200,
+  webhookEndpoints: 10,
+  // Kept for two days; this allows one a minute.
+  operationRuns: 2 * 24 * 60,
+  idleChecks: 20,
   runs: 20,
   runHistory: 200,
 };
