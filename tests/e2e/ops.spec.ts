@@ -188,7 +188,7 @@ test("why a customer's job was refused and their click counted is on the page of
   await expectAccessible(page, "why, for an operator");
   await page.keyboard.press("Escape");
   await expectAccessible(page, "an account with entries");
-  await page.getByLabel("Feature", { exact: true }).selectOption("Jobs (tokens)");
+  await page.getByLabel("Feature", { exact: true }).selectOption("Tokens");
   await expect(entry).toHaveCount(0);
   await page.getByLabel("Feature", { exact: true }).selectOption("Clicks");
   await expect(entry).toHaveCount(1);
