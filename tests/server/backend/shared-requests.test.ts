@@ -2,13 +2,12 @@ import { expect, onTestFinished, test } from "vitest";
 import { convexApi } from "../../../lib/server/backend/convex-functions.ts";
 import { createConvexGateway } from "../../../lib/server/backend/convex.ts";
 import { createCustomer, openWorld } from "../../attack/world.ts";
-import { SERVER_SECRET } from "../helpers/api.ts";
 
 test("mutations that share a request keep their own caller, transaction and result", async () => {
   const world = await openWorld();
   onTestFinished(() => world.close());
   const [first, second] = [await createCustomer(world), await createCustomer(world)];
-  const gateway = createConvexGateway({ url: world.url, serverSecret: SERVER_SECRET });
+  const gateway = createConvexGateway({ url: world.url, serverSecret: second.keys.serverSecret });
   const callers = [
     { kind: "session", accessToken: first.token },
     { kind: "key", keyHash: second.keys.keyHash },
