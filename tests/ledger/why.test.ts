@@ -58,7 +58,7 @@ test("one click that is counted is said in the singular", () => {
 });
 
 test.each([
-  ["inactive", "link inactive", "The link was disabled or deleted"],
+  ["inactive", "link inactive", "The link was disabled, deleted or expired"],
   ["head", "method: HEAD", "It asked for headers only"],
   ["prefetch", "sec-purpose: prefetch", "A browser fetched it before anybody clicked"],
   ["bot", "isbot: Googlebot", "A program asked for it"],
