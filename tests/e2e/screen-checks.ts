@@ -32,6 +32,8 @@ export async function scriptBytes(page: Page, url: string): Promise<number> {
       response.body().then((body) => gzipSync(body).length),
     );
   };
+  // Leave the previous page first, so that its late scripts are not counted.
+  await page.goto("about:blank");
   page.on("response", listen);
   await page.goto(url, { waitUntil: "networkidle" });
   page.off("response", listen);
