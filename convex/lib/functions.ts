@@ -287,7 +287,7 @@ export const accountMutation = customMutation(mutation, {
   },
 });
 
-/** Actions have no database, so whoever is behind a key or a token is looked up by an internal query. */
+/** Actions have no database, so an internal query resolves the caller of a key or token. */
 export const accountAction = customAction(action, {
   args: accountArgs,
   input: async (ctx, args, needs: NeedsScope) => {

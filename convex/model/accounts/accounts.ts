@@ -10,8 +10,8 @@ import { refuse } from "../../lib/functions";
 import { fixedAgreement } from "../../../lib/billing/provider";
 
 /**
- * The rows of a new account: on the fixed provider for operators and the labs, on the billing provider for whoever
- * signs in or whom a billing event names.
+ * The rows of a new account: on the fixed provider for operators and the labs, on the billing provider for a user who
+ * signs in or is named in a billing event.
  */
 export async function insertAccount(
   ctx: MutationCtx,

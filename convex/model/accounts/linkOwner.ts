@@ -19,7 +19,7 @@ export type KindeOwner = Infer<typeof kindeOwnerValidator>;
 /**
  * The one place that ties a user and a customer to an account. Looks both ids up: none found makes a row, one found is
  * completed, two found are merged, all in this transaction. A customer that another account has to keep stays there: this
- * user's has none, or the one of before, and a person is told.
+ * user's account keeps its previous customer, if any, and an operator is notified.
  */
 export async function linkOwner(
   ctx: MutationCtx,

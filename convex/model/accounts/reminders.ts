@@ -28,7 +28,7 @@ export function remindersDue(ctx: Pick<QueryCtx, "db">, nowMs: number) {
     .withIndex("by_status_due", (q) => q.eq("status", "waiting").lte("dueAtMs", nowMs));
 }
 
-/** Once: whoever comes second finds it delivered. One that falls due while its account is being deleted is cancelled. */
+/** Delivers a reminder at most once. Cancels it instead if its account is being deleted. */
 export async function deliverReminder(ctx: MutationCtx, row: Doc<"reminders">, nowMs: number): Promise<void> {
   if (row.status !== "waiting") return;
   const account = must(await ctx.db.get(row.accountId), `account ${row.accountId} is gone`);

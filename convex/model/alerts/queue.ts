@@ -4,7 +4,7 @@ import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 
-/** In the transaction that opens the review. Without an address nobody is told, and nothing is kept. */
+/** Runs in the transaction that opens the review. Without a destination, no alert is sent or stored. */
 export async function raiseAlert(
   ctx: MutationCtx,
   { kind, subject, detail, nowMs }: { kind: string; subject: string; detail: string; nowMs: number },

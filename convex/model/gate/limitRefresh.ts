@@ -64,7 +64,7 @@ async function readProvider(ctx: ActionCtx, accountId: Id<"accounts">, feature: 
   }
 }
 
-/** A lease for the action that asks. It counts as used at once: whoever guesses its number can do nothing with it. */
+/** A lease for the calling action. It is marked as used immediately, so guessing its number gains nothing. */
 export async function writeOwnLease(
   ctx: MutationCtx,
   accountId: Id<"accounts">,

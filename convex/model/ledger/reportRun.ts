@@ -100,7 +100,7 @@ async function sendRounds(
     const due = await next({ counts, hasError: broken.size > 0, dueAtMs: isTimeLeft() ? Date.now() : null });
     meterIds = due.filter((meterId) => !broken.has(meterId));
   } while (meterIds.length > 0);
-  // The run has failed all the same, and its error is that of the first one.
+  // If any meter threw, the run fails with the first error.
   for (const error of broken.values()) throw error;
   return counts;
 }

@@ -5,8 +5,8 @@ import { queueWebhook, raiseAlert } from "../alerts/queue";
 import { lateUsageValidator, reviewStatusValidator } from "../../tables/validators";
 
 /**
- * Puts something before a person. While a review of the same kind and subject is open there is no second one; its
- * numbers are brought up to date, because a decision is taken on the numbers that were shown. A new one is told to the
+ * Opens a review for an operator. While a review of the same kind and subject is open there is no second one; its
+ * numbers are brought up to date, because a decision is taken on the numbers that were shown. A new one is sent to the
  * alert address.
  */
 export async function openReview(
