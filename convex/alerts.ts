@@ -77,7 +77,9 @@ export const listDue = internalQuery({
   returns: v.array(v.id("alerts")),
   handler: async (ctx, { nowMs }) => {
     const waiting = await waitingAlerts(ctx).take(DUE_MAX);
-    const due = waiting.filter(({ nextAttemptAtMs }) => isDue(must(nextAttemptAtMs, "it waits"), nowMs));
+    const due = waiting.filter(({ nextAttemptAtMs }) =>
+      isDue(must(nextAttemptAtMs, "a pending alert has no next attempt time"), nowMs),
+    );
     return due.map(({ _id }) => _id);
   },
 });
@@ -95,7 +97,7 @@ export const claim = internalMutation({
       await ctx.db.patch(alertId, {
         status: "given_up",
         nextAttemptAtMs: null,
-        error: "The endpoint was deleted",
+        error: "The endpoint was deleted, and its pending deliveries will not be sent",
       });
       return null;
     }

@@ -36,17 +36,17 @@ export const record = serverMutation({
   ),
   handler: async (ctx, args) => {
     const link = await findLink(ctx, args.linkId);
-    if (link === null) return refused("there is no such link");
+    if (link === null) return refused("link not found");
     // The account of the link counts, not the one that a cache remembers.
     const account = await survivorOf(ctx, await ctx.db.get(link.accountId));
-    if (account === null) return refused("the link belongs to no account");
+    if (account === null) return refused("the link has no account");
     if (args.clicks.length < 1 || args.clicks.length > CLICKS_MAX) {
-      return refused(`a batch has 1 to ${CLICKS_MAX} clicks`);
+      return refused(`a batch must have 1 to ${CLICKS_MAX} clicks`);
     }
     const clicks: CheckedClick[] = [];
     for (const sent of args.clicks) {
       const click = sent.linkId === args.linkId ? checkClick(sent) : null;
-      if (click === null) return refused("the batch holds what is no click of this link");
+      if (click === null) return refused("the batch contains an invalid click or a click on another link");
       clicks.push(click);
     }
     const metered = await meteredAccount(ctx, account);

@@ -141,7 +141,7 @@ export const noteGone = internalMutation({
     if (!isGoneForGood(account.createdAtMs, nowMs)) return null;
     await dropSighting(ctx, accountId);
     if (await isToldGone(ctx, accountId)) return null;
-    const detail = `The provider does not know customer ${account.customerId} any more, and no event told of a deletion.`;
+    const detail = `Customer ${account.customerId} no longer exists at the provider, and no deletion event was received.`;
     await openReview(ctx, { kind: "customer_gone", subject: accountId, accountId, detail, nowMs });
     return null;
   },
@@ -160,8 +160,8 @@ export const judgeWebhooks = internalMutation({
     const nowMs = Date.now();
     if (isDisabled) {
       const detail =
-        "The provider has switched our webhook endpoint off, as it does after 72 hours of failures. " +
-        "Find out why deliveries fail and switch it on again; drift checks go on meanwhile.";
+        "The provider disabled the webhook endpoint, which happens after 72 hours of failures. Fix the " +
+        "failing deliveries, then enable it again. Drift checks continue in the meantime.";
       await alarm(ctx, null, detail, nowMs);
       return null;
     }

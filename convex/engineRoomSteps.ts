@@ -69,7 +69,7 @@ export const deliver = internalMutation({
     await loadRun(ctx, runId);
     const nowMs = Date.now();
     const body = parseBody(parseJson(payload));
-    assert(body.kind === "event", "a delivery of the scenario is an event");
+    assert(body.kind === "event", "a scenario delivery is not a valid event");
     const webhookId = body.eventId;
     const delivery = { body, payload, payloadHash, webhookId, kid: KID };
     const { inboxEventId, kind } = await store(ctx, delivery, nowMs);
@@ -88,7 +88,7 @@ export const applyHalf = internalMutation({
     assert(holdsLease(progressOf(row), fence, nowMs), "the lease of an event that was just claimed is held");
     const { account, decision } = await decide(ctx, row, nowMs);
     const second = decision.effects.findIndex(({ kind }) => kind === "credit");
-    assert(second > 0, "a plan change that is new writes a plan, and then credits");
+    assert(second > 0, "a new plan change must write the plan, then the credits");
     await writeEffects(ctx, account, decision.effects.slice(0, second), nowMs);
     throw new Error("the worker stopped between its two writes");
   },

@@ -34,7 +34,7 @@ export const run = accountMutation({
   returns: v.array(answerValidator),
   handler: async (ctx, { calls: sent }) => {
     if (sent.length === 0 || sent.length > GATE_BATCH_MAX) {
-      refuse("invalid", `a batch has 1 to ${GATE_BATCH_MAX} calls`);
+      refuse("invalid", `a batch must have 1 to ${GATE_BATCH_MAX} calls`);
     }
     const nowMs = Date.now();
     const { principal } = ctx;
@@ -42,7 +42,8 @@ export const run = accountMutation({
     for (let next = 0; next < sent.length; next = answers.length) {
       const admissions = admissionsFrom(sent, next);
       if (admissions.length > 0) answers.push(...(await calls.admitEach(ctx, principal, admissions, nowMs)));
-      else answers.push(await runOther(ctx, principal, must(sent[next], "a call to run"), nowMs));
+      else
+        answers.push(await runOther(ctx, principal, must(sent[next], "the batch has no next call"), nowMs));
     }
     return answers;
   },

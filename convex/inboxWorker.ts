@@ -110,7 +110,12 @@ export const fail = internalMutation({
     if (progress === null) return null;
     await ctx.db.patch(row._id, progress);
     if (progress.status === "dead") await reportDead(ctx, row, error, nowMs);
-    else await ctx.scheduler.runAt(must(progress.nextAttemptAtMs, "a wait"), internal.inboxWorker.kick, {});
+    else
+      await ctx.scheduler.runAt(
+        must(progress.nextAttemptAtMs, "the retry delay is missing"),
+        internal.inboxWorker.kick,
+        {},
+      );
     return progress.status;
   },
 });

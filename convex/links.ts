@@ -181,7 +181,7 @@ export const stats = accountQuery({
     if (link === null) return NOT_FOUND;
     const fromHourMs = Math.floor(fromMs / HOUR_MS) * HOUR_MS;
     if (!(untilMs > fromMs && untilMs - fromHourMs <= STATS_SPAN_HOURS_MAX * HOUR_MS)) {
-      const message = `fromMs must be before untilMs, by ${STATS_SPAN_HOURS_MAX} hours at most`;
+      const message = `fromMs must be before untilMs, and at most ${STATS_SPAN_HOURS_MAX} hours earlier`;
       return invalid([{ path: "fromMs", message }]);
     }
     const rows = await ctx.db

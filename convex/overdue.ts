@@ -26,7 +26,7 @@ export const settle = operatorMutation({
     if (note.trim() === "" || note.length > SETTLE_NOTE_LENGTH_MAX) {
       refuse(
         "invalid",
-        `note must say in 1 to ${SETTLE_NOTE_LENGTH_MAX} characters what became of the invoice`,
+        `note must describe what happened to the invoice in 1 to ${SETTLE_NOTE_LENGTH_MAX} characters`,
       );
     }
     const account = await findSurvivor(ctx, accountId);

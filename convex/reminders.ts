@@ -90,11 +90,11 @@ export const create = accountMutation({
       deliveryId: null,
     });
     const taken = takeCredit(period, reminderId, credits);
-    assert(taken.kind === "taken", "the balance was looked at before");
+    assert(taken.kind === "taken", "the debit failed after the balance was checked");
     await insertCredit(ctx, accountId, taken.row, nowMs);
     const deliveryId = await ctx.scheduler.runAt(request.dueAtMs, internal.reminders.deliver, { reminderId });
     await ctx.db.patch(reminderId, { deliveryId });
-    const reminder = must(await ctx.db.get(reminderId), "a reminder that was just written");
+    const reminder = must(await ctx.db.get(reminderId), "the new reminder is missing");
     return { kind: "created", reminder: viewReminder(reminder), replayed: false };
   },
 });

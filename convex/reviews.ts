@@ -57,7 +57,7 @@ export const decide = operatorMutation({
     const review = id === null ? null : await ctx.db.get(id);
     if (review === null) return { kind: "not_found" as const };
     if (review.status === "withdrawn") {
-      const message = `nothing is to be decided any more: ${review.note}`;
+      const message = `The review was withdrawn: ${review.note}`;
       return { kind: "refused" as const, code: "withdrawn", message };
     }
     const note = args.note ?? null;

@@ -35,7 +35,14 @@ export const ended = accountQuery({
       .filter((job) => job.feature === feature)
       .toSorted((a, b) => a._creationTime - b._creationTime)
       .map(({ _id: id, kind, heldUnits, usedUnits, overCapUnits, endedAtMs }) => {
-        return { id, kind, heldUnits, usedUnits, overCapUnits, endedAtMs: must(endedAtMs, "it has ended") };
+        return {
+          id,
+          kind,
+          heldUnits,
+          usedUnits,
+          overCapUnits,
+          endedAtMs: must(endedAtMs, "an ended job has no end time"),
+        };
       });
     return { jobs };
   },

@@ -74,7 +74,10 @@ export const enter = signedInAction({
     const mayAsk: boolean = await ctx.runMutation(internal.model.providers.throttle.take, asking);
     if (!mayAsk) {
       if (known.accountId === null)
-        refuse("no_account", "this sign-in has no account yet: too many calls are making it");
+        refuse(
+          "no_account",
+          "The account could not be created because of too many concurrent requests. Try again",
+        );
       return { accountId: known.accountId };
     }
     const found = await kindeClient(ctx).findCustomer({ userId: known.ownerId });

@@ -88,20 +88,20 @@ function checkServer(serverSecret: string): void {
   const accepted = listed.filter((secret) => secret !== "");
   // Every accepted secret is compared, so that the time taken does not tell which one it was.
   const matches = accepted.map((secret) => equalInConstantTime(secret, serverSecret));
-  if (!matches.includes(true)) refuse("server_refused", "the server secret is not accepted");
+  if (!matches.includes(true)) refuse("server_refused", "Invalid server secret");
 }
 
 /** The key that our server vouches for; null when the caller brings a token instead. */
 function vouchedKey({ serverSecret, keyHash }: Vouched): string | null {
   if (serverSecret === undefined && keyHash === undefined) return null;
   checkServer(serverSecret ?? "");
-  return keyHash ?? refuse("unauthorized", "a key is needed");
+  return keyHash ?? refuse("unauthorized", "An API key is required");
 }
 
 /** Throws `unauthorized` without a valid token. */
 async function requireSignedIn(ctx: Pick<QueryCtx, "auth">): Promise<SignedIn> {
   const identity = await ctx.auth.getUserIdentity();
-  if (identity === null) refuse("unauthorized", "sign in first");
+  if (identity === null) refuse("unauthorized", "Sign in to continue");
   const orgCode = identity["org_code"];
   return {
     kindeUserId: identity.subject,
@@ -120,10 +120,10 @@ async function checkOperator(ctx: Pick<QueryCtx, "auth">, args: Vouched): Promis
   const keyHash = vouchedKey(args);
   if (keyHash === null) {
     const signedIn = await requireSignedIn(ctx);
-    if (!signedIn.isOperator) refuse("forbidden", `the permission ${OPERATOR_PERMISSION} is needed`);
+    if (!signedIn.isOperator) refuse("forbidden", `The ${OPERATOR_PERMISSION} permission is required`);
     return { actor: signedIn.kindeUserId };
   }
-  if (!isOperatorKey(keyHash)) refuse("forbidden", "the operator key is needed");
+  if (!isOperatorKey(keyHash)) refuse("forbidden", "The operator key is required");
   return { actor: "operator key" };
 }
 
@@ -140,7 +140,7 @@ async function requireLiveKey(ctx: Pick<QueryCtx, "db">, keyHash: string): Promi
   if (apiKey !== null && apiKey.revokedAtMs === null) return apiKey;
   if (isOperatorKey(keyHash))
     refuse("unauthorized", "This route needs a service key or an account's API key, not the operator key");
-  return refuse("unauthorized", "This API key is not known or has been revoked");
+  return refuse("unauthorized", "The API key is invalid or has been revoked");
 }
 
 export async function requireServiceKey(ctx: Pick<QueryCtx, "db">, args: Vouched): Promise<Doc<"apiKeys">> {
@@ -198,7 +198,7 @@ export async function resolvePrincipal(
     refuse("forbidden", "Acting for a customer needs a service key");
   if (apiKey === null) return { principal: await sessionPrincipal(ctx, needsBilling), apiKey };
 
-  if (scope === null) refuse("forbidden", "an API key cannot do this; sign in");
+  if (scope === null) refuse("forbidden", "This action requires a signed-in user, not an API key");
   if (apiKey.accountId === null) {
     if (onBehalfOf === undefined)
       refuse("invalid", "A service key must name a customer in the Holdfast-Customer header");
@@ -207,7 +207,7 @@ export async function resolvePrincipal(
       apiKey,
     };
   }
-  if (!apiKey.scopes.includes(scope)) refuse("forbidden", `the API key lacks the scope ${scope}`);
+  if (!apiKey.scopes.includes(scope)) refuse("forbidden", `The API key is missing the scope ${scope}`);
   return { principal: principalOf(await ctx.db.get(apiKey.accountId), false, "customer"), apiKey };
 }
 
@@ -217,7 +217,7 @@ async function sessionPrincipal(
 ): Promise<Principal> {
   const signedIn = await requireSignedIn(ctx);
   const { ownerId, account } = await sessionOwner(ctx, signedIn);
-  if (account === null) refuse("no_account", "this sign-in has no account yet");
+  if (account === null) refuse("no_account", "This user has no account yet");
   if (!isOrgCode(ownerId)) return principalOf(account, false, "customer");
   if (needsBilling && !signedIn.canManageBilling)
     refuse("forbidden", `Team members need the permission ${BILLING_PERMISSION} for this`);
@@ -226,7 +226,7 @@ async function sessionPrincipal(
 
 function principalOf(account: Doc<"accounts"> | null, isService: boolean, actor: string): Principal {
   if (account === null) refuse("unauthorized", "The account no longer exists");
-  if (account.deletedAtMs !== null) refuse("forbidden", "this customer was deleted");
+  if (account.deletedAtMs !== null) refuse("forbidden", "This customer was deleted");
   return { accountId: account._id, account, isService, actor };
 }
 

@@ -35,7 +35,7 @@ function keyOf(rows: QueryStream<object>, cursor: string): string {
   const isOfList =
     key?.length === rows.getIndexFields().length &&
     fixed.every((value, index) => typeof value !== "string" || value === key[index]);
-  return isOfList ? text : refuse("invalid", "the cursor is not from an answer to this query");
+  return isOfList ? text : refuse("invalid", "Invalid cursor. Use a cursor returned by the same query");
 }
 
 function decoded(cursor: string): [text: string, key: readonly unknown[] | null] {

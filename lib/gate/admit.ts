@@ -41,7 +41,9 @@ export type AdmissionDecision =
 export function decideReplay(existing: Job, request: AdmissionRequest): Refusal | null {
   if (existing.fingerprint === fingerprintOf(request)) return null;
   const differences = differencesFrom(existing.fingerprint, request);
-  const message = `The key ${JSON.stringify(request.key)} already names a job with another request: ${differences}.`;
+  const message =
+    `The key ${JSON.stringify(request.key)} was already used for a ` +
+    `job with different parameters: ${differences}.`;
   return { code: "key_conflict", message };
 }
 

@@ -23,19 +23,20 @@ export function refusalText(
       return limitReachedText(refusal, formatTime, largestUnits);
     case "held_by_running_jobs":
       return {
-        title: "Your own running jobs hold the room",
+        title: "Your running jobs are holding the remaining quota",
         detail:
-          `You asked for ${count(refusal.requestedUnits)}; ${count(refusal.freeUnits)} of ` +
-          `${count(refusal.limitUnits)} are free and ${count(refusal.heldUnits)} are held by running jobs.`,
+          `You requested ${count(refusal.requestedUnits)}; ${count(refusal.freeUnits)} of ` +
+          `${count(refusal.limitUnits)} are available and ${count(refusal.heldUnits)} are held by running ` +
+          "jobs.",
         next:
           refusal.freeUnits > 0
-            ? `Wait for one to end, or ask for at most ${count(refusal.freeUnits)}.`
-            : "Wait for one to end.",
+            ? `Wait for a job to end, or request at most ${count(refusal.freeUnits)}.`
+            : "Wait for a job to end.",
       };
     case "limit_unknown":
       return {
-        title: "The limit is not known right now",
-        detail: "The billing provider could not be read, and what it said last is too old to rely on.",
+        title: "The limit is temporarily unavailable",
+        detail: "The limit could not be fetched from the billing provider, and no recent value is cached.",
         next: `Try again in ${seconds(refusal.retryAfterMs)}.`,
       };
     case "no_plan":
@@ -48,39 +49,42 @@ export function refusalText(
       // No minute brings room where none may start in any.
       if (refusal.limitPerMinute === 0) {
         return {
-          title: "New jobs are stopped",
-          detail: "An operator has stopped new jobs of this account. Jobs that run go on.",
-          next: "Ask the operator to let jobs start again.",
+          title: "New jobs are paused",
+          detail: "An operator has paused new jobs for this account. Running jobs continue.",
+          next: "Ask the operator to resume new jobs.",
         };
       }
       return {
-        title: "Too many new jobs in a minute",
-        detail: `This account starts at most ${count(refusal.limitPerMinute)} jobs a minute.`,
+        title: "Job rate limit exceeded",
+        detail: `This account can start at most ${count(refusal.limitPerMinute)} jobs per minute.`,
         next: `Try again in ${seconds(refusal.retryAfterMs)}.`,
       };
     case "cycle_ended":
       return {
-        title: "The job is from a cycle that has ended",
-        detail: `What it holds is part of the limit of ${refusal.cycle}, and nothing can be added to that any more.`,
-        next: "Go on within the hold, or end the job and start another for the rest.",
+        title: "The job's billing cycle has ended",
+        detail: `The hold counts toward the limit for ${refusal.cycle} and can no longer be extended.`,
+        next: "Continue within the hold, or end the job and start another for the rest.",
       };
     case "payment_overdue":
       return {
         title: "An invoice is overdue",
-        detail: `It is overdue since ${formatTime(refusal.overdueSinceMs)}. Jobs that run go on; new ones wait.`,
-        next: "Pay the invoice; new jobs start again as soon as the payment is known.",
+        detail:
+          "The invoice has been overdue since " +
+          `${formatTime(refusal.overdueSinceMs)}. New jobs are blocked, but ` +
+          "running jobs continue.",
+        next: "Pay the invoice. New jobs can start as soon as the payment is confirmed.",
       };
     case "out_of_range":
       return {
         title: `${refusal.field} is out of range`,
         detail: refusal.message,
-        next: `Give a whole number from ${count(refusal.minimum)} to ${count(refusal.maximum)}.`,
+        next: `Enter a whole number from ${count(refusal.minimum)} to ${count(refusal.maximum)}.`,
       };
     case "key_conflict":
       return {
-        title: "This key started another job",
+        title: "This key was used for a different job",
         detail: refusal.message,
-        next: "Use a new key for a new job, or send the same values for the same one.",
+        next: "Use a new key for a new job, or retry with the original values.",
       };
   }
 }
@@ -93,32 +97,32 @@ function limitReachedText(
 ): RefusalText {
   const { requestedUnits, limitUnits, usedUnits, heldUnits, freeUnits } = numbers;
   const detail =
-    `You asked for ${count(requestedUnits)}; ${count(freeUnits)} of ` +
-    `${count(limitUnits)} are free (${count(usedUnits)} used, ${count(heldUnits)} held).`;
+    `You requested ${count(requestedUnits)}; ${count(freeUnits)} of ${count(limitUnits)} ` +
+    `are available (${count(usedUnits)} used, ${count(heldUnits)} held).`;
   const hasLarger = limitUnits < largestUnits;
   if (limitUnits === 0) {
-    const next = hasLarger ? "A larger plan has some." : "No plan has any.";
+    const next = hasLarger ? "Choose a larger plan." : "No other plan includes tokens.";
     return { title: "The plan has no tokens", detail, next };
   }
   const reset = formatTime(numbers.nextCycleStartMs);
   const leftUnits = limitUnits - usedUnits;
   // Units that would fit were it not for the job that asks for more: no other job's end, and no reset, makes room.
   if (requestedUnits <= leftUnits) {
-    const more = freeUnits > 0 ? `Ask for at most ${count(freeUnits)}` : "Go on within the hold";
+    const more = freeUnits > 0 ? `Request at most ${count(freeUnits)}` : "Continue within the hold";
     const larger = hasLarger ? ", choose a larger plan" : "";
     return {
-      title: "The job itself holds what is left of the limit",
+      title: "This job is holding the remaining quota",
       detail,
       next: `${more}${larger}, or end the job and start another for the rest.`,
     };
   }
   const less =
     freeUnits > 0
-      ? `Ask for at most ${count(freeUnits)}`
-      : `Ask for at most ${count(leftUnits)} once your running jobs have ended`;
+      ? `Request at most ${count(freeUnits)}`
+      : `Request at most ${count(leftUnits)} once your running jobs have ended`;
   // The plan has no limit: this is the end of what can be counted, and no plan has more.
   if (limitUnits === UNITS_MAX) {
-    const title = "No more can be counted in this cycle";
+    const title = "The request exceeds the maximum usage per cycle";
     const next =
       leftUnits > 0 ? `${less}, or wait for the reset on ${reset}.` : `Wait for the reset on ${reset}.`;
     return { title, detail, next };
@@ -126,9 +130,9 @@ function limitReachedText(
   // No reset would ever make room for it.
   if (requestedUnits > limitUnits) {
     const isUsedUp = leftUnits <= 0;
-    const smaller = isUsedUp ? `Ask for at most ${count(limitUnits)} after the reset on ${reset}` : less;
+    const smaller = isUsedUp ? `Request at most ${count(limitUnits)} after the reset on ${reset}` : less;
     return {
-      title: "The job is larger than the whole limit",
+      title: "The job exceeds the total limit",
       detail,
       next: hasLarger ? `${smaller}, or choose a larger plan.` : `${smaller}.`,
     };
@@ -137,10 +141,10 @@ function limitReachedText(
     const next = hasLarger
       ? `Choose a larger plan, or wait for the reset on ${reset}.`
       : `Wait for the reset on ${reset}.`;
-    return { title: "The limit is used up", detail, next };
+    return { title: "Usage limit reached", detail, next };
   }
   return {
-    title: "Not enough is left of the limit",
+    title: "Not enough quota remaining",
     detail,
     next: `${less}${hasLarger ? ", choose a larger plan," : ","} or wait for the reset on ${reset}.`,
   };

@@ -51,7 +51,7 @@ export function placeHold(budget: Budget, units: number, limitUnits: number | nu
   const total = addUnits(after.usedUnits, after.heldUnits);
   assert(
     limitUnits === null || total <= limitUnits,
-    `${total} units used and held pass the limit ${limitUnits}`,
+    `${total} units used and held exceed the limit ${limitUnits}`,
   );
   return after;
 }

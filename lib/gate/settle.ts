@@ -53,11 +53,11 @@ export function decideSettle(
 /** The checks of the way in, repeated on the way out: rows can be damaged between two transactions. */
 function findDamage(job: Job, budget: Budget | null): string | null {
   if (!Number.isSafeInteger(job.heldUnits) || job.heldUnits < 1) return `the hold is ${job.heldUnits} units`;
-  if (!Number.isSafeInteger(job.usedUnits) || job.usedUnits < 0) return `the use is ${job.usedUnits} units`;
+  if (!Number.isSafeInteger(job.usedUnits) || job.usedUnits < 0) return `the usage is ${job.usedUnits} units`;
   if (job.usedUnits > job.heldUnits) return `${job.usedUnits} units used of a hold of ${job.heldUnits}`;
   if (budget === null) return `no budget row for cycle ${job.cycle}`;
   if (!Number.isSafeInteger(budget.usedUnits) || budget.usedUnits < 0)
-    return `the budget's use is ${budget.usedUnits}`;
+    return `the budget's usage is ${budget.usedUnits}`;
   if (!Number.isSafeInteger(budget.heldUnits) || budget.heldUnits < job.heldUnits) {
     return `the budget holds ${budget.heldUnits} units, the job ${job.heldUnits}`;
   }

@@ -37,6 +37,6 @@ function judgeShortUrl(value: string): string | null {
     shortLinksFrom(value, undefined);
     return null;
   } catch {
-    return "is not the base of links: it begins with https:// and has no query";
+    return "must be an http or https base URL without a query";
   }
 }

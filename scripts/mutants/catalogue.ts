@@ -191,7 +191,7 @@ export const MUTANTS: readonly Mutant[] = [
     id: "access/scope-not-checked",
     rule: "a key is limited to its scopes",
     original:
-      'if (!apiKey.scopes.includes(scope)) refuse("forbidden", `the API key lacks the scope ${scope}`);',
+      'if (!apiKey.scopes.includes(scope)) refuse("forbidden", `The API key is missing the scope ${scope}`);',
     replacement: "",
     tests: ["convex/access.test.ts"],
   },
@@ -205,7 +205,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     id: "access/server-secret-not-checked",
     rule: "a wrong server secret is rejected",
-    original: 'if (!matches.includes(true)) refuse("server_refused", "the server secret is not accepted");',
+    original: 'if (!matches.includes(true)) refuse("server_refused", "Invalid server secret");',
     replacement: "",
     tests: ["convex/access.test.ts"],
   },

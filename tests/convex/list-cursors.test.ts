@@ -32,6 +32,6 @@ test("a cursor that comes back with another filter is refused, not answered with
   expect(await list({ status: "waiting", cursor })).toMatchObject({ cursor: expect.any(String) });
   for (const other of [{}, { status: "sent" }])
     await expect(list({ ...other, cursor })).rejects.toThrow(
-      "the cursor is not from an answer to this query",
+      "Invalid cursor. Use a cursor returned by the same query",
     );
 });

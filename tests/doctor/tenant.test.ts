@@ -390,7 +390,11 @@ describe("the site", () => {
   test.each([
     ["redirected", 308, {}],
     ["unexpected_answer", 200, { hello: "world" }],
-    ["site_down", 503, { status: "down", parts: { convex: { reason: "this server is refused" } } }],
+    [
+      "site_down",
+      503,
+      { status: "down", parts: { convex: { reason: "the database rejected this server" } } },
+    ],
   ])("%s", async (fault, status, body) => {
     const { emulator } = await tenant();
     const site = kept(

@@ -28,7 +28,7 @@ describe("room", () => {
   test("no hold is placed past the limit, whatever was decided before", () => {
     const budget = { usedUnits: 60, heldUnits: 30 };
     expect(placeHold(budget, 10, 100)).toEqual({ usedUnits: 60, heldUnits: 40 });
-    expect(() => placeHold(budget, 11, 100)).toThrow("101 units used and held pass the limit 100");
+    expect(() => placeHold(budget, 11, 100)).toThrow("101 units used and held exceed the limit 100");
     expect(placeHold(budget, 11, null)).toEqual({ usedUnits: 60, heldUnits: 41 });
   });
 
@@ -125,7 +125,7 @@ describe("order of checks", () => {
       [{ units: 10, runner }, 'runner was null and is [3,1,100,"completed"]'],
       [{ units: 12, leaseMs: 10_000 }, "units was 10 and is 12, leaseMs was 120000 and is 10000"],
     ] as const) {
-      const message = `The key "k" already names a job with another request: ${differences}.`;
+      const message = `The key "k" was already used for a job with different parameters: ${differences}.`;
       expect(decideReplay(first.job, request(other))).toEqual({ code: "key_conflict", message });
     }
   });

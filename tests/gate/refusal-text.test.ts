@@ -33,13 +33,13 @@ test("A23: an account without a limit is told what cannot be counted, and of no 
       earliestLeaseExpiresAtMs: 9,
     }),
   ).toEqual({
-    title: "Your own running jobs hold the room",
-    detail: `You asked for 1; 0 of ${COUNTABLE} are free and ${COUNTABLE} are held by running jobs.`,
-    next: "Wait for one to end.",
+    title: "Your running jobs are holding the remaining quota",
+    detail: `You requested 1; 0 of ${COUNTABLE} are available and ${COUNTABLE} are held by running jobs.`,
+    next: "Wait for a job to end.",
   });
   expect(text({ code: "limit_reached", ...unlimited, usedUnits: 2 ** 53 - 1, heldUnits: 0 })).toEqual({
-    title: "No more can be counted in this cycle",
-    detail: `You asked for 1; 0 of ${COUNTABLE} are free (${COUNTABLE} used, 0 held).`,
+    title: "The request exceeds the maximum usage per cycle",
+    detail: `You requested 1; 0 of ${COUNTABLE} are available (${COUNTABLE} used, 0 held).`,
     next: "Wait for the reset on <5>.",
   });
   expect(
@@ -51,10 +51,10 @@ test("A23: an account without a limit is told what cannot be counted, and of no 
       freeUnits: 5,
       heldUnits: 0,
     }).next,
-  ).toBe("Ask for at most 5, or wait for the reset on <5>.");
+  ).toBe("Request at most 5, or wait for the reset on <5>.");
 });
 
-const DETAIL = "You asked for 40,000; 20,000 of 100,000 are free (20,000 used, 60,000 held).";
+const DETAIL = "You requested 40,000; 20,000 of 100,000 are available (20,000 used, 60,000 held).";
 test("a refusal tells the numbers it was made from", () => {
   expect(text({ code: "limit_reached", ...room }).detail).toBe(DETAIL);
 });
@@ -63,60 +63,60 @@ test.each<[name: string, numbers: Room, title: string, next: string]>([
   [
     "all of it used",
     { asked: 1, limit: 100, used: 100, held: 0 },
-    "The limit is used up",
+    "Usage limit reached",
     "Choose a larger plan, or wait for the reset on <5>.",
   ],
   [
     "more used than a smaller plan has, and a job still running",
     { asked: 1, limit: 100, used: 130, held: 20 },
-    "The limit is used up",
+    "Usage limit reached",
     "Choose a larger plan, or wait for the reset on <5>.",
   ],
   [
     "room left, but less than was asked for",
     { asked: 1_500, limit: 10_000, used: 9_000, held: 0 },
-    "Not enough is left of the limit",
-    "Ask for at most 1,000, choose a larger plan, or wait for the reset on <5>.",
+    "Not enough quota remaining",
+    "Request at most 1,000, choose a larger plan, or wait for the reset on <5>.",
   ],
   [
     "room left beside a hold, and too little even without it",
     { asked: 90, limit: 100, used: 20, held: 30 },
-    "Not enough is left of the limit",
-    "Ask for at most 50, choose a larger plan, or wait for the reset on <5>.",
+    "Not enough quota remaining",
+    "Request at most 50, choose a larger plan, or wait for the reset on <5>.",
   ],
   [
     "the rest held, and too little even without the hold",
     { asked: 90, limit: 100, used: 20, held: 80 },
-    "Not enough is left of the limit",
-    "Ask for at most 80 once your running jobs have ended, choose a larger plan, or wait for the reset on <5>.",
+    "Not enough quota remaining",
+    "Request at most 80 once your running jobs have ended, choose a larger plan, or wait for the reset on <5>.",
   ],
   [
     "a job larger than the whole limit, with room for a smaller one",
     { asked: 101, limit: 100, used: 20, held: 30 },
-    "The job is larger than the whole limit",
-    "Ask for at most 50, or choose a larger plan.",
+    "The job exceeds the total limit",
+    "Request at most 50, or choose a larger plan.",
   ],
   [
     "a job larger than the whole limit, which is held",
     { asked: 101, limit: 100, used: 0, held: 100 },
-    "The job is larger than the whole limit",
-    "Ask for at most 100 once your running jobs have ended, or choose a larger plan.",
+    "The job exceeds the total limit",
+    "Request at most 100 once your running jobs have ended, or choose a larger plan.",
   ],
   [
     "a job larger than the whole limit, which is used up",
     { asked: 101, limit: 100, used: 100, held: 0 },
-    "The job is larger than the whole limit",
-    "Ask for at most 100 after the reset on <5>, or choose a larger plan.",
+    "The job exceeds the total limit",
+    "Request at most 100 after the reset on <5>, or choose a larger plan.",
   ],
   [
     "a plan without tokens",
     { asked: 1, limit: 0, used: 0, held: 0 },
     "The plan has no tokens",
-    "A larger plan has some.",
+    "Choose a larger plan.",
   ],
 ])("limit reached: %s", (_name, numbers, title, next) => {
   expect(text({ code: "limit_reached", ...roomOf(numbers) })).toMatchObject({ title, next });
-  const [, offered] = /^Ask for at most ([\d,]+)(?:,| or)/.exec(next) ?? [];
+  const [, offered] = /^Request at most ([\d,]+)(?:,| or)/.exec(next) ?? [];
   // A suggestion that the gate would refuse at the same moment is none.
   expect(offered === undefined ? "room" : gateOn(numbers, Number(offered.replace(",", "")))).toBe("room");
 });
@@ -125,13 +125,13 @@ test.each<[name: string, numbers: Room, next: string]>([
   [
     "some of it free",
     { asked: 40, limit: 100, used: 20, held: 60 },
-    "Wait for one to end, or ask for at most 20.",
+    "Wait for a job to end, or request at most 20.",
   ],
-  ["nothing free", { asked: 40, limit: 100, used: 20, held: 80 }, "Wait for one to end."],
+  ["nothing free", { asked: 40, limit: 100, used: 20, held: 80 }, "Wait for a job to end."],
 ])("room that running jobs hold is not a reason to upgrade: %s", (_name, numbers, next) => {
   const held = { code: "held_by_running_jobs", earliestLeaseExpiresAtMs: 7 } as const;
   const answer = text({ ...held, ...roomOf(numbers) });
-  expect(answer).toMatchObject({ title: "Your own running jobs hold the room", next });
+  expect(answer).toMatchObject({ title: "Your running jobs are holding the remaining quota", next });
   expect(JSON.stringify(answer)).not.toContain("plan");
 });
 
@@ -139,22 +139,22 @@ test.each<[name: string, numbers: Room, next: string]>([
   [
     "some of it free",
     { asked: 40, limit: 100, used: 10, held: 70 },
-    "Ask for at most 20, choose a larger plan, or end the job and start another for the rest.",
+    "Request at most 20, choose a larger plan, or end the job and start another for the rest.",
   ],
   [
     "nothing free",
     { asked: 1, limit: 100, used: 0, held: 100 },
-    "Go on within the hold, choose a larger plan, or end the job and start another for the rest.",
+    "Continue within the hold, choose a larger plan, or end the job and start another for the rest.",
   ],
   [
     "no limit of a plan",
     { asked: 1, limit: 2 ** 53 - 1, used: 0, held: 2 ** 53 - 1 },
-    "Go on within the hold, or end the job and start another for the rest.",
+    "Continue within the hold, or end the job and start another for the rest.",
   ],
 ])(
   "a job that holds the room itself is not told to wait for others or the reset: %s",
   (_name, numbers, next) => {
-    const title = "The job itself holds what is left of the limit";
+    const title = "This job is holding the remaining quota";
     expect(text({ code: "limit_reached", ...roomOf(numbers) })).toMatchObject({ title, next });
   },
 );
@@ -175,25 +175,22 @@ function roomOf({ asked, limit, used, held }: Room) {
 test.each<[Refusal | LimitUnknown, string]>([
   [{ code: "limit_unknown", retryAfterMs: 1 }, "Try again in 1 second."],
   [{ code: "rate_limited", limitPerMinute: 120, retryAfterMs: 30_001 }, "Try again in 31 seconds."],
-  [
-    { code: "rate_limited", limitPerMinute: 0, retryAfterMs: 60_000 },
-    "Ask the operator to let jobs start again.",
-  ],
+  [{ code: "rate_limited", limitPerMinute: 0, retryAfterMs: 60_000 }, "Ask the operator to resume new jobs."],
   [
     { code: "out_of_range", field: "units", minimum: 1, maximum: 9, message: "units is too large" },
-    "Give a whole number from 1 to 9.",
+    "Enter a whole number from 1 to 9.",
   ],
   [
     { code: "cycle_ended", cycle: "2026-10" },
-    "Go on within the hold, or end the job and start another for the rest.",
+    "Continue within the hold, or end the job and start another for the rest.",
   ],
   [
     { code: "payment_overdue", overdueSinceMs: 7, blockedSinceMs: 8 },
-    "Pay the invoice; new jobs start again as soon as the payment is known.",
+    "Pay the invoice. New jobs can start as soon as the payment is confirmed.",
   ],
   [
     { code: "key_conflict", message: "another amount" },
-    "Use a new key for a new job, or send the same values for the same one.",
+    "Use a new key for a new job, or retry with the original values.",
   ],
 ])("%o says what to do next", (refusal, next) => {
   expect(text(refusal).next).toBe(next);
@@ -210,20 +207,20 @@ test("whoever has the largest plan is told of no larger one", () => {
     ],
     [
       { usedUnits: 70_000, heldUnits: 10_000 },
-      "Ask for at most 20,000, choose a larger plan, or wait for the reset on <reset>.",
-      "Ask for at most 20,000, or wait for the reset on <reset>.",
+      "Request at most 20,000, choose a larger plan, or wait for the reset on <reset>.",
+      "Request at most 20,000, or wait for the reset on <reset>.",
     ],
     [
       { requestedUnits: 200_000 },
-      "Ask for at most 20,000, or choose a larger plan.",
-      "Ask for at most 20,000.",
+      "Request at most 20,000, or choose a larger plan.",
+      "Request at most 20,000.",
     ],
     [
       {},
-      "Ask for at most 20,000, choose a larger plan, or end the job and start another for the rest.",
-      "Ask for at most 20,000, or end the job and start another for the rest.",
+      "Request at most 20,000, choose a larger plan, or end the job and start another for the rest.",
+      "Request at most 20,000, or end the job and start another for the rest.",
     ],
-    [{ limitUnits: 0 }, "A larger plan has some.", "No plan has any."],
+    [{ limitUnits: 0 }, "Choose a larger plan.", "No other plan includes tokens."],
   ];
   for (const [numbers, has, hasNot] of cases) {
     expect(next(numbers, 100_001)).toBe(has);

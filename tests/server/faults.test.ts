@@ -72,7 +72,7 @@ describe("a backend that does not do the work is unavailable, with Retry-After (
     ["the backend is shutting down", { status: 503, code: "ShuttingDown", message: "stopping" }],
     [
       "this server shows a wrong secret",
-      { errorData: { code: "server_refused", message: "the server secret is not accepted" } },
+      { errorData: { code: "server_refused", message: "Invalid server secret" } },
     ],
     ["the backend fails", { status: 500, code: "InternalServerError", message: "trouble inside" }],
     ["the backend is not what it should be", { status: 404, code: "", message: "<html>" }],
@@ -87,13 +87,12 @@ describe("a backend that does not do the work is unavailable, with Retry-After (
     expect(api.logged).toMatchObject([{ event: "backend_failed", errorId: "error-id-1" }]);
   });
 
-  const ONCE = "Repeat it as it is: the same key or step counts once.";
+  const ONCE = "It is safe to retry with the same key or step.";
   const READ = "Repeat it.";
-  const LOOK = "It may have been carried out all the same: look what is there before you repeat it.";
-  const RENEWED = "Repeat it: only the last renewal counts.";
-  const EXTENDED =
-    "With heldUnits repeat it as it is: the hold grows once. Without them look at the job before you repeat it.";
-  const SETTLED = "Repeat it: a job that has ended answers with its outcome.";
+  const LOOK = "The request may have succeeded. Check before retrying.";
+  const RENEWED = "It is safe to retry: only the last renewal counts.";
+  const EXTENDED = "If you sent heldUnits, it is safe to retry. Otherwise, check the job before retrying.";
+  const SETTLED = "It is safe to retry: an ended job returns its outcome.";
   test.each<[method: string, path: string, body: object | undefined, func: string, advice: string]>([
     ["POST", "/jobs", { key: "k", units: 1 }, "gate:admit", ONCE],
     ["POST", `/jobs/${JOB_ID}/charge`, { step: 1, units: 1, fence: 1 }, "gate:charge", ONCE],
@@ -109,7 +108,7 @@ describe("a backend that does not do the work is unavailable, with Retry-After (
   ])("%s %s says whether repeating is safe", async (method, path, body, func, advice) => {
     api.convex.on(func, { cut: true });
     const { json } = await api.call(path, { method, body });
-    const detail = `The database could not answer the request. ${advice}`;
+    const detail = `The database request failed. ${advice}`;
     expect(json).toMatchObject({ code: "unavailable", detail });
   });
 

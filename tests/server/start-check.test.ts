@@ -38,7 +38,7 @@ test.each([
   ["CONVEX_URL", "https://canary.convex.cloud/", "must not end with a slash"],
   ["HOLDFAST_SERVER_SECRET", undefined, "is not set"],
   ["HOLDFAST_SERVER_SECRET", "", "is not set"],
-  ["HOLDFAST_SHORT_URL", "canary.example.com", "is not the base of links"],
+  ["HOLDFAST_SHORT_URL", "canary.example.com", "must be an http or https base URL"],
 ])("%s=%j ends it with one line that shows no value", (variable, value, problem) => {
   const end = start({ ...GOOD, [variable]: value });
   expect(end?.code).toBe(1);

@@ -114,7 +114,7 @@ describe("a start that cannot be", () => {
       const run = await startWith({ HOLDFAST_TRUSTED_PROXIES: text }, "--port", String(await freePort()));
       expect(run.status).toBe(1);
       const line =
-        "holdfast: HOLDFAST_TRUSTED_PROXIES must be the number of proxies in front, from 0 to 10\n";
+        "holdfast: HOLDFAST_TRUSTED_PROXIES must be the number of reverse proxies in front of this server, from 0 to 10\n";
       expect(run.stderr).toBe(line);
       expect(run.stdout).toBe("");
     },

@@ -34,10 +34,10 @@ export async function createKey(
   if (name.length < 1 || name.length > NAME_LENGTH_MAX) {
     refuse("invalid", `name must have 1 to ${NAME_LENGTH_MAX} characters`);
   }
-  if (accountId !== null && scopes.length === 0) refuse("invalid", "scopes must name at least one scope");
+  if (accountId !== null && scopes.length === 0) refuse("invalid", "scopes must include at least one scope");
   const live = await findLiveKeys(ctx, accountId, KEYS_LIVE_MAX);
   if (live.length >= KEYS_LIVE_MAX) {
-    refuse("invalid", `an account has at most ${KEYS_LIVE_MAX} live API keys; revoke one first`);
+    refuse("invalid", `An account can have at most ${KEYS_LIVE_MAX} active API keys. Revoke one first`);
   }
   const nowMs = Date.now();
   const fields = { accountId, keyHash, prefix, name, scopes, createdAtMs: nowMs };

@@ -32,7 +32,7 @@ export async function saveLinkedCustomer(
 
   if ((process.env.KINDE_M2M_CLIENT_ID ?? "") === "") refuse("invalid", "No Kinde tenant is configured");
   const found = await kindeClient(ctx).findCustomer({ userId: ownerId });
-  if (found.kind === "failed") refuse("unavailable", `Kinde could not be read: ${found.message}`);
+  if (found.kind === "failed") refuse("unavailable", `The Kinde request failed: ${found.message}`);
   if (found.kind === "not_found")
     refuse("invalid", `Kinde has no ${isOrgCode(ownerId) ? "organization" : "user"} ${ownerId}`);
 

@@ -31,10 +31,10 @@ async function post(alert: Claimed): Promise<string | null> {
     return await send(alert.endpoint.url, await signWebhook(alert.id, alert.detail, secret, Date.now()));
   }
   const url = process.env.HOLDFAST_ALERT_URL ?? "";
-  const fault = url === "" ? "is not set any more" : judgeAlertUrl(url);
+  const fault = url === "" ? "is no longer set" : judgeAlertUrl(url);
   if (fault !== null) return `HOLDFAST_ALERT_URL ${fault}`;
   const key = parseAlertSecret(process.env.HOLDFAST_ALERT_SECRET);
-  if (key === null) return "HOLDFAST_ALERT_SECRET cannot be used to sign";
+  if (key === null) return "HOLDFAST_ALERT_SECRET is missing or invalid";
   return await send(url, await signAlert(alert, key, Date.now()));
 }
 
@@ -42,7 +42,9 @@ async function send(url: string, { body, headers }: SignedAlert): Promise<string
   const request = { method: "POST" as const, url: new URL(url), headers, body };
   const outcome = await exchange(fetch, request, SEND_TIMEOUT_MS);
   if (outcome.kind === "lost") return outcome.reason;
-  return outcome.status >= 200 && outcome.status < 300 ? null : `it answered ${outcome.status}`;
+  return outcome.status >= 200 && outcome.status < 300
+    ? null
+    : `the endpoint returned HTTP ${outcome.status}`;
 }
 
 export const claimedValidator = v.object({

@@ -61,7 +61,7 @@ export async function addEndpoint(
     refuse("invalid", "secret must be whsec_ followed by 24 to 64 bytes in base64");
   if (events.length === 0) refuse("invalid", "Select at least one event");
   if (thresholds.length < 1 || thresholds.length > THRESHOLDS_MAX)
-    refuse("invalid", `Give 1 to ${THRESHOLDS_MAX} thresholds`);
+    refuse("invalid", `Provide 1 to ${THRESHOLDS_MAX} thresholds`);
   for (const percent of thresholds) {
     const error = checkUnits("Each threshold", percent, { minimum: 1, maximum: THRESHOLD_PERCENT_MAX });
     if (error !== null) refuse("invalid", error.message);

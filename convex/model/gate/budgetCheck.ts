@@ -190,7 +190,7 @@ export const repair = internalMutation({
     const counted = await unitsOf(ctx, { kind: "budget", accountId, feature, cycle }, TAIL_MAX);
     if (counted === null || running.length === TAIL_MAX) {
       const subject = `${accountId}/${cycle}`;
-      const detail = `more than ${TAIL_MAX} running jobs or new entries: not compared`;
+      const detail = `check skipped: more than ${TAIL_MAX} running jobs or new entries`;
       await openReview(ctx, { kind: "audit_too_large", subject, accountId, detail, nowMs });
       return false;
     }

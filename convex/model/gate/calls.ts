@@ -43,7 +43,7 @@ type AdmitCall = ObjectType<typeof admitArgs>;
 
 export async function admit(ctx: MutationCtx, principal: Principal, args: AdmitCall, nowMs: number) {
   const [answer] = await admitEach(ctx, principal, [args], nowMs);
-  return must(answer, "an admission has an answer");
+  return must(answer, "the admission returned no result");
 }
 
 /** Admissions in a row, each decided after the ones before it. */
@@ -117,7 +117,7 @@ export async function heartbeat(
   { jobId, takeOver = false, fence }: ObjectType<typeof heartbeatArgs>,
   nowMs: number,
 ) {
-  if (fence === undefined && !takeOver) refuse("invalid", "fence is needed unless takeOver is true");
+  if (fence === undefined && !takeOver) refuse("invalid", "fence is required unless takeOver is true");
   const job = await findWritableJob(ctx, principal, jobId);
   if (job === null) return { kind: "not_found" as const };
   return await heartbeatJob(ctx, job, { fence: fence ?? 0, takeOver }, nowMs);

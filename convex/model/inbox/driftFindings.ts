@@ -58,12 +58,12 @@ export async function tellOfRepair(
   if (!missedEvent) return;
   const what =
     before === after
-      ? `ended ${endedAgreementIds.length} agreements of this customer`
-      : `set the plan of this customer from ${before} to ${after}`;
+      ? `ended ${endedAgreementIds.length} of this customer's agreements`
+      : `changed this customer's plan from ${before} to ${after}`;
   await alarm(
     ctx,
     accountId,
-    `A drift check ${what}, as the provider had it. No webhook that names this customer told of that.`,
+    `A drift check ${what} to match the provider. No webhook for this customer reported the change.`,
     nowMs,
   );
 }

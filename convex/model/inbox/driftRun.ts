@@ -275,18 +275,18 @@ class Run {
     if (user.kind === "failed") return { kind: "failed", reason: user.message };
     if (user.kind !== "found") return { kind: "gone", reason };
     if (user.customerId === null || user.customerId === before) {
-      return { kind: "unclear", reason: `${reason}, but the user is there` };
+      return { kind: "unclear", reason: `${reason}, but the user still exists` };
     }
     const after = await learnCustomer(this.ctx, accountId, userId, user);
     if (after !== user.customerId) {
       return {
         kind: "unclear",
-        reason: `${reason}, and another account has ${user.customerId} of this user`,
+        reason: `${reason}, and the user's customer ${user.customerId} is linked to another account`,
       };
     }
     // Not at once: a provider that names two customers in turn would be asked without a pause.
     await this.ctx.scheduler.runAfter(READS_APART_MS, internal.drift.checkOne, { accountId });
-    return { kind: "moved", reason: `the user has the customer ${after} in place of ${before}` };
+    return { kind: "moved", reason: `the user's customer changed from ${before} to ${after}` };
   }
 
   private noteSubscription(atMs: number | null): void {

@@ -64,7 +64,7 @@ async function identify(
     limitUnits: undefined,
     nowMs,
   });
-  return must(await ctx.db.get(accountId), "an account that was just made");
+  return must(await ctx.db.get(accountId), "the new account is missing");
 }
 
 async function writeEffect(
@@ -115,7 +115,9 @@ async function writeEffect(
       const { review: kind, subject } = effect;
       // Who has signed that the plan is worth none is not asked again at each event that names it.
       if (await wasTold(ctx, kind, subject)) return account;
-      const detail = `A billing event names the plan "${subject}", which HOLDFAST_ALLOWANCES does not list. It is set and worth no credits.`;
+      const detail =
+        `A billing event refers to the plan "${subject}", which is not in ` +
+        "HOLDFAST_ALLOWANCES. The plan was assigned but grants no credits.";
       await openReview(ctx, { kind, subject, accountId, detail, nowMs });
       return account;
     }

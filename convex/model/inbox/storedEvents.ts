@@ -61,7 +61,7 @@ export async function reportDead(
   reason: string | null,
   nowMs: number,
 ): Promise<void> {
-  const detail = `${row.type ?? "A body that is no event"}: ${reason ?? "no reason is known"}`;
+  const detail = `${row.type ?? "Malformed event"}: ${reason ?? "unknown reason"}`;
   await openReview(ctx, {
     kind: "dead_event",
     subject: row.eventKey,

@@ -73,12 +73,12 @@ export async function tellTaken(
   userId: string | null,
   nowMs: number,
 ): Promise<void> {
-  const subject = must(owner.customerId, "it was found by its customer");
+  const subject = must(owner.customerId, "the owner has no customer id");
   if (await wasTold(ctx, "customer_taken", subject)) return;
   const keeper =
     owner.kindeUserId === null
-      ? "an account without a user keeps it, which has usage of its own"
-      : `it belongs to the account of ${owner.kindeUserId}, which keeps it`;
-  const detail = `The provider ties ${subject} to the user ${userId}, but ${keeper}.`;
+      ? "it remains linked to an account that has its own usage and no user"
+      : `it remains linked to the account of ${owner.kindeUserId}`;
+  const detail = `The provider links ${subject} to the user ${userId}, but ${keeper}.`;
   await openReview(ctx, { kind: "customer_taken", subject, accountId: owner._id, detail, nowMs });
 }

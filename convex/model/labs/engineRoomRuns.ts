@@ -41,7 +41,7 @@ export async function openAccount(
   });
   const { userId, customerId } = customerIds(accountId);
   await ctx.db.patch(accountId, { kindeUserId: userId, customerId });
-  const account = must(await ctx.db.get(accountId), "an account that was just made");
+  const account = must(await ctx.db.get(accountId), "the new account is missing");
   await settleFacts(ctx, account, [periodAt(changedAtMs)], nowMs);
   return accountId;
 }

@@ -52,7 +52,7 @@ export async function takeStep(
     if (done) return;
     await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS));
   }
-  throw new Error("another worker holds the event and does not let go of it");
+  throw new Error("another worker did not release its lease on the event");
 }
 
 /** The worker writes the first effects and dies before the others, so that its transaction is rolled back. */
@@ -69,7 +69,7 @@ async function stopHalfWay(
     await ctx.runMutation(internal.engineRoomSteps.recordStop, { runId, isCopy, ...stopped });
     return;
   }
-  throw new Error("the attempt that stops did not stop");
+  throw new Error("the simulated crash did not happen");
 }
 
 export async function recordStep(
@@ -79,7 +79,7 @@ export async function recordStep(
   delivery: { isCopy: boolean; hasClaimed: boolean },
 ): Promise<void> {
   const run = await loadRun(ctx, runId);
-  const step = must(run.script[run.steps.length], "a delivery of the script");
+  const step = must(run.script[run.steps.length], "the scenario has no such delivery");
   const naive = naively(run, step);
   const pipeline = await planAndBalance(ctx, run);
   const done = { ...step, naive, pipeline, ...delivery, status, result, error };

@@ -84,7 +84,7 @@ export async function tellOfOtherCycle(
   if (!(isOnOtherDay || hasGoneOn) || (await wasTold(ctx, "cycle_differs", accountId))) return;
   const ourStartMs = isOnOtherDay ? besideMs : newestMs;
   const [theirs, ours] = [periodStartMs, ourStartMs].map((startMs) => new Date(startMs).toISOString());
-  const detail = `The cycle of the provider began at ${theirs}, and the one here at ${ours}.`;
+  const detail = `The provider's billing cycle started at ${theirs}, but Holdfast's started at ${ours}.`;
   await openReview(ctx, { kind: "cycle_differs", subject: accountId, accountId, detail, nowMs });
 }
 

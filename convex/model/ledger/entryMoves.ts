@@ -61,7 +61,10 @@ async function firstsOf(
       continue;
     }
     // What a merge brought along is found by its corrections alone: its entry stays in the account that has gone.
-    const corrected = must(await ctx.db.get(entry.correctsEntryId), `what ${entry._id} corrects is gone`);
+    const corrected = must(
+      await ctx.db.get(entry.correctsEntryId),
+      `the entry corrected by ${entry._id} is missing`,
+    );
     if (corrected.accountId !== accountId) firsts.set(corrected._id, corrected);
   }
   return firsts.values();

@@ -46,7 +46,7 @@ export async function readPage(ctx: QueryCtx, account: Doc<"accounts">, args: Pa
   const cycle =
     name === undefined
       ? cycleAt(anchorMs, args.nowMs ?? Date.now())
-      : (cycleByName(anchorMs, name) ?? refuse("invalid", "cycle is not the name of a cycle"));
+      : (cycleByName(anchorMs, name) ?? refuse("invalid", "cycle must be a month, such as 2026-10"));
   const features = await meteredFeatures(ctx, args.feature);
   const rows = inEntryOrder(
     features.map((feature) => entriesAfter(ctx, account._id, feature, cycle.name, after)),
@@ -78,7 +78,7 @@ async function cycleOfEntry(
 }
 
 function refuseCursor(): never {
-  refuse("invalid", "the cursor is not from an answer to this query");
+  refuse("invalid", "Invalid cursor. Use a cursor returned by the same query");
 }
 
 const positionOf = (row: Doc<"entries">): EntryPosition => ({

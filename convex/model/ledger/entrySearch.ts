@@ -46,7 +46,8 @@ export async function readPage(
   const cycle =
     named === undefined
       ? cycleAt(account.cycleAnchorMs, Date.now())
-      : (cycleByName(account.cycleAnchorMs, named) ?? refuse("invalid", "cycle is not the name of a cycle"));
+      : (cycleByName(account.cycleAnchorMs, named) ??
+        refuse("invalid", "cycle must be a month, such as 2026-10"));
   const view = entryReader(ctx);
   const features = await meteredFeatures(ctx, feature);
   const rows = mergedStream(

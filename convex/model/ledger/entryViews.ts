@@ -184,7 +184,7 @@ async function endOf(ctx: Reader, jobId: Id<"jobs">): Promise<Infer<typeof whyFa
     await ctx.db.get(jobId),
     `job ${jobId} of an entry is gone`,
   );
-  if (status === "running") throw new AssertionError(`job ${jobId} has an entry and runs`);
+  if (status === "running") throw new AssertionError(`job ${jobId} has a ledger entry but is still running`);
   return { status, heldUnits, usedUnits, overCapUnits };
 }
 

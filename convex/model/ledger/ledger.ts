@@ -133,7 +133,7 @@ export async function openMeter(
     )
     .unique();
   if (found !== null) return found;
-  const span = must(cycleByName(account.cycleAnchorMs, cycle), `${cycle} is no cycle of ${account._id}`);
+  const span = must(cycleByName(account.cycleAnchorMs, cycle), `${cycle} is not a cycle of ${account._id}`);
   const { startMs: cycleStartMs, endMs: cycleEndMs } = span;
   const fields = { accountId: account._id, agreementId, feature, cycle, cycleStartMs, cycleEndMs };
   const meterId = await ctx.db.insert("meters", fields);

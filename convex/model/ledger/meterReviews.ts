@@ -10,12 +10,12 @@ import { openReview } from "../operations/reviews";
 
 /** Why nobody has to decide any more. */
 export const WITHDRAWN = {
-  matches: "the ledger of this meter has by now what was sent",
-  reopened: "the meter is open again, and its total is sent like any other",
-  accepted: "the ledger of this meter is back at the total that was accepted before",
-  agrees: "the closed meter was read again and shows what the ledger has",
-  sent: "the total of this meter has been sent since",
-  over: "nothing of this meter waits to be sent any more",
+  matches: "the ledger now matches the reported total",
+  reopened: "the meter has reopened, and its total will be reported normally",
+  accepted: "the ledger is back at the previously accepted total",
+  agrees: "a new reading of the closed meter matches the ledger",
+  sent: "the meter's total has since been reported",
+  over: "the meter has no usage left to report",
 } as const;
 
 export async function reviewLate(
@@ -31,8 +31,8 @@ export async function reviewLate(
     return;
   }
   const maybe =
-    late.maybeSentUnits === null ? "" : `, or ${late.maybeSentUnits}, which was sent without an answer`;
-  const owed = late.ledgerUnits < 0 ? ": what was settled here belongs elsewhere by now" : "";
+    late.maybeSentUnits === null ? "" : ` (or ${late.maybeSentUnits}, which was sent but not confirmed)`;
+  const owed = late.ledgerUnits < 0 ? ": previously settled usage now belongs to another meter" : "";
   await openReview(ctx, {
     kind: "late_usage",
     subject: meter._id,
@@ -84,6 +84,7 @@ export async function reviewDrift(
   if (signed?.ledgerUnits === ledgerUnits && providerUnits === (sentUnits ?? 0)) return;
   const kind = "closed_cycle_drift";
   const detail = `${await nameOf(ctx, meter)} has closed: the meter shows ${providerUnits}, the ledger ${ledgerUnits}`;
+  // Compared with stored text: rewording the detail would reopen resolved reviews.
   if (!isNews && (await newestReview(ctx, meter, kind, "decided"))?.detail === detail) return;
   await openReview(ctx, { kind, subject: meter._id, accountId: meter.accountId, detail, nowMs });
 }

@@ -132,8 +132,7 @@ async function stand(
 ) {
   const report = await reportStateOf(ctx, meterId);
   const { confirmed, error, lastOutcome } = report;
-  const sendError =
-    lastOutcome === "failed" || lastOutcome === "unknown" ? (error ?? "no answer came") : null;
+  const sendError = lastOutcome === "failed" || lastOutcome === "unknown" ? (error ?? "no response") : null;
   const found = await ctx.db
     .query("evidence")
     .withIndex("by_meter", (q) => q.eq("meterId", meterId))

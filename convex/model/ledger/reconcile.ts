@@ -208,7 +208,7 @@ export const judge = internalMutation({
     const error =
       step.kind === "wait"
         ? waitText({ ...state, opensAtMs }, step.untilMs, nowMs)
-        : "not written: it is closed";
+        : "not written: the meter is closed";
     const end = { status: "error" as const, readBackUnits: null, error };
     return { kind: "judged", result: await keep(ctx, meter, account, facts, end, nowMs) };
   },
@@ -239,7 +239,7 @@ export const settleRepair = internalMutation({
         : outcome;
     const sent = afterSend(state, version, booked, { closesAtMs }, nowMs);
     if (!(await settleWrite(ctx, meter, sent, nowMs))) {
-      const error = "another sender took the meter before the repair was over";
+      const error = "another worker took over the meter before the repair finished";
       const end = { status: "error" as const, readBackUnits: null, error };
       return await keep(ctx, meter, account, facts, end, nowMs);
     }

@@ -88,9 +88,7 @@ export const BEGINNING: Place = { left: [], cursor: null, counts: {}, failedAt: 
 
 export function insist({ status, counts: { errors, unread } }: Reconciled): void {
   if (status !== "failed") return;
-  throw new Error(
-    `meters that could not be repaired and confirmed: ${errors}; that could not be read: ${unread}`,
-  );
+  throw new Error(`meters without a confirmed repair: ${errors}; unreadable meters: ${unread}`);
 }
 
 /** One run on demand, for all accounts. */
@@ -289,7 +287,7 @@ class Run {
       }
       await new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS));
     }
-    throw new Error("somebody else kept sending to it");
+    throw new Error("another worker kept reporting to this meter");
   }
 
   /** Null when somebody sent to the meter meanwhile. */

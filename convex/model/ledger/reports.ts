@@ -224,7 +224,7 @@ async function writeOverNext(
   // Copies of our own are kept by cycle: nothing crosses over.
   if (!isAtProvider(account)) return;
   const anchorMs = account.cycleAnchorMs;
-  const cycle = must(cycleByName(anchorMs, meter.cycle), `${meter.cycle} is no cycle of ${account._id}`);
+  const cycle = must(cycleByName(anchorMs, meter.cycle), `${meter.cycle} is not a cycle of ${account._id}`);
   const { accountId, agreementId, feature } = meter;
   const wanted = { accountId, agreementId, feature, cycle: nextCycle(anchorMs, cycle).name };
   const next = await openMeter(ctx, account, wanted);
@@ -318,7 +318,7 @@ export async function applySettled(
       kind: "repeated_failure",
       subject: meter._id,
       accountId: meter.accountId,
-      detail: `${meter.feature} ${meter.cycle} could not be reported ${state.attempts} times: ${state.error}`,
+      detail: `Reporting ${meter.feature} ${meter.cycle} failed ${state.attempts} times: ${state.error}`,
       nowMs,
     });
   }
@@ -353,6 +353,7 @@ export async function reviewBelowZero(ctx: MutationCtx, meterId: Id<"meters">): 
     )
     .order("desc")
     .first();
+  // Compared with stored text: rewording the detail would reopen resolved reviews.
   if (decided?.detail !== detail) await openReview(ctx, { ...finding, accountId, detail, nowMs: Date.now() });
   return true;
 }

@@ -18,10 +18,11 @@ export const decisionValidator = v.union(
 export function decideOther(review: Doc<"reviews">, decision: string, note: string | null): LateOutcome {
   if (review.status === "decided") return { kind: "already_decided" };
   if (decision !== "accept") {
-    const message = `a review of the kind ${review.kind} has no usage to book: accept it`;
+    const message = `A ${review.kind} review has no usage to adjust and can only be accepted`;
     return { kind: "refused", code: "not_late", message };
   }
-  if (note === null || note.trim() === "") refuse("invalid", "note must say what was done about it");
+  if (note === null || note.trim() === "")
+    refuse("invalid", "note must describe how the review was resolved");
   return { kind: "decided", lateUnits: 0, entries: [] };
 }
 
@@ -32,12 +33,12 @@ export async function decideLate(
   args: { decision: Infer<typeof decisionValidator>; billedUnits?: number; ledgerUnits?: number },
   nowMs: number,
 ): Promise<LateOutcome> {
-  const meterId = must(ctx.db.normalizeId("meters", review.subject), `${review.subject} is no meter`);
+  const meterId = must(ctx.db.normalizeId("meters", review.subject), `${review.subject} is not a meter id`);
   const meter = must(await ctx.db.get(meterId), `meter ${meterId} is gone`);
   const account = must(await ctx.db.get(meter.accountId), `account ${meter.accountId} is gone`);
   // Two numbers are possible only where the last write had no answer; then the person has to say which.
   if (args.billedUnits === undefined && late.maybeSentUnits !== null && review.status === "open") {
-    refuse("invalid", `billedUnits must say ${late.sentUnits} or ${late.maybeSentUnits}`);
+    refuse("invalid", `billedUnits must be ${late.sentUnits} or ${late.maybeSentUnits}`);
   }
   const billedUnits = args.billedUnits ?? late.sentUnits;
   const current = meterAt(await meteredAccount(ctx, account), meter.feature, nowMs);

@@ -115,7 +115,7 @@ export const rebuild = internalMutation({
     const counted = await unitsOf(ctx, { kind: "counter", meterId, shard });
     if (counted === null) {
       const subject = `${meterId}/${shard}`;
-      const detail = `more than ${ENTRIES_MAX} new entries in counter ${shard}: not compared with its rows`;
+      const detail = `check skipped: more than ${ENTRIES_MAX} new entries in counter ${shard}`;
       await openReview(ctx, { kind: "audit_too_large", subject, accountId, detail, nowMs });
       return { rows: 0, changedUnits: 0 };
     }

@@ -25,7 +25,7 @@ export const outcome = z.enum(["completed", "failed", "cancelled"]);
 export const evidenceStatus = z
   .enum(["proven", "kept_here", "repaired_and_confirmed", "error", "needs_review", "unreadable"])
   .describe(
-    "kept_here: no provider has this meter, and our own copy of the total agrees or was written anew; nothing was read there",
+    "kept_here: the meter exists only locally, and its total matched or was rewritten. No provider was queried",
   );
 
 // Parts of answers.
@@ -47,16 +47,16 @@ export const job = z
     feature: z.string(),
     status: jobStatus,
     requestedUnits: z.number().int(),
-    heldUnits: z.number().int().describe("Size of the hold, also after its end"),
+    heldUnits: z.number().int().describe("Size of the hold. Still set after the job ends"),
     usedUnits: z.number().int(),
-    returnedUnits: z.number().int().describe("Held minus used once the job has ended, else 0"),
-    overCapUnits: z.number().int().describe("Use reported beyond the hold, recorded and not charged"),
+    returnedUnits: z.number().int().describe("Held minus used units once the job has ended, otherwise 0"),
+    overCapUnits: z.number().int().describe("Usage reported beyond the hold; recorded and not billed"),
     step: z.number().int().describe("The last charged step"),
     fence: z.number().int(),
     leaseMs: z.number().int(),
-    leaseExpiresAtMs: ms("The instant at which the lease ends; 28 days after the start at the latest"),
-    cycle: z.string().describe("The cycle that admitted the job, named by its month"),
-    startedAtMs: ms("Instant of the admission"),
+    leaseExpiresAtMs: ms("When the lease expires, at most 28 days after the job started"),
+    cycle: z.string().describe("The billing cycle in which the job started, such as 2026-10"),
+    startedAtMs: ms("When the job started"),
     endedAtMs: z.number().nullable(),
     runner: runnerView.nullable(),
     lateUnits: z.number().int().describe("Usage reported after the job had ended; recorded and not billed"),
@@ -65,16 +65,16 @@ export const job = z
     startedByService: z.boolean().describe("Only a service key can change this job"),
     workerId: z.string().nullable(),
   })
-  .describe("One admitted job");
+  .describe("An admitted job");
 
 export const limit = z
   .object({
     limitUnits: z.number().int().nullable().describe("null is unlimited"),
     readAtMs: ms("When the limit was read from its provider"),
-    stale: z.boolean().describe("True when the provider could not be read and the last limit serves"),
+    stale: z.boolean().describe("True if the provider was unavailable and the cached limit was used"),
     provider: z.enum(["fixed", "kinde"]),
   })
-  .describe("The limit that the answer was checked against");
+  .describe("The limit that the request was checked against");
 
 const roomNumbers = {
   requestedUnits: z.number().int(),
@@ -107,12 +107,12 @@ export const refusal = z
     }),
     z.object({ code: z.literal("key_conflict"), message: z.string() }),
   ])
-  .describe("Why a job may not start, with the numbers of that moment");
+  .describe("The reason a job was refused, with the usage at that time");
 
 export const clickClass = z.enum(["billable", "inactive", "head", "prefetch", "bot", "over_cap"]);
 
-const corrects = z.string().describe("The row that this one corrects");
-const review = z.string().describe("The review that decided about it");
+const corrects = z.string().describe("The entry that this entry corrects");
+const review = z.string().describe("The review that created this entry");
 export const entryOrigin = z
   .discriminatedUnion("kind", [
     z.object({
@@ -120,7 +120,7 @@ export const entryOrigin = z
       linkId: z.string(),
       code: z.string(),
       class: clickClass,
-      rule: z.string().describe("Why it has this class"),
+      rule: z.string().describe("The rule that classified the click"),
       referrer: z.string().nullable(),
       agent: z.string().nullable(),
     }),
@@ -136,7 +136,7 @@ export const entryOrigin = z
     z.object({ kind: z.literal("carry_over"), reviewId: review }),
     z.object({ kind: z.literal("write_off"), reviewId: review }),
   ])
-  .describe("What a row of the ledger came from");
+  .describe("The source of a ledger entry");
 
 export const entry = z
   .object({
@@ -144,16 +144,18 @@ export const entry = z
     agreementId: z
       .string()
       .nullable()
-      .describe("The agreement it is billed under; null: none was in force, and nothing is sent"),
+      .describe(
+        "The agreement the entry is billed under. If null, none was active and the entry is not reported",
+      ),
     feature: z.string(),
-    cycle: z.string().describe("The cycle it is booked in, named by its month"),
-    key: z.string().describe("Counts once: of a click its random key, of a job the job"),
-    units: z.number().int().describe("0: not billed. Below 0: a correction"),
-    atMs: ms("When it happened; of a correction, when what it corrects did"),
-    bookedAtMs: ms("When the row was written"),
+    cycle: z.string().describe("The entry's billing cycle, such as 2026-10"),
+    key: z.string().describe("Deduplication key. Random for a click, and derived from the job for a job"),
+    units: z.number().int().describe("0 if not billed. Negative values are corrections"),
+    atMs: ms("When the usage occurred. A correction has the time of the original entry"),
+    bookedAtMs: ms("When the entry was recorded"),
     origin: entryOrigin,
   })
-  .describe("One row of the ledger. It is never changed");
+  .describe("An immutable ledger entry");
 
 const cycleSpan = z.object({ name: z.string(), startMs: z.number(), endMs: z.number() });
 
@@ -162,7 +164,7 @@ export const account = z.object({
   name: z.string(),
   email: z.string().nullable(),
   createdAtMs: z.number(),
-  cycleAnchorMs: z.number().describe("Cycles start at this instant of each month, UTC"),
+  cycleAnchorMs: z.number().describe("Cycles start on this day and time of each month, in UTC"),
   cycleAnchorSource: z.string(),
   jobsPerMinute: z.number().int(),
   provider: z.enum(["fixed", "kinde"]),
@@ -171,7 +173,7 @@ export const account = z.object({
 export const apiKey = z
   .object({
     id: z.string(),
-    prefix: z.string().describe("First characters of the key, to tell keys apart"),
+    prefix: z.string().describe("The first characters of the key, for identification"),
     name: z.string(),
     scopes: z.array(scope),
     createdAtMs: z.number(),
@@ -184,9 +186,9 @@ export const link = z
   .object({
     id: z.string(),
     code: z.string(),
-    url: z.string().describe("The short address"),
-    target: z.string().describe("The exact Location that is sent"),
-    displayHost: z.string().describe("The host of the target for a person, in Unicode if it was typed so"),
+    url: z.string().describe("The short URL"),
+    target: z.string().describe("The exact value of the redirect's Location header"),
+    displayHost: z.string().describe("The target's host for display, in Unicode if it was entered that way"),
     title: z.string(),
     capUnits: z.number().int().nullable(),
     overCapTarget: z.string().nullable(),
@@ -207,7 +209,7 @@ export const admitAnswer = z.object({ job, replayed: z.boolean(), limit });
 export const chargeAnswer = z.object({
   job,
   chargedUnits: z.number().int(),
-  capped: z.boolean().describe("True when the step passed the hold and the job was settled as capped"),
+  capped: z.boolean().describe("True if the step exceeded the hold and the job was settled as capped"),
   replayed: z.boolean(),
 });
 export const settleAnswer = z.object({ job, replayed: z.boolean() });
@@ -215,7 +217,7 @@ export const previewAnswer = z.discriminatedUnion("kind", [
   z.object({
     kind: z.literal("would_admit"),
     requestedUnits: z.number().int(),
-    heldUnits: z.number().int().describe("The hold that would be given"),
+    heldUnits: z.number().int().describe("The units that would be held"),
     usedUnits: z.number().int(),
     freeUnits: z.number().int().nullable(),
     limit,
@@ -233,24 +235,23 @@ export const usage = z.object({
   heldUnits: z
     .number()
     .int()
-    .describe(
-      "What running jobs hold, with what they have charged so far: each job in `running` has its own",
-    ),
+    .describe("Units held by running jobs, including their charges so far. See `running` for each job"),
   limitState: z
     .enum(LIMIT_STATES)
     .describe(
-      "known: limit.limitUnits is a number; unlimited: the plan has no limit; unknown: it was not read yet, or over ten minutes ago",
+      "known: limit.limitUnits is a number; unlimited: the plan has no limit; " +
+        "unknown: the limit has not been fetched in the last ten minutes",
     ),
   limit: limit.nullable().describe("null when limitState is unknown"),
   limitAgeMs: z
     .number()
     .int()
     .nullable()
-    .describe("How long ago the limit was asked for; null when limitState is unknown"),
-  freeUnits: z.number().int().nullable().describe("A number when limitState is known, else null"),
+    .describe("Time since the limit was requested from the provider; null when limitState is unknown"),
+  freeUnits: z.number().int().nullable().describe("Remaining quota; null unless limitState is known"),
   running: z
     .array(job)
-    .describe("At most 100, those whose lease ends first; GET /jobs?status=running lists all"),
+    .describe("Up to 100 running jobs, earliest lease expiry first. GET /jobs?status=running lists all"),
 });
 export const estimate = z.object({
   kind: z.string(),
@@ -267,20 +268,22 @@ export const estimate = z.object({
 export const estimatesAnswer = z.object({ kinds: z.array(estimate) });
 export const entryPage = z.object({
   cycle: cycleSpan,
-  entries: z.array(entry).describe("In time order. A page may be short, or empty, and have a next one"),
-  cursor: z.string().nullable().describe("null after the last page"),
+  entries: z
+    .array(entry)
+    .describe("In chronological order. A page may be short or empty and still have a cursor"),
+  cursor: z.string().nullable().describe("The cursor for the next page; null on the last page"),
 });
 export const entryAnswer = z.object({
   entry,
   cycle: cycleSpan,
   agreement: z
-    .object({ planKey: z.string().nullable(), fromMs: ms("When it began") })
+    .object({ planKey: z.string().nullable(), fromMs: ms("When the agreement started") })
     .nullable()
-    .describe("The agreement of its meter; null without one"),
+    .describe("The meter's agreement, or null if it has none"),
   cap: z
     .object({ capUnits: z.number().int(), billedUnits: z.number().int() })
     .nullable()
-    .describe("The cap of the link, and the clicks billed on it in all"),
+    .describe("The link's click cap and total billed clicks"),
   job: z
     .object({
       status: jobStatus.exclude(["running"]),
@@ -289,43 +292,47 @@ export const entryAnswer = z.object({
       overCapUnits: z.number().int(),
     })
     .nullable()
-    .describe("How the job of this row ended; null for a row of no job"),
+    .describe("The job's outcome; null if the entry is not from a job"),
   moved: z
     .object({
-      entryId: z.string().describe("The row that moved it"),
-      bookedAtMs: ms("When it was moved"),
+      entryId: z.string().describe("The entry that moved the units"),
+      bookedAtMs: ms("When the units were moved"),
       agreementId: z.string().nullable(),
       planKey: z.string().nullable(),
       cycle: z.string(),
     })
     .nullable()
     .describe(
-      "The meter that its units were moved to, of which the totals below are; null when they were not moved",
+      "The meter that the units were moved to, or null. If set, the totals below refer to that meter",
     ),
-  ledgerUnits: z.number().int().describe("The total of its meter in the ledger now"),
+  ledgerUnits: z.number().int().describe("The meter's current ledger total"),
   confirmed: z
     .object({ totalUnits: z.number().int(), atMs: z.number() })
     .nullable()
-    .describe("The last total of its meter that the provider is known to have"),
+    .describe("The last meter total that the provider confirmed"),
   proof: z
     .object({
       isAtProvider: z.boolean().describe("false: the account has no customer at the provider"),
-      standing: z.enum(STANDINGS).describe("What can be said of the meter now"),
+      standing: z.enum(STANDINGS).describe("The meter's current reconciliation status"),
       reading: z
         .object({
-          foundUnits: z.number().int().nullable().describe("What the provider showed, before a repair"),
-          meterUnits: z.number().int().nullable().describe("What it was left at; null: not readable"),
-          ledgerUnits: z.number().int().describe("What the ledger had at that time"),
+          foundUnits: z.number().int().nullable().describe("The provider's total before any repair"),
+          meterUnits: z
+            .number()
+            .int()
+            .nullable()
+            .describe("The provider's total after any repair; null if it could not be read"),
+          ledgerUnits: z.number().int().describe("The ledger total at the time of the reading"),
           status: evidenceStatus,
-          atMs: z.number().describe("When it was found last"),
-          isSeenAgain: z.boolean().describe("Whether a later run has found the same again"),
+          atMs: z.number().describe("When this result was last observed"),
+          isSeenAgain: z.boolean().describe("Whether a later run had the same result"),
         })
         .nullable(),
     })
-    .describe("What the provider's own meter showed when it was read last; reading is null before that"),
+    .describe("The latest reading of the provider's meter. `reading` is null until the first one"),
   why: z
     .object({ title: z.string(), reasons: z.array(z.string()) })
-    .describe("Why it was billed, or was not, in words, with times in UTC"),
+    .describe("A readable explanation of why the entry was or was not billed, with times in UTC"),
 });
 export const linkOwner = z.object({ accountId: z.string(), linkId: z.string() });
 export const accountAnswer = z.object({ account });
@@ -334,7 +341,7 @@ export const apiKeyAnswer = z.object({ apiKey });
 export const apiKeyList = z.object({ apiKeys: z.array(apiKey) });
 export const newApiKeyAnswer = z.object({
   apiKey,
-  secret: z.string().describe("The key itself. It is shown this once and cannot be read again"),
+  secret: z.string().describe("The key. It is returned only once"),
 });
 export const limitSetAnswer = z.object({
   accountId: z.string(),
@@ -359,9 +366,14 @@ export const linkRemovedAnswer = z.object({ linkId: z.string(), removed: z.liter
 export const linkStatsAnswer = z.object({
   hours: z.array(
     z.object({
-      hourMs: z.number().describe("The first instant of the hour, UTC"),
-      clicks: z.record(z.string(), z.number().int()).describe("Clicks by class; billable ones are billed"),
+      hourMs: z.number().describe("The start of the hour, in UTC"),
+      clicks: z
+        .record(z.string(), z.number().int())
+        .describe("Clicks by class. Only billable clicks are billed"),
     }),
   ),
-  nextFromMs: z.number().nullable().describe("Where to go on when the span was too full for one answer"),
+  nextFromMs: z
+    .number()
+    .nullable()
+    .describe("If the range did not fit in one response, the fromMs for the next request"),
 });

@@ -21,7 +21,7 @@ export async function readJsonBody(
 ): Promise<unknown> {
   const text = decode(await readBytes(request, bytesMax));
   if (text === "" && optional) return {};
-  if (text === "") throw invalidBody("A JSON object is needed as the body.");
+  if (text === "") throw invalidBody("The request body must be a JSON object.");
   const type = request.headers.get("content-type") ?? "";
   if (!JSON_TYPE.test(type.trim())) {
     throw invalidBody("Send the body with the header Content-Type: application/json.");
@@ -50,7 +50,7 @@ export async function readBytes({ body, headers }: PlainRequest, bytesMax: numbe
   } catch (error) {
     if (error instanceof ApiProblem) throw error;
     // The caller went before the end. Nobody reads this answer, and it is no fault of ours to be logged.
-    throw invalidBody("The body ended before it was complete.");
+    throw invalidBody("The request body is incomplete.");
   }
   return Buffer.concat(chunks);
 }
@@ -59,7 +59,7 @@ function decode(bytes: Uint8Array): string {
   try {
     return UTF8.decode(bytes);
   } catch {
-    throw invalidBody("The body is not UTF-8 text.");
+    throw invalidBody("The request body is not valid UTF-8.");
   }
 }
 

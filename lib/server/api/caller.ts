@@ -24,7 +24,10 @@ export function readCaller(route: Route, request: PlainRequest, deps: ServerDeps
     return customer === undefined ? key : { ...key, customer };
   }
   if (!isOwnRequest(request)) {
-    throw new ApiProblem("forbidden", "The session answers to pages of this site only. Use an API key.");
+    throw new ApiProblem(
+      "forbidden",
+      "Session authentication is only accepted from this site. Use an API key.",
+    );
   }
   return { kind: "session", accessToken };
 }
@@ -39,7 +42,7 @@ export function readKeyCaller(
   throw unauthorized(
     credential.kind === "missing"
       ? `Send an API key in the header Authorization: Bearer hf_…${orElse}`
-      : "The Authorization header does not hold an API key of the form Bearer hf_…",
+      : "Invalid Authorization header. Expected an API key in the form Bearer hf_…",
   );
 }
 
@@ -48,9 +51,9 @@ export function explainToSession(error: unknown): unknown {
   if (!(error instanceof BackendError) || error.fault !== "refused") return error;
   switch (error.refusedCode) {
     case "unauthorized":
-      return unauthorized("This sign-in has ended. Reload the page, or sign in again.");
+      return unauthorized("Your session has expired. Reload the page, or sign in again.");
     case "no_account":
-      return new ApiProblem("forbidden", "This sign-in has no account yet.");
+      return new ApiProblem("forbidden", "This user has no account yet.");
     default:
       return error;
   }

@@ -85,7 +85,7 @@ export const catalogRoutes: readonly Route[] = [
     method: "POST",
     path: "/service-keys",
     operationId: "createServiceKey",
-    summary: "Create a key that acts for any of your customers",
+    summary: "Create a service key",
     tag: "Service keys",
     auth: "operator",
     body: z.strictObject({ name: name.default("Service key") }),
@@ -105,7 +105,12 @@ export const catalogRoutes: readonly Route[] = [
     summary: "List service keys",
     tag: "Service keys",
     auth: "operator",
-    answers: { 200: { description: "The keys", schema: z.object({ serviceKeys: z.array(serviceKey) }) } },
+    answers: {
+      200: {
+        description: "The keys, without their secrets",
+        schema: z.object({ serviceKeys: z.array(serviceKey) }),
+      },
+    },
     handle: async ({ backend }) => jsonResponse(await backend.query(apiKeys.listService, {})),
   }),
   route({
@@ -123,7 +128,7 @@ export const catalogRoutes: readonly Route[] = [
     method: "POST",
     path: "/service-keys/{keyId}/rotate",
     operationId: "rotateServiceKey",
-    summary: "Replace the secret of a service key",
+    summary: "Rotate a service key",
     tag: "Service keys",
     auth: "operator",
     answers: {

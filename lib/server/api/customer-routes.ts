@@ -61,13 +61,13 @@ export const customerRoutes: readonly Route[] = [
     method: "PUT",
     path: "/customers/{externalId}",
     operationId: "putCustomer",
-    summary: "Create or update a customer; omitted fields are unchanged",
+    summary: "Create or update a customer",
     tag: TAG,
     auth: "service",
     body: customerBody,
     answers: {
       201: { description: "The customer was created", schema: saved },
-      200: { description: "The customer existed", schema: saved },
+      200: { description: "The customer was updated. Omitted fields are unchanged", schema: saved },
     },
     problems: ["customer_conflict", "limit_of_plan"],
     repeatAdvice: "It is safe to retry.",
@@ -84,12 +84,12 @@ export const customerRoutes: readonly Route[] = [
     method: "GET",
     path: "/customers/{externalId}",
     operationId: "getCustomer",
-    summary: "Retrieve a customer with the current usage of every feature",
+    summary: "Retrieve a customer",
     tag: TAG,
     auth: "service",
     answers: {
       200: {
-        description: "The customer and its usage",
+        description: "The customer and its current usage of every feature",
         schema: z.object({
           customer: customerSchema,
           usage: z.array(usage.omit({ accountId: true, running: true })),
@@ -119,13 +119,13 @@ export const customerRoutes: readonly Route[] = [
     method: "GET",
     path: "/customers",
     operationId: "listCustomers",
-    summary: "List customers by external id",
+    summary: "List customers",
     tag: TAG,
     auth: "service",
     query: pageQuery,
     answers: {
       200: {
-        description: "A page of customers",
+        description: "A page of customers, ordered by external id",
         schema: z.object({ customers: z.array(customerSchema), cursor: z.string().nullable() }),
       },
     },
@@ -136,12 +136,12 @@ export const customerRoutes: readonly Route[] = [
     method: "DELETE",
     path: "/customers/{externalId}",
     operationId: "deleteCustomer",
-    summary: "Delete a customer; its ledger entries are kept",
+    summary: "Delete a customer",
     tag: TAG,
     auth: "service",
     answers: {
       200: {
-        description: "The customer was deleted",
+        description: "The customer was deleted. Its ledger entries are kept",
         schema: z.object({ externalId: z.string(), removed: z.literal(true) }),
       },
     },

@@ -16,7 +16,7 @@ export const entryRoutes: readonly Route[] = [
     method: "GET",
     path: "/usage/entries",
     operationId: "listEntries",
-    summary: "List the billed rows of a cycle in time order, or export all of them",
+    summary: "List or export ledger entries",
     tag: TAG,
     auth: "account",
     acceptsSession: true,
@@ -25,13 +25,14 @@ export const entryRoutes: readonly Route[] = [
     answers: {
       200: {
         description:
-          "A page of rows as JSON. As CSV or NDJSON the whole cycle, streamed: every row that was there when the " +
-          "export began. If an export cannot be completed its connection is cut before the end of the body.",
+          "JSON returns a page of the cycle's billed entries in chronological order. CSV and " +
+          "NDJSON stream all entries of the cycle that existed when the export started. If an " +
+          "export fails, the connection closes before the end of the body.",
         schema: answers.entryPage,
         texts: {
           "text/csv":
-            "RFC 4180, with a header row. A text that a spreadsheet would run begins with an apostrophe.",
-          "application/x-ndjson": "One row a line, each as in the JSON page",
+            "RFC 4180, with a header row. Values that look like formulas are prefixed with an apostrophe.",
+          "application/x-ndjson": "One entry per line, in the same format as the JSON page",
         },
       },
     },
@@ -49,7 +50,7 @@ export const entryRoutes: readonly Route[] = [
       }
       if (limit !== undefined || cursor !== null) {
         const path = cursor === null ? "limit" : "cursor";
-        const message = "An export is the whole cycle; only JSON comes in pages.";
+        const message = "Only JSON supports pagination. An export contains the whole cycle.";
         throw new ApiProblem("invalid", `${path}: ${message}`, { errors: [{ path, message }] });
       }
       // Later pages name the cycle of the first: the current one may end on the way.
@@ -71,16 +72,18 @@ export const entryRoutes: readonly Route[] = [
     method: "GET",
     path: "/usage/entries/{entryId}",
     operationId: "getEntry",
-    summary: "Read one row and why it was billed, or was not",
+    summary: "Retrieve a ledger entry",
     tag: TAG,
     auth: "account",
     acceptsSession: true,
     scope: "usage:read",
-    answers: { 200: { description: "The row, and the reasons in words", schema: answers.entryAnswer } },
+    answers: {
+      200: { description: "The entry, and why it was or was not billed", schema: answers.entryAnswer },
+    },
     problems: ["not_found"],
     async handle({ params, backend }) {
       const found = await backend.query(entries.why, { entryId: params.entryId ?? "" });
-      if (found === null) return problemResponse("not_found", "This account has no such entry.");
+      if (found === null) return problemResponse("not_found", "Entry not found in this account.");
       return jsonResponse(explained(found));
     },
   }),
@@ -88,15 +91,15 @@ export const entryRoutes: readonly Route[] = [
     method: "GET",
     path: "/ops/links",
     operationId: "findLink",
-    summary: "Find the account of a short link by its code",
+    summary: "Look up a link's account by code",
     tag: "Operations",
     auth: "operator",
     query: requests.findLinkQuery,
-    answers: { 200: { description: "Whose it is", schema: answers.linkOwner } },
+    answers: { 200: { description: "The account that owns the link", schema: answers.linkOwner } },
     problems: ["not_found"],
     async handle({ query, backend }) {
       const owner = await backend.query(entries.ownerOfCode, query);
-      return owner === null ? problemResponse("not_found", "Nobody has this code.") : jsonResponse(owner);
+      return owner === null ? problemResponse("not_found", "No link has this code.") : jsonResponse(owner);
     },
   }),
 ];

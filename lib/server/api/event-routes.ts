@@ -7,7 +7,8 @@ import { route, type Route } from "./route.ts";
 
 const { inboxEvents } = convexApi;
 const TAG = "Billing events";
-const QUEUED = "The event is due again. One that was applied before changes nothing";
+const QUEUED =
+  "The event is queued and goes through the usual checks. Replaying an applied event has no effect";
 
 type Params = Readonly<Record<string, string>>;
 const eventId = (params: Params): string => params.eventId ?? "";
@@ -18,12 +19,12 @@ export const eventRoutes: readonly Route[] = [
     method: "GET",
     path: "/events",
     operationId: "listEvents",
-    summary: "List the billing events of this account, newest first",
+    summary: "List billing events",
     tag: TAG,
     auth: "account",
     scope: "usage:read",
     query: schemas.eventsQuery,
-    answers: { 200: { description: "A page of events", schema: schemas.eventPage } },
+    answers: { 200: { description: "A page of events, newest first", schema: schemas.eventPage } },
     async handle({ query, backend }) {
       return jsonResponse(await backend.query(inboxEvents.list, { ...query, cursor: query.cursor ?? null }));
     },
@@ -32,7 +33,7 @@ export const eventRoutes: readonly Route[] = [
     method: "POST",
     path: "/events/{eventId}/replay",
     operationId: "replayEvent",
-    summary: "Apply a stored event again, through the same guards",
+    summary: "Replay a billing event",
     tag: TAG,
     auth: "account",
     scope: "events:replay",
@@ -46,11 +47,11 @@ export const eventRoutes: readonly Route[] = [
     method: "GET",
     path: "/ops/events",
     operationId: "listAllEvents",
-    summary: "List billing events of all accounts, newest first",
+    summary: "List billing events for all accounts",
     tag: "Operations",
     auth: "operator",
     query: schemas.allEventsQuery,
-    answers: { 200: { description: "A page of events", schema: schemas.eventPage } },
+    answers: { 200: { description: "A page of events, newest first", schema: schemas.eventPage } },
     async handle({ query, backend }) {
       return jsonResponse(
         await backend.query(inboxEvents.listAll, { ...query, cursor: query.cursor ?? null }),
@@ -61,10 +62,12 @@ export const eventRoutes: readonly Route[] = [
     method: "GET",
     path: "/ops/events/{eventId}",
     operationId: "getEvent",
-    summary: "Read a billing event with its body and its deliveries",
+    summary: "Retrieve a billing event",
     tag: "Operations",
     auth: "operator",
-    answers: { 200: { description: "The event", schema: schemas.eventDetail } },
+    answers: {
+      200: { description: "The event, with its payload and deliveries", schema: schemas.eventDetail },
+    },
     async handle({ params, backend }) {
       const found = await backend.query(inboxEvents.get, { id: eventId(params) });
       return found === null ? noEvent() : jsonResponse(found);
@@ -74,7 +77,7 @@ export const eventRoutes: readonly Route[] = [
     method: "POST",
     path: "/ops/events/{eventId}/replay",
     operationId: "replayAnyEvent",
-    summary: "Apply a stored event again, a quarantined one too",
+    summary: "Replay any billing event, even if quarantined",
     tag: "Operations",
     auth: "operator",
     answers: { 202: { description: QUEUED, schema: schemas.eventAnswer } },
@@ -85,20 +88,24 @@ export const eventRoutes: readonly Route[] = [
   }),
 ];
 
-const noEvent = (): PlainResponse => problemResponse("not_found", "There is no such event.");
+const noEvent = (): PlainResponse => problemResponse("not_found", "Event not found.");
 
 function replayResponse(answer: Answered<typeof inboxEvents.replay>): PlainResponse {
   switch (answer.kind) {
     case "queued":
       return jsonResponse({ event: answer.event }, 202);
     case "running":
-      return problemResponse("event_running", "A worker is at it. Look again in a moment.", {
-        extra: { event: answer.event },
-      });
+      return problemResponse(
+        "event_running",
+        "A worker is processing this event. Check its status shortly.",
+        {
+          extra: { event: answer.event },
+        },
+      );
     case "forbidden":
       return problemResponse(
         "forbidden",
-        "This event came late and waits for an operator, who alone can replay it.",
+        "This event arrived late and is quarantined. Only an operator can replay it.",
         { extra: { event: answer.event } },
       );
     case "not_found":

@@ -11,18 +11,18 @@ export const allEventsQuery = pageQuery.extend({ status: status.optional() });
 export const billingEvent = z
   .object({
     id: z.string(),
-    eventId: z.string().nullable().describe("As the provider signed it; null for a body that is no event"),
+    eventId: z.string().nullable().describe("The provider's event id; null for a malformed event"),
     type: z.string().nullable(),
-    accountId: z.string().nullable().describe("null while it is not known whose it is"),
+    accountId: z.string().nullable().describe("null until the event is matched to an account"),
     occurredAtMs: z.number().nullable(),
     receivedAtMs: z.number(),
-    lastSeenAtMs: z.number().describe("When its last copy came"),
+    lastSeenAtMs: z.number().describe("When the latest delivery arrived"),
     status,
-    result: z.string().nullable().describe("What became of it, in words"),
+    result: z.string().nullable().describe("A readable description of the outcome"),
     error: z.string().nullable(),
     attempts: z.number().int(),
     nextAttemptAtMs: z.number().nullable(),
-    seenCount: z.number().int().describe("Deliveries so far, copies included"),
+    seenCount: z.number().int().describe("Number of deliveries, including duplicates"),
   })
   .describe("A billing event as it was received");
 
@@ -42,5 +42,5 @@ export const eventDetail = z.object({
         flags: z.array(z.string()),
       }),
     )
-    .describe("One for each delivery, the newest first"),
+    .describe("One per delivery, newest first"),
 });

@@ -11,11 +11,11 @@ export const inboxOpsRoutes: readonly Route[] = [
     method: "GET",
     path: "/ops/drift",
     operationId: "listDrift",
-    summary: "List what drift checks found and did, newest first",
+    summary: "List drift check results",
     tag: "Operations",
     auth: "operator",
     query: schemas.driftQuery,
-    answers: { 200: { description: "A page of evidence", schema: schemas.driftPage } },
+    answers: { 200: { description: "A page of results, newest first", schema: schemas.driftPage } },
     async handle({ query, backend }) {
       return jsonResponse(await backend.query(driftRows.list, { ...query, cursor: query.cursor ?? null }));
     },
@@ -24,11 +24,11 @@ export const inboxOpsRoutes: readonly Route[] = [
     method: "GET",
     path: "/ops/alerts",
     operationId: "listAlerts",
-    summary: "List the messages to the alert address, newest first",
+    summary: "List alerts",
     tag: "Operations",
     auth: "operator",
     query: schemas.alertsQuery,
-    answers: { 200: { description: "A page of alerts", schema: schemas.alertPage } },
+    answers: { 200: { description: "A page of alerts, newest first", schema: schemas.alertPage } },
     async handle({ query, backend }) {
       return jsonResponse(await backend.query(alerts.list, { ...query, cursor: query.cursor ?? null }));
     },
@@ -37,7 +37,7 @@ export const inboxOpsRoutes: readonly Route[] = [
     method: "GET",
     path: "/ops/settings",
     operationId: "getSettings",
-    summary: "Read what is set for all accounts",
+    summary: "Retrieve global settings",
     tag: "Operations",
     auth: "operator",
     answers: { 200: { description: "The settings", schema: schemas.settingsAnswer } },
@@ -49,11 +49,11 @@ export const inboxOpsRoutes: readonly Route[] = [
     method: "PUT",
     path: "/ops/settings",
     operationId: "setSettings",
-    summary: "Set after how many days an overdue invoice keeps new jobs out",
+    summary: "Set the grace period for overdue invoices",
     tag: "Operations",
     auth: "operator",
     body: schemas.settingsBody,
-    answers: { 200: { description: "The settings as they are now", schema: schemas.settingsAnswer } },
+    answers: { 200: { description: "The updated settings", schema: schemas.settingsAnswer } },
     problems: ["out_of_range"],
     async handle({ body, backend }) {
       const { overdueBlockDays: days } = body;
@@ -64,16 +64,22 @@ export const inboxOpsRoutes: readonly Route[] = [
     method: "POST",
     path: "/accounts/{accountId}/overdue/settle",
     operationId: "settleOverdue",
-    summary: "Say that an account owes nothing any more, where no payment will: the invoice was voided, say",
+    summary: "Clear an account's overdue status",
     tag: "Accounts",
     auth: "operator",
     body: schemas.settleOverdueBody,
-    answers: { 200: { description: "Nothing is overdue any more", schema: schemas.settleOverdueAnswer } },
+    answers: {
+      200: {
+        description:
+          "The status was cleared. Use this when no payment is expected, such as for a voided invoice",
+        schema: schemas.settleOverdueAnswer,
+      },
+    },
     problems: ["not_found"],
     async handle({ params, body, backend }) {
       const accountId = params.accountId ?? "";
       const answer = await backend.mutation(overdue.settle, { accountId, ...body });
-      if (answer.kind === "not_found") return problemResponse("not_found", "There is no such account.");
+      if (answer.kind === "not_found") return problemResponse("not_found", "Account not found.");
       return jsonResponse({ accountId, wasOverdueSinceMs: answer.wasOverdueSinceMs });
     },
   }),

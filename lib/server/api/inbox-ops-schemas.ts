@@ -7,9 +7,9 @@ import { pageQuery } from "./request-schemas.ts";
 const id = z.string().min(1).max(100);
 const cursor = z.string().nullable();
 
-export const driftQuery = pageQuery.extend({ accountId: id.optional().describe("Left out: all accounts") });
+export const driftQuery = pageQuery.extend({ accountId: id.optional().describe("Defaults to all accounts") });
 export const alertsQuery = pageQuery.extend({
-  status: z.enum(["waiting", "sent", "given_up"]).optional().describe("Left out: all"),
+  status: z.enum(["waiting", "sent", "given_up"]).optional().describe("Defaults to all statuses"),
 });
 export const settingsBody = z.strictObject({
   overdueBlockDays: z
@@ -18,17 +18,19 @@ export const settingsBody = z.strictObject({
     .min(0)
     .max(OVERDUE_BLOCK_DAYS_MAX)
     .nullable()
-    .describe("New jobs are refused once an invoice is overdue for so many days; null: never"),
+    .describe("Days an invoice can be overdue before new jobs are refused; null never refuses them"),
 });
 
 export const settleOverdueBody = z.strictObject({
-  note: z.string().min(1).max(SETTLE_NOTE_LENGTH_MAX).describe("What became of the invoice"),
+  note: z.string().min(1).max(SETTLE_NOTE_LENGTH_MAX).describe("How the invoice was resolved"),
 });
 
 export const driftAnswer = z.object({
   status: z
     .enum(["good", "failed", "running"])
-    .describe("failed: the provider could not be read of everybody; running: it goes on in the background"),
+    .describe(
+      "failed: the provider lookup failed for some accounts; running: the check continues in the background",
+    ),
   counts: z.record(z.string(), z.number()),
   accounts: z
     .array(
@@ -50,7 +52,7 @@ export const driftAnswer = z.object({
         error: z.string().nullable(),
       }),
     )
-    .describe("Of one account what came of it; of all accounts those that are not as they should be"),
+    .describe("The result for the requested account. A check of all accounts lists only those with findings"),
 });
 
 export const driftPage = z.object({
@@ -71,7 +73,7 @@ export const driftPage = z.object({
 });
 
 export const alertPage = z.object({
-  isConfigured: z.boolean().describe("Whether there is an address that alerts go to"),
+  isConfigured: z.boolean().describe("Whether an alert URL is configured"),
   alerts: z.array(
     z.object({
       id: z.string(),
@@ -93,5 +95,8 @@ export const settingsAnswer = z.object({ overdueBlockDays: z.number().nullable()
 
 export const settleOverdueAnswer = z.object({
   accountId: z.string(),
-  wasOverdueSinceMs: z.number().nullable().describe("Null: nothing was overdue, and nothing has changed"),
+  wasOverdueSinceMs: z
+    .number()
+    .nullable()
+    .describe("null if nothing was overdue, in which case nothing changed"),
 });

@@ -16,16 +16,17 @@ export const jobRoutes: readonly Route[] = [
     method: "POST",
     path: "/jobs",
     operationId: "startJob",
-    summary: "Hold units and start a job",
+    summary: "Create a job",
     tag: TAG,
     auth: "account",
     scope: "jobs:write",
     body: requests.admitBody,
     answers: {
-      201: { description: "The job is admitted and its units are held", schema: answers.admitAnswer },
+      201: { description: "The job started and its units are held", schema: answers.admitAnswer },
       200: {
         description:
-          "The same key and request as before: the same job, nothing more held. One that has ended stays ended: its work runs again under a new key",
+          "An idempotent replay: returns the existing job and holds no more units. An " +
+          "ended job does not restart; use a new key to run the work again",
         schema: answers.admitAnswer,
       },
     },
@@ -50,14 +51,14 @@ export const jobRoutes: readonly Route[] = [
     method: "POST",
     path: "/jobs/preview",
     operationId: "previewJob",
-    summary: "Ask whether a job would be admitted, without holding anything",
+    summary: "Preview a job",
     tag: TAG,
     auth: "account",
     scope: "jobs:read",
     body: requests.previewBody,
     answers: {
       200: {
-        description: "What an admission under a new key would answer at this moment",
+        description: "Whether a job with a new key would be admitted now. No units are held",
         schema: answers.previewAnswer,
       },
     },
@@ -76,12 +77,14 @@ export const jobRoutes: readonly Route[] = [
     method: "GET",
     path: "/jobs",
     operationId: "listJobs",
-    summary: "List jobs, newest first",
+    summary: "List jobs",
     tag: TAG,
     auth: "account",
     scope: "jobs:read",
     query: requests.jobsQuery,
-    answers: { 200: { description: "A page of jobs", schema: answers.jobPage } },
+    answers: {
+      200: { description: "A page of jobs, newest first unless filtered by status", schema: answers.jobPage },
+    },
     async handle({ query, backend }) {
       return jsonResponse(await backend.query(gate.listJobs, { ...query, cursor: query.cursor ?? null }));
     },
@@ -90,12 +93,17 @@ export const jobRoutes: readonly Route[] = [
     method: "GET",
     path: "/jobs/estimates",
     operationId: "listEstimates",
-    summary: "What jobs of each kind used of their holds over the last month",
+    summary: "List hold estimates",
     tag: TAG,
     auth: "account",
     scope: "jobs:read",
     query: requests.estimatesQuery,
-    answers: { 200: { description: "Estimates by kind", schema: answers.estimatesAnswer } },
+    answers: {
+      200: {
+        description: "Estimates by job kind, from the usage and holds of the last month",
+        schema: answers.estimatesAnswer,
+      },
+    },
     async handle({ query, backend }) {
       return jsonResponse(await backend.query(gate.estimates, query));
     },
@@ -104,7 +112,7 @@ export const jobRoutes: readonly Route[] = [
     method: "GET",
     path: "/jobs/{jobId}",
     operationId: "getJob",
-    summary: "Read a job",
+    summary: "Retrieve a job",
     tag: TAG,
     auth: "account",
     scope: "jobs:read",
@@ -119,13 +127,16 @@ export const jobRoutes: readonly Route[] = [
     method: "POST",
     path: "/jobs/{jobId}/charge",
     operationId: "chargeStep",
-    summary: "Charge a step to the hold and renew the lease",
+    summary: "Charge a job step",
     tag: TAG,
     auth: "account",
     scope: "jobs:write",
     body: requests.chargeBody,
     answers: {
-      200: { description: "Charged, or capped at what was left of the hold", schema: answers.chargeAnswer },
+      200: {
+        description: "The step was charged and the lease renewed, or the job was capped at its hold",
+        schema: answers.chargeAnswer,
+      },
     },
     problems: ["out_of_range", "not_found", "lease_lost", "not_running", "step_conflict"],
     async handle({ params, body, backend }) {
@@ -140,14 +151,16 @@ export const jobRoutes: readonly Route[] = [
     method: "POST",
     path: "/jobs/{jobId}/heartbeat",
     operationId: "renewLease",
-    summary: "Renew the lease without charging",
+    summary: "Renew a job's lease",
     tag: TAG,
     auth: "account",
     scope: "jobs:write",
     body: requests.heartbeatBody,
-    answers: { 200: { description: "The lease is renewed", schema: answers.jobAnswer } },
+    answers: {
+      200: { description: "The lease was renewed. Nothing was charged", schema: answers.jobAnswer },
+    },
     problems: ["out_of_range", "not_found", "lease_lost", "not_running"],
-    repeatAdvice: "Repeat it: only the last renewal counts.",
+    repeatAdvice: "It is safe to retry: only the last renewal counts.",
     async handle({ params, body, backend }) {
       const answer = await backend.mutation(gate.heartbeat, { jobId: jobId(params), ...body });
       return answer.kind === "renewed" ? jsonResponse({ job: answer.job }) : jobFaultResponse(answer);
@@ -157,12 +170,12 @@ export const jobRoutes: readonly Route[] = [
     method: "POST",
     path: "/jobs/{jobId}/extend",
     operationId: "extendHold",
-    summary: "Hold more units for a running job",
+    summary: "Extend a job's hold",
     tag: TAG,
     auth: "account",
     scope: "jobs:write",
     body: requests.extendBody,
-    answers: { 200: { description: "The hold is larger", schema: answers.jobAnswer } },
+    answers: { 200: { description: "The hold was extended", schema: answers.jobAnswer } },
     problems: [
       "out_of_range",
       "limit_reached",
@@ -175,8 +188,7 @@ export const jobRoutes: readonly Route[] = [
       "not_running",
       "limit_unknown",
     ],
-    repeatAdvice:
-      "With heldUnits repeat it as it is: the hold grows once. Without them look at the job before you repeat it.",
+    repeatAdvice: "If you sent heldUnits, it is safe to retry. Otherwise, check the job before retrying.",
     async handle({ params, body, backend, deps }) {
       const extend = () => backend.mutation(gate.extend, { jobId: jobId(params), ...body });
       const answer = await admitWithRefresh(extend, backend, deps);
@@ -188,7 +200,7 @@ export const jobRoutes: readonly Route[] = [
     method: "POST",
     path: "/jobs/{jobId}/settle",
     operationId: "settleJob",
-    summary: "End a job: pay what it used and return the rest of the hold",
+    summary: "Settle a job",
     tag: TAG,
     auth: "account",
     scope: "jobs:write",
@@ -196,12 +208,14 @@ export const jobRoutes: readonly Route[] = [
     answers: {
       200: {
         description:
-          "The stored outcome, also when the job had ended before; an ended lease makes it expired, with what was charged",
+          "The usage was billed and the rest of the hold released. A job that had " +
+          "already ended returns its stored outcome. If the lease had expired, the " +
+          "job is expired and billed for its charges",
         schema: answers.settleAnswer,
       },
     },
     problems: ["out_of_range", "not_found", "lease_lost"],
-    repeatAdvice: "Repeat it: a job that has ended answers with its outcome.",
+    repeatAdvice: "It is safe to retry: an ended job returns its outcome.",
     async handle({ params, body, backend }) {
       const answer = await backend.mutation(gate.settle, { jobId: jobId(params), ...body });
       if (answer.kind === "refused") return refusalResponse(answer.refusal);
@@ -213,11 +227,16 @@ export const jobRoutes: readonly Route[] = [
     method: "POST",
     path: "/jobs/{jobId}/kill",
     operationId: "killRunner",
-    summary: "Kill the built-in step runner of a job; its hold stays until the lease ends",
+    summary: "Kill a job's built-in step runner",
     tag: TAG,
     auth: "account",
     scope: "jobs:write",
-    answers: { 200: { description: "The next step will not run", schema: answers.jobAnswer } },
+    answers: {
+      200: {
+        description: "The next step will not run. The hold remains until the lease expires",
+        schema: answers.jobAnswer,
+      },
+    },
     problems: ["not_found", "not_running"],
     async handle({ params, backend }) {
       const answer = await backend.mutation(runner.kill, { jobId: jobId(params) });
@@ -228,12 +247,14 @@ export const jobRoutes: readonly Route[] = [
     method: "GET",
     path: "/usage",
     operationId: "getUsage",
-    summary: "Used, held and free units of the running cycle",
+    summary: "Retrieve current usage",
     tag: "Usage",
     auth: "account",
     scope: "usage:read",
     query: requests.featureQuery,
-    answers: { 200: { description: "The state of the cycle", schema: answers.usage } },
+    answers: {
+      200: { description: "Used, held and available units in the current cycle", schema: answers.usage },
+    },
     async handle({ query, backend, deps }) {
       const ask = () => backend.query(gate.usage, { ...query, afterMs: deps.nowMs() });
       const refresh = () => backend.action(limits.refreshForUsage, query);

@@ -5,7 +5,7 @@ import { route, type Route } from "./route.ts";
 
 const { evidence, reviews } = convexApi;
 
-const NO_REVIEW = "There is no such review.";
+const NO_REVIEW = "Review not found.";
 
 /** Reviews and reconciliation evidence. Each route needs the operator key. */
 export const ledgerOpsRoutes: readonly Route[] = [
@@ -13,11 +13,11 @@ export const ledgerOpsRoutes: readonly Route[] = [
     method: "GET",
     path: "/ops/reviews",
     operationId: "listReviews",
-    summary: "List what a person has to look at, newest first",
+    summary: "List reviews",
     tag: "Operations",
     auth: "operator",
     query: schemas.reviewsQuery,
-    answers: { 200: { description: "A page of reviews", schema: schemas.reviewPage } },
+    answers: { 200: { description: "A page of reviews, newest first", schema: schemas.reviewPage } },
     async handle({ query, backend }) {
       return jsonResponse(await backend.query(reviews.list, { ...query, cursor: query.cursor ?? null }));
     },
@@ -26,11 +26,16 @@ export const ledgerOpsRoutes: readonly Route[] = [
     method: "POST",
     path: "/ops/reviews/{reviewId}/decide",
     operationId: "decideReview",
-    summary: "Decide a review: carry late usage over, write it off, or accept",
+    summary: "Resolve a review",
     tag: "Operations",
     auth: "operator",
     body: schemas.decideBody,
-    answers: { 200: { description: "The decided review", schema: schemas.decidedAnswer } },
+    answers: {
+      200: {
+        description: "The resolved review: accepted, or its late usage carried over or written off",
+        schema: schemas.decidedAnswer,
+      },
+    },
     problems: ["out_of_range", "not_found", "review_conflict"],
     async handle({ params, body, backend }) {
       const answer = await backend.mutation(reviews.decide, { reviewId: params.reviewId ?? "", ...body });
@@ -45,11 +50,11 @@ export const ledgerOpsRoutes: readonly Route[] = [
     method: "GET",
     path: "/ops/evidence",
     operationId: "listEvidence",
-    summary: "List what the reconciler found on an account, newest first",
+    summary: "List an account's reconciliation results",
     tag: "Operations",
     auth: "operator",
     query: schemas.evidenceQuery,
-    answers: { 200: { description: "A page of evidence", schema: schemas.evidencePage } },
+    answers: { 200: { description: "A page of results, newest first", schema: schemas.evidencePage } },
     async handle({ query, backend }) {
       return jsonResponse(await backend.query(evidence.list, { ...query, cursor: query.cursor ?? null }));
     },

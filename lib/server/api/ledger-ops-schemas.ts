@@ -11,11 +11,11 @@ const id = z.string().min(1).max(100);
 const units = (description: string) => z.number().int().describe(description);
 
 export const oneOrAllBody = z.strictObject({
-  accountId: id.optional().describe("Left out: all accounts"),
+  accountId: id.optional().describe("Defaults to all accounts"),
 });
 const reviewStatus = z
   .enum(["open", "decided", "withdrawn"])
-  .describe("withdrawn: its cause had gone before anybody decided; the note says why");
+  .describe("withdrawn: the cause cleared before the review was resolved. The note has the reason");
 export const reviewsQuery = pageQuery.extend({ status: reviewStatus.default("open") });
 export const decideBody = z.strictObject({
   decision: z.enum(["carry_over", "write_off", "accept"]),
@@ -25,21 +25,25 @@ export const decideBody = z.strictObject({
     .min(0)
     .max(UNITS_MAX)
     .optional()
-    .describe("What the closed meter is billed as; needed where the last write had no answer"),
+    .describe("The total billed for the closed meter. Required if the last report was not confirmed"),
   ledgerUnits: z
     .number()
     .int()
     .min(-UNITS_MAX)
     .max(UNITS_MAX)
     .optional()
-    .describe("`late.ledgerUnits` of the review as it was read; refused when there are others by now"),
-  note: z.string().max(NOTE_LENGTH_MAX).optional().describe("Needed where nothing is booked"),
+    .describe("The review's `late.ledgerUnits` as you last read it. The request fails if it has changed"),
+  note: z
+    .string()
+    .max(NOTE_LENGTH_MAX)
+    .optional()
+    .describe("Required if the decision creates no ledger entries"),
 });
 export const evidenceQuery = pageQuery.extend({ accountId: id });
 
 const verdict = z
   .enum(["match", "under_billed", "over_billed", "copy_differed", "closed_cycle_drift", "unreadable"])
-  .describe("copy_differed: no provider has this meter, and our own copy of the total was written anew");
+  .describe("copy_differed: the meter exists only locally, and its total was rewritten");
 
 const meterResult = z
   .object({
@@ -49,33 +53,40 @@ const meterResult = z
     agreementId: z.string().nullable(),
     isAtProvider: z
       .boolean()
-      .describe("false: the account has no customer at the provider, and sent and meter are our own copy"),
-    ledgerUnits: units("The sum of the rows"),
+      .describe(
+        "If false, the account has no customer at the provider, and the sent and meter totals are local",
+      ),
+    ledgerUnits: units("The sum of the ledger entries"),
     sentUnits: units("The last total that the provider confirmed").nullable(),
-    meterUnits: units("What the provider showed before a repair").nullable(),
-    readBackUnits: units("What it showed after one").nullable(),
+    meterUnits: units("The provider's total before any repair").nullable(),
+    readBackUnits: units("The provider's total after the repair").nullable(),
     verdict,
     status: evidenceStatus,
     cause: z.string().nullable(),
     error: z.string().nullable(),
   })
-  .describe("Ledger, last sent and provider of one meter");
+  .describe("A meter's ledger, last reported and provider totals");
 
 const counts = z.record(z.string(), z.number());
 
 export const reportAnswer = z.object({
   counts: counts.describe(
-    "sent: totals the provider confirmed; keptHere: totals of accounts without a customer there, written to our own copy",
+    "sent: totals that the provider confirmed; keptHere: totals stored " +
+      "locally for accounts with no customer at the provider",
   ),
 });
 export const reconcileAnswer = z.object({
   status: z
     .enum(["good", "failed", "running"])
-    .describe("failed: a meter could not be repaired and confirmed; running: it goes on in the background"),
+    .describe(
+      "failed: a meter could not be repaired and confirmed; running: the run continues in the background",
+    ),
   counts,
   meters: z
     .array(meterResult)
-    .describe("Of one account all; of all accounts those that were not proven at once"),
+    .describe(
+      "All meters of the requested account. A run for all accounts omits those verified on the first check",
+    ),
 });
 
 const lateUsage = z.object({
@@ -100,17 +111,17 @@ export const review = z
     decidedAtMs: z.number().nullable(),
     note: z.string().nullable(),
   })
-  .describe("What a person has to look at");
+  .describe("A case that an operator must resolve");
 
 export const reviewPage = z.object({ reviews: z.array(review), cursor: z.string().nullable() });
-export const decidedAnswer = z.object({ review, entries: units("Ledger entries that were booked") });
+export const decidedAnswer = z.object({ review, entries: units("Ledger entries created by the decision") });
 export const evidencePage = z.object({
   evidence: z.array(
     meterResult.extend({
       id: z.string(),
-      counterUnits: units("The counters as they were found"),
+      counterUnits: units("The sum of the counters at the time of the check"),
       atMs: z.number(),
-      seenAtMs: z.number().describe("When a run last found the same"),
+      seenAtMs: z.number().describe("When a run last had the same result"),
     }),
   ),
   cursor: z.string().nullable(),

@@ -63,7 +63,7 @@ export const linkDataRoutes: readonly Route[] = [
     method: "POST",
     path: "/links/import",
     operationId: "importLinks",
-    summary: "Import links from a text/csv body: an export of Bitly, Dub, Shlink, YOURLS or Holdfast",
+    summary: "Import links from CSV",
     tag: "Links",
     auth: "account",
     scope: "links:write",
@@ -72,7 +72,14 @@ export const linkDataRoutes: readonly Route[] = [
     query: z.strictObject({
       dryRun: z.enum(["true", "false"]).optional().describe("Validate the file without creating links"),
     }),
-    answers: { 200: { description: "Counts, and the rows that were not imported", schema: importResult } },
+    answers: {
+      200: {
+        description:
+          "Counts, and the rows that were not imported. The text/csv body can be " +
+          "an export from Bitly, Dub, Shlink, YOURLS or Holdfast",
+        schema: importResult,
+      },
+    },
     problems: ["too_large"],
     repeatAdvice: "Send the file again: links that already exist are skipped.",
     async handle({ request, query, backend }) {
@@ -91,13 +98,18 @@ export const linkDataRoutes: readonly Route[] = [
     method: "GET",
     path: "/links/export",
     operationId: "exportLinks",
-    summary: "Export all links as CSV, oldest first",
+    summary: "Export links as CSV",
     tag: "Links",
     auth: "account",
     scope: "links:read",
     acceptsSession: true,
     query: entriesQuery.pick({ bom: true }),
-    answers: { 200: { description: "A file that the import accepts", contentType: "text/csv" } },
+    answers: {
+      200: {
+        description: "All links, oldest first, in a format that the import accepts",
+        contentType: "text/csv",
+      },
+    },
     async handle({ query, backend, deps }) {
       const readPage = async (cursor: string | null, prefix = ""): Promise<TextPage> => {
         const page = await backend.query(links.list, { cursor, limit: 100, oldestFirst: true });
@@ -117,15 +129,20 @@ export const linkDataRoutes: readonly Route[] = [
     method: "GET",
     path: "/links/{linkId}/breakdown",
     operationId: "getLinkBreakdown",
-    summary: "Billable clicks of a link by referrer, device and browser",
+    summary: "Retrieve a link's click breakdown",
     tag: "Links",
     auth: "account",
     scope: "links:read",
-    answers: { 200: { description: "Totals since the link was created, largest first", schema: breakdown } },
+    answers: {
+      200: {
+        description: "All-time billable clicks by referrer, device and browser, largest first",
+        schema: breakdown,
+      },
+    },
     async handle({ params, backend }) {
       const found = await backend.query(links.breakdown, { linkId: params.linkId ?? "" });
       return found === null
-        ? problemResponse("not_found", "This account has no such link.")
+        ? problemResponse("not_found", "Link not found in this account.")
         : jsonResponse(found);
     },
   }),
@@ -140,7 +157,8 @@ function rowsOf(bytes: Uint8Array): Iterable<ImportRow> {
     // An unrecognized column may hold the codes, and they must not be replaced silently.
     if (!hasCodes(mapping) && mapping.includes(null)) {
       throw invalidBody(
-        'No column holds the code. Name it "Code" or "Short link", or add an empty "Code" column to generate codes.',
+        'The code column is missing. Name it "Code" or "Short link", or ' +
+          'add an empty "Code" column to generate codes.',
       );
     }
     return readRows(sheet, mapping);

@@ -15,7 +15,7 @@ const STATS_SPAN_MS = 7 * DAY_MS;
 type Params = Readonly<Record<string, string>>;
 const linkId = (params: Params): string => params.linkId ?? "";
 
-const noLink = (): PlainResponse => problemResponse("not_found", "This account has no such link.");
+const noLink = (): PlainResponse => problemResponse("not_found", "Link not found in this account.");
 
 /** The two pictures differ in how they are drawn and in nothing else. */
 const qrRoute = (
@@ -27,13 +27,13 @@ const qrRoute = (
     method: "GET",
     path: `/links/{linkId}/qr.${format}`,
     operationId: format === "svg" ? "getQrSvg" : "getQrPng",
-    summary: `The QR code of a link as ${format.toUpperCase()}`,
+    summary: `Retrieve a link's QR code as ${format.toUpperCase()}`,
     tag: TAG,
     auth: "account",
     scope: "links:read",
     acceptsSession: true,
     query: requests.qrQuery,
-    answers: { 200: { description: "The picture", contentType } },
+    answers: { 200: { description: "The QR code image", contentType } },
     async handle({ params, query, backend }) {
       const parsed = parseQrOptions(new URLSearchParams(query));
       if (parsed.kind === "refused") return invalidResponse(parsed.errors);
@@ -45,7 +45,7 @@ const qrRoute = (
 /** Throws `ApiProblem` when the account has no such link. */
 async function readLink(backend: CallerBackend, params: Params) {
   const link = await backend.query(links.get, { linkId: linkId(params) });
-  if (link === null) throw new ApiProblem("not_found", "This account has no such link.");
+  if (link === null) throw new ApiProblem("not_found", "Link not found in this account.");
   return link;
 }
 
@@ -60,7 +60,7 @@ export const linkRoutes: readonly Route[] = [
     method: "POST",
     path: "/links",
     operationId: "createLink",
-    summary: "Create a short link",
+    summary: "Create a link",
     tag: TAG,
     auth: "account",
     scope: "links:write",
@@ -71,7 +71,9 @@ export const linkRoutes: readonly Route[] = [
       const answer = await backend.mutation(links.create, body);
       if (answer.kind === "invalid") return invalidResponse(answer.errors);
       if (answer.kind === "code_taken") {
-        const detail = `The code ${answer.code} is taken. Codes of deleted links stay taken, and another account's code is taken in any letter case.`;
+        const detail =
+          `The code ${answer.code} is taken. You cannot reuse the code of a deleted ` +
+          "link, or another account's code in any letter case.";
         return problemResponse("code_taken", detail);
       }
       return jsonResponse({ link: answer.link }, 201);
@@ -81,12 +83,12 @@ export const linkRoutes: readonly Route[] = [
     method: "GET",
     path: "/links",
     operationId: "listLinks",
-    summary: "List short links, newest first",
+    summary: "List links",
     tag: TAG,
     auth: "account",
     scope: "links:read",
     query: requests.linksQuery,
-    answers: { 200: { description: "A page of links", schema: answers.linkPage } },
+    answers: { 200: { description: "A page of links, newest first", schema: answers.linkPage } },
     async handle({ query, backend }) {
       return jsonResponse(await backend.query(links.list, { ...query, cursor: query.cursor ?? null }));
     },
@@ -95,7 +97,7 @@ export const linkRoutes: readonly Route[] = [
     method: "GET",
     path: "/links/{linkId}",
     operationId: "getLink",
-    summary: "Read a short link",
+    summary: "Retrieve a link",
     tag: TAG,
     auth: "account",
     scope: "links:read",
@@ -108,12 +110,17 @@ export const linkRoutes: readonly Route[] = [
     method: "PATCH",
     path: "/links/{linkId}",
     operationId: "updateLink",
-    summary: "Change a short link; redirects follow within five seconds",
+    summary: "Update a link",
     tag: TAG,
     auth: "account",
     scope: "links:write",
     body: requests.linkChanges,
-    answers: { 200: { description: "The link as it is now", schema: answers.linkAnswer } },
+    answers: {
+      200: {
+        description: "The updated link. Redirects reflect the change within five seconds",
+        schema: answers.linkAnswer,
+      },
+    },
     problems: ["out_of_range"],
     async handle({ params, body, backend }) {
       const answer = await backend.mutation(links.update, { linkId: linkId(params), ...body });
@@ -125,11 +132,16 @@ export const linkRoutes: readonly Route[] = [
     method: "DELETE",
     path: "/links/{linkId}",
     operationId: "removeLink",
-    summary: "Delete a short link for good; its code is never given again",
+    summary: "Delete a link",
     tag: TAG,
     auth: "account",
     scope: "links:write",
-    answers: { 200: { description: "The link is deleted", schema: answers.linkRemovedAnswer } },
+    answers: {
+      200: {
+        description: "The link was permanently deleted. Its code cannot be reused",
+        schema: answers.linkRemovedAnswer,
+      },
+    },
     async handle({ params, backend }) {
       const id = linkId(params);
       const answer = await backend.mutation(links.remove, { linkId: id });
@@ -140,12 +152,12 @@ export const linkRoutes: readonly Route[] = [
     method: "GET",
     path: "/links/{linkId}/stats",
     operationId: "getLinkStats",
-    summary: "Clicks of a link by hour and class",
+    summary: "Retrieve a link's click statistics",
     tag: TAG,
     auth: "account",
     scope: "links:read",
     query: requests.linkStatsQuery,
-    answers: { 200: { description: "Clicks by hour", schema: answers.linkStatsAnswer } },
+    answers: { 200: { description: "Clicks by hour and class", schema: answers.linkStatsAnswer } },
     problems: ["out_of_range"],
     async handle({ params, query, backend }) {
       const { untilMs = processClock().nowMs() } = query;

@@ -52,8 +52,9 @@ export function buildOpenApi(routes: readonly Route[], prefix: string): Json {
       title: "Holdfast API",
       version: API_VERSION,
       description:
-        "Jobs hold part of a usage limit before they start, are capped by it and pay what they used. " +
-        "Clicks on short links are billed one by one. Billing events are applied once, and can be replayed.",
+        "Jobs hold part of a usage limit before they start, are capped at that hold " +
+        "and are billed for their usage. Short links are billed per click. Billing " +
+        "events are applied once and can be replayed.",
       license: { name: "MIT", identifier: "MIT" },
     },
     servers: [{ url: prefix }],
@@ -63,11 +64,11 @@ export function buildOpenApi(routes: readonly Route[], prefix: string): Json {
       schemas: { ...schemas.named, Problem: problemSchema() },
       responses: problemResponses(),
       securitySchemes: {
-        accountKey: { type: "http", scheme: "bearer", description: "An API key of an account, hf_live_…" },
+        accountKey: { type: "http", scheme: "bearer", description: "An account's API key, hf_live_…" },
         serviceKey: {
           type: "http",
           scheme: "bearer",
-          description: "A service key of your backend, hf_svc_…",
+          description: "A service key that acts for any of your customers, hf_svc_…",
         },
         operatorKey: { type: "http", scheme: "bearer", description: "The operator key of this installation" },
         session: {
@@ -75,7 +76,7 @@ export function buildOpenApi(routes: readonly Route[], prefix: string): Json {
           in: "cookie",
           name: "access_token",
           description:
-            "The sign-in of the browser, when there is no Authorization header; from this site only",
+            "The browser session, used if there is no Authorization header. Accepted only from this site",
         },
       },
     },
@@ -153,7 +154,7 @@ function operation(route: Route, schemas: Schemas): Json {
     operationId: route.operationId,
     summary: route.summary,
     tags: [route.tag],
-    ...(route.scope ? { description: `Needs the scope \`${route.scope}\`.` } : {}),
+    ...(route.scope ? { description: `Requires the scope \`${route.scope}\`.` } : {}),
     security: security(route),
     ...(parameters.length > 0 ? { parameters } : {}),
     ...(route.body
@@ -227,9 +228,14 @@ function problemAnswer(codes: readonly ProblemCode[], description: string): Json
   if (!code) return { description };
   const { status, title } = PROBLEMS[code];
   const retryAfter = {
-    "Retry-After": { description: "Whole seconds to wait", schema: { type: "integer", minimum: 1 } },
+    "Retry-After": {
+      description: "Seconds to wait before retrying",
+      schema: { type: "integer", minimum: 1 },
+    },
   };
-  const challenge = { "WWW-Authenticate": { description: "The scheme to use", schema: { type: "string" } } };
+  const challenge = {
+    "WWW-Authenticate": { description: "The authentication scheme to use", schema: { type: "string" } },
+  };
   const headers = status === 429 || status === 503 ? retryAfter : status === 401 ? challenge : undefined;
   return {
     description,
@@ -255,7 +261,7 @@ function problemSchema(): Json {
   const codes = Object.keys(PROBLEMS);
   return {
     type: "object",
-    description: "An error (RFC 9457). Match on `code`; the numbers of a refusal are further members.",
+    description: "An error (RFC 9457). Match on `code`. Refusals include their amounts as additional fields.",
     required: ["type", "code", "title", "status", "detail"],
     properties: {
       type: { type: "string", format: "uri" },
@@ -263,7 +269,7 @@ function problemSchema(): Json {
       title: { type: "string" },
       status: { type: "integer" },
       detail: { type: "string" },
-      next: { type: "string", description: "What a person can do about a refusal, in words" },
+      next: { type: "string", description: "A suggested next step to show to the user" },
       errors: {
         type: "array",
         items: {

@@ -12,9 +12,9 @@ type Params = Readonly<Record<string, string>>;
 const accountId = (params: Params): string => params.accountId ?? "";
 const apiKeyId = (params: Params): string => params.keyId ?? "";
 
-const NO_ACCOUNT = "There is no such account.";
-const LIMIT_OF_PLAN = "The billing provider sets the limit of this account. Change its plan there.";
-const NO_KEY = "This account has no such API key.";
+const NO_ACCOUNT = "Account not found.";
+const LIMIT_OF_PLAN = "The billing provider sets this account's limit. Change the plan there.";
+const NO_KEY = "API key not found in this account.";
 
 /** The answer of a call that may find nothing: `missing` as a 404, or what `show` makes of what it found. */
 function found<A extends { readonly kind: string }>(
@@ -33,11 +33,16 @@ const setLimit = (method: "PUT" | "POST", operationId: string): Route =>
     method,
     path: "/accounts/{accountId}/limits",
     operationId,
-    summary: "Set the fixed limit of an account that an operator made; null is unlimited",
+    summary: "Set an account's fixed limit",
     tag: "Accounts",
     auth: "operator",
     body: requests.limitBody,
-    answers: { 200: { description: "The limit is set", schema: answers.limitSetAnswer } },
+    answers: {
+      200: {
+        description: "The limit was set. Only accounts created by an operator can have a fixed limit",
+        schema: answers.limitSetAnswer,
+      },
+    },
     problems: ["out_of_range", "not_found", "limit_of_plan"],
     async handle({ params, body, backend }) {
       const id = accountId(params);
@@ -83,7 +88,7 @@ export const operatorRoutes: readonly Route[] = [
     method: "GET",
     path: "/accounts/{accountId}",
     operationId: "getAccount",
-    summary: "Read an account",
+    summary: "Retrieve an account",
     tag: "Accounts",
     auth: "operator",
     answers: { 200: { description: "The account", schema: answers.accountAnswer } },
@@ -97,11 +102,16 @@ export const operatorRoutes: readonly Route[] = [
     method: "PATCH",
     path: "/accounts/{accountId}",
     operationId: "setRate",
-    summary: "Set how many jobs an account may start in a minute",
+    summary: "Set an account's job rate limit",
     tag: "Accounts",
     auth: "operator",
     body: requests.rateBody,
-    answers: { 200: { description: "The account with its new rate", schema: answers.accountAnswer } },
+    answers: {
+      200: {
+        description: "The account with its new limit of jobs per minute",
+        schema: answers.accountAnswer,
+      },
+    },
     problems: ["out_of_range", "not_found"],
     async handle({ params, body, backend }) {
       const args = { accountId: accountId(params), ...body };
@@ -115,10 +125,15 @@ export const operatorRoutes: readonly Route[] = [
     method: "DELETE",
     path: "/accounts/{accountId}/limits",
     operationId: "removeLimit",
-    summary: "Remove the fixed limit; the last one serves until it is ten minutes old",
+    summary: "Remove an account's fixed limit",
     tag: "Accounts",
     auth: "operator",
-    answers: { 200: { description: "The limit is removed", schema: answers.limitRemovedAnswer } },
+    answers: {
+      200: {
+        description: "The limit was removed. The cached limit applies until it is ten minutes old",
+        schema: answers.limitRemovedAnswer,
+      },
+    },
     query: requests.featureQuery,
     problems: ["not_found"],
     async handle({ params, query, backend }) {
@@ -131,7 +146,7 @@ export const operatorRoutes: readonly Route[] = [
     method: "POST",
     path: "/accounts/{accountId}/keys",
     operationId: "createApiKey",
-    summary: "Create an API key; its secret is answered this once",
+    summary: "Create an API key",
     tag: "API keys",
     auth: "operator",
     body: requests.apiKeyBody,
@@ -152,10 +167,10 @@ export const operatorRoutes: readonly Route[] = [
     method: "GET",
     path: "/accounts/{accountId}/keys",
     operationId: "listApiKeys",
-    summary: "List the API keys of an account, without their secrets",
+    summary: "List API keys",
     tag: "API keys",
     auth: "operator",
-    answers: { 200: { description: "The keys", schema: answers.apiKeyList } },
+    answers: { 200: { description: "The keys, without their secrets", schema: answers.apiKeyList } },
     problems: ["not_found"],
     async handle({ params, backend }) {
       const answer = await backend.query(apiKeys.list, { accountId: accountId(params) });
@@ -169,7 +184,7 @@ export const operatorRoutes: readonly Route[] = [
     summary: "Revoke an API key",
     tag: "API keys",
     auth: "operator",
-    answers: { 200: { description: "The key is revoked", schema: answers.apiKeyAnswer } },
+    answers: { 200: { description: "The key was revoked", schema: answers.apiKeyAnswer } },
     problems: ["not_found"],
     async handle({ params, backend }) {
       const args = { accountId: accountId(params), apiKeyId: apiKeyId(params) };
@@ -181,7 +196,7 @@ export const operatorRoutes: readonly Route[] = [
     method: "POST",
     path: "/accounts/{accountId}/keys/{keyId}/rotate",
     operationId: "rotateApiKey",
-    summary: "Replace the secret of an API key",
+    summary: "Rotate an API key",
     tag: "API keys",
     auth: "operator",
     answers: { 200: { description: "The key and its new secret", schema: answers.newApiKeyAnswer } },
@@ -201,10 +216,10 @@ export const operatorRoutes: readonly Route[] = [
     method: "POST",
     path: "/ops/sweep",
     operationId: "sweep",
-    summary: "Settle jobs whose lease has ended, now",
+    summary: "Settle jobs with expired leases",
     tag: "Operations",
     auth: "operator",
-    answers: { 200: { description: "What the sweep did", schema: answers.sweepAnswer } },
+    answers: { 200: { description: "The result of the sweep", schema: answers.sweepAnswer } },
     async handle({ backend }) {
       return jsonResponse(await backend.action(ops.sweep, {}));
     },

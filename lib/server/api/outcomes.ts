@@ -26,21 +26,27 @@ export function refusalResponse(refused: Refusal): PlainResponse {
 export function refusalDetail(refused: Refusal): string {
   switch (refused.code) {
     case "limit_reached":
-      return `${refused.requestedUnits} units do not fit: ${refused.usedUnits} used and ${refused.heldUnits} held of ${refused.limitUnits}.`;
+      return (
+        `The request for ${refused.requestedUnits} units exceeds the remaining quota: ` +
+        `${refused.usedUnits} used and ${refused.heldUnits} held of ${refused.limitUnits}.`
+      );
     case "held_by_running_jobs":
-      return `${refused.requestedUnits} units would fit once running jobs return part of the ${refused.heldUnits} units that they hold.`;
+      return (
+        `The request for ${refused.requestedUnits} units can succeed once running jobs ` +
+        `release part of the ${refused.heldUnits} units they hold.`
+      );
     case "limit_unknown":
-      return "The limit of this account could not be read and no recent one is known. Try again later.";
+      return "The account's limit could not be fetched, and no recent value is cached. Try again later.";
     case "no_plan":
       return "This customer has no plan and no limit for this feature.";
     case "rate_limited":
       return refused.limitPerMinute === 0
-        ? "An operator has stopped new jobs of this account."
-        : `This account may start ${refused.limitPerMinute} jobs a minute.`;
+        ? "An operator has paused new jobs for this account."
+        : `This account can start at most ${refused.limitPerMinute} jobs per minute.`;
     case "cycle_ended":
-      return `The hold of this job is part of the limit of ${refused.cycle}, and that cycle has ended.`;
+      return `The hold cannot be extended because the job's billing cycle, ${refused.cycle}, has ended.`;
     case "payment_overdue":
-      return "An invoice of this account is overdue. New jobs start again once it is paid; running ones go on.";
+      return "This account has an overdue invoice. New jobs are blocked until it is paid. Running jobs continue.";
     case "out_of_range":
       return `${refused.field}: ${refused.message}`;
     case "key_conflict":
@@ -66,13 +72,13 @@ type JobFault =
 export function jobFaultResponse(fault: JobFault): PlainResponse {
   switch (fault.kind) {
     case "not_found":
-      return problemResponse("not_found", "This account has no such job.");
+      return problemResponse("not_found", "Job not found in this account.");
     case "lease_lost":
       return problemResponse(
         "lease_lost",
         fault.job.status === "running"
-          ? "Another worker has taken the job over. Stop working on it."
-          : `The lease ended and the job was settled as ${fault.job.status}. Stop working on it.`,
+          ? "Another worker has taken over the job. Stop working on it."
+          : `The lease expired and the job was settled as ${fault.job.status}. Stop working on it.`,
         { extra: { job: fault.job } },
       );
     case "not_running":
@@ -80,7 +86,7 @@ export function jobFaultResponse(fault: JobFault): PlainResponse {
         "not_running",
         // Only a kill answers this for a job that goes on: a worker over HTTP is nothing that could be killed here.
         fault.job.status === "running"
-          ? "No step runner is at work on this job."
+          ? "This job has no active step runner."
           : `The job has ended as ${fault.job.status}.`,
         { extra: { job: fault.job } },
       );

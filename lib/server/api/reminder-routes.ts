@@ -12,15 +12,18 @@ export const reminderRoutes: readonly Route[] = [
     method: "POST",
     path: "/reminders",
     operationId: "createReminder",
-    summary: "Write a reminder; it takes one credit of this month",
+    summary: "Create a reminder",
     tag: TAG,
     auth: "account",
     scope: "reminders:write",
     body: schemas.reminderBody,
     answers: {
-      201: { description: "The reminder is written", schema: schemas.createdAnswer },
+      201: {
+        description: "The reminder was created, using one of this month's credits",
+        schema: schemas.createdAnswer,
+      },
       200: {
-        description: "The same key and request as before: the same reminder, no further credit",
+        description: "An idempotent replay: returns the existing reminder and uses no credit",
         schema: schemas.createdAnswer,
       },
     },
@@ -36,8 +39,9 @@ export const reminderRoutes: readonly Route[] = [
           const { balanceUnits, allowanceUnits, nextPeriodStartMs } = answer;
           return problemResponse(
             "no_credits",
-            `A reminder takes 1 credit and ${balanceUnits} of this month's ${allowanceUnits} are left. ` +
-              `New ones come at ${new Date(nextPeriodStartMs).toISOString()}; cancelling a waiting reminder of this month returns its credit.`,
+            `A reminder costs 1 credit, and ${balanceUnits} of this month's ${allowanceUnits} ` +
+              `are left. Credits renew at ${new Date(nextPeriodStartMs).toISOString()}. Cancelling ` +
+              "a pending reminder created this month refunds its credit.",
             { extra: { balanceUnits, allowanceUnits, nextPeriodStartMs } },
           );
         }
@@ -66,20 +70,25 @@ export const reminderRoutes: readonly Route[] = [
     method: "DELETE",
     path: "/reminders/{reminderId}",
     operationId: "cancelReminder",
-    summary: "Cancel a reminder before it is due; its credit goes back to the month it was taken from",
+    summary: "Cancel a pending reminder",
     tag: TAG,
     auth: "account",
     scope: "reminders:write",
-    answers: { 200: { description: "The reminder is cancelled", schema: schemas.reminderAnswer } },
+    answers: {
+      200: {
+        description: "The reminder was cancelled. Its credit was refunded to the month it was charged in",
+        schema: schemas.reminderAnswer,
+      },
+    },
     problems: ["too_late"],
     async handle({ params, backend }) {
       const answer = await backend.mutation(reminders.cancel, { reminderId: params.reminderId ?? "" });
       if (answer.kind === "not_found") {
-        return problemResponse("not_found", "This account has no such reminder.");
+        return problemResponse("not_found", "Reminder not found in this account.");
       }
       const { reminder } = answer;
       if (answer.kind === "cancelled") return jsonResponse({ reminder });
-      const detail = `It was due at ${new Date(reminder.dueAtMs).toISOString()} and cannot be cancelled any more.`;
+      const detail = `The reminder was due at ${new Date(reminder.dueAtMs).toISOString()} and can no longer be cancelled.`;
       return problemResponse("too_late", detail, { extra: { reminder } });
     },
   }),

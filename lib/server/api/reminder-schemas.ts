@@ -18,13 +18,13 @@ export const reminderBody = z.strictObject({
     })
     // Half of a surrogate pair is no text: the database refuses it, long after this request looked fine.
     .refine((value) => !/\p{Surrogate}/u.test(value), "Must be well-formed Unicode")
-    .describe("Line breaks are its only control characters"),
-  dueAtMs: z.number().int().min(0).max(UNITS_MAX).describe("A second to 366 days from now"),
+    .describe("Must not contain control characters other than line breaks"),
+  dueAtMs: z.number().int().min(0).max(UNITS_MAX).describe("Between 1 second and 366 days from now"),
 });
 export const remindersQuery = pageQuery.extend({
   status: status
     .optional()
-    .describe("Left out: all, the latest due first. Waiting ones: what is due next first"),
+    .describe("Defaults to all reminders, latest due date first. With waiting, the earliest is first"),
 });
 
 export const reminder = z
@@ -34,13 +34,13 @@ export const reminder = z
     text: z.string(),
     dueAtMs: z.number(),
     status,
-    period: z.string().describe("The month, UTC, whose credit it took"),
+    period: z.string().describe("The UTC month in which the credit was charged"),
     createdAtMs: z.number(),
     deliveredAtMs: z.number().nullable(),
     cancelledAtMs: z.number().nullable(),
     readAtMs: z.number().nullable(),
   })
-  .describe("A message to your later self");
+  .describe("A scheduled message to yourself");
 
 export const reminderAnswer = z.object({ reminder });
 export const createdAnswer = z.object({ reminder, replayed: z.boolean() });

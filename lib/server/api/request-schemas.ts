@@ -48,7 +48,7 @@ export const text = (lengthMax: number) =>
     .min(1)
     .max(lengthMax)
     // eslint-disable-next-line no-control-regex -- the point of the pattern
-    .regex(/^[^\u0000-\u001f\u007f]*$/, "Must not hold control characters");
+    .regex(/^[^\u0000-\u001f\u007f]*$/, "Must not contain control characters");
 
 export const catalogKey = z.string().regex(KEY_PATTERN, `A key ${KEY_RULE}`);
 /** Any text passes here, so that the error for an unknown feature can list the known ones. */
@@ -74,7 +74,12 @@ export const metadataSchema = z
   );
 
 const kind = text(KIND_LENGTH_MAX);
-const fence = z.number().int().min(0).max(UNITS_MAX).describe("The fence of the job as last answered");
+const fence = z
+  .number()
+  .int()
+  .min(0)
+  .max(UNITS_MAX)
+  .describe("The job's fencing token from the latest response");
 
 const runner = z
   .strictObject({
@@ -83,10 +88,10 @@ const runner = z
     stepMs: z.number().int().min(RUNNER_STEP_MS_MIN).max(RUNNER_STEP_MS_MAX),
     endAs: outcome.optional(),
   })
-  .describe("Runs the job on the built-in step runner, one scheduled mutation a step");
+  .describe("Runs the job on the built-in step runner, with one scheduled mutation per step");
 
 export const admitBody = z.strictObject({
-  key: text(KEY_LENGTH_MAX).describe("Chosen by the caller and kept across its retries"),
+  key: text(KEY_LENGTH_MAX).describe("Idempotency key. Reuse it when you retry the request"),
   units: z
     .union([units(1, "Units to hold"), z.literal("auto")], 'Must be a whole number or "auto"')
     .describe('Units to hold, or "auto" for an estimate from recent jobs of the same kind'),
@@ -96,7 +101,10 @@ export const admitBody = z.strictObject({
   workerId: text(WORKER_ID_LENGTH_MAX)
     .optional()
     .describe("Stored on the job and ignored on replay, so that a worker can recognize its own job"),
-  acceptUnits: units(1, "Smallest hold to accept when there is not room for all, as a hard cap").optional(),
+  acceptUnits: units(
+    1,
+    "The smallest hold to accept if the full amount is not available. The hold is a hard cap",
+  ).optional(),
   kind: kind.optional(),
   leaseMs: z.number().int().min(LEASE_MS_MIN).max(LEASE_MS_MAX).optional(),
   runner: runner.optional(),
@@ -104,25 +112,36 @@ export const admitBody = z.strictObject({
 /** A preview takes what an admission takes, so that a caller can ask first with the very same request. */
 export const previewBody = admitBody.partial({ key: true });
 export const chargeBody = z.strictObject({
-  step: z.number().int().min(1).max(UNITS_MAX).describe("Steps are numbered from 1; a repeat charges once"),
+  step: z
+    .number()
+    .int()
+    .min(1)
+    .max(UNITS_MAX)
+    .describe("The step number, starting at 1. A retried step is charged once"),
   units: units(0, "Units that this step used"),
   fence,
 });
 /** A worker that takes over has no fence yet: the answer gives it one. */
 export const heartbeatBody = z
   .strictObject({
-    fence: fence.optional().describe("The fence as last answered; needed unless taking over"),
-    takeOver: z.boolean().optional().describe("Moves the fence on, so that an older worker loses the job"),
+    fence: fence
+      .optional()
+      .describe("The fencing token from the latest response. Required unless takeOver is true"),
+    takeOver: z
+      .boolean()
+      .optional()
+      .describe("Increments the fencing token, so that calls from the previous worker are rejected"),
   })
   .refine((body) => body.takeOver === true || body.fence !== undefined, {
     path: ["fence"],
-    message: "This field is needed unless takeOver is true",
+    message: "This field is required unless takeOver is true",
   });
 export const extendBody = z.strictObject({
   units: units(1, "Units to add to the hold"),
   heldUnits: units(
     1,
-    "The hold that they are added to, as last answered. With it the call may be sent again: the hold becomes the sum of both, once",
+    "The current hold from the latest response. Makes retries safe: " +
+      "the hold becomes heldUnits + units only once",
   ).optional(),
   fence,
 });
@@ -137,14 +156,14 @@ export const settleBody = z.strictObject({
 });
 export const noBody = z.strictObject({});
 
-const cursor = z.string().min(1).max(2000).optional().describe("The cursor of the page before");
+const cursor = z.string().min(1).max(2000).optional().describe("The cursor from the previous page");
 const givenLimit = z.coerce.number().int().min(1).max(PAGE_LIMIT_MAX);
 const pageLimit = givenLimit.default(PAGE_LIMIT_DEFAULT);
 export const jobsQuery = z.strictObject({
   status: jobStatus
     .optional()
     .describe(
-      "With it jobs come by the end of their lease, the latest first, and of those that run the earliest",
+      "Filters by status and sorts by lease expiry: earliest first for running jobs, otherwise latest first",
     ),
   kind: kind.optional(),
   cursor,
@@ -155,26 +174,23 @@ export const pageQuery = z.strictObject({ cursor, limit: pageLimit });
 export const entriesQuery = z.strictObject({
   cycle: z
     .string()
-    .regex(/^\d{4}-(?:0[1-9]|1[0-2])$/, "Must be the name of a cycle, such as 2026-10")
+    .regex(/^\d{4}-(?:0[1-9]|1[0-2])$/, "Must be a month, such as 2026-10")
     .optional()
-    .describe("The month a cycle starts in, UTC; left out it is the current one"),
-  feature: featureField.describe("Left out: every feature"),
+    .describe("The UTC month in which the cycle starts. Defaults to the current cycle"),
+  feature: featureField.describe("Defaults to all features"),
   all: z
     .enum(["true", "false"])
     .transform((value) => value === "true")
     .optional()
-    .describe("Also the rows that count for nothing, such as clicks of bots"),
-  cursor: z.string().regex(ENTRY_CURSOR, "Is not from an answer to this query").optional(),
-  limit: givenLimit.optional().describe(`Rows of a page, ${PAGE_LIMIT_DEFAULT} when left out; JSON only`),
+    .describe("Include non-billable entries, such as bot clicks"),
+  cursor: z.string().regex(ENTRY_CURSOR, "Must be a cursor returned by the same query").optional(),
+  limit: givenLimit.optional().describe(`JSON only: entries per page. Defaults to ${PAGE_LIMIT_DEFAULT}`),
   bom: z
     .enum(["true", "false"])
     .transform((value) => value === "true")
     .optional()
     .describe("CSV only: start with a byte order mark, so that spreadsheets read the file as UTF-8"),
-  format: z
-    .enum(["json", "csv", "ndjson"])
-    .optional()
-    .describe("Left out: as the Accept header says, else JSON"),
+  format: z.enum(["json", "csv", "ndjson"]).optional().describe("Defaults to the Accept header, else JSON"),
 });
 export const findLinkQuery = z.strictObject({ code: text(64) });
 export const noQuery = z.strictObject({});
@@ -182,14 +198,17 @@ export const noQuery = z.strictObject({});
 export const accountBody = z.strictObject({
   name: text(NAME_LENGTH_MAX),
   email: z.email().max(254).optional(),
-  limitUnits: units(0, "Limit of each cycle; null is unlimited. Left out: no job can start until one is set")
+  limitUnits: units(
+    0,
+    "Units per cycle; null is unlimited. If omitted, jobs cannot start until a limit is set",
+  )
     .nullable()
     .optional(),
   jobsPerMinute: z.number().int().min(0).max(JOBS_PER_MINUTE_MAX).optional(),
   cycleAnchor: z
     .string()
-    .regex(ISO_INSTANT, "Must be an ISO date, or a date-time with a zone")
-    .refine(isCalendarDay, "Must name a day that exists")
+    .regex(ISO_INSTANT, "Must be an ISO date, or a date-time with a UTC offset")
+    .refine(isCalendarDay, "Must be a valid calendar date")
     .optional()
     .describe(
       "The instant at which cycles start, such as 2026-03-01T00:00Z. Months are counted in UTC: " +
@@ -207,26 +226,29 @@ export const apiKeyBody = z.strictObject({
 });
 export const limitBody = z.strictObject({
   feature: featureField,
-  limitUnits: units(0, "Limit of each cycle; null is unlimited").nullable(),
+  limitUnits: units(0, "Units per cycle; null is unlimited").nullable(),
 });
 
 const linkTarget = z
   .string()
   .max(LINK_TEXT_MAX)
-  .describe("http or https; after the host it is kept byte for byte");
+  .describe("An http or https URL. Everything after the host is preserved byte for byte");
 const linkFields = {
   title: z.string().max(LINK_TEXT_MAX).optional(),
-  capUnits: units(1, "Billable clicks that the link may have; null is any number").nullable().optional(),
+  capUnits: units(1, "Maximum number of billable clicks; null is unlimited").nullable().optional(),
   overCapTarget: linkTarget
     .nullable()
     .optional()
-    .describe("Where clicks over the cap lead; null is a 410 page"),
+    .describe("The redirect target once the cap is reached; null returns a 410 page"),
   forwardQuery: z
     .boolean()
     .optional()
     .describe("Append the visitor's query parameters to the target. Defaults to false"),
   expiresAtMs: z.number().int().nullable().optional().describe("When the link expires; null is never"),
-  expiredTarget: linkTarget.nullable().optional().describe("Where an expired link leads; null is a 410 page"),
+  expiredTarget: linkTarget
+    .nullable()
+    .optional()
+    .describe("The redirect target once the link expires; null returns a 410 page"),
   tags: z
     .array(z.string())
     .max(TAGS_MAX)
@@ -244,7 +266,7 @@ export const linkBody = z.strictObject({
     .string()
     .max(LINK_TEXT_MAX)
     .optional()
-    .describe("1 to 64 of A-Z a-z 0-9 _ -, kept as typed; random when left out"),
+    .describe("1 to 64 characters from A-Z a-z 0-9 _ -, stored as entered. Defaults to a random code"),
   ...linkFields,
 });
 export const linkChanges = z.strictObject({
@@ -255,11 +277,11 @@ export const linkChanges = z.strictObject({
 /** Judged by lib/server/api/qr.ts. */
 export const qrQuery = z.strictObject({
   size: z.string().optional().describe("Width and height in pixels, 64 to 2048; default 256"),
-  margin: z.string().optional().describe("Light modules on each side, 0 to 16; default 4"),
+  margin: z.string().optional().describe("Quiet zone in modules, 0 to 16; default 4"),
   level: z.string().optional().describe("Error correction: L, M, Q or H; default M"),
 });
 const instantMs = z.coerce.number().int().min(0).max(UNITS_MAX).optional();
 export const linkStatsQuery = z.strictObject({
-  fromMs: instantMs.describe("Start of the span; a week before its end when left out"),
-  untilMs: instantMs.describe("End of the span, not included; now when left out"),
+  fromMs: instantMs.describe("Start of the range. Defaults to one week before its end"),
+  untilMs: instantMs.describe("End of the range, exclusive. Defaults to now"),
 });

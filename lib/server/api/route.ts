@@ -103,7 +103,7 @@ export function route<B extends z.ZodObject = typeof noBody, Q extends z.ZodObje
   const { method, acceptsSession = false } = definition;
   assert(
     !acceptsSession || method === "GET",
-    `${definition.operationId} is no read, so a session may not ask`,
+    `${definition.operationId} is not read-only, so it cannot accept a session`,
   );
   const takesBody = method !== "GET" && method !== "DELETE" && definition.fileType === undefined;
   const body: z.ZodObject | undefined = takesBody ? (definition.body ?? noBody) : undefined;

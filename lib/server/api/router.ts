@@ -39,7 +39,7 @@ const openApiRoute = route({
   method: "GET",
   path: "/openapi.json",
   operationId: "getOpenApi",
-  summary: "This description of the API",
+  summary: "Retrieve the OpenAPI document",
   tag: "Description",
   auth: "none",
   answers: { 200: { description: "An OpenAPI 3.1 document" } },
@@ -121,7 +121,7 @@ interface Found extends Match {
 function findRoute(request: PlainRequest): Found | PlainResponse {
   const { pathname, searchParams } = new URL(request.url);
   const matches = matchPath(pathname.slice(API_PREFIX.length));
-  if (matches.length === 0) return problemResponse("not_found", "There is nothing at this path.");
+  if (matches.length === 0) return problemResponse("not_found", "No route matches this path.");
   const method = request.method === "HEAD" ? "GET" : request.method;
   const match = matches.find((candidate) => candidate.route.method === method);
   return match ? { ...match, searchParams } : otherMethod(request.method, matches);
@@ -195,14 +195,14 @@ function otherMethod(method: string, matches: readonly Match[]): PlainResponse {
   if (known.has("GET")) known.add("HEAD");
   const allow = [...known, "OPTIONS"].toSorted().join(", ");
   if (method === "OPTIONS") return { status: 204, headers: { allow }, text: null };
-  return problemResponse("method_not_allowed", `This path takes ${allow}.`, { headers: { allow } });
+  return problemResponse("method_not_allowed", `Allowed methods: ${allow}.`, { headers: { allow } });
 }
 
 function readQuery(params: URLSearchParams): Record<string, string> {
   const query: Record<string, string> = Object.create(null) as Record<string, string>;
   for (const [name, value] of params) {
     if (name in query) {
-      const message = "This parameter is given more than once.";
+      const message = "This parameter must not be repeated.";
       throw new ApiProblem("invalid", `${name}: ${message}`, { errors: [{ path: name, message }] });
     }
     query[name] = value;
@@ -237,7 +237,7 @@ export function errorResponse(error: unknown, deps: ServerDeps, asked: Asked): P
 function backendErrorResponse(error: BackendError, deps: ServerDeps, asked: Asked): PlainResponse {
   switch (error.fault) {
     case "conflict":
-      return problemResponse("busy", "Too many requests met at this account. Repeat the request.", {
+      return problemResponse("busy", "Too many concurrent requests for this account. Retry the request.", {
         retryAfterMs: BUSY_RETRY_AFTER_MS,
       });
     case "refused":
@@ -247,7 +247,7 @@ function backendErrorResponse(error: BackendError, deps: ServerDeps, asked: Aske
     default: {
       const errorId = deps.newId();
       deps.log({ event: "backend_failed", errorId, fault: error.fault, message: error.message });
-      return problemResponse("unavailable", `The database could not answer the request. ${adviceOf(asked)}`, {
+      return problemResponse("unavailable", `The database request failed. ${adviceOf(asked)}`, {
         retryAfterMs: UNAVAILABLE_RETRY_AFTER_MS,
         extra: { errorId },
       });
@@ -261,10 +261,10 @@ function backendErrorResponse(error: BackendError, deps: ServerDeps, asked: Aske
  */
 function adviceOf({ method, body, repeatAdvice }: Asked): string {
   if (repeatAdvice !== undefined) return repeatAdvice;
-  if (method === "GET") return "Repeat it.";
+  if (method === "GET") return "It is safe to retry.";
   return body !== undefined && ("key" in body.shape || "step" in body.shape)
-    ? "Repeat it as it is: the same key or step counts once."
-    : "It may have been carried out all the same: look what is there before you repeat it.";
+    ? "It is safe to retry with the same key or step."
+    : "The request may have succeeded. Check before retrying.";
 }
 
 /** The codes of contract errors that Convex functions throw (`lib/shared/errors.ts`), and Convex's own for cursors. */
@@ -273,13 +273,16 @@ function refusedCallResponse(error: BackendError, deps: ServerDeps): PlainRespon
     case "unauthorized":
       return problemResponse(
         "unauthorized",
-        sentence(error.message, "This API key is not known or has been revoked"),
+        sentence(error.message, "The API key is invalid or has been revoked"),
         {
           headers: UNAUTHORIZED_HEADERS,
         },
       );
     case "forbidden":
-      return problemResponse("forbidden", sentence(error.message, "This API key may not do this"));
+      return problemResponse(
+        "forbidden",
+        sentence(error.message, "The API key does not have permission for this request"),
+      );
     case "not_found":
     case "customer_conflict":
     case "limit_of_plan":
@@ -293,7 +296,7 @@ function refusedCallResponse(error: BackendError, deps: ServerDeps): PlainRespon
       return problemResponse("invalid", message, { errors: [{ path: "", message }] });
     }
     case "InvalidCursor": {
-      const message = "This cursor is not from an answer to this query.";
+      const message = "Must be a cursor returned by the same query.";
       return problemResponse("invalid", `cursor: ${message}`, { errors: [{ path: "cursor", message }] });
     }
     default:
@@ -316,7 +319,11 @@ function internalResponse(error: unknown, deps: ServerDeps): PlainResponse {
     message: error instanceof Error ? error.message : String(error),
     stack: error instanceof Error ? error.stack : undefined,
   });
-  return problemResponse("internal", `An unexpected error happened. Quote ${errorId} when you report it.`, {
-    extra: { errorId },
-  });
+  return problemResponse(
+    "internal",
+    `An unexpected error occurred. Include the id ${errorId} when you report it.`,
+    {
+      extra: { errorId },
+    },
+  );
 }

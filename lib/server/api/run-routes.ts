@@ -25,7 +25,7 @@ const runAnswer = z.object({
     accountId: z.string().nullable().describe("Null for all accounts"),
     status: z
       .enum(["running", "completed", "failed"])
-      .describe("failed: it stopped without a result; start it again"),
+      .describe("failed: the run stopped without a result. Start it again"),
     startedAtMs: z.number(),
     finishedAtMs: z.number().nullable().describe("Set once completed"),
     progress: z.record(z.string(), z.number()).describe("The counts so far"),
@@ -58,7 +58,7 @@ export const runRoutes: readonly Route[] = [
     ...START,
     path: "/ops/report",
     operationId: "report",
-    summary: "Send the totals of marked meters, now",
+    summary: "Report pending meter totals",
     body: oneOrAllBody,
     answers: answersOf(reportAnswer),
     problems: ["not_found"],
@@ -68,7 +68,7 @@ export const runRoutes: readonly Route[] = [
     ...START,
     path: "/ops/reconcile",
     operationId: "reconcile",
-    summary: "Compare ledger and meters, repair and read back, now",
+    summary: "Reconcile meters with the ledger",
     body: oneOrAllBody,
     answers: answersOf(reconcileAnswer),
     problems: ["not_found"],
@@ -78,7 +78,7 @@ export const runRoutes: readonly Route[] = [
     ...START,
     path: "/ops/audit",
     operationId: "audit",
-    summary: "Recompute held and used units and repair a difference, now",
+    summary: "Audit and repair held and used units",
     answers: answersOf(auditAnswer),
     handle: (context) => startAndWait("audit", context),
   }),
@@ -86,8 +86,7 @@ export const runRoutes: readonly Route[] = [
     ...START,
     path: "/ops/drift",
     operationId: "checkDrift",
-    summary:
-      "Compare plans with the provider, now; a difference is repaired when it is seen again after 5 minutes",
+    summary: "Check plans for drift and repair any that lasts 5 minutes",
     body: oneOrAllBody,
     answers: answersOf(driftAnswer),
     problems: ["not_found"],
@@ -97,15 +96,14 @@ export const runRoutes: readonly Route[] = [
     method: "GET",
     path: "/ops/runs/{runId}",
     operationId: "getRun",
-    summary: "Get the progress or the result of a run",
+    summary: "Retrieve a run",
     tag: "Operations",
     auth: "operator",
-    answers: { 200: { description: "The run", schema: runAnswer } },
+    answers: { 200: { description: "The run's progress or result", schema: runAnswer } },
     problems: ["not_found"],
     async handle({ params, backend }) {
       const run = await backend.query(convexApi.ops.getRun, { runId: params.runId ?? "" });
-      if (run === null)
-        return problemResponse("not_found", "There is no such run. Runs are kept for one day.");
+      if (run === null) return problemResponse("not_found", "Run not found. Runs are kept for one day.");
       return runResponse(run, 200);
     },
   }),
@@ -118,7 +116,7 @@ async function startAndWait(
   const isAsync = /(?:^|,)\s*respond-async\s*(?:[,;]|$)/i.test(headers.get("prefer") ?? "");
   const deadlineMs = deps.elapsedMs() + WAIT_MS;
   const runId = await backend.mutation(convexApi.ops.startRun, { operation, ...body });
-  if (runId === null) return problemResponse("not_found", "There is no such account.");
+  if (runId === null) return problemResponse("not_found", "Account not found.");
   for (let polls = 1; ; polls += 1) {
     const run = must(await backend.query(convexApi.ops.getRun, { runId }), `run ${runId} is gone`);
     if (isAsync || (run.status === "running" && deps.elapsedMs() >= deadlineMs)) {

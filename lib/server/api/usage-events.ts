@@ -22,12 +22,12 @@ export const usageEvent = z.strictObject({
   customer: externalIdSchema
     .optional()
     .describe("With a service key: overrides the Holdfast-Customer header"),
-  atMs: units(0, `When it happened, at most ${BACKDATE_DAYS_MAX} days ago. Defaults to now`).optional(),
+  atMs: units(
+    0,
+    `When the usage occurred, at most ${BACKDATE_DAYS_MAX} days ago. Defaults to now`,
+  ).optional(),
   metadata: metadataSchema.optional(),
-  enforce: z
-    .boolean()
-    .optional()
-    .describe("Refuse the event unless it fits within the limit, counting holds"),
+  enforce: z.boolean().optional().describe("Refuse the event if it would exceed the limit, including holds"),
 });
 
 export const usageEventResult = z.object({

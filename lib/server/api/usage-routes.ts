@@ -51,7 +51,7 @@ export const usageRoutes: readonly Route[] = [
     method: "GET",
     path: "/usage/summary",
     operationId: "getUsageSummary",
-    summary: "Group a cycle's usage by day, job kind or metadata key",
+    summary: "Retrieve a usage breakdown",
     tag: "Usage",
     auth: "account",
     acceptsSession: true,
@@ -61,7 +61,7 @@ export const usageRoutes: readonly Route[] = [
       cycle: entriesQuery.shape.cycle,
       groupBy: z.string().regex(GROUP_BY_PATTERN, "Must be day, kind or metadata.<key>").default("day"),
     }),
-    answers: { 200: { description: "The breakdown", schema: summary } },
+    answers: { 200: { description: "The cycle's usage by day, job kind or metadata key", schema: summary } },
     async handle({ query, backend, deps }) {
       const args = { ...query, afterMs: deps.nowMs() };
       return jsonResponse(

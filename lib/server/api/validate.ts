@@ -58,7 +58,7 @@ function toFaults(issue: z.core.$ZodIssue, schema: z.ZodType, input: unknown): F
   if (issue.code === "unrecognized_keys") {
     return issue.keys.map((key) => ({
       path: [...path, key].join("."),
-      message: "This field is not known here.",
+      message: "Unknown field.",
     }));
   }
   const range = numericRange(schema, issue.path);
@@ -74,7 +74,7 @@ function toFaults(issue: z.core.$ZodIssue, schema: z.ZodType, input: unknown): F
   const missing =
     (issue.code === "invalid_type" || issue.code === "invalid_union") &&
     valueAt(input, issue.path) === undefined;
-  return [{ path: path.join("."), message: missing ? "This field is needed." : `${issue.message}.` }];
+  return [{ path: path.join("."), message: missing ? "This field is required." : `${issue.message}.` }];
 }
 
 function valueAt(input: unknown, path: readonly PropertyKey[]): unknown {

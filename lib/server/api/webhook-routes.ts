@@ -72,12 +72,12 @@ export const webhookRoutes: readonly Route[] = [
     method: "DELETE",
     path: "/webhook-endpoints/{endpointId}",
     operationId: "deleteWebhookEndpoint",
-    summary: "Delete an endpoint and stop its pending deliveries",
+    summary: "Delete a webhook endpoint",
     tag: TAG,
     auth: "operator",
     answers: {
       200: {
-        description: "The endpoint was deleted",
+        description: "The endpoint was deleted, and its pending deliveries will not be sent",
         schema: z.object({ endpointId: z.string(), removed: z.literal(true) }),
       },
     },
@@ -90,13 +90,13 @@ export const webhookRoutes: readonly Route[] = [
     method: "GET",
     path: "/webhook-endpoints/{endpointId}/deliveries",
     operationId: "listWebhookDeliveries",
-    summary: "List an endpoint's deliveries, newest first",
+    summary: "List webhook deliveries",
     tag: TAG,
     auth: "operator",
     query: pageQuery,
     answers: {
       200: {
-        description: "A page of deliveries",
+        description: "A page of the endpoint's deliveries, newest first",
         schema: z.object({ deliveries: z.array(delivery), cursor: z.string().nullable() }),
       },
     },
@@ -109,10 +109,15 @@ export const webhookRoutes: readonly Route[] = [
     method: "POST",
     path: "/webhook-deliveries/{deliveryId}/replay",
     operationId: "replayWebhookDelivery",
-    summary: "Send a delivery again with the same id and body",
+    summary: "Resend a webhook delivery",
     tag: TAG,
     auth: "operator",
-    answers: { 200: { description: "The delivery is queued", schema: z.object({ delivery }) } },
+    answers: {
+      200: {
+        description: "The delivery is queued with the same id and body",
+        schema: z.object({ delivery }),
+      },
+    },
     handle: async ({ params: { deliveryId = "" }, backend }) =>
       jsonResponse(await backend.mutation(webhooks.replayDelivery, { deliveryId })),
   }),

@@ -106,7 +106,10 @@ function post(address: string, init: Init, timeoutMs: number): Promise<Reply> {
       headers,
       agent: isSecure ? agents.https : agents.http,
     });
-    const timer = setTimeout(() => request.destroy(new Error(`no answer in ${timeoutMs} ms`)), timeoutMs);
+    const timer = setTimeout(
+      () => request.destroy(new Error(`no response within ${timeoutMs} ms`)),
+      timeoutMs,
+    );
     const fail = (cause: Error): void => {
       clearTimeout(timer);
       reject(new NoAnswerError(cause.message, { cause }));

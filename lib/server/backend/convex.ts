@@ -126,7 +126,7 @@ function fetchWithin(timeoutMs: number): typeof fetch {
     const isConflict = response.status === 429 || (response.status === 503 && !OUT_OF_ORDER.has(code));
     throw new BackendError(
       isConflict ? "conflict" : "unreachable",
-      `Convex answered ${response.status} ${code}: ${message}`,
+      `Convex returned HTTP ${response.status} ${code}: ${message}`,
     );
   };
 }

@@ -104,7 +104,7 @@ function withoutLate(calls: readonly Waiting[], nowMs: number): Waiting[] {
     if (isLate) {
       batchCounts().turnedAway += 1;
       each.reject(
-        new BackendError("unreachable", `not sent: its turn did not come in ${QUEUE_WAIT_MS_MAX} ms`),
+        new BackendError("unreachable", `not sent: timed out after ${QUEUE_WAIT_MS_MAX} ms in the queue`),
       );
     }
     return !isLate;
@@ -144,7 +144,7 @@ async function sendAlone(batch: readonly Waiting[]): Promise<void> {
 /** A call that was not sent has changed nothing: like a conflict, it may be repeated. */
 function tooMany(): BackendError {
   batchCounts().turnedAway += 1;
-  return new BackendError("conflict", `too many calls of one key: ${WAITING_MAX} calls wait`);
+  return new BackendError("conflict", `too many calls for one key: ${WAITING_MAX} are queued`);
 }
 
 const ignore = (): void => undefined;

@@ -160,7 +160,7 @@ export function createFrontDoor(options: FrontDoorOptions): RequestListener {
       ).then(send);
       return;
     }
-    if (rest === undefined) return send(problemResponse("not_found", "There is nothing at this path."));
+    if (rest === undefined) return send(problemResponse("not_found", "No route matches this path."));
     const elsewhere = siteRedirect(request.headers, { pathname, search }, siteUrl);
     if (elsewhere !== null) {
       outgoing.writeHead(307, [...common.flat, "location", elsewhere]).end();
@@ -213,12 +213,12 @@ function movedTo(location: string): PlainResponse {
 }
 
 function nothingAt(target: string): PlainResponse {
-  if (target.startsWith("/api/")) return problemResponse("not_found", "There is nothing at this path.");
+  if (target.startsWith("/api/")) return problemResponse("not_found", "No route matches this path.");
   return noticePage({
     status: 404,
-    title: "Nothing is here",
-    text: "No page and no short link has this address. Check how it is spelt.",
-    links: [{ href: "/", name: "Go to the start page" }],
+    title: "Page not found",
+    text: "No page or short link exists at this URL. Check it for typos.",
+    links: [{ href: "/", name: "Go to the home page" }],
   });
 }
 
@@ -233,7 +233,7 @@ async function answer(ask: () => Promise<Answer>, requestId: string | undefined)
 
 function faultResponse(error: unknown, requestId: string | undefined): PlainResponse {
   const errorId = logFault(error, requestId);
-  const detail = `An unexpected error happened. Quote ${errorId} when you report it.`;
+  const detail = `An unexpected error occurred. Include the id ${errorId} when you report it.`;
   return problemResponse("internal", detail, { extra: { errorId } });
 }
 

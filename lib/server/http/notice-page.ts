@@ -70,8 +70,8 @@ ${anchors.join("\n")}
 /** For whoever asks for /ops without the operator permission. */
 export const NOT_AN_OPERATOR: PlainResponse = noticePage({
   status: 403,
-  title: "This part is for operators",
-  text: "You are signed in, but your token does not carry the permission operate:holdfast. A permission that was granted a moment ago counts from your next sign-in.",
+  title: "Operator access required",
+  text: "You do not have the operate:holdfast permission. If it was just granted, sign out and sign in again.",
   links: [
     { href: "/app", name: "Go to your account" },
     { href: "/api/auth/logout", name: "Sign out" },
@@ -81,8 +81,10 @@ export const NOT_AN_OPERATOR: PlainResponse = noticePage({
 /** For whoever has signed in with a token that Convex takes from nobody. */
 export const WRONG_AUDIENCE: PlainResponse = noticePage({
   status: 503,
-  title: "The sign-in is not set up yet",
-  text: `You have signed in, but your token is not for the API with the audience "${CONVEX_AUDIENCE}". Whoever runs this site has to authorize the web application for that API at Kinde; it counts from your next sign-in.`,
+  title: "Sign-in is not fully configured",
+  text:
+    `Your token is missing the API audience "${CONVEX_AUDIENCE}". Ask the site's operator to ` +
+    "authorize the web application for that API in Kinde, then sign in again.",
   links: [{ href: "/api/auth/logout", name: "Sign out" }],
 });
 
@@ -90,7 +92,9 @@ export const WRONG_AUDIENCE: PlainResponse = noticePage({
 export const signInUnfinished = (status: number): PlainResponse =>
   noticePage({
     status,
-    title: "This sign-in did not finish",
-    text: "It was over already, was begun in another tab, or was cancelled. If it ends here again, npm run doctor tells whoever runs this site why.",
+    title: "Sign-in did not complete",
+    text:
+      "The sign-in had already ended, was started in another tab or was cancelled. If this keeps " +
+      "happening, the site's operator can run npm run doctor to find the cause.",
     links: [{ href: "/app", name: "Go to your account" }],
   });

@@ -51,7 +51,7 @@ export function createSyncRelay({ engineUrl, siteUrl, trustedProxies, stop }: Sy
         return refuse(socket, 429, `An address can have at most ${SOCKETS_PER_CLIENT_MAX} connections.`);
       }
       if (stop.aborted || clients.size >= SOCKETS_MAX)
-        return refuse(socket, 503, "The server accepts no more connections.");
+        return refuse(socket, 503, "The server has reached its connection limit.");
       clients.set(socket, client);
       socket.once("close", () => clients.delete(socket));
       relay(socket, engineUrl, key);

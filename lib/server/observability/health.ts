@@ -107,7 +107,7 @@ export async function checkHealth(deps: HealthDeps): Promise<HealthReport> {
   } catch (error) {
     // The message may name hosts; this answer needs no key, so it says no more than which of the two it was.
     const isRefused = error instanceof BackendError && error.refusedCode !== undefined;
-    return down(isRefused ? "this server is refused" : "no answer");
+    return down(isRefused ? "the database rejected this server" : "no response");
   }
   const clockFault = faultOfClock(askedAtMs, answer.nowMs, deps.nowMs());
   const latencyMs = Math.round(deps.elapsedMs() - startedMs);
@@ -141,8 +141,8 @@ function faultOfClock(askedAtMs: number, backendMs: number, answeredAtMs: number
   if (Math.max(aheadMs, behindMs) <= CLOCK_OFF_MS) return null;
   const seconds = (ms: number) => `${Math.round(ms / SECOND_MS)} s`;
   return aheadMs > 0
-    ? `its clock is ${seconds(aheadMs)} ahead of the database's`
-    : `its clock is ${seconds(behindMs)} behind the database's`;
+    ? `the server clock is ${seconds(aheadMs)} ahead of the database's`
+    : `the server clock is ${seconds(behindMs)} behind the database's`;
 }
 
 function diskPart(freeBytes: number | undefined): HealthReport["parts"]["disk"] {
@@ -154,12 +154,15 @@ function diskPart(freeBytes: number | undefined): HealthReport["parts"]["disk"] 
 function spoolPart({ spool, backlog, oldestClickAtMs, nowMs }: HealthDeps): SpoolPart {
   if (spool?.status === "down") return spool;
   if (backlog !== undefined && backlog.files > BACKLOG_FILES_MAX) {
-    return { status: "degraded", reason: `${backlog.files} files of clicks are waiting for the ledger` };
+    return {
+      status: "degraded",
+      reason: `${backlog.files} spool files are waiting to be written to the ledger`,
+    };
   }
   const waitedMs = oldestClickAtMs === null ? 0 : nowMs() - oldestClickAtMs;
   if (waitedMs <= CLICK_LATE_MS) return spool ?? { status: "none" };
   const minutes = Math.floor(waitedMs / MINUTE_MS);
-  return { status: "degraded", reason: `clicks have waited for the ledger for ${minutes} min` };
+  return { status: "degraded", reason: `clicks have been queued for ${minutes} min` };
 }
 
 function eachWorker<Part>(partOf: (worker: PeriodicWorker) => Part): Record<WorkerName, Part> {

@@ -1,4 +1,5 @@
 import { Counter, Gauge, Registry } from "prom-client";
+import { must } from "../../shared/assert.ts";
 import { preferredType } from "../http/accept.ts";
 import { readKeyCaller } from "../api/caller.ts";
 import { errorResponse } from "../api/router.ts";
@@ -25,6 +26,47 @@ const GAUGES = new Set([
   "unknown",
   "bytes",
 ]);
+
+type Help<Counts> = Record<keyof NonNullable<Counts>, string>;
+
+const HELP = {
+  gate_batches: {
+    single: "Gate calls sent individually.",
+    batches: "Batches of gate calls sent.",
+    batched: "Gate calls sent in a batch.",
+    turnedAway: "Gate calls shed before they were sent.",
+  } satisfies Help<BatchCounts>,
+  clicks: {
+    recorded: "Clicks received for recording.",
+    written: "Clicks written to the ledger.",
+    retried: "Retries of click batches.",
+    refused: "Clicks permanently rejected by the ledger.",
+    lost: "Clicks that were redirected but could not be stored.",
+    turnedAway: "Clicks that were not redirected because they could not be stored in time.",
+    queued: "Clicks queued in memory.",
+    queuedBytes: "Size of the clicks queued in memory, in bytes.",
+    inFlight: "Click batches being written.",
+    oldestQueuedAtMs: "Unix time of the oldest click queued in memory, in milliseconds.",
+    spooled: "Clicks appended to the spool.",
+    replayed: "Clicks recovered from the spool files of stopped processes.",
+    damaged: "Unreadable spool lines.",
+    segments: "Spool files on disk.",
+    spoolFailures: "Failed spool operations.",
+  } satisfies Help<Metrics["clicks"]>,
+  link_cache: {
+    links: "Cached links.",
+    unknown: "Cached codes that have no link.",
+    bytes: "Estimated size of the link cache, in bytes.",
+    reads: "Link lookups in the database.",
+  } satisfies Help<Metrics["linkCache"]>,
+  webhooks: {
+    stored: "New billing events stored.",
+    copies: "Duplicate webhook deliveries.",
+    undecided: "Webhook deliveries whose signing key was not available.",
+    storeFailed: "Webhook deliveries that could not be stored.",
+    tooLarge: "Webhook deliveries over the size limit.",
+  } satisfies Help<Omit<WebhookCounts, "refused">>,
+};
 
 type Runs = Answered<typeof convexApi.health.forOperators>["runs"];
 
@@ -97,11 +139,12 @@ export function prometheusText(metrics: Metrics): Promise<string> {
     return name.endsWith("_total") ? new Counter(options) : new Gauge(options);
   };
   const parts = { gate_batches: batches, clicks, link_cache: linkCache, webhooks };
+  const descriptions: Record<string, Record<string, string>> = HELP;
   for (const [part, numbers] of Object.entries(parts)) {
     for (const [field, value] of Object.entries(numbers ?? {})) {
       if (typeof value !== "number") continue;
       const words = field.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
-      const help = `${part}: ${words}`.replaceAll("_", " ");
+      const help = must(descriptions[part]?.[field], `no help text for ${part}.${field}`);
       add(`${part}_${words}${GAUGES.has(field) ? "" : "_total"}`, help).inc(value);
     }
   }
@@ -109,7 +152,9 @@ export function prometheusText(metrics: Metrics): Promise<string> {
   for (const [reason, count] of Object.entries(webhooks?.refused ?? {})) refused.inc({ reason }, count);
   const throttled = add("held_back_total", "Throttled requests.", ["guard"]);
   for (const [guard, count] of Object.entries(heldBack)) throttled.inc({ guard }, count);
-  const lastGood = add("run_last_good_ms", "Unix time of a worker's last successful run.", ["name"]);
+  const lastGood = add("run_last_good_ms", "Unix time of a worker's last successful run, in milliseconds.", [
+    "name",
+  ]);
   for (const { name, lastGoodAtMs } of runs) if (lastGoodAtMs !== null) lastGood.inc({ name }, lastGoodAtMs);
   return registry.metrics();
 }

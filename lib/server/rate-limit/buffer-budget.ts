@@ -69,10 +69,10 @@ export class BodyRoom {
     const { allBytesMax, freeBytes } = this.#limits;
     const ofClient = (this.#clients.get(client) ?? 0) + bytes;
     if (ofClient > clientBytesMax) {
-      throw refusal("too_many_requests", "Too many bodies from this address are under way.");
+      throw refusal("too_many_requests", "Too many concurrent uploads from this IP address.");
     }
     if (this.#bytes + bytes > allBytesMax && ofClient > freeBytes) {
-      throw refusal("busy", "Too many bodies are under way.");
+      throw refusal("busy", "Too many concurrent uploads.");
     }
     this.#add(client, bytes);
   }
@@ -97,5 +97,5 @@ async function* counted(
 
 function refusal(code: "too_many_requests" | "busy", detail: string): ApiProblem {
   heldBackCounts().bodies += 1;
-  return new ApiProblem(code, `${detail} Send it again.`, { retryAfterMs: RETRY_AFTER_MS });
+  return new ApiProblem(code, `${detail} Retry the request.`, { retryAfterMs: RETRY_AFTER_MS });
 }

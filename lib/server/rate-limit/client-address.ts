@@ -20,7 +20,7 @@ export function parseTrustedProxies(text = ""): number | null {
 /** What is wrong with the setting, if anything. `npm start` asks before it starts a part. */
 export function proxyFaults(env: Readonly<Record<string, string | undefined>>): SettingsFault[] {
   if (parseTrustedProxies(env[TRUSTED_PROXIES]) !== null) return [];
-  const problem = `must be the number of proxies in front, from 0 to ${TRUSTED_PROXIES_MAX}`;
+  const problem = `must be the number of reverse proxies in front of this server, from 0 to ${TRUSTED_PROXIES_MAX}`;
   return [{ variable: TRUSTED_PROXIES, message: `${TRUSTED_PROXIES} ${problem}` }];
 }
 
@@ -60,8 +60,9 @@ export function clientReader(
 }
 
 const NOT_READ =
-  `A request came with X-Forwarded-For, which is not read while ${TRUSTED_PROXIES} is 0 or not set: everybody behind a ` +
-  `proxy counts as one client, and one who fails too often has all of them wait. Set it to the number of your proxies.`;
+  `X-Forwarded-For was ignored because ${TRUSTED_PROXIES} is 0 or not set. All ` +
+  "clients behind a proxy share one rate limit, so one client's failures can " +
+  "throttle the others. Set it to the number of your proxies.";
 
 /** An entry may have a port, and be quoted then (RFC 7239, section 6); an IPv6 address with one is in brackets. */
 const QUOTED = /^"(.*)"$/;

@@ -28,7 +28,7 @@ export class ClientLimits {
   constructor(rule: LimitRule, clientsMax = CLIENTS_MAX) {
     assert(
       rule.burst >= 1 && rule.everyMs > 0,
-      `a limit of ${rule.burst} in ${rule.everyMs} ms lets nobody in`,
+      `a limit of ${rule.burst} in ${rule.everyMs} ms allows no requests`,
     );
     this.#rule = rule;
     this.#buckets = new LRUCache({ max: clientsMax });

@@ -55,22 +55,26 @@ function refusing<Args extends unknown[]>(name: GuardName, answer: (...args: Arg
   };
 }
 
-const DETAIL = "Too many requests from this address went wrong. Wait before the next one.";
+const DETAIL = "Too many failed requests from this IP address. Wait before retrying.";
 
 const asProblem: Refuse = (waitMs) =>
   problemResponse("too_many_requests", DETAIL, { retryAfterMs: Math.max(1, waitMs) });
 
 const busyProblem = (): PlainResponse =>
-  problemResponse("busy", "Too many requests wait. This one was not begun: send it again.", {
-    retryAfterMs: SECOND_MS,
-  });
+  problemResponse(
+    "busy",
+    "Too many requests are queued. This request was not processed and is safe to retry.",
+    {
+      retryAfterMs: SECOND_MS,
+    },
+  );
 
 const asPage: Refuse = (waitMs) =>
   noticePage({
     status: 429,
     title: "Too many requests",
-    text: "Too many requests came from this address. Please try again in a moment.",
-    links: [{ href: "/", name: "Go to the start page" }],
+    text: "Your IP address has sent too many requests. Please try again in a moment.",
+    links: [{ href: "/", name: "Go to the home page" }],
     headers: { "retry-after": String(Math.max(1, Math.ceil(waitMs / 1000))) },
   });
 

@@ -105,8 +105,8 @@ export function createClickWriter(options: ClickWriterOptions): ClickWriter {
   });
 
   if (spool === null) {
-    const when = options.waitUntil && options.maySpeculate ? "after the answer" : "before the answer";
-    log({ event: "clicks_without_spool", message: `There is no spool: each click is written ${when}.` });
+    const when = options.waitUntil && options.maySpeculate ? "after the response" : "before the response";
+    log({ event: "clicks_without_spool", message: `No spool is in use: each click is written ${when}.` });
   }
   loadCold();
 

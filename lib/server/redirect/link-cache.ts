@@ -132,7 +132,7 @@ export function createLinkCache(options: LinkCacheOptions): LinkCache {
       lastFailureAtMs = nowMs();
       const known = links.get(code);
       if (known) known.failedAtMs = lastFailureAtMs;
-      throw new LinksUnavailableError(`the link cannot be read: ${message}`, { cause: error });
+      throw new LinksUnavailableError(`link lookup failed: ${message}`, { cause: error });
     }
   }
 

@@ -8,36 +8,36 @@ export function withoutBody({ status, headers, text }: PlainResponse): PlainResp
 }
 
 const linkPage = (notice: Omit<Notice, "links">): PlainResponse =>
-  noticePage({ ...notice, links: [{ href: "/", name: "Go to the start page" }] });
+  noticePage({ ...notice, links: [{ href: "/", name: "Go to the home page" }] });
 
 /** The pages are the same for everybody: they name neither the code nor the link. */
 export const PAGES = {
   notFound: linkPage({
     status: 404,
-    title: "There is no such link",
-    text: "Check the address for typing errors.",
+    title: "Link not found",
+    text: "Check the URL for typos.",
   }),
   gone: linkPage({
     status: 410,
-    title: "This link no longer leads anywhere",
+    title: "This link is no longer available",
     text: "It has expired, reached its click limit or been turned off by its owner.",
   }),
   methodNotAllowed: linkPage({
     status: 405,
-    title: "A short link can only be followed",
-    text: "Open it in a browser: it answers GET and HEAD, and nothing else.",
+    title: "Method not allowed",
+    text: "Short links accept only GET and HEAD requests. Open the link in a browser.",
     headers: { allow: "GET, HEAD" },
   }),
   unavailable: linkPage({
     status: 503,
-    title: "This link cannot be looked up right now",
-    text: "Nothing is lost. Please try again in a moment.",
+    title: "This link is temporarily unavailable",
+    text: "The link could not be loaded. Please try again in a moment.",
     headers: { "retry-after": "2" },
   }),
   notRecorded: linkPage({
     status: 503,
-    title: "This link cannot be followed right now",
-    text: "The visit could not be recorded, so it was not begun. Please try again in a moment.",
+    title: "This link cannot be opened right now",
+    text: "You were not redirected because the visit could not be recorded. Please try again in a moment.",
     headers: { "retry-after": "5" },
   }),
 } as const;

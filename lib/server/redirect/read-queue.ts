@@ -26,12 +26,13 @@ export function createReadQueue(elapsedMs: () => number): ReadQueue {
     async run(read) {
       const sinceMs = elapsedMs();
       if (running < RUNNING_MAX) running += 1;
-      else if (waiting.length >= WAITING_MAX) throw new ReadNotSentError(`${WAITING_MAX} reads wait`);
+      else if (waiting.length >= WAITING_MAX)
+        throw new ReadNotSentError(`${WAITING_MAX} reads are already queued`);
       // The place of whoever ends goes straight to the first who waits.
       else await new Promise<void>((resolve) => void waiting.push(resolve));
       try {
         const isLate = elapsedMs() - sinceMs > QUEUE_WAIT_MS_MAX;
-        if (isLate) throw new ReadNotSentError(`its turn did not come in ${QUEUE_WAIT_MS_MAX} ms`);
+        if (isLate) throw new ReadNotSentError(`timed out after ${QUEUE_WAIT_MS_MAX} ms in the queue`);
         return await read();
       } finally {
         const next = waiting.shift();

@@ -74,7 +74,7 @@ export function createWebhooks({ issuerUrl, keys, deliver, log }: WebhookOptions
         fault: error.fault,
         message: error.message,
       });
-      return problemResponse("internal", "The event could not be stored. Send it again.");
+      return problemResponse("internal", "The event could not be stored. Retry the delivery.");
     }
   };
 
@@ -83,13 +83,10 @@ export function createWebhooks({ issuerUrl, keys, deliver, log }: WebhookOptions
     async handle(request) {
       const encoding = request.headers.get("content-encoding")?.trim().toLowerCase() ?? "";
       if (encoding !== "" && encoding !== "identity") {
-        return problemResponse(
-          "unsupported_encoding",
-          "Send the token as it is, without a content encoding.",
-        );
+        return problemResponse("unsupported_encoding", "Send the token without a Content-Encoding.");
       }
       const raw = await readRawBody(request, BODY_BYTES_MAX);
-      if (raw.kind === "cut") return problemResponse("invalid", "The body ended before it was complete.");
+      if (raw.kind === "cut") return problemResponse("invalid", "The request body is incomplete.");
       if (raw.kind === "too_large") {
         counts.tooLarge += 1;
         const extra = { maximumBytes: BODY_BYTES_MAX };
@@ -98,13 +95,17 @@ export function createWebhooks({ issuerUrl, keys, deliver, log }: WebhookOptions
       const verdict = await verifyDelivery(raw.bytes, { issuerUrl, keys });
       if (verdict.kind === "refused") {
         refused[verdict.code] += 1;
-        return problemResponse("webhook_refused", "The body is not a webhook that the tenant signed.", {
-          extra: { reason: verdict.code },
-        });
+        return problemResponse(
+          "webhook_refused",
+          "The request body is not a webhook token signed by the configured Kinde tenant.",
+          {
+            extra: { reason: verdict.code },
+          },
+        );
       }
       if (verdict.kind === "undecided") {
         counts.undecided += 1;
-        const detail = "The key of this token is not known yet. Send it again.";
+        const detail = "The token's signing key is not available yet. Retry the delivery.";
         return problemResponse("unavailable", detail, { retryAfterMs: RETRY_AFTER_MS });
       }
       const webhookId = request.headers.get("webhook-id")?.trim().slice(0, WEBHOOK_ID_LENGTH_MAX) ?? "";

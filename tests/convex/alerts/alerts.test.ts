@@ -56,7 +56,7 @@ test("a new review is told at once, signed, and once while it is open", async ()
     id: alert!._id,
     kind: "dead_event",
     subject: alert!.subject,
-    detail: expect.stringContaining("no event"),
+    detail: expect.stringContaining("Malformed event"),
     createdAt: new Date(backend.nowMs()).toISOString(),
   });
   const timestamp = headers["webhook-timestamp"] as string;
@@ -195,7 +195,7 @@ test("without an address nothing is kept, and reviews are opened all the same", 
 
 test.each([
   [{ HOLDFAST_ALERT_URL: "http://alerts.example/canary" }, "HOLDFAST_ALERT_URL must begin with https://"],
-  [{ HOLDFAST_ALERT_SECRET: "canary" }, "HOLDFAST_ALERT_SECRET cannot be used to sign"],
+  [{ HOLDFAST_ALERT_SECRET: "canary" }, "HOLDFAST_ALERT_SECRET is missing or invalid"],
 ])("a setting that cannot be used is the error, and nothing is sent (%#)", async (change, error) => {
   const env = { HOLDFAST_ALERT_URL: `${server.url}${PATH}`, HOLDFAST_ALERT_SECRET: SECRET, ...change };
   const wrong = await createBackend({ env });

@@ -137,7 +137,7 @@ describe("a batch", () => {
       { call: "admit", key: "a", units: 1 },
       { call: "heartbeat", jobId: job.id },
     ];
-    await expect(runBatch(tenant, calls)).rejects.toThrow("fence is needed");
+    await expect(runBatch(tenant, calls)).rejects.toThrow("fence is required");
     expect(await tenant.usage()).toMatchObject({ heldUnits: 10 });
   });
 

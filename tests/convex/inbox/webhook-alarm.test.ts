@@ -69,7 +69,7 @@ describe("our endpoint at the provider", () => {
       {
         kind: "missed_webhooks",
         subject: server.url,
-        detail: expect.stringContaining("switched our webhook endpoint off"),
+        detail: expect.stringContaining("disabled the webhook endpoint"),
       },
     ]);
   });

@@ -71,7 +71,7 @@ test("late usage that turns out to belong to another agreement is not asked abou
   await ledger.report();
   // The four are late where they belong, too.
   expect(await list("open")).toMatchObject([{ late: { ledgerUnits: 4, sentUnits: 0 } }]);
-  await expectWithdrawn(review!, "has by now what was sent");
+  await expectWithdrawn(review!, "matches the reported total");
 });
 
 test("drift of a closed meter that is open again is repaired, and nobody is asked about it", async () => {
@@ -123,7 +123,7 @@ describe("an agreement that was missing from one listing and comes back", () => 
     await ledger.report();
     expect(await ledger.fixedTotals()).toEqual([14]);
     expect(await list("open")).toEqual([]);
-    await expectWithdrawn(review, "open again");
+    await expectWithdrawn(review, "reopened");
   });
 
   test("has nothing carried over or written off in the moment before", async () => {

@@ -140,7 +140,7 @@ describe("late usage", () => {
         expect.objectContaining({
           kind: "late_usage",
           detail: expect.stringContaining(
-            "the ledger has -4: what was settled here belongs elsewhere by now",
+            "the ledger has -4: previously settled usage now belongs to another meter",
           ),
           late: { ledgerUnits: -4, sentUnits: 0, lateUnits: -4, maybeSentUnits: null },
         }),

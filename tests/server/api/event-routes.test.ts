@@ -39,7 +39,7 @@ test("a status that does not exist is a 400 that names it, and a customer cannot
 });
 
 test("a key that is no operator's is a 403", async () => {
-  const errorData = { code: "forbidden", message: "the operator key is needed" };
+  const errorData = { code: "forbidden", message: "The operator key is required" };
   api.convex.on("inboxEvents:listAll", { errorData });
   expect(await api.call("/ops/events")).toMatchObject({ status: 403, json: { code: "forbidden" } });
 });

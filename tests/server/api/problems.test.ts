@@ -76,7 +76,7 @@ describe("a refused admission is a problem with its status and the numbers of th
     const refusal = { code: "held_by_running_jobs", ...room, freeUnits: 7, earliestLeaseExpiresAtMs: 1 };
     api.convex.on("gate:admit", { value: { kind: "refused", refusal } });
     const { json } = await api.call("/jobs", { method: "POST", body: { key: "k", units: 50 } });
-    expect(json.next).toBe("Wait for one to end, or ask for at most 7.");
+    expect(json.next).toBe("Wait for a job to end, or request at most 7.");
   });
 
   test("an extension is refused in the same words", async () => {
@@ -121,7 +121,7 @@ describe("a job that moved on is a 409 or 404 that shows the stored job", () => 
     const answer = await api.call(`/jobs/${JOB_ID}/kill`, { method: "POST" });
     expect(answer.json).toMatchObject({
       code: "not_running",
-      detail: "No step runner is at work on this job.",
+      detail: "This job has no active step runner.",
     });
   });
 

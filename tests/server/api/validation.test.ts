@@ -89,7 +89,7 @@ test.each([{}, { takeOver: false }])("a heartbeat %j that is no take-over needs 
   expect(answer.status).toBe(400);
   expect(answer.json).toMatchObject({
     code: "invalid",
-    errors: [{ path: "fence", message: "This field is needed unless takeOver is true." }],
+    errors: [{ path: "fence", message: "This field is required unless takeOver is true." }],
   });
   expect(api.convex.calls).toEqual([]);
 });
@@ -190,7 +190,7 @@ describe("a cycle anchor", () => {
   );
 
   test("that the backend cannot read is refused by the backend as invalid", async () => {
-    const message = "cycleAnchor must be an ISO date, or a date-time with a zone";
+    const message = "cycleAnchor Must be an ISO date, or a date-time with a UTC offset";
     api.convex.on("accounts:create", { errorData: { code: "invalid", message } });
     const answer = await create("2026-01-31T25:00Z");
     expect(answer.status).toBe(400);

@@ -67,7 +67,7 @@ test.each([
     const { answer } = await ask("kinde_callback", {}, query);
     expect([answer.status, answer.headers.get("location")]).toEqual([status, null]);
     const text = await answer.text();
-    expect(text).toContain("This sign-in did not finish");
+    expect(text).toContain("Sign-in did not complete");
     expect(text).not.toContain("state");
   },
 );

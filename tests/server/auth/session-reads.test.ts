@@ -73,7 +73,7 @@ describe("a read that a page links to", () => {
     const ended = await api.call("/usage/entries", asSession());
     expect(ended).toMatchObject({
       status: 401,
-      json: { detail: expect.stringContaining("sign-in has ended") },
+      json: { detail: expect.stringContaining("session has expired") },
     });
     api.convex.on("entries:list", { errorData: { code: "no_account", message: "none" } });
     const unknown = await api.call("/usage/entries", asSession());

@@ -50,7 +50,7 @@ test("calls one after the other share a connection", async () => {
 
 test.each<[name: string, onRequest: (response: ServerResponse) => void]>([
   ["no answer in time", () => undefined],
-  ["a connection cut before the answer", (response) => response.destroy()],
+  ["a connection cut before the response", (response) => response.destroy()],
   [
     "a connection cut inside the answer",
     (response) => {

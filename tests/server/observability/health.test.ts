@@ -153,7 +153,7 @@ describe("the health check", () => {
       });
       expect(await since(720_000)).toMatchObject({
         status: "degraded",
-        parts: { spool: { status: "degraded", reason: "clicks have waited for the ledger for 12 min" } },
+        parts: { spool: { status: "degraded", reason: "clicks have been queued for 12 min" } },
       });
     },
   );
@@ -161,9 +161,9 @@ describe("the health check", () => {
   test.each<[what: string, backendMs: number, reason: string | undefined]>([
     ["as the backend's", 0, undefined],
     ["ten seconds behind", 10_000, undefined],
-    ["eleven seconds behind", 11_000, "its clock is 11 s behind the database's"],
+    ["eleven seconds behind", 11_000, "the server clock is 11 s behind the database's"],
     ["ten seconds ahead", -10_000, undefined],
-    ["an hour ahead", -3_600_000, "its clock is 3600 s ahead of the database's"],
+    ["an hour ahead", -3_600_000, "the server clock is 3600 s ahead of the database's"],
   ])("of a web server whose clock is %s", async (_, backendMs, reason) => {
     api.convex.on("health:get", { value: { nowMs: NOW_MS + backendMs, runs: [] } });
     const { status, parts } = await checkHealth(deps);
@@ -196,7 +196,7 @@ describe("the health check", () => {
     api.convex.on("health:get", { errorData: { code: "server_refused", message: "no" } });
     const { status, json } = await check();
     expect(status).toBe(503);
-    expect(json.parts.convex.reason).toBe("this server is refused");
+    expect(json.parts.convex.reason).toBe("the database rejected this server");
   });
 
   test("without a backend the time is that of the stack's clock all the same", async () => {

@@ -73,5 +73,5 @@ describe("the memory", () => {
 });
 
 test("a rule that would let nobody in is refused", () => {
-  expect(() => new ClientLimits({ burst: 0, everyMs: 1 })).toThrow(/lets nobody in/);
+  expect(() => new ClientLimits({ burst: 0, everyMs: 1 })).toThrow(/allows no requests/);
 });

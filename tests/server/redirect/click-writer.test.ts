@@ -36,7 +36,7 @@ describe("without a disk", () => {
     expect(ledger.rows.size).toBe(1);
     await writer.record(makeClick());
     expect(events()).toEqual(["clicks_without_spool"]);
-    expect(logged[0]?.message).toContain("before the answer");
+    expect(logged[0]?.message).toContain("before the response");
   });
 
   test("with waitUntil the answer does not wait, and the platform waits for the write", async () => {

@@ -138,7 +138,7 @@ describe("a link that leads nowhere", () => {
     const answer = await makeHandler()(get("/abc"));
     expect(answer.status).toBe(410);
     expect(answer.headers).not.toHaveProperty("location");
-    expect(answer.text).toContain("no longer leads anywhere");
+    expect(answer.text).toContain("no longer available");
     expect(recorded.map((click) => click.served)).toEqual([served]);
   });
 

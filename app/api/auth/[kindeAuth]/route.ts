@@ -19,7 +19,7 @@ interface Context {
 /** By the name as the library reads it, so that another spelling of the path leads past nothing. */
 export async function GET(request: NextRequest, context: Context): Promise<Response> {
   const { kindeAuth: name } = await context.params;
-  if (!OPEN.has(name)) return new Response("There is nothing at this path.", { status: 404 });
+  if (!OPEN.has(name)) return new Response("No route matches this path.", { status: 404 });
   // Only pages of this site sign people out.
   if (name === "logout" && !isOwnRequest(request)) {
     return NextResponse.redirect(process.env.KINDE_SITE_URL ?? request.nextUrl.origin);
