@@ -84,10 +84,10 @@ export function parseAnchor(iso: string): ParsedAnchor {
   const [offsetHour, offsetMinute] = [part(9), part(10)];
   const firstMs = month >= 1 && month <= 12 ? monthStart(year, month - 1) : Number.NaN;
   if (!(day >= 1 && day <= (monthStart(year, month) - firstMs) / DAY_MS)) {
-    return { ok: false, message: `${iso.slice(0, 10)} is not a day of the calendar` };
+    return { ok: false, message: `${iso.slice(0, 10)} is not a valid calendar date` };
   }
   if (hour > 23 || minute > 59 || second > 59 || offsetHour > 23 || offsetMinute > 59) {
-    return { ok: false, message: "has a time or an offset that does not exist" };
+    return { ok: false, message: "has an invalid time or UTC offset" };
   }
   const millisecond = Number((match[7] ?? "").padEnd(3, "0").slice(0, 3));
   const timeMs = ((hour * 60 + minute) * 60 + second) * 1000 + millisecond;

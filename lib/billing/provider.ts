@@ -93,7 +93,10 @@ export interface FixedTotals {
   write(meter: MeterRef, totalUnits: number): Promise<void>;
 }
 
-const NO_FIXED_METER: NoMeter = { kind: "no_meter", reason: "the fixed provider keeps no meters here" };
+const NO_FIXED_METER: NoMeter = {
+  kind: "no_meter",
+  reason: "the fixed provider has no meter store configured",
+};
 
 /**
  * The built-in stand-in for a billing provider: the limit is what an operator set. An account for which none is set

@@ -18,7 +18,7 @@ export const ATTEMPTS_MAX = RETRY_WAITS_MS.length + 1;
 export const SEND_TIMEOUT_MS = 5 * SECOND_MS;
 /** A sender holds an alert this long: a send with its two transactions, many times over. */
 export const LEASE_MS = 30 * SECOND_MS;
-const STOPPED = "the sender stopped before it told what became of the attempt";
+const STOPPED = "the sender stopped before recording the result of the attempt";
 
 /** How far an alert is on its way. */
 export interface AlertProgress {

@@ -30,12 +30,12 @@ export function parseAllowances(text: string): AllowanceCatalogue {
   const plans = text.split(",").map((part) => {
     const [, planKey, digits] = /^\s*([\w.:-]{1,100})\s*=\s*(\d{1,9})\s*$/.exec(part) ?? [];
     if (planKey === undefined || digits === undefined) {
-      throw new RangeError(`"${part.trim()}" is not a plan key and its credits, such as my_free_plan=10`);
+      throw new RangeError(`"${part.trim()}" must be a plan key and its credits, such as my_free_plan=10`);
     }
     return [planKey, Number(digits)] as const;
   });
   const unitsByPlan = Object.fromEntries(plans);
-  if (Object.keys(unitsByPlan).length !== plans.length) throw new RangeError("a plan is named twice");
+  if (Object.keys(unitsByPlan).length !== plans.length) throw new RangeError("a plan is listed twice");
   return { freePlanKey: plans[0]![0], unitsByPlan };
 }
 
@@ -158,7 +158,7 @@ export function takeCredit(period: string, reminderId: string, rows: readonly Cr
 
 /** Gives the credit of a cancelled reminder back to the period it was taken from, where it ends with the others. */
 export function returnCredit(taken: CreditRow): CreditRow {
-  assert(taken.reason === "reminder", `only what a reminder took can be returned: ${taken.entryKey}`);
+  assert(taken.reason === "reminder", `only a reminder's debit can be refunded: ${taken.entryKey}`);
   const entryKey = `returned:${taken.entryKey}`;
   return { ...taken, units: -taken.units, reason: "reminder_returned", entryKey };
 }

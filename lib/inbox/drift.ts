@@ -301,7 +301,7 @@ export function readingOf(
   const newestMs = Math.max(...entitlements.plans.map(startOf));
   const newest = entitlements.plans.filter((plan) => startOf(plan) === newestMs);
   const keys = new Set(newest.map(({ key }) => key));
-  if (keys.size > 1) return { kind: "unclear", reason: "several plans are equally new" };
+  if (keys.size > 1) return { kind: "unclear", reason: "several plans have the same subscription time" };
   const [plan] = newest;
   const agrees = inForce.length === 0 || inForce.some(({ planKey }) => planKey === plan?.key);
   if (!agrees) return { kind: "unclear", reason: "the entitlements and the agreements name different plans" };

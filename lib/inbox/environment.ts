@@ -33,16 +33,16 @@ export function inboxFaults(env: Environment): SettingsFault[] {
 
 /** What is wrong with the address of alerts; null when it can be used. What is said there is for nobody else to read. */
 export function judgeAlertUrl(value: string): string | null {
-  if (!URL.canParse(value)) return "is not a URL; it begins with https://";
+  if (!URL.canParse(value)) return "must be a URL that starts with https://";
   const { protocol, hostname, username, password } = new URL(value);
-  if (username !== "" || password !== "") return "must not hold a user name or a password";
+  if (username !== "" || password !== "") return "must not contain a username or password";
   if (protocol === "https:" || (protocol === "http:" && isLoopback(hostname))) return null;
-  return "must begin with https:// outside this machine";
+  return "must use https:// unless the host is a loopback address";
 }
 
 function judgeAlertSecret(secret: string): string | null {
-  if (secret === "") return "is not set, but HOLDFAST_ALERT_URL is";
-  return parseAlertSecret(secret) === null ? "must be whsec_ and 24 to 64 bytes in base64" : null;
+  if (secret === "") return "is required when HOLDFAST_ALERT_URL is set";
+  return parseAlertSecret(secret) === null ? "must be whsec_ followed by 24 to 64 bytes in base64" : null;
 }
 
 function judgeAllowances(text: string): string | null {
@@ -52,8 +52,8 @@ function judgeAllowances(text: string): string | null {
       ([, units]) => units > REMINDERS_OF_PERIOD_MAX,
     );
     if (tooMuch === undefined) return null;
-    return `gives ${tooMuch[0]} more than ${REMINDERS_OF_PERIOD_MAX} credits, the most that a month takes`;
+    return `gives ${tooMuch[0]} more than the monthly maximum of ${REMINDERS_OF_PERIOD_MAX} credits`;
   } catch (error) {
-    return error instanceof Error ? `is not a catalogue: ${error.message}` : "is not a catalogue";
+    return error instanceof Error ? `is invalid: ${error.message}` : "is invalid";
   }
 }

@@ -24,8 +24,9 @@ export type ParsedBody =
 export function parseBody(json: unknown): ParsedBody {
   if (!isRecord(json)) return { kind: "malformed", reason: "the body is not a JSON object" };
   const { type, event_id: eventId } = json;
-  if (!isName(eventId)) return { kind: "malformed", reason: "event_id is not a text of 1 to 200 characters" };
-  if (!isName(type)) return { kind: "malformed", reason: "type is not a text of 1 to 200 characters" };
+  if (!isName(eventId))
+    return { kind: "malformed", reason: "event_id must be a string of 1 to 200 characters" };
+  if (!isName(type)) return { kind: "malformed", reason: "type must be a string of 1 to 200 characters" };
   const occurredAtNs = parseEventNs(json.event_timestamp) ?? parseEventNs(json.timestamp);
   return { kind: "event", eventId, type, occurredAtNs };
 }
@@ -39,8 +40,8 @@ export function quarantineReason(occurredAtNs: bigint, nowMs: number): string | 
   if (Math.abs(ageMs) <= QUARANTINE_AFTER_MS) return null;
   const days = (Math.abs(ageMs) / DAY_MS).toFixed(1);
   return ageMs > 0
-    ? `first seen ${days} days after its event time; 7 days are accepted`
-    : `its event time is ${days} days ahead; 7 days are accepted`;
+    ? `first received ${days} days after its event time; the maximum is 7 days`
+    : `the event time is ${days} days in the future; the maximum is 7 days`;
 }
 
 /** Parses JSON text; undefined when it is none, which is no value of JSON. */

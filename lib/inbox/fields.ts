@@ -38,7 +38,7 @@ export function object(parent: Fields, path: string): Fields {
 export function optionalText(parent: Fields, path: string): string | null {
   const value = at(parent, path);
   if (value === undefined || value === null || value === "") return null;
-  if (typeof value !== "string") throw new EventFieldError(path, "is not a text");
+  if (typeof value !== "string") throw new EventFieldError(path, "is not a string");
   return value;
 }
 

@@ -27,7 +27,7 @@ export interface Decision {
 
 export const NEWER_CHANGE = "a newer plan change is already stored";
 export const NEWER_CANCELLATION = "a newer cancellation is already stored";
-export const NOTHING_TO_END = "nothing that it could end is in force";
+export const NOTHING_TO_END = "there is no active agreement to cancel";
 const NEWER_PROFILE = "a newer profile is already stored";
 const DELETED = "the customer is deleted";
 
@@ -54,8 +54,7 @@ export function decideEvent(event: ReadEvent, state: CustomerState, catalogue: A
 
 function decidePlanFact(fact: PlanFact, state: CustomerState, catalogue: AllowanceCatalogue): Decision {
   if (state.horizonMs !== undefined && msOfNs(fact.atNs) <= state.horizonMs) {
-    const message =
-      "event_timestamp is older than the part of this account's plan history that can still change";
+    const message = "event_timestamp falls in a part of the account's plan history that can no longer change";
     return { effects: [], outcome: { kind: "permanent", path: "event_timestamp", message } };
   }
   const planFacts = withFact(state.planFacts, fact);

@@ -64,9 +64,10 @@ export const HANDLED_TYPES: readonly string[] = Object.keys(READERS).filter(
   (type) => READERS[type]?.about !== "organization",
 );
 
-const NAMELESS_REASON = "it names no customer; the hourly drift check finds what has ended";
-const METER_REASON = "the meter is a copy of our ledger; the reconciler reads it";
-export const ORGANIZATION_REASON = "it is about an organization that is not a customer";
+const NAMELESS_REASON =
+  "the event identifies no customer; the hourly drift check will detect the cancellation";
+const METER_REASON = "meter events are not used; the reconciler reads the meter directly";
+export const ORGANIZATION_REASON = "the organization is not a customer";
 
 /** Reads a stored body. Never throws for whatever it holds; asks nothing that the handler of its type does not need. */
 export function readEvent(body: unknown): ReadEvent {
@@ -97,7 +98,10 @@ function readTime(body: Fields): bigint {
   const atNs = parseEventNs(body.event_timestamp) ?? parseEventNs(body.timestamp);
   if (atNs !== null) return atNs;
   const isTold = body.event_timestamp !== undefined && body.event_timestamp !== null;
-  throw new EventFieldError("event_timestamp", isTold ? "is no instant" : "is missing, and so is timestamp");
+  throw new EventFieldError(
+    "event_timestamp",
+    isTold ? "is not a valid timestamp" : "is missing, and so is timestamp",
+  );
 }
 
 /**

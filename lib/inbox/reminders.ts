@@ -31,7 +31,7 @@ export function checkReminder({ key, text, dueAtMs }: ReminderRequest, nowMs: nu
   // A number that is none fails every comparison.
   const isInTime = dueAtMs >= nowMs + LEAD_MS_MIN && dueAtMs <= nowMs + LEAD_MS_MAX;
   if (!Number.isInteger(dueAtMs) || !isInTime) {
-    const message = "dueAtMs must be a whole millisecond, a second to 366 days from now";
+    const message = "dueAtMs must be a time in whole milliseconds between 1 second and 366 days from now";
     errors.push({ path: "dueAtMs", message });
   }
   return errors;
@@ -41,7 +41,7 @@ export function checkReminder({ key, text, dueAtMs }: ReminderRequest, nowMs: nu
 export function textFault(text: string): string | null {
   if (text.trim() === "") return "must not be empty";
   if (text.length > REMINDER_TEXT_MAX) return `must have at most ${REMINDER_TEXT_MAX} characters`;
-  if (/[^\P{Cc}\n]/u.test(text)) return "must not hold control characters other than line breaks";
+  if (/[^\P{Cc}\n]/u.test(text)) return "must not contain control characters other than line breaks";
   return null;
 }
 
@@ -104,6 +104,6 @@ export function roomFor(period: string, rows: readonly CreditRow[]): Room {
   const balance = creditBalance(period, rows);
   if (balance.leftUnits < 1) return { kind: "no_credits", balance };
   if (balance.takenUnits < REMINDERS_OF_PERIOD_MAX) return { kind: "room" };
-  const message = `${REMINDERS_OF_PERIOD_MAX} reminders were written this month, which is the most there can be`;
+  const message = `The monthly maximum of ${REMINDERS_OF_PERIOD_MAX} reminders has been reached`;
   return { kind: "too_many", message };
 }

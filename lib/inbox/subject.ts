@@ -27,7 +27,7 @@ export function matchSubject<Account extends { readonly kindeUserId: string | nu
     return { kind: "refused", reason: ORGANIZATION_REASON, owner: null };
   }
   if (userId !== null && ownerId !== null && ownerId !== userId) {
-    return { kind: "refused", reason: "its customer belongs to another user", owner: byCustomer };
+    return { kind: "refused", reason: "the event's customer belongs to another user", owner: byCustomer };
   }
   const isApart = byUser !== null && byCustomer !== null && ownerId === null;
   return isApart

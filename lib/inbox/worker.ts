@@ -17,7 +17,7 @@ export const RETRY_WAITS_MS = [
 export const ATTEMPTS_MAX = RETRY_WAITS_MS.length + 1;
 /** A copy brings the next attempt forward after this many failures at most, or a burst of copies would use them all up. */
 const HURRY_ATTEMPTS_MAX = 2;
-const STOPPED = "the worker stopped before it told what became of the attempt";
+const STOPPED = "the worker stopped before recording the result of the attempt";
 
 export type EventStatus =
   /** Stored, or asked for again: due. */

@@ -116,7 +116,7 @@ export function createManagementApi(ports: ApiPorts): ManagementApi {
   ): Promise<Success | Failure> {
     const timeoutMs = Math.floor(Math.min(ports.callTimeoutMs, budget.leftMs()));
     if (timeoutMs > 0) return send(endpoint, request, timeoutMs, "no");
-    return failure({ code: "timeout", message: `${endpoint}: no time was left to send it` });
+    return failure({ code: "timeout", message: `${endpoint}: timed out before the request was sent` });
   }
 
   return {
@@ -141,7 +141,10 @@ export function createManagementApi(ports: ApiPorts): ManagementApi {
       const url = new URL(path, settings.issuerUrl);
       const answer = await authorised(startBudget(ports.elapsedMs, ports.budgetMs), async (accessToken) => {
         if (startBeforeMs !== null && ports.nowMs() >= startBeforeMs) {
-          return failure({ code: "timeout", message: `${endpoint}: it was too late to send it` });
+          return failure({
+            code: "timeout",
+            message: `${endpoint}: the deadline passed before the request was sent`,
+          });
         }
         const headers = {
           accept: "application/json",
@@ -174,8 +177,8 @@ function failureOf(endpoint: string, outcome: HttpOutcome, whenUnsure: Failure["
   const detail = errorCode === null ? "" : ` (${errorCode})`;
   const message =
     code === "bad_answer"
-      ? `${endpoint}: it answered ${status}, and redirects are not followed`
-      : `${endpoint}: it answered ${status}${detail}`;
+      ? `${endpoint}: HTTP ${status}; redirects are not followed`
+      : `${endpoint}: HTTP ${status}${detail}`;
   return failure({ code, status, retryAfterMs, committed, errorCode, message });
 }
 

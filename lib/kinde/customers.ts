@@ -26,7 +26,7 @@ export async function findCustomer(
   if (answer.kind === "failed") return isNotFound(answer) ? { kind: "not_found" } : answer;
   const { id, billing, preferred_email, email, first_name, last_name } = answer.value;
   if (id !== userId) {
-    return failure({ code: "bad_answer", status: 200, message: `GET ${PATH}: it is about another user` });
+    return failure({ code: "bad_answer", status: 200, message: `GET ${PATH} returned a different user` });
   }
   return {
     kind: "found",

@@ -36,7 +36,7 @@ export function totalOfCycle(read: Records, { startMs, endMs }: Span): CycleTota
     firstMade === -1 ? [] : oldestFirst.slice(firstMade, firstLater === -1 ? undefined : firstLater);
   const last = made.findLast(({ totalAfterUnits }) => totalAfterUnits !== null);
   if (last !== undefined) return { kind: "total", totalUnits: last.totalAfterUnits! };
-  if (made.length > 0) return unknown("the provider does not say what its records add up to");
+  if (made.length > 0) return unknown("the provider returned no total for its records");
   // Only a record from before the cycle shows that the list goes back far enough.
   const isWhole = !read.truncated || firstMade > 0;
   return isWhole

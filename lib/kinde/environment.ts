@@ -36,7 +36,7 @@ const WEB_VARIABLES: Readonly<Record<string, Judge>> = {
   KINDE_CLIENT_SECRET: judgeSecret,
   KINDE_SITE_URL: judgeOrigin,
   KINDE_AUDIENCE: (value) =>
-    value === CONVEX_AUDIENCE ? null : `must be "${CONVEX_AUDIENCE}", the one audience that Convex accepts`,
+    value === CONVEX_AUDIENCE ? null : `must be "${CONVEX_AUDIENCE}", the only audience that Convex accepts`,
   KINDE_POST_LOGIN_ALLOWED_URL_REGEX: judgeRegex,
 };
 
@@ -112,7 +112,7 @@ function anything(): null {
 }
 
 function judgeSecret(secret: string): string | null {
-  return SECRET_SHAPE.test(secret) ? null : "must be 40 to 60 letters and digits, as the provider shows it";
+  return SECRET_SHAPE.test(secret) ? null : "must be 40 to 60 letters and digits, as shown in Kinde";
 }
 
 /** Spellings of another site that a browser would follow from here. */
@@ -121,7 +121,7 @@ const ELSEWHERE = ["https://evil.example/", "//evil.example/", "/\\evil.example/
 function judgeRegex(pattern: string): string | null {
   try {
     const allowed = new RegExp(pattern);
-    return ELSEWHERE.some((target) => allowed.test(target)) ? "lets any site through" : null;
+    return ELSEWHERE.some((target) => allowed.test(target)) ? "must not match arbitrary sites" : null;
   } catch {
     return "is not a regular expression";
   }
@@ -129,12 +129,12 @@ function judgeRegex(pattern: string): string | null {
 
 /** A URL of scheme and host alone; plain http only on this machine. */
 export function judgeOrigin(value: string): string | null {
-  if (!URL.canParse(value)) return "is not a URL; it begins with https://";
+  if (!URL.canParse(value)) return "must be a URL that starts with https://";
   const url = new URL(value);
-  if (url.protocol !== "https:" && url.protocol !== "http:") return "is not a URL; it begins with https://";
-  if (value !== url.origin) return "must be scheme and host alone, in lower case, without a path";
+  if (url.protocol !== "https:" && url.protocol !== "http:") return "must be a URL that starts with https://";
+  if (value !== url.origin) return "must be a lowercase origin (scheme and host) without a path";
   if (url.protocol === "http:" && !isLoopback(url.hostname))
-    return "must begin with https:// outside this machine";
+    return "must use https:// unless the host is a loopback address";
   return null;
 }
 

@@ -57,7 +57,7 @@ export async function exchange(
   const expired = new Promise<HttpOutcome>((resolve) => {
     timer = setTimeout(() => {
       if (isOver) return;
-      const reason = `no answer in ${timeoutMs} ms`;
+      const reason = `no response within ${timeoutMs} ms`;
       resolve({ kind: "lost", code: "timeout", status: null, reason, arrived: "unknown" });
       controller.abort();
     }, timeoutMs);
@@ -82,13 +82,13 @@ async function perform(
     response = await fetchFn(url.href, { method, headers, body, signal, redirect: "manual" });
   } catch (thrown) {
     const arrived = wasNotSent(thrown) ? "no" : "unknown";
-    const reason = arrived === "no" ? "no connection" : "the connection was lost";
+    const reason = arrived === "no" ? "could not connect" : "the connection was lost";
     return { kind: "lost", code: "unreachable", status: null, reason, arrived };
   }
   const { status } = response;
   // Where `manual` is not honoured, or hides the answer as browsers do, this is still no answer of the API.
   if (response.redirected || response.type === "opaqueredirect") {
-    const reason = "it answered with a redirect";
+    const reason = "the response was a redirect";
     return { kind: "lost", code: "bad_answer", status: null, reason, arrived: "unknown" };
   }
   const text = await readBounded(response);
@@ -113,12 +113,12 @@ async function readBounded(response: Response): Promise<string | Unread> {
       bytes += value.byteLength;
       if (bytes > ANSWER_BYTES_MAX) {
         reader.cancel().catch(() => undefined);
-        return { code: "bad_answer", reason: `the answer is larger than ${ANSWER_BYTES_MAX} bytes` };
+        return { code: "bad_answer", reason: `the response is larger than ${ANSWER_BYTES_MAX} bytes` };
       }
       text += decoder.decode(value, { stream: true });
     }
   } catch {
-    return { code: "unreachable", reason: "the connection was lost inside the answer" };
+    return { code: "unreachable", reason: "the connection was lost during the response" };
   }
 }
 

@@ -49,7 +49,8 @@ export async function readPages<Schema extends z.ZodType, Page>(
     }
     const cursor = ids.at(-1);
     if (cursor === undefined || seen.has(cursor)) {
-      const why = cursor === undefined ? "an empty page says there is more" : "the same page came twice";
+      const why =
+        cursor === undefined ? "an empty page indicated more results" : "the same page was returned twice";
       return failure({ code: "bad_answer", status: 200, message: `GET ${path}: ${why}` });
     }
     seen.add(cursor);

@@ -99,7 +99,7 @@ async function beforeItsCycle(
   if (answer.kind === "failed") return answer.code === "forbidden" ? null : meterFailure(answer);
   const isBefore = answer.records.some(({ usedAtMs }) => usedAtMs < cycleStartMs - CYCLES_APART_MS_MAX);
   if (!isBefore) return null;
-  const reason = `the provider is still in the cycle before ${cycle}, whose total would be written over`;
+  const reason = `the provider has not started cycle ${cycle} yet, so a report would overwrite the previous total`;
   return { kind: "failed", reason, retryAfterMs: null, committed: "no", isRefused: false };
 }
 

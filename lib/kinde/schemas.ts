@@ -16,7 +16,7 @@ const name = z.string().min(1);
 
 const instantMs = z.string().transform((text, ctx) => {
   const ms = parseInstantMs(text);
-  if (ms === null) ctx.addIssue({ code: "custom", message: "not an instant" });
+  if (ms === null) ctx.addIssue({ code: "custom", message: "invalid timestamp" });
   return ms ?? z.NEVER;
 });
 
@@ -50,7 +50,7 @@ function list<Item extends z.ZodType>(item: Item) {
 function keyOrCode(ctx: z.RefinementCtx, field: string, key?: string | null, code?: string | null): string {
   const found = key ?? code;
   if (found !== undefined && found !== null) return found;
-  ctx.addIssue({ code: "custom", message: "neither key nor code", path: [field] });
+  ctx.addIssue({ code: "custom", message: "key or code is required", path: [field] });
   return z.NEVER;
 }
 
@@ -211,9 +211,9 @@ export function parseAnswer<Schema extends z.ZodType>(
   const { endpoint, status, json } = answer;
   const refuse = (what: string): Failure =>
     failure({ code: "bad_answer", status, committed, message: `${endpoint}: ${what}` });
-  if (json === undefined) return refuse("the answer is not JSON");
+  if (json === undefined) return refuse("the response is not JSON");
   const parsed = schema.safeParse(json);
   if (parsed.success) return { kind: "parsed", value: parsed.data };
   const path = parsed.error.issues[0]?.path.map(String).join(".") ?? "";
-  return refuse(`unexpected value at ${path === "" ? "the top" : path}`);
+  return refuse(`unexpected value at ${path === "" ? "the top level" : path}`);
 }

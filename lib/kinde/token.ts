@@ -75,7 +75,7 @@ export function createTokenSource(ports: TokenPorts): TokenSource {
       return failure({
         code: "unauthorized",
         status: 401,
-        message: "POST /oauth2/token: the same token again after the API refused it",
+        message: "POST /oauth2/token: returned a token that the API had already rejected",
       });
     }
     const lifeMs = fetched.lifeSeconds * SECOND_MS;

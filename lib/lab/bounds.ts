@@ -22,10 +22,10 @@ export const LAB_STEP_MS_MAX = 5_000;
 
 const NAMES: Readonly<Record<keyof LabForm, string>> = {
   jobs: "jobs",
-  units: "units of each job",
+  units: "units per job",
   limitUnits: "limit",
-  steps: "steps of each job",
-  stepMs: "milliseconds of a step",
+  steps: "steps per job",
+  stepMs: "milliseconds per step",
 };
 
 export interface LabFault {
@@ -63,7 +63,7 @@ export function checkLab(
   }
   if (jobs * steps > LAB_STEPS_OF_ALL_MAX) {
     const stepsMax = Math.floor(LAB_STEPS_OF_ALL_MAX / jobs);
-    return { field: "steps", message: `${names.steps} may be ${stepsMax} at most with ${jobs} jobs` };
+    return { field: "steps", message: `${names.steps} must be at most ${stepsMax} with ${jobs} jobs` };
   }
   return null;
 }

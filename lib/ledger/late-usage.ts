@@ -80,21 +80,23 @@ export function decideLateUsage(
   if (review.decision !== null) {
     return review.decision === request.decision
       ? { kind: "already_decided" }
-      : refused("decided_otherwise", `was decided before: ${review.decision}`);
+      : refused("decided_otherwise", `The review is already resolved: ${review.decision}`);
   }
   // Its agreement goes on after all: what is late here is about to be sent.
-  if (now.nowMs < review.closedAtMs) return refused("reopened", "the meter is open again: its total is sent");
+  if (now.nowMs < review.closedAtMs)
+    return refused("reopened", "The meter has reopened, and its total will be reported normally");
   if (now.ledgerUnits !== late.ledgerUnits) {
-    const message = `the ledger has ${now.ledgerUnits} by now, ${late.ledgerUnits} was shown`;
+    const message = `The ledger total changed from ${late.ledgerUnits} to ${now.ledgerUnits}. Reload the review`;
     return refused("numbers_changed", message);
   }
   const possible = late.maybeSentUnits === null ? [late.sentUnits] : [late.sentUnits, late.maybeSentUnits];
   if (!possible.includes(request.billedUnits)) {
-    return refused("billed_unknown", `the closed meter may have ${possible.join(" or ")} only`);
+    return refused("billed_unknown", `The closed meter's billed total must be ${possible.join(" or ")}`);
   }
   const lateUnits = now.ledgerUnits - request.billedUnits;
   if (request.decision === "accept") return { kind: "decided", lateUnits, entries: [] };
-  if (lateUnits === 0) return refused("not_late", "nothing is missing from the closed meter, so accept it");
+  if (lateUnits === 0)
+    return refused("not_late", "The closed meter has no missing usage. Accept the review instead");
   return request.decision === "write_off"
     ? writeOff(review, lateUnits)
     : carryOver(review, lateUnits, now.current, now.nowMs);
@@ -103,7 +105,10 @@ export function decideLateUsage(
 function writeOff(review: LateReview, lateUnits: number): LateOutcome {
   // Below zero the customer was billed too much, which is not ours to forget.
   if (lateUnits < 0)
-    return refused("too_much_back", `${-lateUnits} were billed too many: carry them over or accept`);
+    return refused(
+      "too_much_back",
+      `${-lateUnits} units were overbilled. Carry them over or accept the review`,
+    );
   return { kind: "decided", lateUnits, entries: [closingRow(review, lateUnits, "write_off")] };
 }
 
@@ -114,7 +119,7 @@ function carryOver(
   nowMs: number,
 ): LateOutcome {
   if (current.meter.agreementId === null) {
-    const message = "no agreement is in force, so no invoice would have it: write it off or accept it";
+    const message = "There is no active agreement to bill the usage under. Write it off or accept the review";
     return refused("no_agreement", message);
   }
   assert(meterKey(current.meter) !== meterKey(review.meter), "late usage carried over to its own meter");
@@ -123,7 +128,7 @@ function carryOver(
     `${review.meter.feature} carried over to another feature`,
   );
   if (lateUnits < 0 && current.ledgerUnits + lateUnits < 0) {
-    const message = `the current meter has ${current.ledgerUnits}, from which ${-lateUnits} cannot be given back`;
+    const message = `The current meter has only ${current.ledgerUnits} units, so ${-lateUnits} cannot be credited`;
     return refused("too_much_back", message);
   }
   const opening: LateEntry = {

@@ -30,62 +30,69 @@ export function wasMerelyDue({ foundUnits, ledgerUnits }: ProvenReading): boolea
 /** `formatTime` writes an instant in the reader's zone. */
 export function proofText(proof: MeterProof, formatTime: (instantMs: number) => string): string {
   const { isAtProvider, standing, reading, feature, ledgerUnits } = proof;
-  if (standing === "unmetered") return "No agreement was in force, so no provider's meter has to follow it.";
+  if (standing === "unmetered")
+    return "No agreement was active, so this usage is not reported to the provider.";
   if (!isAtProvider)
-    return "The account has no customer at the billing provider, so there is no meter to prove.";
+    return "The account has no customer at the billing provider, so there is no meter to verify.";
   if (reading === null) {
-    return "The provider's meter is not proven yet: it is read every night, and when you or an operator ask for it.";
+    return (
+      "The provider's meter is not verified yet. It is checked every " +
+      "night, and when you or an operator request a check."
+    );
   }
   const found = foundText(reading, standing, formatTime(reading.atMs));
   // What a decision took out of the ledger is told with it.
   if (reading.status === "needs_review" && standing === "proven") return found;
   if (ledgerUnits === reading.ledgerUnits) return found;
-  const then = standing === "failing" ? FAILING_THEN : "the next reading proves that.";
-  return `${found} The ledger has gone on to ${amount(ledgerUnits, feature)} since; ${then}`;
+  const then = standing === "failing" ? FAILING_THEN : "the next check will verify it.";
+  return `${found} The ledger total has since changed to ${amount(ledgerUnits, feature)}; ${then}`;
 }
 
 /** A total that comes after its meter has closed is not taken any more. */
 const FAILING_THEN =
-  "the report with it has not arrived. It is tried again, and goes to an operator if the meter has closed.";
+  "reporting it failed. Retries continue, and an operator reviews it if the meter has closed.";
 
 function foundText(reading: ProvenReading, standing: Standing, time: string): string {
   const { status, meterUnits, foundUnits, ledgerUnits, isSeenAgain } = reading;
-  const differed = `differed when it was read on ${time}: provider ${count(foundUnits)}, ledger ${count(ledgerUnits)}`;
+  const differed = `did not match on ${time}: provider ${count(foundUnits)}, ledger ${count(ledgerUnits)}`;
   switch (status) {
     case "proven":
       return provenText(time, ledgerUnits);
     case "repaired_and_confirmed":
       if (isSeenAgain) return provenText(time, ledgerUnits);
       return foundUnits !== null && wasMerelyDue(reading)
-        ? `When it was read on ${time} the meter had ${count(foundUnits)}: ${count(ledgerUnits - foundUnits)} were still to be sent. They were, and read back it showed ${count(meterUnits)}.`
-        : `The meter ${differed}. It was put right, and read back it showed ${count(meterUnits)}.`;
+        ? `On ${time} the meter showed ${count(foundUnits)}, with ` +
+            `${count(ledgerUnits - foundUnits)} not yet reported. After the report it showed ` +
+            `${count(meterUnits)}.`
+        : `The meter ${differed}. After the repair it showed ${count(meterUnits)}.`;
     case "error": {
       const isChanged = meterUnits !== null && meterUnits !== foundUnits;
-      const then = isChanged
-        ? `. ${count(ledgerUnits)} was sent, and read back it showed ${count(meterUnits)}`
-        : "";
+      const then = isChanged ? `. After ${count(ledgerUnits)} was sent, it showed ${count(meterUnits)}` : "";
       return standing === "error"
-        ? `The meter ${differed}${then}; it is being put right.`
-        : `The meter ${differed}${then}. The ledger's total was sent again since.`;
+        ? `The meter ${differed}${then}. A repair is in progress.`
+        : `The meter ${differed}${then}. The ledger total has since been resent.`;
     }
     case "needs_review":
       if (standing === "proven") {
-        return `The meter has closed and ${differed}. An operator has taken the difference out of its ledger, so both have ${count(meterUnits)}.`;
+        return (
+          `The meter is closed and ${differed}. An operator adjusted the ` +
+          `ledger, so both now show ${count(meterUnits)}.`
+        );
       }
       return standing === "accepted"
-        ? `The meter has closed and ${differed}. An operator has looked into it and signed for it.`
-        : `The meter has closed and ${differed}. An operator decides what becomes of it.`;
+        ? `The meter is closed and ${differed}. An operator reviewed and accepted the difference.`
+        : `The meter is closed and ${differed}. An operator will review the difference.`;
     case "unreadable":
-      return `The meter could not be read on ${time}, so nothing is proven now; it is read again by itself.`;
+      return `The meter could not be read on ${time}, so it is not verified. The check is retried automatically.`;
     case "kept_here":
-      return "There is no meter at the provider to prove.";
+      return "There is no meter at the provider to verify.";
     default:
       return unreachable(status);
   }
 }
 
 const provenText = (time: string, units: number): string =>
-  `Proven on ${time}: the provider showed ${count(units)}, the ledger had ${count(units)}.`;
+  `Verified on ${time}: the provider showed ${count(units)} and the ledger had ${count(units)}.`;
 
 const count = (units: number | null): string => (units === null ? "nothing" : units.toLocaleString("en-US"));
 

@@ -21,11 +21,13 @@ export type Verdict =
 export const CAUSES = {
   ledger_changed: "The ledger changed after the last report. A late click or a correction arrived.",
   report_failed: "The last report failed.",
-  never_sent: "No total of this meter was sent before: what it counts had not been reported yet.",
+  never_sent: "This meter's usage had not been reported yet.",
   closed_unsent:
-    "No total of this meter arrived before its cycle or its agreement ended, and the provider takes none after that.",
+    "No total was received before the meter's cycle or agreement ended, " +
+    "and the provider does not accept late reports.",
   meter_moved:
-    "The meter moved without a report from this app. A report was counted twice, or something else wrote to the meter.",
+    "The meter changed without a report from this app. A report was " +
+    "counted twice, or another client wrote to the meter.",
 } as const;
 
 export type Cause = keyof typeof CAUSES;
@@ -150,14 +152,14 @@ function writeText(totalUnits: number, outcome: SendOutcome, isAsBefore: boolean
     case "confirmed":
       return `${totalUnits} was written`;
     case "not_started":
-      return `${totalUnits} was not written: it was too late to write`;
+      return `${totalUnits} was not written: the deadline had passed`;
     case "failed":
       return `${totalUnits} was not written: ${outcome.error}`;
     case "unknown":
       return isAsBefore
         ? // It may still land: the provider may be at it when everybody has given up.
-          `${totalUnits} has not arrived: ${outcome.error}`
-        : `it is not known whether ${totalUnits} was written: ${outcome.error}`;
+          `${totalUnits} was not received: ${outcome.error}`
+        : `the write of ${totalUnits} was not confirmed: ${outcome.error}`;
   }
 }
 
@@ -175,11 +177,11 @@ export function waitText(
 ): string {
   const seconds = Math.ceil((untilMs - nowMs) / SECOND_MS);
   if (untilMs === opensAtMs)
-    return `not written: the provider may still be in the cycle before, so the first total waits ${seconds} s`;
+    return `not written: the provider may still be in the previous cycle, so the first report waits ${seconds} s`;
   if (untilMs !== notBeforeMs)
-    return `not written: the meter closes in ${seconds} s, and a write would come too late`;
+    return `not written: the meter closes in ${seconds} s, too soon for a write to complete`;
   const why = error === null ? "" : ` (${error})`;
-  return `not written: the last try failed${why}, and the next one may start in ${seconds} s`;
+  return `not written: the last attempt failed${why}, and the next can start in ${seconds} s`;
 }
 
 /** The numbers of one reconciliation of one meter, as they are kept. */

@@ -63,7 +63,7 @@ export function afterSend(
     case "confirmed":
       // An answer that came after the end does not tell in which cycle the write was counted.
       if (nowMs >= meter.closesAtMs) {
-        const error = "the provider answered after the meter had closed";
+        const error = "the provider responded after the meter had closed";
         return settleUnknown(answered, { retryAfterMs: null, error }, meter, nowMs);
       }
       return settleConfirmed(answered, pending.totalUnits, meter, nowMs);

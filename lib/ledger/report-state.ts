@@ -108,7 +108,7 @@ export function lapsed(stored: ReportState, nowMs: number): ReportState {
     unsure: unsureSince(Math.min(pending.leaseExpiresAtMs, nowMs)),
     resend: true,
     attempts: state.attempts + 1,
-    error: "the sender stopped before it told what became of its write",
+    error: "the sender stopped before recording the result of its write",
   };
 }
 

@@ -8,7 +8,7 @@ export const SHARDS = 64;
 
 /** The shard for a draw of `random`, from 0 up to but not including 1. */
 export function chooseShard(random: number): number {
-  assert(random >= 0 && random < 1, `${random} is no draw from 0 up to 1`);
+  assert(random >= 0 && random < 1, `the random value ${random} is outside [0, 1)`);
   return Math.floor(random * SHARDS);
 }
 
@@ -42,7 +42,7 @@ export function sumOfShards(counters: readonly number[]): bigint {
   // A sum of doubles could pass 2^53 on its way to a small total.
   let total = 0n;
   for (const counter of counters) {
-    assert(Number.isSafeInteger(counter), `a counter of ${counter}`);
+    assert(Number.isSafeInteger(counter), `invalid counter value ${counter}`);
     total += BigInt(counter);
   }
   return total;

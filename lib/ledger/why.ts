@@ -106,20 +106,30 @@ function originText(facts: WhyFacts, formatTime: (instantMs: number) => string):
     case "click":
       return `A click on /${origin.code} on ${time}. ${CLASS_TEXTS[origin.class]} ${ruleText(origin)}`;
     case "job":
-      return jobText(origin, must(facts.job, `no facts of job ${origin.jobKey}`), facts.meter.feature, time);
+      return jobText(
+        origin,
+        must(facts.job, `the details of job ${origin.jobKey} are missing`),
+        facts.meter.feature,
+        time,
+      );
     case "event":
       return `Usage event ${origin.eventKey} occurred on ${time}.`;
     case "move":
       return (
-        `Entry ${origin.correctsEntryId} of ${time} was in the meter of another agreement, because a change was ` +
-        `learnt late. This row, booked on ${formatTime(facts.entry.bookedAtMs)}, and its pair move it; together they add nothing.`
+        `Entry ${origin.correctsEntryId} from ${time} was recorded under the wrong agreement because ` +
+        "an agreement change arrived late. This entry, recorded on " +
+        `${formatTime(facts.entry.bookedAtMs)}, is one of a pair that moves the usage. The pair sums ` +
+        "to zero."
       );
     case "take_back":
-      return `Entry ${origin.correctsEntryId} of ${time} was taken back on ${formatTime(facts.entry.bookedAtMs)}.`;
+      return `Entry ${origin.correctsEntryId} from ${time} was reversed on ${formatTime(facts.entry.bookedAtMs)}.`;
     case "carry_over":
-      return `Review ${origin.reviewId} carried usage over that missed the report of its own cycle. Its pair has the other sign.`;
+      return (
+        `Review ${origin.reviewId} carried over usage that was not reported in ` +
+        "its own cycle. A matching entry has the opposite sign."
+      );
     case "write_off":
-      return `Review ${origin.reviewId} wrote usage off that missed the report of its cycle.`;
+      return `Review ${origin.reviewId} wrote off usage that was not reported in its cycle.`;
     default:
       return unreachable(origin);
   }
@@ -133,8 +143,9 @@ function jobText(
 ): string {
   const sentences = [
     `Job ${jobKey} ${END_TEXTS[status](time)}`,
-    `It held ${amount(heldUnits, feature)}, used ${count(usedUnits)} and returned ${count(heldUnits - usedUnits)}.`,
-    ...(overCapUnits === 0 ? [] : [`It wanted ${count(overCapUnits)} more; the hold cut that off.`]),
+    `It held ${amount(heldUnits, feature)}, used ${count(usedUnits)} ` +
+      `and released ${count(heldUnits - usedUnits)}.`,
+    ...(overCapUnits === 0 ? [] : [`Another ${count(overCapUnits)} exceeded the hold and went unbilled.`]),
     `Its hold was in cycle ${budgetCycle}.`,
   ];
   return sentences.join(" ");
@@ -142,12 +153,12 @@ function jobText(
 
 const END_TEXTS: Record<EndedStatus, (time: string) => string> = {
   completed: (time) => `was completed on ${time}.`,
-  failed: (time) => `failed on ${time}; what it had used until then is charged.`,
-  cancelled: (time) => `was cancelled on ${time}; what it had used until then is charged.`,
-  capped: (time) => `was stopped at the end of its hold on ${time}.`,
+  failed: (time) => `failed on ${time} and was charged for its usage until then.`,
+  cancelled: (time) => `was cancelled on ${time} and was charged for its usage until then.`,
+  capped: (time) => `reached its hold and was stopped on ${time}.`,
   // By the sweeper, or by an admission that needed the room.
   expired: (time) =>
-    `was still running when its lease ended; it was settled on ${time} at what had been charged.`,
+    `was still running when its lease expired. It was settled on ${time} for the amount already charged.`,
 };
 
 /** Of a click that counts no rule matched. */
@@ -155,17 +166,15 @@ const ruleText = ({ class: kind, rule }: Extract<EntryOrigin, { kind: "click" }>
   kind === "billable" ? NO_RULE_TEXT : `Rule: ${rule}.`;
 
 /** The rules of classify.ts in the order in which they are tried. */
-const NO_RULE_TEXT =
-  "None of the reasons against it applied: an inactive link, a request for headers only, a browser that fetches ahead, " +
-  "a program (bot), a link at its cap.";
+const NO_RULE_TEXT = "No exclusion applied (inactive link, HEAD request, prefetch, bot or click cap).";
 
 const CLASS_TEXTS: Record<ClickClass, string> = {
-  billable: "A person's browser asked for it, so it counts.",
-  inactive: "The link was disabled, deleted or expired at that instant, so it does not count.",
-  head: "It asked for headers only, so it does not count.",
-  prefetch: "A browser fetched it before anybody clicked, so it does not count.",
-  bot: "A program asked for it, so it does not count.",
-  over_cap: "The link had all the clicks that its cap allows, so it does not count.",
+  billable: "It came from a visitor's browser, so it counts.",
+  inactive: "The link was disabled, deleted or expired at the time, so the click does not count.",
+  head: "It was a HEAD request, so it does not count.",
+  prefetch: "It was a browser prefetch, so it does not count.",
+  bot: "It came from a bot, so it does not count.",
+  over_cap: "The link had reached its click cap, so the click does not count.",
 };
 
 function capText({ capUnits, billedUnits }: NonNullable<WhyFacts["cap"]>, feature: string): string {
@@ -178,11 +187,16 @@ function meterText(
   formatTime: (instantMs: number) => string,
   planName: (planKey: string) => string,
 ): string {
-  const place = entry.units === 0 ? "It adds 0 to" : moved === null ? "It is in" : "It was booked in";
+  const place =
+    entry.units === 0
+      ? "The entry adds 0 to"
+      : moved === null
+        ? "The entry is in"
+        : "The entry was recorded in";
   // An agreement that is not the first of its cycle has a meter of its own, for its part of the cycle.
   const began =
     agreement !== null && agreement.fromMs > cycle.startMs && agreement.fromMs < cycle.endMs
-      ? ` The agreement began within it, on ${formatTime(agreement.fromMs)}.`
+      ? ` The agreement started during this cycle, on ${formatTime(agreement.fromMs)}.`
       : "";
   return (
     `${place} the meter "${meter.feature}" ${agreementText(agreement, planName)}, cycle ${cycle.name}: ` +
@@ -194,9 +208,9 @@ function agreementText(
   agreement: { readonly planKey: string | null } | null,
   planName: (planKey: string) => string,
 ): string {
-  if (agreement === null) return "with no agreement in force";
+  if (agreement === null) return "with no active agreement";
   return agreement.planKey === null
-    ? "of an agreement whose plan is not known"
+    ? "of an agreement with an unknown plan"
     : `of the plan ${planName(agreement.planKey)}`;
 }
 
@@ -208,14 +222,15 @@ function movedText(
 ): string {
   const place = agreementText(agreementId === null ? null : { planKey }, planName);
   return (
-    `On ${formatTime(bookedAtMs)} it was moved to the meter "${feature}" ${place}, cycle ${cycle}, because a change of ` +
-    `the agreement was learnt late: entry ${entryId}. It is counted there, and the first meter has nothing of it.`
+    `On ${formatTime(bookedAtMs)} it was moved to the meter "${feature}" ` +
+    `${place}, cycle ${cycle}, by entry ${entryId}, because an agreement change ` +
+    "arrived late. It now counts only toward that meter."
   );
 }
 
 function reportText(facts: WhyFacts, formatTime: (instantMs: number) => string): string {
   const total = amount(facts.ledgerUnits, facts.meter.feature);
-  return `${providerText(facts, formatTime)} Its total in the ledger is ${total}.`;
+  return `${providerText(facts, formatTime)} The ledger total is ${total}.`;
 }
 
 function providerText(
@@ -223,10 +238,10 @@ function providerText(
   formatTime: (instantMs: number) => string,
 ): string {
   if ((moved ?? meter).agreementId === null || !proof.isAtProvider)
-    return "Nothing of this meter is sent to the provider.";
-  if (confirmed === null) return "No total of this meter has been confirmed by the provider.";
+    return "This meter is not reported to the provider.";
+  if (confirmed === null) return "The provider has not confirmed a total for this meter.";
   const total = amount(confirmed.totalUnits, meter.feature);
-  return `The last total sent for this meter, and taken by the provider, is ${total}, on ${formatTime(confirmed.atMs)}.`;
+  return `The provider last confirmed a total of ${total} on ${formatTime(confirmed.atMs)}.`;
 }
 
 const count = (units: number): string => units.toLocaleString("en-US");

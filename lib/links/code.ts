@@ -81,12 +81,12 @@ export function checkCustomCode(typed: string): CheckedCode {
   const fault = /[^A-Za-z0-9_-]/u.exec(typed);
   if (fault !== null) {
     const position = Array.from(typed.slice(0, fault.index)).length + 1;
-    const message = `may have letters A to Z, digits, - and _ only (character ${position})`;
+    const message = `must contain only letters A to Z, digits, - and _ (character ${position})`;
     return { kind: "refused", code: "character", message, position };
   }
   // In any case: `API` beside /api would be a trap for whoever types it.
   if (RESERVED.has(typed.toLowerCase())) {
-    return { kind: "refused", code: "reserved", message: "is a word this site keeps for itself" };
+    return { kind: "refused", code: "reserved", message: "is a reserved word" };
   }
   return { kind: "ok", code: typed };
 }

@@ -95,7 +95,7 @@ export function checkLinkFields(given: LinkFields, shortLinks: ShortLinks): Chec
 
 function titleFault(title: string): string | null {
   if (title.length > TITLE_CHARS_MAX) return `title must have at most ${TITLE_CHARS_MAX} characters`;
-  return /\p{Cc}/u.test(title) ? "title must not hold control characters" : null;
+  return /\p{Cc}/u.test(title) ? "title must not contain control characters" : null;
 }
 
 /** The lower bound catches a time sent in seconds, which would expire the link at once. */

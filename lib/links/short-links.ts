@@ -18,7 +18,7 @@ export function shortLinksFrom(shortUrl: string | undefined, siteUrl: string | u
   if (baseUrl === undefined) throw new Error("HOLDFAST_SHORT_URL is not set");
   for (const url of own) {
     if (!/^https?:\/\/[^?#]+$/.test(url) || !URL.canParse(url)) {
-      throw new Error(`the base of short links and the site must be http or https URLs, not ${url}`);
+      throw new Error(`the short link base URL and the site URL must use http or https, not ${url}`);
     }
   }
   return { baseUrl, ownHosts: own };

@@ -56,13 +56,13 @@ export function checkTarget(typed: string, ownHosts: readonly string[]): Checked
   if (parts === null) return refused("scheme", "must start with http:// or https://");
   const [, scheme = "", authority = "", afterAuthority = ""] = parts;
   if (authority.includes("@")) {
-    return refused("userinfo", "must not carry a user name or password in front of the host");
+    return refused("userinfo", "must not contain a username or password");
   }
   // Browsers read it as a slash, other clients as part of a user name: two hosts in one text.
   if (afterAuthority.startsWith("\\"))
     return refused("backslash", "must not have a backslash after the host");
   const [, typedHost = "", port = ""] = /^(\[[^\]]*\]|[^:]*)(.*)$/s.exec(authority) ?? [];
-  if (typedHost === "") return refused("host", "must name a host");
+  if (typedHost === "") return refused("host", "must include a host");
   const hidden = findFault(typedHost, /\p{Cf}/u);
   if (hidden !== null) {
     // Scheme, colon and slashes are ASCII, so lengths are positions.
@@ -70,8 +70,8 @@ export function checkTarget(typed: string, ownHosts: readonly string[]): Checked
   }
 
   const asciiHost = hostOf(`${scheme}://${typedHost}${port}`);
-  if (asciiHost === null) return refused("host", "must name a host and port that exist in URLs");
-  if (isOwnHost(asciiHost, ownHosts)) return refused("own_host", "must not lead back to this site");
+  if (asciiHost === null) return refused("host", "must have a valid host and port");
+  if (isOwnHost(asciiHost, ownHosts)) return refused("own_host", "must not point to this site");
 
   const location = `${scheme.toLowerCase()}://${asciiHost}${port}${encodeNonAscii(afterAuthority)}`;
   if (location.length > TARGET_CHARS_MAX) return tooLong(location.length);
@@ -94,14 +94,14 @@ function findFault(text: string, pattern: RegExp): Fault | null {
 }
 
 function forbidden({ character, position }: Fault): TargetRefused {
-  const message = `must not contain ${nameOf(character)} (character ${position}); spaces are written %20`;
+  const message = `must not contain ${nameOf(character)} (character ${position}); encode spaces as %20`;
   return { kind: "refused", code: "character", message, position };
 }
 
 function hiddenInHost({ character, position }: Fault): TargetRefused {
   const message =
-    `must not contain the invisible ${nameOf(character)} in the host (character ${position}); ` +
-    "give the host in its xn-- form";
+    `must not contain the invisible ${nameOf(character)} in the host ` +
+    `(character ${position}); use the host's xn-- form`;
   return { kind: "refused", code: "character", message, position };
 }
 
@@ -162,6 +162,7 @@ function refused(code: TargetRefusalCode, message: string): TargetRefused {
 function tooLong(chars: number): TargetRefused {
   return refused(
     "too_long",
-    `must have at most ${TARGET_CHARS_MAX} characters, other letters than ASCII percent-encoded; it has ${chars}`,
+    `must have at most ${TARGET_CHARS_MAX} characters after ` +
+      `percent-encoding non-ASCII characters; it has ${chars}`,
   );
 }

@@ -246,14 +246,14 @@ describe("parseAnchor", () => {
     ["2026-10-20T15:29:00+11", "with an offset"],
     ["2026-10-20 15:29Z", "must be an ISO 8601 date"],
     ["1769815800000", "must be an ISO 8601 date"],
-    ["2026-02-30", "2026-02-30 is not a day of the calendar"],
-    ["2026-02-29T00:00Z", "2026-02-29 is not a day of the calendar"],
-    ["2026-13-01", "2026-13-01 is not a day of the calendar"],
-    ["2026-00-01", "2026-00-01 is not a day of the calendar"],
-    ["2026-01-00", "2026-01-00 is not a day of the calendar"],
-    ["2026-01-01T24:00Z", "has a time or an offset that does not exist"],
-    ["2026-01-01T23:59:60Z", "has a time or an offset that does not exist"],
-    ["2026-01-01T00:00+24:00", "has a time or an offset that does not exist"],
+    ["2026-02-30", "2026-02-30 is not a valid calendar date"],
+    ["2026-02-29T00:00Z", "2026-02-29 is not a valid calendar date"],
+    ["2026-13-01", "2026-13-01 is not a valid calendar date"],
+    ["2026-00-01", "2026-00-01 is not a valid calendar date"],
+    ["2026-01-00", "2026-01-00 is not a valid calendar date"],
+    ["2026-01-01T24:00Z", "has an invalid time or UTC offset"],
+    ["2026-01-01T23:59:60Z", "has an invalid time or UTC offset"],
+    ["2026-01-01T00:00+24:00", "has an invalid time or UTC offset"],
   ])("%j is refused", (text, message) => {
     const parsed = parseAnchor(text);
     expect(parsed).toEqual({ ok: false, message: expect.stringContaining(message) });

@@ -77,7 +77,7 @@ describe("a customer that belongs to another user", () => {
     expect(await tell({ user_id: "kp_bob" })).toMatchObject({
       status: "ignored",
       accountId: null,
-      result: "its customer belongs to another user",
+      result: "the event's customer belongs to another user",
     });
     expect(await accounts()).toMatchObject([
       { _id: ada, kindeUserId: "kp_ada", customerId: "customer_a", planKey: FREE },

@@ -102,7 +102,7 @@ test("credits of plans that only the deployment has to know", async () => {
   const broken = await examineConvex(await deployment({ HOLDFAST_ALLOWANCES: "own_plan" }));
   expect(broken.step("deployment variables")).toMatchObject({
     fault: "variable_malformed",
-    detail: expect.stringContaining("HOLDFAST_ALLOWANCES is not a catalogue"),
+    detail: expect.stringContaining("HOLDFAST_ALLOWANCES is invalid"),
   });
   expect(broken.step("plans and features")).toMatchObject({ kind: "skipped" });
   await addCustomer(emulator.url, "ada@example.com");

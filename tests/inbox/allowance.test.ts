@@ -196,7 +196,7 @@ describe("reminders", () => {
     });
     expect(balanceOf(period, [...grants, taken.row])).toBe(9);
     expect(balanceOf(period, [...grants, taken.row, returned])).toBe(10);
-    expect(() => returnCredit(returned)).toThrow("only what a reminder took");
+    expect(() => returnCredit(returned)).toThrow("can be refunded");
   });
 
   test("spending does not bring new grants: they follow the grants of the month, never the balance", () => {

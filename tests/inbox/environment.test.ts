@@ -21,11 +21,11 @@ test.each<[string, Record<string, string | undefined>]>([
 });
 
 test.each<[variable: string, value: string | undefined, message: string]>([
-  ["HOLDFAST_ALERT_URL", "hooks.example", "is not a URL"],
-  ["HOLDFAST_ALERT_URL", "http://hooks.example/canary", "https:// outside this machine"],
-  ["HOLDFAST_ALERT_URL", "ftp://127.0.0.1/canary", "https:// outside this machine"],
+  ["HOLDFAST_ALERT_URL", "hooks.example", "must be a URL"],
+  ["HOLDFAST_ALERT_URL", "http://hooks.example/canary", "must use https://"],
+  ["HOLDFAST_ALERT_URL", "ftp://127.0.0.1/canary", "must use https://"],
   ["HOLDFAST_ALERT_URL", "https://canary:canary@hooks.example/", "user name"],
-  ["HOLDFAST_ALERT_SECRET", undefined, "is not set, but HOLDFAST_ALERT_URL is"],
+  ["HOLDFAST_ALERT_SECRET", undefined, "is required when HOLDFAST_ALERT_URL is set"],
   ["HOLDFAST_ALERT_SECRET", "canary", "whsec_"],
   ["HOLDFAST_ALLOWANCES", "my_free_plan", "my_free_plan"],
   ["HOLDFAST_ALLOWANCES", "a=1,a=2", "named twice"],

@@ -78,10 +78,14 @@ describe("quarantine", () => {
   test.each([
     ["35 h old", -35 * HOUR_MS, null],
     ["7 days old to the millisecond", -7 * DAY_MS, null],
-    ["a millisecond older", -7 * DAY_MS - 1, "first seen 7.0 days after its event time; 7 days are accepted"],
-    ["8 days old", -8 * DAY_MS, "first seen 8.0 days after its event time; 7 days are accepted"],
+    [
+      "a millisecond older",
+      -7 * DAY_MS - 1,
+      "first received 7.0 days after its event time; the maximum is 7 days",
+    ],
+    ["8 days old", -8 * DAY_MS, "first received 8.0 days after its event time; the maximum is 7 days"],
     ["2 min ahead", 2 * MINUTE_MS, null],
-    ["8 days ahead", 8 * DAY_MS, "its event time is 8.0 days ahead; 7 days are accepted"],
+    ["8 days ahead", 8 * DAY_MS, "the event time is 8.0 days in the future; the maximum is 7 days"],
   ])("C29: an event %s", (_, offsetMs, reason) => {
     expect(quarantineReason(nsOfMs(nowMs + offsetMs), nowMs)).toBe(reason);
   });
@@ -122,7 +126,7 @@ describe("what an event says", () => {
     const data = { user_id: null, customer_id: null, agreement_id: null, provider_customer_id: "cus_1" };
     expect(readEvent(event("customer.agreement_cancelled", AT, data))).toMatchObject({
       kind: "ignored",
-      reason: expect.stringContaining("names no customer"),
+      reason: expect.stringContaining("identifies no customer"),
     });
   });
 

@@ -50,7 +50,7 @@ describe("identity", () => {
       status: "dead",
       seenCount: 3,
       attempts: 0,
-      result: "malformed: event_id is not a text of 1 to 200 characters",
+      result: "malformed: event_id must be a string of 1 to 200 characters",
     });
     expect(flagsOf(inbox)).toEqual([[], [], ["other_body"], []]);
   });

@@ -36,13 +36,13 @@ describe("readKindeEnvironment", () => {
   });
 
   test.each([
-    ["KINDE_ISSUER_URL", "acme.kinde.com", "is not a URL"],
-    ["KINDE_ISSUER_URL", "ftp://acme.kinde.com", "is not a URL"],
+    ["KINDE_ISSUER_URL", "acme.kinde.com", "must be a URL"],
+    ["KINDE_ISSUER_URL", "ftp://acme.kinde.com", "must be a URL"],
     ["KINDE_ISSUER_URL", "https://acme.kinde.com/oauth2", "without a path"],
     ["KINDE_ISSUER_URL", "https://ACME.kinde.com", "in lower case"],
-    ["KINDE_ISSUER_URL", "http://acme.kinde.com", "https:// outside this machine"],
+    ["KINDE_ISSUER_URL", "http://acme.kinde.com", "must use https://"],
     ["KINDE_AUDIENCE", "convex other", `must be "convex"`],
-    ["KINDE_POST_LOGIN_ALLOWED_URL_REGEX", ".*", "lets any site through"],
+    ["KINDE_POST_LOGIN_ALLOWED_URL_REGEX", ".*", "must not match arbitrary sites"],
   ])("refuses %s=%s: %s", (variable, value, message) => {
     expect(faultsOf({ [variable]: value })).toEqual([
       expect.stringMatching(new RegExp(`^${variable} .*${message}`)),
@@ -66,9 +66,9 @@ describe("webFaults", () => {
   });
 
   test.each([
-    [".*", "lets any site through"],
-    ["^/", "lets any site through"],
-    ["^(?:https://hold.example)?/(?![/\\\\])", "lets any site through"],
+    [".*", "must not match arbitrary sites"],
+    ["^/", "must not match arbitrary sites"],
+    ["^(?:https://hold.example)?/(?![/\\\\])", "must not match arbitrary sites"],
     ["(", "is not a regular expression"],
   ])("refuses the pattern %j of allowed redirects: %s", (pattern, message) => {
     expect(webFaults({ ...GOOD, KINDE_POST_LOGIN_ALLOWED_URL_REGEX: pattern })).toEqual([

@@ -327,8 +327,7 @@ describe("shards", () => {
     for (let shard = 0; shard < SHARDS; shard++)
       expect(draws.filter((one) => one === shard)).toHaveLength(10);
     expect(chooseShard(1 - Number.EPSILON)).toBe(SHARDS - 1);
-    for (const draw of [1, -0.1, Number.NaN])
-      expect(() => chooseShard(draw)).toThrow("no draw from 0 up to 1");
+    for (const draw of [1, -0.1, Number.NaN]) expect(() => chooseShard(draw)).toThrow("outside [0, 1)");
   });
 
   test("the total is the plain sum, shards below zero included", () => {

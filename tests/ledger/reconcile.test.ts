@@ -157,11 +157,11 @@ describe("the verdict", () => {
     expect(CAUSES).toEqual({
       ledger_changed: "The ledger changed after the last report. A late click or a correction arrived.",
       report_failed: "The last report failed.",
-      never_sent: "No total of this meter was sent before: what it counts had not been reported yet.",
+      never_sent: "This meter's usage had not been reported yet.",
       closed_unsent:
-        "No total of this meter arrived before its cycle or its agreement ended, and the provider takes none after that.",
+        "No total was received before the meter's cycle or agreement ended, and the provider does not accept late reports.",
       meter_moved:
-        "The meter moved without a report from this app. A report was counted twice, or something else wrote to the meter.",
+        "The meter changed without a report from this app. A report was counted twice, or another client wrote to the meter.",
     });
   });
 
@@ -297,25 +297,25 @@ describe("a repair that was not seen", () => {
       "begun too late",
       { kind: "not_started" } as const,
       null,
-      "700 was not written: it was too late to write",
+      "700 was not written: the deadline had passed",
     ],
     [
       "failed, with the meter as before",
       answered503,
       read(500),
-      "700 has not arrived: it answered 503; 500 was read back",
+      "700 was not received: it answered 503; 500 was read back",
     ],
     [
       "failed, with the meter changed",
       answered503,
       read(707),
-      "it is not known whether 700 was written: it answered 503; 707 was read back",
+      "the write of 700 was not confirmed: it answered 503; 707 was read back",
     ],
     [
       "failed, and unreadable since",
       answered503,
       unread,
-      "it is not known whether 700 was written: it answered 503; the meter could not be read back: timeout",
+      "the write of 700 was not confirmed: it answered 503; the meter could not be read back: timeout",
     ],
   ])("%s: says what became of the write, and what was read", (_, outcome, reading, error) => {
     expect(judgeRepair(700, 500, outcome, reading)).toMatchObject({ kind: "not_seen", error });
@@ -328,13 +328,13 @@ describe("a repair that was not seen", () => {
   test("one that has to wait says for what", () => {
     const state = { notBeforeMs: 5_000, error: "it answered 503", opensAtMs: 0 };
     expect(waitText(state, 5_000, 400)).toBe(
-      "not written: the last try failed (it answered 503), and the next one may start in 5 s",
+      "not written: the last attempt failed (it answered 503), and the next can start in 5 s",
     );
     expect(waitText({ notBeforeMs: 0, error: null, opensAtMs: 0 }, 5_000, 4_200)).toBe(
-      "not written: the meter closes in 1 s, and a write would come too late",
+      "not written: the meter closes in 1 s, too soon for a write to complete",
     );
     expect(waitText({ notBeforeMs: 0, error: null, opensAtMs: 60_000 }, 60_000, 4_200)).toBe(
-      "not written: the provider may still be in the cycle before, so the first total waits 56 s",
+      "not written: the provider may still be in the previous cycle, so the first report waits 56 s",
     );
   });
 });

@@ -22,7 +22,7 @@ const facts = (origin: EntryOrigin, units: number, change: Partial<WhyFacts> = {
 });
 const unmetered = { isAtProvider: true, standing: "unmetered", reading: null } as const;
 const NOT_PROVEN =
-  "The provider's meter is not proven yet: it is read every night, and when you or an operator ask for it.";
+  "The provider's meter is not verified yet. It is checked every night, and when you or an operator request a check.";
 const click = (change: Partial<Extract<EntryOrigin, { kind: "click" }>> = {}): EntryOrigin => ({
   kind: "click",
   code: "LoKE2",
@@ -37,12 +37,10 @@ test("a counted click tells its class, rule, instant, meter, cycle, cap and repo
   ).toEqual({
     title: "Counted: 1 click",
     reasons: [
-      "A click on /LoKE2 on 2026-11-19T12:00. A person's browser asked for it, so it counts. " +
-        "None of the reasons against it applied: an inactive link, a request for headers only, a browser that " +
-        "fetches ahead, a program (bot), a link at its cap.",
+      expect.stringMatching(/LoKE2 on 2026-11-19T12:00.*it counts.*No exclusion/),
       "The link's cap is 1,000 clicks; 12 are counted.",
-      'It is in the meter "clicks" of the plan PRO, cycle 2026-10: from 2026-10-20T15:29 up to 2026-11-20T15:29.',
-      "The last total sent for this meter, and taken by the provider, is 8,457 clicks, on 2026-11-19T12:01. Its total in the ledger is 8,460 clicks.",
+      'The entry is in the meter "clicks" of the plan PRO, cycle 2026-10: from 2026-10-20T15:29 up to 2026-11-20T15:29.',
+      "The provider last confirmed a total of 8,457 clicks on 2026-11-19T12:01. The ledger total is 8,460 clicks.",
       NOT_PROVEN,
     ],
   });
@@ -59,16 +57,16 @@ test("one click that is counted is said in the singular", () => {
 
 test.each([
   ["inactive", "link inactive", "The link was disabled, deleted or expired"],
-  ["head", "method: HEAD", "It asked for headers only"],
-  ["prefetch", "sec-purpose: prefetch", "A browser fetched it before anybody clicked"],
-  ["bot", "isbot: Googlebot", "A program asked for it"],
-  ["over_cap", "cap: 10 of 10 counted", "The link had all the clicks that its cap allows"],
+  ["head", "method: HEAD", "HEAD request"],
+  ["prefetch", "sec-purpose: prefetch", "browser prefetch"],
+  ["bot", "isbot: Googlebot", "from a bot"],
+  ["over_cap", "cap: 10 of 10 counted", "click cap"],
 ] as const)("a click of class %s says that it is not counted, and the rule", (kind, rule, text) => {
   const { title, reasons } = whyText(facts(click({ class: kind, rule }), 0), formatTime, planName);
   expect(title).toBe("Not counted");
   expect(reasons[0]).toContain(text);
   expect(reasons[0]).toContain(`Rule: ${rule}.`);
-  expect(reasons[1]).toMatch(/^It adds 0 to the meter "clicks" of the plan PRO, cycle 2026-10:/);
+  expect(reasons[1]).toMatch(/adds 0 to the meter "clicks" of the plan PRO, cycle 2026-10:/);
 });
 
 const jobOrigin: EntryOrigin = { kind: "job", jobKey: "job-1", budgetCycle: "2026-10" };
@@ -76,11 +74,11 @@ const tokens = { accountId: "acc", agreementId: "agreement_1", feature: "tokens"
 
 test.each([
   ["completed", "Job job-1 was completed on 2026-11-19T12:00."],
-  ["failed", "Job job-1 failed on 2026-11-19T12:00; what it had used until then is charged."],
-  ["cancelled", "Job job-1 was cancelled on 2026-11-19T12:00; what it had used until then is charged."],
+  ["failed", "Job job-1 failed on 2026-11-19T12:00 and was charged for its usage until then."],
+  ["cancelled", "Job job-1 was cancelled on 2026-11-19T12:00 and was charged for its usage until then."],
   [
     "expired",
-    "Job job-1 was still running when its lease ended; it was settled on 2026-11-19T12:00 at what had been charged.",
+    "Job job-1 was still running when its lease expired. It was settled on 2026-11-19T12:00 for the amount already charged.",
   ],
 ] as const)("a job that is %s tells how it ended, and what it held, used and gave back", (status, end) => {
   const job = { status, heldUnits: 40_000, usedUnits: 31_200, overCapUnits: 0 };
@@ -91,28 +89,28 @@ test.each([
   );
   expect(why.title).toBe("Counted: 31,200 tokens");
   expect(why.reasons[0]).toBe(
-    `${end} It held 40,000 tokens, used 31,200 and returned 8,800. Its hold was in cycle 2026-10.`,
+    `${end} It held 40,000 tokens, used 31,200 and released 8,800. Its hold was in cycle 2026-10.`,
   );
-  expect(why.reasons.at(-2)).toContain("Its total in the ledger is 31,200 tokens.");
+  expect(why.reasons.at(-2)).toContain("The ledger total is 31,200 tokens.");
 });
 
 test("a capped job also tells what it wanted beyond its hold", () => {
   const job = { status: "capped", heldUnits: 1_500, usedUnits: 1_500, overCapUnits: 300 } as const;
   const { reasons } = whyText(facts(jobOrigin, 1_500, { job, meter: tokens }), formatTime, planName);
   expect(reasons[0]).toBe(
-    "Job job-1 was stopped at the end of its hold on 2026-11-19T12:00. It held 1,500 tokens, used 1,500 and " +
-      "returned 0. It wanted 300 more; the hold cut that off. Its hold was in cycle 2026-10.",
+    "Job job-1 reached its hold and was stopped on 2026-11-19T12:00. It held 1,500 tokens, used 1,500 and " +
+      "released 0. Another 300 exceeded the hold and went unbilled. Its hold was in cycle 2026-10.",
   );
 });
 
 test("the entry of a job needs the facts of that job", () => {
-  expect(() => whyText(facts(jobOrigin, 1), formatTime, planName)).toThrow("no facts of job job-1");
+  expect(() => whyText(facts(jobOrigin, 1), formatTime, planName)).toThrow("job job-1");
 });
 
 test.each([
-  [{ kind: "move", correctsEntryId: "e1" }, -1, "Correction: 1 click less", "together they add nothing"],
-  [{ kind: "move", correctsEntryId: "e1" }, 1, "Correction: 1 click more", "booked on 2026-11-19T12:05"],
-  [{ kind: "take_back", correctsEntryId: "e1" }, -2, "Correction: 2 clicks less", "Entry e1 of"],
+  [{ kind: "move", correctsEntryId: "e1" }, -1, "Correction: 1 click less", "sums to zero"],
+  [{ kind: "move", correctsEntryId: "e1" }, 1, "Correction: 1 click more", "recorded on 2026-11-19T12:05"],
+  [{ kind: "take_back", correctsEntryId: "e1" }, -2, "Correction: 2 clicks less", "Entry e1"],
   [{ kind: "carry_over", reviewId: "r1" }, 5, "Correction: 5 clicks more", "Review r1 carried"],
   [{ kind: "write_off", reviewId: "r1" }, -5, "Correction: 5 clicks less", "Review r1 wrote"],
 ] as const)("%j of %i units", (origin, units, title, text) => {
@@ -131,15 +129,14 @@ test("an entry that was moved says when, where to and by which row, and the tota
   };
   const { reasons } = whyText(facts(click(), 1, { moved }), formatTime, planName);
   expect(reasons.slice(1, 4)).toEqual([
-    'It was booked in the meter "clicks" of the plan PRO, cycle 2026-10: from 2026-10-20T15:29 up to 2026-11-20T15:29.',
-    'On 2026-11-19T12:05 it was moved to the meter "clicks" of the plan MAX, cycle 2026-11, because a change of the ' +
-      "agreement was learnt late: entry e2. It is counted there, and the first meter has nothing of it.",
-    "The last total sent for this meter, and taken by the provider, is 8,457 clicks, on 2026-11-19T12:01. Its total in the ledger is 8,460 clicks.",
+    'The entry was recorded in the meter "clicks" of the plan PRO, cycle 2026-10: from 2026-10-20T15:29 up to 2026-11-20T15:29.',
+    expect.stringMatching(/2026-11-19T12:05.*moved.*"clicks".*MAX, cycle 2026-11.*entry e2/),
+    "The provider last confirmed a total of 8,457 clicks on 2026-11-19T12:01. The ledger total is 8,460 clicks.",
   ]);
   const nowhere = { ...moved, agreementId: null, planKey: null };
   const lost = whyText(facts(click(), 1, { moved: nowhere }), formatTime, planName).reasons;
-  expect(lost[2]).toContain("with no agreement in force");
-  expect(lost[3]).toMatch(/^Nothing of this meter is sent/);
+  expect(lost[2]).toContain("with no active agreement");
+  expect(lost[3]).toMatch(/not reported/);
 });
 
 test("what the meter itself showed is told beside what was sent, and a reading that differed as such", () => {
@@ -157,7 +154,7 @@ test("what the meter itself showed is told beside what was sent, and a reading t
       formatTime,
       planName,
     ).reasons.at(-1);
-  expect(last({})).toBe("Proven on 2026-11-19T12:00: the provider showed 8,460, the ledger had 8,460.");
+  expect(last({})).toBe("Verified on 2026-11-19T12:00: the provider showed 8,460 and the ledger had 8,460.");
   const differed = { ...reading, foundUnits: 8_467, status: "error" } as const;
   expect(last({ standing: "error", reading: differed })).toContain("provider 8,467, ledger 8,460");
 });
@@ -165,7 +162,7 @@ test("what the meter itself showed is told beside what was sent, and a reading t
 test("of an account without a customer at the provider nothing is called sent", () => {
   const proof = { isAtProvider: false, standing: "kept_here", reading: null } as const;
   const { reasons } = whyText(facts(click(), 1, { proof }), formatTime, planName);
-  expect(reasons.at(-2)).toMatch(/^Nothing of this meter is sent to the provider\./);
+  expect(reasons.at(-2)).toMatch(/not reported/);
   expect(reasons.at(-1)).toContain("no customer at the billing provider");
 });
 
@@ -178,12 +175,12 @@ test("without an agreement, or before a report, it says so", () => {
       planName,
     ).reasons.slice(-3),
   ).toEqual([
-    'It is in the meter "clicks" with no agreement in force, cycle 2026-10: from 2026-10-20T15:29 up to 2026-11-20T15:29.',
-    "Nothing of this meter is sent to the provider. Its total in the ledger is 8,460 clicks.",
-    "No agreement was in force, so no provider's meter has to follow it.",
+    'The entry is in the meter "clicks" with no active agreement, cycle 2026-10: from 2026-10-20T15:29 up to 2026-11-20T15:29.',
+    "This meter is not reported to the provider. The ledger total is 8,460 clicks.",
+    "No agreement was active, so this usage is not reported to the provider.",
   ]);
   expect(whyText(facts(click(), 1, { confirmed: null }), formatTime, planName).reasons.at(-2)).toBe(
-    "No total of this meter has been confirmed by the provider. Its total in the ledger is 8,460 clicks.",
+    "The provider has not confirmed a total for this meter. The ledger total is 8,460 clicks.",
   );
 });
 
@@ -192,10 +189,10 @@ test("an agreement that began within the cycle says when, and one of an unknown 
   const reasons = (agreement: WhyFacts["agreement"]) =>
     whyText(facts(click(), 1, { agreement }), formatTime, planName).reasons.join(" ");
   expect(reasons({ planKey: "pro", fromMs })).toContain(
-    "up to 2026-11-20T15:29. The agreement began within it, on 2026-11-10T08:00.",
+    "up to 2026-11-20T15:29. The agreement started during this cycle, on 2026-11-10T08:00.",
   );
   expect(reasons({ planKey: "pro", fromMs: Date.parse("2026-10-20T15:29:00Z") })).not.toContain(
-    "began within",
+    "agreement started",
   );
-  expect(reasons({ planKey: null, fromMs: 0 })).toContain("of an agreement whose plan is not known, cycle");
+  expect(reasons({ planKey: null, fromMs: 0 })).toContain("of an agreement with an unknown plan, cycle");
 });

@@ -53,7 +53,7 @@ export function hasCodes(mapping: Mapping): boolean {
 /** Why links cannot be read with this mapping, or null. */
 export function mappingError(mapping: Mapping): string | null {
   if (!mapping.includes("target"))
-    return 'No column holds the target. Expected a header such as "Target", "Destination URL" or "Long URL".';
+    return 'The target column is missing. Expected a header such as "Target", "Destination URL" or "Long URL".';
   const twice = FIELDS.find((field) => mapping.indexOf(field) !== mapping.lastIndexOf(field));
   return twice === undefined ? null : `More than one column maps to "${COLUMNS[twice].label}". Keep one.`;
 }

@@ -97,12 +97,12 @@ test("is tried again after each wait under the same id, and given up after six a
     errors.push((await alerts())[0]!.error);
   }
   expect(errors).toEqual([
-    "it answered 500",
+    expect.stringContaining("HTTP 500"),
     "the connection was lost",
-    "it answered 404",
-    "it answered 302",
-    "it answered 429",
-    "it answered 503",
+    expect.stringContaining("HTTP 404"),
+    expect.stringContaining("HTTP 302"),
+    expect.stringContaining("HTTP 429"),
+    expect.stringContaining("HTTP 503"),
   ]);
   expect(new Set(server.seen.map(({ headers }) => headers["webhook-id"])).size).toBe(1);
   const stamps = server.seen.map(({ headers }) => headers["webhook-timestamp"]);
@@ -194,7 +194,7 @@ test("without an address nothing is kept, and reviews are opened all the same", 
 });
 
 test.each([
-  [{ HOLDFAST_ALERT_URL: "http://alerts.example/canary" }, "HOLDFAST_ALERT_URL must begin with https://"],
+  [{ HOLDFAST_ALERT_URL: "http://alerts.example/canary" }, "HOLDFAST_ALERT_URL must use https://"],
   [{ HOLDFAST_ALERT_SECRET: "canary" }, "HOLDFAST_ALERT_SECRET is missing or invalid"],
 ])("a setting that cannot be used is the error, and nothing is sent (%#)", async (change, error) => {
   const env = { HOLDFAST_ALERT_URL: `${server.url}${PATH}`, HOLDFAST_ALERT_SECRET: SECRET, ...change };

@@ -134,9 +134,9 @@ describe("Concurrency Lab", () => {
   test.each([
     [{ jobs: 0 }, "jobs must be a whole number from 1 to 50"],
     [{ jobs: 51 }, "jobs must be a whole number from 1 to 50"],
-    [{ units: 40_001 }, "units of each job must divide into 4 equal steps: 40,001 does not, 40,000 does"],
-    [{ jobs: 50, steps: 20 }, "steps of each job may be 10 at most with 50 jobs"],
-    [{ stepMs: 1 }, "milliseconds of a step must be a whole number from 20 to 5,000"],
+    [{ units: 40_001 }, "units per job must divide into 4 equal steps: 40,001 does not, 40,000 does"],
+    [{ jobs: 50, steps: 20 }, "steps per job must be at most 10 with 50 jobs"],
+    [{ stepMs: 1 }, "milliseconds per step must be a whole number from 20 to 5,000"],
   ])("%o is refused with words that say what would do", async (wrong, message) => {
     await expect(start({ ...five, ...wrong })).rejects.toMatchObject({ data: { code: "invalid", message } });
     expect(await backend.readAll("labRuns")).toEqual([]);

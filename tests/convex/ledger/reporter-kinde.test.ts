@@ -276,10 +276,10 @@ describe("a meter made wrong", () => {
     await kinde.ledger.report();
     await clicks(2);
     await kinde.fault("status_503");
-    const failed = "POST /api/v1/billing/meter_usage: it answered 503";
+    const failed = "POST /api/v1/billing/meter_usage: HTTP 503";
     const first = await only();
-    expect(first).toMatchObject({ status: "error", error: `7 has not arrived: ${failed}; 5 was read back` });
-    const again = `not written: the last try failed (${failed}), and the next one may start in 5 s`;
+    expect(first).toMatchObject({ status: "error", error: `7 was not received: ${failed}; 5 was read back` });
+    const again = `not written: the last attempt failed (${failed}), and the next can start in 5 s`;
     expect(await only()).toMatchObject({ status: "error", error: again });
     await kinde.advance(5_000);
     expect(await only()).toMatchObject({ status: "repaired_and_confirmed", readBackUnits: 7 });

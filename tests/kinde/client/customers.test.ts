@@ -55,7 +55,7 @@ test.each<[name: string, step: Step, expected: object]>([
   [
     "another user",
     { ...user, id: "kp_2" },
-    { code: "bad_answer", message: `GET ${USER_PATH}: it is about another user` },
+    { code: "bad_answer", message: `GET ${USER_PATH} returned a different user` },
   ],
   ["nobody", {}, { code: "bad_answer", message: `GET ${USER_PATH}: unexpected value at id` }],
   [

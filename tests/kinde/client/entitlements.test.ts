@@ -129,7 +129,7 @@ test.each([
   bench.server.script(ENTITLEMENTS_PATH, (response) => response.end(body));
   expect(await ask()).toMatchObject({
     code: "bad_answer",
-    message: `GET ${ENTITLEMENTS_PATH}: the answer is not JSON`,
+    message: `GET ${ENTITLEMENTS_PATH}: the response is not JSON`,
   });
 });
 
@@ -165,7 +165,7 @@ test("a page that repeats its cursor ends the read", async () => {
   bench.server.script(ENTITLEMENTS_PATH, page(["a"], true), page(["a"], true));
   expect(await ask()).toMatchObject({
     code: "bad_answer",
-    message: `GET ${ENTITLEMENTS_PATH}: the same page came twice`,
+    message: `GET ${ENTITLEMENTS_PATH}: the same page was returned twice`,
   });
 });
 
@@ -190,7 +190,7 @@ test("the pages of one read share its budget", async () => {
     json(200, page(["a"], true))(response);
   });
   expect(await ask()).toEqual(
-    failed({ code: "timeout", message: `GET ${ENTITLEMENTS_PATH}: no time was left to send it` }),
+    failed({ code: "timeout", message: `GET ${ENTITLEMENTS_PATH}: timed out before the request was sent` }),
   );
 });
 

@@ -47,7 +47,7 @@ test("the instant of a read is that of the try that was answered", async () => {
 test.each<[name: string, step: Step, expected: object]>([
   ["cut", cut, { code: "unreachable", message: `${GET}: the connection was lost` }],
   ["cut inside", cutInside, { code: "unreachable", status: 200 }],
-  ["silent", silent, { code: "timeout", message: `${GET}: no answer in 40 ms` }],
+  ["silent", silent, { code: "timeout", message: `${GET}: no response within 40 ms` }],
   [
     "500",
     json(500, { errors: [{ code: "INTERNAL" }] }),
@@ -66,7 +66,7 @@ test.each<[name: string, step: Step, expected: object]>([
   [
     "403 with a list of errors",
     json(403, { errors: [{ code: "SCOPE_MISSING", message: "no" }] }),
-    { code: "forbidden", errorCode: "SCOPE_MISSING", message: `${GET}: it answered 403 (SCOPE_MISSING)` },
+    { code: "forbidden", errorCode: "SCOPE_MISSING", message: `${GET}: HTTP 403 (SCOPE_MISSING)` },
   ],
   [
     "404 with an object",
@@ -100,7 +100,7 @@ test.each<[name: string, headers: Record<string, string>, waitMs: number]>([
 test("a wait that does not fit into the budget is left to the caller", async () => {
   bench.server.script(ENTITLEMENTS_PATH, json(429, {}, { "ratelimit-reset": "8" }));
   expect(await ask()).toEqual(
-    failed({ code: "rate_limited", status: 429, retryAfterMs: 8_000, message: `${GET}: it answered 429` }),
+    failed({ code: "rate_limited", status: 429, retryAfterMs: 8_000, message: `${GET}: HTTP 429` }),
   );
   expect(bench.slept).toEqual([]);
 });
@@ -142,7 +142,9 @@ test("a port where nobody listens is unreachable", async () => {
     idle.close(resolve);
   });
   const issuerUrl = `http://127.0.0.1:${port}`;
-  expect(await ask({ issuerUrl })).toEqual(failed({ code: "unreachable", message: `${GET}: no connection` }));
+  expect(await ask({ issuerUrl })).toEqual(
+    failed({ code: "unreachable", message: `${GET}: could not connect` }),
+  );
 });
 
 test("a redirect is not followed, least of all to another host", async () => {
@@ -154,7 +156,7 @@ test("a redirect is not followed, least of all to another host", async () => {
     failed({
       code: "bad_answer",
       status: 302,
-      message: `${GET}: it answered 302, and redirects are not followed`,
+      message: `${GET}: HTTP 302; redirects are not followed`,
     }),
   );
   expect(other.seen).toEqual([]);
@@ -177,7 +179,7 @@ test("an answer larger than the maximum is dropped while it arrives", async () =
     failed({
       code: "bad_answer",
       status: 200,
-      message: `${GET}: the answer is larger than ${ANSWER_BYTES_MAX} bytes`,
+      message: `${GET}: the response is larger than ${ANSWER_BYTES_MAX} bytes`,
     }),
   );
   expect(written).toBeLessThan(10 * ANSWER_BYTES_MAX);

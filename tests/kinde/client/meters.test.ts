@@ -52,7 +52,11 @@ test.each<[name: string, step: Step]>([
 test.each<[name: string, step: Step, expected: object]>([
   ["a cut connection", cut, { code: "unreachable", committed: "unknown" }],
   ["a cut answer", cutInside, { code: "unreachable", committed: "unknown", status: 200 }],
-  ["no answer", silent, { code: "timeout", committed: "unknown", message: `${POST}: no answer in 1000 ms` }],
+  [
+    "no answer",
+    silent,
+    { code: "timeout", committed: "unknown", message: `${POST}: no response within 1000 ms` },
+  ],
   ["500", json(500, {}), { code: "server_error", committed: "unknown", status: 500 }],
   ["502", json(502, {}), { code: "server_error", committed: "unknown", status: 502 }],
   [
@@ -97,7 +101,7 @@ test("a write whose token cannot be had was not sent", async () => {
       code: "rate_limited",
       status: 429,
       retryAfterMs: 60_000,
-      message: `POST ${TOKEN_PATH}: it answered 429`,
+      message: `POST ${TOKEN_PATH}: HTTP 429`,
     }),
   );
 });

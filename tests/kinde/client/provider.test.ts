@@ -91,7 +91,7 @@ describe("the first total of a cycle", () => {
     expect(await provider().setTotal(first, 1, LATER_MS)).toMatchObject({
       kind: "failed",
       committed: "no",
-      reason: expect.stringContaining("still in the cycle before 2026-10"),
+      reason: expect.stringContaining("not started cycle 2026-10"),
     });
     expect(bench.server.seen.map(({ method }) => method)).toEqual(["GET"]);
   });

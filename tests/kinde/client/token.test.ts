@@ -138,7 +138,7 @@ test("a second 401 is the answer", async () => {
   bench.server.script(TOKEN_PATH, tokenBody("one"), tokenBody("two"));
   bench.server.script(ENTITLEMENTS_PATH, json(401, {}), json(401, {}));
   expect(await ask()).toEqual(
-    failed({ code: "unauthorized", status: 401, message: `GET ${ENTITLEMENTS_PATH}: it answered 401` }),
+    failed({ code: "unauthorized", status: 401, message: `GET ${ENTITLEMENTS_PATH}: HTTP 401` }),
   );
 });
 
@@ -167,7 +167,7 @@ test.each([
       code: code as "forbidden",
       status,
       errorCode: error,
-      message: `POST ${TOKEN_PATH}: it answered ${status} (${error})`,
+      message: `POST ${TOKEN_PATH}: HTTP ${status} (${error})`,
     }),
   );
 });
@@ -202,7 +202,7 @@ test("a token endpoint that stays silent fails the call as not committed", async
   const client = bench.client({ callTimeoutMs: 30, attemptsMax: 2 });
   const write = { agreementId: "agreement_1", featureKey: "clicks", totalUnits: 7 };
   expect(await client.writeMeter(write)).toEqual(
-    failed({ code: "timeout", message: `POST ${TOKEN_PATH}: no answer in 30 ms` }),
+    failed({ code: "timeout", message: `POST ${TOKEN_PATH}: no response within 30 ms` }),
   );
 });
 
