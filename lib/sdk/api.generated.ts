@@ -1,7 +1,7 @@
 // Generated from the OpenAPI document by `npm run codegen`. Do not edit.
 
 /**
- * Why a job may not start, with the numbers of that moment
+ * The reason a job was refused, with the usage at that time
  */
 export type Refusal =
   | {
@@ -64,7 +64,7 @@ export interface Operations {
   startJob: {
     input: {
       /**
-       * Chosen by the caller and kept across its retries
+       * Idempotency key. Reuse it when you retry the request
        */
       key: string;
       /**
@@ -90,13 +90,13 @@ export interface Operations {
        */
       workerId?: string;
       /**
-       * Smallest hold to accept when there is not room for all, as a hard cap
+       * The smallest hold to accept if the full amount is not available. The hold is a hard cap
        */
       acceptUnits?: number;
       kind?: string;
       leaseMs?: number;
       /**
-       * Runs the job on the built-in step runner, one scheduled mutation a step
+       * Runs the job on the built-in step runner, with one scheduled mutation per step
        */
       runner?: {
         steps: number;
@@ -117,12 +117,12 @@ export interface Operations {
   listJobs: {
     input: {
       /**
-       * With it jobs come by the end of their lease, the latest first, and of those that run the earliest
+       * Filters by status and sorts by lease expiry: earliest first for running jobs, otherwise latest first
        */
       status?: "running" | "completed" | "failed" | "cancelled" | "capped" | "expired";
       kind?: string;
       /**
-       * The cursor of the page before
+       * The cursor from the previous page
        */
       cursor?: string;
       limit?: number;
@@ -135,7 +135,7 @@ export interface Operations {
   previewJob: {
     input: {
       /**
-       * Chosen by the caller and kept across its retries
+       * Idempotency key. Reuse it when you retry the request
        */
       key?: string;
       /**
@@ -161,13 +161,13 @@ export interface Operations {
        */
       workerId?: string;
       /**
-       * Smallest hold to accept when there is not room for all, as a hard cap
+       * The smallest hold to accept if the full amount is not available. The hold is a hard cap
        */
       acceptUnits?: number;
       kind?: string;
       leaseMs?: number;
       /**
-       * Runs the job on the built-in step runner, one scheduled mutation a step
+       * Runs the job on the built-in step runner, with one scheduled mutation per step
        */
       runner?: {
         steps: number;
@@ -184,7 +184,7 @@ export interface Operations {
           kind: "would_admit";
           requestedUnits: number;
           /**
-           * The hold that would be given
+           * The units that would be held
            */
           heldUnits: number;
           usedUnits: number;
@@ -231,7 +231,7 @@ export interface Operations {
     input: {
       jobId: string;
       /**
-       * Steps are numbered from 1; a repeat charges once
+       * The step number, starting at 1. A retried step is charged once
        */
       step: number;
       /**
@@ -239,7 +239,7 @@ export interface Operations {
        */
       units: number;
       /**
-       * The fence of the job as last answered
+       * The job's fencing token from the latest response
        */
       fence: number;
     };
@@ -247,7 +247,7 @@ export interface Operations {
       job: Job;
       chargedUnits: number;
       /**
-       * True when the step passed the hold and the job was settled as capped
+       * True if the step exceeded the hold and the job was settled as capped
        */
       capped: boolean;
       replayed: boolean;
@@ -257,11 +257,11 @@ export interface Operations {
     input: {
       jobId: string;
       /**
-       * The fence as last answered; needed unless taking over
+       * The fencing token from the latest response. Required unless takeOver is true
        */
       fence?: number;
       /**
-       * Moves the fence on, so that an older worker loses the job
+       * Increments the fencing token, so that calls from the previous worker are rejected
        */
       takeOver?: boolean;
     };
@@ -277,11 +277,11 @@ export interface Operations {
        */
       units: number;
       /**
-       * The hold that they are added to, as last answered. With it the call may be sent again: the hold becomes the sum of both, once
+       * The current hold from the latest response. Makes retries safe: the hold becomes heldUnits + units only once
        */
       heldUnits?: number;
       /**
-       * The fence of the job as last answered
+       * The job's fencing token from the latest response
        */
       fence: number;
     };
@@ -302,7 +302,7 @@ export interface Operations {
        */
       usedUnits?: number;
       /**
-       * The fence of the job as last answered
+       * The job's fencing token from the latest response
        */
       fence?: number;
     };
@@ -347,11 +347,11 @@ export interface Operations {
        */
       overCapUnits: number;
       /**
-       * What running jobs hold, with what they have charged so far: each job in `running` has its own
+       * Units held by running jobs, including their charges so far. See `running` for each job
        */
       heldUnits: number;
       /**
-       * known: limit.limitUnits is a number; unlimited: the plan has no limit; unknown: it was not read yet, or over ten minutes ago
+       * known: limit.limitUnits is a number; unlimited: the plan has no limit; unknown: the limit has not been fetched in the last ten minutes
        */
       limitState: "known" | "unlimited" | "unknown";
       /**
@@ -359,15 +359,15 @@ export interface Operations {
        */
       limit: Limit | null;
       /**
-       * How long ago the limit was asked for; null when limitState is unknown
+       * Time since the limit was requested from the provider; null when limitState is unknown
        */
       limitAgeMs: number | null;
       /**
-       * A number when limitState is known, else null
+       * Remaining quota; null unless limitState is known
        */
       freeUnits: number | null;
       /**
-       * At most 100, those whose lease ends first; GET /jobs?status=running lists all
+       * Up to 100 running jobs, earliest lease expiry first. GET /jobs?status=running lists all
        */
       running: Job[];
     };
@@ -395,7 +395,7 @@ export interface Operations {
          */
         customer?: string;
         /**
-         * When it happened, at most 35 days ago. Defaults to now
+         * When the usage occurred, at most 35 days ago. Defaults to now
          */
         atMs?: number;
         /**
@@ -405,7 +405,7 @@ export interface Operations {
           [k: string]: string | number | boolean;
         };
         /**
-         * Refuse the event unless it fits within the limit, counting holds
+         * Refuse the event if it would exceed the limit, including holds
          */
         enforce?: boolean;
       }[];
@@ -428,7 +428,7 @@ export interface Operations {
        */
       feature?: string;
       /**
-       * The month a cycle starts in, UTC; left out it is the current one
+       * The UTC month in which the cycle starts. Defaults to the current cycle
        */
       cycle?: string;
       groupBy?: string;
@@ -467,7 +467,7 @@ export interface Operations {
   getStatement: {
     input: {
       /**
-       * The month a cycle starts in, UTC; left out it is the current one
+       * The UTC month in which the cycle starts. Defaults to the current cycle
        */
       cycle?: string;
       /**
@@ -601,11 +601,11 @@ export interface Operations {
          */
         overCapUnits: number;
         /**
-         * What running jobs hold, with what they have charged so far: each job in `running` has its own
+         * Units held by running jobs, including their charges so far. See `running` for each job
          */
         heldUnits: number;
         /**
-         * known: limit.limitUnits is a number; unlimited: the plan has no limit; unknown: it was not read yet, or over ten minutes ago
+         * known: limit.limitUnits is a number; unlimited: the plan has no limit; unknown: the limit has not been fetched in the last ten minutes
          */
         limitState: "known" | "unlimited" | "unknown";
         /**
@@ -613,11 +613,11 @@ export interface Operations {
          */
         limit: Limit | null;
         /**
-         * How long ago the limit was asked for; null when limitState is unknown
+         * Time since the limit was requested from the provider; null when limitState is unknown
          */
         limitAgeMs: number | null;
         /**
-         * A number when limitState is known, else null
+         * Remaining quota; null unless limitState is known
          */
         freeUnits: number | null;
       }[];
@@ -635,7 +635,7 @@ export interface Operations {
   listCustomers: {
     input: {
       /**
-       * The cursor of the page before
+       * The cursor from the previous page
        */
       cursor?: string;
       limit?: number;
@@ -648,17 +648,17 @@ export interface Operations {
   createLink: {
     input: {
       /**
-       * http or https; after the host it is kept byte for byte
+       * An http or https URL. Everything after the host is preserved byte for byte
        */
       target: string;
       /**
-       * 1 to 64 of A-Z a-z 0-9 _ -, kept as typed; random when left out
+       * 1 to 64 characters from A-Z a-z 0-9 _ -, stored as entered. Defaults to a random code
        */
       code?: string;
       title?: string;
       capUnits?: number | null;
       /**
-       * Where clicks over the cap lead; null is a 410 page
+       * The redirect target once the cap is reached; null returns a 410 page
        */
       overCapTarget?: string | null;
       /**
@@ -670,7 +670,7 @@ export interface Operations {
        */
       expiresAtMs?: number | null;
       /**
-       * Where an expired link leads; null is a 410 page
+       * The redirect target once the link expires; null returns a 410 page
        */
       expiredTarget?: string | null;
       /**
@@ -687,7 +687,7 @@ export interface Operations {
   listLinks: {
     input: {
       /**
-       * The cursor of the page before
+       * The cursor from the previous page
        */
       cursor?: string;
       limit?: number;
@@ -713,14 +713,14 @@ export interface Operations {
     input: {
       linkId: string;
       /**
-       * http or https; after the host it is kept byte for byte
+       * An http or https URL. Everything after the host is preserved byte for byte
        */
       target?: string;
       isActive?: boolean;
       title?: string;
       capUnits?: number | null;
       /**
-       * Where clicks over the cap lead; null is a 410 page
+       * The redirect target once the cap is reached; null returns a 410 page
        */
       overCapTarget?: string | null;
       /**
@@ -732,7 +732,7 @@ export interface Operations {
        */
       expiresAtMs?: number | null;
       /**
-       * Where an expired link leads; null is a 410 page
+       * The redirect target once the link expires; null returns a 410 page
        */
       expiredTarget?: string | null;
       /**
@@ -759,29 +759,29 @@ export interface Operations {
     input: {
       linkId: string;
       /**
-       * Start of the span; a week before its end when left out
+       * Start of the range. Defaults to one week before its end
        */
       fromMs?: number;
       /**
-       * End of the span, not included; now when left out
+       * End of the range, exclusive. Defaults to now
        */
       untilMs?: number;
     };
     output: {
       hours: {
         /**
-         * The first instant of the hour, UTC
+         * The start of the hour, in UTC
          */
         hourMs: number;
         /**
-         * Clicks by class; billable ones are billed
+         * Clicks by class. Only billable clicks are billed
          */
         clicks: {
           [k: string]: number;
         };
       }[];
       /**
-       * Where to go on when the span was too full for one answer
+       * If the range did not fit in one response, the fromMs for the next request
        */
       nextFromMs: number | null;
     };
@@ -834,20 +834,20 @@ export interface Operations {
   listEntries: {
     input: {
       /**
-       * The month a cycle starts in, UTC; left out it is the current one
+       * The UTC month in which the cycle starts. Defaults to the current cycle
        */
       cycle?: string;
       /**
-       * Left out: every feature
+       * Defaults to all features
        */
       feature?: string;
       /**
-       * Also the rows that count for nothing, such as clicks of bots
+       * Include non-billable entries, such as bot clicks
        */
       all?: "true" | "false";
       cursor?: string;
       /**
-       * Rows of a page, 50 when left out; JSON only
+       * JSON only: entries per page. Defaults to 50
        */
       limit?: number;
       /**
@@ -855,7 +855,7 @@ export interface Operations {
        */
       bom?: "true" | "false";
       /**
-       * Left out: as the Accept header says, else JSON
+       * Defaults to the Accept header, else JSON
        */
       format?: "json" | "csv" | "ndjson";
     };
@@ -866,11 +866,11 @@ export interface Operations {
         endMs: number;
       };
       /**
-       * In time order. A page may be short, or empty, and have a next one
+       * In chronological order. A page may be short or empty and still have a cursor
        */
       entries: Entry[];
       /**
-       * null after the last page
+       * The cursor for the next page; null on the last page
        */
       cursor: string | null;
     };
@@ -887,24 +887,24 @@ export interface Operations {
         endMs: number;
       };
       /**
-       * The agreement of its meter; null without one
+       * The meter's agreement, or null if it has none
        */
       agreement: {
         planKey: string | null;
         /**
-         * When it began
+         * When the agreement started
          */
         fromMs: number;
       } | null;
       /**
-       * The cap of the link, and the clicks billed on it in all
+       * The link's click cap and total billed clicks
        */
       cap: {
         capUnits: number;
         billedUnits: number;
       } | null;
       /**
-       * How the job of this row ended; null for a row of no job
+       * The job's outcome; null if the entry is not from a job
        */
       job: {
         status: "completed" | "failed" | "cancelled" | "capped" | "expired";
@@ -913,15 +913,15 @@ export interface Operations {
         overCapUnits: number;
       } | null;
       /**
-       * The meter that its units were moved to, of which the totals below are; null when they were not moved
+       * The meter that the units were moved to, or null. If set, the totals below refer to that meter
        */
       moved: {
         /**
-         * The row that moved it
+         * The entry that moved the units
          */
         entryId: string;
         /**
-         * When it was moved
+         * When the units were moved
          */
         bookedAtMs: number;
         agreementId: string | null;
@@ -929,18 +929,18 @@ export interface Operations {
         cycle: string;
       } | null;
       /**
-       * The total of its meter in the ledger now
+       * The meter's current ledger total
        */
       ledgerUnits: number;
       /**
-       * The last total of its meter that the provider is known to have
+       * The last meter total that the provider confirmed
        */
       confirmed: {
         totalUnits: number;
         atMs: number;
       } | null;
       /**
-       * What the provider's own meter showed when it was read last; reading is null before that
+       * The latest reading of the provider's meter. `reading` is null until the first one
        */
       proof: {
         /**
@@ -948,7 +948,7 @@ export interface Operations {
          */
         isAtProvider: boolean;
         /**
-         * What can be said of the meter now
+         * The meter's current reconciliation status
          */
         standing:
           | "proven"
@@ -965,33 +965,33 @@ export interface Operations {
           | "unmetered";
         reading: {
           /**
-           * What the provider showed, before a repair
+           * The provider's total before any repair
            */
           foundUnits: number | null;
           /**
-           * What it was left at; null: not readable
+           * The provider's total after any repair; null if it could not be read
            */
           meterUnits: number | null;
           /**
-           * What the ledger had at that time
+           * The ledger total at the time of the reading
            */
           ledgerUnits: number;
           /**
-           * kept_here: no provider has this meter, and our own copy of the total agrees or was written anew; nothing was read there
+           * kept_here: the meter exists only locally, and its total matched or was rewritten. No provider was queried
            */
           status: "proven" | "kept_here" | "repaired_and_confirmed" | "error" | "needs_review" | "unreadable";
           /**
-           * When it was found last
+           * When this result was last observed
            */
           atMs: number;
           /**
-           * Whether a later run has found the same again
+           * Whether a later run had the same result
            */
           isSeenAgain: boolean;
         } | null;
       };
       /**
-       * Why it was billed, or was not, in words, with times in UTC
+       * A readable explanation of why the entry was or was not billed, with times in UTC
        */
       why: {
         title: string;
@@ -1002,15 +1002,15 @@ export interface Operations {
   createReminder: {
     input: {
       /**
-       * Chosen by the caller and kept across its retries
+       * Idempotency key. Reuse it when you retry the request
        */
       key: string;
       /**
-       * Line breaks are its only control characters
+       * Must not contain control characters other than line breaks
        */
       text: string;
       /**
-       * A second to 366 days from now
+       * Between 1 second and 366 days from now
        */
       dueAtMs: number;
     };
@@ -1022,12 +1022,12 @@ export interface Operations {
   listReminders: {
     input: {
       /**
-       * The cursor of the page before
+       * The cursor from the previous page
        */
       cursor?: string;
       limit?: number;
       /**
-       * Left out: all, the latest due first. Waiting ones: what is due next first
+       * Defaults to all reminders, latest due date first. With waiting, the earliest is first
        */
       status?: "waiting" | "delivered" | "cancelled";
     };
@@ -1047,7 +1047,7 @@ export interface Operations {
   listEvents: {
     input: {
       /**
-       * The cursor of the page before
+       * The cursor from the previous page
        */
       cursor?: string;
       limit?: number;
@@ -1059,7 +1059,7 @@ export interface Operations {
   };
 }
 /**
- * One admitted job
+ * An admitted job
  */
 export interface Job {
   id: string;
@@ -1069,16 +1069,16 @@ export interface Job {
   status: "running" | "completed" | "failed" | "cancelled" | "capped" | "expired";
   requestedUnits: number;
   /**
-   * Size of the hold, also after its end
+   * Size of the hold. Still set after the job ends
    */
   heldUnits: number;
   usedUnits: number;
   /**
-   * Held minus used once the job has ended, else 0
+   * Held minus used units once the job has ended, otherwise 0
    */
   returnedUnits: number;
   /**
-   * Use reported beyond the hold, recorded and not charged
+   * Usage reported beyond the hold; recorded and not billed
    */
   overCapUnits: number;
   /**
@@ -1088,15 +1088,15 @@ export interface Job {
   fence: number;
   leaseMs: number;
   /**
-   * The instant at which the lease ends; 28 days after the start at the latest
+   * When the lease expires, at most 28 days after the job started
    */
   leaseExpiresAtMs: number;
   /**
-   * The cycle that admitted the job, named by its month
+   * The billing cycle in which the job started, such as 2026-10
    */
   cycle: string;
   /**
-   * Instant of the admission
+   * When the job started
    */
   startedAtMs: number;
   endedAtMs: number | null;
@@ -1124,7 +1124,7 @@ export interface Job {
   workerId: string | null;
 }
 /**
- * The limit that the answer was checked against
+ * The limit that the request was checked against
  */
 export interface Limit {
   /**
@@ -1136,7 +1136,7 @@ export interface Limit {
    */
   readAtMs: number;
   /**
-   * True when the provider could not be read and the last limit serves
+   * True if the provider was unavailable and the cached limit was used
    */
   stale: boolean;
   provider: "fixed" | "kinde";
@@ -1177,15 +1177,15 @@ export interface Link {
   id: string;
   code: string;
   /**
-   * The short address
+   * The short URL
    */
   url: string;
   /**
-   * The exact Location that is sent
+   * The exact value of the redirect's Location header
    */
   target: string;
   /**
-   * The host of the target for a person, in Unicode if it was typed so
+   * The target's host for display, in Unicode if it was entered that way
    */
   displayHost: string;
   title: string;
@@ -1203,37 +1203,37 @@ export interface Link {
   createdAtMs: number;
 }
 /**
- * One row of the ledger. It is never changed
+ * An immutable ledger entry
  */
 export interface Entry {
   id: string;
   /**
-   * The agreement it is billed under; null: none was in force, and nothing is sent
+   * The agreement the entry is billed under. If null, none was active and the entry is not reported
    */
   agreementId: string | null;
   feature: string;
   /**
-   * The cycle it is booked in, named by its month
+   * The entry's billing cycle, such as 2026-10
    */
   cycle: string;
   /**
-   * Counts once: of a click its random key, of a job the job
+   * Deduplication key. Random for a click, and derived from the job for a job
    */
   key: string;
   /**
-   * 0: not billed. Below 0: a correction
+   * 0 if not billed. Negative values are corrections
    */
   units: number;
   /**
-   * When it happened; of a correction, when what it corrects did
+   * When the usage occurred. A correction has the time of the original entry
    */
   atMs: number;
   /**
-   * When the row was written
+   * When the entry was recorded
    */
   bookedAtMs: number;
   /**
-   * What a row of the ledger came from
+   * The source of a ledger entry
    */
   origin:
     | {
@@ -1242,7 +1242,7 @@ export interface Entry {
         code: string;
         class: "billable" | "inactive" | "head" | "prefetch" | "bot" | "over_cap";
         /**
-         * Why it has this class
+         * The rule that classified the click
          */
         rule: string;
         referrer: string | null;
@@ -1267,34 +1267,34 @@ export interface Entry {
     | {
         kind: "move";
         /**
-         * The row that this one corrects
+         * The entry that this entry corrects
          */
         correctsEntryId: string;
       }
     | {
         kind: "take_back";
         /**
-         * The row that this one corrects
+         * The entry that this entry corrects
          */
         correctsEntryId: string;
       }
     | {
         kind: "carry_over";
         /**
-         * The review that decided about it
+         * The review that created this entry
          */
         reviewId: string;
       }
     | {
         kind: "write_off";
         /**
-         * The review that decided about it
+         * The review that created this entry
          */
         reviewId: string;
       };
 }
 /**
- * A message to your later self
+ * A scheduled message to yourself
  */
 export interface Reminder {
   id: string;
@@ -1303,7 +1303,7 @@ export interface Reminder {
   dueAtMs: number;
   status: "waiting" | "delivered" | "cancelled";
   /**
-   * The month, UTC, whose credit it took
+   * The UTC month in which the credit was charged
    */
   period: string;
   createdAtMs: number;
@@ -1317,30 +1317,30 @@ export interface Reminder {
 export interface BillingEvent {
   id: string;
   /**
-   * As the provider signed it; null for a body that is no event
+   * The provider's event id; null for a malformed event
    */
   eventId: string | null;
   type: string | null;
   /**
-   * null while it is not known whose it is
+   * null until the event is matched to an account
    */
   accountId: string | null;
   occurredAtMs: number | null;
   receivedAtMs: number;
   /**
-   * When its last copy came
+   * When the latest delivery arrived
    */
   lastSeenAtMs: number;
   status: "received" | "processing" | "applied" | "ignored" | "failed" | "dead" | "quarantined";
   /**
-   * What became of it, in words
+   * A readable description of the outcome
    */
   result: string | null;
   error: string | null;
   attempts: number;
   nextAttemptAtMs: number | null;
   /**
-   * Deliveries so far, copies included
+   * Number of deliveries, including duplicates
    */
   seenCount: number;
 }
@@ -1440,7 +1440,7 @@ export interface Problems {
   } & UnavailableProblem;
 }
 /**
- * An error (RFC 9457). Match on `code`; the numbers of a refusal are further members.
+ * An error (RFC 9457). Match on `code`. Refusals include their amounts as additional fields.
  */
 export interface Problem {
   type: string;
@@ -1480,7 +1480,7 @@ export interface Problem {
   status: number;
   detail: string;
   /**
-   * What a person can do about a refusal, in words
+   * A suggested next step to show to the user
    */
   next?: string;
   errors?: {

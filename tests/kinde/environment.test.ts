@@ -39,7 +39,7 @@ describe("readKindeEnvironment", () => {
     ["KINDE_ISSUER_URL", "acme.kinde.com", "must be a URL"],
     ["KINDE_ISSUER_URL", "ftp://acme.kinde.com", "must be a URL"],
     ["KINDE_ISSUER_URL", "https://acme.kinde.com/oauth2", "without a path"],
-    ["KINDE_ISSUER_URL", "https://ACME.kinde.com", "in lower case"],
+    ["KINDE_ISSUER_URL", "https://ACME.kinde.com", "lowercase"],
     ["KINDE_ISSUER_URL", "http://acme.kinde.com", "must use https://"],
     ["KINDE_AUDIENCE", "convex other", `must be "convex"`],
     ["KINDE_POST_LOGIN_ALLOWED_URL_REGEX", ".*", "must not match arbitrary sites"],

@@ -88,7 +88,7 @@ describe("a backend that does not do the work is unavailable, with Retry-After (
   });
 
   const ONCE = "It is safe to retry with the same key or step.";
-  const READ = "Repeat it.";
+  const READ = "It is safe to retry.";
   const LOOK = "The request may have succeeded. Check before retrying.";
   const RENEWED = "It is safe to retry: only the last renewal counts.";
   const EXTENDED = "If you sent heldUnits, it is safe to retry. Otherwise, check the job before retrying.";

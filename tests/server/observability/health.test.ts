@@ -187,7 +187,7 @@ describe("the health check", () => {
     expect(headers.get("retry-after")).toBe("5");
     expect(json).toMatchObject({
       status: "down",
-      parts: { convex: { status: "down", reason: "no answer" } },
+      parts: { convex: { status: "down", reason: "no response" } },
     });
     expect(JSON.stringify(json)).not.toContain("127.0.0.1");
   });
