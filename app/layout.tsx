@@ -5,7 +5,7 @@ import type { ReactNode } from "react";
 import { readTheme, THEME_COOKIE } from "./components/theme.ts";
 import "./globals.css";
 
-const DESCRIPTION = "Usage limits that hold, billing meters that match, billing state that stays right.";
+const DESCRIPTION = "Usage limits, metering and billing events for products that sell usage.";
 
 export const metadata: Metadata = {
   title: { default: "Holdfast", template: "%s · Holdfast" },
@@ -55,7 +55,7 @@ export default async function RootLayout({ children }: { children: ReactNode }) 
           href="#main"
           className="sr-only z-50 focus:not-sr-only focus:absolute focus:top-3 focus:left-3 focus:rounded-md focus:bg-card focus:px-3 focus:py-2 focus:shadow-lg"
         >
-          Skip to the content
+          Skip to content
         </a>
         {children}
       </body>

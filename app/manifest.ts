@@ -4,7 +4,7 @@ export default function manifest(): MetadataRoute.Manifest {
   return {
     name: "Holdfast",
     short_name: "Holdfast",
-    description: "Usage limits that hold, billing meters that match, billing state that stays right.",
+    description: "Usage limits, metering and billing events for products that sell usage.",
     start_url: "/app",
     display: "standalone",
     background_color: "#f5f7f7",

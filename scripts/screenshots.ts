@@ -102,19 +102,19 @@ async function link(page: Page, stack: TempStack): Promise<void> {
 
 async function operator(page: Page, stack: TempStack): Promise<void> {
   await page.goto(`${stack.siteUrl}/ops/lab`);
-  await page.getByRole("button", { name: "Run both sides" }).click();
-  await page.getByRole("region", { name: "What happened, and why" }).waitFor();
+  await page.getByRole("button", { name: "Run comparison" }).click();
+  await page.getByRole("region", { name: "Result" }).waitFor();
   await page
     .getByRole("region", { name: "Plain check", exact: true })
     .evaluate((part) => part.scrollIntoView());
   await take(page, "lab");
   await page.goto(`${stack.siteUrl}/ops/engine-room`);
-  await page.getByRole("button", { name: "Run the nine" }).click();
-  await page.getByRole("region", { name: "At the end" }).waitFor();
+  await page.getByRole("button", { name: "Run scenario" }).click();
+  await page.getByRole("region", { name: "Result" }).waitFor();
   await take(page, "engine-room");
   await page.goto(`${stack.siteUrl}/ops/reconciliation`);
   await page.getByRole("button", { name: "Run now" }).click();
-  await page.getByText("The run ended well").waitFor();
+  await page.getByText("Reconciliation complete").waitFor();
   await take(page, "reconciliation");
 }
 

@@ -8,7 +8,7 @@ export function FirstCall({ origin, hasEmulator }: { origin: string; hasEmulator
   return (
     <section aria-labelledby="first-call" className="flex max-w-3xl flex-col gap-4">
       <h2 id="first-call" className="text-xl font-semibold tracking-tight">
-        From a program
+        Call the API
       </h2>
       {hasEmulator ? <OwnAccount origin={origin} /> : <OwnKey />}
       <Commands
@@ -32,11 +32,11 @@ export function FirstCall({ origin, hasEmulator }: { origin: string; hasEmulator
 function OwnKey() {
   return (
     <p className="text-muted">
-      Make a key under{" "}
+      Create a key under{" "}
       <a href="/app/keys" className="text-accent underline underline-offset-4">
         API keys
       </a>{" "}
-      in your account, and put it in place of <Code>SECRET</Code>. This starts a job that holds 1,000 tokens:
+      and use it in place of <Code>SECRET</Code>. This request starts a job that holds 1,000 tokens:
     </p>
   );
 }
@@ -45,8 +45,8 @@ function OwnAccount({ origin }: { origin: string }) {
   return (
     <>
       <p className="text-muted">
-        The operator key was made at the first start and lies in <Code>.holdfast/operator-key</Code>. With it,
-        create an account with a limit of 100,000 units:
+        The first start writes the operator key to <Code>.holdfast/operator-key</Code>. Use it to create an
+        account with a limit of 100,000 units:
       </p>
       <Commands
         text={`curl -s ${origin}/api/v1/accounts \\
@@ -55,7 +55,7 @@ function OwnAccount({ origin }: { origin: string }) {
   -d '{"name": "First account", "limitUnits": 100000}'`}
       />
       <p className="text-muted">
-        Then a key for it; put the <Code>id</Code> of the answer in place of <Code>ACCOUNT_ID</Code>:
+        Create an API key, using the returned <Code>id</Code> as <Code>ACCOUNT_ID</Code>:
       </p>
       <Commands
         text={`curl -s ${origin}/api/v1/accounts/ACCOUNT_ID/keys \\
@@ -64,7 +64,7 @@ function OwnAccount({ origin }: { origin: string }) {
   -d '{"name": "First key"}'`}
       />
       <p className="text-muted">
-        And a job that holds 1,000 units, with the <Code>secret</Code> of that answer:
+        Use the returned <Code>secret</Code> to start a job that holds 1,000 units:
       </p>
     </>
   );

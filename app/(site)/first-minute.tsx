@@ -2,30 +2,30 @@
 const TRIAL_STEPS = [
   {
     title: "Sign in",
-    text: "Make a test user: a name and an email, no password. The page that asks is a stand-in for Kinde on this machine.",
+    text: "Create a test user in the local Kinde emulator. No password is required.",
   },
   {
-    title: "Tick operator",
-    text: "It gives that user the permission for the operators' screens beside an account of their own.",
+    title: "Select operator access",
+    text: "This gives the user access to the operator dashboard as well as their own account.",
   },
   {
     title: "Run the lab",
-    text: "Press Run both sides, and watch five jobs pass a plain check where two fit, and the hold let two in.",
+    text: "Select Run comparison. The limit covers two jobs: a plain check admits five, and Holdfast admits two.",
   },
 ] as const;
 
 const CUSTOMER_STEPS = [
   {
     title: "Sign in",
-    text: "Or sign up: the page that asks is Kinde's, and sends you back here, to an account of your own.",
+    text: "Sign in or sign up with Kinde to open your account.",
   },
   {
     title: "Start five jobs at once",
-    text: "On the screen Jobs. See which get a hold, which are refused, and why, with the numbers.",
+    text: "Open Jobs to see which are admitted, which are refused, and why.",
   },
   {
-    title: "Make a short link and click it",
-    text: "Each click is one row under Entries. Ask Why? there, and read why it was counted or was not.",
+    title: "Create and open a short link",
+    text: "Each click appears under Entries, with the reason it was billed or not.",
   },
 ] as const;
 
@@ -35,7 +35,7 @@ export function FirstMinute({ hasEmulator }: { hasEmulator: boolean }) {
   return (
     <section aria-labelledby="first-minute" className="flex flex-col gap-5">
       <h2 id="first-minute" className="text-xl font-semibold tracking-tight">
-        The first minute
+        Get started
       </h2>
       <ol className="grid gap-4 sm:grid-cols-3">
         {steps.map(({ title, text }, index) => (

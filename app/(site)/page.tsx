@@ -15,9 +15,9 @@ import { Promises } from "./promises.tsx";
 export const dynamic = "force-dynamic";
 
 const HEADLINES = {
-  ok: { text: "Everything runs", tone: "text-good" },
-  degraded: { text: "It runs, and something needs a look", tone: "text-warn" },
-  down: { text: "The database does not answer", tone: "text-bad" },
+  ok: { text: "Healthy", tone: "text-good" },
+  degraded: { text: "Degraded", tone: "text-warn" },
+  down: { text: "Database unavailable", tone: "text-bad" },
 } as const;
 
 export default async function StartPage() {
@@ -33,21 +33,20 @@ export default async function StartPage() {
         <Notice
           isNews
           tone="good"
-          title="Your account is deleted"
-          next="To come back you need a new sign-in, with another email address."
+          title="Your account was deleted"
+          next="To use Holdfast again, sign up with a different email address."
         >
-          Its keys, links and reminders have ended, and your name and email address are erased from it. The
-          ledger stays for the books. You are signed out.
+          You are signed out. Your keys, links and reminders are disabled, and your name and email address are
+          erased from the account. The ledger is retained for accounting.
         </Notice>
       )}
       <header className="flex flex-col items-start gap-6">
         <h1 className="max-w-3xl text-4xl font-semibold tracking-tight text-balance sm:text-5xl">
-          Limits that hold. Meters that match. Billing that stays right.
+          Usage limits, metering and billing events for your product
         </h1>
         <p className="max-w-2xl text-lg text-pretty text-muted">
-          Start five jobs at the same moment and all five pass a plain check. Send a report twice and somebody
-          pays twice. Let billing events come out of order and a paying customer is on Free. Holdfast is built
-          so that none of the three can happen, and shows you that it does not.
+          Holdfast reserves quota before work starts, so concurrent jobs cannot exceed a limit. It reports
+          usage without double billing and handles duplicate or out-of-order billing events.
         </p>
         <div className="flex flex-col gap-3">
           <div className="flex flex-wrap gap-3">
@@ -63,8 +62,8 @@ export default async function StartPage() {
           </div>
           {hasEmulator && (
             <p className="text-sm text-muted">
-              The lab is for operators: tick <strong className="font-medium text-ink">operator</strong> when
-              you sign in.
+              To use the lab, select <strong className="font-medium text-ink">Operator access</strong> when
+              you create your test user.
             </p>
           )}
         </div>
@@ -76,14 +75,14 @@ export default async function StartPage() {
 
       <section aria-labelledby="state" className="flex flex-col gap-4">
         <h2 id="state" className="text-xl font-semibold tracking-tight">
-          This server: <span className={headline.tone}>{headline.text}</span>
+          Server status: <span className={headline.tone}>{headline.text}</span>
         </h2>
         <ul className="grid gap-3 sm:grid-cols-2 lg:grid-cols-4">
-          <PartState name="Web server" status={web.status} detail={web.reason ?? "Answered this page"} />
+          <PartState name="Web server" status={web.status} detail={web.reason ?? "Served this page"} />
           <PartState
             name="Database"
             status={convex.status}
-            detail={convex.latencyMs === null ? (convex.reason ?? "") : `Answered in ${convex.latencyMs} ms`}
+            detail={convex.latencyMs === null ? (convex.reason ?? "") : `Responded in ${convex.latencyMs} ms`}
           />
           <PartState name="Sweeper" status={sweeper.status} detail={lastRun(sweeper)} />
           <PartState name="Audit" status={audit.status} detail={lastRun(audit)} />
@@ -96,17 +95,17 @@ export default async function StartPage() {
 
 /** Null when clicks are kept and counted as they should be: that needs no place of its own. */
 function faultOf(spool: HealthReport["parts"]["spool"]): string | null {
-  if (spool.status === "down") return `cannot be kept in a file: ${spool.code}`;
+  if (spool.status === "down") return `Cannot write to the spool: ${spool.code}`;
   return spool.status === "degraded" ? spool.reason : null;
 }
 
 type Run = { status: string; ageMs?: number | null };
 
 function lastRun({ status, ageMs }: Run): string {
-  if (status === "unknown") return "Known once the database answers";
-  if (ageMs === null || ageMs === undefined) return "Has not finished a run yet";
+  if (status === "unknown") return "Unknown while the database is unavailable";
+  if (ageMs === null || ageMs === undefined) return "No completed runs yet";
   const seconds = Math.round(ageMs / 1000);
   return seconds < 120
-    ? `Last good run ${seconds} s ago`
-    : `Last good run ${Math.round(seconds / 60)} min ago`;
+    ? `Last succeeded ${seconds} s ago`
+    : `Last succeeded ${Math.round(seconds / 60)} min ago`;
 }

@@ -1,12 +1,12 @@
 const STATES: Readonly<Record<string, { mark: string; label: string; tone: string }>> = {
-  ok: { mark: "●", label: "runs", tone: "text-good" },
-  waiting: { mark: "◌", label: "starting", tone: "text-muted" },
-  late: { mark: "▲", label: "late", tone: "text-warn" },
-  degraded: { mark: "▲", label: "needs a look", tone: "text-warn" },
-  failed: { mark: "▲", label: "last run failed", tone: "text-warn" },
-  down: { mark: "■", label: "down", tone: "text-bad" },
+  ok: { mark: "●", label: "Healthy", tone: "text-good" },
+  waiting: { mark: "◌", label: "Starting", tone: "text-muted" },
+  late: { mark: "▲", label: "Late", tone: "text-warn" },
+  degraded: { mark: "▲", label: "Needs attention", tone: "text-warn" },
+  failed: { mark: "▲", label: "Last run failed", tone: "text-warn" },
+  down: { mark: "■", label: "Down", tone: "text-bad" },
 };
-const UNKNOWN = { mark: "○", label: "not known", tone: "text-muted" };
+const UNKNOWN = { mark: "○", label: "Unknown", tone: "text-muted" };
 
 /** One part of the system. The state is told by a word and a shape, not by colour alone. */
 export function PartState({ name, status, detail }: { name: string; status: string; detail: string }) {

@@ -5,47 +5,47 @@ import figures from "./figures.json";
 /** The jobs of the lab run that figures.json was written from (scripts/lab.ts). */
 const LIMIT_UNITS = 100_000;
 
-/** The three promises, each with the numbers of a real run. `npm run figures` makes them, a test compares. */
+/** The three features. `npm run figures` writes the measured numbers, and a test checks them. */
 export function Promises() {
-  const { lab, engineRoom, reconcile } = figures;
+  const { lab, engineRoom } = figures;
   return (
-    <section aria-label="What it promises" className="grid gap-6 lg:grid-cols-3">
+    <section aria-label="Features" className="grid gap-6 lg:grid-cols-3">
       <Promised
-        title="The gate: limits hold"
+        title="Enforce limits"
         command="npm run lab"
-        text="A job sets its part of the limit aside before it starts, is capped by it, pays what it used and returns the rest. What one job holds no other can start with."
+        text="The gate reserves quota before a job starts. The job cannot exceed its hold, and unused units are released when it ends."
       >
-        <p className="text-sm text-muted">Five jobs of 40,000 at the same moment, limit 100,000</p>
+        <p className="text-sm text-muted">Five concurrent jobs of 40,000, limit 100,000</p>
         <Against name="Plain check" units={lab.plain.spent} of={lab.plain.spent} />
         <Against name="Holdfast" units={lab.held.spent} of={lab.plain.spent} />
       </Promised>
       <Promised
-        title="The ledger: meters match"
-        command="npm run bench:reconcile"
-        text="Every click and every job is a row that never changes. The meter is their sum: reported as a total, read back, compared each night, written over and read again when it differs."
+        title="Meter usage"
+
+        text="The ledger records every job and click as an immutable entry. Totals are reported to the billing provider and reconciled nightly."
       >
-        <p className="text-sm text-muted">Rows compared with the meter</p>
-        <p className="text-4xl font-semibold tracking-tight tabular-nums">{formatUnits(reconcile.rows)}</p>
-        <p className="text-sm text-muted">in {reconcile.seconds} seconds, on two cores</p>
+        <p className="text-sm text-muted">Example: a report of 1,000 units is sent twice. Units billed:</p>
+        <dl className="grid grid-cols-2 gap-4">
+          <Total name="Increments" units={2_000} tone="text-bad" />
+          <Total name="Holdfast" units={1_000} tone="text-good" />
+        </dl>
       </Promised>
       <Promised
-        title="The inbox: billing stays right"
+        title="Process billing events"
         command="npm run engine-room"
-        text="A billing event is stored before it is answered, applied once in one transaction, and judged by when it happened: late, twice or out of order, the end is the same."
+        text="The inbox stores each event before acknowledging it, then applies it once. Late, duplicate and reordered events give the same result."
       >
-        <p className="text-sm text-muted">
-          Nine deliveries of three events, one worker dies. Pro has 500 credits
-        </p>
+        <p className="text-sm text-muted">Three events, nine deliveries, one crash. Expected: 500 credits</p>
         <dl className="grid grid-cols-2 gap-4">
-          <Credits name="Naive handler" units={engineRoom.naive.balance} tone="text-bad" />
-          <Credits name="Holdfast" units={engineRoom.pipeline.balance} tone="text-good" />
+          <Total name="Naive handler" units={engineRoom.naive.balance} tone="text-bad" />
+          <Total name="Holdfast" units={engineRoom.pipeline.balance} tone="text-good" />
         </dl>
       </Promised>
     </section>
   );
 }
 
-function Promised(props: { title: string; text: string; command: string; children: ReactNode }) {
+function Promised(props: { title: string; text: string; command?: string; children: ReactNode }) {
   return (
     <article className="flex flex-col gap-4 rounded-xl border border-line bg-card p-6 shadow-xs">
       <h2 className="text-lg font-semibold tracking-tight">{props.title}</h2>
@@ -54,7 +54,13 @@ function Promised(props: { title: string; text: string; command: string; childre
         {props.children}
       </div>
       <p className="text-xs text-muted">
-        Made by <code className="font-mono text-ink">{props.command}</code>
+        {props.command === undefined ? (
+          "Reports set the total, so retries are safe"
+        ) : (
+          <>
+            Reproduce with <code className="font-mono text-ink">{props.command}</code>
+          </>
+        )}
       </p>
     </article>
   );
@@ -82,7 +88,7 @@ function Against({ name, units, of }: { name: string; units: number; of: number 
   );
 }
 
-function Credits({ name, units, tone }: { name: string; units: number; tone: string }) {
+function Total({ name, units, tone }: { name: string; units: number; tone: string }) {
   return (
     <div className="flex flex-col gap-1">
       <dt className="text-sm font-medium">{name}</dt>

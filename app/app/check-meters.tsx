@@ -18,7 +18,7 @@ export function CheckMeters() {
     try {
       tell(await check({}));
     } catch {
-      toast.failed("The meters could not be checked", "No answer came. Try again.");
+      toast.failed("The meters could not be checked", "The request failed. Try again.");
     } finally {
       setIsBusy(false);
     }
@@ -34,17 +34,17 @@ export function CheckMeters() {
 
 function tell(checked: FunctionReturnType<typeof api.ownMeters.check>): void {
   if (checked.kind === "too_soon") {
-    toast.done("The meters were checked a moment ago", "What was found then is below.");
+    toast.done("The meters were checked recently", "Showing the latest results.");
   } else if (checked.unread > 0) {
     toast.failed(
       "A meter could not be read",
-      "The billing provider did not answer. It is read again every night.",
+      "The billing provider did not respond. The check runs again nightly.",
     );
   } else if (checked.errors > 0) {
-    toast.failed("A meter differs", "It could not be put right yet. It is tried again by itself.");
+    toast.failed("Meter mismatch", "The repair failed and will be retried automatically.");
   } else if (checked.repaired > 0) {
-    toast.done("A meter differed and was put right", "It was read again and shows what your ledger has.");
+    toast.done("Meter repaired", "The meter now matches your ledger.");
   } else {
-    toast.done("The meters were read", "What they showed is below.");
+    toast.done("Meters checked", "Showing the latest results.");
   }
 }

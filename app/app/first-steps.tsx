@@ -26,24 +26,24 @@ export function FirstSteps() {
       href: "/app/jobs",
       isDone: jobs.jobs.length === LOOKED_AT || wereAtOnce(askedAtMs),
       title: "Start five jobs at once",
-      text: "See which get a hold, which are refused, and why.",
+      text: "See which are admitted, which are refused, and why.",
     },
     {
       href: "/app/links",
       isDone: links.links.length === LOOKED_AT || links.links.some(({ billedUnits }) => billedUnits > 0),
-      title: "Make a short link and click it",
-      text: "Each click is one row, with the reason why it was counted or was not.",
+      title: "Create and open a short link",
+      text: "See each click and why it was billed or not.",
     },
     {
       href: "/app/keys",
       isDone: keys.apiKeys.length > 0,
-      title: "Make an API key",
-      text: "For your own worker: hold, charge, settle over HTTP.",
+      title: "Create an API key",
+      text: "Start, charge and settle jobs from your own code.",
     },
   ];
   if (steps.every(({ isDone }) => isDone)) return null;
   return (
-    <Panel id="first-steps" title="First steps">
+    <Panel id="first-steps" title="Get started">
       <ul className="grid gap-3 md:grid-cols-3">
         {steps.map(({ href, isDone, title, text }) => (
           <li key={href}>

@@ -18,9 +18,9 @@ const COLUMNS: readonly Column<JobView>[] = [
       </span>
     ),
   },
-  { name: "Holds", isNumber: true, cell: (job) => formatUnits(job.heldUnits) },
+  { name: "Held", isNumber: true, cell: (job) => formatUnits(job.heldUnits) },
   {
-    name: "Used of it",
+    name: "Used",
     cell: (job) => (
       <span className="flex items-center gap-2">
         <span className="w-20 sm:w-28">
@@ -36,9 +36,9 @@ const COLUMNS: readonly Column<JobView>[] = [
     ),
   },
   {
-    name: "Lease ends in",
+    name: "Lease expires in",
     isNumber: true,
-    cell: (job) => <Countdown untilMs={job.leaseExpiresAtMs} over="over: it comes back" />,
+    cell: (job) => <Countdown untilMs={job.leaseExpiresAtMs} over="Expired" />,
   },
 ];
 
@@ -49,7 +49,7 @@ export function HoldList({ running }: { running: readonly JobView[] }) {
     <Panel
       id="holds"
       title={running.length === 1 ? "1 hold" : `${countRunning(running.length)} holds`}
-      about={`Each running job keeps its hold until it ends, or until its lease ends without a sign of life.${isCut ? ` Here are the ${RUNNING_LISTED_MAX} whose lease ends first.` : ""}`}
+      about={`Holds are released when a job ends or its lease expires.${isCut ? ` Showing the ${RUNNING_LISTED_MAX} that expire first.` : ""}`}
     >
       <Table label="Holds" columns={COLUMNS} rows={running} keyOf={(job) => job.id} />
     </Panel>

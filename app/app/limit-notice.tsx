@@ -20,7 +20,7 @@ export function LimitNotice({ usage }: { usage: Usage }) {
           <span>{words.next}</span>
           {words.offersPlans && (
             <ButtonLink href="/app/plan" size="sm">
-              See the plans
+              View plans
             </ButtonLink>
           )}
         </div>

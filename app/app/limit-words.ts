@@ -39,18 +39,18 @@ export function limitWords(
   const reset = formatTime(cycle.endMs);
 
   if (limitUnits === 0) {
-    const title = `The plan has no ${feature}`;
+    const title = `Your plan does not include ${feature}`;
     return {
       tone: "bad",
       title,
       detail,
-      next: offersPlans ? "No job can start. A larger plan has some." : "No job can start.",
+      next: offersPlans ? "Upgrade your plan to start jobs." : "You cannot start jobs.",
       offersPlans,
     };
   }
   if (usedUnits >= limitUnits) {
-    const title = `The limit is used up (${usedPercent(usedUnits, limitUnits)})`;
-    const next = `New jobs start again on ${reset}${offersPlans ? ", or now with a larger plan" : ""}.`;
+    const title = `Limit reached (${usedPercent(usedUnits, limitUnits)})`;
+    const next = `You can start jobs again on ${reset}${offersPlans ? ", or upgrade your plan now" : ""}.`;
     return { tone: "bad", title, detail, next, offersPlans };
   }
   const isNearlyUsed = usedUnits >= limitUnits * NEARLY;
@@ -63,20 +63,20 @@ export function limitWords(
           tone: "warn",
           title: `${usedPercent(usedUnits, limitUnits)} of the limit is used, and the rest is held (100%)`,
           detail: said,
-          next: `At most ${backUnits} come back from what is held. For more, wait for the reset on ${reset}${offersPlans ? " or choose a larger plan" : ""}.`,
+          next: `Running jobs can release up to ${backUnits}. For more, wait for the reset on ${reset}${offersPlans ? " or upgrade your plan" : ""}.`,
           offersPlans,
         }
       : {
           tone: "warn",
           title: "All of the limit is used or held (100%)",
           detail: said,
-          next: `Wait for one to end: what it does not use comes back, at most ${backUnits} in all. A larger plan is not needed for that.`,
+          next: `Wait for a job to end. Up to ${backUnits} can be released without an upgrade.`,
           offersPlans: false,
         };
   }
   if (!isNearlyUsed) return null;
   const title = `${usedPercent(usedUnits, limitUnits)} of the limit is used`;
-  return { tone: "warn", title, detail, next: `It resets on ${reset}.`, offersPlans };
+  return { tone: "warn", title, detail, next: `Usage resets on ${reset}.`, offersPlans };
 }
 
 /** A plan as a page sees it, and whether its own limit has been seen since it came. */
@@ -101,14 +101,14 @@ export function seePlan(seen: SeenPlan | null, planKey: string | null, limit: Us
 
 /** What a new plan makes of the limit. `isOfPlan`: it was read since the plan changed; before that it is the old one. */
 export function newLimitWords(limit: Usage["limit"], isOfPlan: boolean): string {
-  if (limit && !isAtProvider(limit)) return "An operator has set your limit, so it stays as it was.";
+  if (limit && !isAtProvider(limit)) return "Your limit was set by an operator and has not changed.";
   switch (isOfPlan ? limitStateOf(limit) : "unknown") {
     case "unknown":
-      return "Its limit is not known yet. It is being read, and shows here by itself.";
+      return "Your new limit is loading.";
     case "unlimited":
-      return "It has no limit of tokens. Running jobs keep what they hold.";
+      return "You now have unlimited tokens. Running jobs keep their holds.";
     case "known":
-      return `Your limit is ${limitFigure(limit)} tokens a cycle, at once. Running jobs keep what they hold.`;
+      return `Your limit is now ${limitFigure(limit)} tokens per cycle. Running jobs keep their holds.`;
   }
 }
 
@@ -132,6 +132,6 @@ function usedPercent(usedUnits: number, limitUnits: number): string {
 /** Jobs that another cycle admitted hold nothing of this one. */
 function holders({ running, cycle }: Facts): string {
   const count = running.filter((job) => job.cycle === cycle.name).length;
-  if (count === 0) return "Running jobs of yours hold";
-  return count === 1 ? "1 running job of yours holds" : `${countRunning(count)} running jobs of yours hold`;
+  if (count === 0) return "Your running jobs hold";
+  return count === 1 ? "1 running job holds" : `${countRunning(count)} running jobs hold`;
 }

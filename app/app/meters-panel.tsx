@@ -26,7 +26,8 @@ export function MetersPanel() {
     <Panel
       id="meters"
       title="Meters"
-      about="What is billed is what the provider's meter shows. The ledger is the sum of your entries; a check reads the meter and compares the two. What an operator wrote off is on no bill, and stays used of your limit."
+      docs="concepts#the-ledger"
+      about="Your invoice is based on the provider's meters, which should match your ledger."
       aside={found?.meters.some(({ isAtProvider }) => isAtProvider) && <CheckMeters />}
     >
       {found === undefined ? (
@@ -62,7 +63,7 @@ function MeterItem({ meter, all }: { meter: Shown; all: readonly Meter[] }) {
     return (
       <p className="text-sm text-pretty">
         <span className="font-medium">{name}</span>{" "}
-        <span className="text-muted">Nothing was counted in this cycle, so there is no meter yet.</span>
+        <span className="text-muted">No usage in this cycle.</span>
       </p>
     );
   }
@@ -74,13 +75,13 @@ function MeterItem({ meter, all }: { meter: Shown; all: readonly Meter[] }) {
       <div className="flex flex-wrap items-center gap-2">
         <h3 className="text-sm font-medium">
           {name}
-          {!isAlone && (planKey === null ? ", no known plan" : `, plan ${planName(planKey)}`)}
+          {!isAlone && (planKey === null ? ", unknown plan" : `, ${planName(planKey)} plan`)}
         </h3>
         <Badge tone={badge.tone}>{badge.name}</Badge>
       </div>
       <Figures>
         <Figure name="Ledger">{formatUnits(ledgerUnits)}</Figure>
-        <Figure name="Last sent">{sent === null ? "nothing" : formatUnits(sent.totalUnits)}</Figure>
+        <Figure name="Last reported">{sent === null ? "None" : formatUnits(sent.totalUnits)}</Figure>
         <Figure name="Provider's meter" {...noteOf(meter)}>
           {readUnits(meter)}
         </Figure>
@@ -93,35 +94,35 @@ function MeterItem({ meter, all }: { meter: Shown; all: readonly Meter[] }) {
 }
 
 function SentAt({ confirmedAtMs }: { confirmedAtMs: number | null }) {
-  if (confirmedAtMs === null) return "What was sent last is not confirmed yet.";
+  if (confirmedAtMs === null) return "The last report is awaiting confirmation.";
   return (
     <>
-      Sent <Instant ms={confirmedAtMs} />.
+      Reported <Instant ms={confirmedAtMs} />.
     </>
   );
 }
 
 function readUnits({ isAtProvider, standing, reading }: Meter): string {
-  if (!isAtProvider || standing === "unmetered") return "none";
+  if (!isAtProvider || standing === "unmetered") return "None";
   const units = reading?.meterUnits ?? reading?.foundUnits ?? null;
-  return units === null ? "not read" : formatUnits(units);
+  return units === null ? "Not checked" : formatUnits(units);
 }
 
 /** A number that was read before the ledger went on says when that was. */
 function noteOf({ ledgerUnits, reading }: Meter): { note?: string } {
   if (reading === null || reading.ledgerUnits === ledgerUnits) return {};
-  return { note: `read ${formatInstant(reading.atMs)}` };
+  return { note: `checked ${formatInstant(reading.atMs)}` };
 }
 
-const PROVEN = { name: "Proven", tone: "good" } as const;
+const PROVEN = { name: "Verified", tone: "good" } as const;
 const BADGES: Partial<Record<Standing, { name: string; tone: Tone }>> = {
   proven: PROVEN,
-  repaired: { name: "Put right", tone: "good" },
-  error: { name: "Differed", tone: "warn" },
-  needs_review: { name: "Differed", tone: "warn" },
-  accepted: { name: "Differs, accepted", tone: "neutral" },
-  unreadable: { name: "Not readable", tone: "warn" },
-  failing: { name: "Report fails", tone: "warn" },
+  repaired: { name: "Repaired", tone: "good" },
+  error: { name: "Mismatch", tone: "warn" },
+  needs_review: { name: "Mismatch", tone: "warn" },
+  accepted: { name: "Mismatch accepted", tone: "neutral" },
+  unreadable: { name: "Check failed", tone: "warn" },
+  failing: { name: "Report failed", tone: "warn" },
   kept_here: { name: "No provider meter", tone: "neutral" },
   unmetered: { name: "No agreement", tone: "neutral" },
 };
@@ -130,5 +131,5 @@ const BADGES: Partial<Record<Standing, { name: string; tone: Tone }>> = {
 function badgeOf({ standing, reading }: Meter): { name: string; tone: Tone } {
   if (standing === "repaired" && reading !== null && wasMerelyDue(reading)) return PROVEN;
   const isOlder = reading?.status === "proven" || reading?.status === "repaired_and_confirmed";
-  return BADGES[standing] ?? { name: isOlder ? "Proven before" : "Not proven yet", tone: "accent" };
+  return BADGES[standing] ?? { name: isOlder ? "Previously verified" : "Not verified yet", tone: "accent" };
 }

@@ -21,14 +21,13 @@ export function PlanNews({ planKey, usage }: { planKey: string | null; usage: Us
   if (before === null || planKey === null) return null;
   if (planKey === before) {
     return (
-      <Notice isNews tone="info" title={`Your plan is ${planName(planKey)}, as before`}>
-        If you have chosen another one, its news is still on the way from the billing provider, and shows here
-        by itself.
+      <Notice isNews tone="info" title={`You are still on ${planName(planKey)}`}>
+        If you changed plans, this page updates when the billing provider confirms it.
       </Notice>
     );
   }
   return (
-    <Notice isNews tone="good" title={`You are on ${planName(planKey)} now`}>
+    <Notice isNews tone="good" title={`You are now on ${planName(planKey)}`}>
       {newLimitWords(limit, now.hasLimit)}
     </Notice>
   );

@@ -86,17 +86,15 @@ export function UsageChart({ byDay, limitUnits }: { byDay: UsageByDay; limitUnit
   if (byDay.unitsOf.size === 0) return null;
   const { shifted } = byDay.days;
   return (
-    <Panel id="over-the-cycle" title="Over the cycle" about="Daily and cumulative usage.">
+    <Panel id="over-the-cycle" title="Usage over time" about="Daily and cumulative usage.">
       <Chart label="Usage over the cycle" data={data} />
       {shifted !== null && (
         <p className="text-xs text-muted">
-          The clocks change in this cycle: from {shifted.label} on, a day here begins at {shifted.time}.
+          Because of a clock change, days start at {shifted.time} from {shifted.label}.
         </p>
       )}
       {byDay.isCut && (
-        <p className="text-xs text-muted">
-          There are more jobs than the chart adds up; all of them are in the entries.
-        </p>
+        <p className="text-xs text-muted">The chart omits some jobs. See Entries for the full list.</p>
       )}
     </Panel>
   );
@@ -114,8 +112,8 @@ function chartOf({ days, unitsOf, today }: UsageByDay, limitUnits: number | null
     axis: "Day",
     labels: all.map(({ label }) => label),
     series: [
-      { name: "Sum of the cycle", values: all.map((day) => day.sum), color: 3, kind: "line" },
-      { name: "By day", values: all.map(({ units }) => units), color: 1 },
+      { name: "Cumulative", values: all.map((day) => day.sum), color: 3, kind: "line" },
+      { name: "Daily", values: all.map(({ units }) => units), color: 1 },
     ],
     ...(limitUnits === null ? {} : { mark: { name: "Limit", value: limitUnits } }),
   };

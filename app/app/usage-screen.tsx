@@ -42,6 +42,7 @@ export function UsageScreen() {
     <>
       <ScreenHead
         title="Usage"
+        docs="concepts#cycles"
         action={
           <ButtonLink href="/app/jobs" look="primary">
             Start a job
@@ -88,25 +89,24 @@ export function UsageScreen() {
               >
                 {formatUnits(usage.heldUnits)}
               </Figure>
-              <Figure name="Free" mark={<MeterMark look="free" />}>
+              <Figure name="Available" mark={<MeterMark look="free" />}>
                 {freeFigure(usage.limit, usage.freeUnits)}
               </Figure>
               <Figure name="Limit">{limitFigure(usage.limit)}</Figure>
             </Figures>
             {usage.heldUnits > 0 && (
               <p className="text-sm text-pretty text-muted">
-                What a running job spends stays in its hold until the job ends. Then it counts as used, and
-                the rest of the hold is free again.
+                A running job&apos;s usage counts as held until the job ends.
               </p>
             )}
             <dl className="grid gap-x-8 gap-y-2 border-t border-line pt-4 text-sm sm:grid-cols-2">
               <Fact name="Next reset">
                 <Instant ms={usage.cycle.endMs} /> (<ZoneName />
-                ), in <Countdown untilMs={usage.cycle.endMs} over="a moment" />. Months are counted in UTC.
+                ), in <Countdown untilMs={usage.cycle.endMs} over="a moment" />
               </Fact>
-              <Fact name="Limit read">
+              <Fact name="Limit updated">
                 {usage.limit === null ? (
-                  "not read yet, or over 10 minutes ago"
+                  "Not in the last 10 minutes"
                 ) : (
                   <>
                     <Ago ms={usage.limit.readAtMs} />
@@ -120,8 +120,8 @@ export function UsageScreen() {
           {usage.running.length > 0 && <HoldList running={usage.running} />}
           <MetersPanel />
           {byDay === null ? (
-            <Panel id="over-the-cycle" title="Over the cycle">
-              <Loading what="the jobs of the cycle" rows={6} />
+            <Panel id="over-the-cycle" title="Usage over time">
+              <Loading what="usage history" rows={6} />
             </Panel>
           ) : (
             <UsageChart byDay={byDay} limitUnits={limitUnits} />
@@ -143,9 +143,9 @@ export function UsageScreen() {
 
 function Fact({ name, children }: { name: string; children: ReactNode }) {
   return (
-    <div className="flex flex-wrap items-center gap-x-2">
+    <div className="flex flex-wrap items-baseline gap-x-2">
       <dt className="text-muted">{name}</dt>
-      <dd className="flex flex-wrap items-center gap-x-1">{children}</dd>
+      <dd>{children}</dd>
     </div>
   );
 }
@@ -159,16 +159,15 @@ function RefreshLimit({ hasLimit }: { hasLimit: boolean }) {
     setIsBusy(true);
     try {
       const { kind } = await refresh({});
-      if (kind === "refreshed") toast.done("The limit was read again.");
-      else if (kind === "too_soon")
-        toast.done("The limit was read a moment ago", "It can be read again in a minute.");
+      if (kind === "refreshed") toast.done("Limit refreshed");
+      else if (kind === "too_soon") toast.done("The limit was refreshed recently", "Try again in a minute.");
       else
         toast.failed(
-          "The limit could not be read",
-          `The billing provider did not answer, or it is being read just now. ${hasLimit ? "The last one stays in use." : "Until it was read, new jobs are refused."}`,
+          "Could not refresh the limit",
+          `The billing provider did not respond, or a refresh is in progress. ${hasLimit ? "The previous limit still applies." : "New jobs are refused until a refresh succeeds."}`,
         );
     } catch {
-      toast.failed("The limit could not be read", "No answer came. Try again.");
+      toast.failed("Could not refresh the limit", "The request failed. Try again.");
     } finally {
       setIsBusy(false);
     }
@@ -176,8 +175,7 @@ function RefreshLimit({ hasLimit }: { hasLimit: boolean }) {
 
   return (
     <Button look="ghost" size="sm" isBusy={isBusy} onClick={() => void onRefresh()}>
-      {!isBusy && <RefreshCw aria-hidden className="size-3.5" />}
-      Read now
+      {!isBusy && <RefreshCw aria-hidden className="size-3.5" />}Refresh
     </Button>
   );
 }

@@ -51,7 +51,7 @@ export function AccountGate({ home, children }: { home: "/app" | "/ops"; childre
         title="Your account could not be set up"
         next={<Button onClick={() => setHasFailed(false)}>Try again</Button>}
       >
-        Nothing is lost.
+        No data was lost.
       </Notice>
     );
   }
@@ -67,12 +67,12 @@ function InvoiceOverdue({ sinceMs }: { sinceMs: number }) {
       title="An invoice is overdue"
       next={
         <a href={PAY_HREF} className={buttonClass("secondary", "sm")}>
-          Pay at the billing provider
+          Pay invoice
         </a>
       }
     >
-      Since <Instant ms={sinceMs} />. Jobs that run go on; new ones may be refused until it is paid. After a
-      payment this notice goes by itself, once the billing provider has told of it.
+      Overdue since <Instant ms={sinceMs} />. Running jobs continue, but new jobs may be refused until the
+      billing provider confirms payment.
     </Notice>
   );
 }
@@ -81,13 +81,13 @@ function InvoiceOverdue({ sinceMs }: { sinceMs: number }) {
 function AccountDeleted({ deletedAtMs }: { deletedAtMs: number }) {
   return (
     <div role="alert" className="flex max-w-xl flex-col items-start gap-3">
-      <h1 className="text-2xl font-semibold tracking-tight">This account is deleted</h1>
+      <h1 className="text-2xl font-semibold tracking-tight">This account was deleted</h1>
       <p className="text-muted">
-        It was deleted on <Instant ms={deletedAtMs} />, and that cannot be undone: its keys are revoked, its
-        links are off, and this sign-in opens neither it nor another one. The ledger is kept for the books.
+        The account was permanently deleted on <Instant ms={deletedAtMs} />. Its keys are revoked and its
+        links are disabled. The ledger is retained for accounting.
       </p>
       <p className="text-muted">
-        To come back you need a new sign-in: sign out, and sign up with another email address.
+        To use Holdfast again, sign out and sign up with a different email address.
       </p>
       <Button look="primary" onClick={() => void signOut(SIGN_OUT_HREF)}>
         Sign out
@@ -102,7 +102,7 @@ function SessionOver() {
   return (
     <div role="alert" className="flex flex-col items-start gap-3">
       <h1 className="text-xl font-semibold">Your session has ended</h1>
-      <p className="text-muted">Sign in again to go on where you were.</p>
+      <p className="text-muted">Sign in again to continue.</p>
       <a href={href} className={buttonClass("primary")}>
         Sign in
       </a>

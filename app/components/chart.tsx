@@ -58,13 +58,13 @@ export function Chart({ label, data }: { label: string; data: ChartData }) {
         <Canvas data={data} />
       </div>
       <details className="text-sm">
-        <summary className="cursor-pointer text-xs text-muted hover:text-ink">The numbers</summary>
+        <summary className="cursor-pointer text-xs text-muted hover:text-ink">View data</summary>
         <div
           className="mt-2 max-h-64 overflow-auto rounded-md border border-line"
           // oxlint-disable-next-line jsx-a11y/no-noninteractive-tabindex -- so that the keyboard can scroll it
           tabIndex={0}
           role="region"
-          aria-label={`Numbers: ${label}`}
+          aria-label={`Data: ${label}`}
         >
           <table className="w-full text-xs tabular-nums">
             <thead className="sticky top-0 bg-card text-muted">

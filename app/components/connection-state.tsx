@@ -10,7 +10,7 @@ export function ConnectionState() {
       {useIsOffline() && (
         <p className="flex items-center justify-center gap-2 border-b border-warn/30 bg-warn-soft px-4 py-2 text-sm text-warn">
           <CloudOff aria-hidden className="size-4 shrink-0" />
-          Offline: reconnecting. What you see may be old; what you do is sent when the connection is back.
+          Offline. Data may be out of date. Changes will be sent when you reconnect.
         </p>
       )}
     </div>

@@ -29,7 +29,10 @@ export function CopyButton({
       await navigator.clipboard.writeText(text);
       setIsCopied(true);
     } catch {
-      toast.failed("Not copied", "The browser does not allow it here. Mark the text and copy it by hand.");
+      toast.failed(
+        "Copy failed",
+        "The browser blocked clipboard access. Select the text and copy it manually.",
+      );
     }
   }
 

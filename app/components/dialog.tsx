@@ -111,7 +111,7 @@ function StuckNote({ isStuck }: { isStuck: boolean }) {
   return (
     <p role="status" className="text-sm text-warn empty:hidden">
       {isStuck &&
-        "You are offline. It is sent when the connection is back, even if you close this. Keep the site open until then."}
+        "You are offline. The request will be sent when you reconnect, even if you close this dialog. Keep this tab open."}
     </p>
   );
 }
@@ -142,9 +142,9 @@ export function ConfirmDialog(props: {
 
   const onConfirm = () =>
     send(() => act().then(() => null), {
-      noAnswer: "It was not done: no answer came. Try again.",
+      noAnswer: "The request failed. Try again.",
       onDone: onClose,
-      onLateFault: () => toast.failed("It was not done", `No answer came to “${title}”.`),
+      onLateFault: () => toast.failed("Action failed", `The request for “${title}” failed.`),
     });
 
   return (
@@ -166,7 +166,7 @@ export function ConfirmDialog(props: {
           <StuckNote isStuck={isStuck} />
           <DialogActions>
             <AlertDialog.Close disabled={isHeld} className={buttonClass("secondary")}>
-              {isStuck ? "Close" : (props.cancel ?? "Keep it")}
+              {isStuck ? "Close" : (props.cancel ?? "Go back")}
             </AlertDialog.Close>
             <Button
               look={props.look ?? "danger"}

@@ -9,16 +9,16 @@ export type EventStatus = Listed["status"];
 type Receipt = NonNullable<FunctionReturnType<typeof api.inboxEvents.get>>["receipts"][number];
 
 const TYPE_NAMES: Readonly<Record<string, string>> = {
-  "customer.agreement_created": "Agreement made",
+  "customer.agreement_created": "Agreement created",
   "customer.agreement_cancelled": "Agreement ended",
   "customer.plan_assigned": "Plan assigned",
   "customer.plan_changed": "Plan changed",
   "customer.payment_succeeded": "Payment succeeded",
   "customer.payment_failed": "Payment failed",
   "customer.invoice_overdue": "Invoice overdue",
-  "customer.meter_usage_updated": "Meter moved",
+  "customer.meter_usage_updated": "Meter updated",
   "user.created": "Customer signed up",
-  "user.updated": "Customer changed",
+  "user.updated": "Customer updated",
   "user.deleted": "Customer deleted",
 };
 
@@ -26,7 +26,7 @@ export const EVENT_TYPES: readonly (readonly [string, string])[] = Object.entrie
 
 /** A type that has no name of its own is read out: "customer.x_done" is "X done". */
 export function typeName(type: string | null): string {
-  if (type === null) return "Not an event";
+  if (type === null) return "Invalid event";
   const words = type.replace(/^customer\./, "").replaceAll(/[._]/g, " ");
   return TYPE_NAMES[type] ?? `${words.charAt(0).toUpperCase()}${words.slice(1)}`;
 }
@@ -34,20 +34,20 @@ export function typeName(type: string | null): string {
 export const EVENT_STATUSES: Readonly<
   Record<EventStatus, { readonly name: string; readonly tone: Tone; readonly about: string }>
 > = {
-  received: { name: "waiting", tone: "accent", about: "Stored, and due to be applied." },
-  processing: { name: "at work", tone: "accent", about: "A worker is applying it." },
-  applied: { name: "applied", tone: "good", about: "All of its effects are written." },
-  ignored: { name: "ignored", tone: "neutral", about: "Read, and there was nothing to do." },
-  failed: { name: "tried again", tone: "warn", about: "The last attempt failed; the next is due by itself." },
+  received: { name: "Pending", tone: "accent", about: "Stored and queued for processing." },
+  processing: { name: "Processing", tone: "accent", about: "A worker is applying the event." },
+  applied: { name: "Applied", tone: "good", about: "All changes were committed." },
+  ignored: { name: "Ignored", tone: "neutral", about: "No changes were required." },
+  failed: { name: "Retrying", tone: "warn", about: "The last attempt failed. A retry is scheduled." },
   dead: {
-    name: "dead letter",
+    name: "Dead letter",
     tone: "bad",
-    about: "Out of attempts, or no attempt can help. Only a replay makes it due again.",
+    about: "Processing failed permanently. Replay the event to retry.",
   },
   quarantined: {
-    name: "quarantined",
+    name: "Quarantined",
     tone: "warn",
-    about: "It arrived too far from its own time. Only an operator's replay makes it due.",
+    about: "Received too far from its timestamp. Only an operator can replay it.",
   },
 };
 
@@ -58,8 +58,8 @@ export function EventState({ status }: { status: EventStatus }) {
 
 /** What is odd about a delivery. */
 export const RECEIPT_FLAGS: Readonly<Record<Receipt["flags"][number], string>> = {
-  webhook_id_reused: "delivery id used by another event",
-  other_body: "another text than the stored one, which counts",
+  webhook_id_reused: "delivery ID used by another event",
+  other_body: "payload differs, original kept",
 };
 
 /** How often an event came: the first time, and copies, which change nothing. */

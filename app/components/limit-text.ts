@@ -10,7 +10,7 @@ type Limit = { readonly limitUnits: number | null } | null;
 export function limitFigure(limit: Limit): string {
   const units = limit?.limitUnits ?? null;
   if (units !== null) return formatUnits(units);
-  return limitStateOf(limit) === "unlimited" ? "no limit" : "not known";
+  return limitStateOf(limit) === "unlimited" ? "unlimited" : "unknown";
 }
 
 /** On its own: "limit 10,000", "no limit", "limit not known". */

@@ -31,7 +31,7 @@ export function ListBody<Row>(props: {
   // A page that is just full does not know whether another one follows.
   const isBeyond = list.pages.number > 1 && !list.hasMore;
   const none = isBeyond ? (
-    <p className="py-2 text-sm text-muted">That was all: the page before is the last one.</p>
+    <p className="py-2 text-sm text-muted">No more results.</p>
   ) : isNarrowed || noneYet === undefined ? (
     props.noneFits
   ) : (

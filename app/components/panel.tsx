@@ -1,10 +1,27 @@
 import type { ReactNode } from "react";
+import { linkClass } from "./button.tsx";
+
+/** `docs` is a path under /docs, such as "concepts#the-gate". */
+function Description({ docs, children }: { docs: string | undefined; children: ReactNode }): ReactNode {
+  if (children === undefined) return null;
+  return (
+    <p className="text-sm text-pretty text-muted">
+      {children}{" "}
+      {docs !== undefined && (
+        <a href={`/docs/${docs}`} className={`${linkClass} whitespace-nowrap print:hidden`}>
+          Learn more
+        </a>
+      )}
+    </p>
+  );
+}
 
 /** One titled part of a screen. */
 export function Panel(props: {
   id: string;
   title: string;
   about?: ReactNode;
+  docs?: string;
   aside?: ReactNode;
   children: ReactNode;
 }) {
@@ -18,7 +35,7 @@ export function Panel(props: {
           <h2 id={props.id} className="text-base font-semibold">
             {props.title}
           </h2>
-          {props.about !== undefined && <p className="text-sm text-pretty text-muted">{props.about}</p>}
+          <Description docs={props.docs}>{props.about}</Description>
         </div>
         {props.aside}
       </div>
@@ -28,12 +45,17 @@ export function Panel(props: {
 }
 
 /** The head of a screen: its name, what it is for, and the main act. */
-export function ScreenHead(props: { title: string; children?: ReactNode; action?: ReactNode }) {
+export function ScreenHead(props: {
+  title: string;
+  docs?: string;
+  children?: ReactNode;
+  action?: ReactNode;
+}) {
   return (
     <div className="flex flex-wrap items-end justify-between gap-x-6 gap-y-3">
       <div className="flex max-w-2xl min-w-0 flex-col gap-1">
         <h1 className="text-2xl font-semibold tracking-tight text-balance break-words">{props.title}</h1>
-        {props.children !== undefined && <p className="text-sm text-pretty text-muted">{props.children}</p>}
+        <Description docs={props.docs}>{props.children}</Description>
       </div>
       {props.action}
     </div>

@@ -32,17 +32,17 @@ export function PlayerBar(props: {
       className="sticky top-0 z-10 flex scroll-mt-4 flex-wrap items-center gap-x-3 gap-y-2 rounded-xl border border-line bg-card px-3 py-2 shadow-sm sm:px-4"
     >
       <div className="flex items-center">
-        <IconButton label="To the start" disabled={at === 0} onClick={() => go(0)}>
+        <IconButton label="Skip to start" disabled={at === 0} onClick={() => go(0)}>
           <SkipBack aria-hidden className="size-4" />
         </IconButton>
-        <IconButton label={`One ${name} back`} disabled={at === 0} onClick={() => go(at - 1)}>
+        <IconButton label={`Previous ${name}`} disabled={at === 0} onClick={() => go(at - 1)}>
           <ChevronLeft aria-hidden className="size-4" />
         </IconButton>
         {canPlay && <PlayButton {...{ at, count, isPlaying, play, pause }} />}
-        <IconButton label={`One ${name} forward`} disabled={at === count} onClick={() => go(at + 1)}>
+        <IconButton label={`Next ${name}`} disabled={at === count} onClick={() => go(at + 1)}>
           <ChevronRight aria-hidden className="size-4" />
         </IconButton>
-        <IconButton label="To the end" disabled={at === count} onClick={() => go(count)}>
+        <IconButton label="Skip to end" disabled={at === count} onClick={() => go(count)}>
           <SkipForward aria-hidden className="size-4" />
         </IconButton>
       </div>

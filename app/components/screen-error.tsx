@@ -9,7 +9,7 @@ export function ScreenError({ digest, retry }: { digest: string | undefined; ret
     <Notice
       isNews
       tone="bad"
-      title="This screen could not be shown"
+      title="This page failed to load"
       next={
         <div className="flex flex-wrap gap-2 pt-2">
           <Button onClick={retry}>Try again</Button>
@@ -17,7 +17,7 @@ export function ScreenError({ digest, retry }: { digest: string | undefined; ret
         </div>
       }
     >
-      Nothing that is stored has changed. If it stays like this, the server&apos;s log says why
+      Your data is not affected. If the problem continues, check the server log
       {digest !== undefined && (
         <>
           {" "}

@@ -6,7 +6,7 @@ import { IconButton } from "./button.tsx";
 import { readTheme, type Theme, themeCookie, THEMES } from "./theme.ts";
 
 const LOOKS = {
-  system: { icon: Monitor, label: "Theme: as the system" },
+  system: { icon: Monitor, label: "Theme: system" },
   light: { icon: Sun, label: "Theme: light" },
   dark: { icon: Moon, label: "Theme: dark" },
 } as const;

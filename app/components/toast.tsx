@@ -46,7 +46,7 @@ function ToastList() {
           <Toast.Title className={`font-medium ${shown.type === BAD ? "text-bad" : ""}`} />
           <Toast.Description className="text-muted" />
         </div>
-        <Toast.Close aria-label="Close the message" className={buttonClass("ghost", "sm")}>
+        <Toast.Close aria-label="Dismiss notification" className={buttonClass("ghost", "sm")}>
           <X aria-hidden className="size-4" />
         </Toast.Close>
       </Toast.Content>

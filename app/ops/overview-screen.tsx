@@ -27,8 +27,8 @@ export function OverviewScreen() {
   const late = inState("late");
   return (
     <>
-      <ScreenHead title="Overview" action={<SweepButton />}>
-        The workers that run by themselves, and what waits for somebody.
+      <ScreenHead title="Overview" docs="operations#monitor" action={<SweepButton />}>
+        Background workers and items that need attention.
       </ScreenHead>
       {inState("failed").map(({ name }) => (
         <FailedRun key={name} run={health?.runs.find((run) => run.name === name)} />
@@ -38,7 +38,7 @@ export function OverviewScreen() {
           isNews
           tone="bad"
           title={late.length === 1 ? "A worker is behind" : `${late.length} workers are behind`}
-          next="Its last good run is longer ago than several runs. Are the Convex deployment and the billing provider up, and does the log say why runs fail?"
+          next="Several runs were missed or failed. Check the log, the Convex deployment and the billing provider."
         >
           <ul>
             {late.map(({ name }) => (
@@ -61,14 +61,9 @@ type Run = FunctionReturnType<typeof api.health.forOperators>["runs"][number];
 function FailedRun({ run }: { run: Run | undefined }) {
   const failed = run === undefined ? null : describeFailed(run.counts);
   return (
-    <Notice
-      isNews
-      tone="bad"
-      title={failed ?? "The last reconciliation did not end well"}
-      next={triedAgainText(run)}
-    >
+    <Notice isNews tone="bad" title={failed ?? "The last reconciliation failed"} next={triedAgainText(run)}>
       <Link href="/ops/reconciliation" prefetch={false} className={linkClass}>
-        See the meters and the last runs
+        View meters and recent runs
       </Link>
     </Notice>
   );

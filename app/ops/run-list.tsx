@@ -15,12 +15,14 @@ export function RunList(props: {
   describe: (counts: EndedRun["counts"]) => { found: string; went: string };
 }) {
   return (
-    <ol aria-label="Last runs" className="flex flex-col divide-y divide-line text-sm">
+    <ol aria-label="Recent runs" className="flex flex-col divide-y divide-line text-sm">
       {props.runs.map(({ id, status, startedAtMs, finishedAtMs, counts }) => {
         const { found, went } = props.describe(counts);
         return (
           <li key={id} className="flex flex-wrap items-center gap-x-3 gap-y-1 py-2.5 last:pb-0">
-            <Badge tone={status === "good" ? "good" : "bad"}>{status}</Badge>
+            <Badge tone={status === "good" ? "good" : "bad"}>
+              {status === "good" ? "Succeeded" : "Failed"}
+            </Badge>
             <span>
               <Instant ms={finishedAtMs} />
             </span>

@@ -17,7 +17,7 @@ export function SweepButton() {
     try {
       setSwept(sweptText(await sweep({})));
     } catch {
-      setSwept("The sweep failed; the log of Convex says why.");
+      setSwept("The sweep failed. Check the Convex log for details.");
     } finally {
       setIsBusy(false);
     }
@@ -37,8 +37,8 @@ export function SweepButton() {
 
 function sweptText({ expired, broken }: { expired: number; broken: number }): string {
   const many = (count: number): string => `${count} ${count === 1 ? "job" : "jobs"}`;
-  const ended = expired === 0 ? null : `${many(expired)} expired, the holds are given back.`;
+  const ended = expired === 0 ? null : `${many(expired)} expired, holds released.`;
   // Each has opened a review.
-  const left = broken === 0 ? null : `${many(broken)} could not be ended: see the reviews.`;
-  return `Swept: ${[ended, left].filter((text) => text !== null).join(" ") || "no lease had ended."}`;
+  const left = broken === 0 ? null : `${many(broken)} could not be settled. See Reviews.`;
+  return `Sweep complete: ${[ended, left].filter((text) => text !== null).join(" ") || "no expired leases."}`;
 }

@@ -23,45 +23,45 @@ const ITEMS: readonly Item[] = [
   {
     name: "Open reviews",
     href: "/ops/reviews",
-    about: () => "a person decides",
+    about: () => "Awaiting a decision",
     count: ({ openReviews }) => openReviews,
     isBad: true,
   },
   {
     name: "Dead letters",
     href: "/ops/inbox?status=dead",
-    about: () => "billing events out of attempts",
+    about: () => "Billing events that failed permanently",
     count: ({ deadEvents }) => deadEvents,
     isBad: true,
   },
   {
     name: "Quarantined events",
     href: "/ops/inbox?status=quarantined",
-    about: () => "too far from their own time",
+    about: () => "Timestamp out of range",
     count: ({ quarantinedEvents }) => quarantinedEvents,
     isBad: true,
   },
   {
-    name: "Events tried again",
+    name: "Retrying events",
     href: "/ops/inbox?status=failed",
-    about: () => "failed, next attempt is due by itself",
+    about: () => "Retry scheduled",
     count: ({ failingEvents }) => failingEvents,
     isBad: false,
   },
   {
-    name: "Alerts given up",
+    name: "Failed alerts",
     href: "/ops/settings",
     about: (counts) =>
       counts.isAlertConfigured
-        ? `${counted(counts.alertsWaiting, counts)} on their way`
-        : "no address is set: nobody is told",
+        ? `${counted(counts.alertsWaiting, counts)} pending`
+        : "No alert URL is configured",
     count: ({ alertsGivenUp }) => alertsGivenUp,
     isBad: true,
   },
   {
-    name: "Plan differences seen once",
+    name: "Unconfirmed drift",
     href: "/ops/drift",
-    about: () => "read again in five minutes",
+    about: () => "Rechecked after five minutes",
     count: ({ driftSightings }) => driftSightings,
     isBad: false,
   },
@@ -71,8 +71,8 @@ const ITEMS: readonly Item[] = [
 export function WaitingPanel() {
   const counts = useQuery(api.screensOverview.waiting, {});
   return (
-    <Panel id="waiting" title="Waiting for you">
-      {counts === undefined && <LoadingNote what="what waits" />}
+    <Panel id="waiting" title="Needs attention">
+      {counts === undefined && <LoadingNote what="open items" />}
       <ul className="grid gap-3 sm:grid-cols-2 lg:grid-cols-3">
         {ITEMS.map((item) => (
           <li key={item.name}>

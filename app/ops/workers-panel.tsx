@@ -24,7 +24,7 @@ export function WorkersPanel({ runs, nowMs }: { runs: readonly Run[] | undefined
     <Panel
       id="workers"
       title="Workers"
-      about="Late is when several runs were missed or failed, not when one was. A failed reconciliation is told at once: runs of it are a day apart."
+      about="A worker is late after several missed or failed runs. A failed reconciliation is flagged immediately."
     >
       {runs === undefined || nowMs === null ? (
         <Loading what="the workers" rows={6} />
@@ -50,10 +50,10 @@ export function WorkersPanel({ runs, nowMs }: { runs: readonly Run[] | undefined
                 </p>
                 <p className={isTroubled(state) ? "font-medium text-bad" : ""}>
                   {run === undefined || run.lastGoodAtMs === null ? (
-                    "no good run yet"
+                    "No successful runs yet"
                   ) : (
                     <>
-                      last good run <Ago ms={run.lastGoodAtMs} nowMs={nowMs} />
+                      Last succeeded <Ago ms={run.lastGoodAtMs} nowMs={nowMs} />
                     </>
                   )}
                   {run !== undefined && run.status !== "failed" && (
@@ -62,11 +62,11 @@ export function WorkersPanel({ runs, nowMs }: { runs: readonly Run[] | undefined
                 </p>
                 {run?.status === "failed" && run.lastFinishedAtMs !== null && (
                   <p className="text-bad">
-                    failed <Ago ms={run.lastFinishedAtMs} nowMs={nowMs} />
+                    Failed <Ago ms={run.lastFinishedAtMs} nowMs={nowMs} />
                     <span className="text-muted">{countsText(run.counts)}</span>
                   </p>
                 )}
-                {state === "late" && <p>Meanwhile {late}.</p>}
+                {state === "late" && <p>Impact: {late}.</p>}
                 {state === "failed" && <p>{triedAgainText(run)}</p>}
               </li>
             );
@@ -87,10 +87,10 @@ const everyText = (everyMs: number): string => EVERY[everyMs] ?? `every ${format
 
 function State({ state, run }: { state: WorkerState; run: Run | undefined }) {
   if (state === "late") return <Badge tone="bad">late</Badge>;
-  if (state === "failed") return <Badge tone="bad">last run failed</Badge>;
-  if (run?.status === "failed") return <Badge tone="warn">last run failed</Badge>;
-  if (state === "waiting") return <Badge>waiting</Badge>;
-  return <Badge tone="good">{run?.status === "running" ? "running" : "good"}</Badge>;
+  if (state === "failed") return <Badge tone="bad">Last run failed</Badge>;
+  if (run?.status === "failed") return <Badge tone="warn">Last run failed</Badge>;
+  if (state === "waiting") return <Badge>Pending</Badge>;
+  return <Badge tone="good">{run?.status === "running" ? "Running" : "Healthy"}</Badge>;
 }
 
 /** Counts whose names are things; one of them has another name. The others are what was done to them. */
@@ -99,16 +99,16 @@ const THINGS: Readonly<Record<string, readonly [string, string]>> = {
   batches: ["batch", "batches"],
   budgets: ["budget", "budgets"],
   errors: ["error", "errors"],
-  evidence: ["piece of evidence", "pieces of evidence"],
+  evidence: ["evidence record", "evidence records"],
   meters: ["meter", "meters"],
   rows: ["row", "rows"],
 };
 
 /** What was done, or found, where the name of the count is a code. */
 const DONE: Readonly<Record<string, string>> = {
-  sighted: "seen to differ",
-  match: "proven",
-  kept_here: "with no meter at the provider",
+  sighted: "with unconfirmed drift",
+  match: "verified",
+  kept_here: "without a provider meter",
   under_billed: "under-billed",
   over_billed: "over-billed",
   closed_cycle_drift: "closed with a difference",

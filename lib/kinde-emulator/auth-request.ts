@@ -19,19 +19,19 @@ export interface AuthRequest {
 /** Throws Refusal with an HTML page. Parameters that mean nothing here are let through: the SDK hands on any. */
 export function readAuthRequest(emulator: Emulator, query: URLSearchParams): AuthRequest {
   const { config, issuer } = emulator;
-  const refuse = (detail: string) => pageRefusal(400, "This sign-in link does not work", detail);
+  const refuse = (detail: string) => pageRefusal(400, "Invalid sign-in link", detail);
   if (query.get("client_id") !== config.clientId) {
-    throw refuse("client_id is not the application of this emulator (KINDE_CLIENT_ID).");
+    throw refuse("client_id does not match the emulator's KINDE_CLIENT_ID.");
   }
   const redirectUri = query.get("redirect_uri") ?? "";
   if (!isAllowedRedirect(redirectUri, config.siteOrigin)) {
-    throw refuse(`redirect_uri must lead to ${config.siteOrigin} (KINDE_SITE_URL).`);
+    throw refuse(`redirect_uri must point to ${config.siteOrigin} (KINDE_SITE_URL).`);
   }
   if (query.get("response_type") !== "code") throw refuse("response_type must be code.");
   const audience = query.getAll("audience").flatMap(wordsOf);
   const unknown = audience.find((name) => !knownAudiences(issuer).includes(name));
   if (config.strict && unknown !== undefined) {
-    throw refuse(`The audience ${unknown} is not known. Known are: ${knownAudiences(issuer).join(", ")}.`);
+    throw refuse(`Unknown audience ${unknown}. Use one of: ${knownAudiences(issuer).join(", ")}.`);
   }
   const codeChallenge = query.get("code_challenge");
   if (codeChallenge !== null && query.get("code_challenge_method") !== "S256") {

@@ -53,7 +53,7 @@ function signIn(emulator: Emulator, call: Call): Answer {
       emulator,
       call,
       request,
-      "A test user with this email exists already. Pick it from the list.",
+      "A test user with this email already exists. Select it from the list.",
     );
   }
   const team =
@@ -69,7 +69,7 @@ function signIn(emulator: Emulator, call: Call): Answer {
 export function refuseForeignForm({ issuer }: Emulator, { headers }: Call): void {
   const { origin } = headers;
   if (origin !== undefined && origin !== issuer) {
-    throw pageRefusal(403, "Refused", "This form was sent by a page of another site.");
+    throw pageRefusal(403, "Request blocked", "The form was submitted from another site.");
   }
 }
 
@@ -110,7 +110,7 @@ function signOut({ config }: Emulator, { query }: Call): Answer {
     return page(200, { title: "Kinde emulator: signed out", main });
   }
   if (!isAllowedRedirect(target, config.siteOrigin)) {
-    throw pageRefusal(400, "This sign-out link does not work", `redirect must lead to ${config.siteOrigin}.`);
+    throw pageRefusal(400, "Invalid sign-out link", `redirect must point to ${config.siteOrigin}.`);
   }
   return redirect(new URL(target).href);
 }

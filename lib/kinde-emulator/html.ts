@@ -60,7 +60,7 @@ export function page(
       <body>
         <main>
           ${main}
-          <p class="note">Kinde emulator on this machine. No real account is involved.</p>
+          <p class="note">Local Kinde emulator. No real account is involved.</p>
         </main>
       </body>
     </html>`;

@@ -20,7 +20,7 @@ export function planPage(view: PlanPage): Answer {
     <ul>
       ${plans.map((plan) => card(view, plan))}
     </ul>
-    <p class="actions"><a href="${returnUrl}">Back without a change</a></p>`;
+    <p class="actions"><a href="${returnUrl}">Return to the app</a></p>`;
   return page(200, { title: "Kinde emulator: choose a plan", main, formTargets: siteOrigin });
 }
 
@@ -43,9 +43,9 @@ function card({ action, currentPlanKey }: PlanPage, plan: Plan): Html {
 }
 
 function priceText(cents: number): string {
-  return cents === 0 ? "Free" : `$${(cents / 100).toFixed(2)} a month`;
+  return cents === 0 ? "Free" : `$${(cents / 100).toFixed(2)} per month`;
 }
 
 function limitText({ limit }: Feature): string {
-  return limit === null ? "no maximum" : `${limit.toLocaleString("en")} a month`;
+  return limit === null ? "unlimited" : `${limit.toLocaleString("en")} per month`;
 }

@@ -69,7 +69,7 @@ function choosePlan(emulator: Emulator, call: Call): Answer {
     return redirect(new URL((openLink(emulator, call, usedHashOf) ?? noLink()).returnUrl).href);
   const { token, user, returnUrl } = link;
   const plan = findPlan(emulator.catalogue, new URLSearchParams(call.body).get("plan") ?? "");
-  if (plan === null) throw pageRefusal(400, "No such plan", "The plan is not in the catalogue.");
+  if (plan === null) throw pageRefusal(400, "Plan not found", "The plan is not in the catalogue.");
   emulator.storage.run("UPDATE portal_links SET hash = ? WHERE hash = ?", usedHashOf(token), hashOf(token));
   if (currentAgreement(emulator, user.customerId)?.planKey !== plan.key) {
     startAgreement(emulator, user.customerId, plan.key);
@@ -83,7 +83,7 @@ const usedHashOf = (token: string): string => hashOf(`used ${token}`);
 function noLink(): never {
   throw pageRefusal(
     410,
-    "This link has been used or is too old",
+    "This link has expired or was already used",
     "Go back to the app and open the plan page again.",
   );
 }

@@ -26,7 +26,7 @@ export function signInPage(view: SignInPage): Answer {
   const picker = view.users.length === 0 ? NOTHING : userPicker(view);
   const form = newUserForm(view);
   const main = html`<h1>${view.registrationFirst ? "Sign up" : "Sign in"}</h1>
-    <p class="note">Test users only. There are no passwords here.</p>
+    <p class="note">Test users only. No password is required.</p>
     ${view.registrationFirst ? [form, picker] : [picker, form]}`;
   return page(view.status, { title: "Kinde emulator: sign in", main, formTargets: view.siteOrigin });
 }
@@ -85,8 +85,8 @@ function newUserForm({ action, draft, error }: SignInPage): Html {
         autocomplete="off"
       />
       <label class="check"
-        ><input type="checkbox" name="operator" value="1" ${draft.isOperator ? CHECKED : NOTHING} /> operator
-        (gets the permission ${OPERATOR_PERMISSION})</label
+        ><input type="checkbox" name="operator" value="1" ${draft.isOperator ? CHECKED : NOTHING} /> Operator
+        access (${OPERATOR_PERMISSION})</label
       >
       <p class="actions"><button>Create and continue</button></p>
     </form>`;

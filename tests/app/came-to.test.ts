@@ -5,8 +5,8 @@ const event = (result: string | null): EventView =>
   ({ status: "applied", type: "customer.plan_changed", planKey: "customer_pro_plan", result }) as EventView;
 
 test("a plan change that came late is not said to have set the plan", () => {
-  expect(cameTo(event(null))).toBe("It set the plan Pro.");
+  expect(cameTo(event(null))).toBe("Plan set to Pro.");
   expect(cameTo(event("a newer plan change is already stored"))).toBe(
-    "It was for Pro, and moved its credits only. A newer plan change is already stored.",
+    "Credits adjusted for Pro. The plan did not change. A newer plan change is already stored.",
   );
 });

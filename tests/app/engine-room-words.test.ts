@@ -18,11 +18,11 @@ test("a cancellation that undoes half of a plan change is told as wrong, though 
     ["payment", FREE],
   );
   expect(naiveWords(run, 0).verdict.isWrong).toBe(false);
-  expect(naiveWords(run, 0).deed).toContain("The plan change has not come yet");
+  expect(naiveWords(run, 0).deed).toContain("The plan change has not arrived");
   expect(naiveWords(run, 2).verdict).toEqual({
     isWrong: true,
-    text: "The wrong plan for a customer who pays for Pro.",
+    text: "Wrong plan: the customer pays for Pro.",
   });
   const late = runOf(["plan_changed", PRO, true], ["cancellation", FREE], ["payment", FREE]);
-  expect(naiveWords(late, 2).deed).toContain("The account is not on Pro any more");
+  expect(naiveWords(late, 2).deed).toContain("The account is no longer on Pro");
 });

@@ -7,7 +7,7 @@ test.each([
   ["user.created", "Customer signed up"],
   ["customer.something_new", "Something new"],
   ["other.thing", "Other thing"],
-  [null, "Not an event"],
+  [null, "Invalid event"],
 ])("the event %s is called %s", (type, name) => {
   expect(typeName(type)).toBe(name);
 });

@@ -11,30 +11,30 @@ const after = (step: number, usedUnits: number, fields: Partial<Job> = {}) =>
 
 describe("each step has a line of its own", () => {
   test("when they are seen one by one", () => {
-    expect(feedLines(after(1, 30), after(2, 60))).toEqual(["Step 2: charged 30, 60 in all. Lease renewed."]);
+    expect(feedLines(after(1, 30), after(2, 60))).toEqual(["Step 2: charged 30, total 60. Lease renewed."]);
   });
 
   test("when several came between two sights", () => {
     expect(feedLines(after(1, 30), after(3, 90))).toEqual([
-      "Step 2: charged 30, 60 in all. Lease renewed.",
-      "Step 3: charged 30, 90 in all. Lease renewed.",
+      "Step 2: charged 30, total 60. Lease renewed.",
+      "Step 3: charged 30, total 90. Lease renewed.",
     ]);
   });
 
   test("when the first sight came after some", () => {
     expect(feedLines(null, after(2, 60))).toEqual([
-      "Holds 1,000, lease 2 min 0 s.",
-      "Step 1: charged 30, 30 in all. Lease renewed.",
-      "Step 2: charged 30, 60 in all. Lease renewed.",
+      "Held 1,000 with a lease of 2 min 0 s.",
+      "Step 1: charged 30, total 30. Lease renewed.",
+      "Step 2: charged 30, total 60. Lease renewed.",
     ]);
   });
 
   test("when the last of them was capped", () => {
     const capped = after(3, 70, { heldUnits: 70, overCapUnits: 20, status: "capped" });
     expect(feedLines(after(1, 30, { heldUnits: 70 }), capped)).toEqual([
-      "Step 2: charged 30, 60 in all. Lease renewed.",
-      "Step 3: charged 10, 70 in all. Lease renewed.",
-      "Step 3 of 40 wanted 20 more than the hold had left. 70 used, 0 returned.",
+      "Step 2: charged 30, total 60. Lease renewed.",
+      "Step 3: charged 10, total 70. Lease renewed.",
+      "Step 3 of 40 exceeded the remaining hold by 20. 70 used, 0 released.",
     ]);
   });
 });
@@ -45,12 +45,12 @@ describe("steps share a line where what each took is not known", () => {
     ["a runner's job that another worker charges", after(3, 200)],
   ])("%s", (_name, seen) => {
     const [line] = feedLines(after(1, 30, { runner: seen.runner }), seen);
-    expect(line).toMatch(/^Steps 2 to 3: charged (?:60|170), (?:90|200) in all\./);
+    expect(line).toMatch(/^Steps 2 to 3: charged (?:60|170), total (?:90|200)\./);
   });
 
   test("more of them than one would read", () => {
     expect(feedLines(after(1, 30), after(22, 660))).toEqual([
-      "Steps 2 to 22: charged 630, 660 in all. Lease renewed.",
+      "Steps 2 to 22: charged 630, total 660. Lease renewed.",
     ]);
   });
 });

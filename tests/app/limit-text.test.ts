@@ -5,12 +5,12 @@ import { freeFigure, limitFigure, limitName, ofLimit, wholeOf } from "../../app/
 test.each([
   ["a limit", { limitUnits: 10_000 }, 9_000, ["10,000", "limit 10,000", "of 10,000", "9,000", 10_000]],
   ["a limit of nothing", { limitUnits: 0 }, 0, ["0", "limit 0", "of 0", "0", 0]],
-  ["no limit", { limitUnits: null }, null, ["no limit", "no limit", "(no limit)", "no limit", null]],
+  ["unlimited", { limitUnits: null }, null, ["unlimited", "no limit", "(no limit)", "unlimited", null]],
   [
     "one that is not known",
     null,
     null,
-    ["not known", "limit not known", "(limit not known)", "not known", "unknown"],
+    ["unknown", "limit unknown", "(limit unknown)", "unknown", "unknown"],
   ],
 ])("%s is said alike everywhere", (_name, limit, freeUnits, said) => {
   const words = [

@@ -30,7 +30,7 @@ function words(
 
 const NEARLY_FULL = "90% of the limit is used, and the rest is held (100%)";
 const FULL_OF_HOLDS = "All of the limit is used or held (100%)";
-const USED_UP = "The limit is used up (100%)";
+const USED_UP = "Limit reached (100%)";
 
 describe("the words at the limit", () => {
   test.each<[string, Case, string | null, boolean]>([
@@ -44,9 +44,9 @@ describe("the words at the limit", () => {
     ["nearly used up, the rest in small holds", { used: 90_000, held: 10_000 }, NEARLY_FULL, true],
     ["used up", { used: 100_000, held: 0 }, USED_UP, true],
     ["used up and still held, after a smaller plan", { used: 100_000, held: 500 }, USED_UP, true],
-    ["over a limit that was lowered", { used: 450_000, held: 0 }, "The limit is used up (450%)", true],
+    ["over a limit that was lowered", { used: 450_000, held: 0 }, "Limit reached (450%)", true],
     ["holds over a limit that was lowered", { used: 10_000, held: 150_000 }, FULL_OF_HOLDS, false],
-    ["a plan without any", { used: 0, held: 0, limit: 0 }, "The plan has no tokens", true],
+    ["a plan without any", { used: 0, held: 0, limit: 0 }, "Your plan does not include tokens", true],
     ["without a limit say nothing", { used: 1_000_000, held: 5, limit: null }, null, false],
   ])("%s", (_name, given, title, offersPlans) => {
     const said = words(given);
@@ -58,23 +58,23 @@ describe("the words at the limit", () => {
     for (const used of [80_000, 90_000, 100_000]) {
       const said = words({ used, held: used === 90_000 ? 10_000 : 0 }, false);
       expect(said).toMatchObject({ offersPlans: false });
-      expect(JSON.stringify(said)).not.toContain("larger plan");
+      expect(JSON.stringify(said)).not.toMatch(/upgrade your plan/i);
     }
   });
 
   test("tell how much can come back at most", () => {
     expect(words({ used: 90_000, held: 10_000 })?.next).toBe(
-      "At most 10,000 come back from what is held. For more, wait for the reset on RESET or choose a larger plan.",
+      "Running jobs can release up to 10,000. For more, wait for the reset on RESET or upgrade your plan.",
     );
-    expect(words({ used: 10_000, held: 150_000 })?.next).toContain("at most 90,000 in all");
+    expect(words({ used: 10_000, held: 150_000 })?.next).toContain("Up to 90,000");
   });
 
   test("count the jobs that hold in this cycle, and no more than were counted", () => {
     const full = { used: 0, held: 100_000 };
-    expect(words({ ...full, jobs: 1 })?.detail).toContain("1 running job of yours holds the rest.");
-    expect(words({ ...full, jobs: 99 })?.detail).toContain("99 running jobs of yours hold");
-    expect(words({ ...full, jobs: 100 })?.detail).toContain("100 or more running jobs of yours hold");
-    expect(words({ ...full, jobs: 3, cycle: "2026-09" })?.detail).toContain(" Running jobs of yours hold");
+    expect(words({ ...full, jobs: 1 })?.detail).toContain("1 running job holds the rest.");
+    expect(words({ ...full, jobs: 99 })?.detail).toContain("99 running jobs hold");
+    expect(words({ ...full, jobs: 100 })?.detail).toContain("100 or more running jobs hold");
+    expect(words({ ...full, jobs: 3, cycle: "2026-09" })?.detail).toContain(" Your running jobs hold");
   });
 });
 
@@ -94,20 +94,20 @@ describe("what running jobs have spent of what they hold", () => {
 });
 
 test.each([
-  ["a number", 100_000, "Your limit is 100,000 tokens a cycle, at once."],
-  ["none", null, "It has no limit of tokens."],
+  ["a number", 100_000, "100,000 tokens"],
+  ["none", null, "unlimited"],
 ])("a new plan says its limit: %s", (_name, limitUnits, words) => {
   const limit = { limitUnits, provider: "kinde", readAtMs: 0, stale: false } as const;
   expect(newLimitWords(limit, true)).toContain(words);
   expect(newLimitWords({ ...limit, stale: true }, true)).toContain(words);
-  expect(newLimitWords({ ...limit, provider: "fixed" }, true)).toContain("stays as it was");
-  expect(newLimitWords(null, true)).toContain("not known yet");
+  expect(newLimitWords({ ...limit, provider: "fixed" }, true)).toContain("has not changed");
+  expect(newLimitWords(null, true)).toContain("loading");
 });
 
 test("a new plan names no number before its own limit is read", () => {
   const limit = { limitUnits: 10_000, readAtMs: 0, stale: true } as const;
-  expect(newLimitWords({ ...limit, provider: "kinde" }, false)).toMatch(/not known yet\D*$/);
-  expect(newLimitWords({ ...limit, provider: "fixed" }, false)).toContain("stays as it was");
+  expect(newLimitWords({ ...limit, provider: "kinde" }, false)).toMatch(/^\D*loading\D*$/);
+  expect(newLimitWords({ ...limit, provider: "fixed" }, false)).toContain("has not changed");
 });
 
 test("a limit is that of the new plan once it was read since, also when another event has outdated it again", () => {

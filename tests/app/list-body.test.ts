@@ -35,5 +35,5 @@ test("the way to other pages stays while the one after an empty page is on its w
 });
 
 test("the page after one that was just full says that the list has ended, not that nothing fits", () => {
-  expect(said([], true, { ...ONE_PAGE, number: 2 })).toContain("the page before is the last one");
+  expect(said([], true, { ...ONE_PAGE, number: 2 })).toContain("No more results");
 });

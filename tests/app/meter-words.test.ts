@@ -39,6 +39,6 @@ test("a run that failed says how many meters it left, and that the next one repa
     "2 meters could not be repaired, 3 meters could not be read",
   );
   expect(describeFailed({ meters: 5 })).toBeNull();
-  expect(nextOfFailed({ errors: 1 })).toContain("from when on it may be written again");
-  expect(nextOfFailed({ errors: 0, unread: 1 })).toContain("Nothing was written");
+  expect(nextOfFailed({ errors: 1 })).toContain("next retry time");
+  expect(nextOfFailed({ errors: 0, unread: 1 })).toContain("not changed");
 });

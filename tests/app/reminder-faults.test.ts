@@ -9,7 +9,7 @@ test.each(DUE_CHOICES)("each fault of a reminder is said when it was to come $la
   expect(errors).toHaveLength(3);
   expect(reminderFaults(errors, value)).toEqual({
     text: "Message must not be empty.",
-    dueAtMs: expect.stringMatching(value === "own" ? /^Choose a time between/ : /clock of this device/),
+    dueAtMs: expect.stringMatching(value === "own" ? /^Choose a time between/ : /clock/),
     [OF_FORM]: "key must have 1 to 200 characters.",
   });
 });

@@ -77,12 +77,12 @@ async function send(answer: object): Promise<void> {
 
 test("who has no credit left is told to cancel a reminder of this month, since others give nothing back to it", async () => {
   await send({ kind: "refused", balanceUnits: 0, allowanceUnits: 10, nextPeriodStartMs: NOW_MS });
-  expect(draw()).toContain("cancel a reminder written this month");
+  expect(draw()).toContain("reminder created this month");
 });
 
 test.each([
-  ["2026-11", "Its credit is back."],
-  ["2026-10", "Its credit went back to the month it was written in, which is over."],
+  ["2026-11", "1 credit refunded."],
+  ["2026-10", "The credit was refunded to a past month and has expired."],
 ])("a cancelled reminder of %s says where its credit went", async (period, words) => {
   mutation.mockResolvedValueOnce({ kind: "cancelled", reminder: { period, cancelledAtMs: NOW_MS } });
   await act(async () => root.render(createElement(ReminderList)));
@@ -90,7 +90,7 @@ test.each([
   await act(async () => shown.ask());
   draw();
   await shown.confirm();
-  expect(done).toHaveBeenCalledWith("The reminder is cancelled", words);
+  expect(done).toHaveBeenCalledWith("Reminder cancelled", words);
 });
 
 test("the reminder that is sent comes when the form says, also where the clock of the device is wrong", async () => {

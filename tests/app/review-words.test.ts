@@ -33,7 +33,7 @@ test.each(
       { ledgerUnits, current: { meter, ledgerUnits: 100 }, nowMs: 2_000 },
     );
     const text = consequenceOf(decision, ledgerUnits, billedUnits, isAgreementInForce);
-    expect(text.startsWith("Cannot be chosen")).toBe(outcome.kind === "refused");
+    expect(text.startsWith("Unavailable")).toBe(outcome.kind === "refused");
   },
 );
 
@@ -45,7 +45,7 @@ test.each([
     "called them",
     expect.stringContaining("already"),
   ],
-  ["that of somebody else is not one's own", "ben", "credited", expect.stringContaining("somebody else")],
+  ["that of somebody else is not one's own", "ben", "credited", expect.stringContaining("Another operator")],
 ])("%s", (_name, decidedBy, note, said) => {
   expect(notSignedText({ decidedBy, note }, "ada", "credited")).toEqual(said);
 });

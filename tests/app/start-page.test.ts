@@ -15,7 +15,7 @@ function textOf(hasEmulator: boolean): string {
     .join("");
 }
 
-const FOR_WHO_RUNS_IT = /test user|no password|stand-in|operator|\.holdfast/i;
+const FOR_WHO_RUNS_IT = /test user|no password|emulator|operator|\.holdfast/i;
 
 test("a customer of a real tenant is not told to make test users, nor where the operator key lies", () => {
   const text = textOf(false);
@@ -26,7 +26,7 @@ test("a customer of a real tenant is not told to make test users, nor where the 
 
 test("who tries it on their own machine is told both", () => {
   const text = textOf(true);
-  for (const word of ["test user", "no password", "Tick operator", ".holdfast/operator-key"]) {
+  for (const word of ["test user", "No password", "Select operator access", ".holdfast/operator-key"]) {
     expect(text).toContain(word);
   }
   expect(text).toContain(`curl -s ${ORIGIN}/api/v1/jobs`);

@@ -13,12 +13,12 @@ const expired = viewJob("x", makeJob({ status: "expired", endedAtMs: 1 }));
 const cancelled = viewJob("n", makeJob({ status: "cancelled", endedAtMs: 1 }));
 
 test.each([
-  [[running], "3,000 tokens are held for it."],
-  [[running, running], "6,000 tokens are held for them."],
-  [[running, ended], "1 of 2 still runs: 3,000 tokens are held for it."],
-  [[running, ended, running], "2 of 3 still run: 6,000 tokens are held for them."],
-  [[ended], "It has ended: 1,000 tokens used, 2,000 came back, nothing is held any more."],
-  [[ended, ended], "All of them have ended: 2,000 tokens used, 4,000 came back, nothing is held any more."],
+  [[running], "3,000 tokens held."],
+  [[running, running], "6,000 tokens held."],
+  [[running, ended], "1 of 2 still running, 3,000 tokens held."],
+  [[running, ended, running], "2 of 3 still running, 6,000 tokens held."],
+  [[ended], "1,000 tokens used, 2,000 released."],
+  [[ended, ended], "2,000 tokens used, 4,000 released."],
 ])("what is held is said of the jobs as they are now (%#)", (jobs, words) => {
   expect(startedWords(jobs)).toBe(words);
 });
@@ -44,11 +44,11 @@ test.each([
 });
 
 test("what ended a job early is said, and of several only once", () => {
-  const reason = "Step 3 wanted 200 more than the hold had left.";
+  const reason = "Step 3 exceeded the remaining hold by 200.";
   expect(earlyEnds([running, ended, cancelled])).toEqual([]);
   expect(earlyEnds([capped])).toEqual([reason]);
   expect(earlyEnds([capped, ended, capped, expired])).toEqual([
     `2 of 4 ended early: ${reason}`,
-    "1 of 4 ended early: The lease ended without a sign of life; the hold came back.",
+    "1 of 4 ended early: The lease expired and the hold was released.",
   ]);
 });

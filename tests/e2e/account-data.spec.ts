@@ -12,9 +12,9 @@ async function makeKey(page: Page): Promise<string> {
   await open(page, "API keys");
   await page.getByRole("button", { name: "New key" }).first().click();
   await page.getByLabel("Name").fill("export test");
-  await page.getByRole("button", { name: "Make the key" }).click();
+  await page.getByRole("button", { name: "Create key" }).click();
   const secret = await page.locator("code", { hasText: /^hf_live_[\w-]{43}$/ }).innerText();
-  await page.getByRole("button", { name: "I have it" }).click();
+  await page.getByRole("button", { name: "Done" }).click();
   return secret;
 }
 
@@ -42,16 +42,16 @@ test("the export has the rows and no secret; deleting ends keys and links, and c
   await expect(liveJob(page).getByText("Completed. 100 used")).toBeVisible();
   await open(page, "Reminders");
   await page.getByLabel("Message", { exact: true }).fill("A reminder to export");
-  await page.getByRole("button", { name: "Set the reminder" }).click();
+  await page.getByRole("button", { name: "Schedule reminder" }).click();
   await expect(page.getByRole("table", { name: "Reminders" })).toBeVisible();
 
   await open(page, "Your data");
-  await expect(page.getByRole("region", { name: "Who you are" })).toContainText(person.email);
+  await expect(page.getByRole("region", { name: "Profile" })).toContainText(person.email);
   const downloading = page.waitForEvent("download");
   await page.getByRole("button", { name: "Export my data" }).click();
   const download = await downloading;
   expect(download.suggestedFilename()).toMatch(/^holdfast-export-\d{4}-\d\d-\d\d\.json$/);
-  await expect(page.getByText(/rows, everything there is/)).toBeVisible();
+  await expect(page.getByText(/All \d+ rows/)).toBeVisible();
   const text = readFileSync(await download.path(), "utf8");
   expect(text).not.toContain(secret);
   const exported = JSON.parse(text) as Exported;
@@ -69,15 +69,15 @@ test("the export has the rows and no secret; deleting ends keys and links, and c
 
   const remove = page.getByRole("button", { name: "Delete my account" });
   await remove.click();
-  const dialog = page.getByRole("alertdialog", { name: "Delete this account for good?" });
-  const confirm = dialog.getByRole("button", { name: "Delete for good" });
+  const dialog = page.getByRole("alertdialog", { name: "Permanently delete this account?" });
+  const confirm = dialog.getByRole("button", { name: "Delete permanently" });
   await expect(confirm).toBeDisabled();
   await dialog.getByLabel(/^Type/).fill("somebody@example.org");
   await expect(confirm).toBeDisabled();
   await dialog.getByLabel(/^Type/).fill(person.email);
   await confirm.click();
   await page.waitForURL(`${stack.siteUrl}/`);
-  await expect(page.getByText("Your account is deleted")).toBeVisible();
+  await expect(page.getByText("Your account was deleted")).toBeVisible();
 
   const usage = await fetch(`${stack.url}/api/v1/usage`, { headers: { authorization: `Bearer ${secret}` } });
   expect(usage.status).toBe(401);
@@ -88,9 +88,9 @@ test("the export has the rows and no secret; deleting ends keys and links, and c
   }).toPass({ timeout: 20_000 });
 
   await signIn(page, stack, person);
-  await expect(page.getByRole("heading", { level: 1, name: "This account is deleted" })).toBeVisible();
+  await expect(page.getByRole("heading", { level: 1, name: "This account was deleted" })).toBeVisible();
   await page.goto(`${stack.siteUrl}/app/keys`);
-  await expect(page.getByRole("heading", { level: 1, name: "This account is deleted" })).toBeVisible();
+  await expect(page.getByRole("heading", { level: 1, name: "This account was deleted" })).toBeVisible();
   await page.getByRole("main").getByRole("button", { name: "Sign out" }).click();
   await page.waitForURL(`${stack.siteUrl}/`);
   expect(errors).toEqual([]);
@@ -108,23 +108,23 @@ test("a running job and a paid plan are in the way of a deletion, each with what
   await open(page, "Jobs");
   await startJob(page, { units: 900, stepUnits: 1, steps: 60 });
   await open(page, "Your data");
-  const panel = page.getByRole("region", { name: "Delete the account" });
+  const panel = page.getByRole("region", { name: "Delete account" });
   const remove = panel.getByRole("button", { name: "Delete my account" });
-  await expect(panel.getByText("First end the plan Starter")).toBeVisible();
-  await expect(panel.getByText("First end the running job")).toBeVisible();
+  await expect(panel.getByText("Cancel your Starter plan first")).toBeVisible();
+  await expect(panel.getByText("End the running job first")).toBeVisible();
   await expect(remove).toBeDisabled();
 
   await panel.getByRole("link", { name: "Jobs" }).click();
   await page.getByRole("button", { name: "Cancel", exact: true }).click();
-  await page.getByRole("button", { name: "Cancel the job" }).click();
+  await page.getByRole("button", { name: "Cancel job" }).click();
   await expect(page.getByText("Cancelled.")).toBeVisible();
   await open(page, "Your data");
-  await expect(panel.getByText("First end the plan Starter")).toBeVisible();
-  await expect(panel.getByText("First end the running job")).toHaveCount(0);
+  await expect(panel.getByText("Cancel your Starter plan first")).toBeVisible();
+  await expect(panel.getByText("End the running job first")).toHaveCount(0);
   await panel.getByRole("link", { name: "Change plan" }).click();
   await page.getByRole("button", { name: "Choose Free" }).click();
   await page.waitForURL(`${stack.siteUrl}/app`);
   await open(page, "Your data");
   await expect(remove).toBeEnabled();
-  await expect(panel.getByText("First end")).toHaveCount(0);
+  await expect(panel.getByText(/(plan|job) first$/)).toHaveCount(0);
 });

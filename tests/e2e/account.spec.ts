@@ -16,26 +16,26 @@ test("a new customer signs up, sees the account live, upgrades, and the next job
   await expect(outcome.getByText("The job is larger than the whole limit")).toBeVisible();
   await expect(outcome.getByText("You asked for 50,000; 10,000 of 10,000 are free")).toBeVisible();
 
-  await outcome.getByRole("link", { name: "See the plans" }).click();
+  await outcome.getByRole("link", { name: "View plans" }).click();
   await page.getByRole("link", { name: "Change plan" }).click();
   await page.getByRole("button", { name: "Choose Pro" }).click();
   await page.waitForURL(`${stack.siteUrl}/app`);
-  await expect(page.getByText("You are on Pro now")).toBeVisible();
-  await expect(page.getByText("Your limit is 100,000 tokens a cycle, at once.")).toBeVisible();
+  await expect(page.getByText("You are now on Pro")).toBeVisible();
+  await expect(page.getByText("now 100,000 tokens")).toBeVisible();
   await expect(figure(page, "Limit")).toHaveText("100,000");
   await expect(page.getByText("Plan Pro")).toBeVisible();
   await open(page, "Plan");
-  await expect(page.getByText("You are on Pro now")).toHaveCount(0);
+  await expect(page.getByText("You are now on Pro")).toHaveCount(0);
   await page.getByRole("link", { name: "Change plan" }).click();
-  await page.getByRole("link", { name: "Back without a change" }).click();
-  await expect(page.getByText("Your plan is Pro, as before")).toBeVisible();
+  await page.getByRole("link", { name: "Return to the app" }).click();
+  await expect(page.getByText("You are still on Pro")).toBeVisible();
   await page.reload();
   await expect(page.getByText("Plan Pro")).toBeVisible();
-  await expect(page.getByText("Your plan is Pro, as before")).toHaveCount(0);
+  await expect(page.getByText("You are still on Pro")).toHaveCount(0);
 
   await open(page, "Jobs");
   await startJob(page, { units: 50_000, stepUnits: 100, steps: 5 });
-  await expect(page.getByText("50,000 tokens are held for it.")).toBeVisible();
+  await expect(page.getByText("50,000 tokens held.")).toBeVisible();
   await open(page, "Usage");
   await expect(figure(page, "Held")).toHaveText("50,000");
   // Five steps of 100, a second each, seen as they charge.
@@ -56,7 +56,7 @@ test("two browsers see each other's changes", async ({ page, browser, stack }) =
   await expect(figure(second, "Held")).toHaveText("4,000");
   await open(second, "Jobs");
   await second.getByRole("button", { name: "Cancel", exact: true }).click();
-  await second.getByRole("button", { name: "Cancel the job" }).click();
+  await second.getByRole("button", { name: "Cancel job" }).click();
   await expect(page.getByText("Cancelled.")).toBeVisible();
   await open(page, "Usage");
   await expect(figure(page, "Held")).toHaveText("0");

@@ -7,11 +7,11 @@ test("the first minute, as the README tells it", async ({ page, context, stack }
   await page.getByLabel("Given name").fill("Ada");
   await page.getByLabel("Family name").fill("First");
   await page.getByLabel("Email").fill("first-minute@example.org");
-  await page.getByLabel(/operator/).check();
+  await page.getByLabel("Operator access").check();
   await page.getByRole("button", { name: "Create and continue" }).click();
-  await page.getByRole("button", { name: "Run both sides" }).click();
+  await page.getByRole("button", { name: "Run comparison" }).click();
   // It plays by itself; who does not want to wait goes to the end.
-  await page.getByRole("button", { name: "To the end" }).click();
+  await page.getByRole("button", { name: "Skip to end" }).click();
   const plain = page.getByRole("region", { name: "Plain check", exact: true });
   await expect(plain.getByText("100,000 over the limit", { exact: true })).toBeVisible();
   const hold = page.getByRole("region", { name: "Hold", exact: true });

@@ -10,7 +10,7 @@ test("an API key is shown once, works over HTTP, can be rotated, and stops when 
   await open(page, "API keys");
   await page.getByRole("button", { name: "New key" }).first().click();
   await page.getByLabel("Name").fill("browser test");
-  await page.getByRole("button", { name: "Make the key" }).click();
+  await page.getByRole("button", { name: "Create key" }).click();
   const shown = page.locator("code", { hasText: SECRET });
   const first = await shown.innerText();
   // It is not lost by a slip of the hand.
@@ -24,25 +24,25 @@ test("an API key is shown once, works over HTTP, can be rotated, and stops when 
     return answer.status;
   };
   expect(await usage(first)).toBe(200);
-  await page.getByRole("button", { name: "I have it" }).click();
+  await page.getByRole("button", { name: "Done" }).click();
   await expect(shown).toHaveCount(0);
   await page.reload();
   await expect(page.getByRole("table", { name: "API keys" })).toContainText("browser test");
   await expect(page.getByText(first)).toHaveCount(0);
 
   await page.getByRole("button", { name: "Rotate browser test" }).click();
-  await page.getByRole("button", { name: "Rotate now" }).click();
+  await page.getByRole("button", { name: "Rotate key" }).click();
   const second = await shown.innerText();
   expect(second).not.toBe(first);
-  await page.getByRole("button", { name: "I have it" }).click();
+  await page.getByRole("button", { name: "Done" }).click();
   expect(await usage(first)).toBe(401);
   expect(await usage(second)).toBe(200);
 
   await page.getByRole("button", { name: "Revoke browser test" }).click();
-  await page.getByRole("button", { name: "Revoke for good" }).click();
-  await expect(page.getByText("No key fits")).toBeVisible();
-  await page.getByLabel("Also revoked ones").check();
-  await expect(page.getByRole("table", { name: "API keys" })).toContainText("revoked");
+  await page.getByRole("button", { name: "Revoke key" }).click();
+  await expect(page.getByText("No matching keys")).toBeVisible();
+  await page.getByLabel("Include revoked").check();
+  await expect(page.getByRole("table", { name: "API keys" })).toContainText("Revoked");
   expect(await usage(second)).toBe(401);
 });
 
@@ -57,10 +57,10 @@ test("what one types names the new key, and a second Enter does not take its sec
   await page.keyboard.type("my worker");
   await page.keyboard.press("Enter");
   const secret = page.getByRole("dialog", { name: "Key my worker" });
-  await expect(secret.getByRole("button", { name: "Copy the key" })).toBeFocused();
+  await expect(secret.getByRole("button", { name: "Copy key" })).toBeFocused();
   await page.keyboard.press("Enter");
   // The browser may not allow it; either way the press was for the copy.
-  await expect(page.getByText(/^(Copied|Not copied)$/)).toBeVisible();
+  await expect(page.getByText(/^(Copied|Copy failed)$/)).toBeVisible();
   await page.keyboard.press("Space");
   await expect(secret.locator("code", { hasText: SECRET })).toBeVisible();
 });
@@ -70,12 +70,12 @@ test("a dialog that asks is answered with no by a second Enter", async ({ page, 
   await open(page, "API keys");
   await page.getByRole("button", { name: "New key" }).first().click();
   await page.getByLabel("Name").fill("to be kept");
-  await page.getByRole("button", { name: "Make the key" }).click();
-  await page.getByRole("button", { name: "I have it" }).click();
+  await page.getByRole("button", { name: "Create key" }).click();
+  await page.getByRole("button", { name: "Done" }).click();
   await page.getByRole("button", { name: "Revoke to be kept" }).press("Enter");
   const question = page.getByRole("alertdialog");
-  await expect(question.getByRole("button", { name: "Keep it" })).toBeFocused();
+  await expect(question.getByRole("button", { name: "Go back" })).toBeFocused();
   await page.keyboard.press("Enter");
   await expect(question).toBeHidden();
-  await expect(page.getByRole("table", { name: "API keys" })).toContainText("live");
+  await expect(page.getByRole("table", { name: "API keys" })).toContainText("Active");
 });

@@ -9,15 +9,15 @@ function figureOf(page: Page, side: string, name: string) {
 }
 
 async function runLab(page: Page): Promise<void> {
-  await page.getByRole("button", { name: "Run both sides" }).click();
-  await page.getByRole("button", { name: "To the end" }).click();
-  await expect(page.getByRole("region", { name: "What happened, and why" })).toBeVisible();
+  await page.getByRole("button", { name: "Run comparison" }).click();
+  await page.getByRole("button", { name: "Skip to end" }).click();
+  await expect(page.getByRole("region", { name: "Result" })).toBeVisible();
 }
 
 async function runRoom(page: Page, button: string): Promise<void> {
   await page.getByRole("button", { name: button }).click();
-  await page.getByRole("button", { name: "To the end" }).click();
-  await expect(page.getByRole("region", { name: "At the end" })).toBeVisible();
+  await page.getByRole("button", { name: "Skip to end" }).click();
+  await expect(page.getByRole("region", { name: "Result" })).toBeVisible();
 }
 
 test("S1, S2: the lab runs both sides, and its figures say what the plain check spent over the limit", async ({
@@ -28,12 +28,12 @@ test("S1, S2: the lab runs both sides, and its figures say what the plain check 
   const errors = collectErrors(context);
   await signUp(page, stack, { isOperator: true, target: "/ops" });
   await open(page, "Concurrency Lab");
-  await page.getByRole("button", { name: "Run both sides" }).click();
+  await page.getByRole("button", { name: "Run comparison" }).click();
   // It plays by itself, until it is told to stand still.
   await expect(page.getByText(/^Step ([3-9]|\d\d) of \d+$/)).toBeVisible();
   await page.getByRole("button", { name: "Pause" }).click();
   await expect(page.getByRole("button", { name: "Play", exact: true })).toBeVisible();
-  await page.getByRole("button", { name: "To the end" }).click();
+  await page.getByRole("button", { name: "Skip to end" }).click();
 
   await expect(figureOf(page, "Plain check", "Started")).toHaveText("5 of 5");
   await expect(figureOf(page, "Plain check", "Spent so far")).toHaveText("200,000");
@@ -45,25 +45,21 @@ test("S1, S2: the lab runs both sides, and its figures say what the plain check 
   await expect(figureOf(page, "Hold", "Refused")).toHaveText("3");
   await expect(figureOf(page, "Hold", "Spent so far")).toHaveText("80,000");
   await expect(figureOf(page, "Hold", "Over the limit")).toHaveText("0");
-  const lanes = page.getByRole("list", { name: "Jobs of the hold" });
-  await expect(lanes.getByText("read 20,000 free, needs 40,000")).toHaveCount(3);
-  const verdict = page.getByRole("region", { name: "What happened, and why" });
-  await expect(verdict.getByText("5 × 40,000 = 200,000: 100,000 over the limit")).toBeVisible();
+  const lanes = page.getByRole("list", { name: "Jobs: hold" });
+  await expect(lanes.getByText("20,000 available, needs 40,000")).toHaveCount(3);
+  const verdict = page.getByRole("region", { name: "Result" });
+  await expect(verdict.getByText("5 × 40,000 = 200,000, which is 100,000 over the limit")).toBeVisible();
 
   // Back to the start, and step by step with the keys.
-  await page.getByRole("button", { name: "To the start" }).click();
+  await page.getByRole("button", { name: "Skip to start" }).click();
   await expect(figureOf(page, "Plain check", "Started")).toHaveText("0 of 5");
-  await expect(lanes.getByText("asks whether it may start")).toHaveCount(5);
+  await expect(lanes.getByText("awaiting admission")).toHaveCount(5);
   await page.keyboard.press("ArrowRight");
   await page.keyboard.press("ArrowRight");
+  await expect(page.getByText("Hold, job 1: sees 100,000 available, reserves 40,000").first()).toBeVisible();
+  await expect(figureOf(page, "Hold", "Held, unspent")).toHaveText("40,000");
   await expect(
-    page.getByText("Hold, job 1: reads 100,000 free and sets 40,000 aside, in one step.").first(),
-  ).toBeVisible();
-  await expect(figureOf(page, "Hold", "Held, not spent yet")).toHaveText("40,000");
-  await expect(
-    page
-      .getByRole("region", { name: "Hold", exact: true })
-      .getByText("Of what is held: 0 spent so far, 40,000 not spent yet"),
+    page.getByRole("region", { name: "Hold", exact: true }).getByText("Held: 0 spent, 40,000 unspent"),
   ).toBeVisible();
   await page.keyboard.press("ArrowLeft");
   await expect(figureOf(page, "Hold", "Started")).toHaveText("0 of 5");
@@ -85,20 +81,20 @@ test("the lab takes other numbers, says what is wrong with some, and opens a pas
   await signUp(page, stack, { isOperator: true, target: "/ops" });
   await open(page, "Concurrency Lab");
   await page.getByLabel("Jobs", { exact: true }).fill("51");
-  await page.getByRole("button", { name: "Run both sides" }).click();
+  await page.getByRole("button", { name: "Run comparison" }).click();
   await expect(page.getByText("jobs must be a whole number from 1 to 50.")).toBeVisible();
   await page.getByLabel("Jobs", { exact: true }).fill("4");
-  await page.getByLabel("Tokens each").fill("301");
+  await page.getByLabel("Tokens per job").fill("301");
   await expect(
     page.getByText("Tokens each must divide into 4 equal steps: 301 does not, 300 does."),
   ).toBeVisible();
-  await page.getByLabel("Tokens each").fill("300");
+  await page.getByLabel("Tokens per job").fill("300");
   await page.getByLabel("Limit", { exact: true }).fill("1000");
   await runLab(page);
   await expect(figureOf(page, "Plain check", "Over the limit")).toHaveText("200");
   await expect(figureOf(page, "Hold", "Spent so far")).toHaveText("900");
 
-  await page.getByRole("button", { name: /^Room for exactly ten/ }).click();
+  await page.getByRole("button", { name: /^Quota for ten/ }).click();
   await runLab(page);
   await expect(figureOf(page, "Plain check", "Over the limit")).toHaveText("50,000");
   await expect(figureOf(page, "Hold", "Started")).toHaveText("10 of 20");
@@ -115,14 +111,14 @@ test("S10, S11: the Engine Room ends with 2,950 beside 500, and shuffled the pip
   const errors = collectErrors(context);
   await signUp(page, stack, { isOperator: true, target: "/ops" });
   await open(page, "Engine Room");
-  await runRoom(page, "Run the nine");
-  const end = page.getByRole("region", { name: "At the end" });
+  await runRoom(page, "Run scenario");
+  const end = page.getByRole("region", { name: "Result" });
   await expect(end.getByText("Pro with 2,950")).toBeVisible();
   await expect(end.getByText("2,450 credits too many.")).toBeVisible();
   await expect(end.getByText("Pro with 500", { exact: true })).toBeVisible();
-  await expect(figureOf(page, "At the end", "Receipts")).toHaveText("9");
-  await expect(figureOf(page, "At the end", "Copies counted")).toHaveText("6");
-  await expect(figureOf(page, "At the end", "Pro grants")).toHaveText("1");
+  await expect(figureOf(page, "Result", "Receipts")).toHaveText("9");
+  await expect(figureOf(page, "Result", "Duplicates")).toHaveText("6");
+  await expect(figureOf(page, "Result", "Pro grants")).toHaveText("1");
 
   // Delivery 2 is where the worker stops; delivery 7 is the old cancellation.
   const deliveries = page.getByRole("list", { name: "Deliveries" }).getByRole("button");
@@ -130,8 +126,8 @@ test("S10, S11: the Engine Room ends with 2,950 beside 500, and shuffled the pip
   await expect(figureOf(page, "Naive handler", "Plan")).toHaveText("Pro");
   await expect(figureOf(page, "Naive handler", "Balance")).toHaveText("10");
   await expect(figureOf(page, "Pipeline", "Plan")).toHaveText("Free");
-  const deeds = page.getByRole("list", { name: "What the pipeline did" });
-  await expect(deeds.getByText("both are undone")).toBeVisible();
+  const deeds = page.getByRole("list", { name: "Pipeline steps" });
+  await expect(deeds.getByText("rolls back")).toBeVisible();
   await page.keyboard.press("ArrowRight");
   await expect(figureOf(page, "Pipeline", "Balance")).toHaveText("500+490");
   await page.keyboard.press("ArrowLeft");
@@ -139,23 +135,23 @@ test("S10, S11: the Engine Room ends with 2,950 beside 500, and shuffled the pip
   await deliveries.nth(6).click();
   await expect(figureOf(page, "Naive handler", "Plan")).toHaveText("Free");
   const naive = page.getByRole("region", { name: "Naive handler" }).first();
-  await expect(naive.getByText("The wrong plan, with 1,470 credits more than even Pro has.")).toBeVisible();
+  await expect(naive.getByText("Wrong plan, and 1,470 credits above")).toBeVisible();
   await expect(deeds.getByText("Ignored: a newer plan change is already stored.")).toBeVisible();
 
   // What is at its end is another run after this.
-  await page.getByRole("button", { name: "To the end" }).click();
+  await page.getByRole("button", { name: "Skip to end" }).click();
   await runRoom(page, "Shuffle");
-  await expect(page.getByText(/^Shown below: the order of seed \d+\./)).toBeVisible();
+  await expect(page.getByText(/^Showing seed \d+\./)).toBeVisible();
   await expect(end.getByText("Pro with 500", { exact: true })).toBeVisible();
-  await expect(figureOf(page, "At the end", "Pro grants")).toHaveText("1");
-  await page.getByLabel("Seed of the order").fill("7");
+  await expect(figureOf(page, "Result", "Pro grants")).toHaveText("1");
+  await page.getByLabel("Shuffle seed").fill("7");
   await runRoom(page, "Run this seed");
-  await expect(page.getByText("Shown below: the order of seed 7.")).toBeVisible();
+  await expect(page.getByText("Showing seed 7.")).toBeVisible();
   await expect(deliveries.nth(1)).toContainText("Old cancellation");
   await expect(end.getByText("Pro with 500", { exact: true })).toBeVisible();
-  await page.getByLabel("Seed of the order").fill("5b");
+  await page.getByLabel("Shuffle seed").fill("5b");
   await page.getByRole("button", { name: "Run this seed" }).click();
-  await expect(page.getByText("A whole number up to 4,294,967,295.")).toBeVisible();
+  await expect(page.getByText("whole number up to 4,294,967,295.")).toBeVisible();
   expect(errors).toEqual([]);
 });
 
@@ -164,15 +160,15 @@ for (const colorScheme of ["light", "dark"] as const) {
     await page.emulateMedia({ colorScheme, reducedMotion: "reduce" });
     await signUp(page, stack, { isOperator: true, target: "/ops" });
     await open(page, "Concurrency Lab");
-    await page.getByRole("button", { name: "Run both sides" }).click();
+    await page.getByRole("button", { name: "Run comparison" }).click();
     // Without motion a run is at its end as soon as it is there, with its steps in words.
-    await expect(page.getByRole("region", { name: "What happened, and why" })).toBeVisible();
-    await expect(page.getByRole("button", { name: /^1\s*Plain check, job 1: reads/ })).toBeVisible();
+    await expect(page.getByRole("region", { name: "Result" })).toBeVisible();
+    await expect(page.getByRole("button", { name: /^1\s*Plain check, job 1: sees/ })).toBeVisible();
     await expect(page.getByRole("button", { name: "Play", exact: true })).toHaveCount(0);
     await expectAccessible(page, "Concurrency Lab");
     await open(page, "Engine Room");
-    await page.getByRole("button", { name: "Run the nine" }).click();
-    await expect(page.getByRole("region", { name: "At the end" })).toBeVisible();
+    await page.getByRole("button", { name: "Run scenario" }).click();
+    await expect(page.getByRole("region", { name: "Result" })).toBeVisible();
     await expectAccessible(page, "Engine Room");
   });
 }
@@ -184,6 +180,6 @@ test("on a phone neither lab scrolls sideways", async ({ page, stack }) => {
   await runLab(page);
   expect(await scrollWidth(page), "Concurrency Lab").toBeLessThanOrEqual(390);
   await open(page, "Engine Room");
-  await runRoom(page, "Run the nine");
+  await runRoom(page, "Run scenario");
   expect(await scrollWidth(page), "Engine Room").toBeLessThanOrEqual(390);
 });

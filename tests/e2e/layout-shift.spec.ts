@@ -90,7 +90,7 @@ test("nothing jumps while screens load that have something to show", async ({ pa
     .getAttribute("href");
   await open(page, "Reminders");
   await page.getByLabel("Message", { exact: true }).fill("A reminder");
-  await page.getByRole("button", { name: "Set the reminder" }).click();
+  await page.getByRole("button", { name: "Schedule reminder" }).click();
   await expect(page.getByRole("table", { name: "Reminders" })).toBeVisible();
   await open(page, "Billing events");
   const eventPath = await page

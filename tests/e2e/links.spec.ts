@@ -17,7 +17,7 @@ test("a link is made and clicked, and the click arrives with the reason why it w
   await dialog.getByLabel("Target", { exact: true }).fill("example.com/autumn");
   await dialog.getByLabel("Title").fill("Autumn sale");
   await dialog.getByLabel("Code").fill("autumn-sale");
-  const cap = dialog.getByLabel("Cap on counted clicks");
+  const cap = dialog.getByLabel("Cap on billed clicks");
   await cap.pressSequentially("40k");
   await expect(cap).toHaveAccessibleDescription(/40,000/);
   await cap.fill("40.000");
@@ -40,12 +40,12 @@ test("a link is made and clicked, and the click arrives with the reason why it w
   const clicks = page.getByRole("table", { name: "Entries" });
   await expect(rowsOf(page, "Entries")).toHaveCount(1);
   await expect(clicks).toContainText("1 click");
-  await expect(page.getByText("at its cap")).toBeVisible();
+  await expect(page.getByText("cap reached")).toBeVisible();
 
   await click("Googlebot/2.1");
   await expect(rowsOf(page, "Entries")).toHaveCount(2);
   await clicks.getByRole("row", { name: /Bot/ }).getByRole("button", { name: "Why?" }).click();
-  const whyNot = page.getByRole("dialog", { name: "Why was this not counted?" });
+  const whyNot = page.getByRole("dialog", { name: "Why was this not billed?" });
   await expect(whyNot.getByText("Not counted", { exact: true })).toBeVisible();
   await expect(whyNot.getByText(/A program asked for it, so it does not count/)).toBeVisible();
   await expect(whyNot.getByText(/^It adds 0 to the meter "clicks"/)).toBeVisible();
@@ -55,14 +55,14 @@ test("a link is made and clicked, and the click arrives with the reason why it w
   await open(page, "Entries");
   await expect(rowsOf(page, "Entries")).toHaveCount(1);
   await clicks.getByRole("button", { name: "Why?" }).click();
-  const why = page.getByRole("dialog", { name: "Why was this counted?" });
+  const why = page.getByRole("dialog", { name: "Why was this billed?" });
   await expect(why.getByText("Counted: 1 click")).toBeVisible();
   await expect(why.getByText("The link's cap is 1 click; 1 is counted.")).toBeVisible();
   await page.keyboard.press("Escape");
-  await page.getByLabel("Also what was not counted").check();
+  await page.getByLabel("Include unbilled").check();
   await expect(rowsOf(page, "Entries")).toHaveCount(2);
   await page.getByLabel("Search entries").fill("other-code");
-  await expect(page.getByText("No entry", { exact: true })).toBeVisible();
+  await expect(page.getByText("No entries", { exact: true })).toBeVisible();
 
   const download = page.waitForEvent("download");
   await page.getByRole("link", { name: "Export CSV" }).click();
@@ -75,7 +75,7 @@ test("a link is made and clicked, and the click arrives with the reason why it w
     .getByRole("row", { name: /1 click/ })
     .getByRole("button", { name: "Why?" })
     .click();
-  await why.getByRole("link", { name: "See the meters" }).click();
+  await why.getByRole("link", { name: "View meters" }).click();
   await expect(page.getByRole("heading", { name: "Meters", exact: true })).toBeInViewport();
   expect(errors).toEqual([]);
 });
@@ -93,7 +93,7 @@ test("disabling and deleting ask first; a deleted link leaves the list and its c
   await page.getByRole("link", { name: "Details of /to-be-deleted" }).click();
 
   await page.getByRole("button", { name: "Disable" }).click();
-  await page.getByRole("alertdialog").getByRole("button", { name: "Keep it" }).click();
+  await page.getByRole("alertdialog").getByRole("button", { name: "Go back" }).click();
   await expect(page.getByRole("alertdialog")).toHaveCount(0);
   await expect(page.getByText("active", { exact: true })).toBeVisible();
   await page.getByRole("button", { name: "Disable" }).click();
@@ -106,7 +106,7 @@ test("disabling and deleting ask first; a deleted link leaves the list and its c
   await page.getByRole("button", { name: "Delete" }).click();
   await page.getByRole("alertdialog").getByRole("button", { name: "Delete permanently" }).click();
   await page.waitForURL(`${stack.siteUrl}/app/links`);
-  await expect(page.getByText("No link yet")).toBeVisible();
+  await expect(page.getByText("No links yet")).toBeVisible();
 
   await page.getByRole("button", { name: "New link" }).first().click();
   await page.getByLabel("Target", { exact: true }).fill("https://example.com/");

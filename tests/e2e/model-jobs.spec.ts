@@ -39,7 +39,7 @@ test.beforeEach(async ({ page, stack }) => {
 
 async function run(page: Page, button = "Run"): Promise<Locator> {
   await page.getByRole("button", { name: button, exact: true }).click();
-  return page.getByRole("list", { name: "Answers" }).getByRole("listitem");
+  return page.getByRole("list", { name: "Responses" }).getByRole("listitem");
 }
 
 test("a prompt streams beside its hold and is billed the reported usage", async ({ page, model }) => {
@@ -50,7 +50,7 @@ test("a prompt streams beside its hold and is billed the reported usage", async 
   await expect(liveJob(page).getByRole("button")).toHaveCount(0);
   await expectAccessible(page, "a running prompt");
   model.release();
-  await expect(answer).toContainText("50 billed, 3,030 returned");
+  await expect(answer).toContainText("50 billed, 3,030 released");
   expect(model.requests.at(-1)?.authorization).toBe(`Bearer ${MODEL_KEY}`);
   expect(await page.content()).not.toContain(MODEL_KEY);
 });

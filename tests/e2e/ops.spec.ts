@@ -88,13 +88,13 @@ test("a customer whose invoice is overdue is told on every screen, until an oper
   await customer.goto(`${stack.siteUrl}/app`);
   await expect(customer.getByText("An invoice is overdue", { exact: true })).toBeVisible();
   // Who comes back from there is told of the invoice, and not of a plan that nobody wanted to change.
-  await customer.getByRole("link", { name: "Pay at the billing provider" }).click();
-  await customer.getByRole("link", { name: "Back without a change" }).click();
-  await expect(customer.getByText("After a payment this notice goes by itself")).toBeVisible();
-  await expect(customer.getByText(/^Your plan is/)).toHaveCount(0);
+  await customer.getByRole("link", { name: "Pay invoice" }).click();
+  await customer.getByRole("link", { name: "Return to the app" }).click();
+  await expect(customer.getByText("confirms payment")).toBeVisible();
+  await expect(customer.getByText(/^You are still on/)).toHaveCount(0);
   await page.goto(`${stack.siteUrl}/ops/accounts`);
   await page.getByRole("link", { name: person.name }).first().click();
-  await page.getByLabel("What became of the invoice").fill("Written off");
+  await page.getByLabel("Settlement reason").fill("Written off");
   await page.getByRole("button", { name: "Settle" }).click();
   await expect(customer.getByText("An invoice is overdue", { exact: true })).toBeHidden();
 });
@@ -117,47 +117,43 @@ test("a meter that somebody else wrote to is found, repaired and read back, and 
   await expect(row).toContainText("clicks");
   await page.getByRole("button", { name: "Run now" }).click();
   // Accounts of other tests may have left something that waits for a person.
-  await expect(page.getByText(/^The run ended ?(well|, and something is left to look at)$/)).toBeVisible();
-  await expect(row).toContainText(/Proven|Repaired/);
+  await expect(page.getByText(/^(Reconciliation complete|Some meters need attention)$/)).toBeVisible();
+  await expect(row).toContainText(/Verified|Repaired/);
   await expect(row.getByRole("cell").nth(2)).toHaveText(/3$/);
 
   // Somebody else adds four to the meter.
   const { agreementId } = await idsOf(stack, person);
   await control(stack, "POST", "/meter", { agreementId, featureKey: "clicks", deltaUnits: 4 });
   await page.getByRole("button", { name: "Run now" }).click();
-  await expect(
-    page.getByText("the meter showed 7, the ledger 3. 3 was written and 3 read back."),
-  ).toBeVisible();
+  await expect(page.getByText("the meter showed 7 (ledger: 3). Wrote 3 and read back 3.")).toBeVisible();
   await expect(row).toContainText("Repaired");
 
   // The customer is told the same.
   await page.goto(`${stack.siteUrl}/app`);
   const mine = page.getByRole("list", { name: "Meters" }).getByRole("listitem").first();
-  await expect(mine).toContainText("Put right");
+  await expect(mine).toContainText("Repaired");
   await expect(mine).toContainText(/differed when it was read on .*: provider 7, ledger 3/);
   await page.goto(`${stack.siteUrl}/ops/reconciliation`);
 
-  await row.getByRole("link", { name: `Evidence of ${person.name}`, exact: true }).click();
+  await row.getByRole("link", { name: `Evidence for ${person.name}`, exact: true }).click();
   await expect(page.getByRole("heading", { level: 1, name: person.name })).toBeVisible();
   const newest = page.getByRole("list", { name: "Evidence" }).getByRole("listitem").first();
   await expect(newest).toContainText("difference +4");
   await expect(newest).toContainText("over-billed");
   await expect(newest).toContainText("something else wrote to the meter");
-  await expect(newest).toContainText("3 was written as the meter's total.");
-  await expect(newest).toContainText("3 was read back: the meter is right.");
+  await expect(newest).toContainText("was set to 3.");
+  await expect(newest).toContainText("now shows 3 and matches");
 
   // The answer to the write of a repair is lost; the read-back shows that it arrived.
   await control(stack, "POST", "/meter", { agreementId, featureKey: "clicks", deltaUnits: 2 });
   const lost = { endpoint: "POST /api/v1/billing/meter_usage", fault: "lost_reply", count: 1 };
   await control(stack, "POST", "/faults", lost);
-  await page.getByRole("button", { name: "Read its meters now" }).click();
-  await expect(
-    page.getByText("the meter showed 5, the ledger 3. 3 was written and 3 read back."),
-  ).toBeVisible();
+  await page.getByRole("button", { name: "Reconcile now" }).click();
+  await expect(page.getByText("the meter showed 5 (ledger: 3). Wrote 3 and read back 3.")).toBeVisible();
   await expect(newest).toContainText("difference +2");
-  await page.getByRole("button", { name: "Read its meters now" }).click();
-  await expect(newest).toContainText("found again");
-  await expect(page.getByText("shows exactly what the ledger adds up to")).toBeVisible();
+  await page.getByRole("button", { name: "Reconcile now" }).click();
+  await expect(newest).toContainText("last seen");
+  await expect(page.getByText("The provider's meter matches the ledger")).toBeVisible();
   expect(errors).toEqual([]);
 });
 
@@ -183,7 +179,7 @@ test("why a customer's job was refused and their click counted is on the page of
   await expect(rowsOf(page, "Refusals").first()).toContainText("2,000 of 10,000 are free");
   const entry = rowsOf(page, "Entries").filter({ hasText: "/asked-about" });
   await entry.getByRole("button", { name: "Why?" }).click();
-  const why = page.getByRole("dialog", { name: "Why was this counted?" });
+  const why = page.getByRole("dialog", { name: "Why was this billed?" });
   await expect(why.getByText(/None of the reasons against it applied/)).toBeVisible();
   await expectAccessible(page, "why, for an operator");
   await page.keyboard.press("Escape");
@@ -193,7 +189,7 @@ test("why a customer's job was refused and their click counted is on the page of
   await page.getByLabel("Feature", { exact: true }).selectOption("Clicks");
   await expect(entry).toHaveCount(1);
   await page.getByLabel("Search entries").fill("no such link");
-  await expect(page.getByText("No entry", { exact: true })).toBeVisible();
+  await expect(page.getByText("No entries", { exact: true })).toBeVisible();
   await page.setViewportSize({ width: 390, height: 844 });
   expect(await scrollWidth(page)).toBeLessThanOrEqual(390);
   expect(errors).toEqual([]);
@@ -210,7 +206,7 @@ test("a dead letter is found, replayed and signed, and the audit tells who did i
   await page.getByRole("link", { name: /^Dead letters 1/ }).click();
   await expect(page.getByRole("heading", { level: 1, name: "Inbox" })).toBeVisible();
   const row = page.getByRole("table", { name: "Events" }).getByRole("row", { name: /Plan changed/ });
-  await expect(row).toContainText("dead letter");
+  await expect(row).toContainText("Dead letter");
   await row.getByRole("button", { name: "Open plan changed" }).click();
   const dialog = page.getByRole("dialog", { name: "plan changed" });
   await expect(dialog).toContainText("data.plan.key");
@@ -218,15 +214,15 @@ test("a dead letter is found, replayed and signed, and the audit tells who did i
   await expect(dialog.locator("pre")).toContainText(userId);
   await dialog.getByRole("button", { name: "Replay" }).click();
   const question = page.getByRole("alertdialog", { name: "Replay this event?" });
-  await question.getByRole("button", { name: "Leave it" }).click();
+  await question.getByRole("button", { name: "Cancel" }).click();
   await expect(question).toBeHidden();
   await dialog.getByRole("button", { name: "Replay" }).click();
-  await question.getByRole("button", { name: "Replay it" }).click();
-  await expect(page.getByText("The event is due again")).toBeVisible();
+  await question.getByRole("button", { name: "Replay event" }).click();
+  await expect(page.getByText("Event queued")).toBeVisible();
   // It is as dead as before: nothing about it has changed.
-  await expect(dialog).toContainText("dead letter");
+  await expect(dialog).toContainText("Dead letter");
   // It keeps its words while it fades out.
-  const popup = page.locator("[role=dialog]", { hasText: "The signed text" });
+  const popup = page.locator("[role=dialog]", { hasText: "Payload" });
   await holdFade(popup);
   await page.keyboard.press("Escape");
   await expect(popup).toHaveAttribute("data-ending-style");
@@ -235,21 +231,21 @@ test("a dead letter is found, replayed and signed, and the audit tells who did i
 
   await open(page, "Reviews");
   const review = page.getByRole("list", { name: "Reviews" }).getByRole("listitem").first();
-  await expect(review).toContainText("A billing event is dead");
-  await review.getByRole("button", { name: /^Decide/ }).click();
-  const decision = page.getByRole("dialog", { name: "A billing event is dead" });
-  await decision.getByRole("button", { name: "Sign" }).click();
-  await expect(decision.getByText("Write down what was done about it.")).toBeVisible();
-  await decision.getByLabel("What was done about it").fill("Asked for a proper event");
-  await decision.getByRole("button", { name: "Sign" }).click();
-  await expect(page.getByText("Nothing waits for a decision")).toBeVisible();
-  await page.getByLabel("State").selectOption("decided");
+  await expect(review).toContainText("Billing event failed");
+  await review.getByRole("button", { name: /^Resolve/ }).click();
+  const decision = page.getByRole("dialog", { name: "Billing event failed" });
+  await decision.getByRole("button", { name: "Resolve" }).click();
+  await expect(decision.getByText("Enter a resolution note.")).toBeVisible();
+  await decision.getByLabel("Resolution note").fill("Asked for a proper event");
+  await decision.getByRole("button", { name: "Resolve" }).click();
+  await expect(page.getByText("No open reviews")).toBeVisible();
+  await page.getByLabel("Status").selectOption("decided");
   await expect(review).toContainText("Asked for a proper event");
 
   await open(page, "Audit");
   const log = page.getByRole("table", { name: "Log" });
   await expect(log).toContainText("Event replayed");
-  await expect(log.getByRole("row", { name: /Review decided/ })).toContainText(person.name);
+  await expect(log.getByRole("row", { name: /Review resolved/ })).toContainText(person.name);
 });
 
 test("an operator whose clock is two minutes ahead is not told that workers are behind", async ({
@@ -262,7 +258,7 @@ test("an operator whose clock is two minutes ahead is not told that workers are 
   });
   await signUp(page, stack, { isOperator: true, target: "/ops" });
   const workers = page.getByRole("list", { name: "Workers" });
-  await expect(workers.getByText("good", { exact: true }).first()).toBeVisible();
+  await expect(workers.getByText("Healthy", { exact: true }).first()).toBeVisible();
   await expect(workers.getByText("late", { exact: true })).toHaveCount(0);
   await expect(page.getByText(/(is|are) behind$/)).toHaveCount(0);
 });
@@ -283,28 +279,28 @@ test("a fault is switched on from the screen and strikes; its key stays on the s
     }
   });
   const person = await signUp(page, stack, { isOperator: true, target: "/ops/faults" });
-  await expect(page.getByText("None: everything works as it should.")).toBeVisible();
-  await page.getByLabel("How long: Limits cannot be read").selectOption("for a minute");
-  await page.getByRole("button", { name: "Switch on Limits cannot be read" }).click();
-  const active = page.getByRole("list", { name: "Switched on" });
+  await expect(page.getByText("No active faults.")).toBeVisible();
+  await page.getByLabel("Duration: Limits cannot be read").selectOption("for a minute");
+  await page.getByRole("button", { name: "Enable Limits cannot be read" }).click();
+  const active = page.getByRole("list", { name: "Active faults" });
   await expect(active).toContainText("Limits cannot be read");
 
   await open(page, "Accounts");
   await page.getByLabel("Search accounts").fill(person.email);
   await page.getByRole("link", { name: `Details of ${person.name}`, exact: true }).click();
-  await page.getByRole("button", { name: "Read the limit" }).click();
-  await expect(page.getByText("The limit could not be read from the provider")).toBeVisible();
+  await page.getByRole("button", { name: "Refresh" }).click();
+  await expect(page.getByText("Could not fetch the limit from the provider")).toBeVisible();
 
   await open(page, "Faults");
-  await expect(active).toContainText(/struck [1-9]/);
-  await page.getByRole("button", { name: "Switch all off" }).click();
-  await expect(page.getByText("None: everything works as it should.")).toBeVisible();
-  await expect(page.getByRole("list", { name: "Struck last" })).toContainText("Limits cannot be read");
+  await expect(active).toContainText(/triggered [1-9]/);
+  await page.getByRole("button", { name: "Disable all" }).click();
+  await expect(page.getByText("No active faults.")).toBeVisible();
+  await expect(page.getByRole("list", { name: "Recently triggered" })).toContainText("Limits cannot be read");
   await open(page, "Accounts");
   await page.getByRole("link", { name: `Details of ${person.name}`, exact: true }).click();
-  await page.getByRole("button", { name: "Read the limit" }).click();
-  await expect(page.getByText("The limit was read again")).toBeVisible();
-  await expect(page.getByText("The limit could not be read from the provider")).toHaveCount(0);
+  await page.getByRole("button", { name: "Refresh" }).click();
+  await expect(page.getByText("Limit refreshed")).toBeVisible();
+  await expect(page.getByText("Could not fetch the limit from the provider")).toHaveCount(0);
   expect(bodies.length).toBeGreaterThan(0);
   expect(bodies.some((body) => body.includes(stack.kindeControlKey))).toBe(false);
 
@@ -371,7 +367,7 @@ for (const colorScheme of ["light", "dark"] as const) {
     await page.keyboard.press("Escape");
     await open(page, "Reviews");
     await page
-      .getByRole("button", { name: /^Decide/ })
+      .getByRole("button", { name: /^Resolve/ })
       .first()
       .click();
     await expect(page.getByRole("dialog")).toBeVisible();

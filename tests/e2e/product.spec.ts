@@ -25,7 +25,7 @@ test("an operator sets up a product, and a team sees its usage by model", async 
   };
   const takeSecret = async () => {
     const secret = await dialog.locator("code").innerText();
-    await dialog.getByRole("button", { name: "I have it" }).click();
+    await dialog.getByRole("button", { name: "Done" }).click();
     return secret;
   };
 

@@ -24,11 +24,11 @@ test("whoever comes back after ten minutes sees numbers, on each screen that has
     await expect(figure(page, "Limit")).toHaveText("10,000");
     await comeBackTo("/app");
     await expect(figure(page, "Limit")).toHaveText("10,000");
-    await expect(figure(page, "Free")).toHaveText("10,000");
+    await expect(figure(page, "Available")).toHaveText("10,000");
     await comeBackTo("/app/plan");
     await expect(page.getByText("0 of 10,000")).toBeVisible();
     await comeBackTo("/app/jobs");
-    await expect(page.getByRole("region", { name: "Room" })).toContainText("limit 10,000");
+    await expect(page.getByRole("region", { name: "Quota" })).toContainText("limit 10,000");
 
     // Where the provider does not answer it stays unknown, and is drawn as that.
     const fault = { endpoint: "GET /api/v1/billing/entitlements", fault: "status_503" };
@@ -42,11 +42,11 @@ test("whoever comes back after ten minutes sees numbers, on each screen that has
     await open(page, "Plan");
     await page.getByRole("link", { name: "Change plan" }).click();
     await page.getByRole("button", { name: "Choose Pro" }).click();
-    const news = page.getByRole("status").filter({ hasText: "You are on Pro now" });
-    await expect(news).toContainText("Its limit is not known yet");
+    const news = page.getByRole("status").filter({ hasText: "You are now on Pro" });
+    await expect(news).toContainText("limit is loading");
     await comeBackTo("/app/plan");
-    await expect(page.getByText("(limit not known)")).toBeVisible();
-    const bar = page.getByRole("img", { name: "0 tokens used and 0 held (limit not known)" });
+    await expect(page.getByText("(limit unknown)")).toBeVisible();
+    const bar = page.getByRole("img", { name: "0 tokens used and 0 held (limit unknown)" });
     await expect(bar).toBeVisible();
     await expect(bar.locator("div")).toHaveCount(0);
   } finally {

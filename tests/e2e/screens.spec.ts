@@ -34,7 +34,7 @@ async function prepare(page: Page): Promise<void> {
   await page
     .getByLabel("Message", { exact: true })
     .fill("A reminder with a text that is long enough to need more than one line");
-  await page.getByRole("button", { name: "Set the reminder" }).click();
+  await page.getByRole("button", { name: "Schedule reminder" }).click();
   await expect(page.getByRole("table", { name: "Reminders" })).toBeVisible();
   await open(page, "Billing events");
   await expect(page.getByRole("table", { name: "Billing events" })).toBeVisible();
@@ -103,7 +103,7 @@ test("the keyboard is enough: skip link, sections, a dialog and back", async ({ 
   await page.goto(`${stack.siteUrl}/app/keys`);
   await expect(page.getByRole("heading", { level: 1, name: "API keys" })).toBeVisible();
   await page.keyboard.press("Tab");
-  await expect(page.getByRole("link", { name: "Skip to the content" })).toBeFocused();
+  await expect(page.getByRole("link", { name: "Skip to content" })).toBeFocused();
   await page.getByRole("button", { name: "New key" }).first().focus();
   await page.keyboard.press("Enter");
   await expect(page.getByRole("dialog", { name: "New key" })).toBeVisible();

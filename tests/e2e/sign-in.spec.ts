@@ -117,7 +117,7 @@ test("/ops is open to whoever carries the operator permission", async ({ page, s
   await signUp(page, stack, { isOperator: true, target: "/ops" });
   await expect(page.getByRole("heading", { name: "Sweeper" })).toBeVisible();
   await page.getByRole("button", { name: "Sweep now" }).click();
-  await expect(page.getByText(/^Swept/)).toBeVisible();
+  await expect(page.getByText(/^Sweep complete/)).toBeVisible();
 });
 
 test("the token of a session is for this site's own pages alone", async ({ page, stack }) => {

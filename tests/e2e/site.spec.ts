@@ -101,8 +101,8 @@ test("a link to an operation, or to an object, opens it without a script", async
   const page = await context.newPage();
   await page.goto(`${stack.siteUrl}/docs/api#getUsage`);
   const usage = page.locator("#getUsage");
-  await expect(usage.getByText("Answers", { exact: true })).toBeVisible();
-  await usage.getByText("Answers", { exact: true }).click();
+  await expect(usage.getByText("Responses", { exact: true })).toBeVisible();
+  await usage.getByText("Responses", { exact: true }).click();
   await usage.getByRole("link", { name: /Limit/ }).first().click();
   await expect(page.locator("#Limit").getByText("readAtMs", { exact: true })).toBeVisible();
   await context.close();

@@ -44,7 +44,7 @@ export async function signUp(
   await page.getByLabel("Given name").fill("Person");
   await page.getByLabel("Family name").fill(String(people));
   await page.getByLabel("Email").fill(person.email);
-  if (isOperator) await page.getByLabel(/operator/).check();
+  if (isOperator) await page.getByLabel("Operator access").check();
   await page.getByRole("button", { name: "Create and continue" }).click();
   await page.waitForURL(`${stack.siteUrl}${target}`);
   return person;
@@ -65,7 +65,7 @@ export async function open(page: Page, section: string): Promise<void> {
 }
 
 /** One of the figures beside the usage bar. */
-export function figure(page: Page, name: "Used" | "Held" | "Free" | "Limit") {
+export function figure(page: Page, name: "Used" | "Held" | "Available" | "Limit") {
   return page.locator("dt", { hasText: new RegExp(`^${name}$`) }).locator("xpath=following-sibling::dd[1]");
 }
 
@@ -88,20 +88,20 @@ export interface JobForm {
 /** Fills the form of the jobs screen, which has to be open. */
 export async function fillJob(page: Page, { units, stepUnits, steps, pace }: JobForm): Promise<void> {
   await page.getByLabel("Tokens to hold").fill(String(units));
-  await page.getByLabel("Tokens each step").fill(String(stepUnits));
+  await page.getByLabel("Tokens per step").fill(String(stepUnits));
   if (steps !== undefined) await page.getByLabel("Steps", { exact: true }).fill(String(steps));
-  if (pace !== undefined) await page.getByLabel("A step", { exact: true }).selectOption(pace);
+  if (pace !== undefined) await page.getByLabel("Step interval", { exact: true }).selectOption(pace);
 }
 
 /** Starts a job on the jobs screen, which has to be open. */
 export async function startJob(page: Page, form: JobForm): Promise<void> {
   await fillJob(page, form);
-  await page.getByRole("button", { name: "Start the job" }).click();
+  await page.getByRole("button", { name: "Start job" }).click();
 }
 
 /** A running or just ended job of the jobs screen. */
 export function liveJob(page: Page) {
-  return page.getByRole("region", { name: "At work" }).getByRole("listitem");
+  return page.getByRole("region", { name: "Active jobs" }).getByRole("listitem");
 }
 
 /** Everything the page's console calls an error; a clean run leaves it empty. */

@@ -55,7 +55,7 @@ test("a click on an imported link is priced on the statement and matches the pro
   await open(page, "Statement");
   await page.getByRole("button", { name: "Check now" }).click();
   const line = rowsOf(page, "Usage charges");
-  await expect(line).toContainText(/Amount\$0\.001Projected.*Matches1 at/);
+  await expect(line).toContainText(/Amount\$0\.001Projected.*Verified1 at/);
   await page.setViewportSize({ width: 390, height: 800 });
   expect(await scrollWidth(page)).toBeLessThanOrEqual(390);
   await line.getByRole("link", { name: "Clicks" }).click();

@@ -9,7 +9,7 @@ test("an operator sees an account's next resets, and 1.5k is saved as 1,500", as
     .first()
     .click();
   await expect(page.locator("dt:text-is('Next resets') + dd time")).toHaveCount(3);
-  const rate = page.getByLabel("Jobs a minute", { exact: true });
+  const rate = page.getByLabel("Jobs per minute", { exact: true });
   await rate.fill("1.500");
   await expect(page.getByRole("button", { name: "Set", exact: true })).toBeDisabled();
   await rate.fill("1.5k");

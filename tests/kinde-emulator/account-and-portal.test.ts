@@ -78,7 +78,7 @@ describe("the plan page", () => {
   test("shows every plan with price and limits, marks the current one, escapes the name", async () => {
     const page = await send(await open());
     expect(page.status).toBe(200);
-    for (const text of ["Free", "Starter", "Pro", "$9.00 a month", "10,000 a month", "no maximum"]) {
+    for (const text of ["Free", "Starter", "Pro", "$9.00 per month", "10,000 per month", "unlimited"]) {
       expect(page.text).toContain(text);
     }
     expect(page.text).toContain("Your current plan");

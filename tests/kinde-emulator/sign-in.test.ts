@@ -168,7 +168,7 @@ describe("the sign-in page", () => {
     expect((await send(authUrl(emulator.url))).text).not.toContain("ada@example.com");
     const reply = await post(authUrl(emulator.url), { ...NEW_USER, email: "ADA@example.com " });
     expect(reply.status).toBe(400);
-    expect(reply.text).toContain("exists already");
+    expect(reply.text).toContain("already exists");
     expect(reply.text).toContain("ada@example.com");
   });
 

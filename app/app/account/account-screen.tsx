@@ -21,12 +21,10 @@ export function AccountScreen({ signInName }: { signInName: string }) {
   const canManage = useCanManageBilling();
   return (
     <>
-      <ScreenHead title="Your data">
-        Who you are here, a copy of everything the account has, and how to delete it.
-      </ScreenHead>
+      <ScreenHead title="Your data">View your profile, export your data or delete your account.</ScreenHead>
       <Panel
         id="who"
-        title="Who you are"
+        title="Profile"
         aside={
           <ButtonLink href="/app/plan" size="sm">
             Plan and prices
@@ -36,18 +34,18 @@ export function AccountScreen({ signInName }: { signInName: string }) {
         {standing === undefined && <LoadingNote what="your account" />}
         <dl className="grid gap-x-8 gap-y-4 text-sm sm:grid-cols-2 lg:grid-cols-3">
           <Fact name="Name">{standing && nameOf(standing, signInName)}</Fact>
-          <Fact name="Email">{standing && (standing.email ?? "not told")}</Fact>
+          <Fact name="Email">{standing && (standing.email ?? "Not provided")}</Fact>
           <Fact name="Plan">{standing && planName(standing.planKey)}</Fact>
           <Fact name="Customer since">{standing && <Instant ms={standing.createdAtMs} />}</Fact>
-          <Fact name="Time zone of this browser">
+          <Fact name="Browser time zone">
             <ZoneName />
           </Fact>
-          <Fact name="Account id">
+          <Fact name="Account ID">
             {standing && <span className="font-mono text-xs">{standing.id}</span>}
           </Fact>
         </dl>
         <p className="text-sm text-muted">
-          Name and email come from your sign-in. Change them there; they follow with the next billing event.
+          Change your name and email at your sign-in provider. They update here with the next billing event.
         </p>
       </Panel>
       <ExportData />
@@ -60,7 +58,7 @@ export function AccountScreen({ signInName }: { signInName: string }) {
 /** Whoever signed up without a name is called by the email address, which has its own place here. */
 function nameOf({ name, email }: Standing, signInName: string): string {
   const known = signInName === "" ? name : signInName;
-  return known === email ? "not told" : known;
+  return known === email ? "Not provided" : known;
 }
 
 /** Its place is kept until it is known. */

@@ -34,8 +34,8 @@ export function DeleteAccount({ standing }: { standing: Standing }) {
   return (
     <Panel
       id="delete"
-      title="Delete the account"
-      about="For good: it cannot be undone, and the same sign-in cannot open another account."
+      title="Delete account"
+      about="Deletion is permanent, and you cannot open another account with the same sign-in."
       aside={
         <Button look="danger" disabled={obstacles.length > 0} onClick={() => setIsAsking(true)}>
           <Trash2 aria-hidden className="size-4" />
@@ -48,35 +48,34 @@ export function DeleteAccount({ standing }: { standing: Standing }) {
       ))}
       {overdueSinceMs !== null && (
         <Notice tone="warn" title="An invoice is overdue">
-          Since <Instant ms={overdueSinceMs} />. It stays owed to the billing provider; deleting does not
-          settle it.
+          Overdue since <Instant ms={overdueSinceMs} />. Deleting your account does not cancel the amount
+          owed.
         </Notice>
       )}
       <div className="grid gap-6 text-sm md:grid-cols-3">
-        <Points title="Ends at once">
-          <li>API keys: programs get 401</li>
-          <li>Short links: people get a page that says they are gone, within 5 seconds</li>
-          <li>Reminders that are still to come</li>
-          <li>Every session: no screen opens any more</li>
+        <Points title="Disabled immediately">
+          <li>API keys (requests return 401)</li>
+          <li>Short links (410 Gone within 5 seconds)</li>
+          <li>Scheduled reminders</li>
+          <li>All sessions</li>
         </Points>
-        <Points title="Is erased">
-          <li>Your name and email address in the account</li>
-          <li>The text of your reminders</li>
-          <li>The titles of your links</li>
+        <Points title="Erased">
+          <li>Account name and email address</li>
+          <li>Reminder messages</li>
+          <li>Link titles</li>
         </Points>
-        <Points title="Stays, for the books">
-          <li>The ledger: what was counted, and why; it is still billed</li>
-          <li>Jobs and credits behind it, with the keys and kinds that programs gave to jobs</li>
-          <li>Names, first characters and rights of API keys, without the secrets</li>
-          <li>Codes and targets of links, and their clicks by the hour</li>
-          <li>When reminders were due, without their text</li>
-          <li>Billing events as they were signed, which may name you and your email address</li>
-          <li>Your ids at the provider, and what operators did for the account</li>
+        <Points title="Retained for accounting">
+          <li>Ledger entries, which are still billed</li>
+          <li>Credits and jobs, including job keys and kinds</li>
+          <li>API key names, prefixes and permissions</li>
+          <li>Link codes, targets and hourly click counts</li>
+          <li>Reminder due dates</li>
+          <li>Signed billing events, which may include your name and email address</li>
+          <li>Your provider IDs and the log of operator actions</li>
         </Points>
       </div>
       <p className="text-sm text-muted">
-        Your sign-in and your billing agreement belong to the provider. Nothing here ends them: choose the
-        free plan there first, and remove the sign-in there if you want it gone as well.
+        This does not cancel your subscription or delete your sign-in. Manage both at the billing provider.
       </p>
       <DeleteDialog standing={standing} isOpen={isAsking} onClose={() => setIsAsking(false)} />
     </Panel>
@@ -97,18 +96,17 @@ function ObstacleNotice({ obstacle }: { obstacle: Obstacle }) {
     return (
       <Notice
         tone="warn"
-        title={`First end the plan ${planName(obstacle.planKey)}`}
+        title={`Cancel your ${planName(obstacle.planKey)} plan first`}
         next={
           <div className="flex flex-col items-start gap-2">
-            <span>Choose the free plan on the provider&apos;s page, then come back here.</span>
+            <span>Switch to the free plan, then return here.</span>
             <a href="/app/plan/change" className={buttonClass("secondary", "sm")}>
               Change plan
             </a>
           </div>
         }
       >
-        The agreement is between you and the billing provider. Deleting here would not end it, and you would
-        go on paying.
+        Deleting your account would not cancel the subscription, so you would still be charged.
       </Notice>
     );
   }
@@ -116,12 +114,12 @@ function ObstacleNotice({ obstacle }: { obstacle: Obstacle }) {
   return (
     <Notice
       tone="warn"
-      title={count === 1 ? "First end the running job" : `First end the ${countRunning(count)} running jobs`}
+      title={count === 1 ? "End the running job first" : `End the ${countRunning(count)} running jobs first`}
       next={
         <div className="flex flex-col items-start gap-2">
           <span>
-            Cancel {count === 1 ? "it" : "them"}, or wait: without a sign of life the last one ends{" "}
-            <Until ms={lastLeaseExpiresAtMs} over="about now" />.
+            Cancel {count === 1 ? "it" : "them"} or wait. Without a heartbeat, the last lease expires{" "}
+            <Until ms={lastLeaseExpiresAtMs} over="shortly" />.
           </span>
           <ButtonLink href="/app/jobs" size="sm">
             Jobs
@@ -129,8 +127,7 @@ function ObstacleNotice({ obstacle }: { obstacle: Obstacle }) {
         </div>
       }
     >
-      {count === 1 ? "It holds" : "They hold"} tokens, and what {count === 1 ? "it uses" : "they use"} has to
-      be booked.
+      Usage must be settled before the account can be deleted.
     </Notice>
   );
 }
@@ -153,10 +150,10 @@ function DeleteDialog(props: { standing: Standing; isOpen: boolean; onClose: () 
         await signOut(SIGN_OUT_HREF);
         return;
       case "refused":
-        toast.failed("Not deleted", "Something has to be ended first; the screen says what.");
+        toast.failed("Not deleted", "End your paid plan and any running jobs first.");
         return;
       case "not_confirmed":
-        toast.failed("Not deleted", `What was typed is not ${wanted}.`);
+        toast.failed("Not deleted", `The confirmation does not match ${wanted}.`);
     }
   }
 
@@ -167,8 +164,8 @@ function DeleteDialog(props: { standing: Standing; isOpen: boolean; onClose: () 
         onClose();
         setTyped("");
       }}
-      title="Delete this account for good?"
-      confirm="Delete for good"
+      title="Permanently delete this account?"
+      confirm="Delete permanently"
       isReady={isConfirmed(standing, typed)}
       act={onConfirm}
       fields={
@@ -182,14 +179,11 @@ function DeleteDialog(props: { standing: Standing; isOpen: boolean; onClose: () 
       }
     >
       <p>
-        Keys, links and reminders end at once, and your name, email address, reminder texts and link titles
-        are erased. The ledger stays for the books, and so do the names of API keys, the keys of jobs, the
-        targets of links and the billing events as they were signed.
+        Keys, links and reminders are disabled immediately. Your name, email address, reminder messages and
+        link titles are erased. The ledger, API key names, job keys, link targets and signed billing events
+        are retained.
       </p>
-      <p>
-        You are signed out, and this sign-in cannot open an account here again. To come back you need a new
-        sign-in, with another email address.
-      </p>
+      <p>You will be signed out. To use Holdfast again, you must sign up with a different email address.</p>
     </ConfirmDialog>
   );
 }

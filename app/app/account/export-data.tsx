@@ -64,7 +64,8 @@ export function ExportData() {
     <Panel
       id="export"
       title="Export"
-      about="Everything the account has, in one JSON file."
+      docs="operations#export-an-account"
+      about="Download your account data as a JSON file."
       aside={
         isRunning ? (
           <Button onClick={() => running.current?.abort()}>Stop</Button>
@@ -81,10 +82,8 @@ export function ExportData() {
         <Outcome state={state} />
       </div>
       <p className="text-sm text-muted">
-        It has your account, usage, jobs, refusals, entries, clicks, links, reminders, credits, billing events
-        and keys without their secrets, which are not stored. Your browser gathers it page by page, the newest
-        first, at most {formatUnits(ROWS_MAX)} rows of each kind; the first lines of the file say whether that
-        was all. What is written meanwhile may be missing.
+        Includes the newest {formatUnits(ROWS_MAX)} rows of each type. Changes made during the export may be
+        missing.
       </p>
     </Panel>
   );
@@ -96,12 +95,12 @@ function Progress({ progress }: { progress: ExportProgress | null }) {
     <div className="flex flex-col gap-2">
       <MeterBar
         isSmall
-        label={`${partsDone} of ${parts} parts read`}
+        label={`${partsDone} of ${parts} parts exported`}
         whole={parts}
         parts={[{ name: "read", units: partsDone, look: "used" }]}
       />
       <p className="text-sm text-muted tabular-nums">
-        Reading {part} ({partsDone + 1} of {parts}); {formatUnits(rows)} rows so far
+        Exporting {part} ({partsDone + 1} of {parts}), {formatUnits(rows)} rows so far
       </p>
     </div>
   );
@@ -114,16 +113,16 @@ function Outcome({ state }: { state: State }) {
       return null;
     case "failed":
       return (
-        <Notice tone="bad" title="The export stopped" next="Try again; it starts anew.">
-          A part of it could not be read, so no file was made.
+        <Notice tone="bad" title="Export failed" next="Try again.">
+          Some data could not be loaded, so no file was created.
         </Notice>
       );
     case "given_up":
-      return <Notice tone="info" title="Stopped: no file was made" />;
+      return <Notice tone="info" title="Export cancelled" />;
     case "done":
       return state.cut.length === 0 ? (
         <Notice tone="good" title={`Saved: ${state.fileName}`}>
-          {formatUnits(state.rows)} rows, everything there is.
+          All {formatUnits(state.rows)} rows were exported.
         </Notice>
       ) : (
         <Notice
@@ -131,14 +130,14 @@ function Outcome({ state }: { state: State }) {
           title={`Saved, without the oldest rows: ${state.fileName}`}
           next={
             <div className="flex flex-col items-start gap-2">
-              <span>The entries screen exports whole cycles, one at a time.</span>
+              <span>You can export complete cycles from Entries.</span>
               <ButtonLink href="/app/entries" size="sm">
                 Entries
               </ButtonLink>
             </div>
           }
         >
-          Of {state.cut.join(", ")} the newest {formatUnits(ROWS_MAX)} rows are in the file.
+          Only the newest {formatUnits(ROWS_MAX)} rows are included for: {state.cut.join(", ")}.
         </Notice>
       );
   }

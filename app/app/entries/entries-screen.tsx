@@ -20,9 +20,8 @@ export function EntriesScreen() {
   if (feature !== undefined) exported.set("feature", feature);
   return (
     <>
-      <ScreenHead title="Entries">
-        One row for each settled job and each click. Rows never change; a correction is a row of its own. The
-        meter at the billing provider is their sum.
+      <ScreenHead title="Entries" docs="concepts#the-ledger">
+        An immutable record of every settled job, usage event, click and correction.
       </ScreenHead>
       <Panel
         id="entries"
@@ -35,7 +34,7 @@ export function EntriesScreen() {
                 download
                 href={`/api/v1/usage/entries?${exported.toString()}&format=${format}${format === "csv" ? "&bom=true" : ""}`}
                 className={buttonClass("secondary", "sm")}
-                title="The whole cycle with the features chosen below, in time order"
+                title="Export the full cycle for the selected features, in time order"
               >
                 <Download aria-hidden className="size-4" />
                 <span className="sr-only">Export </span>

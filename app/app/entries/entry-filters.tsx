@@ -63,7 +63,7 @@ export function EntryFilters(props: {
     <ListControls>
       <SearchField
         label="Search entries"
-        placeholder="Code of a link, key of a job…"
+        placeholder="Link code or job key…"
         value={filter.text ?? ""}
         onSearch={choose.text}
       />
@@ -83,7 +83,7 @@ export function EntryFilters(props: {
       />
       <div className="flex h-9 items-center">
         <CheckField
-          label="Also what was not counted"
+          label="Include unbilled"
           checked={filter.all}
           onChange={({ target }) => choose.all(target.checked)}
         />

@@ -20,11 +20,11 @@ import { WhyDialog, type WhyQuery } from "./why-dialog.tsx";
 export type EntryFilter = Omit<FunctionArgs<typeof api.screensEntries.recent>, "cursor">;
 
 const columnsOf = (onWhy: (entry: EntryView) => void): readonly Column<EntryView>[] => [
-  { name: "When", cell: (entry) => <When entry={entry} /> },
-  { name: "What", cell: (entry) => <What entry={entry} /> },
+  { name: "Time", cell: (entry) => <When entry={entry} /> },
+  { name: "Source", cell: (entry) => <What entry={entry} /> },
   { name: "Class", cell: (entry) => <ClassBadge entry={entry} /> },
   {
-    name: "Counted",
+    name: "Billed",
     isNumber: true,
     cell: ({ units, feature }) => amount(units, feature),
   },
@@ -75,10 +75,10 @@ export function EntryTable(props: {
         loading="the entries"
         loadingRows={5}
         noneFits={
-          <Empty icon={ReceiptText} title={list.hasMore ? "No entry on this page" : "No entry"}>
+          <Empty icon={ReceiptText} title={list.hasMore ? "No matches on this page" : "No entries"}>
             {list.hasMore
-              ? "The rows looked through do not fit; older ones may."
-              : "Nothing that fits was counted in this cycle. A job is booked when it ends, a click within a second."}
+              ? "The next page may have some."
+              : "No matching usage in this cycle. Jobs appear when they end, and clicks within a second."}
           </Empty>
         }
       >
@@ -103,7 +103,7 @@ function When({ entry: { atMs, bookedAtMs, origin } }: { entry: EntryView }) {
       <Instant ms={atMs} />
       {isCorrection && (
         <span className="block text-xs text-muted">
-          booked <Instant ms={bookedAtMs} />
+          recorded <Instant ms={bookedAtMs} />
         </span>
       )}
     </>
@@ -131,11 +131,11 @@ function What({ entry: { origin, units } }: { entry: EntryView }) {
         </span>
       );
     case "move":
-      return "Moved to the meter of another agreement";
+      return "Moved to another agreement's meter";
     case "take_back":
-      return "Taken back";
+      return "Reversed";
     case "carry_over":
-      return units < 0 ? "Carried over to the meter in use" : "Carried over from a closed meter";
+      return units < 0 ? "Carried over to the current meter" : "Carried over from a closed meter";
     case "write_off":
       return "Written off";
   }
@@ -147,5 +147,5 @@ function ClassBadge({ entry: { origin, units } }: { entry: EntryView }) {
     return <Badge tone={tone}>{name}</Badge>;
   }
   if (origin.kind !== "job" && origin.kind !== "event") return <Badge tone="accent">Correction</Badge>;
-  return units > 0 ? <Badge tone="good">Counted</Badge> : <Badge>Nothing used</Badge>;
+  return units > 0 ? <Badge tone="good">Billed</Badge> : <Badge>No usage</Badge>;
 }

@@ -27,7 +27,7 @@ export function WhyDialog(props: {
       isForReading
       isOpen={props.isOpen}
       onClose={props.onClose}
-      title={props.entry?.units === 0 ? "Why was this not counted?" : "Why was this counted?"}
+      title={props.entry?.units === 0 ? "Why was this not billed?" : "Why was this billed?"}
     >
       {props.entry !== null && (
         <WhyOf
@@ -56,7 +56,7 @@ function Why(props: {
   const { query, entryId, metersHref, onShow } = props;
   const found = useQuery(query, { entryId });
   if (found === undefined) return <Loading what="the reasons" />;
-  if (found === null) return <p className="text-sm">This entry is not there any more.</p>;
+  if (found === null) return <p className="text-sm">Entry not found.</p>;
   const { entry, facts } = found;
   const { agreementId, feature, cycle, origin } = entry;
   const { moved } = facts;
@@ -77,8 +77,8 @@ function Why(props: {
       <dl className="flex flex-col gap-1.5 border-t border-line pt-4 text-xs">
         {origin.kind === "click" && (
           <>
-            <Fact name="Agent">{origin.agent ?? "none sent"}</Fact>
-            <Fact name="Came from">{origin.referrer ?? "not said"}</Fact>
+            <Fact name="User agent">{origin.agent ?? "Not provided"}</Fact>
+            <Fact name="Referrer">{origin.referrer ?? "Not provided"}</Fact>
           </>
         )}
         {agreementId !== null && (
@@ -91,28 +91,28 @@ function Why(props: {
         </Fact>
         {isCorrection && (
           <>
-            <Fact name="Happened">{formatInstantSeconds(entry.atMs)}</Fact>
-            <Fact name="Booked">{formatInstantSeconds(entry.bookedAtMs)}</Fact>
+            <Fact name="Occurred">{formatInstantSeconds(entry.atMs)}</Fact>
+            <Fact name="Recorded">{formatInstantSeconds(entry.bookedAtMs)}</Fact>
           </>
         )}
       </dl>
       <div className="flex flex-wrap gap-2">
         {"correctsEntryId" in origin && (
           <Button size="sm" onClick={() => onShow(origin.correctsEntryId)}>
-            Show the entry it corrects
+            View original entry
           </Button>
         )}
         {moved !== null && (
           <Button size="sm" onClick={() => onShow(moved.entryId)}>
-            Show the row that moved it
+            View correction
           </Button>
         )}
         {facts.proof.isAtProvider && (
           <ButtonLink size="sm" href={metersHref}>
-            See the meters
+            View meters
           </ButtonLink>
         )}
-        <CopyButton text={entry.id} label="Copy the entry's id" />
+        <CopyButton text={entry.id} label="Copy entry ID" />
       </div>
     </div>
   );

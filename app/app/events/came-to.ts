@@ -8,47 +8,47 @@ export type EventView = FunctionReturnType<typeof api.screensEvents.recent>["eve
 
 /** What an applied event of each type did. */
 const DID: Readonly<Record<string, string>> = {
-  "customer.agreement_created": "The agreement is noted.",
-  "customer.agreement_cancelled": "The agreement is ended.",
-  "customer.plan_assigned": "The plan is set.",
-  "customer.plan_changed": "The plan is set.",
-  "customer.payment_succeeded": "The payment is noted.",
-  "customer.payment_failed": "The failed payment is noted.",
-  "customer.invoice_overdue": "The overdue invoice is noted.",
-  "user.created": "Your email address is noted.",
-  "user.updated": "Your email address is noted.",
-  "user.deleted": "The account is deleted.",
+  "customer.agreement_created": "Agreement recorded.",
+  "customer.agreement_cancelled": "Agreement ended.",
+  "customer.plan_assigned": "Plan updated.",
+  "customer.plan_changed": "Plan updated.",
+  "customer.payment_succeeded": "Payment recorded.",
+  "customer.payment_failed": "Failed payment recorded.",
+  "customer.invoice_overdue": "Overdue invoice recorded.",
+  "user.created": "Email address saved.",
+  "user.updated": "Email address saved.",
+  "user.deleted": "Account deleted.",
 };
 
 /** What became of an event, as a sentence. */
 export function cameTo({ status, type, result, error, planKey }: EventView): string {
   switch (status) {
     case "received":
-      return "It waits for its turn.";
+      return "Queued.";
     case "processing":
-      return "It is being applied.";
+      return "Processing.";
     case "applied": {
       const did = didOf(type, planKey, result === null);
       return result === null ? did : `${did} ${sentence(result)}`;
     }
     case "ignored":
-      return result === null ? "Nothing to do." : sentence(result);
+      return result === null ? "No changes required." : sentence(result);
     case "failed":
-      return `An attempt failed: ${error ?? "no reason was told"}.`;
+      return `An attempt failed: ${error ?? "unknown error"}.`;
     case "dead":
-      return `It could not be applied: ${error ?? result ?? "no reason was told"}.`;
+      return `Processing failed: ${error ?? result ?? "unknown error"}.`;
     case "quarantined":
-      return result === null ? "Its time is far from when it came." : sentence(result);
+      return result === null ? "Received too far from its timestamp." : sentence(result);
   }
 }
 
 function didOf(type: string | null, planKey: string | null, isInForce: boolean): string {
   if (planKey === null) return DID[type ?? ""] ?? "Applied.";
   const plan = planName(planKey);
-  if (type === "customer.agreement_created") return `An agreement for ${plan}.`;
-  if (type === "customer.agreement_cancelled") return `The agreement for ${plan} is ended.`;
+  if (type === "customer.agreement_created") return `${plan} agreement created.`;
+  if (type === "customer.agreement_cancelled") return `${plan} agreement ended.`;
   // One that came late sets no plan, but the credits of the time in which it was in force are due.
-  return isInForce ? `It set the plan ${plan}.` : `It was for ${plan}, and moved its credits only.`;
+  return isInForce ? `Plan set to ${plan}.` : `Credits adjusted for ${plan}. The plan did not change.`;
 }
 
 export const isSettled = ({ status }: Pick<EventView, "status">): boolean =>

@@ -26,23 +26,25 @@ const COLUMNS: readonly Column<EventView>[] = [
   },
   { name: "Status", cell: ({ status }) => <EventState status={status} /> },
   {
-    name: "What it came to",
+    name: "Result",
     isWide: true,
     cell: (event) => <span className="break-words">{cameTo(event)}</span>,
   },
   {
-    name: "Happened",
+    name: "Occurred",
     cell: ({ occurredAtMs }) =>
-      occurredAtMs === null ? <span className="text-muted">not told</span> : <Instant ms={occurredAtMs} />,
+      occurredAtMs === null ? (
+        <span className="text-muted">Not provided</span>
+      ) : (
+        <Instant ms={occurredAtMs} />
+      ),
   },
   { name: "Received", cell: ({ receivedAtMs }) => <Instant ms={receivedAtMs} /> },
   {
     name: "Deliveries",
     isNumber: true,
     cell: ({ seenCount }) => (
-      <span title={seenCount > 1 ? `${seenCount - 1} of them copies, which change nothing` : undefined}>
-        {seenCount}
-      </span>
+      <span title={seenCount > 1 ? `Duplicates: ${seenCount - 1}` : undefined}>{seenCount}</span>
     ),
   },
   {
@@ -70,15 +72,14 @@ export function EventsScreen() {
   });
   return (
     <>
-      <ScreenHead title="Billing events">
-        A billing event is a signed message of the billing provider: a plan, a payment, an agreement. Each
-        counts once, however often and in whichever order it comes, and is listed for 90 days once it is done.
+      <ScreenHead title="Billing events" docs="webhooks#receive-events-from-kinde">
+        Plan, payment and agreement updates from the billing provider, kept for 90 days.
       </ScreenHead>
       <Panel id="events" title="Your billing events">
         <FilteredList
           search={{
             label: "Search events",
-            placeholder: "Part of the id or the type…",
+            placeholder: "Event ID or type…",
             value: text,
             onSearch: setText,
           }}
@@ -93,10 +94,10 @@ export function EventsScreen() {
           noneYet={
             <Empty
               icon={Workflow}
-              title="No billing event yet"
-              action={<ButtonLink href="/app/plan">See the plans</ButtonLink>}
+              title="No billing events yet"
+              action={<ButtonLink href="/app/plan">View plans</ButtonLink>}
             >
-              The provider sends one when you sign up, change the plan or pay.
+              Events appear when you sign up, change plans or make a payment.
             </Empty>
           }
         >

@@ -7,11 +7,11 @@ export type NotDone =
 
 /** Why an act on a job was not done. A job that is running and has no worker here is one of the API's, or killed. */
 export function whyNotDone(answer: NotDone): string {
-  if (answer.kind === "not_found") return "The job is not there any more.";
+  if (answer.kind === "not_found") return "Job not found.";
   const { status, fence } = answer.job;
-  if (status === "expired") return "Its lease had ended without a sign of life; the hold has come back.";
-  if (status !== "running") return `The job had ended: ${status}.`;
+  if (status === "expired") return "The lease expired and the hold was released.";
+  if (status !== "running") return `The job has already ended (${status}).`;
   return answer.kind === "lease_lost"
-    ? `Another worker has taken the job over (fence ${fence}).`
-    : "No worker here runs this job.";
+    ? `Another worker took over the job (fence ${fence}).`
+    : "This job does not run on a built-in worker.";
 }

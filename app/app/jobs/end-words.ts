@@ -6,12 +6,12 @@ export function endReason({ status, step, runner, overCapUnits }: JobView): stri
   switch (status) {
     case "capped": {
       const which = runner === null ? `Step ${step}` : `Step ${step} of ${runner.steps}`;
-      return `${which} wanted ${formatUnits(overCapUnits)} more than the hold had left.`;
+      return `${which} exceeded the remaining hold by ${formatUnits(overCapUnits)}.`;
     }
     case "expired":
-      return "The lease ended without a sign of life; the hold came back.";
+      return "The lease expired and the hold was released.";
     case "failed":
-      return "Its worker said that it failed.";
+      return "The worker reported a failure.";
     default:
       return null;
   }

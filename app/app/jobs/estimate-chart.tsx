@@ -31,7 +31,7 @@ export function EstimateChart({ kinds }: { kinds: readonly KindEstimate[] }) {
         <p className="min-w-0 flex-1 basis-72 text-sm break-words text-pretty">{inWords(jobs, shown)}</p>
         {kinds.length > 1 && (
           <FilterField
-            label="Kind of the chart"
+            label="Job kind to chart"
             className="w-44"
             options={kinds.map(({ kind }) => [kind, kind] as const)}
             value={shown.kind}
@@ -39,24 +39,19 @@ export function EstimateChart({ kinds }: { kinds: readonly KindEstimate[] }) {
           />
         )}
       </div>
-      {jobs.length > 0 && (
-        <Chart label={`Held and used by the newest jobs of the kind ${shown.kind}`} data={data} />
-      )}
+      {jobs.length > 0 && <Chart label={`Tokens held and used by recent ${shown.kind} jobs`} data={data} />}
     </div>
   );
 }
 
 /** What the bars show, for whoever cannot see them. */
 function inWords(jobs: readonly EndedJob[], { kind, suggestedUnits }: KindEstimate): string {
-  if (jobs.length === 0) return `None of the newest jobs is of the kind ${kind}.`;
+  if (jobs.length === 0) return `No recent ${kind} jobs.`;
   const sum = (of: (job: EndedJob) => number): number => jobs.reduce((units, job) => units + of(job), 0);
   const [held, used] = [sum((job) => job.heldUnits), sum((job) => job.usedUnits)];
-  const who =
-    jobs.length === 1
-      ? `The newest job of the kind ${kind}`
-      : `The newest ${jobs.length} jobs of the kind ${kind}`;
+  const who = jobs.length === 1 ? `The latest ${kind} job` : `The latest ${jobs.length} ${kind} jobs`;
   const share = Math.round((used / held) * 100);
-  return `${who} held ${formatUnits(held)} tokens and used ${formatUnits(used)} of them (${share}%). The suggested hold is ${formatUnits(suggestedUnits)} for each.`;
+  return `${who} held ${formatUnits(held)} tokens and used ${formatUnits(used)} (${share}%). The suggested hold is ${formatUnits(suggestedUnits)} per job.`;
 }
 
 function chartOf(jobs: readonly EndedJob[], suggestedUnits: number): ChartData {
@@ -74,13 +69,11 @@ function chartOf(jobs: readonly EndedJob[], suggestedUnits: number): ChartData {
     series: [
       { name: "Used", values: jobs.map(({ usedUnits }) => usedUnits), color: 1 },
       {
-        name: "Held for nothing",
+        name: "Unused hold",
         values: jobs.map(({ heldUnits, usedUnits }) => heldUnits - usedUnits),
         color: 4,
       },
-      ...(cut.some((units) => units > 0)
-        ? [{ name: "Wanted beyond the hold", values: cut, color: 2 as const }]
-        : []),
+      ...(cut.some((units) => units > 0) ? [{ name: "Over the hold", values: cut, color: 2 as const }] : []),
     ],
     mark: { name: "Suggested hold", value: suggestedUnits },
   };

@@ -15,11 +15,11 @@ const percent = (share: number): string => `${Math.round(share * 100)}%`;
 const COLUMNS: readonly Column<KindEstimate>[] = [
   { name: "Kind", cell: ({ kind }) => <span className="font-medium">{kind}</span> },
   { name: "Jobs", isNumber: true, cell: ({ jobs }) => formatUnits(jobs) },
-  { name: "Half used up to", isNumber: true, cell: ({ p50UsedUnits }) => formatUnits(p50UsedUnits) },
-  { name: "Nine in ten", isNumber: true, cell: ({ p90UsedUnits }) => formatUnits(p90UsedUnits) },
-  { name: "Half used of the hold", isNumber: true, cell: ({ p50UsedShare }) => percent(p50UsedShare) },
+  { name: "Median usage", isNumber: true, cell: ({ p50UsedUnits }) => formatUnits(p50UsedUnits) },
+  { name: "90th percentile", isNumber: true, cell: ({ p90UsedUnits }) => formatUnits(p90UsedUnits) },
+  { name: "Median hold used", isNumber: true, cell: ({ p50UsedShare }) => percent(p50UsedShare) },
   { name: "Capped", isNumber: true, cell: ({ cappedShare }) => percent(cappedShare) },
-  { name: "Held for nothing", isNumber: true, cell: ({ lockedUnits }) => formatUnits(lockedUnits) },
+  { name: "Unused hold", isNumber: true, cell: ({ lockedUnits }) => formatUnits(lockedUnits) },
   {
     name: "Suggested hold",
     isNumber: true,
@@ -34,8 +34,9 @@ export function Estimates() {
   return (
     <Panel
       id="estimates"
-      title="Estimates against real cost"
-      about="A hold that is too large keeps room from others; one too small ends the job early. Nine in ten jobs would have fitted into the suggested hold."
+      title="Estimated and actual usage"
+      docs="concepts#the-gate"
+      about="The suggested hold covers 90% of past jobs."
     >
       <EstimateChart kinds={estimates.kinds} />
       <Table label="Estimates by kind" columns={COLUMNS} rows={estimates.kinds} keyOf={({ kind }) => kind} />

@@ -14,11 +14,11 @@ export function HeldNext({ next }: { next: string }) {
   const leases = usage.running
     .filter(({ cycle }) => cycle === usage.cycle.name)
     .map(({ leaseExpiresAtMs }) => leaseExpiresAtMs);
-  if (leases.length === 0) return "None of them runs any more: try again.";
+  if (leases.length === 0) return "Those jobs have ended. Try again.";
   return (
     <>
-      {next} The earliest lease ends <Until ms={Math.min(...leases)} over="about now" />, unless its worker
-      renews it.
+      {next} The earliest lease expires <Until ms={Math.min(...leases)} over="shortly" /> unless it is
+      renewed.
     </>
   );
 }

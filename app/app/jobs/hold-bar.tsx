@@ -7,7 +7,7 @@ export function HoldBar({ job }: { job: JobView }): ReactNode {
   return (
     <MeterBar
       isSmall
-      label={`${formatUnits(job.usedUnits)} of a hold of ${formatUnits(job.heldUnits)} used`}
+      label={`${formatUnits(job.usedUnits)} of ${formatUnits(job.heldUnits)} held tokens used`}
       whole={job.heldUnits + job.overCapUnits}
       parts={[
         { name: "used", units: job.usedUnits, look: "used" },

@@ -8,7 +8,7 @@ const STEPS_TOLD_MAX = 20;
 /** What happened between two sights of a job, in words. Null as the first: what it began with. */
 export function feedLines(before: JobView | null, job: JobView): string[] {
   if (before === null) {
-    const holds = `Holds ${formatUnits(job.heldUnits)}, lease ${formatDuration(job.leaseMs)}.`;
+    const holds = `Held ${formatUnits(job.heldUnits)} with a lease of ${formatDuration(job.leaseMs)}.`;
     return job.step === 0 ? [holds] : [holds, ...stepLines({ step: 0, usedUnits: 0 }, job)];
   }
   const lines: string[] = [];
@@ -21,7 +21,7 @@ export function feedLines(before: JobView | null, job: JobView): string[] {
   if (job.step > before.step) {
     lines.push(...stepLines(before, job));
   } else if (job.leaseExpiresAtMs > before.leaseExpiresAtMs) {
-    lines.push(`Sign of life: the lease is renewed for ${formatDuration(job.leaseMs)}.`);
+    lines.push(`Heartbeat: lease renewed for ${formatDuration(job.leaseMs)}.`);
   }
   if (job.status !== before.status && job.status !== "running") lines.push(endLine(job));
   return lines;
@@ -61,10 +61,10 @@ function unitsOfEach(count: number, chargedUnits: number, { runner, status }: Jo
 }
 
 function stepLine(which: string, chargedUnits: number, usedUnits: number): string {
-  return `${which}: charged ${formatUnits(chargedUnits)}, ${formatUnits(usedUnits)} in all. Lease renewed.`;
+  return `${which}: charged ${formatUnits(chargedUnits)}, total ${formatUnits(usedUnits)}. Lease renewed.`;
 }
 
 function endLine(job: JobView): string {
   const said = job.status === "cancelled" ? "Cancelled." : (endReason(job) ?? "Completed.");
-  return `${said} ${formatUnits(job.usedUnits)} used, ${formatUnits(job.returnedUnits)} returned.`;
+  return `${said} ${formatUnits(job.usedUnits)} used, ${formatUnits(job.returnedUnits)} released.`;
 }

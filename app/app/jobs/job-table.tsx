@@ -38,15 +38,15 @@ const COLUMNS: readonly Column<JobView>[] = [
       <>
         {formatUnits(job.usedUnits)}
         {job.overCapUnits > 0 && (
-          <span className="text-warn" title="Wanted beyond the hold, never charged">
+          <span className="text-warn" title="Exceeded the hold and was not billed">
             {" "}
-            (+{formatUnits(job.overCapUnits)} cut)
+            (+{formatUnits(job.overCapUnits)} capped)
           </span>
         )}
       </>
     ),
   },
-  { name: "Returned", isNumber: true, cell: (job) => formatUnits(job.returnedUnits) },
+  { name: "Released", isNumber: true, cell: (job) => formatUnits(job.returnedUnits) },
   { name: "Steps", isNumber: true, cell: (job) => job.step },
   { name: "Started", cell: (job) => <Instant ms={job.startedAtMs} /> },
 ];
@@ -70,7 +70,7 @@ export function JobTable() {
       <FilteredList
         search={{
           label: "Search by key",
-          placeholder: "Key begins with…",
+          placeholder: "Key prefix…",
           value: keyStart,
           onSearch: setKeyStart,
         }}
@@ -92,8 +92,8 @@ export function JobTable() {
           </Empty>
         }
         noneYet={
-          <Empty icon={Inbox} title="No job yet">
-            Start one above, or over the API with a key.
+          <Empty icon={Inbox} title="No jobs yet">
+            Start a job above or through the API.
           </Empty>
         }
       >

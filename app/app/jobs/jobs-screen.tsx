@@ -33,9 +33,8 @@ export function JobsScreen({ model }: { model: string | null }) {
   ];
   return (
     <>
-      <ScreenHead title="Jobs">
-        A job holds tokens before it starts and never uses more than it holds. Start some, take a worker away,
-        and watch the hold come back.
+      <ScreenHead title="Jobs" docs="concepts#the-gate">
+        A job reserves tokens before it starts and cannot exceed that hold.
       </ScreenHead>
       <Room />
       {model !== null && <PromptPanel model={model} />}
@@ -58,7 +57,7 @@ export function JobsScreen({ model }: { model: string | null }) {
 function Room() {
   const usage = useUsage();
   return (
-    <section aria-label="Room" className="flex flex-col gap-2">
+    <section aria-label="Quota" className="flex flex-col gap-2">
       {usage === undefined ? <div className="h-2" /> : <UsageBar isSmall usage={usage} />}
       <p className="flex min-h-5 flex-wrap gap-x-4 gap-y-1 text-sm text-muted tabular-nums">
         {usage !== undefined && (
@@ -69,7 +68,7 @@ function Room() {
               name={usage.heldUnits > 0 ? `held, ${spentWords(usage)}` : "held"}
               units={usage.heldUnits}
             />
-            {usage.freeUnits !== null && <Part look="free" name="free" units={usage.freeUnits} />}
+            {usage.freeUnits !== null && <Part look="free" name="available" units={usage.freeUnits} />}
             <span className="ml-auto first-letter:uppercase">{limitName(usage.limit)}</span>
           </>
         )}

@@ -49,7 +49,7 @@ export function LiveJob(props: { job: JobView; isKilled: boolean; onKilled: () =
         </span>
         {isRunning && (
           <span>
-            lease: <Countdown untilMs={job.leaseExpiresAtMs} over="over, waits for the sweeper" />
+            lease: <Countdown untilMs={job.leaseExpiresAtMs} over="expired, release pending" />
           </span>
         )}
       </p>
@@ -94,9 +94,9 @@ function Acts({ job, isKilled, onKilled }: { job: JobView; isKilled: boolean; on
   async function tell(act: () => Promise<string | null>) {
     try {
       const fault = await act();
-      if (fault !== null) toast.failed("Not done", fault);
+      if (fault !== null) toast.failed("Action failed", fault);
     } catch {
-      toast.failed("Not done", "No answer came. Try again.");
+      toast.failed("Action failed", "The request failed. Try again.");
     }
   }
 
@@ -134,7 +134,7 @@ function Acts({ job, isKilled, onKilled }: { job: JobView; isKilled: boolean; on
       {job.runner !== null && (
         <Button size="sm" look="danger" disabled={isKilled} onClick={() => void onKill()}>
           <Skull aria-hidden className="size-4" />
-          {isKilled ? "Worker killed" : "Kill the worker"}
+          {isKilled ? "Worker killed" : "Kill worker"}
         </Button>
       )}
       <Button size="sm" onClick={() => void onHeartbeat()}>
@@ -153,12 +153,12 @@ function Acts({ job, isKilled, onKilled }: { job: JobView; isKilled: boolean; on
         isOpen={isAsking}
         onClose={() => setIsAsking(false)}
         title="Cancel this job?"
-        confirm="Cancel the job"
+        confirm="Cancel job"
         act={onCancel}
       >
         <p>
-          {formatUnits(job.usedUnits)} tokens stay used; the rest of the hold comes back. A cancelled job
-          cannot go on.
+          The {formatUnits(job.usedUnits)} tokens already used are billed, and the rest of the hold is
+          released. The job cannot be resumed.
         </p>
       </ConfirmDialog>
     </div>

@@ -44,8 +44,8 @@ export function LiveJobs() {
   return (
     <Panel
       id="live"
-      title="At work"
-      about="Live. A lease is the time that a worker may be silent: each step renews it. When it ends, the sweeper of this server gives the hold back, within 15 s."
+      title="Active jobs"
+      about="Each step renews a job's lease. If the lease expires, the hold is released within 15 seconds."
     >
       <ul className="grid gap-3 lg:grid-cols-2">
         {shown.map((job) => (

@@ -33,9 +33,9 @@ export function Preview({ asked }: { asked: Omit<AdmissionArgs, "key"> }) {
         <p className={line}>
           <CircleCheck aria-hidden className="mt-0.5 size-4 shrink-0 text-good" />
           <span>
-            Would start: {formatUnits(answer.heldUnits)} of{" "}
-            {answer.freeUnits === null ? "an unlimited number of" : formatUnits(answer.freeUnits)} free tokens
-            would be held.
+            This job would hold {formatUnits(answer.heldUnits)} of{" "}
+            {answer.freeUnits === null ? "an unlimited number of" : formatUnits(answer.freeUnits)} available
+            tokens.
           </span>
         </p>
       );
@@ -45,7 +45,8 @@ export function Preview({ asked }: { asked: Omit<AdmissionArgs, "key"> }) {
         <p className={line}>
           <CircleSlash aria-hidden className="mt-0.5 size-4 shrink-0 text-bad" />
           <span>
-            Would be refused now: {title.toLowerCase()}. <span className="text-muted">{detail}</span> {next}
+            This job would be refused: {title.toLowerCase()}. <span className="text-muted">{detail}</span>{" "}
+            {next}
           </span>
         </p>
       );
@@ -54,7 +55,7 @@ export function Preview({ asked }: { asked: Omit<AdmissionArgs, "key"> }) {
       return (
         <p className={line}>
           <HelpCircle aria-hidden className="mt-0.5 size-4 shrink-0 text-muted" />
-          The limit was read too long ago to tell; the next job reads it first.
+          No preview: the limit is out of date. The next job refreshes it.
         </p>
       );
   }

@@ -38,7 +38,7 @@ export function PromptAnswer({ state, onStop }: { state: PromptState; onStop: ()
               <span className="text-ink">{formatUnits(job.usedUnits)}</span>{" "}
               {job.status === "running"
                 ? `of ${formatUnits(job.heldUnits)} charged so far`
-                : `billed${job.estimated ? " (estimated)" : ""}, ${formatUnits(job.returnedUnits)} returned`}
+                : `billed${job.estimated ? " (estimated)" : ""}, ${formatUnits(job.returnedUnits)} released`}
             </p>
           </>
         )}
@@ -52,7 +52,7 @@ export function PromptAnswer({ state, onStop }: { state: PromptState; onStop: ()
             // oxlint-disable-next-line jsx-a11y/no-noninteractive-tabindex -- scrollable by keyboard
             tabIndex={0}
             role="group"
-            aria-label="Answer"
+            aria-label="Response"
             className="flex max-h-60 flex-col-reverse overflow-y-auto"
           >
             <p className="wrap-anywhere whitespace-pre-wrap">{text}</p>

@@ -48,7 +48,7 @@ export function PromptPanel({ model }: { model: string }): ReactNode {
     <Panel
       id="prompt"
       title="Run a prompt"
-      about={`Runs on ${model}. Each call holds its input and maximum output, then pays for the tokens it used.`}
+      about={`Runs on ${model}. Each call reserves its input and maximum output, and is billed for actual usage.`}
     >
       <form
         noValidate
@@ -84,7 +84,7 @@ export function PromptPanel({ model }: { model: string }): ReactNode {
         </div>
       </form>
       {runs.length > 0 && (
-        <ul aria-label="Answers" className="flex flex-col gap-3">
+        <ul aria-label="Responses" className="flex flex-col gap-3">
           {runs.map((run, index) => (
             <PromptAnswer key={index} state={run} onStop={() => stops.current[index]?.abort()} />
           ))}

@@ -26,20 +26,15 @@ const COLUMNS: readonly Column<RefusedView>[] = [
       </span>
     ),
   },
-  { name: "When", cell: ({ atMs }) => <Instant ms={atMs} /> },
-  { name: "Asked for", isNumber: true, cell: ({ requestedUnits }) => formatUnits(requestedUnits) },
-  { name: "Why", isWide: true, cell: ({ refusal, times }) => <Why refusal={refusal} times={times} /> },
+  { name: "Time", cell: ({ atMs }) => <Instant ms={atMs} /> },
+  { name: "Requested", isNumber: true, cell: ({ requestedUnits }) => formatUnits(requestedUnits) },
+  { name: "Reason", isWide: true, cell: ({ refusal, times }) => <Why refusal={refusal} times={times} /> },
 ];
 
 /** Jobs that did not start, newest first, live. Not there for who was never refused one. */
 export function RefusedJobs() {
   const list = useList(api.screensRefusals.recent, {});
-  return (
-    <RefusedPanel
-      list={list}
-      about="Jobs that did not start, of the last 30 days, with the numbers of that moment and what could be done then. Nothing was held or charged for them."
-    />
-  );
+  return <RefusedPanel list={list} about="Jobs refused in the last 30 days. Nothing was held or billed." />;
 }
 
 type RefusedPage = FunctionReturnType<typeof api.screensRefusals.recent>;
@@ -50,7 +45,7 @@ export function RefusedPanel({ list, about }: { list: List<RefusedPage>; about: 
   if (page === undefined) return null;
   if (page.refused.length === 0 && pages.number === 1 && !isArriving) return null;
   return (
-    <Panel id="refused" title="Refused" about={about}>
+    <Panel id="refused" title="Refused jobs" about={about}>
       <ListBody
         list={list}
         rows={page.refused}
@@ -58,8 +53,8 @@ export function RefusedPanel({ list, about }: { list: List<RefusedPage>; about: 
         loading="the refused jobs"
         loadingRows={5}
         noneFits={
-          <Empty icon={SearchX} title="No refusal on this page">
-            They may have been removed since: each is kept for 30 days.
+          <Empty icon={SearchX} title="No refusals on this page">
+            Refusals are deleted after 30 days.
           </Empty>
         }
       >
@@ -79,7 +74,7 @@ function Why({ refusal, times }: Pick<RefusedView, "refusal" | "times">) {
       <span className="block text-xs text-pretty">{next}</span>
       {times > 1 && (
         <span className="block text-xs text-pretty text-muted">
-          {formatUnits(times)} jobs were refused in this minute beside those listed. This is the last of them.
+          Latest of {formatUnits(times)} additional refusals in this minute.
         </span>
       )}
     </>

@@ -65,7 +65,7 @@ async function follow(
         return update({ status: "failed", note: event.message });
       case "end": {
         const cause = cap < request.maxOutputTokens ? "Your remaining quota" : "The maximum you set";
-        const note = `${cause} limited this answer to ${formatUnits(cap)} tokens.`;
+        const note = `${cause} limited this response to ${formatUnits(cap)} tokens.`;
         return update(event.isCapped ? { status: "capped", note } : { status: "completed" });
       }
     }

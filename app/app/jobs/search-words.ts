@@ -18,12 +18,15 @@ export interface SearchWords {
 /** `searched`: null without a search. */
 export function searchWords(searched: Searched | null, status: JobView["status"] | ""): SearchWords {
   if (searched === null || !searched.hasMore) {
-    return { title: "No job fits", about: "Change the search or the status.", more: null };
+    return { title: "No matching jobs", about: "Change the search or the status.", more: null };
   }
-  const looked = `the first ${searched.jobs.length} with such a key`;
+  const looked = `the first ${searched.jobs.length} jobs with this prefix`;
   return {
-    title: status === "" ? "No job fits" : `None of ${looked} is ${status}`,
-    about: "There are more, which were not looked at. Type more of the key.",
-    more: status === "" ? `These are ${looked}; type more of it.` : `Out of ${looked}; type more of it.`,
+    title: status === "" ? "No matching jobs" : `None of ${looked} is ${status}`,
+    about: "More jobs have this prefix. Enter a longer one.",
+    more:
+      status === ""
+        ? `Showing ${looked}. Enter a longer prefix.`
+        : `Searched ${looked}. Enter a longer prefix.`,
   };
 }

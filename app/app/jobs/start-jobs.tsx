@@ -19,8 +19,7 @@ import { unitsOf } from "../../components/parse-units.ts";
 import { UnitsField } from "../../components/units-field.tsx";
 
 const SIMULATED = "This worker is simulated: it charges tokens on a timer and calls no model.";
-const CONNECT_MODEL =
-  "To run real prompts, start Holdfast with HOLDFAST_MODEL_URL and HOLDFAST_MODEL set to an OpenAI-compatible server and its model.";
+const CONNECT_MODEL = "To run real prompts, set HOLDFAST_MODEL_URL and HOLDFAST_MODEL.";
 const AT_ONCE = 5;
 /** Of the free plan's 10,000 five such jobs would hold 15,000: three start, and two are told why they do not. */
 const DEFAULTS = {
@@ -37,8 +36,8 @@ const LABELS = {
   units: "Tokens to hold",
   leaseMs: "Lease",
   "runner.steps": "Steps",
-  "runner.stepUnits": "Tokens each step",
-  "runner.stepMs": "A step",
+  "runner.stepUnits": "Tokens per step",
+  "runner.stepMs": "Step interval",
 };
 const LEASES = [
   { ms: 10_000, name: "10 s" },
@@ -154,7 +153,7 @@ export function StartJobs({ hasModel }: { hasModel: boolean }) {
           <SelectField
             label={LABELS.leaseMs}
             error={faults["leaseMs"]}
-            hint="How long its worker may be silent."
+            hint="Maximum time between heartbeats."
             value={form.leaseMs}
             onChange={set("leaseMs")}
           >
@@ -173,14 +172,13 @@ export function StartJobs({ hasModel }: { hasModel: boolean }) {
               onUse={(units) => setForm({ ...form, units: String(units) })}
             />
           ) : (
-            estimates !== undefined && "No job of this kind has run to its end yet, so no hold is suggested."
+            estimates !== undefined && "A suggested hold appears after a job of this kind finishes."
           )}
         </p>
         <Preview asked={asked} />
         <div className="flex flex-wrap gap-2">
           <Button type="submit" look="primary" isBusy={starting === 1} disabled={starting > 0}>
-            {starting !== 1 && <Play aria-hidden className="size-4" />}
-            Start the job
+            {starting !== 1 && <Play aria-hidden className="size-4" />}Start job
           </Button>
           <Button isBusy={starting === AT_ONCE} disabled={starting > 0} onClick={() => void start(AT_ONCE)}>
             Start five at once

@@ -39,7 +39,7 @@ export function StartOutcome({ outcomes }: { outcomes: readonly Outcome[] }) {
                 <span>{refusal.code === "held_by_running_jobs" ? <HeldNext next={next} /> : next}</span>
                 {refusal.code === "limit_reached" && hasLargerPlan(refusal.limitUnits) && (
                   <ButtonLink href="/app/plan" size="sm">
-                    See the plans
+                    View plans
                   </ButtonLink>
                 )}
               </div>
@@ -52,8 +52,8 @@ export function StartOutcome({ outcomes }: { outcomes: readonly Outcome[] }) {
       {broken.length > 0 && (
         <Notice
           tone="bad"
-          title={broken.length === 1 ? "No answer came" : `No answer came for ${broken.length}`}
-          next="Press again: the same jobs are asked for, so none can start twice."
+          title={broken.length === 1 ? "The request failed" : `${broken.length} requests failed`}
+          next="Try again. Retrying cannot start a job twice."
         />
       )}
     </div>

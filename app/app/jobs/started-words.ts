@@ -33,16 +33,15 @@ export function earlyEnds(jobs: readonly JobView[]): string[] {
 export function startedWords(jobs: readonly JobView[]): string {
   const running = jobs.filter(({ status }) => status === "running");
   const held = formatUnits(sumOf(running, ({ heldUnits }) => heldUnits));
-  const isOne = jobs.length === 1;
-  if (running.length === jobs.length) return `${held} tokens are held for ${isOne ? "it" : "them"}.`;
+
+  if (running.length === jobs.length) return `${held} tokens held.`;
   if (running.length > 0) {
-    const [run, them] = running.length === 1 ? ["runs", "it"] : ["run", "them"];
-    return `${running.length} of ${jobs.length} still ${run}: ${held} tokens are held for ${them}.`;
+    return `${running.length} of ${jobs.length} still running, ${held} tokens held.`;
   }
   const used = formatUnits(sumOf(jobs, ({ usedUnits }) => usedUnits));
   const returned = formatUnits(sumOf(jobs, ({ returnedUnits }) => returnedUnits));
-  const ended = isOne ? "It has ended" : "All of them have ended";
-  return `${ended}: ${used} tokens used, ${returned} came back, nothing is held any more.`;
+
+  return `${used} tokens used, ${returned} released.`;
 }
 
 function sumOf(jobs: readonly JobView[], units: (job: JobView) => number): number {

@@ -13,14 +13,14 @@ export function Suggestion(props: {
   const isRoom = props.freeUnits === null || suggestedUnits <= props.freeUnits;
   return (
     <>
-      {jobs === 1 ? "1 job" : `${formatUnits(jobs)} jobs`} of this kind: half used up to{" "}
-      {formatUnits(p50UsedUnits)}, nine in ten up to {formatUnits(p90UsedUnits)}. Suggested hold:{" "}
+      Based on {jobs === 1 ? "1 job" : `${formatUnits(jobs)} jobs`} of this kind: median{" "}
+      {formatUnits(p50UsedUnits)}, 90th percentile {formatUnits(p90UsedUnits)}. Suggested hold:{" "}
       {isRoom ? (
         <Button size="sm" onClick={() => props.onUse(suggestedUnits)}>
           Use {formatUnits(suggestedUnits)}
         </Button>
       ) : (
-        `${formatUnits(suggestedUnits)}, more than the ${formatUnits(props.freeUnits ?? 0)} that are free now.`
+        `${formatUnits(suggestedUnits)}, which exceeds the ${formatUnits(props.freeUnits ?? 0)} available.`
       )}
     </>
   );

@@ -15,8 +15,8 @@ export function FirstCall() {
   return (
     <Panel
       id="first-call"
-      title="A first call"
-      about="Starts a job that holds 1,000 tokens. Sent again with the same key it starts no second one."
+      title="Example request"
+      about="Starts a job that holds 1,000 tokens. Retrying with the same job key does not create a duplicate."
       aside={<CopyButton text={call} label="Copy" />}
     >
       <pre className="rounded-md bg-sunken p-4 font-mono text-xs leading-relaxed break-words whitespace-pre-wrap">

@@ -36,27 +36,27 @@ const columnsOf = (ask: (act: Asked["act"], key: KeyView) => void): readonly Col
     ),
   },
   {
-    name: "May",
+    name: "Permissions",
     cell: ({ scopes }) => (
       <span className="text-muted">
-        {scopes === undefined || scopes.length === SCOPES.length ? "everything" : scopes.join(", ")}
+        {scopes === undefined || scopes.length === SCOPES.length ? "Full access" : scopes.join(", ")}
       </span>
     ),
   },
-  { name: "Made", cell: ({ createdAtMs }) => <Instant ms={createdAtMs} /> },
+  { name: "Created", cell: ({ createdAtMs }) => <Instant ms={createdAtMs} /> },
   {
     name: "Last used",
     cell: ({ lastUsedAtMs }) =>
-      lastUsedAtMs === null ? <span className="text-muted">never</span> : <Ago ms={lastUsedAtMs} />,
+      lastUsedAtMs === null ? <span className="text-muted">Never</span> : <Ago ms={lastUsedAtMs} />,
   },
   {
-    name: "State",
+    name: "Status",
     cell: ({ revokedAtMs }) =>
       revokedAtMs === null ? (
-        <Badge tone="good">live</Badge>
+        <Badge tone="good">Active</Badge>
       ) : (
         <span className="text-muted">
-          revoked <Instant ms={revokedAtMs} />
+          Revoked <Instant ms={revokedAtMs} />
         </span>
       ),
   },
@@ -103,15 +103,15 @@ export function KeyTable({
     const { act, key } = asked;
     if (act === "revoke") {
       const result = await revoke({ apiKeyId: key.id });
-      if ("serviceKey" in result || result.kind === "revoked") toast.done(`${key.name} is revoked`);
-      else toast.failed("Not revoked", "The key is not there any more.");
+      if ("serviceKey" in result || result.kind === "revoked") toast.done(`${key.name} revoked`);
+      else toast.failed("Not revoked", "Key not found.");
       return;
     }
     const { secret, keyHash, prefix } = await makeApiKey(isService ? "hf_svc_" : "hf_live_");
     const answer = await rotate({ apiKeyId: key.id, keyHashNew: keyHash, prefix });
     if ("serviceKey" in answer || answer.kind === "rotated")
       onRotated({ name: key.name, secret, isRotated: true });
-    else toast.failed("Not rotated", "The key was revoked meanwhile.");
+    else toast.failed("Not rotated", "The key has been revoked.");
   }
 
   const isRevoke = asked?.act === "revoke";
@@ -127,15 +127,15 @@ export function KeyTable({
         isOpen={isAsking}
         onClose={() => setIsAsking(false)}
         title={`${isRevoke ? "Revoke" : "Rotate"} ${asked?.key.name ?? ""}?`}
-        confirm={isRevoke ? "Revoke for good" : "Rotate now"}
+        confirm={isRevoke ? "Revoke key" : "Rotate key"}
         act={onConfirm}
       >
         {isRevoke ? (
-          <p>Programs that use it are refused at once (401). A revoked key cannot be brought back.</p>
+          <p>Requests with this key will fail immediately with 401. This cannot be undone.</p>
         ) : (
           <p>
-            It gets a new secret under the same name and rights. The old one stops at once, so have the place
-            open where the new one goes.
+            The key gets a new secret and keeps its name and permissions. The old secret stops working
+            immediately.
           </p>
         )}
       </ConfirmDialog>

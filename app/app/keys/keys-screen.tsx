@@ -40,17 +40,16 @@ export function KeysScreen() {
   );
   return (
     <>
-      <ScreenHead title="API keys" action={make}>
-        A program sends its key as a bearer token. A key is shown once, when it is made; here only its hash is
-        kept.
+      <ScreenHead title="API keys" docs="security#keys" action={make}>
+        Send a key as a bearer token. Its secret is shown only once.
       </ScreenHead>
       <BillingPermissionNotice action="create, rotate or revoke keys" />
       <Panel id="keys" title="Your keys">
         <ListControls>
-          <SearchField label="Search keys" placeholder="Name or beginning…" value={text} onSearch={setText} />
+          <SearchField label="Search keys" placeholder="Name or prefix…" value={text} onSearch={setText} />
           <div className="flex h-9 items-center">
             <CheckField
-              label="Also revoked ones"
+              label="Include revoked"
               checked={isAll}
               onChange={(event) => setAll(event.target.checked ? "shown" : "")}
             />
@@ -63,12 +62,12 @@ export function KeysScreen() {
         ) : (
           <Empty
             icon={KeyRound}
-            title={listed.apiKeys.length === 0 ? "No key yet" : "No key fits"}
+            title={listed.apiKeys.length === 0 ? "No keys yet" : "No matching keys"}
             action={listed.apiKeys.length === 0 ? make : undefined}
           >
             {listed.apiKeys.length === 0
-              ? "Make one for each program, so that one can be taken away without the others."
-              : "Change the search, or show revoked keys as well."}
+              ? "Create one key per application so that you can revoke them separately."
+              : "Change the search or include revoked keys."}
           </Empty>
         )}
       </Panel>

@@ -24,7 +24,7 @@ export function NewKeyDialog(props: {
       onClose={sending.close}
       sending={sending}
       title="New key"
-      description="It is made in this browser; only its hash leaves it."
+      description="The secret is generated in your browser. Only its hash is stored."
     >
       <Form sending={sending} onDone={props.onClose} onMade={props.onMade} />
     </Dialog>
@@ -41,9 +41,9 @@ function Form(props: {
 
   async function make(form: FormData): Promise<string | null> {
     const name = (form.get("name") as string).trim();
-    if (name === "") return "Give the key a name.";
+    if (name === "") return "Enter a name.";
     const scopes = SCOPES.map(({ scope }) => scope).filter((scope) => form.has(scope));
-    if (scopes.length === 0) return "Choose at least one thing that it may do.";
+    if (scopes.length === 0) return "Select at least one permission.";
     const { secret, keyHash, prefix } = await makeApiKey();
     await create({ keyHashNew: keyHash, prefix, name, scopes });
     onMade({ name, secret, isRotated: false });
@@ -54,9 +54,9 @@ function Form(props: {
     event.preventDefault();
     const form = new FormData(event.currentTarget);
     void sending.send(() => make(form), {
-      noAnswer: "The key was not made. An account has at most 50 live keys: revoke one, or try again.",
+      noAnswer: "The key was not created. Try again, or revoke a key if you have reached the limit of 50.",
       onDone,
-      onLateFault: (fault) => toast.failed("No new key", fault),
+      onLateFault: (fault) => toast.failed("Key not created", fault),
     });
   }
 
@@ -71,7 +71,7 @@ function Form(props: {
         autoComplete="off"
       />
       <fieldset className="flex flex-col gap-2">
-        <legend className="mb-2 text-sm font-medium">It may</legend>
+        <legend className="mb-2 text-sm font-medium">Permissions</legend>
         {SCOPES.map(({ scope, about }) => (
           <CheckField
             key={scope}
@@ -91,7 +91,7 @@ function Form(props: {
           Close
         </Button>
         <Button type="submit" look="primary" isBusy={sending.isBusy}>
-          Make the key
+          Create key
         </Button>
       </DialogActions>
     </form>

@@ -20,17 +20,17 @@ export function SecretDialog({ made, onClose }: { made: MadeKey | null; onClose:
       isShownOnce
       isOpen={made !== null}
       onClose={onClose}
-      title={shown?.isRotated === true ? `New secret of ${shown.name}` : `Key ${shown?.name ?? ""}`}
+      title={shown?.isRotated === true ? `New secret for ${shown.name}` : `Key ${shown?.name ?? ""}`}
     >
-      <Notice tone="warn" title="Copy it now">
+      <Notice tone="warn" title="Copy this secret now">
         It cannot be shown again.
       </Notice>
       {/* Gone with the dialog, not only hidden. */}
       <code className="rounded-md bg-sunken p-3 font-mono text-sm break-all select-all">{made?.secret}</code>
       <DialogActions>
-        <CopyButton text={made?.secret ?? ""} label="Copy the key" />
+        <CopyButton text={made?.secret ?? ""} label="Copy key" />
         <Button look="primary" size="sm" onClick={onClose}>
-          I have it
+          Done
         </Button>
       </DialogActions>
     </Dialog>

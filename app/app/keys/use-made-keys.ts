@@ -21,7 +21,7 @@ export function useMadeKeys(): { made: MadeKey | null; show: (made: MadeKey) => 
     made: waiting[0] ?? null,
     show: (made: MadeKey) => {
       if (isHere.current) setWaiting((before) => [...before, made]);
-      else toast.kept(`Nobody saw the secret of ${made.name}`, "Rotate the key to get another one.");
+      else toast.kept(`The secret for ${made.name} was not displayed`, "Rotate the key to get a new secret.");
     },
     close: () => setWaiting(([, ...later]) => later),
   };

@@ -15,7 +15,7 @@ export function LinkState({
   if (!isActive) return <Badge>disabled</Badge>;
   if (isExpired === true) return <Badge>expired</Badge>;
   return capUnits !== null && billedUnits >= capUnits ? (
-    <Badge tone="warn">at its cap</Badge>
+    <Badge tone="warn">cap reached</Badge>
   ) : (
     <Badge tone="good">active</Badge>
   );

@@ -20,7 +20,7 @@ const LABELS = {
   target: "Target",
   code: "Code",
   title: "Title",
-  capUnits: "Cap on counted clicks",
+  capUnits: "Cap on billed clicks",
   overCapTarget: "Target over the cap",
   expiresAtMs: "Expires",
   expiredTarget: "Target after expiry",
@@ -137,7 +137,7 @@ function Form(props: { sending: DialogSending<Faults>; onDone: () => void; link:
         type="url"
         required
         placeholder="https://example.com/autumn-sale"
-        hint="Any address outside this site. https:// is added if you leave it out."
+        hint="Any external URL. Defaults to https://."
         defaultValue={link?.target}
         error={faults["target"]}
       />
@@ -146,7 +146,7 @@ function Form(props: { sending: DialogSending<Faults>; onDone: () => void; link:
           <TextField
             label={LABELS.code}
             name="code"
-            hint="Leave empty for a random one."
+            hint="Leave empty to generate one."
             autoComplete="off"
             error={faults["code"]}
           />
@@ -156,7 +156,7 @@ function Form(props: { sending: DialogSending<Faults>; onDone: () => void; link:
           className={link === null ? "" : "sm:col-span-2"}
           name="title"
           maxLength={200}
-          hint="Only you see it."
+          hint="Visible only to you."
           defaultValue={link?.title}
           error={faults["title"]}
         />

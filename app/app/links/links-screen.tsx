@@ -50,9 +50,9 @@ const COLUMNS: readonly Column<LinkView>[] = [
       </>
     ),
   },
-  { name: "State", cell: (link) => <LinkState link={link} /> },
+  { name: "Status", cell: (link) => <LinkState link={link} /> },
   {
-    name: "Counted clicks",
+    name: "Billed clicks",
     isNumber: true,
     cell: ({ billedUnits, capUnits }) =>
       capUnits === null
@@ -90,9 +90,8 @@ export function LinksScreen() {
   );
   return (
     <>
-      <ScreenHead title="Links" action={make}>
-        Known bots, prefetches and clicks over a cap are not billed. Bots are detected by their user agent, so
-        a mail scanner that poses as a browser is billed like a person.
+      <ScreenHead title="Links" docs="links#which-clicks-are-billed" action={make}>
+        Known bots and prefetches are not billed, but a mail scanner posing as a browser is.
       </ScreenHead>
       <Panel
         id="links"
@@ -137,7 +136,7 @@ export function LinksScreen() {
             </Empty>
           }
           noneYet={
-            <Empty icon={Link2} title="No link yet" action={make}>
+            <Empty icon={Link2} title="No links yet" action={make}>
               A short link redirects visitors and counts each click.
             </Empty>
           }

@@ -37,14 +37,13 @@ export function PlanScreen() {
           )
         }
       >
-        The plan sets how many tokens a cycle has. A larger one counts at once; running jobs keep what they
-        hold.
+        Your plan sets your token limit. Upgrades apply immediately, and running jobs keep their holds.
       </ScreenHead>
       <BillingPermissionNotice action="change the plan" />
       <Panel id="current" title="Your plan">
         <Figures>
-          <Figure name="Plan">{planKey === null ? "not known yet" : planName(planKey)}</Figure>
-          <Figure name="Used of this cycle">
+          <Figure name="Plan">{planKey === null ? "Unknown" : planName(planKey)}</Figure>
+          <Figure name="Used this cycle">
             {formatUnits(usage.usedUnits)}
             <span className="text-base font-normal text-muted"> {ofLimit(usage.limit)}</span>
           </Figure>
@@ -56,14 +55,13 @@ export function PlanScreen() {
         </Figures>
         <UsageBar isSmall usage={usage} />
         {!isAtProvider({ provider }) && (
-          <Notice tone="info" title="An operator has set your limit">
-            It does not come from a plan, so another plan does not change it.
+          <Notice tone="info" title="Your limit is set by an operator">
+            Changing plans does not affect it.
           </Notice>
         )}
         {planKey !== null && !isOffered && (
-          <Notice tone="info" title="Your plan is not one of those below">
-            Its key is <code className="font-mono">{planKey}</code>; the plan page of the provider has its
-            details.
+          <Notice tone="info" title="Your plan is not listed here">
+            See the billing provider for details of the <code className="font-mono">{planKey}</code> plan.
           </Notice>
         )}
       </Panel>
@@ -82,8 +80,8 @@ export function PlanScreen() {
           ))}
         </ul>
         <p className="text-sm text-muted">
-          You choose and pay at the billing provider, which sends you back here. After a smaller plan the
-          limit may be below what is used: nothing is taken back, and new jobs wait for the next cycle.
+          Plan changes and payments go through the billing provider. If you downgrade below your current
+          usage, new jobs are refused until the next cycle.
         </p>
       </section>
     </>
@@ -107,21 +105,21 @@ function PlanCard(props: {
         <h3 id={`plan-${key}`} className="font-semibold">
           {name}
         </h3>
-        {isCurrent && <Badge tone="accent">your plan</Badge>}
+        {isCurrent && <Badge tone="accent">Current plan</Badge>}
       </div>
       <p>
         <span className="text-3xl font-semibold tracking-tight tabular-nums">${monthlyPriceCents / 100}</span>
-        <span className="text-sm text-muted"> a month</span>
+        <span className="text-sm text-muted"> per month</span>
       </p>
       <ul className="flex flex-col gap-1.5 text-sm">
         <li>
-          <span className="font-medium tabular-nums">{formatUnits(tokensUnits)}</span> tokens a cycle
+          <span className="font-medium tabular-nums">{formatUnits(tokensUnits)}</span> tokens per cycle
         </li>
         <li>
           <span className="font-medium tabular-nums">
             {creditUnits === undefined ? "…" : formatUnits(creditUnits)}
           </span>{" "}
-          reminders a month, one credit each
+          reminder credits per month
         </li>
         <li>
           Unlimited clicks, {clickPriceCents === 0 ? "free of charge" : `$${clickPriceCents / 100} each`}

@@ -16,7 +16,7 @@ export const PLANS: readonly OfferedPlan[] = [
     monthlyPriceCents: 0,
     tokensUnits: 10_000,
     clickPriceCents: 0,
-    about: "To try it.",
+    about: "For evaluation.",
   },
   {
     key: "customer_starter_plan",
@@ -32,7 +32,7 @@ export const PLANS: readonly OfferedPlan[] = [
     monthlyPriceCents: 2_900,
     tokensUnits: 100_000,
     clickPriceCents: 0.1,
-    about: "For several at once.",
+    about: "For concurrent workers.",
   },
 ];
 

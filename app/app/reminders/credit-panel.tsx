@@ -27,8 +27,8 @@ export function CreditPanel() {
   return (
     <Panel
       id="credits"
-      title="Credits of this month"
-      about="One reminder costs one credit. What is left at the end of the month ends with it."
+      title="Credits this month"
+      about="Each reminder costs one credit. Unused credits expire at the end of the month."
       aside={
         me == null ? undefined : (
           <p className="text-sm text-muted">
@@ -56,7 +56,7 @@ function Balance({ balance }: { balance: CreditBalance }) {
         <Figure name="Used" mark={<MeterMark look="used" />}>
           {formatUnits(usedUnits)}
         </Figure>
-        <Figure name="Left" mark={<MeterMark look="free" />}>
+        <Figure name="Remaining" mark={<MeterMark look="free" />}>
           {formatUnits(leftUnits)}
         </Figure>
         <Figure name="Allowance">{formatUnits(grantedUnits)}</Figure>

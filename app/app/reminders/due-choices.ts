@@ -8,7 +8,7 @@ export const DUE_CHOICES: readonly { readonly value: DueChoice; readonly label: 
   { value: "hour", label: "In 1 hour" },
   { value: "morning", label: "Tomorrow 9:00" },
   { value: "week", label: "In a week" },
-  { value: "own", label: "Another time" },
+  { value: "own", label: "Custom" },
 ];
 
 const MORNING_HOUR = 9;

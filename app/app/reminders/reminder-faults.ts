@@ -17,4 +17,4 @@ export function reminderFaults(errors: readonly FieldError[], choice: DueChoice)
 const timeFault = (choice: DueChoice): string =>
   choice === "own"
     ? "Choose a time between a second and 366 days from now."
-    : "That time had passed when it arrived, or the clock of this device is wrong. Choose another one.";
+    : "That time has passed. Choose a later time or check your device's clock.";

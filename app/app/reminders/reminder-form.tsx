@@ -35,11 +35,11 @@ export function ReminderForm() {
 
   async function send(): Promise<Faults> {
     const dueAtMs = dueAt(choice, own, readNow());
-    if (Number.isNaN(dueAtMs)) return { dueAtMs: "Choose a day and a time." };
+    if (Number.isNaN(dueAtMs)) return { dueAtMs: "Enter a date and time." };
     const answer = await create({ key: `screen-${crypto.randomUUID()}`, text: text.trim(), dueAtMs });
     switch (answer.kind) {
       case "created":
-        toast.done("The reminder is set", `It comes ${formatInstant(dueAtMs)} and cost 1 credit.`);
+        toast.done("Reminder scheduled", `Due ${formatInstant(dueAtMs)}. 1 credit used.`);
         // What was typed meanwhile is another message.
         setText((now) => (now === text ? "" : now));
         setRefusal(null);
@@ -48,7 +48,7 @@ export function ReminderForm() {
         setRefusal(answer);
         return {};
       case "key_conflict":
-        return { [OF_FORM]: "It was not written. Press again." };
+        return { [OF_FORM]: "The reminder was not saved. Try again." };
       case "invalid":
         return reminderFaults(answer.errors, choice);
     }
@@ -60,7 +60,7 @@ export function ReminderForm() {
     try {
       setFaults(await send());
     } catch {
-      setFaults({ [OF_FORM]: "No answer came. Try again." });
+      setFaults({ [OF_FORM]: "The request failed. Try again." });
     } finally {
       setIsBusy(false);
     }
@@ -74,13 +74,13 @@ export function ReminderForm() {
           label={MESSAGE}
           required
           maxLength={REMINDER_TEXT_MAX}
-          placeholder="Compare the estimates with the real cost"
+          placeholder="Review this month's usage"
           value={text}
           onChange={(event) => setText(event.target.value)}
           error={faults["text"]}
         />
         <ChoiceField
-          label="When"
+          label="Due"
           name="due"
           options={DUE_CHOICES}
           value={choice}
@@ -93,7 +93,7 @@ export function ReminderForm() {
         />
         {choice === "own" && (
           <TextField
-            label="Day and time"
+            label="Date and time"
             type="datetime-local"
             className="max-w-72"
             value={own}
@@ -109,14 +109,14 @@ export function ReminderForm() {
         <div className="flex flex-wrap items-center gap-x-4 gap-y-2">
           <Button type="submit" look="primary" isBusy={isBusy}>
             <BellPlus aria-hidden className="size-4" />
-            Set the reminder
+            Schedule reminder
           </Button>
           <p className="text-sm text-muted">
             Costs 1 credit.
             {!Number.isNaN(shownMs) && (
               <>
                 {" "}
-                Comes <Instant ms={shownMs} /> (<ZoneName />
+                Due <Instant ms={shownMs} /> (<ZoneName />
                 ).
               </>
             )}
@@ -131,21 +131,21 @@ function NoCredits({ refusal: { balanceUnits, allowanceUnits, nextPeriodStartMs 
   return (
     <Notice
       tone="warn"
-      title="No credit is left this month"
+      title="No credits left this month"
       next={
         <div className="flex flex-col items-start gap-2">
           <span>
-            New credits come on <Instant ms={nextPeriodStartMs} />. Sooner: cancel a reminder written this
-            month that is still to come, which gives its credit back, or take a larger plan.
+            Credits renew on <Instant ms={nextPeriodStartMs} />. To get one sooner, upgrade your plan or
+            cancel a pending reminder created this month.
           </span>
           <ButtonLink href="/app/plan" size="sm">
-            See the plans
+            View plans
           </ButtonLink>
         </div>
       }
     >
-      It costs 1 credit; {formatUnits(balanceUnits)} of {formatUnits(allowanceUnits)} are left. Nothing was
-      written.
+      The reminder was not saved. It costs 1 credit, and you have {formatUnits(balanceUnits)} of{" "}
+      {formatUnits(allowanceUnits)} left.
     </Notice>
   );
 }

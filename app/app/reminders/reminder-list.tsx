@@ -23,7 +23,7 @@ import { useList } from "../../components/use-list.ts";
 
 type ReminderView = FunctionReturnType<typeof api.screensReminders.recent>["reminders"][number];
 
-const FILTERS = { waiting: "To come", unread: "Unread", delivered: "Delivered", cancelled: "Cancelled" };
+const FILTERS = { waiting: "Scheduled", unread: "Unread", delivered: "Delivered", cancelled: "Cancelled" };
 
 const columnsOf = (
   onRead: (reminder: ReminderView) => void,
@@ -39,7 +39,7 @@ const columnsOf = (
       </span>
     ),
   },
-  { name: "State", cell: (reminder) => <State reminder={reminder} /> },
+  { name: "Status", cell: (reminder) => <State reminder={reminder} /> },
   { name: "Time", cell: (reminder) => <Instant ms={reminder.deliveredAtMs ?? reminder.dueAtMs} /> },
   {
     name: "Actions",
@@ -98,10 +98,11 @@ export function ReminderList() {
   async function onRead({ id }: ReminderView) {
     try {
       const { kind } = await markRead({ reminderId: id });
-      if (kind === "not_delivered") toast.failed("Not marked", "The reminder has not come yet.");
-      else if (kind === "not_found") toast.failed("Not marked", "The reminder is not there any more.");
+      if (kind === "not_delivered")
+        toast.failed("Could not mark as read", "The reminder has not been delivered yet.");
+      else if (kind === "not_found") toast.failed("Could not mark as read", "Reminder not found.");
     } catch {
-      toast.failed("Not marked", "No answer came. Try again.");
+      toast.failed("Could not mark as read", "The request failed. Try again.");
     }
   }
 
@@ -120,19 +121,19 @@ export function ReminderList() {
       <FilteredList
         search={{
           label: "Search reminders",
-          placeholder: "Part of the message…",
+          placeholder: "Message text…",
           value: text,
           onSearch: setText,
         }}
-        filters={[filterBy("State", [["", "Any state"], ...optionsOf(FILTERS)], filter, setFilter)]}
+        filters={[filterBy("Status", [["", "Any status"], ...optionsOf(FILTERS)], filter, setFilter)]}
         list={list}
         rows={list.page?.reminders}
         what="reminders"
         loadingRows={4}
         pageNames={filter === "waiting" ? ["Sooner", "Later"] : ["Later", "Earlier"]}
         noneYet={
-          <Empty icon={Bell} title="No reminder yet">
-            Write one above. It arrives here, and as a message on whichever screen you are.
+          <Empty icon={Bell} title="No reminders yet">
+            Schedule your first reminder above.
           </Empty>
         }
       >
@@ -146,8 +147,8 @@ export function ReminderList() {
 /** By the server's clock: around the end of a month that of the reader may tell another one. */
 function creditWords({ period, cancelledAtMs }: Pick<ReminderView, "period" | "cancelledAtMs">): string {
   return period === periodAt(must(cancelledAtMs, "a cancelled reminder says when it was"))
-    ? "Its credit is back."
-    : "Its credit went back to the month it was written in, which is over.";
+    ? "1 credit refunded."
+    : "The credit was refunded to a past month and has expired.";
 }
 
 function CancelDialog(props: { reminder: ReminderView | null; isOpen: boolean; onClose: () => void }) {
@@ -159,16 +160,16 @@ function CancelDialog(props: { reminder: ReminderView | null; isOpen: boolean; o
     const answer = await cancel({ reminderId: reminder.id });
     switch (answer.kind) {
       case "cancelled":
-        toast.done("The reminder is cancelled", creditWords(answer.reminder));
+        toast.done("Reminder cancelled", creditWords(answer.reminder));
         return;
       case "too_late":
         toast.failed(
           "Too late to cancel",
-          `It was due ${formatInstant(answer.reminder.dueAtMs)}, so its credit is spent. You find it among the delivered ones.`,
+          `The reminder was due ${formatInstant(answer.reminder.dueAtMs)}, so its credit is not refunded.`,
         );
         return;
       case "not_found":
-        toast.failed("Not cancelled", "The reminder is not there any more.");
+        toast.failed("Not cancelled", "Reminder not found.");
     }
   }
 
@@ -176,14 +177,14 @@ function CancelDialog(props: { reminder: ReminderView | null; isOpen: boolean; o
     <ConfirmDialog
       isOpen={props.isOpen}
       onClose={props.onClose}
-      title="Cancel the reminder?"
-      confirm="Cancel the reminder"
+      title="Cancel this reminder?"
+      confirm="Cancel reminder"
       act={onConfirm}
     >
       <p className="line-clamp-4 break-words text-ink">“{reminder?.text}”</p>
       <p>
-        It is due {reminder === null ? "" : <Instant ms={reminder.dueAtMs} />}. Cancelled before that, it
-        gives its credit back to the month it was written in.
+        Cancel before {reminder === null ? "" : <Instant ms={reminder.dueAtMs} />} to refund the credit to the
+        month in which the reminder was created.
       </p>
     </ConfirmDialog>
   );

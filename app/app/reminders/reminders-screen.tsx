@@ -9,8 +9,7 @@ export function RemindersScreen() {
   return (
     <>
       <ScreenHead title="Reminders">
-        A message to your later self. It arrives here at its time, once, and as a message on whichever screen
-        you are.
+        Schedule a one-time message. It appears here and as a notification in the app.
       </ScreenHead>
       <CreditPanel />
       <ReminderForm />

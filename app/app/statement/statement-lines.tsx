@@ -14,16 +14,16 @@ import { planName } from "../plan/plans.ts";
 type Line = Statement["lines"][number];
 
 const VERDICTS: Readonly<Record<Standing, readonly [name: string, tone: Tone]>> = {
-  proven: ["Matches", "good"],
-  repaired: ["Matches after update", "good"],
-  confirmed: ["Sent, not checked yet", "accent"],
-  on_its_way: ["Waiting to be sent", "accent"],
-  failing: ["Sending failed", "warn"],
+  proven: ["Verified", "good"],
+  repaired: ["Verified after update", "good"],
+  confirmed: ["Reported", "accent"],
+  on_its_way: ["Pending", "accent"],
+  failing: ["Report failed", "warn"],
   unreadable: ["Check failed", "warn"],
-  error: ["Differs", "warn"],
-  needs_review: ["Differs, in review", "warn"],
-  accepted: ["Differs, accepted", "neutral"],
-  empty: ["Nothing to send", "neutral"],
+  error: ["Mismatch", "warn"],
+  needs_review: ["Mismatch in review", "warn"],
+  accepted: ["Mismatch accepted", "neutral"],
+  empty: ["Nothing to report", "neutral"],
   kept_here: ["No billing provider", "neutral"],
   unmetered: ["No plan, not billed", "neutral"],
 };

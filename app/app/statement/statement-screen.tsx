@@ -32,6 +32,7 @@ export function StatementScreen(): ReactNode {
     <>
       <ScreenHead
         title="Statement"
+        docs="statements"
         action={
           <div className="flex flex-wrap gap-2 print:hidden">
             <FilterField
@@ -52,8 +53,8 @@ export function StatementScreen(): ReactNode {
           </div>
         }
       >
-        An estimate of the usage charges on your invoice. It excludes subscription fees, discounts and taxes.
-        The billing provider&apos;s invoice is final.
+        Estimated usage charges, excluding subscription fees, discounts and taxes. The provider&apos;s invoice
+        is final.
       </ScreenHead>
       {statement === undefined || me == null ? (
         <Loading what="the statement" rows={6} />

@@ -26,7 +26,7 @@ const FILTERS = {
   all: "All accounts",
   overdue: "Invoice overdue",
   deleted: "Deleted customers",
-  lab: "Throw-away accounts of the labs",
+  lab: "Temporary lab accounts",
 } as const;
 
 const COLUMNS: readonly Column<AccountRow>[] = [
@@ -51,11 +51,11 @@ const COLUMNS: readonly Column<AccountRow>[] = [
   {
     name: "Plan",
     cell: ({ provider, planKey, localPlanKey }) =>
-      isAtProvider({ provider }) ? planName(planKey) : (localPlanKey ?? "set by hand"),
+      isAtProvider({ provider }) ? planName(planKey) : (localPlanKey ?? "Managed locally"),
   },
   { name: "Tokens in this cycle", cell: (account) => <Usage account={account} /> },
-  { name: "State", cell: (account) => <AccountState account={account} /> },
-  { name: "Made", cell: ({ createdAtMs }) => <Instant ms={createdAtMs} /> },
+  { name: "Status", cell: (account) => <AccountState account={account} /> },
+  { name: "Created", cell: ({ createdAtMs }) => <Instant ms={createdAtMs} /> },
   {
     name: "Details",
     isActions: true,
@@ -77,23 +77,23 @@ export function AccountsScreen() {
   });
   return (
     <>
-      <ScreenHead title="Accounts">Who uses this, on which plan, and how much of it is used.</ScreenHead>
+      <ScreenHead title="Accounts">Customers, their plans and current usage.</ScreenHead>
       <Panel id="accounts" title="Accounts">
         <FilteredList
           search={{
             label: "Search accounts",
-            placeholder: "Name, email or any id…",
+            placeholder: "Name, email or ID…",
             value: text,
             onSearch: setText,
           }}
-          filters={[filterBy("Which accounts", optionsOf(FILTERS), filter, setFilter)]}
+          filters={[filterBy("Account filter", optionsOf(FILTERS), filter, setFilter)]}
           list={list}
           rows={list.page?.accounts}
           what="accounts"
           loadingRows={6}
           noneYet={
-            <Empty icon={Users} title="No account yet">
-              The first sign-in makes one.
+            <Empty icon={Users} title="No accounts yet">
+              Accounts are created at first sign-in or through the API.
             </Empty>
           }
         >
@@ -133,7 +133,7 @@ export function AccountState({
   if (mergedIntoAccountId !== null) return <Badge>merged</Badge>;
   if (deletedAtMs !== null) return <Badge>deleted</Badge>;
   if (overdueSinceMs !== null) return <Badge tone="bad">overdue</Badge>;
-  if (source === "lab") return <Badge>throw-away</Badge>;
+  if (source === "lab") return <Badge>temporary</Badge>;
   // Named by a billing event; nobody has signed in to it.
   if (source === "event") return <Badge tone="accent">not signed in yet</Badge>;
   return <Badge tone="good">active</Badge>;

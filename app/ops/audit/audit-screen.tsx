@@ -27,7 +27,7 @@ const RUNS_SHOWN = 3;
 
 const COLUMNS: readonly Column<Line>[] = [
   {
-    name: "What",
+    name: "Action",
     cell: ({ action, details }) => (
       <span className="block max-w-96">
         <span className="font-medium">{actionName(action)}</span>
@@ -35,12 +35,12 @@ const COLUMNS: readonly Column<Line>[] = [
       </span>
     ),
   },
-  { name: "Account", cell: ({ account }) => <OwnerLink account={account} none="all of them" /> },
+  { name: "Account", cell: ({ account }) => <OwnerLink account={account} none="All accounts" /> },
   {
-    name: "By",
+    name: "Actor",
     cell: ({ actor, actorAccount }) => <Actor actor={actor} account={actorAccount} />,
   },
-  { name: "When", cell: ({ atMs }) => <Instant ms={atMs} /> },
+  { name: "Time", cell: ({ atMs }) => <Instant ms={atMs} /> },
 ];
 
 /** What operators did and what workers repaired: append only. */
@@ -53,25 +53,22 @@ export function AuditScreen() {
   });
   return (
     <>
-      <ScreenHead title="Audit">
-        Who did what, and what was repaired by itself. Lines are only ever added, in the transaction of the
-        act.
-      </ScreenHead>
+      <ScreenHead title="Audit">An append-only log of user actions and automatic repairs.</ScreenHead>
       <BudgetsPanel />
       <Panel id="log" title="Log">
         <FilteredList
           search={{
             label: "Search the log",
-            placeholder: "Who, account or detail…",
+            placeholder: "Actor, account or detail…",
             value: text,
             onSearch: setText,
           }}
-          filters={[filterBy("What", [["", "Everything"], ...optionsOf(ACTIONS)], action, setAction)]}
+          filters={[filterBy("Action", [["", "All actions"], ...optionsOf(ACTIONS)], action, setAction)]}
           list={list}
           rows={list.page?.lines}
           what="log entries"
           loadingRows={6}
-          noneYet={<Empty icon={FileClock} title="Nothing was done yet" />}
+          noneYet={<Empty icon={FileClock} title="No activity yet" />}
         >
           {(lines) => <Table label="Log" columns={COLUMNS} rows={lines} keyOf={({ id }) => id} />}
         </FilteredList>
@@ -91,12 +88,11 @@ function BudgetsPanel() {
     try {
       const { budgets, repaired, isWhole } = await audit({});
       const checked = `${formatUnits(budgets)} ${budgets === 1 ? "balance" : "balances"} checked`;
-      if (repaired === 0 && isWhole) toast.done("Every balance is right", `${checked}.`);
-      else if (repaired === 0) toast.done("So far all are right", `${checked}; the others have their turn.`);
-      else
-        toast.failed(`${formatUnits(repaired)} repaired`, `${checked}; the log has a line for each repair.`);
+      if (repaired === 0 && isWhole) toast.done("All balances are correct", `${checked}.`);
+      else if (repaired === 0) toast.done("No errors so far", `${checked}. The rest will be checked later.`);
+      else toast.failed(`${formatUnits(repaired)} repaired`, `${checked}. Each repair is listed in the log.`);
     } catch {
-      toast.failed("The audit did not end", "The log of Convex says why.");
+      toast.failed("The audit failed", "Check the Convex log for details.");
     } finally {
       setIsBusy(false);
     }
@@ -106,13 +102,13 @@ function BudgetsPanel() {
     <Panel
       id="budgets"
       title="Balances"
+      docs="operations#run-an-operation"
       about={
         <>
-          Used and held units are recomputed from ledger rows and running jobs: every hour, and of open cycles
-          at each start. One that differs is set right.{" "}
+          Used and held units are recomputed and repaired hourly.{" "}
           {runs !== undefined && runs.lastGoodAtMs !== null && (
             <>
-              The last good run ended <Ago ms={runs.lastGoodAtMs} />.
+              Last succeeded <Ago ms={runs.lastGoodAtMs} />.
             </>
           )}
         </>
@@ -128,7 +124,7 @@ function BudgetsPanel() {
         <RunList
           runs={runs.ended.slice(0, RUNS_SHOWN)}
           describe={({ budgets = 0, repaired = 0 }) => ({
-            found: repaired === 0 ? "all right" : `${formatUnits(repaired)} repaired`,
+            found: repaired === 0 ? "all correct" : `${formatUnits(repaired)} repaired`,
             went: `${formatUnits(budgets)} ${budgets === 1 ? "balance" : "balances"}`,
           })}
         />

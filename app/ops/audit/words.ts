@@ -4,26 +4,26 @@ import { formatInstant } from "../../components/format.ts";
 
 /** What was done, by the name it has in the rows. */
 export const ACTIONS: Readonly<Record<AuditAction, string>> = {
-  account_created: "Account made",
+  account_created: "Account created",
   account_deleted: "Account deleted",
   accounts_merged: "Accounts merged",
-  api_key_created: "API key made",
+  api_key_created: "API key created",
   api_key_revoked: "API key revoked",
   api_key_rotated: "API key rotated",
   budget_repaired: "Budget repaired",
   counter_rebuilt: "Counter rebuilt",
   cycle_anchor_set: "Cycle start set",
-  drift_checked: "Plan compared with the provider on demand",
+  drift_checked: "Manual drift check",
   event_replayed: "Event replayed",
-  leases_swept: "Ended leases settled on demand",
+  leases_swept: "Manual lease sweep",
   limit_removed: "Limit removed",
   limit_set: "Limit set",
-  meters_reconciled: "Meters read on demand",
-  overdue_block_set: "Block of overdue customers set",
-  overdue_settled: "Overdue invoice settled by hand",
+  meters_reconciled: "Manual reconciliation",
+  overdue_block_set: "Overdue policy updated",
+  overdue_settled: "Overdue invoice settled manually",
   plan_repaired: "Plan repaired",
   rate_set: "Job rate set",
-  review_decided: "Review decided",
+  review_decided: "Review resolved",
   review_withdrawn: "Review withdrawn",
   customer_saved: "Customer saved",
   feature_saved: "Feature saved",
@@ -31,7 +31,7 @@ export const ACTIONS: Readonly<Record<AuditAction, string>> = {
   webhook_endpoint_created: "Webhook endpoint created",
   webhook_endpoint_deleted: "Webhook endpoint deleted",
   webhook_replayed: "Webhook replayed",
-  totals_reported: "Totals sent on demand",
+  totals_reported: "Manual usage report",
 };
 
 export function actionName(action: string): string {

@@ -22,23 +22,21 @@ const RUNS_SHOWN = 5;
 /** The words of the counts, in the order in which they matter. */
 const OUTCOMES = {
   repaired: "repaired",
-  sighted: "seen for the first time",
-  waiting: "waiting for an event or a second reading",
-  unclear: "unclear at the provider",
-  gone: "not at the provider any more",
-  failed: "not readable",
+  sighted: "newly detected",
+  waiting: "awaiting an event or a second check",
+  unclear: "inconsistent at the provider",
+  gone: "not found at the provider",
+  failed: "failed to load",
   skipped: "skipped",
-  same: "the same",
+  same: "matching",
 } as const;
 
 /** Whether the plans that events have told are those of the provider. */
 export function DriftScreen() {
   return (
     <>
-      <ScreenHead title="Plan drift">
-        Webhooks may get lost. Each hour every customer&apos;s plan and agreements are compared with the
-        provider. A difference is believed when two readings five minutes apart show it, and repaired through
-        the same guards as events.
+      <ScreenHead title="Plan drift" docs="webhooks#receive-events-from-kinde">
+        Detects and repairs plan changes that webhooks missed.
       </ScreenHead>
       <RunsPanel />
       <SightingsPanel />
@@ -60,7 +58,7 @@ function RunsPanel() {
       const answer = await check({});
       if (answer.kind === "ran") setRan(answer);
     } catch {
-      toast.failed("The check did not end", "The log of Convex says why.");
+      toast.failed("The check failed", "Check the Convex log for details.");
     } finally {
       setIsAsked(false);
     }
@@ -72,10 +70,10 @@ function RunsPanel() {
       title="Checks"
       about={
         <>
-          Every hour, and whenever you ask.{" "}
+          Runs hourly and on demand.{" "}
           {runs !== undefined && runs.lastGoodAtMs !== null && (
             <>
-              The last good one ended <Ago ms={runs.lastGoodAtMs} />.
+              Last succeeded <Ago ms={runs.lastGoodAtMs} />.
             </>
           )}
         </>
@@ -106,10 +104,10 @@ function Checked({ ran: { status, counts, accounts } }: { ran: Ran }) {
       tone={status === "failed" ? "bad" : "good"}
       title={
         status === "failed"
-          ? "Not every customer could be read; it is tried again by itself"
+          ? "Some customers could not be checked and will be retried"
           : status === "running"
-            ? "There is much to do: the check goes on in the background"
-            : "Checked"
+            ? "The check is continuing in the background"
+            : "Check complete"
       }
     >
       {went}: {found}.{error !== undefined && error !== null && <span className="block">{error}</span>}
@@ -124,7 +122,7 @@ function describe(counts: Readonly<Record<string, number>>): { found: string; we
     .filter(({ count }) => count > 0)
     .map(({ count, words }) => `${formatUnits(count)} ${words}`);
   return {
-    found: found.length === 0 ? "nobody to compare" : found.join(", "),
+    found: found.length === 0 ? "no customers to check" : found.join(", "),
     went: `${formatUnits(accounts)} ${accounts === 1 ? "customer" : "customers"}`,
   };
 }

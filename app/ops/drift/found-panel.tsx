@@ -18,7 +18,7 @@ import { PlanChange } from "./plan-change.tsx";
 type Found = FunctionReturnType<typeof api.screensOperators.drift>["evidence"][number];
 type Outcome = Found["outcome"];
 
-const OUTCOMES: Record<Outcome, string> = { repaired: "Repaired", gone: "Gone by itself" };
+const OUTCOMES: Record<Outcome, string> = { repaired: "Repaired", gone: "Resolved without repair" };
 
 const COLUMNS: readonly Column<Found>[] = [
   { name: "Customer", cell: ({ account }) => <OwnerLink account={account} /> },
@@ -34,8 +34,8 @@ const COLUMNS: readonly Column<Found>[] = [
       <Badge tone={outcome === "repaired" ? "good" : "neutral"}>{OUTCOMES[outcome]}</Badge>
     ),
   },
-  { name: "First reading", cell: ({ firstSentAtMs }) => <Instant ms={firstSentAtMs} /> },
-  { name: "Second reading", cell: ({ secondSentAtMs }) => <Instant ms={secondSentAtMs} /> },
+  { name: "First check", cell: ({ firstSentAtMs }) => <Instant ms={firstSentAtMs} /> },
+  { name: "Second check", cell: ({ secondSentAtMs }) => <Instant ms={secondSentAtMs} /> },
 ];
 
 /** Differences that were found, and what became of them. */
@@ -60,9 +60,8 @@ export function FoundPanel() {
         rows={list.page?.evidence}
         what="differences"
         noneYet={
-          <Empty icon={Workflow} title="No difference was settled yet">
-            One is listed here when two readings have shown it. Shortly after a change it waits for the event
-            that should tell of it.
+          <Empty icon={Workflow} title="No resolved differences">
+            Differences appear here after a second check.
           </Empty>
         }
       >

@@ -14,10 +14,10 @@ export function SightingsPanel() {
   return (
     <Panel
       id="sightings"
-      title="Seen once"
-      about="Not believed yet: the provider may be in the middle of a change. Each is read again five minutes after the first reading."
+      title="Unconfirmed drift"
+      about="Each difference is rechecked after five minutes, in case a change is still in progress."
     >
-      <ul aria-label="Seen once" className="flex flex-col divide-y divide-line text-sm">
+      <ul aria-label="Unconfirmed drift" className="flex flex-col divide-y divide-line text-sm">
         {sightings.map((one) => (
           <li
             key={one.id}
@@ -26,7 +26,7 @@ export function SightingsPanel() {
             <OwnerLink account={one.account} />
             <PlanChange from={one.planKey} to={one.providerPlanKey} ended={one.endedAgreements} />
             <span className="text-muted">
-              first read <Ago ms={one.firstSentAtMs} />
+              detected <Ago ms={one.firstSentAtMs} />
             </span>
           </li>
         ))}

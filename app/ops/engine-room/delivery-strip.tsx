@@ -16,7 +16,7 @@ export function DeliveryStrip({ run, at, go }: { run: Run; at: number; go: (at: 
     const before = script.slice(0, index).filter((one) => one.event === event).length;
     return {
       event: EVENT_NAMES[event],
-      note: stops ? "the worker stops" : before === 0 ? "first time" : `copy ${before}`,
+      note: stops ? "worker crashes" : before === 0 ? "original" : `duplicate ${before}`,
     };
   });
   const shown = names[at - 1];

@@ -27,9 +27,8 @@ export function EngineRoomScreen() {
   const isLoading = latest === undefined || (shown !== null && run === undefined);
   return (
     <>
-      <ScreenHead title="Engine Room">
-        Billing events come late, twice and in the wrong order, and workers die half-way. See what that does
-        to a handler that trusts them, and why it does nothing to Holdfast.
+      <ScreenHead title="Engine Room" docs="concepts#the-inbox">
+        Compare a naive webhook handler with Holdfast on late, duplicate and out-of-order events.
       </ScreenHead>
       <OrderForm shownSeed={run?.seed ?? null} onStarted={(runId) => setShown({ runId, isFresh: true })} />
       {isLoading ? (
@@ -43,9 +42,8 @@ export function EngineRoomScreen() {
           onSpeed={setSpeed}
         />
       ) : (
-        <Empty icon={Shuffle} title="No run yet">
-          Run the nine: they go through the inbox of this installation, for a customer who is made for it, and
-          beside it through a handler as tutorials show it.
+        <Empty icon={Shuffle} title="No runs yet">
+          Run the scenario to send nine deliveries to both handlers, using a temporary account.
         </Empty>
       )}
     </>

@@ -39,7 +39,7 @@ export function OrderForm(props: { shownSeed: number | null; onStarted: (runId: 
       props.onStarted(runId);
     } catch (error) {
       const data = error instanceof ConvexError ? (error.data as { message?: string }) : null;
-      setFault(data?.message ?? "No answer came.");
+      setFault(data?.message ?? "The request failed.");
     } finally {
       setStarting(null);
     }
@@ -48,7 +48,7 @@ export function OrderForm(props: { shownSeed: number | null; onStarted: (runId: 
   function runSeed() {
     const wanted = unitsOf(seed);
     const wrong = checkUnits("seed", wanted, { maximum: SEED_MAX });
-    if (wrong !== null) setSeedFault(`A whole number up to ${formatUnits(SEED_MAX)}.`);
+    if (wrong !== null) setSeedFault(`Enter a whole number up to ${formatUnits(SEED_MAX)}.`);
     else void run("seed", { seed: wanted });
   }
 
@@ -56,7 +56,7 @@ export function OrderForm(props: { shownSeed: number | null; onStarted: (runId: 
     <Panel
       id="order"
       title="Nine deliveries of three events"
-      about="A customer on Free, with 10 credits, buys Pro: a plan change and a payment. An old cancellation is still under way. The network delivers some of them again, and one worker dies."
+      about="A Free customer with 10 credits upgrades to Pro. The plan change, the payment and an old cancellation arrive with duplicates, and one worker crashes."
     >
       <form
         noValidate
@@ -72,8 +72,7 @@ export function OrderForm(props: { shownSeed: number | null; onStarted: (runId: 
           disabled={starting !== null}
           onClick={() => void run("order", {})}
         >
-          {starting !== "order" && <ListOrdered aria-hidden className="size-4" />}
-          Run the nine
+          {starting !== "order" && <ListOrdered aria-hidden className="size-4" />}Run scenario
         </Button>
         <Button
           isBusy={starting === "shuffle"}
@@ -85,7 +84,7 @@ export function OrderForm(props: { shownSeed: number | null; onStarted: (runId: 
         </Button>
         <div className="flex items-start gap-2">
           <UnitsField
-            label="Seed of the order"
+            label="Shuffle seed"
             hideLabel
             placeholder="Seed"
             className="w-36"
@@ -100,11 +99,11 @@ export function OrderForm(props: { shownSeed: number | null; onStarted: (runId: 
       </form>
       <p className="text-sm text-muted">
         {props.shownSeed === null
-          ? "Shuffled, the nine come in another order. The seed tells which: give it to somebody, and they see the same."
-          : `Shown below: the order of seed ${props.shownSeed}. Whoever runs this seed sees the same order.`}
+          ? "Shuffle changes the delivery order. Reuse a seed to reproduce an order."
+          : `Showing seed ${props.shownSeed}. Reuse it to reproduce this order.`}
       </p>
       {fault !== null && (
-        <Notice isNews tone="bad" title="The run was not started" next="Try again.">
+        <Notice isNews tone="bad" title="Could not start the run" next="Try again.">
           {fault}
         </Notice>
       )}

@@ -25,17 +25,17 @@ export function RoomRun(props: {
   return (
     <Panel
       id="running"
-      title="The deliveries arrive"
-      about="For real, through the inbox of this installation. As soon as all have come, they are played."
+      title="Sending deliveries"
+      about="Playback starts when the inbox has received all deliveries."
     >
       <progress
-        aria-label="Deliveries that have arrived"
+        aria-label="Deliveries received"
         className="h-2 w-full accent-accent"
         value={run.steps.length}
         max={run.script.length}
       />
       <p role="status" className="text-sm text-muted tabular-nums">
-        {run.steps.length} of {run.script.length} have arrived
+        {run.steps.length} of {run.script.length} received
       </p>
     </Panel>
   );
@@ -64,13 +64,10 @@ function Ended({ run }: { run: Run }) {
   const { status, failure, steps, script } = run;
   const [title, why] =
     status === "stopped"
-      ? [
-          "This run stopped in the middle",
-          "The engine ended while it went on, and what drives a run is not started again.",
-        ]
-      : ["This run could not go on", failure];
+      ? ["This run was interrupted", "The engine stopped, and runs do not resume after a restart."]
+      : ["This run failed", failure];
   return (
-    <Notice tone="warn" title={title} next="Start another one above; it has an account of its own.">
+    <Notice tone="warn" title={title} next="Start a new run above.">
       {steps.length} of {script.length} deliveries were recorded. {why}
     </Notice>
   );
@@ -83,8 +80,8 @@ function Verdict({ run }: { run: Run }) {
   return (
     <Panel
       id="verdict"
-      title="At the end"
-      about={`One customer bought Pro once, so the right answer is ${planName(pipeline)} with ${formatUnits(due)} credits, whatever the order.`}
+      title="Result"
+      about={`Expected in any order: ${planName(pipeline)} with ${formatUnits(due)} credits.`}
     >
       <div className="grid gap-6 lg:grid-cols-2">
         <section aria-labelledby="verdict-naive" className="flex flex-col gap-3 rounded-lg bg-bad-soft p-4">
@@ -105,15 +102,15 @@ function Verdict({ run }: { run: Run }) {
             {sideWords(pipeline)}
           </p>
           <p className="text-sm text-pretty">
-            {formatUnits(pipeline.grants)} Pro {pipeline.grants === 1 ? "grant" : "grants"}, whatever came
-            twice, late, or broke off half-way.
+            {formatUnits(pipeline.grants)} Pro {pipeline.grants === 1 ? "grant" : "grants"} despite
+            duplicates, delays and the crash.
           </p>
         </section>
       </div>
       <Figures>
         <Figure name="Receipts">{formatUnits(pipeline.receipts)}</Figure>
         <Figure name="Events stored">{formatUnits(pipeline.stored)}</Figure>
-        <Figure name="Copies counted">{formatUnits(pipeline.copies)}</Figure>
+        <Figure name="Duplicates">{formatUnits(pipeline.copies)}</Figure>
         <Figure name="Pro grants">{formatUnits(pipeline.grants)}</Figure>
         <Figure name="Events ignored">{formatUnits(pipeline.ignored)}</Figure>
       </Figures>
@@ -124,9 +121,9 @@ function Verdict({ run }: { run: Run }) {
 function naiveEnd(off: number, hasPlan: boolean): string {
   const credits =
     off === 0
-      ? "The right number of credits, by luck"
+      ? "Correct credits by chance"
       : `${formatUnits(Math.abs(off))} credits too ${off > 0 ? "many" : "few"}`;
-  return `${credits}${hasPlan ? "" : ", and the wrong plan"}. Another order of the same deliveries ends elsewhere.`;
+  return `${credits}${hasPlan ? "" : ", and the wrong plan"}. The result depends on the delivery order.`;
 }
 
 interface Row {

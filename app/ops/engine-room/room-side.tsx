@@ -17,7 +17,7 @@ import { formatUnits } from "../../components/format.ts";
 import { Figure, Figures, Panel } from "../../components/panel.tsx";
 import { type Deed, naiveWords, pipelineDeeds, planName, type Run, type Side } from "./words.ts";
 
-const BEGIN = "Nothing has arrived yet.";
+const BEGIN = "No deliveries yet.";
 
 /** The handler that tutorials show, after `at` deliveries. */
 export function NaiveSide({ run, at }: { run: Run; at: number }) {
@@ -25,11 +25,7 @@ export function NaiveSide({ run, at }: { run: Run; at: number }) {
   const before = run.steps[at - 2]?.naive ?? run.start;
   const words = at === 0 ? null : naiveWords(run, at - 1);
   return (
-    <Panel
-      id="naive"
-      title="Naive handler"
-      about="Does what an event says as soon as it arrives, and keeps nothing of it."
-    >
+    <Panel id="naive" title="Naive handler" about="Applies each event on arrival without storing it.">
       <Standing side={side} before={at === 0 ? null : before} />
       {words === null ? (
         <p className="text-sm text-muted">{BEGIN}</p>
@@ -65,13 +61,13 @@ export function PipelineSide({ run, at }: { run: Run; at: number }) {
     <Panel
       id="pipeline"
       title="Pipeline"
-      about="Stores first, knows copies, undoes half-done work, and looks at when things happened."
+      about="Stores, deduplicates and orders events, and applies each in one transaction."
     >
       <Standing side={side} before={at === 0 ? null : before} />
       {at === 0 ? (
         <p className="text-sm text-muted">{BEGIN}</p>
       ) : (
-        <ol aria-label="What the pipeline did" className="flex flex-col gap-2 text-sm text-pretty">
+        <ol aria-label="Pipeline steps" className="flex flex-col gap-2 text-sm text-pretty">
           {pipelineDeeds(run, at - 1).map(({ kind, text }) => {
             const { icon: Icon, look } = MARKS[kind];
             return (

@@ -36,23 +36,23 @@ export function naiveWords(run: Run, index: number): { readonly deed: string; re
     switch (step.event) {
       case "plan_changed":
         if (step.stops)
-          return "It writes the new plan and stops before it adds the credits. Half of the change is done, and nobody is going to finish it.";
+          return "The handler saves the plan, then crashes before adding credits. The change is left incomplete.";
         return again
-          ? `The same plan change again. The handler does not remember it, so it adds the credits: ${more}.`
-          : `It writes the new plan and adds the credits: ${more}.`;
+          ? `The handler does not detect the duplicate plan change and adds credits: ${more}.`
+          : `The handler saves the plan and adds credits: ${more}.`;
       case "payment":
         if (before.planKey !== run.planKey) {
-          if (again) return "The same payment again. The account is not on Pro, so nothing is added.";
-          const why = hasPlanCome ? "The account is not on Pro any more" : "The plan change has not come yet";
-          return `${why}, so the payment adds nothing. That it came is forgotten.`;
+          if (again) return "Duplicate payment. The account is not on Pro, so no credits are added.";
+          const why = hasPlanCome ? "The account is no longer on Pro" : "The plan change has not arrived";
+          return `${why}, so the payment adds no credits and is discarded.`;
         }
         return again
-          ? `The same payment again. The handler does not remember it, so it adds the credits once more: ${more}.`
-          : `It adds credits for the payment: ${more}. The plan change of the same purchase adds them too.`;
+          ? `The handler does not detect the duplicate payment and adds credits again: ${more}.`
+          : `The handler adds credits for the payment: ${more}. The plan change adds them too.`;
       case "cancellation":
         return before.planKey === run.planKey
-          ? "It happened three minutes before the plan change and arrives after it. The handler does not look at the time: a customer who pays for Pro is set to Free."
-          : "It sets Free, which the account is already.";
+          ? "The cancellation is three minutes older than the plan change. The handler ignores timestamps and downgrades a paying customer to Free."
+          : "The account is already on Free, so nothing changes.";
     }
   }
 }
@@ -67,14 +67,14 @@ function verdictWords(run: Run, after: Side, hasPlanCome: boolean): Verdict {
   const off = after.balanceUnits - (run.start.balanceUnits + run.upgradeUnits);
   const more = formatUnits(Math.abs(off));
   if (!hasPlanCome && !isPro && after.balanceUnits === run.start.balanceUnits)
-    return { isWrong: false, text: "Nothing has gone wrong yet." };
-  if (isPro && off === 0) return { isWrong: false, text: "The right numbers, by luck." };
+    return { isWrong: false, text: "No errors yet." };
+  if (isPro && off === 0) return { isWrong: false, text: "Correct by chance." };
   if (!isPro && off > 0)
-    return { isWrong: true, text: `The wrong plan, with ${more} credits more than even Pro has.` };
-  if (!isPro) return { isWrong: true, text: "The wrong plan for a customer who pays for Pro." };
+    return { isWrong: true, text: `Wrong plan, and ${more} credits above the Pro allowance.` };
+  if (!isPro) return { isWrong: true, text: "Wrong plan: the customer pays for Pro." };
   return {
     isWrong: true,
-    text: off > 0 ? `${more} credits more than Pro has.` : `Pro, and ${more} credits short of it.`,
+    text: off > 0 ? `${more} credits above the Pro allowance.` : `${more} credits below the Pro allowance.`,
   };
 }
 
@@ -90,15 +90,13 @@ export function pipelineDeeds(run: Run, index: number): readonly Deed[] {
   const goesOn = step.isCopy && earlier.at(-1)?.status === "failed";
   const deeds: Deed[] = [
     step.isCopy
-      ? { kind: "copy", text: "A copy: it gets a receipt and is counted; the event is stored once only." }
-      : { kind: "stored", text: "A new event: stored with its receipt before anything is done with it." },
+      ? { kind: "copy", text: "Duplicate: only a receipt is stored." }
+      : { kind: "stored", text: "New event: stored with a receipt before processing." },
   ];
   if (step.hasClaimed === true) {
     deeds.push({
       kind: "claimed",
-      text: goesOn
-        ? "A worker claims the event that was left over."
-        : "A worker claims the event, with a lease.",
+      text: goesOn ? "A worker claims the unfinished event." : "A worker claims the event, with a lease.",
     });
   }
   deeds.push(...outcomeOf(step, goesOn));
@@ -110,8 +108,8 @@ function outcomeOf(step: Step, goesOn: boolean): readonly Deed[] {
   if (step.isCopy && !goesOn) {
     const text =
       step.status === "failed"
-        ? "Nothing more now: the event is due again in a moment."
-        : `Nothing to do: the event is ${step.status} already${because}.`;
+        ? "A retry is already scheduled."
+        : `No change: the event is already ${step.status}${because}.`;
     return [{ kind: "nothing", text }];
   }
   switch (step.status) {
@@ -119,9 +117,9 @@ function outcomeOf(step: Step, goesOn: boolean): readonly Deed[] {
       return [
         {
           kind: "crashed",
-          text: "The worker stops between its two writes. One transaction: both are undone.",
+          text: "The worker crashes between two writes. The transaction rolls back.",
         },
-        { kind: "waiting", text: "The event stays stored and is due again." },
+        { kind: "waiting", text: "The event is queued for a retry." },
       ];
     case "applied":
       return [{ kind: "applied", text: APPLIED[step.event] }];
@@ -133,7 +131,7 @@ function outcomeOf(step: Step, goesOn: boolean): readonly Deed[] {
 }
 
 const APPLIED: Readonly<Record<Step["event"], string>> = {
-  payment: "Applied: the payment is noted. Credits come from the plan, so it adds none.",
-  plan_changed: "Applied: the plan and its one grant, together.",
+  payment: "Applied: payment recorded. Only the plan grants credits.",
+  plan_changed: "Applied: plan and credits committed together.",
   cancellation: "Applied: the agreement has ended.",
 };

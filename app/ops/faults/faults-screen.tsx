@@ -20,15 +20,14 @@ export function FaultsScreen({ hasEmulator }: { hasEmulator: boolean }) {
   return (
     <>
       <ScreenHead title="Faults">
-        What can go wrong between Holdfast and Kinde, switched on by hand. Each says what to do next to see
-        what becomes of it.
+        Inject faults into the Kinde emulator to see how Holdfast recovers.
       </ScreenHead>
       {hasEmulator ? (
         <Switches />
       ) : (
-        <Empty icon={ZapOff} title="Only the local stand-in for Kinde has faults">
-          This installation talks to a real Kinde tenant, where nothing is broken on purpose. Start it without{" "}
-          <code className="font-mono">KINDE_ISSUER_URL</code> to try faults.
+        <Empty icon={ZapOff} title="Fault injection requires the Kinde emulator">
+          This server uses a real Kinde tenant. Start it without{" "}
+          <code className="font-mono">KINDE_ISSUER_URL</code> to use the emulator.
         </Empty>
       )}
     </>
@@ -41,7 +40,12 @@ function Switches() {
   return (
     <>
       {control.isUnreachable && (
-        <Notice isNews tone="bad" title="The stand-in for Kinde does not answer" next="Does it still run?" />
+        <Notice
+          isNews
+          tone="bad"
+          title="The Kinde emulator is not responding"
+          next="Check that it is running."
+        />
       )}
       <ActivePanel control={control} />
       {control.state !== undefined && control.state.struck.length > 0 && (
@@ -70,17 +74,17 @@ function ActivePanel({ control: { state, refresh, switchOff } }: { control: Faul
   return (
     <Panel
       id="active"
-      title="Switched on"
-      about="A restart of the stand-in switches all of them off."
+      title="Active faults"
+      about="Restarting the emulator disables all faults."
       aside={
         <div className="flex flex-wrap gap-2">
           <Button size="sm" onClick={() => void refresh()}>
             <RefreshCw aria-hidden className="size-4" />
-            Look again
+            Refresh
           </Button>
           {faults !== undefined && faults.length > 0 && (
             <Button size="sm" look="danger" onClick={() => void switchOff(null)}>
-              Switch all off
+              Disable all
             </Button>
           )}
         </div>
@@ -90,10 +94,10 @@ function ActivePanel({ control: { state, refresh, switchOff } }: { control: Faul
         <Loading what="the faults" rows={1} />
       ) : faults.length === 0 ? (
         <p role="status" className="text-sm text-muted">
-          None: everything works as it should.
+          No active faults.
         </p>
       ) : (
-        <ul aria-label="Switched on" className="flex flex-col divide-y divide-line">
+        <ul aria-label="Active faults" className="flex flex-col divide-y divide-line">
           {faults.map((fault) => (
             <li
               key={fault.id}
@@ -101,10 +105,10 @@ function ActivePanel({ control: { state, refresh, switchOff } }: { control: Faul
             >
               <span className="font-medium">{titleOf(fault)}</span>
               <span className="min-w-0 flex-1 basis-44 text-muted">
-                {spanOf(fault)}; struck {formatUnits(fault.hits)} {fault.hits === 1 ? "time" : "times"}
+                {spanOf(fault)}; triggered {formatUnits(fault.hits)} {fault.hits === 1 ? "time" : "times"}
               </span>
               <Button size="sm" onClick={() => void switchOff(fault.id)}>
-                Switch off<span className="sr-only"> {titleOf(fault)}</span>
+                Disable<span className="sr-only"> {titleOf(fault)}</span>
               </Button>
               <div className="basis-full">
                 <NextLine offerId={offerOf(fault.settings)?.id} />
@@ -120,8 +124,8 @@ function ActivePanel({ control: { state, refresh, switchOff } }: { control: Faul
 /** What a fault for one request leaves behind: without it nobody could tell one that struck from one switched off. */
 function StruckPanel({ struck }: { struck: readonly StruckFault[] }) {
   return (
-    <Panel id="struck" title="Struck last" about="Since the stand-in started, on or off by now.">
-      <ul aria-label="Struck last" className="flex flex-col divide-y divide-line">
+    <Panel id="struck" title="Recently triggered" about="Faults triggered since the emulator started.">
+      <ul aria-label="Recently triggered" className="flex flex-col divide-y divide-line">
         {struck.map((fault) => (
           <li
             key={`${fault.settings.fault} ${fault.settings.endpoint}`}
@@ -147,5 +151,5 @@ function titleOf({ settings }: Pick<ActiveFault, "settings">): string {
 
 function spanOf({ settings: { count, durationMs } }: ActiveFault): string {
   if (count !== undefined) return count === 1 ? "for the next request" : `for ${formatUnits(count)} requests`;
-  return durationMs === undefined ? "until it is switched off" : `for ${formatDuration(durationMs)} in all`;
+  return durationMs === undefined ? "until disabled" : `for ${formatDuration(durationMs)}`;
 }

@@ -9,80 +9,80 @@ export interface NextStep {
 }
 
 const JOBS = { href: "/app/jobs", name: "Start a job" };
-const USAGE = { href: "/app", name: "Look at the limit" };
-const PLAN = { href: "/app/plan", name: "Change the plan" };
-const RECONCILIATION = { href: "/ops/reconciliation", name: "See the meters and reconcile" };
-const WORKERS = { href: "/ops", name: "Look at the workers" };
-const INBOX = { href: "/ops/inbox", name: "Look at the inbox" };
-const DRIFT = { href: "/ops/drift", name: "Compare the plans" };
+const USAGE = { href: "/app", name: "View limit" };
+const PLAN = { href: "/app/plan", name: "Change plan" };
+const RECONCILIATION = { href: "/ops/reconciliation", name: "Open reconciliation" };
+const WORKERS = { href: "/ops", name: "View workers" };
+const INBOX = { href: "/ops/inbox", name: "View inbox" };
+const DRIFT = { href: "/ops/drift", name: "Check plan drift" };
 
 /** Totals are sent every minute. A run before that writes the total itself, and meets the fault in place of the report. */
-const SENT = `Run a job to its end, and wait until the list of meters calls its total "${STANDING_NAMES.confirmed.name}": within two minutes, unless the fault lasts longer.`;
+const SENT = `Complete a job and wait until its meter shows "${STANDING_NAMES.confirmed.name}" (up to two minutes, unless the fault lasts longer).`;
 
 /** By the id of the offer (lib/kinde/fault-offers.ts). */
 export const NEXT_STEPS: Readonly<Record<string, NextStep>> = {
   second_writer: {
-    text: `${SENT} That write is what the fault strikes at. A reconciliation then finds 7 more at the meter, writes the ledger's total and reads it back. If the fault is still on, it strikes at that write as well; the next run repairs it.`,
+    text: `${SENT} Reconciliation then finds 7 extra units and repairs the meter. An active fault also affects the repair, so run it again afterwards.`,
     links: [JOBS, RECONCILIATION],
   },
   lost_reply: {
-    text: `${SENT} The answer to its write is lost, and a read-back shows that it arrived. A reconciliation then finds the total at the meter once.`,
+    text: `${SENT} The response is lost, but a read-back confirms the write. Reconciliation finds no duplicate usage.`,
     links: [JOBS, RECONCILIATION],
   },
   late_write: {
-    text: `${SENT} Its write lands 20 seconds late, and a read-back shows it. A reconciliation then finds meter and ledger equal.`,
+    text: `${SENT} The write is applied 20 seconds late and confirmed by a read-back. Reconciliation finds no difference.`,
     links: [JOBS, RECONCILIATION],
   },
   write_refused: {
-    text: `${SENT} Its report is tried again and waits longer each time. A reconciliation then finds nothing missing; while the fault is on, it cannot write either, and says so.`,
+    text: `${SENT} The report is retried with backoff, so no usage is lost. Repairs also fail while the fault is active.`,
     links: [JOBS, RECONCILIATION, WORKERS],
   },
   write_limited: {
-    text: `${SENT} Its report waits as long as Kinde said. A reconciliation then finds nothing missing.`,
+    text: `${SENT} The report is retried after the delay that Kinde requests. No usage is lost.`,
     links: [JOBS, RECONCILIATION, WORKERS],
   },
   read_refused: {
-    text: "Run a reconciliation: its result says which meters could not be read. Switch the fault off and run it again.",
+    text: "Run a reconciliation to see which meters fail to load. Disable the fault and run it again.",
     links: [RECONCILIATION],
   },
   limits_down: {
-    text: "Read the limit anew on the usage screen: that fails, and jobs still start by the last limit until it is ten minutes old.",
+    text: "Refresh the limit under Usage. The refresh fails, and jobs use the cached limit until it is ten minutes old.",
     links: [USAGE, JOBS],
   },
   limits_slow: {
-    text: "Start five jobs at once when the limit is over a minute old: one waits a second and a half for the new limit, then all have started by the last one; the new one is there a moment later.",
+    text: "Start five jobs when the limit is over a minute old. One waits 1.5 seconds for the refresh, and all use the cached limit.",
     links: [JOBS],
   },
   limits_cut: {
-    text: "Read the limit anew on the usage screen: half an answer counts as none, and the last limit stays in use.",
+    text: "Refresh the limit under Usage. The partial response is rejected and the cached limit still applies.",
     links: [USAGE, JOBS],
   },
   webhook_loss: {
-    text: "Change the plan: its events never come. For ten minutes after the last event an event may still be on its way; then compare the plans twice, five minutes apart, or wait for the hourly check: the difference is found and repaired.",
+    text: "Change the plan. Its events are dropped. Ten minutes after the last event, run two drift checks five minutes apart to repair it, or wait for the hourly check.",
     links: [PLAN, DRIFT],
   },
   webhook_duplicate: {
-    text: "Change the plan. The inbox has its event once, with three deliveries.",
+    text: "Change the plan. The inbox shows one event with three deliveries.",
     links: [PLAN, INBOX],
   },
   webhook_reorder: {
-    text: "Change the plan twice within 15 seconds. Whichever event comes last, the plan is the one that was chosen last.",
+    text: "Change the plan twice within 15 seconds. The latest change applies regardless of delivery order.",
     links: [PLAN, INBOX],
   },
   webhook_delay: {
-    text: "Change the plan. Its event is in the inbox 15 seconds later, with the time at which it happened.",
+    text: "Change the plan. The event arrives 15 seconds later with its original timestamp.",
     links: [PLAN, INBOX],
   },
   webhook_outage: {
-    text: "Change the plan, then switch the fault off. The event is delivered by a later attempt, after 5 s, 30 s, 2 min or more.",
+    text: "Change the plan, then disable the fault. A retry delivers the event after 5 s, 30 s, 2 min or more.",
     links: [PLAN, INBOX],
   },
   webhook_bad_signature: {
-    text: "Change the plan. The inbox stores nothing of what was signed wrongly; a later attempt, signed well, is stored.",
+    text: "Change the plan. The inbox rejects the invalid signature and accepts a correctly signed retry.",
     links: [PLAN, INBOX],
   },
   webhook_key_rotation: {
-    text: "Change the plan. The inbox has the event; its delivery names the new key.",
+    text: "Change the plan. The inbox accepts the event and shows the new signing key.",
     links: [PLAN, INBOX],
   },
 };

@@ -28,21 +28,21 @@ export function OfferItem(props: {
       <div className="flex min-w-0 flex-1 basis-80 flex-col gap-0.5 text-sm">
         <h3 className="flex flex-wrap items-center gap-2 font-medium">
           {title}
-          {props.isOn && <Badge tone="warn">on</Badge>}
+          {props.isOn && <Badge tone="warn">Active</Badge>}
         </h3>
         <p className="text-pretty text-muted">{about}</p>
         <NextLine offerId={props.offer.id} />
       </div>
       <div className="flex items-end gap-2">
         <FilterField
-          label={`How long: ${title}`}
+          label={`Duration: ${title}`}
           className="w-36"
           options={FAULT_SPANS.map(({ id, name }) => [id, name] as const)}
           value={span}
           onChange={setSpan}
         />
         <Button isBusy={isBusy} onClick={() => void onSwitch()}>
-          Switch on<span className="sr-only"> {title}</span>
+          Enable<span className="sr-only"> {title}</span>
         </Button>
       </div>
     </li>

@@ -50,12 +50,12 @@ export function useFaults(): Faults {
     },
     async switchOn(offer, span) {
       if (!(await act("POST", "", { offer, span }))) {
-        toast.failed("The fault was not switched on", "The stand-in for Kinde did not take it.");
+        toast.failed("Could not enable the fault", "The Kinde emulator did not accept the request.");
       }
     },
     async switchOff(id) {
       if (!(await act("DELETE", id === null ? "" : `?id=${encodeURIComponent(id)}`))) {
-        toast.failed("Nothing was switched off", "The stand-in for Kinde did not answer.");
+        toast.failed("Could not disable the fault", "The Kinde emulator did not respond.");
       }
     },
   };

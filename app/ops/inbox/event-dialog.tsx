@@ -19,9 +19,9 @@ import { Ago, Instant } from "../../components/time.tsx";
 import { toast } from "../../components/toast.tsx";
 
 const NOT_REPLAYED = {
-  running: "A worker is applying it at this moment.",
-  forbidden: "It is quarantined and may not be replayed.",
-  not_found: "It is not there any more.",
+  running: "The event is being processed.",
+  forbidden: "The event is quarantined and cannot be replayed.",
+  not_found: "Event not found.",
 } as const;
 
 /** One event: what became of it, its deliveries, its signed body, and the replay. */
@@ -33,8 +33,8 @@ export function EventDialog({ id, isOpen, onClose }: { id: string; isOpen: boole
 
   async function onReplay() {
     const { kind } = await replay({ id });
-    if (kind === "queued") toast.done("The event is due again", "A worker takes it within moments.");
-    else toast.failed("Not replayed", NOT_REPLAYED[kind]);
+    if (kind === "queued") toast.done("Event queued", "Processing starts shortly.");
+    else toast.failed("Replay failed", NOT_REPLAYED[kind]);
   }
 
   // An event without a type has a name of its own, which one that is on its way must not have.
@@ -45,7 +45,7 @@ export function EventDialog({ id, isOpen, onClose }: { id: string; isOpen: boole
         {found === undefined ? (
           <Loading what="the event" rows={4} />
         ) : found === null ? (
-          <p className="text-sm">This event is not there any more.</p>
+          <p className="text-sm">Event not found.</p>
         ) : (
           <div className="flex min-w-0 flex-col gap-5 text-sm">
             <div className="flex flex-wrap items-center justify-between gap-3">
@@ -64,7 +64,7 @@ export function EventDialog({ id, isOpen, onClose }: { id: string; isOpen: boole
                   <span className="text-bad">{found.event.error}</span>
                 </Fact>
               )}
-              {found.event.result !== null && <Fact name="What it came to">{found.event.result}</Fact>}
+              {found.event.result !== null && <Fact name="Result">{found.event.result}</Fact>}
               <Fact name="Attempts">
                 {found.event.attempts}
                 {found.event.nextAttemptAtMs !== null && (
@@ -74,18 +74,19 @@ export function EventDialog({ id, isOpen, onClose }: { id: string; isOpen: boole
                 )}
               </Fact>
               {found.event.occurredAtMs !== null && (
-                <Fact name="Happened">
+                <Fact name="Occurred">
                   <Instant ms={found.event.occurredAtMs} />
                 </Fact>
               )}
-              <Fact name="Event id">
-                <span className="font-mono text-xs">{found.event.eventId ?? "none"}</span>
+              <Fact name="Event ID">
+                <span className="font-mono text-xs">{found.event.eventId ?? "None"}</span>
               </Fact>
             </dl>
             <section className="flex flex-col gap-2">
               <h3 className="font-semibold">
                 {deliveriesTitle(found.event.seenCount)}
-                {found.receipts.length < found.event.seenCount && `, the newest ${found.receipts.length}`}
+                {found.receipts.length < found.event.seenCount &&
+                  `, showing the latest ${found.receipts.length}`}
               </h3>
               <ul
                 aria-label="Receipts"
@@ -97,9 +98,9 @@ export function EventDialog({ id, isOpen, onClose }: { id: string; isOpen: boole
                     className="flex flex-wrap items-center gap-x-3 gap-y-1 py-1.5"
                   >
                     <Ago ms={receipt.atMs} />
-                    <Badge>{receipt.isCopy ? "copy" : "first"}</Badge>
+                    <Badge>{receipt.isCopy ? "duplicate" : "original"}</Badge>
                     <span className="min-w-0 font-mono text-xs break-all text-muted">
-                      {receipt.webhookId ?? "no delivery id"}, key {receipt.kid}
+                      {receipt.webhookId ?? "no delivery ID"}, key {receipt.kid}
                     </span>
                     {receipt.flags.map((flag) => (
                       <span key={flag} className="text-warn">
@@ -111,7 +112,7 @@ export function EventDialog({ id, isOpen, onClose }: { id: string; isOpen: boole
               </ul>
             </section>
             <section className="flex min-w-0 flex-col gap-2">
-              <h3 className="font-semibold">The signed text</h3>
+              <h3 className="font-semibold">Payload</h3>
               <pre
                 // oxlint-disable-next-line jsx-a11y/no-noninteractive-tabindex -- so that the keyboard can scroll it
                 tabIndex={0}
@@ -119,7 +120,7 @@ export function EventDialog({ id, isOpen, onClose }: { id: string; isOpen: boole
               >
                 {found.payload}
               </pre>
-              {found.isPayloadCut && <p className="text-muted">It is longer; only its beginning is shown.</p>}
+              {found.isPayloadCut && <p className="text-muted">The payload is truncated.</p>}
             </section>
           </div>
         )}
@@ -128,15 +129,14 @@ export function EventDialog({ id, isOpen, onClose }: { id: string; isOpen: boole
         isOpen={isAsking}
         onClose={() => setIsAsking(false)}
         title="Replay this event?"
-        confirm="Replay it"
-        cancel="Leave it"
+        confirm="Replay event"
+        cancel="Cancel"
         look="primary"
         act={onReplay}
       >
         <p>
-          It becomes due again, with a full set of attempts, and goes through the same guards as any event:
-          what was applied already, or is older than what is known, changes nothing. The replay is written to
-          the audit.
+          The event is queued with its attempts reset. Applied or superseded events have no effect. The replay
+          is recorded in the audit log.
         </p>
       </ConfirmDialog>
     </>

@@ -39,9 +39,13 @@ const columnsOf = (onOpen: (event: EventView) => void): readonly Column<EventVie
     cell: ({ status }) => <EventState status={status} />,
   },
   {
-    name: "Happened",
+    name: "Occurred",
     cell: ({ occurredAtMs }) =>
-      occurredAtMs === null ? <span className="text-muted">not told</span> : <Instant ms={occurredAtMs} />,
+      occurredAtMs === null ? (
+        <span className="text-muted">Not provided</span>
+      ) : (
+        <Instant ms={occurredAtMs} />
+      ),
   },
   { name: "Received", cell: ({ receivedAtMs }) => <Ago ms={receivedAtMs} /> },
   {
@@ -76,9 +80,8 @@ export function InboxScreen() {
   });
   return (
     <>
-      <ScreenHead title="Inbox">
-        Billing events as they were signed. Each is stored before it is answered, applied once however often
-        it is delivered, and listed for 90 days once it is done. What it told is kept.
+      <ScreenHead title="Inbox" docs="webhooks#receive-events-from-kinde">
+        Billing events from the provider, applied once and kept for 90 days.
       </ScreenHead>
       <Panel
         id="events"
@@ -97,7 +100,7 @@ export function InboxScreen() {
         <FilteredList
           search={{
             label: "Search events",
-            placeholder: "Type, event id, customer or error…",
+            placeholder: "Type, event ID, customer or error…",
             value: text,
             onSearch: setText,
           }}
@@ -109,8 +112,8 @@ export function InboxScreen() {
           what="events"
           loadingRows={6}
           noneYet={
-            <Empty icon={Inbox} title="No event yet">
-              The first arrives when somebody signs up or changes the plan.
+            <Empty icon={Inbox} title="No events yet">
+              Events appear when a customer signs up or changes plans.
             </Empty>
           }
         >

@@ -3,12 +3,8 @@ import { SIDE_ABOUT } from "./lab-side.tsx";
 import { SIDE_NAMES } from "./lab-words.ts";
 
 const STEPS = {
-  plain: ["Read how much is used", "Run the job", "Count what it used"],
-  held: [
-    "Check and set aside, in one step",
-    "Run from what is set aside",
-    "Book what was used, give back the rest",
-  ],
+  plain: ["Read current usage", "Run the job", "Record its usage"],
+  held: ["Check and reserve atomically", "Run within the hold", "Record usage and release the rest"],
 } as const;
 
 /** Before the first run: what the two sides do. */

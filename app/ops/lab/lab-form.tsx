@@ -16,33 +16,33 @@ type Form = Readonly<Record<keyof LabNumbers, string>>;
 
 const PRESETS: readonly { readonly name: string; readonly about: string; readonly form: Form }[] = [
   {
-    name: "Two fit, five ask",
-    about: "5 jobs of 40,000 against 100,000",
+    name: "Quota for two",
+    about: "5 jobs of 40,000, limit 100,000",
     form: { jobs: "5", units: "40000", limitUnits: "100000", steps: "4", stepMs: "100" },
   },
   {
-    name: "Room for exactly ten",
-    about: "20 jobs of 5,000 against 50,000",
+    name: "Quota for ten",
+    about: "20 jobs of 5,000, limit 50,000",
     form: { jobs: "20", units: "5000", limitUnits: "50000", steps: "5", stepMs: "50" },
   },
   {
-    name: "A crowd",
-    about: "50 jobs of 1,000 against 7,500",
+    name: "High contention",
+    about: "50 jobs of 1,000, limit 7,500",
     form: { jobs: "50", units: "1000", limitUnits: "7500", steps: "2", stepMs: "50" },
   },
   {
-    name: "Room for all",
-    about: "3 jobs of 20,000 against 100,000",
+    name: "Quota for all",
+    about: "3 jobs of 20,000, limit 100,000",
     form: { jobs: "3", units: "20000", limitUnits: "100000", steps: "4", stepMs: "100" },
   },
 ];
 
 const LABELS: Readonly<Record<keyof LabNumbers, string>> = {
   jobs: "Jobs",
-  units: "Tokens each",
+  units: "Tokens per job",
   limitUnits: "Limit",
-  steps: "Steps each",
-  stepMs: "Step time, ms",
+  steps: "Steps per job",
+  stepMs: "Step time (ms)",
 };
 const FIELDS = Object.keys(LABELS) as (keyof LabNumbers)[];
 
@@ -75,8 +75,8 @@ export function LabForm({ onStarted }: { onStarted: (labRunId: string) => void }
   return (
     <Panel
       id="run"
-      title="Start jobs at the same moment"
-      about="Each run goes through the real gate on a throw-away account. No customer is touched."
+      title="Start concurrent jobs"
+      about="Runs use the real gate with a temporary account. Customers are not affected."
     >
       <div role="group" aria-label="Presets" className="grid gap-2 sm:grid-cols-2 xl:grid-cols-4">
         {PRESETS.map((preset) => {
@@ -109,20 +109,19 @@ export function LabForm({ onStarted }: { onStarted: (labRunId: string) => void }
         </div>
         <div className="flex flex-wrap items-center gap-x-4 gap-y-2">
           <Button type="submit" look="primary" isBusy={isBusy}>
-            {!isBusy && <Play aria-hidden className="size-4" />}
-            Run both sides
+            {!isBusy && <Play aria-hidden className="size-4" />}Run comparison
           </Button>
           {checkLab(numbers) === null && (
             <p className="text-sm text-muted tabular-nums">
               {numbers.jobs} × {formatUnits(numbers.units)} = {formatUnits(numbers.jobs * numbers.units)}{" "}
-              wanted, {formatUnits(numbers.limitUnits)} allowed
+              requested, limit {formatUnits(numbers.limitUnits)}
             </p>
           )}
         </div>
       </form>
       {hasFailed && (
-        <Notice isNews tone="bad" title="The run was not started" next="Try again.">
-          No answer came, or it was refused.
+        <Notice isNews tone="bad" title="Could not start the run" next="Try again.">
+          The request failed or was rejected.
         </Notice>
       )}
     </Panel>

@@ -31,15 +31,15 @@ export function LabRun(props: { labRunId: string; isFresh: boolean; isAsked: boo
   const record = useQuery(api.lab.record, isOver ? { labRunId } : "skip");
   if (run === undefined) return <Loading what="the run" rows={8} />;
   if (run === null) {
-    return <Empty icon={FlaskConicalOff} title="There is no such run" />;
+    return <Empty icon={FlaskConicalOff} title="Run not found" />;
   }
   if (!isOver) return <Running run={run} />;
-  if (record === undefined) return <Loading what="the record of the run" rows={8} />;
+  if (record === undefined) return <Loading what="the recording" rows={8} />;
   if (record.length === 0) {
     return (
-      <Notice tone="info" title="This run has no record of its steps" next="Run it again to see them.">
-        It was made by an older version: plain check {run.plain.spentUnits} spent, hold {run.held.spentUnits}{" "}
-        spent.
+      <Notice tone="info" title="This run has no recorded steps" next="Run it again to see them.">
+        The run is from an older version. The plain check spent {run.plain.spentUnits} and the hold spent{" "}
+        {run.held.spentUnits}.
       </Notice>
     );
   }
@@ -49,13 +49,9 @@ export function LabRun(props: { labRunId: string; isFresh: boolean; isAsked: boo
 function Running({ run }: { run: Run }) {
   const ended = run.lanes.filter(({ status }) => status === "finished" || status === "refused").length;
   return (
-    <Panel
-      id="running"
-      title="The jobs are running"
-      about="For real, through the database. What happens is recorded, and played as soon as they have ended."
-    >
+    <Panel id="running" title="The jobs are running" about="Playback starts when all jobs have ended.">
       <progress
-        aria-label="Jobs that have ended"
+        aria-label="Jobs ended"
         className="h-2 w-full accent-accent"
         value={ended}
         max={run.lanes.length}
@@ -108,7 +104,7 @@ function Verdict({
   held,
 }: { run: Run } & Record<"plain" | "held", ReturnType<typeof stateAfter>["plain"]>) {
   return (
-    <Panel id="verdict" title="What happened, and why">
+    <Panel id="verdict" title="Result">
       <div className="grid gap-x-6 gap-y-4 text-sm text-pretty lg:grid-cols-2">
         <div className="flex flex-col gap-1">
           <h3 className="font-semibold">
@@ -117,7 +113,7 @@ function Verdict({
           <p>{plainVerdict(plain, run)}</p>
         </div>
         <div className="flex flex-col gap-1">
-          <h3 className="font-semibold">What the hold did differently</h3>
+          <h3 className="font-semibold">How holds enforce the limit</h3>
           <p>{heldVerdict(held, run)}</p>
         </div>
       </div>
@@ -137,7 +133,7 @@ function StepList({
   const isStill = useReducedMotion();
   return (
     <details open={isStill} className="rounded-xl border border-line bg-card p-4 text-sm sm:px-6">
-      <summary className="cursor-pointer font-medium">All {frames.length} steps in words</summary>
+      <summary className="cursor-pointer font-medium">View all {frames.length} steps</summary>
       <ol className="mt-3 flex max-h-96 flex-col overflow-y-auto">
         {frames.map((frame, index) => (
           // A frame is its number.
@@ -161,7 +157,7 @@ function StepList({
 
 function beginWords({ jobs, startedAtMs }: Run, record: readonly LabStep[]): string {
   const tookMs = (record.at(-1)?.atMs ?? startedAtMs) - startedAtMs;
-  return `All ${jobs} jobs ask at the same moment, on both sides. In truth it took ${(tookMs / 1000).toFixed(1)} s; it is played more slowly.`;
+  return `All ${jobs} jobs start concurrently on both sides. The run took ${(tookMs / 1000).toFixed(1)} s, and playback is slowed down.`;
 }
 
 /** How long the state before each frame is shown. A long record is played faster, so that nobody waits for minutes. */

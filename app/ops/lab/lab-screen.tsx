@@ -29,9 +29,8 @@ export function LabScreen() {
 
   return (
     <>
-      <ScreenHead title="Concurrency Lab">
-        Many jobs ask for the last of a limit at the same moment. A plain check lets them all in, because it
-        does not know about jobs that still run. A hold sets aside what a job may use before it starts.
+      <ScreenHead title="Concurrency Lab" docs="concepts#the-gate">
+        Compare a plain usage check with holds when concurrent jobs compete for a limit.
       </ScreenHead>
       <LabForm onStarted={(labRunId) => setShown({ labRunId, isFresh: true, isAsked: true })} />
       {shown !== null ? (

@@ -9,8 +9,8 @@ import { LimitBar } from "./limit-bar.tsx";
 import { type LabAsked, laneWords, SIDE_NAMES } from "./lab-words.ts";
 
 export const SIDE_ABOUT: Readonly<Record<LabSide, string>> = {
-  plain: "Reads the total, runs, counts at the end. Jobs that still run are in nobody's count.",
-  held: "Checks and sets the units aside in one step, before the job starts. Then it runs from what it holds.",
+  plain: "Checks past usage and records new usage at the end. Running jobs are not counted.",
+  held: "Checks and reserves units in one transaction, before the job starts.",
 };
 
 /** One side of the lab at one moment of the record. */
@@ -48,15 +48,15 @@ export function LabSidePanel(props: {
         heldUnits={aside}
       />
       <p className="rounded-md bg-sunken px-3 py-2 text-sm text-muted">
-        {isPlain ? "What the check sees" : "What the gate sees"}:{" "}
+        {isPlain ? "Visible to the check" : "Visible to the gate"}:{" "}
         <span className="font-medium text-ink tabular-nums">
           {formatUnits(countedUnits)} used{!isPlain && `, ${formatUnits(heldUnits)} held`},{" "}
-          {formatUnits(freeUnits)} free
+          {formatUnits(freeUnits)} available
         </span>
         <span className="block tabular-nums">
           {isPlain
-            ? `Not seen: ${formatUnits(runningUnits)} that running jobs have spent so far`
-            : `Of what is held: ${formatUnits(runningUnits)} spent so far, ${formatUnits(aside)} not spent yet`}
+            ? `Not counted: ${formatUnits(runningUnits)} spent by running jobs`
+            : `Held: ${formatUnits(runningUnits)} spent, ${formatUnits(aside)} unspent`}
         </span>
       </p>
       <dl className="grid grid-cols-2 gap-x-6 gap-y-4 sm:grid-cols-[repeat(3,auto)]">
@@ -64,7 +64,7 @@ export function LabSidePanel(props: {
           {formatUnits(state.started)} of {formatUnits(jobs)}
         </Figure>
         <Figure name="Refused">{formatUnits(state.refused)}</Figure>
-        <Figure name="Held, not spent yet" mark={<MeterMark look="held" />}>
+        <Figure name="Held, unspent" mark={<MeterMark look="held" />}>
           {formatUnits(aside)}
         </Figure>
         <Figure name="Spent so far" mark={<MeterMark look="used" />}>
@@ -75,7 +75,7 @@ export function LabSidePanel(props: {
         </Figure>
       </dl>
       <ol
-        aria-label={`Jobs of the ${SIDE_NAMES[side].toLowerCase()}`}
+        aria-label={`Jobs: ${SIDE_NAMES[side].toLowerCase()}`}
         className="-mx-2 flex max-h-104 flex-col overflow-y-auto px-2"
         // oxlint-disable-next-line jsx-a11y/no-noninteractive-tabindex -- so that the keyboard can scroll it
         tabIndex={0}
@@ -124,7 +124,7 @@ function Lane(props: { side: LabSide; number: number; lane: LaneState; asked: La
 function stateOf(side: LabSide, lane: LaneState, { units, steps }: LabAsked): { tone: Tone; text: string } {
   switch (lane.state) {
     case "asking":
-      return { tone: "neutral", text: "asking" };
+      return { tone: "neutral", text: "pending" };
     case "refused":
       return { tone: "warn", text: "refused" };
     case "finished":

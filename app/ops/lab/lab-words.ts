@@ -17,19 +17,19 @@ export function laneWords(side: LabSide, lane: LaneState, { units }: LabAsked): 
   const free = formatUnits(lane.readFreeUnits ?? 0);
   switch (lane.state) {
     case "asking":
-      return "asks whether it may start";
+      return "awaiting admission";
     case "refused":
-      return `read ${free} free, needs ${formatUnits(units)}`;
+      return `${free} available, needs ${formatUnits(units)}`;
     case "running":
       return side === "plain"
-        ? `read ${free} free, started`
-        : `read ${free} free, set ${formatUnits(units)} aside`;
+        ? `${free} available, started`
+        : `${free} available, reserved ${formatUnits(units)}`;
     case "finished":
       return side === "plain"
         ? `spent ${formatUnits(lane.spentUnits)}, counted at the end`
         : `spent ${formatUnits(lane.spentUnits)} of its hold`;
     case "stopped":
-      return "its lease ended, its hold came back";
+      return "lease expired, hold released";
   }
 }
 
@@ -45,20 +45,20 @@ export function frameWords(frame: readonly LabStep[], asked: LabAsked): string {
   switch (first.kind) {
     case "started":
       return isPlain
-        ? `${who}: reads ${free} free and starts. Nothing is written down.`
-        : `${who}: reads ${free} free and sets ${units} aside, in one step. Then it starts.`;
+        ? `${who}: sees ${free} available and starts without reserving any.`
+        : `${who}: sees ${free} available, reserves ${units} atomically and starts.`;
     case "refused":
       return isPlain
-        ? `${who}: reads ${free} free, which is less than ${units}. Refused.`
-        : `${who}: reads ${free} free, because the rest is held. It needs ${units}: refused before it costs anything.`;
+        ? `${who}: needs ${units} with only ${free} available. Refused.`
+        : `${who}: needs ${units} with only ${free} available after holds. Refused at no cost.`;
     case "charged":
       return `${who}: spends ${formatUnits(first.units)}.`;
     case "ended":
       return isPlain
-        ? `${who}: is done and counts its ${units}. The count says ${formatUnits(first.countedUnits)} now.`
-        : `${who}: is done. Its hold becomes use: ${formatUnits(first.countedUnits)} used, ${formatUnits(first.heldUnits)} held.`;
+        ? `${who}: completes and records ${units}. Total usage is ${formatUnits(first.countedUnits)}.`
+        : `${who}: completes and settles. Totals: ${formatUnits(first.countedUnits)} used, ${formatUnits(first.heldUnits)} held.`;
     case "stopped":
-      return `${who}: stops, because its lease ended and its hold came back.`;
+      return `${who}: stops because its lease expired. The hold is released.`;
   }
 }
 
@@ -73,32 +73,30 @@ function chargesWords(frame: readonly LabStep[]): string {
 /** Why it came to this, of each side. */
 export function plainVerdict(side: SideState, { jobs, units, limitUnits }: LabAsked): string {
   const { started, spentUnits } = side;
-  if (started === 0)
-    return "No job fits into the limit even alone, so the plain check refused every one of them.";
+  if (started === 0) return "Each job exceeds the limit on its own, so the plain check refused them all.";
   const over = spentUnits - limitUnits;
   const asked =
     started === jobs
       ? `All ${formatUnits(jobs)} jobs`
       : `${formatUnits(started)} of ${formatUnits(jobs)} jobs`;
-  const story = `${asked} asked before any of them had been counted, so each read room that the others were about to use, and started. `;
+  const story = `${asked} passed the check before any usage was recorded. `;
   const sum = `Together they spent ${formatUnits(started)}\u00a0×\u00a0${formatUnits(units)} = ${formatUnits(spentUnits)}`;
-  if (over > 0)
-    return `${story}${sum}: ${formatUnits(over)} over the limit. The check was not wrong when it read; it was out of date a moment later.`;
-  return `${story}${sum}, which is within the limit. It did no harm this time, only because there was room for all.`;
+  if (over > 0) return `${story}${sum}, which is ${formatUnits(over)} over the limit.`;
+  return `${story}${sum}, which is within the limit only because the quota covered every job.`;
 }
 
 export function heldVerdict(side: SideState, { jobs, units, limitUnits }: LabAsked): string {
   const { started, refused, spentUnits, lanes } = side;
   const held =
     started === 0
-      ? "No job got a hold."
-      : `${formatUnits(started)} of ${formatUnits(jobs)} jobs set ${formatUnits(units)} aside before they started, in the same transaction that read what was free. `;
+      ? "No jobs were admitted. "
+      : `${formatUnits(started)} of ${formatUnits(jobs)} jobs each reserved ${formatUnits(units)} in the same transaction as the check. `;
   const left = Math.min(
     ...lanes.flatMap((lane) => (lane.state === "refused" ? (lane.readFreeUnits ?? 0) : [])),
   );
   const others =
     refused === 0
-      ? "All of them had room. "
-      : `${started === 0 ? " Each" : "Each of the others"} read what that left, ${formatUnits(left)}, and was refused at once with that number: nothing was spent on it. `;
-  return `${held}${others}${formatUnits(spentUnits)} spent of ${formatUnits(limitUnits)}. At no moment were used and held together more than the limit.`;
+      ? "None were refused. "
+      : `${started === 0 ? "All were" : "The rest were"} refused at no cost, with ${formatUnits(left)} available. `;
+  return `${held}${others}Total spent: ${formatUnits(spentUnits)} of ${formatUnits(limitUnits)}. Usage plus holds never exceeded the limit.`;
 }

@@ -23,7 +23,7 @@ const COLUMNS: readonly Column<Row>[] = [
     name: "Run",
     cell: ({ jobs, units, limitUnits }) => (
       <span className="tabular-nums">
-        {jobs} × {formatUnits(units)} against {formatUnits(limitUnits)}
+        {jobs} × {formatUnits(units)}, limit {formatUnits(limitUnits)}
       </span>
     ),
   },
@@ -38,7 +38,7 @@ const COLUMNS: readonly Column<Row>[] = [
     ),
   },
   { name: "Hold", isNumber: true, cell: ({ held }) => formatUnits(held.spentUnits) },
-  { name: "Refused by the hold", isNumber: true, cell: ({ held }) => formatUnits(held.refused) },
+  { name: "Refused by the gate", isNumber: true, cell: ({ held }) => formatUnits(held.refused) },
   { name: "Started", cell: ({ startedAtMs }) => <Instant ms={startedAtMs} /> },
   {
     name: "Open",
@@ -70,11 +70,7 @@ export function PastRuns(props: { shownId: string | null; onOpen: (labRunId: str
         rows={rows}
         what="past runs"
         loading="past runs"
-        noneFits={
-          <p className="text-sm text-muted">
-            None yet. The first one will be here as soon as it has started.
-          </p>
-        }
+        noneFits={<p className="text-sm text-muted">No runs yet.</p>}
       >
         {(runs) => (
           <Table label="Past runs" columns={COLUMNS} rows={runs} keyOf={({ labRunId }) => labRunId} />

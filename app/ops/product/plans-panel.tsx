@@ -91,18 +91,13 @@ export function PlansPanel(): ReactNode {
           <LimitField key={feature.key} feature={feature} limit={shownLimits.get(feature.key)} />
         ))}
         <div className="grid grid-cols-2 gap-4">
-          <TextField
-            label="Currency"
-            name="currency"
-            placeholder="Such as USD"
-            defaultValue={shown?.currency}
-          />
+          <TextField label="Currency" name="currency" placeholder="e.g. USD" defaultValue={shown?.currency} />
           {allFeatures.map(({ key, name }) => (
             <TextField
               key={key}
               label={`${name} unit price`}
               name={`price:${key}`}
-              placeholder="Such as 0.002"
+              placeholder="e.g. 0.002"
               defaultValue={shownPrices.get(key)}
             />
           ))}

@@ -52,14 +52,14 @@ const COLUMNS: readonly Column<Row>[] = [
     name: "Provider",
     isNumber: true,
     cell: ({ meter }) => (
-      <Units units={meterUnitsOf(meter)} none={meter.isAtProvider ? "not read" : "none"} />
+      <Units units={meterUnitsOf(meter)} none={meter.isAtProvider ? "Not checked" : "None"} />
     ),
   },
   { name: "Ledger", isNumber: true, cell: ({ meter }) => formatUnits(meter.ledgerUnits) },
   {
-    name: "Sent",
+    name: "Reported",
     isNumber: true,
-    cell: ({ meter }) => <Units units={sentUnitsOf(meter)} none="nothing" />,
+    cell: ({ meter }) => <Units units={sentUnitsOf(meter)} none="None" />,
   },
   { name: "Difference", isNumber: true, cell: ({ meter }) => <Difference meter={meter} /> },
   { name: "Status", cell: ({ meter }) => <MeterStatus meter={meter} /> },
@@ -68,7 +68,7 @@ const COLUMNS: readonly Column<Row>[] = [
     isActions: true,
     cell: ({ account }) => (
       <ButtonLink size="sm" href={`/ops/reconciliation/${account.id}`}>
-        Evidence<span className="sr-only"> of {account.name}</span>
+        Evidence<span className="sr-only"> for {account.name}</span>
       </ButtonLink>
     ),
   },
@@ -95,8 +95,8 @@ function Units({ units, none }: { units: number | null; none: string }) {
 
 export function Difference({ meter }: { meter: MeterView }) {
   const meterUnits = meterUnitsOf(meter);
-  if (!meter.isAtProvider) return <span className="text-muted">none</span>;
-  if (meterUnits === null) return <span className="text-muted">unknown</span>;
+  if (!meter.isAtProvider) return <span className="text-muted">None</span>;
+  if (meterUnits === null) return <span className="text-muted">Unknown</span>;
   const units = meterUnits - meter.ledgerUnits;
   return (
     <span className={differenceTone(units, meter.standing)}>
@@ -118,7 +118,7 @@ export function MeterStatus({ meter: { standing, reading, isAtProvider } }: { me
       <Badge tone={tone}>{name}</Badge>
       {isAtProvider && reading !== null && (
         <span className="text-xs whitespace-nowrap text-muted">
-          {reading.meterUnits === null ? "tried" : "read"} <Ago ms={reading.atMs} />
+          {reading.meterUnits === null ? "attempted" : "checked"} <Ago ms={reading.atMs} />
         </span>
       )}
     </span>

@@ -14,7 +14,7 @@ import { RunPanel } from "./run-panel.tsx";
 const FILTERS = {
   all: "All meters",
   trouble: "Needs attention",
-  unproven: "Not read since",
+  unproven: "Not verified",
   repaired: "Repaired by the last run",
 } as const;
 
@@ -28,27 +28,26 @@ export function ReconciliationScreen() {
   });
   return (
     <>
-      <ScreenHead title="Reconciliation">
-        Three numbers of each meter: what the provider shows, what the ledger adds up to, and what was sent
-        last. The ledger is the fact; a run reads each meter, writes over one that differs, and reads it back.
+      <ScreenHead title="Reconciliation" docs="concepts#the-ledger">
+        Compares the provider&apos;s meters with the ledger and repairs differences.
       </ScreenHead>
       <RunPanel />
       <Panel id="meters" title="Meters">
         <FilteredList
           search={{
             label: "Search accounts",
-            placeholder: "Name, email or id…",
+            placeholder: "Name, email or ID…",
             value: text,
             onSearch: setText,
           }}
-          filters={[filterBy("Which meters", optionsOf(FILTERS), filter, setFilter)]}
+          filters={[filterBy("Meter filter", optionsOf(FILTERS), filter, setFilter)]}
           list={list}
           rows={list.page?.accounts}
           what="meters"
           loadingRows={6}
           noneYet={
-            <Empty icon={Scale} title="No meter yet">
-              A meter begins with the first click or job of an account.
+            <Empty icon={Scale} title="No meters yet">
+              Meters are created when an account first records usage.
             </Empty>
           }
         >

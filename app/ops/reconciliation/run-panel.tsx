@@ -39,7 +39,7 @@ export function RunPanel() {
       const answer = await reconcile({});
       if (answer.kind === "ran") setRan(answer);
     } catch {
-      toast.failed("The run did not end well", "Its row says how far it came; the log of Convex says why.");
+      toast.failed("Reconciliation failed", "Check the run's progress below and the Convex log for details.");
     } finally {
       setIsAsked(false);
     }
@@ -53,13 +53,13 @@ export function RunPanel() {
       title="Runs"
       about={
         <>
-          Every night at 03:17 UTC, and whenever you ask.{" "}
+          Runs nightly at 03:17 UTC and on demand.{" "}
           {runs !== undefined &&
             (runs.lastGoodAtMs === null ? (
-              `No run has ended ${runs.ended.length === 0 ? "" : "well "}yet.`
+              `No ${runs.ended.length === 0 ? "" : "successful "}runs yet.`
             ) : (
               <>
-                The last good one ended <Ago ms={runs.lastGoodAtMs} />.
+                Last succeeded <Ago ms={runs.lastGoodAtMs} />.
               </>
             ))}
         </>
@@ -94,10 +94,10 @@ function Progress({ counts }: { counts: Readonly<Record<string, number>> }) {
     <div className="flex flex-col gap-2 rounded-lg border border-line bg-page p-4 text-sm">
       <p role="status" className="font-medium">
         {total === null
-          ? `${formatUnits(done)} accounts done`
-          : `${formatUnits(Math.min(done, total))} of ${formatUnits(total)} accounts done`}
+          ? `${formatUnits(done)} accounts checked`
+          : `${formatUnits(Math.min(done, total))} of ${formatUnits(total)} accounts checked`}
       </p>
-      <ProgressBar label="Accounts done" done={done} whole={total} />
+      <ProgressBar label="Accounts checked" done={done} whole={total} />
       <p className="text-muted">
         {went} so far: {found}
       </p>

@@ -15,9 +15,9 @@ export function RunResult({ ran: { status, counts, meters } }: { ran: Ran }) {
   const news = meters.filter(({ status }) => status !== "proven" && status !== "kept_here");
   const needsLook = news.some((meter) => meter.status !== "repaired_and_confirmed");
   const title = {
-    good: needsLook ? "The run ended, and something is left to look at" : "The run ended well",
-    failed: `The run ended, and ${describeFailed(counts) ?? "not every meter is right"}`,
-    running: "There is much to do: the run goes on in the background",
+    good: needsLook ? "Some meters need attention" : "Reconciliation complete",
+    failed: `Reconciliation failed: ${describeFailed(counts) ?? "some meters do not match"}`,
+    running: "Reconciliation is continuing in the background",
   }[status];
   const tone = status === "failed" ? "bad" : needsLook ? "warn" : status === "running" ? "info" : "good";
   const next = status === "failed" ? nextOfFailed(counts) : undefined;
@@ -33,7 +33,7 @@ export function RunResult({ ran: { status, counts, meters } }: { ran: Ran }) {
           ))}
         </ul>
       )}
-      {news.length > LISTED && <p>And {news.length - LISTED} more; the list below has them.</p>}
+      {news.length > LISTED && <p>{news.length - LISTED} more in the list below.</p>}
     </Notice>
   );
 }
@@ -47,9 +47,9 @@ function describeMeter(meter: Meter, all: readonly Meter[]): string {
   );
   const name = `${accountName}, ${feature} ${cycle}${mark === null ? "" : ` (${mark})`}`;
   const showed = meterUnits === null ? "could not be read" : `showed ${formatUnits(meterUnits)}`;
-  const what = `${name}: ${isAtProvider ? "the meter" : "the own copy"} ${showed}, the ledger ${formatUnits(ledgerUnits)}`;
+  const what = `${name}: ${isAtProvider ? "the meter" : "the local total"} ${showed} (ledger: ${formatUnits(ledgerUnits)})`;
   if (status === "repaired_and_confirmed") {
-    return `${what}. ${formatUnits(ledgerUnits)} was written and ${formatUnits(readBackUnits ?? ledgerUnits)} read back.`;
+    return `${what}. Wrote ${formatUnits(ledgerUnits)} and read back ${formatUnits(readBackUnits ?? ledgerUnits)}.`;
   }
-  return `${what}. ${error ?? "The meter has closed, so a person decides: Reviews has what was decided, or waits for it."}`;
+  return `${what}. ${error ?? "The meter is closed and requires an operator's decision. See Reviews."}`;
 }

@@ -15,72 +15,65 @@ interface MeterName {
 }
 
 export const STANDING_NAMES: Record<Standing, { name: string; tone: Tone }> = {
-  proven: { name: "Proven", tone: "good" },
+  proven: { name: "Verified", tone: "good" },
   repaired: { name: "Repaired", tone: "good" },
   confirmed: { name: "Reported", tone: "accent" },
-  on_its_way: { name: "On its way", tone: "accent" },
-  failing: { name: "Report fails", tone: "bad" },
-  unreadable: { name: "Not readable", tone: "warn" },
-  error: { name: "Not repaired", tone: "bad" },
-  needs_review: { name: "Needs a decision", tone: "warn" },
+  on_its_way: { name: "Pending", tone: "accent" },
+  failing: { name: "Report failed", tone: "bad" },
+  unreadable: { name: "Check failed", tone: "warn" },
+  error: { name: "Repair failed", tone: "bad" },
+  needs_review: { name: "Needs review", tone: "warn" },
   accepted: { name: "Accepted", tone: "neutral" },
-  empty: { name: "Nothing to send", tone: "neutral" },
+  empty: { name: "Nothing to report", tone: "neutral" },
   kept_here: { name: "No provider meter", tone: "neutral" },
   unmetered: { name: "No agreement", tone: "neutral" },
 };
 
 /** Whether the meter is right, and how that is known. */
 export const STANDING_REASONS: Record<Standing, string> = {
-  proven: "The meter was read from the provider and shows exactly what the ledger adds up to.",
-  repaired:
-    "The meter differed. The ledger's total was written over it, and the meter read back shows that total.",
-  confirmed:
-    "The provider has confirmed the ledger's total. The meter itself was not read since; the next run does.",
-  on_its_way: "The ledger has gone on since the last report. The next report is due within a minute.",
-  failing:
-    "The last report did not arrive. It is tried again by itself; if the meter has closed meanwhile, a person decides what becomes of it.",
-  unreadable:
-    "The last run could not read the meter, so nothing is known about it. The next run tries again.",
-  error:
-    "The last run could not bring the meter to the ledger's total, or did not see it there afterwards. The next run tries again.",
+  proven: "The provider's meter matches the ledger.",
+  repaired: "The meter was corrected and now matches the ledger.",
+  confirmed: "The provider accepted the ledger's total. The next reconciliation will verify it.",
+  on_its_way: "New usage will be reported within a minute.",
+  failing: "The last report failed and will be retried. If the meter closes first, a review is opened.",
+  unreadable: "The meter could not be read. The next run will retry.",
+  error: "The repair failed or could not be verified. The next run will retry.",
   needs_review:
-    "The cycle has closed with a difference. A closed meter is never written: a person decides what becomes of it.",
-  accepted: "The cycle has closed with a difference, and a person has signed that it stays.",
-  empty: "Nothing was counted that would have to be sent.",
-  kept_here:
-    "The account has no customer at the billing provider, so there is no meter to send to, to read or to prove. Its total is kept in this database alone.",
-  unmetered: "This was counted while no agreement was in force. It is sent nowhere.",
+    "The cycle closed with a difference. Closed meters cannot be changed, so an operator must review it.",
+  accepted: "The cycle closed with a difference, which an operator accepted.",
+  empty: "There is no usage to report.",
+  kept_here: "This account has no billing provider. Its total is stored locally.",
+  unmetered: "This usage was recorded without an active agreement and is not reported.",
 };
 
 export const STATUS_TITLES: Record<EvidenceStatus, { title: string; tone: Tone }> = {
-  proven: { title: "Proven: meter and ledger agree", tone: "good" },
-  kept_here: { title: "No meter at the provider: ledger and own copy agree", tone: "neutral" },
-  repaired_and_confirmed: { title: "Repaired, and the repair was read back", tone: "good" },
-  error: { title: "Not repaired", tone: "bad" },
-  needs_review: { title: "Put before a person", tone: "warn" },
+  proven: { title: "Verified: the meter matches the ledger", tone: "good" },
+  kept_here: { title: "No provider meter: the local total matches the ledger", tone: "neutral" },
+  repaired_and_confirmed: { title: "Repaired and verified", tone: "good" },
+  error: { title: "Repair failed", tone: "bad" },
+  needs_review: { title: "Sent for review", tone: "warn" },
   unreadable: { title: "The meter could not be read", tone: "warn" },
 };
 
 /** Where the meter only lacked what the next report would have brought. */
-export const SENT_BY_RUN = "The rest was sent, and the meter read back";
+export const SENT_BY_RUN = "Pending usage reported and verified";
 
 /** Where the account has no customer at the provider, only this app's own copy of the total can be compared. */
-export const COPY_WRITTEN = "The own copy of the total was written anew";
+export const COPY_WRITTEN = "Local total corrected";
 
 export const VERDICTS: Record<Verdict, string> = {
-  match: "The meter shows the ledger's total. Nothing has to be done.",
-  under_billed: "The meter shows less than the ledger: under-billed. It has to be written.",
-  over_billed: "The meter shows more than the ledger: over-billed. It has to be written over.",
-  copy_differed: "The own copy shows another total than the ledger. It has to be written anew.",
-  closed_cycle_drift: "The cycle has closed, and closed meters are never written. A person decides.",
-  unreadable: "Nothing can be said without a reading, so nothing is written.",
+  match: "The meter matches the ledger. No action is required.",
+  under_billed: "The meter is below the ledger (under-billed) and must be updated.",
+  over_billed: "The meter is above the ledger (over-billed) and must be corrected.",
+  copy_differed: "The local total differs from the ledger and must be corrected.",
+  closed_cycle_drift: "The cycle is closed, so the meter cannot be changed. An operator must review it.",
+  unreadable: "The meter could not be read and was left unchanged.",
 };
 
 /** The same of a copy that is kept here, of which nobody is billed. Older evidence calls it billed too. */
 export const COPY_VERDICTS: Record<Verdict, string> = {
   ...VERDICTS,
-  match:
-    "The own copy shows the ledger's total. Nothing was read from a provider, and nothing is proven by it.",
+  match: "The local total matches the ledger. There is no provider meter to verify.",
   under_billed: VERDICTS.copy_differed,
   over_billed: VERDICTS.copy_differed,
 };
@@ -118,11 +111,11 @@ export function describeCounts(counts: Readonly<Record<string, number>>): { went
   const of = (name: string) => counts[name] ?? 0;
   const went = `${countOf(of("accounts"), "account")}, ${countOf(of("meters"), "meter")}, ${countOf(of("rows"), "ledger row")}`;
   const found = [
-    [of("match"), "proven"],
-    [of("kept_here"), "with no meter at the provider"],
+    [of("match"), "verified"],
+    [of("kept_here"), "without a provider meter"],
     [of("repaired"), "repaired"],
     [of("closed_cycle_drift"), "closed with a difference"],
-    [of("unreadable"), "not readable"],
+    [of("unreadable"), "failed to load"],
     [of("errors"), "not repaired"],
     [of("rebuilt"), "counters rebuilt"],
     [of("unmetered"), "without an agreement"],
@@ -145,6 +138,6 @@ export function describeFailed(counts: Readonly<Record<string, number>>): string
 /** What becomes of them. A total that was not seen at the meter may be written again after 5 seconds. */
 export function nextOfFailed({ errors = 0 }: Readonly<Record<string, number>>): string {
   return errors > 0
-    ? "The next run repairs what still differs. Where the last tries failed, the meter says from when on it may be written again; totals are also sent by themselves."
-    : "Nothing was written. The next run reads them again.";
+    ? "The next run retries the repair, and automatic reporting continues. After repeated failures, the meter shows its next retry time."
+    : "These meters were not changed. The next run will retry.";
 }

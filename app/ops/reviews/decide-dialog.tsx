@@ -38,11 +38,11 @@ export function DecideDialog(props: {
   const billedUnits = mustSayBilled && billed === "" ? null : Number(billed || (late?.sentUnits ?? 0));
   const missing =
     decision === null
-      ? "Choose what becomes of it."
+      ? "Select a resolution."
       : mustSayBilled && billedUnits === null
-        ? "Say what the closed meter was billed as: the provider knows."
+        ? "Select the total that the provider billed."
         : late === null && note.trim() === ""
-          ? "Write down what was done about it."
+          ? "Enter a resolution note."
           : null;
 
   async function sign(): Promise<string | null> {
@@ -57,19 +57,22 @@ export function DecideDialog(props: {
       ...amount,
       ...shown,
     });
-    if (answer.kind === "refused") return `Not done: ${answer.message}`;
-    if (answer.kind === "not_found") return "Not done: the review is not there any more.";
+    if (answer.kind === "refused") return `Could not resolve the review: ${answer.message}`;
+    if (answer.kind === "not_found") return "Review not found.";
     const fault = notSignedText(answer.review, userId, said);
     if (fault !== null) return fault;
-    toast.done(DECISIONS[decision].done, `${kindOf(review.kind).name}: signed and in the audit.`);
+    toast.done(
+      DECISIONS[decision].done,
+      `${kindOf(review.kind).name}: resolved and recorded in the audit log.`,
+    );
     return null;
   }
 
   const onDecide = () =>
     sending.send(sign, {
-      noAnswer: "It was not done: no answer came. Try again.",
+      noAnswer: "The request failed. Try again.",
       onDone: onClose,
-      onLateFault: (fault) => toast.failed(`${kindOf(review.kind).name}: no decision`, fault),
+      onLateFault: (fault) => toast.failed(`${kindOf(review.kind).name}: not resolved`, fault),
     });
 
   return (
@@ -84,19 +87,19 @@ export function DecideDialog(props: {
         <>
           {mustSayBilled && (
             <SelectField
-              label="What was the closed meter billed as?"
+              label="Total billed by the provider"
               hint={
                 read === null
-                  ? "The last write had no answer, so only the provider knows whether it counted. A reconciliation reads it."
-                  : `The provider showed ${formatUnits(read.totalUnits)} when it was read on ${formatInstant(read.atMs)}.`
+                  ? "The last report was not confirmed. Check with the provider or run a reconciliation."
+                  : `The provider showed ${formatUnits(read.totalUnits)} on ${formatInstant(read.atMs)}.`
               }
               value={billed}
               onChange={(event) => setBilled(event.target.value)}
             >
-              <option value="">Look it up at the provider…</option>
-              <option value={late.sentUnits}>{formatUnits(late.sentUnits)}, the last one confirmed</option>
+              <option value="">Select a total…</option>
+              <option value={late.sentUnits}>{formatUnits(late.sentUnits)} (last confirmed)</option>
               <option value={late.maybeSentUnits ?? 0}>
-                {formatUnits(late.maybeSentUnits ?? 0)}, the one without an answer
+                {formatUnits(late.maybeSentUnits ?? 0)} (unconfirmed)
               </option>
             </SelectField>
           )}
@@ -105,20 +108,17 @@ export function DecideDialog(props: {
             onChoose={setDecision}
             consequence={(one) =>
               billedUnits === null
-                ? "Say first what was billed."
+                ? "Select the billed total first."
                 : consequenceOf(one, late.ledgerUnits, billedUnits, review.isAgreementInForce)
             }
           />
         </>
       )}
       {late === null && (
-        <p className="text-sm">
-          Signing says that you have seen it and what you did about it. Nothing is booked, and nothing is
-          changed at the provider. Should it happen again, a new review is opened.
-        </p>
+        <p className="text-sm">Resolving saves your note without changing the ledger or the provider.</p>
       )}
       <TextField
-        label={late === null ? "What was done about it" : "Note (optional)"}
+        label={late === null ? "Resolution note" : "Note (optional)"}
         value={note}
         maxLength={2_000}
         onChange={(event) => setNote(event.target.value)}
@@ -126,10 +126,10 @@ export function DecideDialog(props: {
       <FormError error={sending.fault} />
       <DialogActions>
         <Button onClick={sending.close} disabled={sending.isHeld}>
-          Decide later
+          Cancel
         </Button>
         <Button look="primary" isBusy={sending.isBusy} onClick={() => void onDecide()}>
-          {decision === null ? "Decide" : late === null ? "Sign" : DECISIONS[decision].name}
+          {decision === null ? "Resolve" : late === null ? "Resolve" : DECISIONS[decision].name}
         </Button>
       </DialogActions>
     </Dialog>
@@ -144,7 +144,7 @@ function Choices(props: {
   const name = useId();
   return (
     <fieldset className="flex flex-col gap-2">
-      <legend className="mb-2 text-sm font-medium">What becomes of it</legend>
+      <legend className="mb-2 text-sm font-medium">Resolution</legend>
       {LATE.map((one) => (
         <div
           key={one}

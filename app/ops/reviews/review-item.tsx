@@ -36,7 +36,7 @@ export function ReviewItem({ review, onDecide }: { review: ReviewView; onDecide:
           <Evidence review={review} />
           {isOpen && (
             <Button size="sm" look="primary" onClick={onDecide}>
-              Decide<span className="sr-only"> on: {review.detail}</span>
+              Resolve<span className="sr-only">: {review.detail}</span>
             </Button>
           )}
         </div>
@@ -45,9 +45,9 @@ export function ReviewItem({ review, onDecide }: { review: ReviewView; onDecide:
       {review.late !== null && (
         <dl className="grid grid-cols-2 gap-3 text-sm sm:flex sm:gap-8">
           <Fact name="Ledger">{formatUnits(review.late.ledgerUnits)}</Fact>
-          <Fact name="Sent in time">{formatUnits(review.late.sentUnits)}</Fact>
+          <Fact name="Reported on time">{formatUnits(review.late.sentUnits)}</Fact>
           {review.late.maybeSentUnits !== null && (
-            <Fact name="Sent without an answer">{formatUnits(review.late.maybeSentUnits)}</Fact>
+            <Fact name="Unconfirmed">{formatUnits(review.late.maybeSentUnits)}</Fact>
           )}
           <Fact name="Late">{formatUnits(review.late.lateUnits)}</Fact>
         </dl>
@@ -57,8 +57,8 @@ export function ReviewItem({ review, onDecide }: { review: ReviewView; onDecide:
       ) : (
         <div className="text-sm text-muted">
           <p className="flex flex-wrap gap-x-1">
-            {review.status === "withdrawn" ? "Withdrawn" : "Decided"} by{" "}
-            <Actor actor={review.decidedBy ?? "nobody"} account={review.decidedByAccount} />
+            {review.status === "withdrawn" ? "Withdrawn" : "Resolved"} by{" "}
+            <Actor actor={review.decidedBy ?? "unknown"} account={review.decidedByAccount} />
             {review.decidedAtMs !== null && (
               <span>
                 on <Instant ms={review.decidedAtMs} />

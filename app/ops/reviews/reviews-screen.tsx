@@ -1,10 +1,10 @@
 "use client";
 
 import { Stamp } from "lucide-react";
-import Link from "next/link";
+
 import { useState } from "react";
 import { api } from "../../../convex/_generated/api";
-import { linkClass } from "../../components/button.tsx";
+
 import { filterBy, FilteredList } from "../../components/filtered-list.tsx";
 import { optionsOf } from "../../components/list-controls.tsx";
 import { Panel, ScreenHead } from "../../components/panel.tsx";
@@ -19,13 +19,13 @@ type Status = ReviewView["status"];
 
 const STATES: readonly (readonly [Status, string])[] = [
   ["open", "Open"],
-  ["decided", "Decided"],
+  ["decided", "Resolved"],
   ["withdrawn", "Withdrawn"],
 ];
 const TITLES: Record<Status, { title: string; none: string }> = {
-  open: { title: "Waiting for a decision", none: "Nothing waits for a decision" },
-  decided: { title: "Decided", none: "Nothing was decided yet" },
-  withdrawn: { title: "Withdrawn: nothing was left to decide", none: "Nothing was withdrawn" },
+  open: { title: "Open reviews", none: "No open reviews" },
+  decided: { title: "Resolved", none: "No resolved reviews" },
+  withdrawn: { title: "Withdrawn", none: "No withdrawn reviews" },
 };
 
 /** What a person has to decide, and what was decided. `userId` is who signs here. */
@@ -45,21 +45,20 @@ export function ReviewsScreen({ userId }: { userId: string }) {
   const isFiltered = kind !== "" || text !== "";
   return (
     <>
-      <ScreenHead title="Reviews">
-        What the workers found and must not decide by themselves. Each decision is signed by you and stays in
-        the audit.
+      <ScreenHead title="Reviews" docs="operations#handle-reviews">
+        Problems that need an operator&apos;s decision. Resolutions are recorded in the audit log.
       </ScreenHead>
       <Panel id="reviews" title={TITLES[status].title}>
         <FilteredList
           search={{
             label: "Search reviews",
-            placeholder: "Account, detail or id…",
+            placeholder: "Account, detail or ID…",
             value: text,
             onSearch: setText,
           }}
           filters={[
             filterBy("Kind", [["", "All kinds"], ...optionsOf(KINDS)], kind, setKind),
-            filterBy("State", STATES, status, setStatus),
+            filterBy("Status", STATES, status, setStatus),
           ]}
           list={list}
           rows={list.page?.reviews}
@@ -68,17 +67,8 @@ export function ReviewsScreen({ userId }: { userId: string }) {
           isFiltered={isFiltered}
           noneYet={
             <Empty icon={Stamp} title={TITLES[status].none}>
-              {status === "open" && (
-                <>
-                  Late usage, dead events, missed webhooks and reports that keep failing would be here. To see
-                  one with the emulator, switch on &ldquo;Writes fail (503)&rdquo; at{" "}
-                  <Link href="/ops/faults" className={linkClass}>
-                    Faults
-                  </Link>
-                  , run a job to its end and change the plan: its agreement ends before the usage could be
-                  sent. Within a minute that is here.
-                </>
-              )}
+              {status === "open" &&
+                "Late usage, failed events, missed webhooks and failing reports appear here."}
             </Empty>
           }
         >

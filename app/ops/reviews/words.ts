@@ -15,54 +15,51 @@ export const KINDS: Record<Known, { name: string; about: string }> = {
       "This usage was recorded after its meter closed, or under no known agreement. Carry it over, write it off or accept the difference.",
   },
   closed_cycle_drift: {
-    name: "A closed meter differs",
+    name: "Closed meter mismatch",
     about:
-      "The provider's meter of a closed cycle shows another total than the ledger. It is not written any more; correct the invoice at the provider if it is wrong, then sign.",
+      "A closed meter differs from the ledger and cannot be changed. Correct the invoice at the provider if needed, then resolve this review.",
   },
   repeated_failure: {
     name: "Reports keep failing",
-    about:
-      "A total could not be sent many times in a row. It is tried on; find out why the provider refuses it.",
+    about: "Reporting failed repeatedly. Retries continue. Check why the provider rejects the report.",
   },
   dead_event: {
-    name: "A billing event is dead",
-    about:
-      "Its attempts are used up, or it can never be applied. Look at it in the inbox and replay it there.",
+    name: "Billing event failed",
+    about: "The event ran out of attempts or cannot be applied. Inspect and replay it in the inbox.",
   },
   unknown_plan: {
-    name: "A plan without an allowance",
+    name: "Missing plan allowance",
     about:
-      "A billing event names a plan that HOLDFAST_ALLOWANCES does not list. Add it there, or sign that it is worth none.",
+      "A billing event refers to a plan missing from HOLDFAST_ALLOWANCES. Add it, or resolve this review if the plan has no credits.",
   },
   missed_webhooks: {
-    name: "Webhooks were missed",
+    name: "Missed webhooks",
     about:
-      "A plan changed at the provider and no webhook told of it, or none arrive at all. Check the endpoint there.",
+      "A plan changed without a webhook, or no webhooks are arriving. Check the endpoint at the provider.",
   },
   customer_gone: {
-    name: "A customer is gone at the provider",
+    name: "Customer not found at the provider",
     about:
-      "The provider does not know this customer any more, and no event told of a deletion. Nothing was closed here: new jobs are refused because their limit cannot be read, links and keys work. Restore the customer there, or revoke the keys and disable the links here; then sign. It is not told again.",
+      "No deletion event was received. New jobs are refused, but links and keys still work. Restore the customer at the provider, or revoke the keys and disable the links. This is reported only once.",
   },
   customer_taken: {
-    name: "Two users, one customer",
+    name: "Billing customer conflict",
     about:
-      "The provider ties a billing customer to a user, but another account has it. Nothing was moved: that user has no customer here whom the provider knows, so no limit and no plan. Find out at the provider whose it is; then sign. It is not told again.",
+      "This user's billing customer already belongs to another account, so the user has no plan or limit. Check its owner at the provider. This is reported only once.",
   },
   cycle_differs: {
-    name: "The provider's cycles are others",
+    name: "Billing period mismatch",
     about:
-      "The agreement of this customer has another cycle at the provider than here, as one that is not monthly has, or one that began a new cycle with a change of plan. Totals are monthly and go by the cycle here, so the invoice may be wrong: check it there, then sign. It is not told again.",
+      "The provider's billing period differs from Holdfast's monthly cycle, for example after a plan change or on a non-monthly plan. Check the invoice at the provider. This is reported only once.",
   },
   broken_job: {
-    name: "A job cannot be ended",
-    about:
-      "Its row contradicts itself, so the sweeper leaves it alone. Look at it with whoever runs the database.",
+    name: "Job cannot be settled",
+    about: "The job's record is inconsistent, so the sweeper skips it. Inspect it in the database.",
   },
   audit_too_large: {
-    name: "Too much to compare",
+    name: "Too many entries to reconcile",
     about:
-      "More rows than one transaction reads were new at once. The next run compares them; sign when it did.",
+      "New entries exceeded the read limit of one transaction. Resolve this review after the next run has compared them.",
   },
 };
 
@@ -73,7 +70,7 @@ export function kindOf(kind: string): { name: string; about: string } {
 export const DECISIONS: Record<Decision, { name: string; done: string }> = {
   carry_over: { name: "Carry over", done: "Carried over" },
   write_off: { name: "Write off", done: "Written off" },
-  accept: { name: "Accept as it is", done: "Accepted" },
+  accept: { name: "Accept difference", done: "Accepted" },
 };
 
 /**
@@ -85,8 +82,8 @@ export function notSignedText(
   userId: string,
   note: string | null,
 ): string | null {
-  if (review.decidedBy !== userId) return "Not done: somebody else has decided it meanwhile.";
-  return review.note === note ? null : "You had signed it already, with another note: that one stays.";
+  if (review.decidedBy !== userId) return "Another operator has already resolved this review.";
+  return review.note === note ? null : "You already resolved this review. Your original note was kept.";
 }
 
 const units = (count: number): string => `${formatUnits(count)} ${count === 1 ? "unit" : "units"}`;
@@ -102,20 +99,19 @@ export function consequenceOf(
   const moved = units(Math.abs(lateUnits));
   const back = lateUnits < 0;
   if (lateUnits === 0 && decision !== "accept")
-    return "Cannot be chosen: the closed meter has what the ledger has. Accept it.";
+    return "Unavailable: the closed meter already matches the ledger.";
   switch (decision) {
     case "carry_over":
-      if (!isAgreementInForce)
-        return "Cannot be chosen: the customer has no agreement now, so no invoice would have it.";
+      if (!isAgreementInForce) return "Unavailable: the customer has no active agreement to bill.";
       return back
-        ? `${moved} too many were billed. They are booked back in the current cycle, so the next invoice is that much lower. Two ledger rows, linked to this review.`
-        : `${moved} leave the closed cycle and are booked in the current one, so they come with the next invoice. Two ledger rows, linked to this review.`;
+        ? `Credits ${moved} of over-billed usage on the next invoice. Adds two ledger entries linked to this review.`
+        : `Moves ${moved} to the current cycle and the next invoice. Adds two ledger entries linked to this review.`;
     case "write_off":
       return back
-        ? `Cannot be chosen: ${moved} too many were billed, and that is not ours to forget. Carry them over or accept.`
-        : `${moved} leave the closed cycle and are billed nowhere. One ledger row, linked to this review.`;
+        ? `Unavailable: the customer was over-billed by ${moved}. Carry over or accept the difference.`
+        : `Removes ${moved} from the closed cycle without billing. Adds one ledger entry linked to this review.`;
     case "accept":
-      if (lateUnits === 0) return "Nothing is booked: the closed meter has what the ledger has.";
-      return `Nothing is booked. The ledger keeps ${units(ledgerUnits)} and the meter ${units(billedUnits)}; the difference stays, signed by you.`;
+      if (lateUnits === 0) return "Adds no entries. The closed meter matches the ledger.";
+      return `Adds no entries. The ledger stays at ${units(ledgerUnits)} and the meter at ${units(billedUnits)}.`;
   }
 }

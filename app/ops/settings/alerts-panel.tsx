@@ -21,16 +21,16 @@ type Status = AlertView["status"];
 
 const PAGE = 10;
 const STATUSES: Record<Status, { name: string; tone: Tone }> = {
-  waiting: { name: "On its way", tone: "accent" },
+  waiting: { name: "Pending", tone: "accent" },
   sent: { name: "Sent", tone: "good" },
-  given_up: { name: "Given up", tone: "bad" },
+  given_up: { name: "Failed", tone: "bad" },
 };
 
 const VARIABLES = 'HOLDFAST_ALERT_URL=https://…\nHOLDFAST_ALERT_SECRET="whsec_$(openssl rand -base64 32)"';
 
 const COLUMNS: readonly Column<AlertView>[] = [
   {
-    name: "About",
+    name: "Subject",
     cell: ({ kind, detail }) => (
       <span className="block max-w-md">
         <span className="font-medium">{kindOf(kind).name}</span>
@@ -48,7 +48,7 @@ const COLUMNS: readonly Column<AlertView>[] = [
     ),
   },
   { name: "Attempts", isNumber: true, cell: ({ attempts }) => attempts },
-  { name: "Raised", cell: ({ createdAtMs }) => <Ago ms={createdAtMs} /> },
+  { name: "Created", cell: ({ createdAtMs }) => <Ago ms={createdAtMs} /> },
 ];
 
 /** Who is told of new reviews, and which messages went out. */
@@ -60,15 +60,16 @@ export function AlertsPanel() {
     <Panel
       id="alerts"
       title="Alerts"
-      about="One signed message for each new review, to an address of yours, tried again for a while."
+      docs="operations#handle-reviews"
+      about="Sends a signed webhook for each new review."
     >
       {page === undefined ? (
         <Loading what="the alerts" />
       ) : (
         <>
           {page.isConfigured ? (
-            <Notice tone="good" title="An address is set">
-              It is kept in HOLDFAST_ALERT_URL and shown to nobody.
+            <Notice tone="good" title="An alert URL is configured">
+              The URL is set in HOLDFAST_ALERT_URL and is not displayed.
             </Notice>
           ) : (
             <HowToSet />
@@ -76,7 +77,7 @@ export function AlertsPanel() {
           {(page.alerts.length > 0 || status !== "" || page.isConfigured) && (
             <ListControls>
               <FilterField
-                label="Status of alerts"
+                label="Alert status"
                 className="sm:w-44"
                 options={[["", "Any status"], ...optionsOf(STATUSES)]}
                 value={status}
@@ -87,7 +88,7 @@ export function AlertsPanel() {
           {page.alerts.length > 0 ? (
             <Table label="Alerts" columns={COLUMNS} rows={page.alerts} keyOf={({ id }) => id} />
           ) : (
-            page.isConfigured && <Empty icon={BellRing} title="No alert" />
+            page.isConfigured && <Empty icon={BellRing} title="No alerts" />
           )}
           <Pager list={list} what="alerts" />
         </>
@@ -98,14 +99,9 @@ export function AlertsPanel() {
 
 function HowToSet() {
   return (
-    <Notice
-      tone="warn"
-      title="Nobody is told: no address is set"
-      next="Until then new reviews wait here without a message. The overview counts them."
-    >
+    <Notice tone="warn" title="No alert URL is configured" next="New reviews still appear in the overview.">
       <p>
-        Set both variables before <code className="font-mono">npm start</code>, or as variables of the Convex
-        deployment. Messages are signed as Standard Webhooks are.
+        Set both variables before <code className="font-mono">npm start</code>, or on the Convex deployment.
       </p>
       <div className="mt-2 flex min-w-0 flex-wrap items-start gap-2">
         <pre className="min-w-0 flex-1 basis-64 rounded-md bg-card p-3 font-mono text-xs break-all whitespace-pre-wrap">

@@ -22,7 +22,7 @@ export function OverduePanel() {
     <Panel
       id="overdue"
       title="Overdue invoices"
-      about="A customer whose invoice is overdue always sees a banner. New jobs can be refused as well, once it has been overdue for some days; jobs that run go on."
+      about="Overdue customers always see a banner. You can also block their new jobs after a grace period."
     >
       {settings === undefined ? (
         <Loading what="the setting" rows={2} />
@@ -51,16 +51,16 @@ function OverdueForm({ days }: { days: number | null }) {
   return (
     <form onSubmit={onSubmit} className="flex flex-col items-start gap-4">
       <CheckField
-        label="Refuse new jobs of customers who owe"
+        label="Block new jobs for overdue customers"
         checked={blocks}
         onChange={(event) => setBlocks(event.target.checked)}
       />
       {blocks && (
         <UnitsField
-          label="Days overdue before that"
+          label="Grace period (days)"
           value={text}
           onChange={(event) => setText(event.target.value)}
-          error={isFit ? undefined : `A whole number from 0 to ${OVERDUE_BLOCK_DAYS_MAX}.`}
+          error={isFit ? undefined : `Enter a whole number from 0 to ${OVERDUE_BLOCK_DAYS_MAX}.`}
           className="w-56"
         />
       )}
@@ -70,19 +70,19 @@ function OverdueForm({ days }: { days: number | null }) {
       <ConfirmDialog
         isOpen={isAsking}
         onClose={() => setIsAsking(false)}
-        title={next === null ? "Let customers who owe start jobs?" : "Refuse jobs of customers who owe?"}
-        confirm="Save for everybody"
-        cancel="Leave it"
+        title={next === null ? "Allow jobs for overdue customers?" : "Block jobs for overdue customers?"}
+        confirm="Apply to all accounts"
+        cancel="Cancel"
         look="primary"
         act={async () => {
           await setDays({ days: next });
-          toast.done("Saved", "It counts from the next job on, and is in the audit.");
+          toast.done("Saved", "The change applies to new jobs and is recorded in the audit log.");
         }}
       >
         <p>
           {next === null
-            ? "Nobody is refused for an overdue invoice any more."
-            : `Customers whose invoice is overdue for ${next} ${next === 1 ? "day" : "days"} or more get no new job, from now on, until they have paid.`}
+            ? "Overdue invoices will no longer block new jobs."
+            : `Customers overdue by ${next} ${next === 1 ? "day" : "days"} or more cannot start jobs until they pay. Running jobs continue.`}
         </p>
       </ConfirmDialog>
     </form>

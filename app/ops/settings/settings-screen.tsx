@@ -8,8 +8,8 @@ import { OverduePanel } from "./overdue-panel.tsx";
 export function SettingsScreen() {
   return (
     <>
-      <ScreenHead title="Settings">
-        What holds for every account. Everything else is a variable of the deployment.
+      <ScreenHead title="Settings" docs="configuration">
+        These settings apply to all accounts. Other options are environment variables.
       </ScreenHead>
       <OverduePanel />
       <AlertsPanel />

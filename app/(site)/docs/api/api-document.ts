@@ -121,7 +121,7 @@ export function typeOf(schema: Schema): string {
   const any = schema.anyOf ?? schema.oneOf;
   if (any !== undefined) return [...new Set(any.map(typeOf))].join(" | ");
   if (schema.allOf !== undefined) return schema.allOf.map(typeOf).join(" & ");
-  if (schema.type === "array") return `list of ${schema.items === undefined ? "any" : typeOf(schema.items)}`;
+  if (schema.type === "array") return `array of ${schema.items === undefined ? "any" : typeOf(schema.items)}`;
   return [schema.type ?? "any"].flat().join(" | ");
 }
 

@@ -6,9 +6,10 @@ import { SchemaFields } from "./schema-fields.tsx";
 const TONES: Readonly<Record<string, string>> = { GET: "text-accent", DELETE: "text-bad" };
 
 const KEYS: Readonly<Record<string, string>> = {
-  accountKey: "an API key of the account",
+  accountKey: "an account API key",
+  serviceKey: "a service key",
   operatorKey: "the operator key",
-  session: "the browser's sign-in",
+  session: "a browser session",
 };
 
 /** `callUrl`: what the paths are below, as a caller writes it. */
@@ -33,8 +34,8 @@ export function OperationPart(props: { operation: Operation; base: string; callU
       </p>
       <p className="max-w-2xl text-sm text-muted">
         {keys.length === 0
-          ? "Open to everybody."
-          : `With ${keys.map((key) => KEYS[key] ?? key).join(" or ")}.`}{" "}
+          ? "No authentication required."
+          : `Requires ${keys.map((key) => KEYS[key] ?? key).join(" or ")}.`}{" "}
         {description.replaceAll("`", "")}
       </p>
       <Commands text={curl(operation, callUrl)} />
@@ -53,7 +54,7 @@ export function OperationPart(props: { operation: Operation; base: string; callU
           <SchemaFields schema={body} />
         </Fields>
       )}
-      <Fields title="Answers">
+      <Fields title="Responses">
         <ul className="flex flex-col gap-3">
           {answers.map(({ status, about, schema }) => (
             <li key={status} className="flex flex-col gap-2 text-sm">

@@ -27,12 +27,12 @@ export default async function ApiPage() {
       <DocsHead title="API reference">{document.info.description}</DocsHead>
       <div className="flex flex-col gap-4">
         <Text>
-          All paths are below <Code>{base}</Code>. As a document for programs:{" "}
+          The base path is <Code>{base}</Code>. Download the OpenAPI 3.1 specification:{" "}
           {/* oxlint-disable-next-line nextjs/no-html-link-for-pages -- a document, not a page */}
           <a href={`${base}/openapi.json`} className={linkClass}>
             openapi.json
-          </a>{" "}
-          (OpenAPI 3.1). A list that comes in pages has a <Code>cursor</Code>; null is the last one.
+          </a>
+          . Paginated lists return a <Code>cursor</Code>, which is null on the last page.
         </Text>
         <Commands text={`curl -s ${origin}${base}/usage -H "authorization: Bearer KEY"`} />
       </div>

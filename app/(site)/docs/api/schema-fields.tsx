@@ -27,7 +27,7 @@ export function SchemaFields({ schema }: { schema: Schema }) {
           <p className="flex flex-wrap items-baseline gap-x-3 gap-y-0.5">
             <code className="font-mono break-all">{name}</code>
             <SchemaLink schema={field} />
-            {!required.includes(name) && <span className="text-xs text-muted">may be left out</span>}
+            {!required.includes(name) && <span className="text-xs text-muted">optional</span>}
           </p>
           <About schema={notNull(field)} />
           {nested(field) !== null && <SchemaFields schema={nested(field)!} />}

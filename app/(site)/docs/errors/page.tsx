@@ -7,42 +7,44 @@ export const metadata: Metadata = { title: "Errors" };
 
 /** What a program does about each. */
 const NEXT: Record<ProblemCode, string> = {
-  invalid: "Change the request: errors names each field and its fault.",
-  out_of_range: "Give a number within minimum and maximum of the answer.",
-  unauthorized: "Send an API key that is not revoked, as a bearer token.",
-  webhook_refused: "Only the provider's signed bodies are taken. Nothing was stored.",
-  limit_reached: "Ask for less, take a larger plan, or wait for nextCycleStartMs.",
+  invalid: "Fix the fields listed in `errors`.",
+  out_of_range: "Use a number between the response's `minimum` and `maximum`.",
+  unauthorized: "Send an active API key as a bearer token.",
+  webhook_refused: "The webhook must be signed by the billing provider. Nothing was stored.",
+  limit_reached: "Request fewer units, upgrade the plan, or wait until `nextCycleStartMs`.",
   held_by_running_jobs:
-    "Wait: earliestLeaseExpiresAtMs says when the first hold comes back, unless its worker renews the lease.",
+    "Retry when a job ends. The first hold is released at `earliestLeaseExpiresAtMs`, unless its lease is renewed.",
   no_plan: "Assign a plan or set a limit for the customer. Retrying does not help.",
-  customer_conflict: "The detail names what must change first.",
-  no_credits: "Wait for the next month, or take a larger plan.",
-  payment_overdue: "Pay the invoice. Running jobs go on.",
-  forbidden: "Use a key with the scope that the operation needs.",
-  not_found: "Check the id. Rows of other accounts are not found either.",
-  method_not_allowed: "The allow header names the methods of the path.",
+  customer_conflict: "Resolve the conflict described in `detail`, then retry.",
+  no_credits: "Wait until next month or upgrade the plan.",
+  payment_overdue: "Pay the overdue invoice. Running jobs are not affected.",
+  forbidden: "Use a key with the required scope.",
+  not_found: "Check the ID and that the resource belongs to your account.",
+  method_not_allowed: "Use a method listed in the `Allow` header.",
   key_conflict:
-    "Use a new key for a new request, or send the first one again unchanged. For a job, detail names each field that differs.",
-  cycle_ended: "Go on within the hold, or end the job and start another for the rest.",
-  code_taken: "Choose another code, or none to get a free one.",
+    "Use a new key, or resend the original request unchanged. For jobs, `detail` lists the fields that differ.",
+  cycle_ended: "Continue within the current hold, or settle the job and start a new one.",
+  code_taken: "Choose another code, or omit it to generate one.",
   limit_of_plan:
-    "Change the customer's plan at the provider. Only accounts that an operator made have a limit to set.",
+    "Change the plan at the billing provider. Limits can be set only on locally managed accounts.",
   lease_lost:
-    "Stop working on the job: it was ended or another worker has it. To run work again whose job has ended, use a new key.",
+    "Stop the work: the job ended or another worker took over. To rerun an ended job, use a new key.",
   not_running:
-    "Look at job.status in the answer: the job has ended, or it runs at a worker of yours, which a kill does not reach.",
-  step_conflict: "Charge the step after the last one that was answered.",
-  too_late: "It is due or delivered already and can no longer be changed.",
-  event_running: "Try again in a moment.",
-  review_conflict: "Read the review again: it was decided, or the decision does not fit its kind.",
+    "Check `job.status`. The job has ended, or it runs on your own worker, which Holdfast cannot kill.",
+  step_conflict: "Charge the step that follows the last acknowledged step.",
+  too_late: "The reminder is already due or delivered and cannot be changed.",
+  event_running: "Retry shortly.",
+  review_conflict: "Fetch the review again. It is already resolved, or the decision is invalid for its kind.",
   too_large: "Send a smaller body.",
   unsupported_encoding: "Send the body without a content encoding.",
-  rate_limited: "Try again after the seconds of the retry-after header.",
-  too_many_requests: "Too many requests from your address failed. Wait as the retry-after header says.",
-  internal: "Try again where that is safe, as above; the log has the request id of the answer.",
-  limit_unknown: "Try again after the seconds of the retry-after header; the provider could not be read.",
-  busy: "Try again after a moment, where that is safe, as above.",
-  unavailable: "Try again after a moment, where that is safe, as above.",
+  rate_limited: "Retry after the delay in the `Retry-After` header.",
+  too_many_requests:
+    "Too many requests from your IP address failed. Retry after the delay in the `Retry-After` header.",
+  internal: "Retry if the request is idempotent. Search the server log for the response's request ID.",
+  limit_unknown:
+    "The limit could not be fetched from the provider. Retry after the delay in the `Retry-After` header.",
+  busy: "Retry shortly if the request is idempotent.",
+  unavailable: "Retry shortly if the request is idempotent.",
 };
 
 export default function ErrorsPage() {
@@ -50,24 +52,22 @@ export default function ErrorsPage() {
   return (
     <>
       <DocsHead title="Errors">
-        Every error is a problem document (RFC 9457). A program goes by its code; codes never change their
-        meaning.
+        Errors use the problem details format (RFC 9457). Match on the error code, which is stable.
       </DocsHead>
       <Commands
         text={`HTTP/1.1 402 Payment Required
 content-type: application/problem+json
 
 {"type": "urn:holdfast:problem:held_by_running_jobs", "code": "held_by_running_jobs", "status": 402,
- "title": "Running jobs hold what is left of the limit", "detail": "…",
- "next": "Wait for one to end, or ask for at most 1,700.",
+ "title": "${PROBLEMS.held_by_running_jobs.title}", "detail": "…", "next": "…",
  "requestedUnits": 4000, "freeUnits": 1700, "limitUnits": 10000, "usedUnits": 300, "heldUnits": 8000, …}`}
       />
       <Text>
-        With the same <Code>key</Code> a request may be sent again after any error or lost answer: it is done
-        at most once. A charge has its <Code>step</Code> for that, an extension the <Code>heldUnits</Code>{" "}
-        that it adds to. Links, accounts and API keys have neither: after a 500, a 503 or a lost answer list
-        them before you ask again. A link with a <Code>code</Code> of your choice is made once; the second try
-        answers <Code>code_taken</Code>.
+        Requests with a <Code>key</Code> are idempotent, so you can retry them after any error or lost
+        response. Charges use <Code>step</Code> for this, and extensions use <Code>heldUnits</Code>. Creating
+        a link, account or API key is not idempotent: after a 500, a 503 or a lost response, check whether it
+        exists before retrying. A link with a custom <Code>code</Code> is created only once, and a retry
+        returns <Code>code_taken</Code>.
       </Text>
       <Part id="codes" title="Codes">
         <dl className="flex flex-col divide-y divide-line">
@@ -85,7 +85,11 @@ content-type: application/problem+json
               </dt>
               <dd>
                 <p className="font-medium">{title}</p>
-                <p className="text-sm text-muted">{NEXT[code]}</p>
+                <p className="text-sm text-muted">
+                  {NEXT[code]
+                    .split("`")
+                    .map((text, index) => (index % 2 === 1 ? <Code key={text}>{text}</Code> : text))}
+                </p>
               </dd>
             </div>
           ))}

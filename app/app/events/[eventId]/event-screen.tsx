@@ -30,10 +30,10 @@ type Receipt = Detail["receipts"][number];
 const RECEIPT_COLUMNS: readonly Column<Receipt & { readonly place: number }>[] = [
   { name: "Received", cell: ({ atMs }) => <Instant ms={atMs} /> },
   {
-    name: "What",
+    name: "Type",
     cell: ({ isCopy, flags }) => (
       <span className="flex flex-wrap gap-1.5">
-        <Badge tone={isCopy ? "neutral" : "good"}>{isCopy ? "copy, changed nothing" : "first"}</Badge>
+        <Badge tone={isCopy ? "neutral" : "good"}>{isCopy ? "duplicate" : "original"}</Badge>
         {flags.map((flag) => (
           <Badge key={flag} tone="warn">
             {RECEIPT_FLAGS[flag]}
@@ -43,15 +43,15 @@ const RECEIPT_COLUMNS: readonly Column<Receipt & { readonly place: number }>[] =
     ),
   },
   {
-    name: "Delivery id",
+    name: "Delivery ID",
     cell: ({ webhookId }) =>
       webhookId === null ? (
-        <span className="text-muted">none sent</span>
+        <span className="text-muted">Not provided</span>
       ) : (
         <span className="font-mono text-xs break-all">{webhookId}</span>
       ),
   },
-  { name: "Signed with", cell: ({ kid }) => <span className="font-mono text-xs break-all">{kid}</span> },
+  { name: "Signing key", cell: ({ kid }) => <span className="font-mono text-xs break-all">{kid}</span> },
 ];
 
 /** One billing event: what it came to, its deliveries, the text as it was signed, and its replay. */
@@ -62,10 +62,10 @@ export function EventScreen({ eventId }: { eventId: string }) {
     return (
       <Empty
         icon={CircleOff}
-        title="There is no such event"
+        title="Event not found"
         action={<ButtonLink href="/app/events">All billing events</ButtonLink>}
       >
-        It is not one of yours, or the address has a typing error.
+        Check the URL. The event may belong to another account.
       </Empty>
     );
   }
@@ -81,28 +81,28 @@ export function EventScreen({ eventId }: { eventId: string }) {
         <About event={event} />
         <Panel
           id="body"
-          title="The signed text"
-          about="As the provider sent it, indented for reading."
+          title="Payload"
+          about="The signed content from the provider, formatted for display."
           aside={<CopyButton text={payload} label="Copy" />}
         >
           <pre
             // oxlint-disable-next-line jsx-a11y/no-noninteractive-tabindex -- so that the keyboard can scroll it
             tabIndex={0}
             role="region"
-            aria-label="The signed text"
+            aria-label="Payload"
             className="max-h-112 overflow-auto rounded-md bg-sunken p-3 font-mono text-xs leading-relaxed"
           >
             {payload}
           </pre>
           {isPayloadCut && (
-            <p className="text-xs text-muted">Its beginning; the data export has all of it.</p>
+            <p className="text-xs text-muted">Truncated. Export your data for the full payload.</p>
           )}
         </Panel>
       </div>
       <Panel
         id="receipts"
         title={deliveriesTitle(event.seenCount)}
-        about={`Each time the provider sent it, the newest first${receipts.length < event.seenCount ? `; the last ${receipts.length} are shown` : ""}. Copies are kept as receipts and change nothing.`}
+        about={`Newest first${receipts.length < event.seenCount ? `; the last ${receipts.length} are shown` : ""}. Duplicates are recorded but have no effect.`}
       >
         <Table
           label="Deliveries"
@@ -126,14 +126,14 @@ function About({ event }: { event: EventView }) {
     >
       <dl className="flex flex-col gap-2 text-sm">
         <Fact name="Type">
-          <span className="font-mono text-xs">{type ?? "none"}</span>
+          <span className="font-mono text-xs">{type ?? "None"}</span>
         </Fact>
-        <Fact name="Happened">{occurredAtMs === null ? "not told" : <Instant ms={occurredAtMs} />}</Fact>
+        <Fact name="Occurred">{occurredAtMs === null ? "Not provided" : <Instant ms={occurredAtMs} />}</Fact>
         <Fact name="Received">
           <Instant ms={receivedAtMs} />
         </Fact>
         <Fact name="Deliveries">
-          {seenCount === 1 ? "1" : `${seenCount}, of which ${countOf(seenCount - 1, "copy", "copies")}`}
+          {seenCount === 1 ? "1" : `${seenCount} (${countOf(seenCount - 1, "duplicate", "duplicates")})`}
         </Fact>
         <Fact name="Attempts">{attempts}</Fact>
         {status === "failed" && nextAttemptAtMs !== null && (
@@ -141,8 +141,8 @@ function About({ event }: { event: EventView }) {
             <Instant ms={nextAttemptAtMs} />
           </Fact>
         )}
-        <Fact name="Event id">
-          <span className="font-mono text-xs">{eventId ?? "none"}</span>
+        <Fact name="Event ID">
+          <span className="font-mono text-xs">{eventId ?? "None"}</span>
         </Fact>
       </dl>
     </Panel>

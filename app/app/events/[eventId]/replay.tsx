@@ -32,7 +32,7 @@ export function Replay({ event }: { event: EventView }) {
     <Panel
       id="replay"
       title="Replay"
-      about="Sends the stored event through the same checks once more. What it did already is not done twice."
+      about="Process this event again. Its effects are never applied twice."
       aside={
         <Button disabled={isHeldBack} onClick={() => setIsAsking(true)}>
           <RotateCcw aria-hidden className="size-4" />
@@ -46,10 +46,11 @@ export function Replay({ event }: { event: EventView }) {
       {isHeldBack && (
         <Notice
           tone="warn"
-          title="Held back"
-          next="An operator looks at it and may replay it; you need not do anything."
+          title="Quarantined"
+          next="No action is required. An operator can review and replay it."
         >
-          It came more than seven days away from its own time, which a late copy and a forgery have in common.
+          The event arrived more than seven days from its timestamp, so it could be a late duplicate or a
+          forgery.
         </Notice>
       )}
       <Replays eventId={event.id} isSettled={isSettled(event)} />
@@ -57,15 +58,15 @@ export function Replay({ event }: { event: EventView }) {
         isOpen={isAsking}
         onClose={() => setIsAsking(false)}
         title="Replay this event?"
-        confirm="Replay it"
-        cancel="Not now"
+        confirm="Replay event"
+        cancel="Cancel"
         look="primary"
         act={onConfirm}
       >
         <p>
           {event.status === "applied"
-            ? "It is applied already, so nothing will change: the same plan, the same credits, no second booking."
-            : "It is tried again with six fresh attempts. Newer events that are stored keep outranking it."}
+            ? "This event is already applied. Your plan and credits will not change."
+            : "The event gets up to six new attempts. Newer events still take precedence."}
         </p>
       </ConfirmDialog>
     </Panel>
@@ -75,15 +76,13 @@ export function Replay({ event }: { event: EventView }) {
 function Result({ pressed, event }: { pressed: Pressed; event: EventView }) {
   switch (pressed.kind) {
     case "not_found":
-      return <Notice tone="bad" title="The event is not there any more" />;
+      return <Notice tone="bad" title="Event not found" />;
     case "running":
       return (
-        <Notice tone="info" title="It is being applied right now" next="Wait a moment; its status is live." />
+        <Notice tone="info" title="The event is being processed" next="Its status updates automatically." />
       );
     case "forbidden":
-      return (
-        <Notice tone="warn" title="It is quarantined" next="Only an operator can replay it; ask for that." />
-      );
+      return <Notice tone="warn" title="The event is quarantined" next="Contact an operator to replay it." />;
     case "queued":
       if (!isSettled(event)) return <Notice tone="info" title="Replaying…" />;
       return <Replayed before={pressed.before} event={event} />;
@@ -95,21 +94,21 @@ function Replayed({ before, event }: { before: EventView; event: EventView }) {
   if (event.status === "applied" && isSame) {
     return (
       <Notice tone="good" title="Replayed: nothing changed">
-        It had been applied before. It went through every check again and found its work done.
+        The event was already applied.
       </Notice>
     );
   }
   if (isSame && event.status === "ignored") {
     return (
       <Notice tone="good" title="Replayed: nothing changed">
-        Again: {cameTo(event)}
+        Result: {cameTo(event)}
       </Notice>
     );
   }
   return (
     <Notice
       tone={event.status === "applied" || event.status === "ignored" ? "good" : "bad"}
-      title={event.status === "applied" ? "Replayed: it is applied now" : "Replayed"}
+      title={event.status === "applied" ? "Replayed and applied" : "Replayed"}
     >
       {cameTo(event)}
     </Notice>

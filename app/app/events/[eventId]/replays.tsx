@@ -3,10 +3,14 @@
 import { useQuery } from "convex/react";
 import { api } from "../../../../convex/_generated/api";
 import type { ReplayView } from "../../../../convex/screensEvents.ts";
+import { EVENT_STATUSES } from "../../../components/event-words.tsx";
 import { type Column, Table } from "../../../components/table.tsx";
 import { Instant } from "../../../components/time.tsx";
 
 type Row = ReplayView & { readonly place: number; readonly isUnderWay: boolean };
+
+const STATUS_NAMES = new Map(Object.entries(EVENT_STATUSES).map(([status, { name }]) => [status, name]));
+const statusName = (status: string): string => STATUS_NAMES.get(status) ?? status;
 
 const COLUMNS: readonly Column<Row>[] = [
   {
@@ -17,13 +21,13 @@ const COLUMNS: readonly Column<Row>[] = [
       </>
     ),
   },
-  { name: "By", cell: ({ by }) => (by === "customer" ? "you, or a key of yours" : "an operator") },
-  { name: "It was", cell: ({ before }) => before },
+  { name: "Replayed by", cell: ({ by }) => (by === "customer" ? "You or your API key" : "Operator") },
+  { name: "Previous status", cell: ({ before }) => statusName(before) },
   {
-    name: "It came to",
+    name: "Result",
     cell: ({ before, after, isUnderWay }) => {
-      if (isUnderWay) return <span className="text-muted">under way</span>;
-      return before === after ? `${after}, as before` : after;
+      if (isUnderWay) return <span className="text-muted">In progress</span>;
+      return before === after ? `${statusName(after)} (unchanged)` : statusName(after);
     },
   },
 ];

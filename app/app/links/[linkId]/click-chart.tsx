@@ -50,7 +50,7 @@ export function ClickChart({ linkId }: { linkId: string }) {
       about={shown?.about}
       aside={
         <FilterField
-          label="Time shown"
+          label="Time range"
           className="w-32"
           options={SPANS.map(({ name }) => [name, name] as const)}
           value={span.name}
@@ -96,7 +96,7 @@ function chartOf(hours: readonly Hour[], startsMs: readonly number[], { of }: Sp
     for (const [name, count] of Object.entries(clicks)) bar.set(name, (bar.get(name) ?? 0) + count);
   }
   return {
-    axis: "When",
+    axis: "Time",
     labels: startsMs.map((ms) => label.format(ms)),
     isStacked: true,
     series: Object.entries(CLICK_CLASSES)

@@ -32,10 +32,10 @@ export function LinkScreen({ linkId }: { linkId: string }) {
     return (
       <Empty
         icon={Link2Off}
-        title="There is no such link"
+        title="Link not found"
         action={<ButtonLink href="/app/links">All links</ButtonLink>}
       >
-        It was deleted, or the address has a typing error. Its clicks stay in the entries.
+        Check the URL. If the link was deleted, its clicks are still under Entries.
       </Empty>
     );
   }
@@ -54,7 +54,7 @@ export function LinkScreen({ linkId }: { linkId: string }) {
         </div>
         <About link={link} />
       </div>
-      <Panel id="clicks" title="Newest clicks" about="Billed and unbilled clicks in this billing cycle.">
+      <Panel id="clicks" title="Recent clicks" about="Billed and unbilled clicks in this billing cycle.">
         <EntryList filter={{ all: true, linkId, feature: "clicks" }} />
       </Panel>
     </>
@@ -69,27 +69,27 @@ function About({ link }: { link: LinkView }) {
         <a href={url} target="_blank" rel="noreferrer" className={`${linkClass} min-w-0 truncate font-mono`}>
           {url.replace(/^https?:\/\//, "")}
         </a>
-        <CopyButton isIcon text={url} label="Copy the link" />
+        <CopyButton isIcon text={url} label="Copy link" />
       </p>
       <dl className="flex flex-col gap-2 text-sm">
-        <Fact name="Counted clicks">{formatUnits(billedUnits)}</Fact>
-        <Fact name="Cap">{capUnits === null ? "none" : formatUnits(capUnits)}</Fact>
+        <Fact name="Billed clicks">{formatUnits(billedUnits)}</Fact>
+        <Fact name="Cap">{capUnits === null ? "None" : formatUnits(capUnits)}</Fact>
         {capUnits !== null && (
           <>
             <MeterBar
               isSmall
-              label={`${formatUnits(billedUnits)} of ${formatUnits(capUnits)} counted clicks`}
+              label={`${formatUnits(billedUnits)} of ${formatUnits(capUnits)} billed clicks`}
               whole={capUnits}
               parts={[{ name: "counted", units: billedUnits, look: "used" }]}
             />
             <Fact name="Over the cap">{overCapTarget ?? "410 Gone page"}</Fact>
           </>
         )}
-        <Fact name="Expires">{link.expiresAtMs === null ? "never" : <Instant ms={link.expiresAtMs} />}</Fact>
+        <Fact name="Expires">{link.expiresAtMs === null ? "Never" : <Instant ms={link.expiresAtMs} />}</Fact>
         {link.expiresAtMs !== null && (
           <Fact name="After expiry">{link.expiredTarget ?? "410 Gone page"}</Fact>
         )}
-        <Fact name="Query parameters">{link.forwardQuery ? "forwarded" : "dropped"}</Fact>
+        <Fact name="Query parameters">{link.forwardQuery ? "Forwarded" : "Dropped"}</Fact>
         <Fact name="Created">
           <Instant ms={link.createdAtMs} />
         </Fact>
@@ -117,23 +117,23 @@ function Acts({ link }: { link: LinkView }) {
     const answer = await update({ linkId, isActive: isOn });
     switch (answer.kind) {
       case "updated":
-        toast.done(isOn ? `/${code} is active again` : `/${code} is disabled`);
+        toast.done(isOn ? `/${code} enabled` : `/${code} disabled`);
         return;
       case "not_found":
-        toast.failed("Not done", `/${code} has been deleted meanwhile.`);
+        toast.failed("Action failed", `/${code} no longer exists.`);
         return;
       case "invalid":
-        toast.failed("Not done", answer.errors.map(({ message }) => message).join("; "));
+        toast.failed("Action failed", answer.errors.map(({ message }) => message).join("; "));
     }
   }
 
   async function onDelete() {
     const { kind } = await remove({ linkId });
     if (kind === "not_found") {
-      toast.failed("Not deleted", `/${code} has been deleted meanwhile.`);
+      toast.failed("Not deleted", `/${code} no longer exists.`);
       return;
     }
-    toast.done(`/${code} is deleted`);
+    toast.done(`/${code} deleted`);
     // Sent while offline it may be done when its reader is elsewhere already.
     if (location.pathname === `/app/links/${linkId}`) router.push("/app/links");
   }
@@ -152,7 +152,7 @@ function Acts({ link }: { link: LinkView }) {
         onClick={() =>
           isActive
             ? setOpen("disable")
-            : void turn(true).catch(() => toast.failed("Not done", "The server did not respond."))
+            : void turn(true).catch(() => toast.failed("Action failed", "The server did not respond."))
         }
       >
         <Power aria-hidden className="size-4" />
@@ -180,7 +180,7 @@ function Acts({ link }: { link: LinkView }) {
         act={onDelete}
       >
         <p>This cannot be undone, and the code cannot be reused.</p>
-        <p>Its {formatUnits(link.billedUnits)} counted clicks stay in the entries.</p>
+        <p>Its {formatUnits(link.billedUnits)} billed clicks remain in the ledger.</p>
       </ConfirmDialog>
     </div>
   );

@@ -167,7 +167,7 @@ function Columns({
       </div>
       <FormError error={mappingError(mapping)} />
       {!hasCodes(mapping) && (
-        <Notice tone="warn" title="No column holds a code, so every link will get a new one." />
+        <Notice tone="warn" title="No column is mapped to Code, so codes will be generated." />
       )}
     </Panel>
   );

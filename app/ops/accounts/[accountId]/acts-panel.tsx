@@ -19,7 +19,7 @@ import { UnitsField } from "../../../components/units-field.tsx";
 export function ActsPanel({ account }: { account: AccountView }) {
   const isAtProvider = PROVIDERS[account.provider].isExternal;
   return (
-    <Panel id="acts" title="What you can do">
+    <Panel id="acts" title="Actions">
       <ul className="flex flex-col divide-y divide-line">
         {account.overdueSinceMs !== null && <SettleOverdue account={account} />}
         <ReadLimit account={account} />
@@ -53,10 +53,10 @@ function SettleOverdue({ account: { id } }: { account: AccountView }) {
     setIsBusy(true);
     try {
       const { kind } = await settle({ accountId: id, note });
-      if (kind === "settled") toast.done("Nothing is overdue any more");
-      else toast.failed("It was not settled", GONE);
+      if (kind === "settled") toast.done("Overdue status cleared");
+      else toast.failed("Could not settle the invoice", GONE);
     } catch {
-      toast.failed("It was not settled", "No answer came. Try again.");
+      toast.failed("Could not settle the invoice", "The request failed. Try again.");
     } finally {
       setIsBusy(false);
     }
@@ -64,14 +64,14 @@ function SettleOverdue({ account: { id } }: { account: AccountView }) {
 
   return (
     <Act
-      title="Settle the overdue invoice"
-      about="For one that no payment will end: it was voided, written off, or paid another way. Say which; it is kept in the audit. New jobs start again."
+      title="Settle overdue invoice"
+      about="Unblocks new jobs if the invoice was voided, written off or paid another way. The reason is saved in the audit log."
     >
       <form onSubmit={(event) => void onSettle(event)} className="flex items-end gap-2">
         <TextField
           hideLabel
-          label="What became of the invoice"
-          placeholder="What became of it"
+          label="Settlement reason"
+          placeholder="Reason"
           maxLength={SETTLE_NOTE_LENGTH_MAX}
           value={note}
           onChange={(event) => setNote(event.target.value)}
@@ -93,42 +93,42 @@ function ReadLimit({ account: { id } }: { account: AccountView }) {
     setIsBusy(true);
     try {
       const { kind } = await readLimit({ accountId: id });
-      if (kind === "refreshed") toast.done("The limit was read again");
-      else if (kind === "not_found") toast.failed("The limit could not be read", GONE);
+      if (kind === "refreshed") toast.done("Limit refreshed");
+      else if (kind === "not_found") toast.failed("Could not refresh the limit", GONE);
       else
         toast.failed(
-          "The limit could not be read",
-          "The provider did not answer, or it is being read just now.",
+          "Could not refresh the limit",
+          "The provider did not respond, or a refresh is in progress.",
         );
     } catch {
-      toast.failed("The limit could not be read", "No answer came. Try again.");
+      toast.failed("Could not refresh the limit", "The request failed. Try again.");
     } finally {
       setIsBusy(false);
     }
   }
 
   return (
-    <Act title="Read the limit again" about="Asks the provider now, rather than when the next job needs it.">
+    <Act title="Refresh limit" about="Fetch the current limit without waiting for the next job.">
       <Button size="sm" isBusy={isBusy} onClick={() => void onRead()}>
-        Read the limit
+        Refresh
       </Button>
     </Act>
   );
 }
 
 /** What an operator is told when the account went away under an open screen. */
-const GONE = "There is no such account any more.";
+const GONE = "Account not found.";
 
 const OUTCOMES = {
-  same: "The plan is the provider's",
-  sighted: "A difference was seen; it is read again in five minutes",
-  waiting: "A difference waits for its event or second reading",
+  same: "The plan matches the provider",
+  sighted: "Drift detected. It will be rechecked in five minutes",
+  waiting: "Drift is awaiting an event or a second check",
   repaired: "The plan was repaired",
-  skipped: "This account is not at the provider",
-  unclear: "The provider contradicts itself; try again later",
-  moved: "The account has another customer at the provider now; its plan is compared in five minutes",
-  gone: "The provider does not know this customer any more",
-  failed: "The provider could not be read",
+  skipped: "This account has no billing provider",
+  unclear: "The provider returned inconsistent data. Try again later",
+  moved: "The provider's customer ID changed. The plan will be checked in five minutes",
+  gone: "Customer not found at the provider",
+  failed: "The request to the provider failed",
 } as const;
 const NOT_COMPARED: ReadonlySet<keyof typeof OUTCOMES> = new Set(["skipped", "unclear", "gone", "failed"]);
 
@@ -142,13 +142,13 @@ function CheckPlan({ account: { id } }: { account: AccountView }) {
       const answer = await check({ accountId: id });
       const outcome = answer.kind === "ran" ? answer.accounts[0] : undefined;
       if (outcome === undefined) {
-        toast.failed("The plan could not be compared", GONE);
+        toast.failed("Could not check the plan", GONE);
         return;
       }
       const tell = NOT_COMPARED.has(outcome.outcome) ? toast.failed : toast.done;
       tell(OUTCOMES[outcome.outcome], outcome.error ?? undefined);
     } catch {
-      toast.failed("The plan could not be compared", "No answer came. Try again.");
+      toast.failed("Could not check the plan", "The request failed. Try again.");
     } finally {
       setIsBusy(false);
     }
@@ -156,8 +156,8 @@ function CheckPlan({ account: { id } }: { account: AccountView }) {
 
   return (
     <Act
-      title="Compare the plan"
-      about="Reads plan and agreements from the provider, for webhooks that may have been missed."
+      title="Check for plan drift"
+      about="Compare the plan and agreements with the provider to detect missed webhooks."
     >
       <Button size="sm" isBusy={isBusy} onClick={() => void onCheck()}>
         Compare
@@ -171,18 +171,18 @@ function SetLimit({ account: { id, limit } }: { account: AccountView }) {
   const readLimit = useAction(api.screensAccounts.readLimit);
   return (
     <NumberAct
-      title="Set the limit"
-      about="Tokens of a cycle. It counts from the next job on; what is used and held stays."
-      label="Tokens"
+      title="Set limit"
+      about="Units per cycle. Applies to new jobs and does not change existing usage or holds."
+      label="Units per cycle"
       now={limit?.limitUnits ?? null}
       maximum={Number.MAX_SAFE_INTEGER}
       act={async (limitUnits) => {
         const { kind } = await setLimit({ accountId: id, limitUnits });
         if (kind !== "set") {
-          toast.failed("It was not set", GONE);
+          toast.failed("Not saved", GONE);
           return;
         }
-        toast.done(`The limit is ${formatUnits(limitUnits)}`);
+        toast.done(`Limit set to ${formatUnits(limitUnits)}`);
         // Of an account that ran no job yet nobody has read a limit: the screen would go on knowing none.
         if (limit === null) void readLimit({ accountId: id }).catch(() => undefined);
       }}
@@ -194,16 +194,16 @@ function SetRate({ account: { id, jobsPerMinute } }: { account: AccountView }) {
   const setRate = useMutation(api.accounts.setRate);
   return (
     <NumberAct
-      title="Set the job rate"
-      about="How many new jobs may start in a minute; 0 stops new jobs until you set another number."
-      label="Jobs a minute"
+      title="Set job rate"
+      about="Maximum new jobs per minute. Enter 0 to block new jobs."
+      label="Jobs per minute"
       now={jobsPerMinute}
       maximum={JOBS_PER_MINUTE_MAX}
       act={async (rate) => {
         const { kind } = await setRate({ accountId: id, jobsPerMinute: rate });
         if (kind === "set")
-          toast.done(rate === 0 ? "New jobs are stopped" : `${formatUnits(rate)} new jobs a minute`);
-        else toast.failed("It was not set", GONE);
+          toast.done(rate === 0 ? "New jobs are blocked" : `Job rate set to ${formatUnits(rate)} per minute`);
+        else toast.failed("Not saved", GONE);
       }}
     />
   );
@@ -232,7 +232,7 @@ function NumberAct(props: {
       await props.act(value);
       setTyped(null);
     } catch {
-      toast.failed("It was not set", "No answer came. Try again.");
+      toast.failed("Not saved", "The request failed. Try again.");
     } finally {
       setIsBusy(false);
     }

@@ -33,7 +33,7 @@ export function DetailScreen({ accountId }: { accountId: string }) {
     return (
       <Empty
         icon={SearchX}
-        title="There is no such account"
+        title="Account not found"
         action={<ButtonLink href="/ops/accounts">All accounts</ButtonLink>}
       />
     );
@@ -46,8 +46,8 @@ export function DetailScreen({ accountId }: { accountId: string }) {
           title={account.name}
           action={<ButtonLink href={`/ops/reconciliation/${account.id}`}>Meters and evidence</ButtonLink>}
         >
-          {account.email !== null && account.email !== account.name ? account.email : "Made"}{" "}
-          {account.email !== null && account.email !== account.name && "· made "}
+          {account.email !== null && account.email !== account.name ? account.email : "Created"}{" "}
+          {account.email !== null && account.email !== account.name && "· Created "}
           <Instant ms={account.createdAtMs} />
         </ScreenHead>
       </div>
@@ -66,23 +66,23 @@ function Standing({ account: { overdueSinceMs, deletedAtMs, limitFailure } }: { 
     <>
       {deletedAtMs !== null && (
         <Notice tone="info" title="This account was deleted">
-          <Ago ms={deletedAtMs} />. The ledger stays; nobody signs in to it any more.
+          Deleted <Ago ms={deletedAtMs} />. Sign-in is disabled and the ledger is retained.
         </Notice>
       )}
       {overdueSinceMs !== null && (
         <Notice
           tone="bad"
           title="An invoice is overdue"
-          next="Whether that stops new jobs is set under Settings. It ends with the payment, or when you say below that nothing is owed."
+          next="This clears when the invoice is paid or you settle it below. Settings controls whether new jobs are blocked."
         >
-          Since <Instant ms={overdueSinceMs} />.
+          Overdue since <Instant ms={overdueSinceMs} />.
         </Notice>
       )}
       {limitFailure !== null && (
         <Notice
           tone="warn"
-          title="The limit could not be read from the provider"
-          next="The last limit serves until it is ten minutes old. Then new jobs are refused until a read succeeds."
+          title="Could not fetch the limit from the provider"
+          next="The cached limit is valid for ten minutes. After that, new jobs are refused until a refresh succeeds."
         >
           {limitFailure.reason}, <Ago ms={limitFailure.atMs} />.
         </Notice>
@@ -96,13 +96,13 @@ function UsagePanel({ account }: { account: AccountView }) {
   return (
     <Panel
       id="usage"
-      title={`Tokens in the cycle ${cycle.name}`}
+      title={`Tokens in cycle ${cycle.name}`}
       about={
         <>
-          Until <Instant ms={cycle.endMs} />.{" "}
+          Resets <Instant ms={cycle.endMs} />.{" "}
           {limit !== null && (
             <>
-              The limit was read <Ago ms={limit.readAtMs} />.
+              Limit updated <Ago ms={limit.readAtMs} />.
             </>
           )}
         </>
@@ -124,7 +124,7 @@ function UsagePanel({ account }: { account: AccountView }) {
         <Figure name="Held" mark={<MeterMark look="held" />}>
           {formatUnits(heldUnits)}
         </Figure>
-        <Figure name="Free" mark={<MeterMark look="free" />}>
+        <Figure name="Available" mark={<MeterMark look="free" />}>
           {freeFigure(limit, freeUnits)}
         </Figure>
         <Figure name="Limit">{limitFigure(limit)}</Figure>
@@ -134,28 +134,28 @@ function UsagePanel({ account }: { account: AccountView }) {
 }
 
 const ANCHORS: Record<AccountView["cycleAnchorSource"], string> = {
-  operator: "set by an operator",
+  operator: "a date set by an operator",
   subscription: "the provider's sign-up date",
   agreement: "the start of the first agreement",
-  creation: "when the account was made",
+  creation: "the account's creation date",
 };
 
 function FactsPanel({ account }: { account: AccountView }) {
   const { provider, planKey, jobsPerMinute, cycle, cycleAnchorSource, cycleAnchorFrozenAtMs } = account;
   const next = nextCycle(account.cycleAnchorMs, cycle);
   return (
-    <Panel id="facts" title="What is known">
+    <Panel id="facts" title="Details">
       <dl className="grid gap-x-6 gap-y-0.5 text-sm sm:gap-y-2 sm:grid-cols-[11rem_minmax(0,1fr)]">
         <Fact name="Plan">
           {isAtProvider({ provider })
             ? `${planName(planKey)} (${planKey})`
-            : (account.localPlanKey ?? "The limit is set here, by hand.")}
+            : (account.localPlanKey ?? "Managed locally")}
         </Fact>
-        <Fact name="New jobs a minute">{formatUnits(jobsPerMinute)}</Fact>
+        <Fact name="Jobs per minute">{formatUnits(jobsPerMinute)}</Fact>
         <Fact name="Cycle">
-          <Instant ms={cycle.startMs} /> to <Instant ms={cycle.endMs} />; counted from{" "}
+          <Instant ms={cycle.startMs} /> to <Instant ms={cycle.endMs} />, anchored to{" "}
           {ANCHORS[cycleAnchorSource]}
-          {cycleAnchorFrozenAtMs === null ? ", until the first use fixes it" : ", fixed by the first use"}
+          {cycleAnchorFrozenAtMs === null ? " (locks on first use)" : " (locked)"}
         </Fact>
         <Fact name="Next resets">
           {[cycle, next, nextCycle(account.cycleAnchorMs, next)].map(({ endMs }) => (
@@ -169,27 +169,27 @@ function FactsPanel({ account }: { account: AccountView }) {
         </Fact>
         <Fact name="Agreements">
           {account.agreements.length === 0
-            ? "none is known"
+            ? "None"
             : account.agreements.map(({ agreementId, planKey: key, fromMs, untilMs }) => (
                 <span key={agreementId} className="block break-words">
                   {key === null ? "no plan" : planName(key)},{" "}
-                  {fromMs === 0 ? "always" : <Instant ms={fromMs} />}
-                  {untilMs === null ? " on" : " to "}
+                  {fromMs === 0 ? "from the start" : <Instant ms={fromMs} />}
+                  {untilMs === null ? " to present" : " to "}
                   {untilMs !== null && <Instant ms={untilMs} />}{" "}
                   <span className="font-mono text-xs text-muted">{agreementId}</span>
                 </span>
               ))}
         </Fact>
-        <Fact name="Account id">
+        <Fact name="Account ID">
           <Id text={account.id} />
         </Fact>
-        <Fact name="External id">
+        <Fact name="External ID">
           <Id text={account.externalId} />
         </Fact>
         <Fact name={isOrgCode(account.kindeUserId) ? "Kinde organization" : "Kinde user"}>
           <Id text={account.kindeUserId} />
         </Fact>
-        <Fact name="Customer at the provider">
+        <Fact name="Provider customer ID">
           <Id text={account.customerId} />
         </Fact>
         {account.mergedIntoAccountId !== null && (
@@ -213,7 +213,7 @@ function Fact({ name, children }: { name: string; children: ReactNode }) {
 
 function Id({ text }: { text: string | null }) {
   return text === null ? (
-    <span className="text-muted">none</span>
+    <span className="text-muted">None</span>
   ) : (
     <span className="font-mono text-xs break-all">{text}</span>
   );

@@ -21,10 +21,7 @@ export function ToldPanels({ accountId, cycle }: { accountId: string; cycle: str
   return (
     <>
       <HoldsPanel running={running} />
-      <RefusedPanel
-        list={refused}
-        about="Jobs that did not start, of the last 30 days, in the words that the customer was told: with the numbers of that moment and what could be done then."
-      />
+      <RefusedPanel list={refused} about="Jobs refused in the last 30 days, as shown to the customer." />
       <EntriesPanel accountId={accountId} cycle={cycle} />
     </>
   );
@@ -33,11 +30,11 @@ export function ToldPanels({ accountId, cycle }: { accountId: string; cycle: str
 function HoldsPanel({ running }: { running: readonly JobView[] | undefined }) {
   if (running !== undefined && running.length > 0) return <HoldList running={running} />;
   return (
-    <Panel id="holds" title="Holds" about="What running jobs have set aside of the limit.">
+    <Panel id="holds" title="Holds" about="Quota reserved by running jobs.">
       {running === undefined ? (
         <Loading what="the holds" rows={1} />
       ) : (
-        <p className="text-sm text-muted">No job runs, so nothing is held.</p>
+        <p className="text-sm text-muted">No running jobs.</p>
       )}
     </Panel>
   );
@@ -52,11 +49,7 @@ function EntriesPanel({ accountId, cycle: current }: { accountId: string; cycle:
   const cycle = filter.cycle ?? current;
   const list = useList(api.screensEntries.ofAccount, { ...filter, accountId, cycle });
   return (
-    <Panel
-      id="entries"
-      title={`Entries of the cycle ${cycle}`}
-      about="One row for each settled job and each click. Why? says what the customer is told."
-    >
+    <Panel id="entries" title={`Entries in cycle ${cycle}`} about="Ledger entries, as shown to the customer.">
       <EntryFilters chosen={chosen} current={current} first={first} />
       <EntryTable
         list={list}

@@ -27,9 +27,9 @@ export function AccountScreen({ accountId }: { accountId: string }) {
     try {
       const answer = await reconcile({ accountId });
       if (answer.kind === "ran") setRan(answer);
-      else toast.failed("The meters could not be compared", "There is no such account any more.");
+      else toast.failed("Reconciliation failed", "Account not found.");
     } catch {
-      toast.failed("The meters could not be compared", "The log of Convex says why.");
+      toast.failed("Reconciliation failed", "Check the Convex log for details.");
     } finally {
       setIsBusy(false);
     }
@@ -40,7 +40,7 @@ export function AccountScreen({ accountId }: { accountId: string }) {
     return (
       <Empty
         icon={SearchX}
-        title="There is no such account"
+        title="Account not found"
         action={<ButtonLink href="/ops/reconciliation">All meters</ButtonLink>}
       />
     );
@@ -53,21 +53,20 @@ export function AccountScreen({ accountId }: { accountId: string }) {
           title={account.name}
           action={
             <Button look="primary" isBusy={isBusy} onClick={() => void onRun()}>
-              {!isBusy && <Play aria-hidden className="size-4" />}
-              Read its meters now
+              {!isBusy && <Play aria-hidden className="size-4" />}Reconcile now
             </Button>
           }
         >
           {account.email !== null && account.email !== account.name && <>{account.email} · </>}
           <Link href={`/ops/accounts/${account.id}`} prefetch={false} className={linkClass}>
-            Open the account
+            View account
           </Link>
         </ScreenHead>
       </div>
       {ran !== null && <RunResult ran={ran} />}
       {account.meters.length === 0 && (
-        <Empty icon={SearchX} title="No meter">
-          Nothing was counted for this account in the last two cycles.
+        <Empty icon={SearchX} title="No meters">
+          This account has no usage in the last two cycles.
         </Empty>
       )}
       {account.meters.map((meter) => (

@@ -42,7 +42,7 @@ export function EvidencePanel(props: { accountId: string; meters: readonly Meter
     <Panel
       id="evidence"
       title="Evidence"
-      about="Each result that said something new about a meter. A run that finds the same again adds no row; it is noted on the one there is."
+      about="Reconciliation results for each meter. Repeated results are grouped."
     >
       <ListBody
         list={list}
@@ -52,7 +52,7 @@ export function EvidencePanel(props: { accountId: string; meters: readonly Meter
         loadingRows={5}
         noneFits={
           <Empty icon={FileClock} title="No evidence yet">
-            The first run that reads a meter of this account leaves some.
+            Evidence appears after this account&apos;s first reconciliation.
           </Empty>
         }
       >
@@ -92,7 +92,7 @@ function Item({ evidence, meters }: { evidence: Evidence; meters: readonly Meter
             <Instant ms={atMs} />
             {seenAtMs > atMs && (
               <>
-                , found again <Ago ms={seenAtMs} />
+                , last seen <Ago ms={seenAtMs} />
               </>
             )}
           </span>
@@ -128,9 +128,9 @@ function Readings({
   return (
     <>
       <span className="flex flex-wrap gap-x-5 gap-y-1 tabular-nums">
-        <Reading name={isAtProvider ? "meter" : "own copy"} units={meterUnits} none="not readable" />
+        <Reading name={isAtProvider ? "meter" : "local total"} units={meterUnits} none="unavailable" />
         <Reading name="ledger" units={ledgerUnits} none="" />
-        {isAtProvider && <Reading name="sent" units={sentUnits} none="nothing" />}
+        {isAtProvider && <Reading name="reported" units={sentUnits} none="none" />}
         {meterUnits !== null && (
           <span className={meterUnits === ledgerUnits ? "text-good" : "font-medium text-bad"}>
             {meterUnits === ledgerUnits
@@ -145,7 +145,7 @@ function Readings({
       </span>
       {counterUnits !== ledgerUnits && (
         <span className="block text-muted">
-          The counters said {formatUnits(counterUnits)} and were rebuilt from the ledger&apos;s rows first.
+          The counters showed {formatUnits(counterUnits)} and were rebuilt from the ledger first.
         </span>
       )}
     </>
@@ -163,16 +163,16 @@ function Reading({ name, units, none }: { name: string; units: number | null; no
 
 function Repair({ evidence }: { evidence: Evidence }) {
   const { status, ledgerUnits, readBackUnits, error, isAtProvider } = evidence;
-  const name = isAtProvider ? "meter" : "copy";
+  const name = isAtProvider ? "meter" : "local total";
   if (status !== "error" && readBackUnits !== null) {
     return (
       <>
         <Step name="Repair">
-          {formatUnits(ledgerUnits)} was written as the {name}&apos;s total.
+          The {name} was set to {formatUnits(ledgerUnits)}.
         </Step>
         <Step name="Read-back">
           <span className="text-good">
-            {formatUnits(readBackUnits)} was read back: the {name} is right.
+            The {name} now shows {formatUnits(readBackUnits)} and matches the ledger.
           </span>
         </Step>
       </>

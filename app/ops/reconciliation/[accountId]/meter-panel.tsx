@@ -36,19 +36,19 @@ export function MeterPanel({ meter }: { meter: MeterView }) {
       <dl className="grid grid-cols-2 gap-3 lg:grid-cols-4">
         <Number
           name="Provider's meter"
-          value={meterUnits === null ? (isAtProvider ? "not read" : "none") : formatUnits(meterUnits)}
+          value={meterUnits === null ? (isAtProvider ? "Not checked" : "None") : formatUnits(meterUnits)}
           age={
             reading !== null && (
               <>
-                {meterUnits === null ? "tried" : "read"} <Ago ms={reading.atMs} />
+                {meterUnits === null ? "attempted" : "checked"} <Ago ms={reading.atMs} />
               </>
             )
           }
         />
         <Number name="Ledger" value={formatUnits(ledgerUnits)} age="now" />
         <Number
-          name="Sent last"
-          value={sent === null ? "nothing" : formatUnits(sent.totalUnits)}
+          name="Last reported"
+          value={sent === null ? "None" : formatUnits(sent.totalUnits)}
           age={
             sent !== null &&
             (sent.confirmedAtMs === null ? (
@@ -63,7 +63,7 @@ export function MeterPanel({ meter }: { meter: MeterView }) {
         <Number
           name="Difference"
           value={<Difference meter={meter} />}
-          age={isAtProvider && "meter less ledger"}
+          age={isAtProvider && "meter minus ledger"}
         />
       </dl>
       <div className="flex gap-2.5 text-sm">
@@ -76,7 +76,7 @@ export function MeterPanel({ meter }: { meter: MeterView }) {
           {error !== null && isTrouble(standing) && <p className="break-words text-muted">{error}</p>}
           {standing === "needs_review" && (
             <ButtonLink size="sm" href="/ops/reviews">
-              Open the reviews
+              View reviews
             </ButtonLink>
           )}
         </div>
@@ -89,7 +89,7 @@ export function MeterPanel({ meter }: { meter: MeterView }) {
 function aboutOf({ agreementId, planKey, isAtProvider }: MeterView): string {
   if (agreementId === null) return "No agreement";
   if (!isAtProvider) return "No agreement at the provider";
-  return `${planKey === null ? "Agreement" : `Plan ${planName(planKey)}, agreement`} ${agreementId}`;
+  return `${planKey === null ? "Agreement" : `${planName(planKey)} plan, agreement`} ${agreementId}`;
 }
 
 function Number({ name, value, age }: { name: string; value: ReactNode; age: ReactNode }) {
