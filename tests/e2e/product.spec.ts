@@ -62,6 +62,16 @@ test("an operator sets up a product, and a team sees its usage by model", async 
   await page.goto(`${stack.siteUrl}/ops/accounts/${customer.accountId}`);
   await expect(rowsOf(page, "Usage by feature").first()).toContainText("85");
 
+  const local = (await service("/customers/local", { plan: "pro" }, "PUT")).json.customer;
+  await page.goto(`${stack.siteUrl}/ops/accounts/${local.accountId}`);
+  const limit = page.getByLabel("Units per cycle");
+  await expect(limit).toHaveValue("40000");
+  await page.getByLabel("Feature to limit").selectOption("Images");
+  await expect(limit).toHaveValue("100");
+  await limit.fill("250");
+  await limit.press("Enter");
+  await expect(rowsOf(page, "Usage by feature")).toContainText([/images.*250/, /tokens.*40,000/]);
+
   const member = async (email: string, managesBilling: boolean) => {
     const { user } = (await kinde("/control/users", { givenName: "Test", familyName: "Member", email })).json;
     await kinde(`/control/organizations/${code}/members`, { userId: user.id, managesBilling });

@@ -1,19 +1,21 @@
 "use client";
 
-import { useAction, useMutation } from "convex/react";
+import { useAction, useMutation, useQuery } from "convex/react";
 import { type FormEvent, type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
+import { FEATURE_CLICKS, FEATURE_TOKENS } from "../../../../lib/billing/features.ts";
 import { PROVIDERS } from "../../../../lib/billing/provider.ts";
 import { SETTLE_NOTE_LENGTH_MAX } from "../../../../lib/gate/overdue.ts";
 import { JOBS_PER_MINUTE_MAX } from "../../../../lib/gate/rate.ts";
 import { Button } from "../../../components/button.tsx";
-import { TextField } from "../../../components/field.tsx";
+import { SelectField, TextField } from "../../../components/field.tsx";
 import { formatUnits } from "../../../components/format.ts";
 import { Panel } from "../../../components/panel.tsx";
 import { toast } from "../../../components/toast.tsx";
 import type { AccountView } from "./detail-screen.tsx";
 import { unitsOf } from "../../../components/parse-units.ts";
 import { UnitsField } from "../../../components/units-field.tsx";
+import { useFeatures } from "../../../components/use-features.ts";
 
 /** What an operator can do for one account. Changes are written to the audit. */
 export function ActsPanel({ account }: { account: AccountView }) {
@@ -166,9 +168,14 @@ function CheckPlan({ account: { id } }: { account: AccountView }) {
   );
 }
 
-function SetLimit({ account: { id, limit } }: { account: AccountView }) {
+function SetLimit({ account: { id, limit: tokenLimit } }: { account: AccountView }) {
   const setLimit = useMutation(api.accounts.setLimit);
   const readLimit = useAction(api.screensAccounts.readLimit);
+  const [feature, setFeature] = useState<string>(FEATURE_TOKENS);
+  const usage = useQuery(api.usage.ofAccount, { accountId: id });
+  const options = useFeatures().filter(({ key }) => key !== FEATURE_CLICKS);
+  const limit =
+    feature === FEATURE_TOKENS ? tokenLimit : usage?.find((row) => row.feature === feature)?.limit;
   return (
     <NumberAct
       title="Set limit"
@@ -177,16 +184,31 @@ function SetLimit({ account: { id, limit } }: { account: AccountView }) {
       now={limit?.limitUnits ?? null}
       maximum={Number.MAX_SAFE_INTEGER}
       act={async (limitUnits) => {
-        const { kind } = await setLimit({ accountId: id, limitUnits });
+        const { kind } = await setLimit({ accountId: id, feature, limitUnits });
         if (kind !== "set") {
           toast.failed("Not saved", GONE);
           return;
         }
         toast.done(`Limit set to ${formatUnits(limitUnits)}`);
-        // Of an account that ran no job yet nobody has read a limit: the screen would go on knowing none.
-        if (limit === null) void readLimit({ accountId: id }).catch(() => undefined);
+        // The token limit is cached, and the cache is empty until the account's first job.
+        if (feature === FEATURE_TOKENS && tokenLimit === null)
+          await readLimit({ accountId: id }).catch(() => toast.failed("Could not refresh the limit"));
       }}
-    />
+    >
+      <SelectField
+        hideLabel
+        label="Feature to limit"
+        className="w-36"
+        value={feature}
+        onChange={(event) => setFeature(event.target.value)}
+      >
+        {options.map(({ key, name }) => (
+          <option key={key} value={key}>
+            {name}
+          </option>
+        ))}
+      </SelectField>
+    </NumberAct>
   );
 }
 
@@ -216,6 +238,7 @@ function NumberAct(props: {
   now: number | null;
   maximum: number;
   act: (value: number) => Promise<void>;
+  children?: ReactNode;
 }) {
   // Null until it is typed in: the field shows what is set, also when somebody else sets it.
   const [typed, setTyped] = useState<string | null>(null);
@@ -240,7 +263,8 @@ function NumberAct(props: {
 
   return (
     <Act title={props.title} about={props.about}>
-      <form onSubmit={(event) => void onSubmit(event)} className="flex items-start gap-2">
+      <form onSubmit={(event) => void onSubmit(event)} className="flex flex-wrap items-start gap-2">
+        {props.children}
         <UnitsField
           hideLabel
           label={props.label}
