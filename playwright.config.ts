@@ -19,8 +19,9 @@ export default defineConfig({
   testMatch: "*.spec.ts",
   // One that was left in would run alone, and all others would count as green.
   forbidOnly: Boolean(process.env["CI"]),
-  // Each worker runs a stack of its own; one at a time is what a small machine bears.
-  workers: 1,
+  globalSetup: "./tests/e2e/global-setup.ts",
+  // Each worker runs its own stack.
+  workers: 2,
   timeout: 120_000,
   expect: { timeout: 20_000 },
   reporter: "list",

@@ -6,15 +6,22 @@ import { expect } from "./stack.ts";
 /** The JavaScript a customer's screen may need, compressed as a server in front would do it. */
 export const SCRIPT_BYTES_MAX = 250_000;
 
-/** Fails with what axe calls serious or worse on the page as it stands; `what` names the page in the message. */
+/** The only rules whose result depends on the theme. */
+const COLOUR_RULES = ["color-contrast", "link-in-text-block"];
+
+/** Fails on serious or critical axe violations in either theme. `what` names the page in the message. */
 export async function expectAccessible(page: Page, what: string): Promise<void> {
-  // Text that is fading in has no contrast yet.
-  await page.emulateMedia({ reducedMotion: "reduce" });
-  const { violations } = await new AxeBuilder({ page }).analyze();
-  const found = violations
-    .filter(({ impact }) => impact === "serious" || impact === "critical")
-    .map(({ id, nodes }) => `${what}: ${id}: ${nodes.map(({ html }) => html).join(" | ")}`);
-  expect(found).toEqual([]);
+  for (const colorScheme of ["dark", "light"] as const) {
+    // Text that is fading in has no contrast yet.
+    await page.emulateMedia({ colorScheme, reducedMotion: "reduce" });
+    // Legacy mode avoids opening a second page, which only cross-origin frames need.
+    const axe = new AxeBuilder({ page }).setLegacyMode().options({ resultTypes: ["violations"] });
+    const { violations } = await (colorScheme === "dark" ? axe.withRules(COLOUR_RULES) : axe).analyze();
+    const found = violations
+      .filter(({ impact }) => impact === "serious" || impact === "critical")
+      .map(({ id, nodes }) => `${id}: ${nodes.map(({ html }) => html).join(" | ")}`);
+    expect(found, `${what}, ${colorScheme}`).toEqual([]);
+  }
 }
 
 /** Wider than the viewport when the page scrolls sideways. */

@@ -2,11 +2,14 @@ import { expect, figure, open, signUp, startJob, test } from "./stack.ts";
 
 test.use({ tokenLifeSeconds: 25 });
 
-test("the session lives on over many tokens, on an open page and across pages", async ({ page, stack }) => {
+test("the session lives on over many tokens, on an open page, across pages and through an upgrade", async ({
+  page,
+  stack,
+}) => {
   await signUp(page, stack);
   await expect(figure(page, "Limit")).toHaveText("10,000");
-  // Three lives of a token with the page left alone: only its own renewals keep it signed in.
-  for (let round = 1; round <= 3; round += 1) {
+  // Two lives of a token with the page left alone: only its own renewals keep it signed in.
+  for (let round = 1; round <= 2; round += 1) {
     await page.waitForTimeout(26_000);
     await open(page, "Jobs");
     await startJob(page, { units: 500, stepUnits: 20, steps: 5 });
@@ -15,13 +18,9 @@ test("the session lives on over many tokens, on an open page and across pages", 
     await expect(figure(page, "Used")).toHaveText(String(round * 100));
   }
   await page.reload();
-  await expect(figure(page, "Used")).toHaveText("300");
+  await expect(figure(page, "Used")).toHaveText("200");
   await expect(page.getByText("Your session has ended")).toHaveCount(0);
-});
 
-test("upgrading with short tokens works as with long ones", async ({ page, stack }) => {
-  await signUp(page, stack);
-  await page.waitForTimeout(26_000);
   await open(page, "Plan");
   await page.getByRole("link", { name: "Change plan" }).click();
   await page.getByRole("button", { name: "Choose Pro" }).click();

@@ -3,18 +3,23 @@ import { expectAccessible, scriptBytes, SCRIPT_BYTES_MAX, scrollWidth } from "./
 import { collectErrors, expect, signUp, test } from "./stack.ts";
 
 const PAGES = ["/", "/docs", ...docsPages().map(({ href }) => href)];
-const MISSING = "/no/such/page";
+/** One page per layout. Guides share a renderer, and these two have tables, lists and highlighted code. */
+const AXE_PAGES = [
+  "/",
+  "/docs",
+  "/docs/quickstart",
+  "/docs/sdk",
+  "/docs/api",
+  "/docs/errors",
+  "/no/such/page",
+];
 
-for (const colorScheme of ["light", "dark"] as const) {
-  test(`axe finds nothing serious on the pages of the site, ${colorScheme}`, async ({ page, stack }) => {
-    test.slow();
-    await page.emulateMedia({ colorScheme });
-    for (const path of [...PAGES, MISSING]) {
-      await page.goto(`${stack.siteUrl}${path}`);
-      await expectAccessible(page, path);
-    }
-  });
-}
+test("axe finds nothing serious on the pages of the site, in both themes", async ({ page, stack }) => {
+  for (const path of AXE_PAGES) {
+    await page.goto(`${stack.siteUrl}${path}`);
+    await expectAccessible(page, path);
+  }
+});
 
 test("on a phone no page of the site scrolls sideways, and nothing is an error", async ({
   page,
