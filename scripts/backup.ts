@@ -12,7 +12,7 @@ import {
   setAsideOf,
 } from "./backup/files.ts";
 import { openSources, type Sources } from "./backup/sources.ts";
-import { CliError, helpText, parseOptions, runMain, usageError } from "./support/cli.mjs";
+import { CliError, runCommand, usageError } from "./support/cli.mjs";
 import { errorCode, folderFault } from "./stack/data-dir.ts";
 import { removedAfter } from "./support/interrupts.ts";
 
@@ -25,12 +25,7 @@ const USAGE = `npm run backup -- --to FOLDER [options]: copies an installation o
 The copy has its secrets: keep it as closed as the data directory. With CONVEX_URL or a Kinde tenant in use, what they
 hold is not in it: for a deployment use npx convex export --prod --path FOLDER.`;
 
-await runMain("backup", async (argv) => {
-  const options = parseOptions(OPTIONS, argv);
-  if (options.help) {
-    console.log(helpText(USAGE, OPTIONS));
-    return 0;
-  }
+await runCommand("backup", USAGE, OPTIONS, async (options) => {
   if (options.to === undefined) throw usageError("--to is missing: the folder to make");
   const to = resolve(options.to);
   const dataDir = resolve(options["data-dir"]);

@@ -8,7 +8,7 @@
 import { tableOf } from "./chaos/report.ts";
 import { saveRun } from "./chaos/results.ts";
 import { runChaos } from "./chaos/run.ts";
-import { helpText, parseOptions, runMain } from "./support/cli.mjs";
+import { runCommand } from "./support/cli.mjs";
 import { commitName } from "./support/commit.ts";
 
 const OPTIONS = {
@@ -26,12 +26,7 @@ them again, and counts what was answered and is lost, or is there twice. Exit co
 /** Findings that are printed; one fault may make hundreds. */
 const SHOWN_MAX = 50;
 
-await runMain("chaos", async (argv) => {
-  const options = parseOptions(OPTIONS, argv);
-  if (options.help) {
-    console.log(helpText(USAGE, OPTIONS));
-    return 0;
-  }
+await runCommand("chaos", USAGE, OPTIONS, async (options) => {
   const commit = commitName();
   const result = await runChaos({
     kills: options.kills,

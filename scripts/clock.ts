@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { moveClock, parseClockState, RATE_MAX, virtualNowMs } from "../lib/shared/clock.ts";
 import { lockOwner } from "../lib/shared/file-lock.ts";
-import { CliError, helpText, parseOptions, runMain } from "./support/cli.mjs";
+import { CliError, runCommand } from "./support/cli.mjs";
 import { clockFile, replaceClock } from "./stack/test-clock.ts";
 
 const OPTIONS = {
@@ -17,14 +17,9 @@ const OPTIONS = {
   "data-dir": { type: "string", default: ".holdfast", help: "the data directory of the running stack" },
 } as const;
 
-await runMain("clock", async (argv) => {
-  const options = parseOptions(OPTIONS, argv);
-  if (options.help) {
-    console.log(
-      helpText("npm run clock -- [options]: moves the test clock; without options it shows it", OPTIONS),
-    );
-    return 0;
-  }
+const USAGE = "npm run clock -- [options]: moves the test clock; without options it shows it";
+
+await runCommand("clock", USAGE, OPTIONS, async (options) => {
   const dataDir = resolve(options["data-dir"]);
   if (lockOwner(join(dataDir, "supervisor.lock"))?.note["testClock"] !== true) {
     throw new CliError(`no stack started with --test-clock runs on ${dataDir}`);

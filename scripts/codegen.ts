@@ -14,7 +14,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { generateSdkTypes, SDK_TYPES_PATH } from "./codegen/sdk-types.ts";
-import { CliError, helpText, parseOptions, runMain } from "./support/cli.mjs";
+import { CliError, runCommand } from "./support/cli.mjs";
 import { removedAfter } from "./support/interrupts.ts";
 import { ROOT } from "./support/root.ts";
 
@@ -26,14 +26,9 @@ const OPTIONS = {
 const COMMAND = ["codegen", "--system-udfs", "--typecheck", "disable"];
 const GENERATED = "convex/_generated";
 
-await runMain("codegen", async (argv) => {
-  const options = parseOptions(OPTIONS, argv);
-  if (options.help) {
-    console.log(
-      helpText("npm run codegen -- [options]: generates convex/_generated and the SDK's types", OPTIONS),
-    );
-    return 0;
-  }
+const USAGE = "npm run codegen -- [options]: generates convex/_generated and the SDK's types";
+
+await runCommand("codegen", USAGE, OPTIONS, async (options) => {
   if (!options.check) {
     generate(ROOT);
     writeFileSync(join(ROOT, SDK_TYPES_PATH), await generateSdkTypes());

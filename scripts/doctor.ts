@@ -6,7 +6,7 @@ import { createProbe } from "../lib/doctor/probe.ts";
 import { skipped, type Step, stepText, summarize } from "../lib/doctor/report.ts";
 import { runDoctor } from "../lib/doctor/run.ts";
 import { isLocalOnly } from "../lib/doctor/variables.ts";
-import { helpText, parseOptions, runMain } from "./support/cli.mjs";
+import { type Parsed, runCommand } from "./support/cli.mjs";
 import { readEnvFile, unknownVariableWarnings } from "./stack/env-file.ts";
 import { GIVEN_SECRET_PLACE } from "./stack/secrets.ts";
 
@@ -26,12 +26,7 @@ Without any of them the installation is local, with the Kinde emulator, and noth
 const LOCAL =
   "neither KINDE_* nor CONVEX_URL is set: this installation is local, with the Kinde emulator, and needs no check";
 
-async function main(argv: string[]): Promise<number> {
-  const options = parseOptions(OPTIONS, argv);
-  if (options.help) {
-    console.log(helpText(USAGE, OPTIONS));
-    return 0;
-  }
+async function main(options: Parsed<typeof OPTIONS>): Promise<number> {
   const file = options["env-file"];
   const env = file === undefined ? process.env : { ...process.env, ...readEnvFile(file) };
   for (const warning of unknownVariableWarnings(env)) console.error(`doctor: ${warning}`);
@@ -74,4 +69,4 @@ function secretIn(dataDir: string, name: string): string | null {
   }
 }
 
-await runMain("doctor", main);
+await runCommand("doctor", USAGE, OPTIONS, main);

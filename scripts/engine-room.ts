@@ -2,7 +2,7 @@
 // throw-away database. Exit 1 when the inbox does not end with Pro and 500 credits.
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { CliError, helpText, parseOptions, runMain } from "./support/cli.mjs";
+import { CliError, type Parsed, runCommand } from "./support/cli.mjs";
 import { openEngine, withTempFolder, type LocalEngine } from "./support/temp/engine.ts";
 
 const OPTIONS = {
@@ -57,14 +57,7 @@ const EVENT_NAMES: Readonly<Record<Step["event"], string>> = {
   cancellation: "old cancellation",
 };
 
-async function main(argv: string[]): Promise<number> {
-  const options = parseOptions(OPTIONS, argv);
-  if (options.help) {
-    console.log(
-      helpText("npm run engine-room -- [options]: a naive webhook handler beside the inbox", OPTIONS),
-    );
-    return 0;
-  }
+async function main(options: Parsed<typeof OPTIONS>): Promise<number> {
   const run = await withTempFolder(async (folder) => {
     const engine = await openEngine(join(folder, "engine-room.sqlite")).catch((error: Error) => {
       throw new CliError(`the engine does not start: ${error.message}`, { cause: error });
@@ -174,4 +167,9 @@ function sentence(side: Side): string {
   return `${titled(side)} with ${side.balanceUnits.toLocaleString("en-US")}`;
 }
 
-await runMain("engine-room", main);
+await runCommand(
+  "engine-room",
+  "npm run engine-room -- [options]: a naive webhook handler beside the inbox",
+  OPTIONS,
+  main,
+);

@@ -9,7 +9,7 @@ import { EMULATOR_FILE, ENGINE_FILE, segmentsOf } from "./backup/files.ts";
 import { isHalfExchanged } from "./backup/replace-data.ts";
 import { unfinishedWork, writeSnapshot } from "./backup/snapshot.ts";
 import { beingCopied, errorCode, folderFault, isStack } from "./stack/data-dir.ts";
-import { CliError, helpText, parseOptions, runMain, usageError } from "./support/cli.mjs";
+import { CliError, runCommand, usageError } from "./support/cli.mjs";
 import { removedAfter } from "./support/interrupts.ts";
 
 const OPTIONS = {
@@ -22,12 +22,7 @@ Stop Holdfast first. Document ids are kept. The file contains customer data and 
 
 const FINISH_FIRST = "run Holdfast without traffic for a minute, stop it and export again";
 
-await runMain("export", async (argv) => {
-  const options = parseOptions(OPTIONS, argv);
-  if (options.help) {
-    console.log(helpText(USAGE, OPTIONS));
-    return 0;
-  }
+await runCommand("export", USAGE, OPTIONS, async (options) => {
   if (!options.to?.endsWith(".zip")) throw usageError("--to must name a file that ends in .zip");
   const to = resolve(options.to);
   const dataDir = resolve(options["data-dir"]);

@@ -3,7 +3,7 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { CliError, helpText, parseOptions, runMain } from "./support/cli.mjs";
+import { CliError, runCommand } from "./support/cli.mjs";
 import { ROOT } from "./support/root.ts";
 
 const USAGE = `npm run figures: runs both labs and takes the newest saved run of the reconcile bench.
@@ -26,11 +26,7 @@ function lastLine(script: string): unknown {
   return JSON.parse(output.trim().split("\n").at(-1)!);
 }
 
-async function main(argv: string[]): Promise<number> {
-  if (parseOptions({}, argv).help) {
-    console.log(helpText(USAGE, {}));
-    return 0;
-  }
+async function main(): Promise<number> {
   const runs = JSON.parse(readFileSync(join(ROOT, "scripts/bench/results.json"), "utf8")) as BenchRun[];
   const reconcile = runs.findLast(({ bench }) => bench === "reconcile");
   if (reconcile === undefined)
@@ -50,4 +46,4 @@ async function main(argv: string[]): Promise<number> {
   return 0;
 }
 
-await runMain("figures", main);
+await runCommand("figures", USAGE, {}, main);

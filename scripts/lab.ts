@@ -9,7 +9,7 @@ import {
   LAB_STEP_MS_MIN,
   LAB_STEPS_MAX,
 } from "../lib/lab/bounds.ts";
-import { CliError, helpText, parseOptions, runMain, usageError } from "./support/cli.mjs";
+import { CliError, type Parsed, runCommand, usageError } from "./support/cli.mjs";
 import { openEngine, withTempFolder, type LocalEngine } from "./support/temp/engine.ts";
 
 const OPTIONS = {
@@ -33,7 +33,7 @@ const OPTIONS = {
   json: { type: "boolean", help: "print one JSON object as the last line" },
 } as const;
 
-type Options = ReturnType<typeof parseOptions<typeof OPTIONS>>;
+type Options = Parsed<typeof OPTIONS>;
 
 interface LabRun {
   readonly status: "running" | "finished";
@@ -46,12 +46,7 @@ const LOOK_EVERY_MS = 50;
 /** On top of the time the steps take by themselves. */
 const SPARE_MS = 30_000;
 
-async function main(argv: string[]): Promise<number> {
-  const options = parseOptions(OPTIONS, argv);
-  if (options.help) {
-    console.log(helpText("npm run lab -- [options]: a plain check beside the gate", OPTIONS));
-    return 0;
-  }
+async function main(options: Parsed<typeof OPTIONS>): Promise<number> {
   const { jobs, units, limit: limitUnits, steps } = options;
   const fault = checkLab({ jobs, units, limitUnits, steps, stepMs: options["step-ms"] });
   if (fault !== null) throw usageError(fault.message);
@@ -115,4 +110,4 @@ function table({ jobs, units, limit }: Options, { plain, held, lanes }: LabRun):
   return [title, "", ...lines, "", ...told].join("\n");
 }
 
-await runMain("lab", main);
+await runCommand("lab", "npm run lab -- [options]: a plain check beside the gate", OPTIONS, main);

@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 
 import { type Mutant, MUTANTS } from "./mutants/catalogue.ts";
 import { locate, Tree } from "./mutants/tree.ts";
-import { helpText, parseOptions, runMain, usageError } from "./support/cli.mjs";
+import { runCommand, usageError } from "./support/cli.mjs";
 import { commitName } from "./support/commit.ts";
 import { ROOT } from "./support/root.ts";
 import { onStopSignal } from "./stack/stop-signals.ts";
@@ -29,14 +29,9 @@ const OPTIONS = {
   "skip-sound": { type: "boolean", help: "does not run the tests without a fault first" },
 } as const;
 
-await runMain("mutants", async (argv) => {
-  const options = parseOptions(OPTIONS, argv);
-  if (options.help) {
-    console.log(
-      helpText("npm run mutants: breaks rules one at a time, and expects a test to notice", OPTIONS),
-    );
-    return 0;
-  }
+const USAGE = "npm run mutants: breaks rules one at a time, and expects a test to notice";
+
+await runCommand("mutants", USAGE, OPTIONS, async (options) => {
   const { chosen, files } = choose(options.only, options.system);
   if (options.list) {
     for (const mutant of chosen)

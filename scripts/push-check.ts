@@ -2,20 +2,15 @@
 // command does, and names every file that it would refuse. Needs no deployment and no network.
 import { checkPush } from "../lib/local-convex/push-check/check.ts";
 import { typeFaults } from "../lib/local-convex/push-check/types.ts";
-import { helpText, parseOptions, runMain } from "./support/cli.mjs";
+import { runCommand } from "./support/cli.mjs";
 
 const OPTIONS = {
   functions: { type: "string", default: "convex", help: "the functions folder" },
 } as const;
 
-await runMain("push-check", async (argv) => {
-  const options = parseOptions(OPTIONS, argv);
-  if (options.help) {
-    console.log(
-      helpText("npm run push-check -- [options]: checks what `npx convex deploy` would refuse", OPTIONS),
-    );
-    return 0;
-  }
+const USAGE = "npm run push-check -- [options]: checks what `npx convex deploy` would refuse";
+
+await runCommand("push-check", USAGE, OPTIONS, async (options) => {
   const { faults, moduleCount, authConfigVariables } = await checkPush(options.functions);
   const lines = [
     ...faults.map(({ file, what, why }) => `${file} ${what}. ${why}`),

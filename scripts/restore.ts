@@ -4,7 +4,7 @@ import { dirname, join, resolve } from "node:path";
 import { type Lock, lockOwner, takeLock } from "../lib/shared/file-lock.ts";
 import { PRIVATE_FILE_MODE, PRIVATE_FOLDER_MODE } from "../lib/shared/private-files.ts";
 import { checkBackup, type Manifest } from "./backup/files.ts";
-import { CliError, helpText, parseOptions, runMain, usageError } from "./support/cli.mjs";
+import { CliError, runCommand, usageError } from "./support/cli.mjs";
 import { beingCopied, errorCode, folderFault, isStack, openDataDir } from "./stack/data-dir.ts";
 import { contentsOf, draftIn, dropDraft, exchange } from "./backup/replace-data.ts";
 import { removedAfter } from "./support/interrupts.ts";
@@ -19,12 +19,7 @@ const USAGE = `npm run restore -- --from FOLDER [options]: puts a backup in the 
 The stack has to be stopped. Every file is compared with the manifest before anything is touched, and what was there is
 kept in a folder before-restore-… in it. The next npm start audits the budgets and tells what it repaired.`;
 
-await runMain("restore", async (argv) => {
-  const options = parseOptions(OPTIONS, argv);
-  if (options.help) {
-    console.log(helpText(USAGE, OPTIONS));
-    return 0;
-  }
+await runCommand("restore", USAGE, OPTIONS, async (options) => {
   if (options.from === undefined) throw usageError("--from is missing: a folder that npm run backup made");
   const from = resolve(options.from);
   const dataDir = resolve(options["data-dir"]);

@@ -14,7 +14,7 @@ import { numbersOf, stepNumbers } from "./simulate/numbers.ts";
 import { writeReport } from "./simulate/report.ts";
 import { saveSimulatorRun } from "./simulate/results.ts";
 import { builtFunctions, runInWorkers, type Summary, summaryOf } from "./simulate/seed-runs.ts";
-import { helpText, parseOptions, runMain, usageError } from "./support/cli.mjs";
+import { runCommand, usageError } from "./support/cli.mjs";
 import { commitName } from "./support/commit.ts";
 
 const OPTIONS = {
@@ -38,12 +38,9 @@ const OPTIONS = {
   "no-shrink": { type: "boolean", help: "prints a failure as it is" },
 } as const;
 
-await runMain("simulate", async (argv) => {
-  const options = parseOptions(OPTIONS, argv);
-  if (options.help) {
-    console.log(helpText("npm run simulate: the product in a world where everything goes wrong", OPTIONS));
-    return 0;
-  }
+const USAGE = "npm run simulate: the product in a world where everything goes wrong";
+
+await runCommand("simulate", USAGE, OPTIONS, async (options) => {
   const { steps: count, only, seeds, workers } = options;
   if (seeds !== undefined && options.seed !== undefined)
     throw usageError("--seed and --seeds exclude each other");
@@ -105,7 +102,10 @@ await runMain("simulate", async (argv) => {
     saveSimulatorRun({
       date: new Date().toISOString().slice(0, 10),
       commit,
-      command: `npm run simulate -- ${argv.filter((each) => each !== "--save").join(" ")}`,
+      command: `npm run simulate -- ${process.argv
+        .slice(2)
+        .filter((each) => each !== "--save")
+        .join(" ")}`,
       clean: cleanCount,
       failed: failed.length,
       steps: stepsRun,

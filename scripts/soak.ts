@@ -1,7 +1,7 @@
 // `npm run soak -- --minutes 15 --scale 7200`: the real stack for weeks of its own time, under mixed load. Measures what
 // grows, and compares the books at the end. Exit 1: something grew that should not, or the books are wrong.
 import { join } from "node:path";
-import { helpText, parseOptions, runMain } from "./support/cli.mjs";
+import { runCommand } from "./support/cli.mjs";
 import { withTempFolder } from "./support/temp/engine.ts";
 import { startTempStack } from "./support/temp/stack.ts";
 import { growthTable, headline, overdueLines, saveSoak, type SoakResult } from "./soak/report.ts";
@@ -24,12 +24,9 @@ const OPTIONS = {
 /** Several times what each process of the stack needs. A leak ends one. */
 const HEAP_MB_MAX = 160;
 
-await runMain("soak", async (argv) => {
-  const options = parseOptions(OPTIONS, argv);
-  if (options.help) {
-    console.log(helpText("npm run soak -- [options]: the real stack for weeks of its own time", OPTIONS));
-    return 0;
-  }
+const USAGE = "npm run soak -- [options]: the real stack for weeks of its own time";
+
+await runCommand("soak", USAGE, OPTIONS, async (options) => {
   requireProc();
   return await withTempFolder(async (folder) => {
     const dataDir = join(folder, "data");

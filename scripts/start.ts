@@ -1,7 +1,7 @@
 // `npm start` and `npm run dev`: builds when needed, then runs local-convex and Next.js until Ctrl-C.
 // Safe to run again: data and secrets under --data-dir are found, never overwritten.
 import { resolve } from "node:path";
-import { helpText, parseOptions, runMain, usageError } from "./support/cli.mjs";
+import { type Parsed, runCommand, usageError } from "./support/cli.mjs";
 import { readEnvFile, unknownVariableWarnings } from "./stack/env-file.ts";
 import { isPrebuilt } from "./build/stamp.ts";
 import { devEnvironment } from "./stack/convex-dev.ts";
@@ -47,12 +47,7 @@ With CONVEX_URL in the environment that deployment is used and no local-convex i
 With KINDE_ISSUER_URL in the environment that tenant is used and no Kinde emulator is started.
 --env-file reads them from a file, as npm run doctor does. --dev also reads .env.local, which npx convex dev writes.`;
 
-async function main(argv: string[]): Promise<number> {
-  const options = parseOptions(OPTIONS, argv);
-  if (options.help) {
-    console.log(helpText(USAGE, OPTIONS));
-    return 0;
-  }
+async function main(options: Parsed<typeof OPTIONS>): Promise<number> {
   // Every part of the stack reads the environment of this process.
   if (options["env-file"] !== undefined) Object.assign(process.env, readEnvFile(options["env-file"]));
   if (options.dev && isPrebuilt(ROOT)) throw usageError("--dev needs a checkout of the sources");
@@ -78,7 +73,7 @@ function followStdin(onGone: () => void): void {
   process.stdin.unref?.();
 }
 
-function supervisorOptions(options: ReturnType<typeof parseOptions<typeof OPTIONS>>): SupervisorOptions {
+function supervisorOptions(options: Parsed<typeof OPTIONS>): SupervisorOptions {
   if (options.dev && options["api-only"]) throw usageError("--api-only cannot be combined with --dev");
   const convexUrl = convexUrlFrom(process.env.CONVEX_URL);
   checkPortsDiffer({
@@ -122,4 +117,4 @@ function convexUrlFrom(text: string | undefined): string | null {
   return text.replace(/\/+$/, "");
 }
 
-await runMain("holdfast", main);
+await runCommand("holdfast", USAGE, OPTIONS, main);

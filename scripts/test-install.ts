@@ -7,7 +7,7 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { waitHealthy } from "./stack/wait-healthy.ts";
-import { helpText, parseOptions, runMain, usageError } from "./support/cli.mjs";
+import { runCommand, usageError } from "./support/cli.mjs";
 import { ROOT } from "./support/root.ts";
 import { withTempFolder } from "./support/temp/engine.ts";
 import { freePorts } from "./support/temp/stack.ts";
@@ -27,12 +27,9 @@ const SOURCES: Readonly<Record<string, (folder: string) => string>> = {
   git: () => `git+${pathToFileURL(ROOT).href}#${run(ROOT, "git", "rev-parse", "HEAD")}`,
 };
 
-await runMain("test:install", async (argv) => {
-  const options = parseOptions(OPTIONS, argv);
-  if (options.help) {
-    console.log(helpText("npm run test:install -- [options]: tests the installed package", OPTIONS));
-    return 0;
-  }
+const USAGE = "npm run test:install -- [options]: tests the installed package";
+
+await runCommand("test:install", USAGE, OPTIONS, async (options) => {
   const sources = Object.entries(SOURCES).filter(([name]) => name === (options.only ?? name));
   if (sources.length === 0) throw usageError("--only must be pack or git");
   for (const [name, sourceIn] of sources) {

@@ -6,7 +6,7 @@ import { cpSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { conflictWaitMs } from "../../lib/gate/conflict-retry.ts";
 import { RequestError } from "../../lib/local-convex/errors.ts";
-import { helpText, parseOptions, runMain } from "../support/cli.mjs";
+import { runCommand } from "../support/cli.mjs";
 import { inParallel } from "../load/jobs.mjs";
 import { twoColumns } from "../support/progress.mjs";
 import { ROOT } from "../support/root.ts";
@@ -37,14 +37,9 @@ let runs = 0;
 /** Accounts and the first rows of the counters are made without waiting. */
 let isMeasuring = false;
 
-await runMain("bench:conflicts", async (argv) => {
-  const options = parseOptions(OPTIONS, argv);
-  if (options.help) {
-    console.log(
-      helpText("npm run bench:conflicts -- [options]: conflicts of optimistic transactions", OPTIONS),
-    );
-    return 0;
-  }
+const USAGE = "npm run bench:conflicts -- [options]: conflicts of optimistic transactions";
+
+await runCommand("bench:conflicts", USAGE, OPTIONS, async (options) => {
   const { latency, calls } = options;
   const figures = await withTempFolder(async (folder) => {
     const open = (name: string, functions: string) =>

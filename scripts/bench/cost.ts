@@ -11,7 +11,7 @@ import { ManualClock } from "../../lib/local-convex/clock.ts";
 import { createServiceKey } from "../../lib/server/auth/api-keys.ts";
 import { assert } from "../../lib/shared/assert.ts";
 import { HOUR_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
-import { helpText, parseOptions, runMain } from "../support/cli.mjs";
+import { runCommand } from "../support/cli.mjs";
 import { twoColumns } from "../support/progress.mjs";
 import { engineEnvironment, type LocalEngine, openEngine, withTempFolder } from "../support/temp/engine.ts";
 import { engineAccount, type EngineAuth, makeEngineAccount } from "./gate-calls.ts";
@@ -32,12 +32,9 @@ const KINDE_ENV = {
 const HOURS_PER_MONTH = 31 * 24;
 const CLICKS = 20_000;
 
-await runMain("bench:cost", async (argv) => {
-  const options = parseOptions(OPTIONS, argv);
-  if (options.help) {
-    console.log(helpText("npm run bench:cost -- [options]: counts calls, reads and storage", OPTIONS));
-    return 0;
-  }
+const USAGE = "npm run bench:cost -- [options]: counts calls, reads and storage";
+
+await runCommand("bench:cost", USAGE, OPTIONS, async (options) => {
   const figures = await withTempFolder(async (folder) => ({
     ...(await countCalls(folder)),
     "bytes on disk per click": {

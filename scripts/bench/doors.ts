@@ -2,7 +2,7 @@
 // plain `next start` of the same build, on one engine, beside a bare Next.js route that answers a constant 302. Fifty at
 // a time, by the same client; all take turns within a round.
 import { createApiClient, mustCall, type ApiClient } from "../support/api-client.mjs";
-import { helpText, parseOptions, runMain } from "../support/cli.mjs";
+import { runCommand } from "../support/cli.mjs";
 import { twoColumns } from "../support/progress.mjs";
 import { type Started, withServers } from "../stack/servers.ts";
 import { rounded } from "../support/statistics.mjs";
@@ -35,12 +35,9 @@ const ROOMY = { limitUnits: 1_000_000_000_000, jobsPerMinute: 10_000_000 };
 /** Enough for the code of all servers and of the engine to be compiled. */
 const WARM_UP_CALLS = 5_000;
 
-await runMain("bench:doors", async (argv) => {
-  const options = parseOptions(OPTIONS, argv);
-  if (options.help) {
-    console.log(helpText("npm run bench:doors -- [options]: the front door beside Next.js", OPTIONS));
-    return 0;
-  }
+const USAGE = "npm run bench:doors -- [options]: the front door beside Next.js";
+
+await runCommand("bench:doors", USAGE, OPTIONS, async (options) => {
   const rates = await withTempFolder((folder) =>
     withServers((started) => benchDoors(folder, options.rounds, started)),
   );

@@ -1,6 +1,6 @@
 // `npm run bench:engine -- --json`: does the engine stay as fast when the table grows? Point read, indexed range of
 // 20, insert with three indexes and admit, at 1 k, 100 k and 1 M rows, and the engine's memory at the largest.
-import { helpText, parseOptions, runMain } from "../support/cli.mjs";
+import { runCommand } from "../support/cli.mjs";
 import { twoColumns } from "../support/progress.mjs";
 import { rounded } from "../support/statistics.mjs";
 import { openEngine, withTempFolder, type LocalEngine } from "../support/temp/engine.ts";
@@ -32,12 +32,9 @@ const OPTIONS = {
 const SIZES = [1000, 100_000, 1_000_000];
 const CALLS_A_ROUND = 400;
 
-await runMain("bench:engine", async (argv) => {
-  const options = parseOptions(OPTIONS, argv);
-  if (options.help) {
-    console.log(helpText("npm run bench:engine -- [options]: speed by table size", OPTIONS));
-    return 0;
-  }
+const USAGE = "npm run bench:engine -- [options]: speed by table size";
+
+await runCommand("bench:engine", USAGE, OPTIONS, async (options) => {
   const sizes = SIZES.filter((rows) => rows <= options["rows-max"]);
   const rows = await withTempFolder((folder) => benchRows(folder, sizes, options.rounds));
   const admit = await withTempFolder((folder) => benchAdmit(folder, sizes, options.rounds));

@@ -7,7 +7,7 @@ import { assert } from "../../lib/shared/assert.ts";
 import { rounded } from "../support/statistics.mjs";
 import { join } from "node:path";
 import { readOperatorKey } from "../support/api-client.mjs";
-import { helpText, parseOptions, runMain } from "../support/cli.mjs";
+import { type Parsed, runCommand } from "../support/cli.mjs";
 import { twoColumns } from "../support/progress.mjs";
 import { openEngine, withTempFolder } from "../support/temp/engine.ts";
 import { startTempStack } from "../support/temp/stack.ts";
@@ -43,19 +43,14 @@ const OPTIONS = {
   save: { type: "boolean", help: "append to scripts/bench/results.json and rewrite RESULTS.md" },
 } as const;
 
-type Options = ReturnType<typeof parseOptions<typeof OPTIONS>>;
+type Options = Parsed<typeof OPTIONS>;
 
 const ACCOUNTS = 200;
 const ARRIVALS_PER_SECOND = 200;
 
-await runMain("bench:gate", async (argv) => {
-  const options = parseOptions(OPTIONS, argv);
-  if (options.help) {
-    console.log(
-      helpText("npm run bench:gate -- [options]: compares the gate with one on PostgreSQL", OPTIONS),
-    );
-    return 0;
-  }
+const USAGE = "npm run bench:gate -- [options]: compares the gate with one on PostgreSQL";
+
+await runCommand("bench:gate", USAGE, OPTIONS, async (options) => {
   const figures = await withTempFolder((folder) =>
     options["skip-http"] ? benchEngine(folder, options) : benchHttp(folder, options),
   );

@@ -7,7 +7,7 @@ import { CompactSign, exportJWK, generateKeyPair } from "jose";
 import { cachedKeys } from "../../lib/inbox/keys.ts";
 import { createFrontDoor } from "../../lib/server/http/fast-path.ts";
 import { createWebhooks } from "../../lib/server/webhooks/handler.ts";
-import { helpText, parseOptions, runMain } from "../support/cli.mjs";
+import { runCommand } from "../support/cli.mjs";
 import { twoColumns } from "../support/progress.mjs";
 import { quantile, rounded } from "../support/statistics.mjs";
 import { openEngine, withTempFolder } from "../support/temp/engine.ts";
@@ -25,12 +25,9 @@ const JUNK = 1_000;
 const AT_A_TIME = 20;
 const POLL_MS = 20;
 
-await runMain("bench:inbox", async (argv) => {
-  const options = parseOptions(OPTIONS, argv);
-  if (options.help) {
-    console.log(helpText("npm run bench:inbox -- [options]: billing webhooks", OPTIONS));
-    return 0;
-  }
+const USAGE = "npm run bench:inbox -- [options]: billing webhooks";
+
+await runCommand("bench:inbox", USAGE, OPTIONS, async (options) => {
   const figures = await withTempFolder((folder) => benchInbox(`${folder}/data.sqlite`));
   console.log(twoColumns(flatten(figures)));
   const result = makeResult("inbox", figures);

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { cycleAt } from "../../lib/billing/cycle.ts";
 import { HOUR_MS } from "../../lib/shared/durations.ts";
-import { helpText, parseOptions, runMain } from "../support/cli.mjs";
+import { runCommand } from "../support/cli.mjs";
 import { freePort } from "../stack/ports.ts";
 import { twoColumns } from "../support/progress.mjs";
 import { ROOT } from "../support/root.ts";
@@ -29,12 +29,9 @@ const BATCH = 2_000;
 /** Rows are an hour old, as nearly all are in the night: a counter's newest minute is read in one go. */
 const AGE_MS = HOUR_MS;
 
-await runMain("bench:reconcile", async (argv) => {
-  const options = parseOptions(OPTIONS, argv);
-  if (options.help) {
-    console.log(helpText("npm run bench:reconcile -- [options]: speed of the reconciler", OPTIONS));
-    return 0;
-  }
+const USAGE = "npm run bench:reconcile -- [options]: speed of the reconciler";
+
+await runCommand("bench:reconcile", USAGE, OPTIONS, async (options) => {
   const figures: Record<string, object> = {};
   for (const rows of options.rows === undefined ? SIZES : [options.rows]) {
     figures[`${rows.toLocaleString("en")} rows`] = await withTempFolder((folder) =>

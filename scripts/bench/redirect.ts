@@ -3,7 +3,7 @@
 // Then one link is flooded, to see what that does to the clicks and admissions of another account.
 import { setTimeout as sleep } from "node:timers/promises";
 import { createApiClient, mustCall, type ApiClient } from "../support/api-client.mjs";
-import { CliError, helpText, parseOptions, runMain } from "../support/cli.mjs";
+import { CliError, runCommand } from "../support/cli.mjs";
 import { twoColumns } from "../support/progress.mjs";
 import { type Started, withServers } from "../stack/servers.ts";
 import { median, quantile, rounded } from "../support/statistics.mjs";
@@ -56,12 +56,9 @@ interface Server {
   clicks: number;
 }
 
-await runMain("bench:redirect", async (argv) => {
-  const options = parseOptions(OPTIONS, argv);
-  if (options.help) {
-    console.log(helpText("npm run bench:redirect -- [options]: speed of redirects", OPTIONS));
-    return 0;
-  }
+const USAGE = "npm run bench:redirect -- [options]: speed of redirects";
+
+await runCommand("bench:redirect", USAGE, OPTIONS, async (options) => {
   const figures = await withTempFolder((folder) =>
     withServers((started) => measure(folder, options, started)),
   );

@@ -10,7 +10,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { ENGINE_FILE } from "../backup/files.ts";
 import { ENGINE_BUNDLE } from "../build/serve-bundle.ts";
 import { TENANT_CREDENTIALS } from "../stack/kinde.ts";
-import { helpText, parseOptions, runMain } from "../support/cli.mjs";
+import { runCommand } from "../support/cli.mjs";
 import { rounded } from "../support/statistics.mjs";
 import { openEngine, withTempFolder } from "../support/temp/engine.ts";
 import { startTempStack } from "../support/temp/stack.ts";
@@ -25,14 +25,9 @@ const BATCH = 100;
 const TOKEN = { access_token: "bench", expires_in: 86_400 };
 const EMPTY_METER = { current_usage: 0, meter_usages: [], has_more: false };
 
-await runMain("bench:runs", async (argv) => {
-  const options = parseOptions(OPTIONS, argv);
-  if (options.help) {
-    console.log(
-      helpText("npm run bench:runs -- [options]: time and memory of a long reconciliation", OPTIONS),
-    );
-    return 0;
-  }
+const USAGE = "npm run bench:runs -- [options]: time and memory of a long reconciliation";
+
+await runCommand("bench:runs", USAGE, OPTIONS, async (options) => {
   const provider = createServer(({ url }, response) => {
     response.setHeader("content-type", "application/json");
     setTimeout(

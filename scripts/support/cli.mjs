@@ -22,6 +22,11 @@ import { parseArgs } from "node:util";
  *     : (O extends {default: string} ? string : string | undefined)} OptionValue
  */
 
+/**
+ * @template {OptionSpecs} S
+ * @typedef {{[K in keyof S]: OptionValue<S[K]>} & {help: boolean}} Parsed
+ */
+
 /** A fault the person at the terminal can mend. Shown as one line; the process ends with `exitCode`. */
 export class CliError extends Error {
   /**
@@ -49,7 +54,7 @@ export function usageError(message) {
  * @template {OptionSpecs} const S
  * @param {S} specs
  * @param {readonly string[]} argv
- * @returns {{[K in keyof S]: OptionValue<S[K]>} & {help: boolean}}
+ * @returns {Parsed<S>}
  */
 export function parseOptions(specs, argv) {
   const raw = rawValues(specs, argv);
@@ -216,6 +221,23 @@ export async function runMain(name, main) {
     console.error(error);
     process.exitCode = 1;
   }
+}
+
+/**
+ * Parses the command line, then prints the help or runs `main` as `runMain` does.
+ * @template {OptionSpecs} const S
+ * @param {string} name
+ * @param {string} usage
+ * @param {S} specs
+ * @param {(options: Parsed<S>) => number | Promise<number>} main
+ */
+export function runCommand(name, usage, specs, main) {
+  return runMain(name, async (argv) => {
+    const options = parseOptions(specs, argv);
+    if (!options.help) return await main(options);
+    console.log(helpText(usage, specs));
+    return 0;
+  });
 }
 
 /** As the shell tells of a command that SIGPIPE ended. */
