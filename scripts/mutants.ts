@@ -1,17 +1,16 @@
 // `npm run mutants`: mutation testing in a copy of the repository. See docs/testing.md.
-import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
 
 import { type Mutant, MUTANTS } from "./mutants/catalogue.ts";
 import { locate, Tree } from "./mutants/tree.ts";
 import { runCommand, usageError } from "./support/cli.mjs";
-import { commitName } from "./support/commit.ts";
+import { RESULT_OPTIONS, saveRun, stampNow } from "./support/results.ts";
 import { ROOT } from "./support/root.ts";
 import { onStopSignal } from "./stack/stop-signals.ts";
 
 type Result = { readonly kind: "caught"; readonly by: string } | { readonly kind: "survived" | "lost" };
 
-const RESULTS = "test-reports/mutants.json";
 /** The pure rules, which Stryker mutates. */
 const RULE_FILES = ["billing", "gate", "ledger", "links", "inbox"].flatMap((system) =>
   readdirSync(join(ROOT, "lib", system))
@@ -25,7 +24,7 @@ const OPTIONS = {
   only: { type: "string", help: "mutant ids or rule files, separated by commas" },
   system: { type: "string", help: "gate, ledger, inbox, access, billing or links" },
   list: { type: "boolean", help: "only lists them" },
-  save: { type: "boolean", help: `writes the results to ${RESULTS}` },
+  save: RESULT_OPTIONS.save,
   "skip-sound": { type: "boolean", help: "does not run the tests without a fault first" },
 } as const;
 
@@ -40,7 +39,7 @@ await runCommand("mutants", USAGE, OPTIONS, async (options) => {
     console.log(`${chosen.length} mutants, and ${files.length} files for Stryker`);
     return 0;
   }
-  const run = { date: new Date().toISOString().slice(0, 10), commit: commitName() };
+  const stamp = stampNow();
   const tree = new Tree();
   onStopSignal((exitCode) => process.exit(exitCode));
   process.once("exit", () => tree.remove());
@@ -54,10 +53,7 @@ await runCommand("mutants", USAGE, OPTIONS, async (options) => {
     else console.log(`LOST      ${mutant.id}: its text must occur exactly once under convex/`);
   }
   const stryker = files.length === 0 ? undefined : await tree.stryker(files);
-  if (options.save) {
-    mkdirSync(dirname(join(ROOT, RESULTS)), { recursive: true });
-    writeFileSync(join(ROOT, RESULTS), JSON.stringify({ ...run, results, stryker }));
-  }
+  if (options.save) saveRun("mutants", { ...stamp, results, stryker });
   const count = (kind: Result["kind"]): number => results.filter((result) => result.kind === kind).length;
   if (results.length > 0)
     console.log(`${count("caught")} caught, ${count("survived")} survived, ${count("lost")} lost`);

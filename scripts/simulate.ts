@@ -12,10 +12,9 @@ import { makeSteps, type Step } from "../lib/simulator/steps.ts";
 import { explain } from "./simulate/explain.ts";
 import { numbersOf, stepNumbers } from "./simulate/numbers.ts";
 import { writeReport } from "./simulate/report.ts";
-import { saveSimulatorRun } from "./simulate/results.ts";
 import { builtFunctions, runInWorkers, type Summary, summaryOf } from "./simulate/seed-runs.ts";
 import { runCommand, usageError } from "./support/cli.mjs";
-import { commitName } from "./support/commit.ts";
+import { RESULT_OPTIONS, saveRun, stampNow } from "./support/results.ts";
 
 const OPTIONS = {
   seed: { type: "integer", minimum: 0, maximum: 999_999_999, help: "one seed" },
@@ -33,7 +32,7 @@ const OPTIONS = {
   workers: { type: "integer", minimum: 1, maximum: 64, default: 1, help: "processes that share the seeds" },
   "for-seconds": { type: "integer", minimum: 1, help: "goes on with fresh seeds for so long in all" },
   report: { type: "string", help: "a file for the result, as Vitest writes it" },
-  save: { type: "boolean", help: "adds the run to scripts/simulate/results.json" },
+  save: RESULT_OPTIONS.save,
   "keep-going": { type: "boolean", help: "goes on after a seed that failed" },
   "no-shrink": { type: "boolean", help: "prints a failure as it is" },
 } as const;
@@ -50,7 +49,7 @@ await runCommand("simulate", USAGE, OPTIONS, async (options) => {
   const fixed = asked.filter((_, index) => index % options.every === 0);
   const kept = only === undefined ? null : stepNumbers(only, count);
   removeLeftovers();
-  const commit = commitName();
+  const stamp = stampNow();
   const source = seedSource(fixed, options["for-seconds"]);
   const ended: Summary[] = [];
   const failed: number[] = [];
@@ -99,13 +98,9 @@ await runCommand("simulate", USAGE, OPTIONS, async (options) => {
   const stepsRun = ended.reduce((sum, { begun }) => sum + begun, 0);
   const cleanCount = ended.length - failed.length;
   if (options.save) {
-    saveSimulatorRun({
-      date: new Date().toISOString().slice(0, 10),
-      commit,
-      command: `npm run simulate -- ${process.argv
-        .slice(2)
-        .filter((each) => each !== "--save")
-        .join(" ")}`,
+    saveRun("simulate", {
+      ...stamp,
+      command: `npm run simulate -- ${process.argv.slice(2).join(" ")}`,
       clean: cleanCount,
       failed: failed.length,
       steps: stepsRun,

@@ -2,9 +2,10 @@
 // grows, and compares the books at the end. Exit 1: something grew that should not, or the books are wrong.
 import { join } from "node:path";
 import { runCommand } from "./support/cli.mjs";
+import { RESULT_OPTIONS, saveRun } from "./support/results.ts";
 import { withTempFolder } from "./support/temp/engine.ts";
 import { startTempStack } from "./support/temp/stack.ts";
-import { growthTable, headline, overdueLines, saveSoak, type SoakResult } from "./soak/report.ts";
+import { growthTable, headline, overdueLines, type SoakResult } from "./soak/report.ts";
 import { Soak } from "./soak/run.ts";
 import { requireProc } from "./soak/watch.ts";
 
@@ -17,8 +18,7 @@ const OPTIONS = {
     default: 7_200,
     help: "seconds of the stack's time for each real second, in one jump between two rounds of work",
   },
-  json: { type: "boolean", help: "print one JSON object as the last line" },
-  save: { type: "boolean", help: "rewrite scripts/soak/RESULTS.md" },
+  ...RESULT_OPTIONS,
 } as const;
 
 /** Several times what each process of the stack needs. A leak ends one. */
@@ -44,7 +44,7 @@ await runCommand("soak", USAGE, OPTIONS, async (options) => {
     console.log([...overdueLines(result.overdueHours), ...headline(result)].join("\n"));
     for (const review of result.reviews) console.log(`told to a person: ${review}`);
     for (const fault of [...result.answered.faults, ...result.faults]) console.error(`soak: ${fault}`);
-    if (options.save) saveSoak(result);
+    if (options.save) saveRun("soak", result);
     if (options.json) console.log(JSON.stringify(result));
     return result.faults.length === 0 ? 0 : 1;
   });

@@ -8,12 +8,12 @@ import { conflictWaitMs } from "../../lib/gate/conflict-retry.ts";
 import { RequestError } from "../../lib/local-convex/errors.ts";
 import { runCommand } from "../support/cli.mjs";
 import { inParallel } from "../load/jobs.mjs";
-import { twoColumns } from "../support/progress.mjs";
+import { RESULT_OPTIONS } from "../support/results.ts";
 import { ROOT } from "../support/root.ts";
 import { quantile, rounded } from "../support/statistics.mjs";
 import { type LocalEngine, openEngine, withTempFolder } from "../support/temp/engine.ts";
 import { engineAccounts, type GateAccount, makeEngineAccount } from "./gate-calls.ts";
-import { flatten, makeResult, saveResult } from "./results.ts";
+import { reportBench } from "./results.ts";
 
 const OPTIONS = {
   latency: {
@@ -24,8 +24,7 @@ const OPTIONS = {
     help: "milliseconds of each read or write",
   },
   calls: { type: "integer", minimum: 10, maximum: 100_000, default: 400, help: "calls of each measurement" },
-  json: { type: "boolean", help: "print one JSON object as the last line" },
-  save: { type: "boolean", help: "append to scripts/bench/results.json and rewrite RESULTS.md" },
+  ...RESULT_OPTIONS,
 } as const;
 
 const CONCURRENCY = 50;
@@ -76,10 +75,7 @@ await runCommand("bench:conflicts", USAGE, OPTIONS, async (options) => {
       await sharded.close();
     }
   });
-  console.log(twoColumns(flatten(figures)));
-  const result = makeResult("conflicts", figures);
-  if (options.save) saveResult(result);
-  if (options.json) console.log(JSON.stringify(result));
+  reportBench("conflicts", figures, options);
   return 0;
 });
 

@@ -3,7 +3,7 @@
 // a time, by the same client; all take turns within a round.
 import { createApiClient, mustCall, type ApiClient } from "../support/api-client.mjs";
 import { runCommand } from "../support/cli.mjs";
-import { twoColumns } from "../support/progress.mjs";
+import { RESULT_OPTIONS } from "../support/results.ts";
 import { type Started, withServers } from "../stack/servers.ts";
 import { rounded } from "../support/statistics.mjs";
 import { withTempFolder } from "../support/temp/engine.ts";
@@ -12,7 +12,7 @@ import { startTempStack } from "../support/temp/stack.ts";
 import { startBareNext } from "./bare-next.ts";
 import { AT_A_TIME, inRounds } from "./measure.ts";
 import { followMany, postText, sendMany, type Sent } from "./raw-http.ts";
-import { flatten, makeResult, saveResult } from "./results.ts";
+import { reportBench } from "./results.ts";
 
 const OPTIONS = {
   rounds: {
@@ -22,8 +22,7 @@ const OPTIONS = {
     default: 5,
     help: "rounds; figures are their medians",
   },
-  json: { type: "boolean", help: "print one JSON object as the last line" },
-  save: { type: "boolean", help: "append to scripts/bench/results.json and rewrite RESULTS.md" },
+  ...RESULT_OPTIONS,
 } as const;
 
 const CONSTANTS = 4_000;
@@ -47,10 +46,7 @@ await runCommand("bench:doors", USAGE, OPTIONS, async (options) => {
     "requests a second": rates,
     "times the bare Next.js route": Object.fromEntries(times) as Record<string, number>,
   };
-  console.log(twoColumns(flatten(figures)));
-  const result = makeResult("doors", figures);
-  if (options.save) saveResult(result);
-  if (options.json) console.log(JSON.stringify(result));
+  reportBench("doors", figures, options);
   return 0;
 });
 

@@ -1,13 +1,13 @@
 // `npm run bench:engine -- --json`: does the engine stay as fast when the table grows? Point read, indexed range of
 // 20, insert with three indexes and admit, at 1 k, 100 k and 1 M rows, and the engine's memory at the largest.
 import { runCommand } from "../support/cli.mjs";
-import { twoColumns } from "../support/progress.mjs";
+import { RESULT_OPTIONS } from "../support/results.ts";
 import { rounded } from "../support/statistics.mjs";
 import { openEngine, withTempFolder, type LocalEngine } from "../support/temp/engine.ts";
 import { engineMemoryMb } from "./engine-memory.ts";
 import { engineAccount } from "./gate-calls.ts";
 import { callsPerSecond, inRounds, medianMicros, scattered } from "./measure.ts";
-import { flatten, makeResult, saveResult } from "./results.ts";
+import { reportBench } from "./results.ts";
 import { fillJobTables, fillRowTables, ROW_FUNCTIONS, type FilledTable } from "./tables.ts";
 
 const OPTIONS = {
@@ -25,8 +25,7 @@ const OPTIONS = {
     default: 7,
     help: "rounds; figures are their medians",
   },
-  json: { type: "boolean", help: "print one JSON object as the last line" },
-  save: { type: "boolean", help: "append to scripts/bench/results.json and rewrite RESULTS.md" },
+  ...RESULT_OPTIONS,
 } as const;
 
 const SIZES = [1000, 100_000, 1_000_000];
@@ -39,10 +38,7 @@ await runCommand("bench:engine", USAGE, OPTIONS, async (options) => {
   const rows = await withTempFolder((folder) => benchRows(folder, sizes, options.rounds));
   const admit = await withTempFolder((folder) => benchAdmit(folder, sizes, options.rounds));
   const figures = { ...rows, ...admit };
-  const result = makeResult("engine", figures);
-  console.log(twoColumns(flatten(figures)));
-  if (options.save) saveResult(result);
-  if (options.json) console.log(JSON.stringify(result));
+  reportBench("engine", figures, options);
   return 0;
 });
 

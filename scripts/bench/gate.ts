@@ -8,7 +8,7 @@ import { rounded } from "../support/statistics.mjs";
 import { join } from "node:path";
 import { readOperatorKey } from "../support/api-client.mjs";
 import { type Parsed, runCommand } from "../support/cli.mjs";
-import { twoColumns } from "../support/progress.mjs";
+import { RESULT_OPTIONS } from "../support/results.ts";
 import { openEngine, withTempFolder } from "../support/temp/engine.ts";
 import { startTempStack } from "../support/temp/stack.ts";
 import { engineAccounts } from "./gate-calls.ts";
@@ -25,7 +25,7 @@ import {
 import { AT_A_TIME, inRounds } from "./measure.ts";
 import { withPostgres } from "./postgres.ts";
 import { followMany } from "./raw-http.ts";
-import { flatten, makeResult, saveResult } from "./results.ts";
+import { reportBench } from "./results.ts";
 
 const OPTIONS = {
   rounds: {
@@ -39,8 +39,7 @@ const OPTIONS = {
   "data-dir": { type: "string", default: ".holdfast", help: "with --url: where to find its operator key" },
   "operator-key": { type: "string", help: "with --url: its operator key" },
   "skip-http": { type: "boolean", help: "measure only the engine, in this process" },
-  json: { type: "boolean", help: "print one JSON object as the last line" },
-  save: { type: "boolean", help: "append to scripts/bench/results.json and rewrite RESULTS.md" },
+  ...RESULT_OPTIONS,
 } as const;
 
 type Options = Parsed<typeof OPTIONS>;
@@ -54,10 +53,7 @@ await runCommand("bench:gate", USAGE, OPTIONS, async (options) => {
   const figures = await withTempFolder((folder) =>
     options["skip-http"] ? benchEngine(folder, options) : benchHttp(folder, options),
   );
-  const result = makeResult("gate", figures);
-  console.log(twoColumns(flatten(figures)));
-  if (options.save) saveResult(result);
-  if (options.json) console.log(JSON.stringify(result));
+  reportBench("gate", figures, options);
   return 0;
 });
 

@@ -8,16 +8,11 @@ import { cachedKeys } from "../../lib/inbox/keys.ts";
 import { createFrontDoor } from "../../lib/server/http/fast-path.ts";
 import { createWebhooks } from "../../lib/server/webhooks/handler.ts";
 import { runCommand } from "../support/cli.mjs";
-import { twoColumns } from "../support/progress.mjs";
+import { RESULT_OPTIONS } from "../support/results.ts";
 import { quantile, rounded } from "../support/statistics.mjs";
 import { openEngine, withTempFolder } from "../support/temp/engine.ts";
 import { deliverAll, deliverEach, requireApplied } from "./deliveries.ts";
-import { flatten, makeResult, saveResult } from "./results.ts";
-
-const OPTIONS = {
-  json: { type: "boolean", help: "print one JSON object as the last line" },
-  save: { type: "boolean", help: "append to scripts/bench/results.json and rewrite RESULTS.md" },
-} as const;
+import { reportBench } from "./results.ts";
 
 const EVENTS = 1_000;
 const WARM_UP = 200;
@@ -27,12 +22,9 @@ const POLL_MS = 20;
 
 const USAGE = "npm run bench:inbox -- [options]: billing webhooks";
 
-await runCommand("bench:inbox", USAGE, OPTIONS, async (options) => {
+await runCommand("bench:inbox", USAGE, RESULT_OPTIONS, async (options) => {
   const figures = await withTempFolder((folder) => benchInbox(`${folder}/data.sqlite`));
-  console.log(twoColumns(flatten(figures)));
-  const result = makeResult("inbox", figures);
-  if (options.save) saveResult(result);
-  if (options.json) console.log(JSON.stringify(result));
+  reportBench("inbox", figures, options);
   return 0;
 });
 

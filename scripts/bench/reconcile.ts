@@ -8,19 +8,18 @@ import { cycleAt } from "../../lib/billing/cycle.ts";
 import { HOUR_MS } from "../../lib/shared/durations.ts";
 import { runCommand } from "../support/cli.mjs";
 import { freePort } from "../stack/ports.ts";
-import { twoColumns } from "../support/progress.mjs";
+import { RESULT_OPTIONS } from "../support/results.ts";
 import { ROOT } from "../support/root.ts";
 import { rounded } from "../support/statistics.mjs";
 import { engineEnvironment, openEngine, withTempFolder } from "../support/temp/engine.ts";
-import { flatten, makeResult, saveResult } from "./results.ts";
+import { reportBench } from "./results.ts";
 import { memoryMb } from "./peak-memory.ts";
 import { ENGINE_FILE } from "../backup/files.ts";
 
 const OPTIONS = {
   rows: { type: "integer", minimum: 64, maximum: 10_000_000, help: "one size instead of the three" },
   export: { type: "boolean", help: "measure holdfast export of the rows instead; not saved" },
-  json: { type: "boolean", help: "print one JSON object as the last line" },
-  save: { type: "boolean", help: "append to scripts/bench/results.json and rewrite RESULTS.md" },
+  ...RESULT_OPTIONS,
 } as const;
 
 const SIZES = [10_000, 100_000, 1_000_000];
@@ -38,10 +37,7 @@ await runCommand("bench:reconcile", USAGE, OPTIONS, async (options) => {
       benchSize(folder, rows, options.export),
     );
   }
-  const result = makeResult("reconcile", figures);
-  console.log(twoColumns(flatten(figures)));
-  if (options.save && !options.export) saveResult(result);
-  if (options.json) console.log(JSON.stringify(result));
+  reportBench("reconcile", figures, { ...options, save: options.save && !options.export });
   return 0;
 });
 

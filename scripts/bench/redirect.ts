@@ -4,14 +4,14 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { createApiClient, mustCall, type ApiClient } from "../support/api-client.mjs";
 import { CliError, runCommand } from "../support/cli.mjs";
-import { twoColumns } from "../support/progress.mjs";
+import { RESULT_OPTIONS } from "../support/results.ts";
 import { type Started, withServers } from "../stack/servers.ts";
 import { median, quantile, rounded } from "../support/statistics.mjs";
 import { withTempFolder } from "../support/temp/engine.ts";
 import { startTempStack } from "../support/temp/stack.ts";
 import { startBareNext } from "./bare-next.ts";
 import { followMany } from "./raw-http.ts";
-import { flatten, makeResult, saveResult } from "./results.ts";
+import { reportBench } from "./results.ts";
 
 const OPTIONS = {
   rounds: {
@@ -30,8 +30,7 @@ const OPTIONS = {
     help: "clicks of the flood; 0 skips it",
   },
   fsync: { type: "boolean", help: "with a spool that waits for the disk" },
-  json: { type: "boolean", help: "print one JSON object as the last line" },
-  save: { type: "boolean", help: "append to scripts/bench/results.json and rewrite RESULTS.md" },
+  ...RESULT_OPTIONS,
 } as const;
 
 const AT_A_TIME = [20, 100] as const;
@@ -62,10 +61,7 @@ await runCommand("bench:redirect", USAGE, OPTIONS, async (options) => {
   const figures = await withTempFolder((folder) =>
     withServers((started) => measure(folder, options, started)),
   );
-  const result = makeResult("redirect", figures);
-  console.log(twoColumns(flatten(figures)));
-  if (options.save) saveResult(result);
-  if (options.json) console.log(JSON.stringify(result));
+  reportBench("redirect", figures, options);
   return 0;
 });
 

@@ -1,8 +1,5 @@
 // A soak for people: what grew, what did not, and what the books say.
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
-import type { RunStamp } from "../bench/results.ts";
-import { ROOT } from "../support/root.ts";
+import type { RunStamp } from "../support/results.ts";
 import { rounded } from "../support/statistics.mjs";
 import type { Answered } from "./load.ts";
 import type { Growth } from "./growth.ts";
@@ -28,7 +25,6 @@ export interface SoakResult extends RunStamp {
   readonly faults: readonly string[];
 }
 
-const RESULTS_MD = join(ROOT, "scripts/soak/RESULTS.md");
 /** Rows that are removed in time are seen just before it. */
 const NEAR_HOURS = 24;
 const HEADER = ["Measured", "First quarter", "Second", "Last", "Most", "Rule"];
@@ -66,35 +62,4 @@ export function overdueLines(overdueHours: SoakResult["overdueHours"]): string[]
       ? `${table}: no row has become as old as it may (${rounded(-hours / 24)} days to go)`
       : `${table}: the oldest row that was seen was ${rounded(Math.abs(hours))} hours ${hours > 0 ? "past" : "before"} its time`,
   );
-}
-
-export function saveSoak(result: SoakResult): void {
-  writeFileSync(RESULTS_MD, pageOf(result));
-}
-
-export function pageOf(result: SoakResult): string {
-  const { date, commit, machine, growth, overdueHours, faults } = result;
-  const rows = growth.map((one) => `| ${cellsOf(one).join(" | ")} |`);
-  return [
-    "# The last saved soak",
-    "",
-    `\`npm run soak -- --minutes ${result.minutesAsked} --scale ${result.scale} --save\``,
-    "",
-    `${date}, commit ${commit}, ${machine.cores} × ${machine.cpu}, Node ${machine.node}`,
-    "",
-    ...headline(result).map((line) => `- ${line}`),
-    ...result.reviews.map((review) => `- told to a person: ${review}`),
-    ...faults.map((fault) => `- FAULT: ${fault}`),
-    "",
-    "How long rows stayed that are kept for a time only (lib/retention):",
-    "",
-    ...overdueLines(overdueHours).map((line) => `- ${line}`),
-    "",
-    "Medians of each quarter of the run. What has no rule is kept for ever, or for a time that the last lines above judge.",
-    "",
-    `| ${HEADER.join(" | ")} |`,
-    "| --- | ---: | ---: | ---: | ---: | --- |",
-    ...rows,
-    "",
-  ].join("\n");
 }

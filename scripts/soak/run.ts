@@ -1,7 +1,7 @@
 // One soak: rounds of work, jumps of time between them, looks at what grows, and the books once everything is at rest.
 import { setTimeout as sleep } from "node:timers/promises";
 import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../../lib/shared/durations.ts";
-import { stampNow } from "../bench/results.ts";
+import { stampNow } from "../support/results.ts";
 import { type ApiClient, createApiClient, mustCall } from "../support/api-client.mjs";
 import { CliError } from "../support/cli.mjs";
 import { callAsOperator } from "../support/convex-call.ts";

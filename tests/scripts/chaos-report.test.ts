@@ -1,7 +1,6 @@
 import { expect, test } from "vitest";
 import { compare } from "../../scripts/chaos/compare.ts";
 import { type ChaosResult, countKinds, linesOf, tableOf } from "../../scripts/chaos/report.ts";
-import { pageOf } from "../../scripts/chaos/results.ts";
 import { remainsOf, smallWorld, type SmallWorld } from "./chaos-world.ts";
 
 function resultOf(world: SmallWorld): ChaosResult {
@@ -36,16 +35,4 @@ test("a finding is counted where it belongs, and in the sum", () => {
   // Counters, totals and the meter of the click that is gone; and the entry of the job.
   expect(table).toMatch(/books +0 +0 +0 +5 +1\n/);
   expect(table).toContain("2 lost, 5 doubled, 1 wrong");
-});
-
-test("the page sums the runs and keeps the command, the date and the commit of each", () => {
-  const result = resultOf(smallWorld());
-  const page = pageOf([
-    { ...result, date: "2026-12-03", commit: "abc1234" },
-    { ...result, seed: 8, date: "2026-12-04", commit: "def5678" },
-  ]);
-  expect(page).toContain("**6 kills in 2 runs: 0 lost, 0 doubled, 0 otherwise wrong.**");
-  expect(page).toContain("| click | 4 | 0 | 0 | 0 | 0 |");
-  expect(page).toContain("| `npm run chaos -- --kills 3 --seed 7` | 3 |");
-  expect(page).toContain("| 2026-12-04 | def5678 |");
 });

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { headline, pageOf, type SoakResult } from "../../scripts/soak/report.ts";
+import { headline, type SoakResult } from "../../scripts/soak/report.ts";
 
 const RESULT: SoakResult = {
   date: "2026-12-17",
@@ -21,9 +21,8 @@ const RESULT: SoakResult = {
   faults: [],
 };
 
-test("the page has the command that was given, and the time that it took", () => {
-  expect(pageOf(RESULT)).toContain("`npm run soak -- --minutes 10 --scale 18000 --save`");
-  expect(pageOf(RESULT)).toContain("100 days in 10.8 minutes");
+test("the headline has the simulated and the real duration", () => {
+  expect(headline(RESULT)[0]).toContain("100 days in 10.8 minutes");
 });
 
 test("it says how many meters differ by late usage", () => {
