@@ -11,20 +11,24 @@ import { readEnvFile, unknownVariableWarnings } from "./stack/env-file.ts";
 import { GIVEN_SECRET_PLACE } from "./stack/secrets.ts";
 
 const OPTIONS = {
-  "env-file": { type: "string", help: "variables to add to the environment; those of the file win" },
-  "data-dir": { type: "string", default: ".holdfast", help: "where server secret and operator key lie" },
-  timeout: { type: "duration", default: 10_000, help: "how long to wait for one answer, such as 10s" },
-  "api-only": { type: "boolean", help: "the server runs with --api-only and needs no tenant" },
-  json: { type: "boolean", help: "prints the steps as JSON and nothing else" },
+  "env-file": { type: "string", help: "load variables from this file; they override the environment" },
+  "data-dir": {
+    type: "string",
+    default: ".holdfast",
+    help: "directory containing the server secret and operator key",
+  },
+  timeout: { type: "duration", default: 10_000, help: "timeout for each request" },
+  "api-only": { type: "boolean", help: "check a server that runs with --api-only and needs no tenant" },
+  json: { type: "boolean", help: "print the results as JSON only" },
 } as const;
 
-const USAGE = `npm run doctor -- [options]: checks a tenant and a deployment before people use them.
-Reads KINDE_* and CONVEX_URL as npm start does, which takes the same --env-file; KINDE_SITE_URL has no default here.
-The step "site" fails until the server runs. Ends with 1 when a step failed.
-Without any of them the installation is local, with the Kinde emulator, and nothing has to be checked.`;
+const USAGE = `npm run doctor -- [options]: checks your Kinde tenant and Convex deployment.
+Reads the same KINDE_* variables, CONVEX_URL and --env-file as npm start, but KINDE_SITE_URL has no default.
+The "site" check needs a running server. Exits with 1 if any check fails.
+If none of the variables is set, the installation uses the local Kinde emulator and needs no checks.`;
 
 const LOCAL =
-  "neither KINDE_* nor CONVEX_URL is set: this installation is local, with the Kinde emulator, and needs no check";
+  "neither KINDE_* nor CONVEX_URL is set, and a local installation with the Kinde emulator needs no checks";
 
 async function main(options: Parsed<typeof OPTIONS>): Promise<number> {
   const file = options["env-file"];

@@ -17,7 +17,7 @@ export interface Management {
 }
 
 const WEBHOOK_PATH = "/api/webhooks/kinde";
-const ASK_KINDE = "run the doctor again; if it stays, ask Kinde about that answer";
+const ASK_KINDE = "run the doctor again; if the error persists, contact Kinde support";
 
 /** The meters that the product reports to; the names are the Keys of the features. */
 export const NEEDED_FEATURES = ["tokens", "clicks"] as const;
@@ -31,10 +31,10 @@ export async function checkWebhook(api: Management, siteUrl: string): Promise<Fi
     // Each page begins where the one before it ended.
     // oxlint-disable-next-line no-await-in-loop
     const answer = await read(api, `${WEBHOOKS_PATH}?page_size=${PAGE_SIZE}${from}`);
-    if (answer.kind === "no_answer") return unreachable("the management API of", api.issuerUrl, answer);
+    if (answer.kind === "no_answer") return unreachable("the management API at", api.issuerUrl, answer);
     if (answer.status === 403) {
       const because = "the machine application lacks the scope read:webhooks";
-      return skipped(because, "switch the scope on, or look at Kinde under Settings > Webhooks yourself");
+      return skipped(because, "enable the scope, or check the webhook in Kinde under Settings > Webhooks");
     }
     const parsed = webhooksAnswer.safeParse(answer.json);
     if (answer.status !== 200 || !parsed.success) return unexpected(call, answer);
@@ -44,7 +44,7 @@ export async function checkWebhook(api: Management, siteUrl: string): Promise<Fi
     if (last === undefined || last === after) break;
     after = last;
   }
-  return failed("unexpected_answer", `${call} says there is more without an end`, ASK_KINDE);
+  return failed("unexpected_answer", `${call} never reached its last page`, ASK_KINDE);
 }
 
 export function judgeWebhooks(siteUrl: string, webhooks: readonly WebhookEndpoint[]): Finding {
@@ -57,19 +57,19 @@ export function judgeWebhooks(siteUrl: string, webhooks: readonly WebhookEndpoin
   );
   if (ours.length === 0 && isLocal) {
     return skipped(
-      "no webhook leads here, and without a tunnel none can: the hourly drift check notices plan changes",
-      `to hear of them at once, open a tunnel and add https://<tunnel>${WEBHOOK_PATH} at Kinde under Settings > Webhooks`,
+      "Kinde cannot deliver webhooks to this machine without a tunnel; the hourly drift check detects plan changes instead",
+      `for immediate updates, open a tunnel and add https://<tunnel>${WEBHOOK_PATH} in Kinde under Settings > Webhooks`,
     );
   }
   if (ours.length === 0) {
-    const next = `at Kinde under Settings > Webhooks: add ${wanted} for ${HANDLED_TYPES.join(", ")}`;
-    return failed("webhook_missing", `no webhook leads to ${WEBHOOK_PATH}`, next);
+    const next = `in Kinde, under Settings > Webhooks, add ${wanted} for ${HANDLED_TYPES.join(", ")}`;
+    return failed("webhook_missing", `no webhook points to ${WEBHOOK_PATH}`, next);
   }
   if (exact.length === 0) {
-    const next = `at Kinde under Settings > Webhooks: add one for ${wanted}; the address of one that exists cannot be changed`;
+    const next = `in Kinde, under Settings > Webhooks, add a webhook for ${wanted}; an existing webhook's URL cannot be changed`;
     return failed(
       "webhook_elsewhere",
-      `the webhook leads to ${hostOf(ours[0]!.url)}${pathOf(ours[0]!.url)} and not to ${wanted}`,
+      `the webhook points to ${hostOf(ours[0]!.url)}${pathOf(ours[0]!.url)} instead of ${wanted}`,
       next,
     );
   }
@@ -77,8 +77,8 @@ export function judgeWebhooks(siteUrl: string, webhooks: readonly WebhookEndpoin
   if (live.length === 0) {
     return failed(
       "webhook_disabled",
-      "the webhook is switched off: Kinde does that after 72 hours without one success",
-      "make the site reachable, switch the webhook on again, then run a drift check for what was missed (POST /api/v1/ops/drift)",
+      "the webhook is disabled; Kinde disables webhooks after 72 hours without a successful delivery",
+      "make the site reachable, enable the webhook, then run a drift check to recover missed changes (POST /api/v1/ops/drift)",
     );
   }
   const asked = live.some(({ eventTypes }) => eventTypes === null)
@@ -88,17 +88,17 @@ export function judgeWebhooks(siteUrl: string, webhooks: readonly WebhookEndpoin
   if (missing.length > 0) {
     return failed(
       "webhook_types_missing",
-      `the webhook does not ask for ${missing.join(", ")}`,
-      "add the types at Kinde under Settings > Webhooks",
+      `the webhook is not subscribed to ${missing.join(", ")}`,
+      "add the event types in Kinde under Settings > Webhooks",
     );
   }
   if (live.every(({ isDisabled }) => isDisabled === null)) {
     return skipped(
-      "the provider does not say whether the webhook, which is there, is switched on",
-      "look at Kinde under Settings > Webhooks: after 72 hours without one success it is switched off there",
+      "the webhook exists, but Kinde does not report whether it is enabled",
+      "check Settings > Webhooks in Kinde, which disables webhooks after 72 hours without a successful delivery",
     );
   }
-  const note = isLocal && hostOf(live[0]!.url) !== siteUrl ? `, which has to lead to ${siteUrl}` : "";
+  const note = isLocal && hostOf(live[0]!.url) !== siteUrl ? `, which must forward to ${siteUrl}` : "";
   return ok(`${hostOf(live[0]!.url)}${WEBHOOK_PATH}${note}`);
 }
 
@@ -126,15 +126,15 @@ export async function checkPlans(
   features: readonly string[] = [],
 ): Promise<Finding> {
   const users = await read(api, `/api/v1/users?expand=billing&page_size=${USERS_READ}`);
-  if (users.kind === "no_answer") return unreachable("the management API of", api.issuerUrl, users);
+  if (users.kind === "no_answer") return unreachable("the management API at", api.issuerUrl, users);
   if (users.status === 403) return scopesMissing(["read:users"]);
   const parsed = usersAnswer.safeParse(users.json);
   if (users.status !== 200 || !parsed.success) return unexpected("GET /api/v1/users", users);
   const customerIds = (parsed.data.users ?? []).flatMap(({ billing }) => billing?.customer_id || []);
   if (customerIds.length === 0) {
     return skipped(
-      "no user has a billing customer yet, and Kinde shows plans through one only",
-      "sign one test user up and run the doctor again",
+      "no user is a billing customer yet, and Kinde only lists plans per customer",
+      "sign up a test user and run the doctor again",
     );
   }
   for (const customerId of customerIds.slice(0, CUSTOMERS_READ_MAX)) {
@@ -142,7 +142,7 @@ export async function checkPlans(
     // One after the other: the first that has a plan is enough.
     // oxlint-disable-next-line no-await-in-loop
     const answer = await read(api, path);
-    if (answer.kind === "no_answer") return unreachable("the management API of", api.issuerUrl, answer);
+    if (answer.kind === "no_answer") return unreachable("the management API at", api.issuerUrl, answer);
     if (answer.status === 403) return scopesMissing(["read:billing_entitlements"]);
     const entitlements = entitlementsAnswer.safeParse(answer.json);
     if (answer.status !== 200 || !entitlements.success)
@@ -159,7 +159,7 @@ export async function checkPlans(
   return failed(
     "plan_unknown",
     "none of the newest customers has a plan",
-    "at Kinde under Billing > Plans: publish the plans and give customers one at sign-up",
+    "in Kinde, under Billing > Plans, publish the plans and assign one at sign-up",
   );
 }
 
@@ -175,15 +175,15 @@ function judgePlans(
     return failed(
       "feature_missing",
       `the plan ${plan} has no metered feature with the key ${missing.join(" and ")}`,
-      `at Kinde under Billing > Plans: add a metered feature whose key is ${missing.join(", another for ")}, to every plan`,
+      `in Kinde, under Billing > Plans, add these metered feature keys to every plan: ${missing.join(", ")}`,
     );
   }
   const unknown = planKeys.filter((key) => allowanceOf(allowances, key) === null);
   if (unknown.length > 0) {
     return failed(
       "plan_unknown",
-      `nothing says how many credits a month the plan ${unknown.join(", ")} has`,
-      `set HOLDFAST_ALLOWANCES, where the functions run (the Convex deployment, or here without CONVEX_URL), the free plan first: ${unknown[0]}=10,…`,
+      `no monthly credit allowance is configured for the plan ${unknown.join(", ")}`,
+      `set HOLDFAST_ALLOWANCES on the Convex deployment (or locally if CONVEX_URL is unset), with the free plan first: ${unknown[0]}=10,…`,
     );
   }
   // A plan may leave out an added feature on purpose, so this is reported but is not a failure.
@@ -204,10 +204,10 @@ function unexpected(call: string, { status, json }: Answered): Finding {
   if (status === 401) {
     return failed(
       "audience_missing",
-      `${call} does not take the token${code === null ? "" : ` (${code})`}`,
-      "at Kinde, in the machine-to-machine application under APIs: authorize the Kinde Management API",
+      `${call} rejected the token${code === null ? "" : ` (${code})`}`,
+      "in Kinde, open the machine-to-machine application and authorize the Kinde Management API under APIs",
     );
   }
-  const detail = `${call} answered ${status}${code === null ? "" : ` (${code})`}`;
+  const detail = `${call} returned ${status}${code === null ? "" : ` (${code})`}`;
   return failed("unexpected_answer", detail, ASK_KINDE);
 }

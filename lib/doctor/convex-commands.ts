@@ -25,17 +25,17 @@ export interface SecretPlaces {
 /** No command that sets the value: other servers may live by what is there, and it would lock them out. */
 export function acceptServerSecret({ serverSecretPlace }: SecretPlaces): string {
   return (
-    `HOLDFAST_SERVER_SECRETS of the deployment has to list the secret in ${serverSecretPlace}; extend a value that is ` +
-    "there with a comma and this one, never replace it: other servers may use it " +
-    "(npx convex env get --prod HOLDFAST_SERVER_SECRETS shows it)"
+    `add the secret in ${serverSecretPlace} to HOLDFAST_SERVER_SECRETS on the deployment; append it ` +
+    "after a comma and keep the current value, which other servers may use (npx convex env get " +
+    "--prod HOLDFAST_SERVER_SECRETS shows it)"
   );
 }
 
 /** A deployment knows one operator key, which the servers on it share. */
 export function acceptOperatorKey({ operatorKeyFile }: SecretPlaces): string {
   return (
-    `with another server on this deployment copy its operator key to ${operatorKeyFile}; ` +
-    `else run: ${setOperatorKeyHash(operatorKeyFile)}`
+    `if another server uses this deployment, copy its operator key to ${operatorKeyFile}; otherwise ` +
+    `run: ${setOperatorKeyHash(operatorKeyFile)}`
   );
 }
 

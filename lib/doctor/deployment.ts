@@ -16,15 +16,15 @@ import type { SharedSettings } from "./shared-settings.ts";
  * deployment tells nobody why a function failed, apart from the data of a ConvexError: nothing here needs more.
  */
 
-const SEE_LOG = "look at the log of the deployment: npx convex logs --prod";
+const SEE_LOG = "check the deployment logs: npx convex logs --prod";
 
 export async function checkDeployment(probe: Probe, convexUrl: string): Promise<Finding> {
   const url = `${convexUrl}/version`;
   const answer = await probe({ url });
   if (answer.kind === "no_answer") return unreachable("the Convex deployment", url, answer);
   if (answer.status === 200) return ok(convexUrl);
-  const detail = `${convexUrl} answered ${answer.status} where a Convex deployment says its version`;
-  return failed("unexpected_answer", detail, `CONVEX_URL is the deployment URL that ${DEPLOY} prints`);
+  const detail = `${convexUrl}/version returned ${answer.status} instead of a Convex version`;
+  return failed("unexpected_answer", detail, `set CONVEX_URL to the deployment URL that ${DEPLOY} prints`);
 }
 
 const settingsAnswer = z.object({
@@ -59,22 +59,22 @@ function judgeServerSecret(answer: Answered, places: SecretPlaces): SettingsAnsw
   const outcome = outcomeOf(answer);
   const refuse = (finding: Finding): SettingsAnswer => ({ finding, settings: null });
   if (outcome.kind === "refused" && outcome.code === "server_refused") {
-    const detail = "the deployment does not accept the secret of this server";
+    const detail = "the deployment rejected this server's secret";
     return refuse(failed("server_secret_refused", detail, acceptServerSecret(places)));
   }
   if (outcome.kind !== "failed" && outcome.kind !== "value") {
-    const detail = `the deployment answered ${answer.status} without a result`;
+    const detail = `the deployment returned ${answer.status} without a result`;
     return refuse(failed("unexpected_answer", detail, SEE_LOG));
   }
   const settings = outcome.kind === "value" ? settingsAnswer.safeParse(outcome.value).data : undefined;
   if (settings === undefined) {
-    const detail = "the deployment does not have the functions of this version, or they fail";
+    const detail = "the deployment's functions are missing, outdated or failing";
     const next =
-      `run ${DEPLOY}, and set CONVEX_URL to the address that it prints: the one in .env.local is of another ` +
-      `deployment, for development, which stays empty; if it stays, ${SEE_LOG}`;
+      `run ${DEPLOY} and set CONVEX_URL to the URL it prints (the URL in .env.local is a separate ` +
+      `development deployment); if the error persists, ${SEE_LOG}`;
     return refuse(failed("functions_missing", detail, next));
   }
-  return { finding: ok("the deployment accepts it"), settings };
+  return { finding: ok("accepted by the deployment"), settings };
 }
 
 /** What the deployment is told beside what this machine is told. */
@@ -82,35 +82,36 @@ export function judgeSettings(settings: DeploymentSettings, here: SharedSettings
   const { missing, faults } = settings;
   if (missing.length > 0) {
     const next = missing.map((name) => setVariable(name, "…")).join("; ");
-    return failed("variable_missing", `the deployment lacks ${missing.join(", ")}`, next);
+    return failed("variable_missing", `the deployment is missing ${missing.join(", ")}`, next);
   }
   if (faults.length > 0) {
     const next = faults.map(({ variable }) => setVariable(variable, "…")).join("; ");
     return failed(
       "variable_malformed",
-      `on the deployment ${faults.map(({ message }) => message).join("; ")}`,
+      `on the deployment, ${faults.map(({ message }) => message).join("; ")}`,
       next,
     );
   }
   if (settings.issuerUrl !== here.issuerUrl) {
     return failed(
       "auth_issuer_differs",
-      `the deployment reads limits from ${hostOf(settings.issuerUrl)}, the server signs people in at ${here.issuerUrl}`,
+      `the deployment reads limits from ${hostOf(settings.issuerUrl)}, but the server signs users in at ${here.issuerUrl}`,
       setVariable("KINDE_ISSUER_URL", here.issuerUrl),
     );
   }
   if (settings.machineHash !== here.machineHash) {
     return failed(
       "machine_differs",
-      "the deployment reads limits with another machine application, secret or audience than this machine was told",
-      `set KINDE_M2M_CLIENT_ID, KINDE_M2M_CLIENT_SECRET and KINDE_API_AUDIENCE there as here: ${setVariable("NAME", "VALUE")}`,
+      "the machine application, secret or audience differs between the deployment and this server",
+      "set KINDE_M2M_CLIENT_ID, KINDE_M2M_CLIENT_SECRET and KINDE_API_AUDIENCE on the deployment to " +
+        `this server's values: ${setVariable("NAME", "VALUE")}`,
     );
   }
   if (settings.shortUrl !== here.shortUrl) {
     return failed(
       "short_url_differs",
-      `the deployment makes short links of ${settings.shortUrl}, the server has them at ${here.shortUrl}`,
-      `set KINDE_SITE_URL and HOLDFAST_SHORT_URL there as here: ${setVariable("NAME", "VALUE")}`,
+      `the deployment creates short links at ${settings.shortUrl}, but the server serves them at ${here.shortUrl}`,
+      `set KINDE_SITE_URL and HOLDFAST_SHORT_URL on the deployment to this server's values: ${setVariable("NAME", "VALUE")}`,
     );
   }
   return ok("all set on the deployment");
@@ -125,15 +126,15 @@ export async function checkOperatorKey(
   const answer = await query(probe, convexUrl, "health:forOperators", secrets);
   if (answer.kind === "no_answer") return unreachable("the Convex deployment", convexUrl, answer);
   const outcome = outcomeOf(answer);
-  if (outcome.kind === "value") return ok("the deployment accepts it");
+  if (outcome.kind === "value") return ok("accepted by the deployment");
   if (outcome.kind === "refused" && outcome.code === "forbidden") {
     return failed(
       "operator_key_refused",
-      "the deployment does not accept the operator key of this machine",
+      "the deployment rejected this server's operator key",
       acceptOperatorKey(places),
     );
   }
-  const detail = `the deployment answered ${answer.status} without a result`;
+  const detail = `the deployment returned ${answer.status} without a result`;
   return failed("unexpected_answer", detail, SEE_LOG);
 }
 
@@ -159,30 +160,30 @@ export function judgeAuthConfig(issuerUrl: string, { status, json }: Answered): 
   if (status === 401 && (code === "NoAuthProvider" || message.startsWith("No auth provider found"))) {
     const issuers = [...message.matchAll(/(?:domain|issuer)=([^,\s)\]]+)/g)].map((match) => match[1] ?? "");
     if (issuers.includes(issuerUrl)) {
-      const detail = `the auth config of the deployment does not take tokens for the audience "${CONVEX_AUDIENCE}"`;
+      const detail = `the deployment's auth config rejects tokens for the audience "${CONVEX_AUDIENCE}"`;
       return failed("auth_audience_differs", detail, `run ${DEPLOY}`);
     }
     // Production names none.
-    const others = issuers.length === 0 ? "" : `, only those of ${issuers.map(hostOf).join(", ")}`;
+    const others = issuers.length === 0 ? "" : `; accepted issuers: ${issuers.map(hostOf).join(", ")}`;
     return failed(
       "auth_issuer_differs",
-      `the auth config of the deployment does not take tokens of ${issuerUrl} for "${CONVEX_AUDIENCE}"${others}`,
+      `the deployment's auth config rejects tokens from ${issuerUrl} for "${CONVEX_AUDIENCE}"${others}`,
       `${setVariable("KINDE_ISSUER_URL", issuerUrl)}, then ${DEPLOY}`,
     );
   }
   if (code === "AuthProviderDiscoveryFailed" || /discovery/i.test(message)) {
     return failed(
       "issuer_unreachable_for_convex",
-      "the deployment takes tokens of this issuer, but cannot read its keys",
-      "a deployment on another machine needs an issuer that the internet reaches, not one on this machine",
+      "the deployment trusts this issuer but cannot fetch its keys",
+      "use a publicly reachable issuer; a remote deployment cannot reach one on this machine",
     );
   }
-  if (status === 401) return ok(`takes tokens of ${issuerUrl} for "${CONVEX_AUDIENCE}"`);
-  const detail = `the deployment answered ${status} to a token that nobody signed, where 401 is right`;
+  if (status === 401) return ok(`accepts tokens from ${issuerUrl} for "${CONVEX_AUDIENCE}"`);
+  const detail = `the deployment returned ${status} for an unsigned token; expected 401`;
   return failed(
     "unexpected_answer",
     detail,
-    "look for a proxy in front of the deployment that changes requests",
+    "check whether a proxy in front of the deployment modifies requests",
   );
 }
 

@@ -15,7 +15,7 @@ const keySet = z.object({
 });
 
 const ISSUER_NEXT =
-  "KINDE_ISSUER_URL is the domain of the tenant, such as https://example.kinde.com, and nothing after it";
+  "set KINDE_ISSUER_URL to the tenant's domain without a path, such as https://example.kinde.com";
 
 /** Whether the issuer is a provider of sign-ins that calls itself by the name we know it by. */
 export async function checkIssuer(probe: Probe, issuerUrl: string): Promise<Finding> {
@@ -28,21 +28,23 @@ export async function checkIssuer(probe: Probe, issuerUrl: string): Promise<Find
 
 export function judgeIssuer(issuerUrl: string, { status, location, json }: Answered): Finding {
   if (status >= 300 && status < 400) {
-    const detail = `${issuerUrl} answers with a redirect${location === null ? "" : ` to ${hostOf(location)}`}`;
+    const detail = `${issuerUrl} redirects${location === null ? "" : ` to ${hostOf(location)}`}`;
     return failed(
       "redirected",
       detail,
-      "use the address that it leads to as KINDE_ISSUER_URL, without a slash at the end",
+      "set KINDE_ISSUER_URL to the redirect target, without a trailing slash",
     );
   }
   const parsed = configuration.safeParse(json);
   if (status !== 200 || !parsed.success) {
-    const detail = `${issuerUrl} is no Kinde tenant: /.well-known/openid-configuration answered ${status}${status === 200 ? " with something else" : ""}`;
+    const detail =
+      `${issuerUrl} is not a Kinde tenant: /.well-known/openid-configuration returned ` +
+      `${status}${status === 200 ? " with an unexpected body" : ""}`;
     return failed("not_an_issuer", detail, ISSUER_NEXT);
   }
   const { issuer } = parsed.data;
   if (issuer !== issuerUrl) {
-    const detail = `the tenant at ${issuerUrl} calls itself ${hostOf(issuer)}${issuer.endsWith("/") ? " with a slash" : ""}; its tokens say so too`;
+    const detail = `the tenant at ${issuerUrl} issues tokens as ${hostOf(issuer)}${issuer.endsWith("/") ? " with a trailing slash" : ""}`;
     return failed(
       "wrong_issuer",
       detail,
@@ -56,21 +58,21 @@ export function judgeIssuer(issuerUrl: string, { status, location, json }: Answe
 export async function checkKeys(probe: Probe, issuerUrl: string): Promise<Finding> {
   const url = `${issuerUrl}/.well-known/jwks.json`;
   const answer = await probe({ url });
-  return answer.kind === "no_answer" ? unreachable("the key set of", url, answer) : judgeKeys(answer);
+  return answer.kind === "no_answer" ? unreachable("the key set at", url, answer) : judgeKeys(answer);
 }
 
 export function judgeKeys({ status, json }: Answered): Finding {
   const parsed = keySet.safeParse(json);
   if (status !== 200 || !parsed.success) {
-    return failed("no_keys", `/.well-known/jwks.json answered ${status} without a key set`, ISSUER_NEXT);
+    return failed("no_keys", `/.well-known/jwks.json returned ${status} without a key set`, ISSUER_NEXT);
   }
   const usable = parsed.data.keys.filter(({ kty, kid, n, e }) => kty === "RSA" && kid && n && e);
   if (usable.length === 0) {
-    const detail = `the key set has no RSA key with a name (${parsed.data.keys.length} keys in all)`;
+    const detail = `the key set has no RSA key with a key ID (${parsed.data.keys.length} keys in total)`;
     return failed(
       "no_keys",
       detail,
-      "without one no token can be checked: ask Kinde, or look for a proxy that changes answers",
+      "tokens cannot be verified without one; check whether a proxy modifies responses, or contact Kinde support",
     );
   }
   return ok(`${usable.length} RSA ${usable.length === 1 ? "key" : "keys"}`);

@@ -33,7 +33,7 @@ export type TokenAnswer = { readonly finding: Finding; readonly accessToken: str
 export async function checkMachineToken(probe: Probe, app: MachineApplication): Promise<TokenAnswer> {
   const answer = await askForToken(probe, app, null);
   if (answer.kind === "no_answer") {
-    return { finding: unreachable("the token endpoint of", app.issuerUrl, answer), accessToken: null };
+    return { finding: unreachable("the token endpoint at", app.issuerUrl, answer), accessToken: null };
   }
   return judgeMachineToken(app.audience, answer);
 }
@@ -42,8 +42,10 @@ export function judgeMachineToken(audience: string, { status, json }: Answered):
   const refuse = (finding: Finding): TokenAnswer => ({ finding, accessToken: null });
   const code = readErrorCode(json);
   if (status === 401 || code === "invalid_client") {
-    const next = "copy both again from one and the same machine-to-machine application at Kinde";
-    return refuse(failed("client_refused", "the provider refuses KINDE_M2M_CLIENT_ID with its secret", next));
+    const next = "copy both values from the same machine-to-machine application in Kinde";
+    return refuse(
+      failed("client_refused", "Kinde rejected KINDE_M2M_CLIENT_ID or KINDE_M2M_CLIENT_SECRET", next),
+    );
   }
   if (code !== null && NOT_AUTHORIZED.has(code)) {
     return refuse(
@@ -52,24 +54,28 @@ export function judgeMachineToken(audience: string, { status, json }: Answered):
   }
   const accessToken = tokenOf(json);
   if (status !== 200 || accessToken === null) {
-    const detail = `the token endpoint answered ${status}${code === null ? "" : ` (${code})`}`;
+    const detail = `the token endpoint returned ${status}${code === null ? "" : ` (${code})`}`;
     return refuse(
-      failed("unexpected_answer", detail, "run the doctor again; if it stays, ask Kinde about that answer"),
+      failed(
+        "unexpected_answer",
+        detail,
+        "run the doctor again; if the error persists, contact Kinde support",
+      ),
     );
   }
   const audiences = audiencesOf(accessToken);
   if (!audiences.some((name) => name === audience || name === `${audience}/v1`)) {
-    return refuse(audienceMissing(audience, "the token does not name the management API as its audience"));
+    return refuse(audienceMissing(audience, "the token's audience does not include the management API"));
   }
-  return { finding: ok(`a token for ${audience}`), accessToken };
+  return { finding: ok(`issued for ${audience}`), accessToken };
 }
 
 function audienceMissing(audience: string, why: string): Finding {
   return failed(
     "audience_missing",
-    `${why}; asked for was ${audience}`,
-    "at Kinde, in the machine-to-machine application under APIs: authorize the Kinde Management API; " +
-      "with a custom domain, set KINDE_API_AUDIENCE to https://<tenant>.kinde.com/api",
+    `${why}; requested audience: ${audience}`,
+    "in Kinde, open the machine-to-machine application and authorize the Kinde Management API under " +
+      "APIs; with a custom domain, set KINDE_API_AUDIENCE to https://<tenant>.kinde.com/api",
   );
 }
 
@@ -80,15 +86,15 @@ export async function checkScopes(
   needed: readonly string[] = NEEDED_SCOPES,
 ): Promise<Finding> {
   const all = await askForToken(probe, app, needed.join(" "));
-  if (all.kind === "no_answer") return unreachable("the token endpoint of", app.issuerUrl, all);
+  if (all.kind === "no_answer") return unreachable("the token endpoint at", app.issuerUrl, all);
   const accessToken = tokenOf(all.json);
   if (accessToken !== null) return judgeGranted(grantedScopes(all.json, accessToken), needed);
   if (readErrorCode(all.json) !== "invalid_scope") {
-    const detail = `the token endpoint answered ${all.status} when asked for the scopes`;
+    const detail = `the token endpoint returned ${all.status} for the required scopes`;
     return failed(
       "unexpected_answer",
       detail,
-      "run the doctor again; if it stays, ask Kinde about that answer",
+      "run the doctor again; if the error persists, contact Kinde support",
     );
   }
   const missing: string[] = [];
@@ -104,18 +110,18 @@ export async function checkScopes(
 /** A provider may answer with a token of fewer scopes instead of an error. */
 export function judgeGranted(granted: readonly string[], needed: readonly string[] = NEEDED_SCOPES): Finding {
   if (granted.length === 0) {
-    return skipped("the token does not say which scopes it has; the lines below show what it may read");
+    return skipped("the token does not list its scopes; the checks below test its read access");
   }
   const missing = needed.filter((scope) => !granted.includes(scope));
   return missing.length === 0 ? ok(needed.join(", ")) : scopesMissing(missing);
 }
 
 export function scopesMissing(scopes: readonly string[]): Finding {
-  const list = scopes.length === 0 ? "one of the scopes" : scopes.join(", ");
+  const list = scopes.length === 0 ? "a required scope" : scopes.join(", ");
   return failed(
     "scope_missing",
     `the machine application lacks ${list}`,
-    `at Kinde, in the machine-to-machine application under APIs > Kinde Management API > Manage scopes: switch on ${list}`,
+    `in Kinde, open the machine-to-machine application and enable ${list} under APIs > Kinde Management API > Manage scopes`,
   );
 }
 

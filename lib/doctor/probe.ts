@@ -47,18 +47,18 @@ export function createProbe(fetchFn: typeof fetch, timeoutMs: number): Probe {
 
 /** The finding for an address without an answer. */
 export function unreachable(what: string, url: string, { fault, reason, next }: NoAnswer): Finding {
-  return failed(fault, `${what} ${hostOf(url)} does not answer: ${reason}`, next);
+  return failed(fault, `${what} ${hostOf(url)} is unreachable: ${reason}`, next);
 }
 
 /** Scheme, host and port; the rest of an address may hold a secret. */
 export function hostOf(url: string): string {
-  return URL.canParse(url) ? new URL(url).origin : "(no URL)";
+  return URL.canParse(url) ? new URL(url).origin : "(invalid URL)";
 }
 
 const TIMEOUT = (timeoutMs: number): Omit<NoAnswer, "kind"> => ({
   fault: "timeout",
-  reason: `nothing came within ${timeoutMs / 1000} s`,
-  next: "look for a firewall or proxy between this machine and that host, then run the doctor again",
+  reason: `no response within ${timeoutMs / 1000} s`,
+  next: "check for a firewall or proxy between this machine and the host, then run the doctor again",
 });
 
 function reasonOf(error: unknown): Omit<NoAnswer, "kind"> {
@@ -66,31 +66,31 @@ function reasonOf(error: unknown): Omit<NoAnswer, "kind"> {
   if (code === "ENOTFOUND" || code === "EAI_AGAIN") {
     return {
       fault: "host_unknown",
-      reason: "DNS knows no such host",
-      next: "look for a typing error in the host name; without one, look at the DNS of this machine",
+      reason: "DNS lookup failed",
+      next: "check the spelling of the host name, then this machine's DNS settings",
     };
   }
   if (code === "ECONNREFUSED") {
     return {
       fault: "connection_refused",
       reason: "the connection was refused",
-      next: "start what should listen there, or mend the port in the address",
+      next: "start the service, or correct the port in the URL",
     };
   }
   if (/TIMEOUT|ETIMEDOUT/.test(code)) {
-    return { ...TIMEOUT(0), reason: "the connection took too long" };
+    return { ...TIMEOUT(0), reason: "the connection timed out" };
   }
   if (/CERT|TLS|SSL|EPROTO|ISSUER/.test(code)) {
     return {
       fault: "tls",
       reason: `TLS failed (${code})`,
-      next: "use the address that the certificate is for; of an own authority, name its file in NODE_EXTRA_CA_CERTS",
+      next: "use a host name that the certificate covers; for a private CA, set NODE_EXTRA_CA_CERTS to its certificate file",
     };
   }
   return {
     fault: "connection_lost",
-    reason: "the connection broke before an answer",
-    next: "look at the log of what listens there, and for a proxy on the way",
+    reason: "the connection closed without a response",
+    next: "check the logs of the service and of any proxy in front of it",
   };
 }
 

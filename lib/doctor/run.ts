@@ -21,7 +21,7 @@ import { checkSite } from "./site.ts";
 import { type Environment, isUsable, variableSteps } from "./variables.ts";
 import { normalizedOrigins } from "../kinde/environment.ts";
 
-const NO_SETTINGS = "the deployment did not show its settings";
+const NO_SETTINGS = "the deployment's settings could not be read";
 
 const BILLING_POLICY: Step = {
   name: "billing policy",
@@ -65,7 +65,7 @@ class Doctor {
     const isReached = await this.step("issuer", ["KINDE_ISSUER_URL"], null, () =>
       checkIssuer(this.input.probe, this.value("KINDE_ISSUER_URL")),
     );
-    const noIssuer = isReached ? null : "the issuer is not right yet";
+    const noIssuer = isReached ? null : "the issuer check did not pass";
     await this.step("keys of the issuer", [], noIssuer, () =>
       checkKeys(this.input.probe, this.value("KINDE_ISSUER_URL")),
     );
@@ -80,7 +80,7 @@ class Doctor {
 
   private async runWithoutTenant(): Promise<void> {
     for (const step of variableSteps(this.input.env)) if (!step.name.startsWith("KINDE_")) this.add(step);
-    await this.convex("there is no sign-in provider");
+    await this.convex("no sign-in provider is configured");
     await this.step("site", ["KINDE_SITE_URL"], null, () =>
       checkSite(this.input.probe, this.value("KINDE_SITE_URL")),
     );
@@ -117,7 +117,7 @@ class Doctor {
       accessToken = answer.accessToken;
       return answer.finding;
     });
-    const noToken = accessToken === null ? "there is no machine token" : null;
+    const noToken = accessToken === null ? "no machine token is available" : null;
     const api: Management = { probe, issuerUrl, accessToken: accessToken ?? "" };
     const hasTeams = billsOrganizations(this.input.env);
     const scopes = hasTeams ? [...NEEDED_SCOPES, "read:organizations"] : NEEDED_SCOPES;
@@ -129,7 +129,7 @@ class Doctor {
     await this.step(
       "plans and features",
       [],
-      noToken ?? because ?? (hasTeams ? "the doctor reads only the plans of users" : null),
+      noToken ?? because ?? (hasTeams ? "the doctor only reads user plans" : null),
       () =>
         checkPlans(
           api,
@@ -148,7 +148,7 @@ class Doctor {
     if (this.deployed === null) return { allowances: "", because: NO_SETTINGS };
     const { allowances, faults } = this.deployed;
     const isFaulty = faults.some(({ variable }) => variable === name);
-    return { allowances, because: isFaulty ? `${name} of the deployment cannot be used` : null };
+    return { allowances, because: isFaulty ? `${name} is invalid on the deployment` : null };
   }
 
   private async convex(noIssuer: string | null): Promise<void> {
@@ -159,9 +159,11 @@ class Doctor {
     const isReached = await this.step("Convex deployment", ["CONVEX_URL"], null, () =>
       checkDeployment(probe, convexUrl),
     );
-    const noConvex = isReached ? null : "the Convex deployment is not reached";
+    const noConvex = isReached ? null : "the Convex deployment is unreachable";
     const noSecret =
-      serverSecret === null ? "neither HOLDFAST_SERVER_SECRET nor the data directory has a secret" : null;
+      serverSecret === null
+        ? "no server secret was found in HOLDFAST_SERVER_SECRET or the data directory"
+        : null;
     await this.step("server secret", [], noConvex ?? noSecret, async () => {
       const answer = await checkServerSecret(probe, convexUrl, serverSecret ?? "", places);
       this.deployed = answer.settings;
@@ -195,7 +197,7 @@ class Doctor {
     check: () => Promise<Finding>,
   ): Promise<boolean> {
     const unusable = variables.filter((variable) => !isUsable(this.steps, this.input.env, variable));
-    const reason = unusable.length > 0 ? `${unusable.join(", ")} cannot be used` : because;
+    const reason = unusable.length > 0 ? `of missing or invalid variables: ${unusable.join(", ")}` : because;
     const finding = reason === null ? await check() : skipped(reason);
     this.add({ name, ...finding });
     return finding.kind === "ok";
@@ -216,6 +218,6 @@ class Doctor {
 
   private faulty(variable: string): string | null {
     const isFaulty = this.steps.some(({ name, kind }) => name === variable && kind === "failed");
-    return isFaulty ? `${variable} cannot be used` : null;
+    return isFaulty ? `of missing or invalid variables: ${variable}` : null;
   }
 }

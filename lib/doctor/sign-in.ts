@@ -26,7 +26,7 @@ export async function checkWebClient(probe: Probe, app: WebApplication): Promise
   const headers = { accept: "application/json", "content-type": "application/x-www-form-urlencoded" };
   const answer = await probe({ method: "POST", url, headers, body });
   return answer.kind === "no_answer"
-    ? unreachable("the token endpoint of", url, answer)
+    ? unreachable("the token endpoint at", url, answer)
     : judgeWebClient(answer);
 }
 
@@ -35,19 +35,19 @@ export function judgeWebClient({ status, json }: Answered): Finding {
   if (status === 401 || code === "invalid_client") {
     return failed(
       "client_refused",
-      "the provider refuses KINDE_CLIENT_ID with KINDE_CLIENT_SECRET",
-      "copy both again from one and the same web application; a secret that was rotated has to be replaced here",
+      "Kinde rejected KINDE_CLIENT_ID or KINDE_CLIENT_SECRET",
+      "copy both values from the same web application, and update the secret after rotating it",
     );
   }
   if (code === "unauthorized_client") {
     return failed(
       "client_refused",
-      "the application of KINDE_CLIENT_ID may not sign people in",
-      "it has to be a back-end web application, not a machine-to-machine one",
+      "the application in KINDE_CLIENT_ID is not allowed to sign users in",
+      "use a back-end web application, not a machine-to-machine application",
     );
   }
-  if (code === "invalid_grant") return ok("the provider knows it and its secret");
-  return skipped(`the provider did not say (it answered ${status}); a sign-in will tell`);
+  if (code === "invalid_grant") return ok("Kinde accepts the client ID and secret");
+  return skipped(`Kinde's response (${status}) was inconclusive; sign in to verify`);
 }
 
 /** The first step of a sign-in, as a browser would take it. */
@@ -63,7 +63,7 @@ export async function checkSignIn(probe: Probe, app: WebApplication): Promise<Fi
   const url = `${app.issuerUrl}/oauth2/auth?${query}`;
   const answer = await probe({ url });
   return answer.kind === "no_answer"
-    ? unreachable("the sign-in of", url, answer)
+    ? unreachable("the sign-in endpoint at", url, answer)
     : judgeSignIn(app.siteUrl, answer);
 }
 
@@ -72,10 +72,10 @@ export function judgeSignIn(siteUrl: string, { status, location }: Answered): Fi
   const isRefused = status >= 400 || target?.searchParams.has("error") === true;
   if (!isRefused)
     return ok(
-      `${hostOf(siteUrl)} is a place it sends people back to; whether tokens are for "${CONVEX_AUDIENCE}" a sign-in tells`,
+      `callbacks to ${hostOf(siteUrl)} are allowed; sign in to verify the "${CONVEX_AUDIENCE}" audience`,
     );
   const next =
-    `at Kinde, in the web application: allow the callback URL ${callbackOf(siteUrl)}, ` +
-    `and authorize it under APIs for the API whose audience is "${CONVEX_AUDIENCE}"`;
-  return failed("sign_in_refused", `the provider refuses to start a sign-in (it answered ${status})`, next);
+    `in Kinde, open the web application, allow the callback URL ${callbackOf(siteUrl)}, and ` +
+    `authorize the API with the audience "${CONVEX_AUDIENCE}" under APIs`;
+  return failed("sign_in_refused", `Kinde rejected the sign-in request (status ${status})`, next);
 }

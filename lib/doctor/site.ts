@@ -28,8 +28,8 @@ function leadsToItself(url: string, { status, location }: Answered): boolean {
 const HOST_NOT_PASSED = (siteUrl: string): Finding =>
   failed(
     "host_not_passed",
-    `${siteUrl}/app redirects to itself without end: the proxy in front asks for another host than it was asked for`,
-    "have the proxy pass on the header Host (nginx: proxy_set_header Host $host; Apache: ProxyPreserveHost On), or name that host in X-Forwarded-Host",
+    `${siteUrl}/app is in a redirect loop because the proxy rewrites the Host header`,
+    "configure the proxy to forward Host (nginx: proxy_set_header Host $host; Apache: ProxyPreserveHost On) or to set X-Forwarded-Host",
   );
 
 export function judgeSite(siteUrl: string, { status, location, json }: Answered): Finding {
@@ -37,27 +37,23 @@ export function judgeSite(siteUrl: string, { status, location, json }: Answered)
     const target = location === null ? "elsewhere" : `to ${hostOf(new URL(location, siteUrl).href)}`;
     return failed(
       "redirected",
-      `${siteUrl} redirects ${target}; sign-in and webhooks do not follow`,
-      "set KINDE_SITE_URL to the address at the end of the redirect, and the callback URL and the webhook at Kinde with it",
+      `${siteUrl} redirects ${target}; sign-in and webhooks do not follow redirects`,
+      "use the final URL for KINDE_SITE_URL, and for the callback URL and webhook in Kinde",
     );
   }
   const parsed = health.safeParse(json);
   if (!parsed.success) {
-    const detail = `${siteUrl}/api/health answered ${status}, and not as Holdfast does`;
-    return failed(
-      "unexpected_answer",
-      detail,
-      "KINDE_SITE_URL has to lead to this server, at the root of its host",
-    );
+    const detail = `${siteUrl}/api/health returned ${status} without a Holdfast health report`;
+    return failed("unexpected_answer", detail, "point KINDE_SITE_URL to this server, without a path");
   }
   const { status: state, parts } = parsed.data;
   if (state === "down") {
-    const detail = `the site runs, but its database does not serve it: ${parts.convex.reason ?? "no answer"}`;
-    return failed("site_down", detail, "mend the lines above first, then restart the web server");
+    const detail = `the site is running, but its database is unavailable: ${parts.convex.reason ?? "no response"}`;
+    return failed("site_down", detail, "fix the failures above, then restart the web server");
   }
   return ok(
     state === "ok"
-      ? `${siteUrl} runs`
-      : `${siteUrl} runs; something needs a look, and ${siteUrl}/api/health says what`,
+      ? `${siteUrl} is healthy`
+      : `${siteUrl} is running but needs attention; see ${siteUrl}/api/health`,
   );
 }

@@ -9,20 +9,21 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** Where each variable comes from, for the line that says what to do. */
 const SOURCES: Readonly<Record<string, string>> = {
-  KINDE_ISSUER_URL: "the domain of the tenant, at Kinde under Settings > Applications > Details",
-  KINDE_CLIENT_ID: "the Client ID of the web application, at Kinde under Settings > Applications > Details",
+  KINDE_ISSUER_URL: "copy the tenant's domain from Kinde under Settings > Applications > Details",
+  KINDE_CLIENT_ID: "copy the web application's Client ID from Kinde under Settings > Applications > Details",
   KINDE_CLIENT_SECRET:
-    "the Client secret of the web application, copied whole from Kinde under Settings > Applications > Details",
+    "copy the web application's full Client secret from Kinde under Settings > Applications > Details",
   KINDE_SITE_URL:
-    "the address people use, scheme and host alone, such as https://app.example.com (npm start takes http://localhost and its port)",
-  KINDE_AUDIENCE: `leave it out, or set it to ${CONVEX_AUDIENCE}`,
-  KINDE_POST_LOGIN_ALLOWED_URL_REGEX: "leave it out: it is made from KINDE_SITE_URL",
+    "use the app's public origin, such as https://app.example.com (npm start defaults to http://localhost and its port)",
+  KINDE_AUDIENCE: `unset it, or set it to ${CONVEX_AUDIENCE}`,
+  KINDE_POST_LOGIN_ALLOWED_URL_REGEX: "unset it; it is derived from KINDE_SITE_URL",
   KINDE_M2M_CLIENT_ID:
-    "the Client ID of the machine-to-machine application, at Kinde under Settings > Applications",
+    "copy the machine-to-machine application's Client ID from Kinde under Settings > Applications",
   KINDE_M2M_CLIENT_SECRET:
-    "the Client secret of the machine-to-machine application, at Kinde under Settings > Applications",
+    "copy the machine-to-machine application's Client secret from Kinde under Settings > Applications",
   CONVEX_URL:
-    "the deployment URL that npx convex deploy prints, which ends in .convex.cloud, or a self-hosted backend's CONVEX_CLOUD_ORIGIN; without it npm start runs local-convex",
+    "use the .convex.cloud URL that npx convex deploy prints, or a self-hosted backend's " +
+    "CONVEX_CLOUD_ORIGIN; unset it to use the embedded engine",
 };
 
 /** Judges every variable. A faulty one is a step of its own; without any, one step says so. */
@@ -32,9 +33,9 @@ export function variableSteps(env: Environment): Step[] {
   const faults = [...kinde, ...inboxFaults(env), ...proxyFaults(env), ...convexFaults(env)];
   const steps: Step[] = faults.map((fault) => faultStep(fault, env));
   steps.push(...selfHostedSteps(env));
-  if (kinde.length === 0) steps.unshift({ name: "Kinde variables", ...ok("all set, in a usable form") });
+  if (kinde.length === 0) steps.unshift({ name: "Kinde variables", ...ok("all set and well-formed") });
   if ((env["CONVEX_URL"] ?? "") === "") {
-    const because = "CONVEX_URL is not set: npm start runs local-convex, which needs no check";
+    const because = "CONVEX_URL is not set, and the embedded engine needs no check";
     steps.push({ name: "CONVEX_URL", ...skipped(because) });
   }
   if ((env["CONVEX_URL"] ?? "") !== "") steps.push(...deploymentSteps(env));
@@ -62,13 +63,13 @@ function selfHostedSteps(env: Environment): Step[] {
         name,
         ...failed(
           "variable_malformed",
-          "CONVEX_DEPLOYMENT selects a cloud deployment as well",
-          "unset CONVEX_DEPLOYMENT, also in .env.local",
+          "CONVEX_DEPLOYMENT also selects a cloud deployment",
+          "unset CONVEX_DEPLOYMENT in the environment and in .env.local",
         ),
       },
     ];
   }
-  return [{ name, ...ok("npx convex needs CONVEX_SELF_HOSTED_ADMIN_KEY and takes no --prod") }];
+  return [{ name, ...ok("run npx convex with CONVEX_SELF_HOSTED_ADMIN_KEY and without --prod") }];
 }
 
 /** Read by the functions alone. With a deployment they are in its environment, and a value here reaches nobody. */
@@ -85,8 +86,8 @@ function deploymentSteps(env: Environment): Step[] {
   return given.map((name) => ({
     name,
     ...skipped(
-      "it counts on the Convex deployment and not here",
-      `if it is not set there: ${setVariable(name, "…")}`,
+      "it only takes effect on the Convex deployment",
+      `to set it on the deployment, run: ${setVariable(name, "…")}`,
     ),
   }));
 }
@@ -133,13 +134,13 @@ function convexFaults(env: Environment): SettingsFault[] {
 export function browserFaults(env: Environment): SettingsFault[] {
   const { KINDE_SITE_URL: siteUrl = "", CONVEX_URL: convexUrl = "" } = env;
   if (!URL.canParse(siteUrl) || isLoopback(new URL(siteUrl).hostname)) return [];
-  const unreached = `the browsers of ${new URL(siteUrl).origin} cannot reach`;
+  const unreached = `visitors to ${new URL(siteUrl).origin} cannot reach`;
   // Without CONVEX_URL the site relays to the embedded engine.
   if (!URL.canParse(convexUrl)) return [];
   const isHere = isLoopback(new URL(convexUrl).hostname);
   if (!isHere && new URL(convexUrl).protocol === "http:")
     return [convexFault(`uses plain http, which ${unreached}`)];
-  return isHere ? [convexFault(`is an address of this machine, which ${unreached}`)] : [];
+  return isHere ? [convexFault(`is a loopback address, which ${unreached}`)] : [];
 }
 
 const convexFault = (problem: string): SettingsFault => ({
@@ -150,8 +151,7 @@ const convexFault = (problem: string): SettingsFault => ({
 function convexProblem(value: string): string | null {
   if (!URL.canParse(value) || !/^https?:$/.test(new URL(value).protocol))
     return "is not an http or https URL";
-  if (new URL(value).hostname.endsWith(".convex.site"))
-    return "is the address of HTTP actions (.convex.site)";
+  if (new URL(value).hostname.endsWith(".convex.site")) return "is the HTTP actions URL (.convex.site)";
   return null;
 }
 

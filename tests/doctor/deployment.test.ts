@@ -81,7 +81,9 @@ test("a server secret and an operator key that it does not accept", async () => 
   expect(wrong.brief).toContain("server secret: server_secret_refused");
   // The value that is there may keep other servers alive.
   expect(wrong.step("server secret")).toMatchObject({
-    next: expect.stringMatching(/^(?!.*env set).*the secret in \/data\/server-secret;.*never replace/),
+    next: expect.stringMatching(
+      /^(?!.*env set).*the secret in \/data\/server-secret .*keep the current value/,
+    ),
   });
   const other = await examineConvex(convexUrl, {}, { operatorKey: `hf_op_${"x".repeat(43)}` });
   expect(other.brief).toContain("operator key: operator_key_refused");
@@ -94,7 +96,7 @@ test("variables that it lacks are named", async () => {
   const { step } = await examineConvex(await deployment({ KINDE_M2M_CLIENT_ID: "", KINDE_SITE_URL: "" }));
   expect(step("deployment variables")).toMatchObject({
     fault: "variable_missing",
-    detail: "the deployment lacks KINDE_M2M_CLIENT_ID, KINDE_SITE_URL",
+    detail: expect.stringMatching(/ KINDE_M2M_CLIENT_ID, KINDE_SITE_URL$/),
   });
 });
 
@@ -152,11 +154,11 @@ test("a production deployment, which gives no reasons", async () => {
   await production.close();
   expect(step("server secret")).toMatchObject({
     fault: "functions_missing",
-    next: expect.stringContaining(`run ${DEPLOY}, and set CONVEX_URL to the address that it prints`),
+    next: expect.stringContaining(`run ${DEPLOY} and set CONVEX_URL`),
   });
   expect(step("auth config of Convex")).toMatchObject({
     fault: "auth_issuer_differs",
-    detail: `the auth config of the deployment does not take tokens of ${emulator.url} for "convex"`,
+    detail: expect.stringMatching(`${emulator.url} for "convex"$`),
     next: `npx convex env set --prod KINDE_ISSUER_URL ${emulator.url}, then ${DEPLOY}`,
   });
 });

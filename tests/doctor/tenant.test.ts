@@ -104,7 +104,7 @@ describe("a local installation", () => {
   test("needs no check, and one line says so", async () => {
     const { status, stdout } = await examineAsProcess(noTenant, args);
     expect(status).toBe(0);
-    expect(stdout).toMatch(/^Neither KINDE_\* nor CONVEX_URL is set: .* needs no check\.\n$/);
+    expect(stdout).toMatch(/^Neither KINDE_\* nor CONVEX_URL is set: .* needs no checks\.\n$/);
   });
 
   test("is a skipped step in JSON", async () => {
@@ -246,7 +246,10 @@ describe("the applications", () => {
     });
     expect(step("web application")).toEqual(failedWith("client_refused"));
     expect(step("machine token")).toEqual(failedWith("client_refused"));
-    expect(step("webhook")).toMatchObject({ kind: "skipped", detail: "because there is no machine token" });
+    expect(step("webhook")).toMatchObject({
+      kind: "skipped",
+      detail: expect.stringContaining("no machine token"),
+    });
   });
 
   test("a callback that is not allowed", async () => {

@@ -42,7 +42,7 @@ test("one with a slash at the end does not lead here", async () => {
   }));
   expect(finding).toMatchObject({
     fault: "webhook_elsewhere",
-    detail: `the webhook leads to ${SITE}/api/webhooks/kinde/ and not to ${SITE}/api/webhooks/kinde`,
+    detail: expect.stringContaining(`${SITE}/api/webhooks/kinde/ `),
   });
 });
 
