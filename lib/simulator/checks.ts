@@ -63,7 +63,7 @@ export class Checks {
         known = new Set([...this.mirror.rows(table).values()].map((row) => row[field]));
         values.set(name, known);
       }
-      check(known.has(value), "what was answered is there after a crash", () => `${table} ${field} ${value}`);
+      check(known.has(value), "acknowledged writes survive a crash", () => `${table} ${field} ${value}`);
     }
   }
 
@@ -76,7 +76,9 @@ export class Checks {
     try {
       work();
     } catch (error) {
-      this.onViolation(error instanceof Error ? error : new Violation("a check works", String(error)));
+      this.onViolation(
+        error instanceof Error ? error : new Violation("invariant checks do not throw", String(error)),
+      );
     }
   }
 

@@ -55,7 +55,7 @@ async function send(
       await world.server.machine.sleep(chance.share() * RETRY_MS_MAX);
     }
   }
-  world.trace.note(`${clicks.length} clicks are written`);
+  world.trace.note(`${clicks.length} clicks recorded`);
 }
 
 type Written = { kind: "written"; count: number } | { kind: "refused"; reason: string };

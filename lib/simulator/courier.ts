@@ -69,7 +69,7 @@ export class Courier {
 
   /** Once more, as a provider might that goes through its log. */
   repeat(event: EventClaims): void {
-    this.trace.note(`event ${event.type} ${event.event_id} once more`);
+    this.trace.note(`event ${event.type} ${event.event_id} redelivered`);
     this.start(event, 0);
   }
 

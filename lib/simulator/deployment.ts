@@ -94,7 +94,7 @@ export class Deployment {
     this.machine!.turnOff();
     this.engine.abandon();
     this.engine = null;
-    for (const lose of this.waiting) lose(new Lost("the engine is gone"));
+    for (const lose of this.waiting) lose(new Lost("the engine crashed"));
     this.waiting.clear();
   }
 

@@ -30,24 +30,24 @@ export function checkRest(scene: Scene): void {
   world.checks.keepPromises();
   none(
     rows("budgets").filter(({ heldUnits }) => heldUnits !== 0),
-    "in the end nothing is held",
+    "all holds are eventually released",
   );
   none(
     rows("jobs").filter(({ status }) => status === "running"),
-    "in the end no job is running",
+    "all jobs eventually end",
   );
-  none(rows("marks"), "in the end no meter is marked");
+  none(rows("marks"), "all meters are eventually reported");
   none(
     rows("reports").filter(({ leaseExpiresAtMs }) => leaseExpiresAtMs !== null),
-    "in the end nothing is being sent",
+    "all meter reports eventually finish",
   );
   none(
     rows("inboxEvents").filter(({ status }) => !SETTLED_EVENTS.has(status as string)),
-    "in the end every event is settled",
+    "all events are eventually settled",
   );
   none(
     rows("runs").filter(({ status }) => status !== "good"),
-    "in the end every worker's last run was good",
+    "every worker's final run succeeds",
   );
   const sums = ledgerSums(world);
   for (const meter of rows("meters") as MeterRow[]) {
@@ -55,7 +55,7 @@ export function checkRest(scene: Scene): void {
     const units = meter.agreementId === null ? sums.entries.of(meter._id) : 0;
     check(
       units === 0 || isReviewed(world, meter._id, units),
-      "in the end usage without an agreement is in a review",
+      "usage without an agreement eventually has a review",
       () => `${units} units: ${JSON.stringify(meter)}`,
     );
   }
@@ -102,16 +102,16 @@ function checkMeter(
   const actor = actors.find(({ accountId }) => accountId === meter.accountId);
   const name = `${actor?.name} ${feature} ${cycle} ${agreementId}`;
   const tell = (): string => `${name}: ${JSON.stringify(numbers)}`;
-  check(numbers.counterUnits === ledgerUnits, "in the end the counters are the ledger", tell);
+  check(numbers.counterUnits === ledgerUnits, "final counters match the ledger", tell);
   if (agreementId === null) {
     const customerId = actor?.customer?.customerId ?? "";
     const isRight = ledgerUnits === 0 || isUnheardOf(world, id, customerId);
-    check(isRight, "in the end nothing is counted under no agreement", tell);
+    check(isRight, "all usage is eventually assigned to an agreement", tell);
     return;
   }
   const isEqual = sentUnits === ledgerUnits && meterUnits === ledgerUnits;
   if (isEqual || (isClosed(world, meter) && isReviewed(world, id, ledgerUnits))) return;
-  check(false, "in the end ledger, sent and meter are one number", tell);
+  check(false, "final ledger, reported and meter totals match", tell);
 }
 
 /** What the meter outside shows for the cycle of this one. */
@@ -154,12 +154,12 @@ function checkActor(world: World, actor: Actor): void {
   const current = world.provider.current(customer)!;
   const tell = (what: unknown) => () =>
     `${name}: ${JSON.stringify(what)}, at the provider ${JSON.stringify(current)}`;
-  check(account["planKey"] === current.planKey, "in the end the plan is the provider's", tell(account));
+  check(account["planKey"] === current.planKey, "the final plan matches the provider", tell(account));
   const agreements = [...mirror.rows("agreements").values()].filter((row) => row["accountId"] === accountId);
   const inForce = agreements.filter(({ untilMs }) => untilMs === null).map(({ agreementId }) => agreementId);
   check(
     JSON.stringify(inForce) === JSON.stringify([current.id]),
-    "in the end the agreement is the provider's",
+    "the final agreement matches the provider",
     tell(agreements),
   );
   const plan = world.provider.catalogue.plans.find(({ key }) => key === current.planKey)!;
@@ -168,7 +168,7 @@ function checkActor(world: World, actor: Actor): void {
       (row) => row["accountId"] === accountId && row["feature"] === feature,
     );
     const units = plan.features.find(({ key }) => key === feature)!.limit;
-    check(limit?.["limitUnits"] === units, "in the end the limit is the plan's", tell(limit));
+    check(limit?.["limitUnits"] === units, "the final limit matches the plan", tell(limit));
   }
   checkCredits(world, actor, customer);
 }
@@ -188,8 +188,8 @@ function checkCredits(world: World, { accountId, name }: Actor, { customerId }: 
     const isRight = courier.lost > 0 ? units <= most : units === most;
     check(
       isRight,
-      "in the end the credits are those of the best plan of the month",
-      () => `${name} ${period}: ${units} granted, the best plan gives ${most}`,
+      "final credits match the month's highest plan",
+      () => `${name} ${period}: ${units} granted, the highest plan grants ${most}`,
     );
   }
 }

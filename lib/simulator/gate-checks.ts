@@ -79,7 +79,7 @@ export class GateChecks {
     if (from === null || from!.status === "running") return;
     const { runnerStepId: _was, lateUnits: _lateBefore, ...was } = from as Row;
     const { runnerStepId: _is, lateUnits: _late, ...is } = to as Row;
-    check(JSON.stringify(was) === JSON.stringify(is), "a job that ended stays as it ended", () =>
+    check(JSON.stringify(was) === JSON.stringify(is), "an ended job never changes", () =>
       [JSON.stringify(was), JSON.stringify(is)].join(" became "),
     );
   }
@@ -102,12 +102,12 @@ export class GateChecks {
     check(
       is.held === ought.held,
       "held is the sum of the running jobs",
-      () => `${name} says ${is.held}, its jobs hold ${ought.held}`,
+      () => `${name} has ${is.held}, its jobs hold ${ought.held}`,
     );
     check(
       is.used === ought.used,
       "used is the sum of the entries",
-      () => `${name} says ${is.used}, its entries come to ${ought.used}`,
+      () => `${name} has ${is.used}, its entries total ${ought.used}`,
     );
   }
 
@@ -119,10 +119,8 @@ export class GateChecks {
         : this.mirror.rows("fixedLimits").get(this.ownLimits.idOf(limitName(job)) ?? "");
     const limit = own ?? this.mirror.rows("limits").get(this.limits.idOf(limitName(job)) ?? "");
     const budget = this.mirror.rows("budgets").get(this.budgets.idOf(budgetName(job)) ?? "");
-    check(
-      own !== undefined || typeof limit?.["readAtMs"] === "number",
-      "a hold needs a limit that was read",
-      () => JSON.stringify(job),
+    check(own !== undefined || typeof limit?.["readAtMs"] === "number", "a hold requires a known limit", () =>
+      JSON.stringify(job),
     );
     const { limitUnits } = limit as unknown as { limitUnits: number | null };
     const sum = (budget?.["usedUnits"] as number) + (budget?.["heldUnits"] as number) - laterUnits;
@@ -136,5 +134,5 @@ export class GateChecks {
 
 function checkRate(billing: Row): void {
   const { count, limitPerMinute } = billing as unknown as { count: number; limitPerMinute: number };
-  check(count <= limitPerMinute, "new jobs of a minute are within the rate", () => JSON.stringify(billing));
+  check(count <= limitPerMinute, "job starts stay within the rate limit", () => JSON.stringify(billing));
 }

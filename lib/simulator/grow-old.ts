@@ -18,20 +18,18 @@ export async function growOld(world: World): Promise<void> {
   clock.step(RETENTION.inboxEvents.keptMs + QUARANTINE_AFTER_MS);
   await server.machine.sleep(30 * SECOND_MS);
   for (const table of LOOKED_BACK_AT) {
-    check(rows(table).length === 0, "in the end nothing is kept for too long", () =>
+    check(rows(table).length === 0, "expired rows are eventually deleted", () =>
       JSON.stringify(rows(table)[0]),
     );
   }
-  check(books() === before, "in the end the books are kept", () => `${before}\n${books()}`);
+  check(books() === before, "retention preserves accounting records", () => `${before}\n${books()}`);
 
   for (const event of courier.told.slice(-COPIES_MAX)) courier.repeat(event);
   await server.machine.sleep(30 * SECOND_MS);
   for (const event of rows("inboxEvents")) {
-    check(
-      event["status"] === "quarantined",
-      "an event that was forgotten is never applied again by itself",
-      () => JSON.stringify(event),
+    check(event["status"] === "quarantined", "a purged event is never reapplied automatically", () =>
+      JSON.stringify(event),
     );
   }
-  check(books() === before, "in the end nothing counts twice", () => `${before}\n${books()}`);
+  check(books() === before, "nothing is counted twice after retention", () => `${before}\n${books()}`);
 }

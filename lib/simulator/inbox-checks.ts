@@ -55,14 +55,14 @@ const IDENTITY = ["eventKey", "eventId", "type", "payloadHash", "webhookId", "re
 
 function checkEvent(before: Row | null, after: Row | null, nowMs: number): void {
   if (after === null) {
-    check(mayGo("inboxEvents", before!, nowMs), "a stored event stays until it is old", () =>
+    check(mayGo("inboxEvents", before!, nowMs), "a stored event is kept for its retention period", () =>
       JSON.stringify(before),
     );
     return;
   }
   if (before === null) return;
   const isSame = IDENTITY.every((field) => before[field] === after[field]);
-  check(isSame, "an event stays what it was when it was stored", () => JSON.stringify([before, after]));
+  check(isSame, "a stored event's content never changes", () => JSON.stringify([before, after]));
   const first = before["appliedAtMs"];
   check(first === null || first === after["appliedAtMs"], "an event is applied once", () =>
     JSON.stringify([before, after]),

@@ -90,8 +90,8 @@ export async function liveJob(
         const { heldUnits: isHeld } = answer.job!;
         check(
           isHeld === heldUnits,
-          "an extension whose answer was lost holds once",
-          () => `${request.key}: ${isHeld} held, ${heldUnits} asked for`,
+          "an extension retried after a lost response applies once",
+          () => `${request.key}: ${isHeld} held, ${heldUnits} requested`,
         );
       }
       continue;
@@ -105,19 +105,19 @@ export async function liveJob(
     note(`step ${step} ${answers.map((answer) => answer?.kind ?? "unanswered").join(" ")}`);
     check(
       answers.every((answer) => answer?.kind !== "step_conflict"),
-      "steps in their order are no conflict",
+      "steps sent in order do not conflict",
       () => `${request.key}: ${JSON.stringify(answers)}`,
     );
     if (charged.length === 0) return;
     const amounts = new Set(charged.map((answer) => answer!.chargedUnits));
-    check(amounts.size === 1, "a step is charged once, and a repeat is told so", () =>
+    check(amounts.size === 1, "a step is charged once, and retries are reported as duplicates", () =>
       JSON.stringify(answers),
     );
     chargedUnits += charged[0]!.chargedUnits;
     const used = charged[0]!.job!.usedUnits;
     check(
       used === chargedUnits,
-      "a job has used what its steps were charged",
+      "a job's usage is the sum of its charges",
       () => `${request.key}: ${chargedUnits} charged, ${used} used`,
     );
     if (charged.some((answer) => answer!.capped)) return;

@@ -73,7 +73,7 @@ export class LedgerChecks {
       check(
         this.totals.of(link) === this.clicks.of(link),
         "a link's total is the sum of its clicks",
-        () => `${link}: ${this.totals.of(link)}, its clicks come to ${this.clicks.of(link)}`,
+        () => `${link}: ${this.totals.of(link)}, its clicks total ${this.clicks.of(link)}`,
       );
     }
   }
@@ -102,7 +102,7 @@ export class LedgerChecks {
     check(
       units === this.counted.of(name),
       "a counter is the sum of its entries",
-      () => `${name} says ${units}, its entries come to ${this.counted.of(name)}`,
+      () => `${name} has ${units}, its entries total ${this.counted.of(name)}`,
     );
   }
 
@@ -115,7 +115,7 @@ export class LedgerChecks {
     const hasHad = this.outside.hasHad(agreementId, feature, is.totalUnits);
     check(
       hasHad !== false,
-      "nothing is called sent that the meter never had",
+      "a total marked as sent reached the meter",
       () => `${feature} of ${agreementId}: ${JSON.stringify(is)}`,
     );
   }
@@ -127,14 +127,14 @@ export class LedgerChecks {
 
   private evidence(evidence: Row): void {
     if (evidence["status"] !== "repaired_and_confirmed") return;
-    const rule = "nothing is called repaired without a read-back";
+    const rule = "a repair is confirmed by a read-back";
     const units = evidence["readBackUnits"] as number;
     check(units === evidence["ledgerUnits"], rule, () => JSON.stringify(evidence));
     const { agreementId, feature } = this.meterOf(evidence);
     check(
       this.outside.hasTold(agreementId, feature, units) !== false,
       rule,
-      () => `no read showed what ${JSON.stringify(evidence)} says`,
+      () => `no meter read confirms ${JSON.stringify(evidence)}`,
     );
   }
 }

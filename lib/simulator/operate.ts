@@ -72,5 +72,5 @@ export async function crashEngine(world: World, chance: Chance): Promise<void> {
   world.deployment.crash();
   await world.server.machine.sleep(chance.below(RESTART_MS_MAX));
   await world.deployment.start();
-  world.trace.note("engine is back");
+  world.trace.note("engine restarted");
 }

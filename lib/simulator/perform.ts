@@ -123,5 +123,5 @@ async function jobAgain({ world, requests }: Scene, chance: Chance): Promise<voi
   const isSame = before["requestedUnits"] === again.units;
   const isRight = isSame ? answer.job?.id === before._id : code === "key_conflict";
   const tell = (): string => `${request.key}: ${JSON.stringify(before)}, then ${JSON.stringify(answer)}`;
-  check(isRight, "a key that was admitted has one answer", tell);
+  check(isRight, "retrying an admitted key gives a consistent response", tell);
 }

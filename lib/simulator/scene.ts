@@ -81,5 +81,5 @@ async function equip(
 }
 
 function answered<Answer>(answer: Answer | null): Answer {
-  return must(answer, "before the trouble every call is answered");
+  return must(answer, "every call succeeds before faults are injected");
 }

@@ -24,8 +24,8 @@ export async function settleDown(scene: Scene): Promise<void> {
   for (let waitedMs = 0; world.courier.underWay > 0; waitedMs += SECOND_MS) {
     check(
       waitedMs < COURIER_MS_MAX,
-      "webhooks arrive in the end",
-      () => `${world.courier.underWay} are under way`,
+      "webhooks are eventually delivered",
+      () => `${world.courier.underWay} are in flight`,
     );
     await machine.sleep(SECOND_MS);
   }
@@ -58,10 +58,8 @@ export async function awaitRuns({ checks, clock, server }: World): Promise<void>
     const underWay = [...checks.mirror.rows("runs").values()].filter(({ status }) => status === "running");
     if (underWay.length === 0) return;
     for (const run of underWay) {
-      check(
-        clock.nowMs() - (run["lastStartedAtMs"] as number) < RUN_MS_MAX,
-        "in the end every run that began has ended",
-        () => JSON.stringify(run),
+      check(clock.nowMs() - (run["lastStartedAtMs"] as number) < RUN_MS_MAX, "all runs eventually end", () =>
+        JSON.stringify(run),
       );
     }
     await server.machine.sleep(RUN_LOOK_MS);

@@ -35,8 +35,8 @@ export class Unique {
     const known = this.ids.get(to);
     check(
       known === undefined || known === id,
-      `one row of ${table}`,
-      () => `two of ${to}: ${known} and ${id}`,
+      `rows of ${table} are unique`,
+      () => `duplicate ${to}: ${known} and ${id}`,
     );
     this.ids.set(to, id);
   }

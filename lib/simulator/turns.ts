@@ -153,7 +153,7 @@ function cancel(timer: unknown): void {
 }
 
 function noFetch(): never {
-  throw new Error("this machine has no network");
+  throw new Error("network access is disabled in the simulator");
 }
 
 /** The heap of what waits for a time: the earliest first, of one time the one that began to wait first. */

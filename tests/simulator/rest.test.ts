@@ -57,6 +57,6 @@ test("a run that never ends is found, however often the next one begins", async 
     const beganMs = world.turns.elapsedMs;
     await awaitRuns(world).finally(() => (waitedMs = world.turns.elapsedMs - beganMs));
   });
-  expect(violation).toMatchObject({ rule: "in the end every run that began has ended" });
+  expect(violation).toMatchObject({ rule: "all runs eventually end" });
   expect(waitedMs).toBeLessThan(15 * SECOND_MS);
 });

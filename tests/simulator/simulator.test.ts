@@ -10,7 +10,7 @@ const today = Math.floor(Date.now() / 86_400_000);
 /** A run in which nothing happened would be clean as well. */
 const TROUBLE = {
   "a call of ours was repeated": /unanswered|again with/,
-  "the engine died and came back": /engine is back/,
+  "the engine died and came back": /engine restarted/,
   "a write was done without an answer": /wire lost_reply POST .*meter_usage/,
   "a write landed late": /wire (hang_and_)?late POST .*meter_usage/,
   "the provider refused for now": /wire rate_limited/,

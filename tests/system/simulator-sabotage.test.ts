@@ -35,13 +35,13 @@ test("a ledger that does not know a key again", async () => {
     "async function isBooked() {\n  return false;",
   );
   const { violation } = await run(1, 200, blind);
-  expect(violation).toMatchObject({ rule: "one row of entries" });
+  expect(violation).toMatchObject({ rule: "rows of entries are unique" });
 });
 
 test("a step that is charged again when it comes again", async () => {
   const blind = sabotaged(functions, "request.step === job.step", "false");
   const { violation } = await run(1, 200, blind);
-  expect(violation).toMatchObject({ rule: "steps in their order are no conflict" });
+  expect(violation).toMatchObject({ rule: "steps sent in order do not conflict" });
 });
 
 test("a sweeper that finds nothing", async () => {
@@ -51,7 +51,7 @@ test("a sweeper that finds nothing", async () => {
     'q.eq("status", "running").lte("leaseExpiresAtMs", 0)',
   );
   const { violation } = await run(1, 120, blind);
-  expect(violation).toMatchObject({ rule: "in the end nothing is held" });
+  expect(violation).toMatchObject({ rule: "all holds are eventually released" });
 });
 
 test("a reporter that takes a lost answer for a good one", async () => {
@@ -61,7 +61,7 @@ test("a reporter that takes a lost answer for a good one", async () => {
     'if (answer.kind !== "failed" || answer.committed === "unknown") return { kind: "confirmed" }',
   );
   const violation = await firstViolation([1, 2, 3, 4], 200, blind);
-  expect(violation).toMatchObject({ rule: "nothing is called sent that the meter never had" });
+  expect(violation).toMatchObject({ rule: "a total marked as sent reached the meter" });
 }, 90_000);
 
 test("a ledger that asks nobody again about a closed meter that was decided on", async () => {
@@ -93,13 +93,13 @@ test("a ledger that asks nobody again about a closed meter that was decided on",
   }));
   expect((await simulate(11, steps, functions)).violation).toBeNull();
   const { violation } = await simulate(11, steps, blind);
-  expect(violation).toMatchObject({ rule: "in the end ledger, sent and meter are one number" });
+  expect(violation).toMatchObject({ rule: "final ledger, reported and meter totals match" });
 }, 90_000);
 
 test("an inbox that grants the credits of a month again and again", async () => {
   const blind = sabotaged(functions, "const missing = units - sumOf(written);", "const missing = units;");
   const { violation } = await run(1, 120, blind);
-  expect(violation).toMatchObject({ rule: "in the end the credits are those of the best plan of the month" });
+  expect(violation).toMatchObject({ rule: "final credits match the month's highest plan" });
 });
 
 test("an engine that overlooks conflicts", async () => {
