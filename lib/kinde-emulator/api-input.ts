@@ -38,7 +38,7 @@ export function cutPage<Item extends { readonly id: string }>(
   if (!request.ok) throw apiRefusal(400, "INVALID_REQUEST", request.message);
   const page = pageOf(items, request.page);
   if (page.kind === "unknown_cursor")
-    throw apiRefusal(400, "INVALID_CURSOR", "The cursor is no item of the list.");
+    throw apiRefusal(400, "INVALID_CURSOR", "The cursor does not match an item in the list.");
   return page;
 }
 

@@ -14,7 +14,7 @@ export function requireMachine(emulator: Emulator, call: Call, scope: MachineSco
     throw apiRefusal(401, "TOKEN_AUDIENCE_INVALID", "The token is not for this API.");
   }
   if (!listOf(claims["gty"]).includes("client_credentials")) {
-    throw apiRefusal(403, "TOKEN_TYPE_INVALID", "The token is not one of a machine-to-machine application.");
+    throw apiRefusal(403, "TOKEN_TYPE_INVALID", "A machine-to-machine token is required.");
   }
   const granted = listOf(claims["scp"]);
   // No scopes in the token stand for all that the application has.
@@ -34,7 +34,7 @@ export function requireUser(emulator: Emulator, call: Call): SignedInUser {
   const claims = verifiedToken(emulator, call);
   const user = typeof claims["sub"] === "string" ? findUser(emulator, claims["sub"]) : null;
   if (user === null || !Array.isArray(claims["scp"])) {
-    throw apiRefusal(401, "TOKEN_INVALID", "The token is not the access token of a user.");
+    throw apiRefusal(401, "TOKEN_INVALID", "A user access token is required.");
   }
   return { user, scope: listOf(claims["scp"]) };
 }

@@ -31,7 +31,7 @@ const catalogue = z
     plans: z.array(plan).min(1).refine(hasUniqueKeys, "two plans have the same key"),
   })
   .refine(({ signUpPlan, plans }) => plans.some((plan) => plan.key === signUpPlan), {
-    error: "names no plan of the catalogue",
+    error: "must match a plan in the catalogue",
     path: ["signUpPlan"],
   });
 
@@ -52,7 +52,7 @@ export function readCatalogue(file: string): Catalogue {
   const parsed = catalogue.safeParse(content);
   if (parsed.success) return parsed.data;
   const issue = parsed.error.issues[0]!;
-  throw new ConfigError(`The catalogue ${file} is wrong at ${issue.path.join(".")}: ${issue.message}.`);
+  throw new ConfigError(`The catalogue ${file} is invalid at ${issue.path.join(".")}: ${issue.message}.`);
 }
 
 export function findPlan(catalogue: Catalogue, planKey: string): Plan | null {

@@ -26,11 +26,11 @@ const CHANGES_MAX = 500;
 /** Throws Refusal 403 for what may come from a page, 401 without the key. */
 export function authorizeControl({ config }: Emulator, { headers }: Pick<Call, "headers">): void {
   if (headers["origin"] !== undefined) {
-    throw apiRefusal(403, "ORIGIN_REFUSED", "The control API answers no web page.");
+    throw apiRefusal(403, "ORIGIN_REFUSED", "The control API does not accept browser requests.");
   }
   const key = /^Bearer (.+)$/.exec(headers["authorization"] ?? "")?.[1] ?? "";
   if (!equalInConstantTime(config.controlKey, key)) {
-    throw apiRefusal(401, "CONTROL_KEY_INVALID", "The control key is missing or wrong.");
+    throw apiRefusal(401, "CONTROL_KEY_INVALID", "The control key is missing or invalid.");
   }
 }
 
@@ -83,7 +83,7 @@ const backupBody = z.object({ file: z.string().min(1) }).strict();
 function backUp(emulator: Emulator, call: Call): Answer {
   const { file } = parseBody(backupBody, call);
   if (!isAbsolute(file) || existsSync(file)) {
-    throw apiRefusal(400, "FILE_REFUSED", "The file must be an absolute path where nothing is yet.");
+    throw apiRefusal(400, "FILE_REFUSED", "The file must be an absolute path that does not exist yet.");
   }
   try {
     emulator.storage.copyTo(file);
@@ -100,7 +100,7 @@ function addUser(emulator: Emulator, call: Call): Answer {
   const { planKey, ...fields } = parseBody(userBody, call);
   const created = createUser(emulator, fields);
   if (created.kind === "email_taken")
-    throw apiRefusal(409, "EMAIL_TAKEN", "A user with this email exists already.");
+    throw apiRefusal(409, "EMAIL_TAKEN", "A user with this email already exists.");
   const agreement = startAgreement(
     emulator,
     created.user.customerId,
@@ -118,7 +118,12 @@ function changePlan(emulator: Emulator, call: Call): Answer {
 function addFault(emulator: Emulator, call: Call, faults: Faults): Answer {
   const settings = parseBody(newFault, call);
   const id = faults.add(settings, emulator.wallNowMs());
-  if (id === null) throw apiRefusal(409, "TOO_MANY_FAULTS", `There are ${FAULTS_MAX} faults already.`);
+  if (id === null)
+    throw apiRefusal(
+      409,
+      "TOO_MANY_FAULTS",
+      `The limit of ${FAULTS_MAX} faults is reached. Remove one first.`,
+    );
   return json(201, { id, settings });
 }
 
@@ -136,7 +141,7 @@ function addUsage(emulator: Emulator, call: Call): Answer {
   const body = z.strictObject({ agreementId: z.string(), featureKey: z.string(), deltaUnits: z.int() });
   const { agreementId, featureKey, deltaUnits } = parseBody(body, call);
   const agreement = findAgreement(emulator, agreementId);
-  if (agreement === null) throw apiRefusal(404, "AGREEMENT_NOT_FOUND", "There is no such agreement.");
+  if (agreement === null) throw apiRefusal(404, "AGREEMENT_NOT_FOUND", "Agreement not found.");
   const write = { valueUnits: deltaUnits, type: "delta", usedAtMs: emulator.nowMs() } as const;
   const outcome = writeMeter(emulator, { agreement, featureKey }, write);
   if (outcome.kind === "refused") throw apiRefusal(400, outcome.code, outcome.message);
@@ -154,7 +159,6 @@ function numberAfter({ query }: Call): number {
 }
 
 export function knownPlan({ catalogue }: Emulator, planKey: string): string {
-  if (findPlan(catalogue, planKey) === null)
-    throw apiRefusal(400, "PLAN_NOT_FOUND", "There is no such plan.");
+  if (findPlan(catalogue, planKey) === null) throw apiRefusal(400, "PLAN_NOT_FOUND", "Plan not found.");
   return planKey;
 }

@@ -58,7 +58,7 @@ const endpoint = z
   .string()
   .regex(
     /^(?:(?:GET|POST|PATCH|DELETE) )?(?:\*|\/[^\s*]*\*?)$/,
-    "must be [METHOD ]/path, with * at the end for all below",
+    "must be [METHOD ]/path, with an optional trailing * wildcard",
   )
   .refine((text) => !/\/control/.test(text), "cannot be the control API");
 

@@ -69,7 +69,7 @@ export function openKeys(storage: Storage, nowMs: number): SigningKeys {
   const current = (): LoadedKey =>
     must(
       keys.find((key) => key.state === "current"),
-      "no signing key is current",
+      "no active signing key",
     );
   return {
     sign(input) {

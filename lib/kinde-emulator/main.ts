@@ -29,10 +29,10 @@ function readOptions() {
     },
   });
   const dataFile = values["data-file"];
-  if (dataFile === undefined) throw new Error("--data-file is missing.");
+  if (dataFile === undefined) throw new Error("--data-file is required.");
   const port = Number(values.port);
   if (!Number.isInteger(port) || port < 0 || port > 65_535)
-    throw new Error(`--port ${values.port} is not a port.`);
+    throw new Error(`--port ${values.port} is not a valid port.`);
   if (!isLoopbackHost(values.host))
     throw new Error(`--host ${values.host} is not loopback; the emulator is for this machine only.`);
   return { ...values, dataFile, port };

@@ -30,7 +30,7 @@ function getUsers(emulator: Emulator, call: Call): Answer {
   const { size, startingAfter } = request.page;
   const afterId = call.query.get("next_token") || startingAfter;
   if (afterId !== null && findUser(emulator, afterId) === null) {
-    throw apiRefusal(400, "INVALID_CURSOR", "The cursor is no user.");
+    throw apiRefusal(400, "INVALID_CURSOR", "The cursor does not match a user.");
   }
   const found = listUsers(emulator, { afterId, email: call.query.get("email"), limit: size + 1 });
   const users = found.slice(0, size);

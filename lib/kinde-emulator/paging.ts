@@ -21,7 +21,7 @@ export function readPageRequest(query: URLSearchParams): ParsedPageRequest {
   const startingAfter = query.get("starting_after") || null;
   const endingBefore = query.get("ending_before") || null;
   if (startingAfter !== null && endingBefore !== null) {
-    return { ok: false, message: "starting_after and ending_before exclude each other" };
+    return { ok: false, message: "starting_after cannot be combined with ending_before" };
   }
   return { ok: true, page: { size: Math.min(size, PAGE_SIZE_MAX), startingAfter, endingBefore } };
 }

@@ -169,9 +169,9 @@ class Service {
     try {
       const match = matchRoute(this.routes, call.method, call.path);
       if (match.kind === "not_found")
-        return errorsAnswer(404, "ROUTE_NOT_FOUND", "The emulator has no such path.");
+        return errorsAnswer(404, "ROUTE_NOT_FOUND", "The emulator does not implement this path.");
       if (match.kind === "wrong_method") {
-        const answer = errorsAnswer(405, "METHOD_NOT_ALLOWED", `This path answers ${match.allow}.`);
+        const answer = errorsAnswer(405, "METHOD_NOT_ALLOWED", `Allowed methods: ${match.allow}.`);
         return { ...answer, headers: { ...answer.headers, allow: match.allow } };
       }
       const { route, params } = match;
@@ -187,7 +187,7 @@ class Service {
   private failure(error: unknown): Answer {
     if (error instanceof Refusal) return error.answer;
     this.report(error);
-    return errorsAnswer(500, "EMULATOR_FAILED", "The emulator failed; its log says why.");
+    return errorsAnswer(500, "EMULATOR_FAILED", "Internal emulator error. Check its log.");
   }
 
   private wait(delayMs: number): Promise<void> {
@@ -211,7 +211,7 @@ function sourceOf(path: string): ChangeSource {
 
 async function readCall(request: IncomingMessage): Promise<Call> {
   if (!isLoopbackHostHeader(request.headers.host)) {
-    throw new Refusal(errorsAnswer(403, "HOST_REFUSED", "Only requests to a loopback host are answered."));
+    throw new Refusal(errorsAnswer(403, "HOST_REFUSED", "The Host header must be a loopback address."));
   }
   const url = URL.parse((request.url ?? "/").replace(/^\/+/, "/"), "http://localhost");
   if (url === null)

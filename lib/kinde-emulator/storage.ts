@@ -162,7 +162,7 @@ function formatOf(db: Database.Database, file: string): number {
     version < 1 ||
     version > FORMAT_VERSION
   ) {
-    throw new StateFileError(`${file} is not a state file of this emulator; it was left as it is.`);
+    throw new StateFileError(`${file} is not an emulator state file; it was not modified.`);
   }
   return version;
 }
@@ -174,7 +174,7 @@ function explain(error: unknown, file: string): StateFileError {
     return new StateFileError(`${file} is in use by another process.`, because);
   }
   if (code === "SQLITE_NOTADB" || code === "SQLITE_CORRUPT") {
-    return new StateFileError(`${file} is no database or is damaged; it was left as it is.`, because);
+    return new StateFileError(`${file} is damaged or not a database; it was not modified.`, because);
   }
   const text = error instanceof Error ? error.message : String(error);
   return new StateFileError(`${file} cannot be opened: ${text}.`, because);

@@ -81,7 +81,8 @@ function createWebhook(emulator: Emulator, call: Call): Answer {
     description: body.description ?? "",
     eventTypes: body.event_types,
   });
-  if (added === null) throw apiRefusal(400, "TOO_MANY_WEBHOOKS", `There are ${ENDPOINTS_MAX} already.`);
+  if (added === null)
+    throw apiRefusal(400, "TOO_MANY_WEBHOOKS", `The limit of ${ENDPOINTS_MAX} webhooks is reached.`);
   return json(200, { code: "OK", message: "Success", webhook: { id: added.id, endpoint: added.url } });
 }
 

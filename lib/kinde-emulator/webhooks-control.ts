@@ -104,18 +104,18 @@ function setScale(emulator: Emulator, call: Call): Answer {
 function enable(emulator: Emulator, call: Call): Answer {
   const { endpointId } = parseBody(z.strictObject({ endpointId: z.string().optional() }), call);
   if (endpointId !== undefined && findEndpoint(emulator, endpointId) === null) {
-    throw apiRefusal(404, "WEBHOOK_NOT_FOUND", "There is no such webhook.");
+    throw apiRefusal(404, "WEBHOOK_NOT_FOUND", "Webhook not found.");
   }
   return json(200, { enabled: enableEndpoints(emulator, endpointId ?? null) });
 }
 
 function sendNow(emulator: Emulator, { params }: Call, sender: WebhookSender): Answer {
   const delivery = findDelivery(emulator, params["id"]!);
-  if (delivery === null) throw apiRefusal(404, "DELIVERY_NOT_FOUND", "There is no such delivery.");
-  if (sender.isSending(delivery)) throw apiRefusal(409, "DELIVERY_UNDER_WAY", "It is being sent now.");
+  if (delivery === null) throw apiRefusal(404, "DELIVERY_NOT_FOUND", "Delivery not found.");
+  if (sender.isSending(delivery)) throw apiRefusal(409, "DELIVERY_UNDER_WAY", "The delivery is in progress.");
   const endpoint = findEndpoint(emulator, delivery.endpointId);
   if (endpoint === null || endpoint.disabledAtMs !== null) {
-    throw apiRefusal(409, "WEBHOOK_DISABLED", "Its endpoint is disabled or removed.");
+    throw apiRefusal(409, "WEBHOOK_DISABLED", "The delivery's endpoint is disabled or deleted.");
   }
   sendAgain(emulator, delivery.id);
   const sent = must(findDelivery(emulator, delivery.id), `no delivery ${delivery.id}`);
@@ -143,7 +143,7 @@ function tellEvent(emulator: Emulator, call: Call): Answer {
       ? (agreementsOf(emulator, customerId)[0] ?? null)
       : findAgreement(emulator, agreementId);
   if (agreementId !== undefined && agreement?.customerId !== customerId) {
-    throw apiRefusal(404, "AGREEMENT_NOT_FOUND", "The user has no such agreement.");
+    throw apiRefusal(404, "AGREEMENT_NOT_FOUND", "Agreement not found for this user.");
   }
   const eventId = recordChange(emulator, {
     kind: "event_told",
@@ -160,7 +160,7 @@ function tellEvent(emulator: Emulator, call: Call): Answer {
 function cancelAgreement(emulator: Emulator, call: Call): Answer {
   const { customerId } = existingUser(emulator, call.params["id"]!);
   const agreement = currentAgreement(emulator, customerId);
-  if (agreement === null) throw apiRefusal(404, "AGREEMENT_NOT_FOUND", "No agreement is in force.");
+  if (agreement === null) throw apiRefusal(404, "AGREEMENT_NOT_FOUND", "No agreement is active.");
   endAgreement(emulator, agreement);
   return json(200, { agreement: findAgreement(emulator, agreement.id) });
 }
@@ -169,7 +169,7 @@ function updateUser(emulator: Emulator, call: Call): Answer {
   const user = existingUser(emulator, call.params["id"]!);
   const saved = changeUser(emulator, user, parseBody(changedUser, call));
   if (saved.kind === "email_taken")
-    throw apiRefusal(409, "EMAIL_TAKEN", "A user with this email exists already.");
+    throw apiRefusal(409, "EMAIL_TAKEN", "A user with this email already exists.");
   return json(200, { user: saved.user });
 }
 

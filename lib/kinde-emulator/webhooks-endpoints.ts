@@ -147,7 +147,7 @@ export function noteFailure({ storage, deliveryClock, wallNowMs }: Emulator, id:
     `UPDATE webhook_endpoints SET disabled_at_ms = ?, disabled_reason = ?
      WHERE id = ? AND disabled_at_ms IS NULL AND failing_since_clock_ms <= ?`,
     wallNowMs(),
-    "It has failed for 72 hours without one success.",
+    "No delivery succeeded for 72 hours.",
     id,
     nowClockMs - DISABLE_AFTER_MS,
   );

@@ -72,7 +72,7 @@ function subjectOf({ storage }: Emulator, change: Change): Subject {
     "userId" in change
       ? storage.get<SubjectRow>(`${sql} WHERE id = ?`, change.userId)
       : storage.get<SubjectRow>(`${sql} WHERE customer_id = ?`, change.customerId);
-  const found = must(row, `a change is about nobody: ${JSON.stringify(change)}`);
+  const found = must(row, `no user matches the change: ${JSON.stringify(change)}`);
   return { ...found, permissions: JSON.parse(found.permissions) as string[] };
 }
 

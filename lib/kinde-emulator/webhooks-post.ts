@@ -27,7 +27,7 @@ export function postWebhook(
   };
   return new Promise((resolve) => {
     const sent = request(url, { method: "POST", headers, agent: false, signal });
-    const timer = setTimeout(() => sent.destroy(new Error(`no answer in ${timeoutMs} ms`)), timeoutMs);
+    const timer = setTimeout(() => sent.destroy(new Error(`no response within ${timeoutMs} ms`)), timeoutMs);
     sent.on("response", (response) => {
       resolve({ kind: "answered", status: response.statusCode! });
       response.resume();

@@ -101,7 +101,7 @@ describe("a delivery", () => {
     expect(delivery).toMatchObject({
       status: "delivered",
       attempts: [
-        { status: null, failure: "no answer in 5000 ms" },
+        { status: null, failure: expect.stringContaining("5000 ms") },
         { failure: "ECONNRESET" },
         { status: 200 },
       ],

@@ -153,9 +153,9 @@ describe("the process refuses with one line", () => {
         runToEnd({ "data-file": newFile(), "test-clock": text }),
       ]);
       const words = [
-        "--data-file is missing",
-        "is no database",
-        "signUpPlan: names no plan",
+        "--data-file is required",
+        "not a database",
+        "signUpPlan: must match a plan",
         "clock file is not JSON",
       ];
       for (const [index, { code, stderr }] of ends.entries()) {
