@@ -17,22 +17,22 @@ import { errorCode, folderFault } from "./stack/data-dir.ts";
 import { removedAfter } from "./support/interrupts.ts";
 
 const OPTIONS = {
-  to: { type: "string", help: "the folder to make; nothing may be there yet" },
-  "data-dir": { type: "string", default: ".holdfast", help: "the data directory to copy" },
+  to: { type: "string", help: "backup directory to create; must not exist" },
+  "data-dir": { type: "string", default: ".holdfast", help: "data directory to back up" },
 } as const;
 
-const USAGE = `npm run backup -- --to FOLDER [options]: copies an installation of this machine, running or not.
-The copy has its secrets: keep it as closed as the data directory. With CONVEX_URL or a Kinde tenant in use, what they
-hold is not in it: for a deployment use npx convex export --prod --path FOLDER.`;
+const USAGE = `npm run backup -- --to FOLDER [options]: backs up a local installation, running or stopped.
+The backup contains secrets, so protect it like the data directory. It excludes data in a Kinde tenant or an external
+Convex deployment. To back up a deployment, run npx convex export --prod --path FOLDER.`;
 
 await runCommand("backup", USAGE, OPTIONS, async (options) => {
-  if (options.to === undefined) throw usageError("--to is missing: the folder to make");
+  if (options.to === undefined) throw usageError("--to is required: the backup directory to create");
   const to = resolve(options.to);
   const dataDir = resolve(options["data-dir"]);
   if (!existsSync(join(dataDir, "server-secret"))) {
-    throw new CliError(`${dataDir} is no data directory of a stack that has run`);
+    throw new CliError(`${dataDir} is not a Holdfast data directory; check --data-dir`);
   }
-  if (existsSync(to)) throw new CliError(`${to} exists already; name a new folder`);
+  if (existsSync(to)) throw new CliError(`${to} already exists; choose a new directory`);
 
   const startMs = performance.now();
   const sources = openSources(dataDir);
@@ -40,13 +40,13 @@ await runCommand("backup", USAGE, OPTIONS, async (options) => {
     const { files } = await makeBackup(dataDir, to, sources);
     const bytes = files.reduce((sum, file) => sum + file.bytes, 0);
     const seconds = ((performance.now() - startMs) / 1000).toFixed(1);
-    const how = sources.isRunning ? "while it runs" : "stopped";
+    const how = sources.isRunning ? "running" : "stopped";
     console.log(
-      `${to}: ${files.length} files, ${(bytes / 1e6).toFixed(1)} MB of ${dataDir} (${how}), in ${seconds} s`,
+      `${to}: ${files.length} files, ${(bytes / 1e6).toFixed(1)} MB from ${dataDir} (${how}), in ${seconds} s`,
     );
     if (!files.some(({ path }) => path === ENGINE_FILE)) {
       console.log(
-        "The Convex deployment runs elsewhere and is not in it: use npx convex export --prod --path FOLDER.",
+        "The external Convex deployment is not included. Back it up with npx convex export --prod --path FOLDER.",
       );
     }
     return 0;
@@ -71,7 +71,7 @@ async function makeBackup(dataDir: string, to: string, sources: Sources): Promis
     if (!(cause instanceof Error) || errorCode(cause) === undefined) throw cause;
     // Copying a file may fail on either side, and then the system names both.
     const isCopying = "syscall" in cause && cause.syscall === "copyfile";
-    throw new CliError(`${to} cannot be made: ${isCopying ? cause.message : folderFault(cause)}`, { cause });
+    throw new CliError(`cannot create ${to}: ${isCopying ? cause.message : folderFault(cause)}`, { cause });
   }
 }
 

@@ -6,7 +6,7 @@ import { ROOT } from "./support/root.ts";
 import { onStopSignal } from "./stack/stop-signals.ts";
 
 const OPTIONS = {
-  "if-needed": { type: "boolean", help: "only when the sources have changed since the last build" },
+  "if-needed": { type: "boolean", help: "build only if the sources have changed since the last build" },
 } as const;
 
 const USAGE = "npm run build -- [options]: builds the app for `npm start`";

@@ -10,15 +10,20 @@ import { runCommand } from "./support/cli.mjs";
 import { RESULT_OPTIONS, saveRun, stampNow } from "./support/results.ts";
 
 const OPTIONS = {
-  kills: { type: "integer", minimum: 0, maximum: 10_000, default: 20, help: "how often something is killed" },
-  seed: { type: "integer", maximum: 999_999_999, default: 1, help: "decides what is killed and when" },
-  quiet: { type: "boolean", help: "no line for each kill" },
-  "keep-data": { type: "boolean", help: "leaves the data folder, also when nothing is wrong" },
+  kills: { type: "integer", minimum: 0, maximum: 10_000, default: 20, help: "number of kills" },
+  seed: {
+    type: "integer",
+    maximum: 999_999_999,
+    default: 1,
+    help: "random seed for the target and timing of kills",
+  },
+  quiet: { type: "boolean", help: "do not log each kill" },
+  "keep-data": { type: "boolean", help: "keep the data directory even if the run passes" },
   ...RESULT_OPTIONS,
 } as const;
 
-const USAGE = `npm run chaos -- [options]: kills the processes of the real stack at random instants under mixed load, starts
-them again, and counts what was answered and is lost, or is there twice. Exit code 1 when anything is.`;
+const USAGE = `npm run chaos -- [options]: kills and restarts Holdfast's processes at random under mixed load.
+Exits with 1 if any acknowledged write is lost, duplicated or incorrect.`;
 
 /** Findings that are printed; one fault may make hundreds. */
 const SHOWN_MAX = 50;
@@ -36,7 +41,7 @@ await runCommand("chaos", USAGE, OPTIONS, async (options) => {
     console.error(`${kind}: ${what} ${id}: ${detail}`);
   }
   const unshown = result.findings.length - SHOWN_MAX;
-  if (unshown > 0) console.error(`and ${unshown} more; --json has all`);
+  if (unshown > 0) console.error(`and ${unshown} more; use --json to see all`);
   if (options.save) saveRun("chaos", { ...stamp, ...result });
   if (options.json) console.log(JSON.stringify(result));
   return result.findings.length === 0 ? 0 : 1;

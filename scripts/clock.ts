@@ -7,22 +7,22 @@ import { CliError, runCommand } from "./support/cli.mjs";
 import { clockFile, replaceClock } from "./stack/test-clock.ts";
 
 const OPTIONS = {
-  advance: { type: "duration", help: "jump ahead by this much (a test clock never goes back)" },
+  advance: { type: "duration", help: "advance by this duration; the clock cannot go back" },
   rate: {
     type: "number",
     minimum: 0,
     maximum: RATE_MAX,
-    help: "virtual seconds a real second from now on; 1 is normal, 0 stands still",
+    help: "simulated seconds per real second; 1 is normal speed, 0 pauses",
   },
-  "data-dir": { type: "string", default: ".holdfast", help: "the data directory of the running stack" },
+  "data-dir": { type: "string", default: ".holdfast", help: "data directory of the running server" },
 } as const;
 
-const USAGE = "npm run clock -- [options]: moves the test clock; without options it shows it";
+const USAGE = "npm run clock -- [options]: adjusts the test clock, or shows it if no option is given";
 
 await runCommand("clock", USAGE, OPTIONS, async (options) => {
   const dataDir = resolve(options["data-dir"]);
   if (lockOwner(join(dataDir, "supervisor.lock"))?.note["testClock"] !== true) {
-    throw new CliError(`no stack started with --test-clock runs on ${dataDir}`);
+    throw new CliError(`no server is running with --test-clock on ${dataDir}`);
   }
   const path = clockFile(dataDir);
   const before = parseClockState(readFileSync(path, "utf8"));

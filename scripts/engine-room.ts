@@ -6,8 +6,13 @@ import { CliError, type Parsed, runCommand } from "./support/cli.mjs";
 import { openEngine, withTempFolder, type LocalEngine } from "./support/temp/engine.ts";
 
 const OPTIONS = {
-  shuffle: { type: "integer", minimum: 0, maximum: 2 ** 32 - 1, help: "a seed that tells another order" },
-  json: { type: "boolean", help: "print one JSON object as the last line" },
+  shuffle: {
+    type: "integer",
+    minimum: 0,
+    maximum: 2 ** 32 - 1,
+    help: "shuffle the deliveries with this seed",
+  },
+  json: { type: "boolean", help: "print the result as JSON on the last line" },
 } as const;
 
 interface Side {
@@ -60,7 +65,7 @@ const EVENT_NAMES: Readonly<Record<Step["event"], string>> = {
 async function main(options: Parsed<typeof OPTIONS>): Promise<number> {
   const run = await withTempFolder(async (folder) => {
     const engine = await openEngine(join(folder, "engine-room.sqlite")).catch((error: Error) => {
-      throw new CliError(`the engine does not start: ${error.message}`, { cause: error });
+      throw new CliError(`the engine failed to start: ${error.message}`, { cause: error });
     });
     try {
       return await runScenario(engine, options.shuffle);
@@ -72,7 +77,7 @@ async function main(options: Parsed<typeof OPTIONS>): Promise<number> {
   if (options.json) console.log(JSON.stringify(summary(run)));
   const wrong = differences(run.pipeline);
   if (wrong.length === 0) return 0;
-  console.error(`engine-room: the pipeline is wrong: ${wrong.join(", ")}`);
+  console.error(`engine-room: unexpected pipeline result: ${wrong.join(", ")}`);
   return 1;
 }
 
@@ -86,17 +91,17 @@ async function runScenario(engine: LocalEngine, seed: number | undefined): Promi
     const run = await engine.query<Run | null>("engineRoom:get", { ...engine.operator, runId });
     if (run?.status === "finished") return run;
     if (run?.status === "failed") throw new CliError(`the run ended early: ${run.failure}`);
-    if (run?.status === "stopped") throw new CliError("the engine stopped in the middle of the run");
+    if (run?.status === "stopped") throw new CliError("the engine stopped during the run");
     await sleep(LOOK_EVERY_MS);
   }
-  throw new CliError("the run did not end in time");
+  throw new CliError("the run timed out");
 }
 
 function report(run: Run, seed: number | undefined): string {
-  const order = seed === undefined ? "" : `, in the order of seed ${seed}`;
+  const order = seed === undefined ? "" : `, shuffled with seed ${seed}`;
   const rows = [
-    ["", "delivery", "naive handler", "pipeline", "what the pipeline did"],
-    ["", "at the start", short(run.start), short(run.start), ""],
+    ["", "delivery", "naive handler", "pipeline", "pipeline action"],
+    ["", "initial state", short(run.start), short(run.start), ""],
     ...run.steps.map((step, index) => {
       const name = `${EVENT_NAMES[step.event]}${step.stops ? " *" : ""}`;
       const before = run.steps.slice(0, index).findLast(({ event }) => event === step.event);
@@ -109,12 +114,12 @@ function report(run: Run, seed: number | undefined): string {
   );
   const { receipts, stored, copies, grants, ignored } = run.pipeline;
   return [
-    `Nine deliveries of three events to one customer, Free with 10 credits${order}`,
+    `Nine deliveries of three events for a customer on Free with 10 credits${order}`,
     "",
     ...lines,
     "",
-    "  * the worker stops between its two writes",
-    `  pipeline: ${receipts} receipts, ${stored} events stored, ${copies} copies, ${grants} Pro grant, ${ignored} event ignored`,
+    "  * the worker crashes between its two writes",
+    `  pipeline: ${receipts} receipts, ${stored} events stored, ${copies} duplicates, ${grants} Pro grant, ${ignored} event ignored`,
     "",
     `naive: ${sentence(run.naive)} credits`,
     `pipeline: ${sentence(run.pipeline)} credits`,
@@ -122,12 +127,12 @@ function report(run: Run, seed: number | undefined): string {
 }
 
 function deed({ status, stops, isCopy, result, error }: Step, before: Step | undefined): string {
-  if (status === "failed") return stops ? "stored; undone, due again" : `failed: ${error}`;
+  if (status === "failed") return stops ? "stored; rolled back, retry scheduled" : `failed: ${error}`;
   const outcome = result === null ? status : `${status}: ${result}`;
   if (!isCopy) return outcome;
   return before?.status === "failed"
-    ? `a copy runs the stopped event to its end: ${outcome}`
-    : "a copy, counted";
+    ? `duplicate completes the interrupted event: ${outcome}`
+    : "duplicate recorded";
 }
 
 function summary({ steps, naive, pipeline }: Run): object {
@@ -142,7 +147,7 @@ function differences(pipeline: Run["pipeline"]): string[] {
   const names = Object.keys(RIGHT) as (keyof typeof RIGHT)[];
   return names
     .filter((name) => pipeline[name] !== RIGHT[name])
-    .map((name) => `${name} is ${pipeline[name]} and not ${RIGHT[name]}`);
+    .map((name) => `${name} is ${pipeline[name]}, expected ${RIGHT[name]}`);
 }
 
 /** The name in the key of a built-in plan: customer_pro_plan is pro. */
@@ -169,7 +174,7 @@ function sentence(side: Side): string {
 
 await runCommand(
   "engine-room",
-  "npm run engine-room -- [options]: a naive webhook handler beside the inbox",
+  "npm run engine-room -- [options]: compares a naive webhook handler with the inbox",
   OPTIONS,
   main,
 );

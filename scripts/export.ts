@@ -57,7 +57,7 @@ await runCommand("export", USAGE, OPTIONS, async (options) => {
 function lockStopped(dataDir: string): Lock {
   const outcome = takeLock(join(dataDir, "supervisor.lock"));
   if (outcome.kind === "taken") return outcome.lock;
-  if (outcome.kind === "contended") throw new CliError(`the lock of ${dataDir} cannot be taken; try again`);
+  if (outcome.kind === "contended") throw new CliError(`cannot lock ${dataDir}; try again`);
   if (!isStack(outcome.owner)) throw beingCopied(dataDir, outcome.owner);
   throw new CliError(`Holdfast is running on ${dataDir} (process ${outcome.owner.pid}); stop it first`);
 }

@@ -7,7 +7,7 @@ import { join } from "node:path";
 const COMMANDS = [
   { name: "start", script: "./start.ts", help: "run Holdfast with its data in ./.holdfast" },
   { name: "doctor", script: "./doctor.ts", help: "check the configuration, Kinde and Convex" },
-  { name: "backup", script: "./backup.ts", help: "copy the data, also while Holdfast runs" },
+  { name: "backup", script: "./backup.ts", help: "back up the data, even while Holdfast is running" },
   { name: "restore", script: "./restore.ts", help: "restore a backup" },
   { name: "export", script: "./export.ts", help: "write a snapshot for npx convex import" },
   {
@@ -38,6 +38,6 @@ if (command !== undefined) {
 } else if (["--help", "-h", "help"].includes(word)) {
   console.log(HELP);
 } else {
-  console.error(`holdfast: unknown command "${word}" (--help lists them)`);
+  console.error(`holdfast: unknown command "${word}" (see --help)`);
   process.exitCode = 2;
 }

@@ -18,19 +18,19 @@ const OPTIONS = {
     minimum: 1,
     maximum: LAB_JOBS_MAX,
     default: 5,
-    help: "jobs that start at the same moment",
+    help: "number of concurrent jobs",
   },
   units: { type: "integer", minimum: 1, default: 40_000, help: "units each job spends" },
   limit: { type: "integer", minimum: 0, default: 100_000, help: "the usage limit" },
-  steps: { type: "integer", minimum: 1, maximum: LAB_STEPS_MAX, default: 4, help: "steps of each job" },
+  steps: { type: "integer", minimum: 1, maximum: LAB_STEPS_MAX, default: 4, help: "steps per job" },
   "step-ms": {
     type: "integer",
     minimum: LAB_STEP_MS_MIN,
     maximum: LAB_STEP_MS_MAX,
     default: 50,
-    help: "how long a step takes",
+    help: "duration of each step, in milliseconds",
   },
-  json: { type: "boolean", help: "print one JSON object as the last line" },
+  json: { type: "boolean", help: "print the result as JSON on the last line" },
 } as const;
 
 type Options = Parsed<typeof OPTIONS>;
@@ -68,7 +68,7 @@ async function main(options: Parsed<typeof OPTIONS>): Promise<number> {
     console.log(JSON.stringify(result));
   }
   if (held.spentUnits <= options.limit) return 0;
-  console.error(`lab: the gate let ${held.spentUnits - options.limit} units be spent over the limit`);
+  console.error(`lab: the gate exceeded the limit by ${held.spentUnits - options.limit} units`);
   return 1;
 }
 
@@ -89,7 +89,7 @@ async function runLab(engine: LocalEngine, options: Options): Promise<LabRun> {
     if (run?.status === "finished") return run;
     await sleep(LOOK_EVERY_MS);
   }
-  throw new CliError("the lab run did not end in time");
+  throw new CliError("the lab run timed out");
 }
 
 function table({ jobs, units, limit }: Options, { plain, held, lanes }: LabRun): string {
@@ -104,10 +104,10 @@ function table({ jobs, units, limit }: Options, { plain, held, lanes }: LabRun):
   const lines = rows.map(
     ([name = "", ...cells]) => `  ${name.padEnd(16)}${cells.map((c) => c.padStart(14)).join("")}`,
   );
-  const title = `${jobs} jobs of ${number(units)} at the same moment, limit ${number(limit)}`;
+  const title = `${jobs} concurrent jobs of ${number(units)} units, limit ${number(limit)}`;
   const left = new Set(lanes.flatMap(({ refusal }) => refusal?.freeUnits ?? []).map(number));
-  const told = left.size === 0 ? [] : [`  each refusal named what was left: ${[...left].join(", ")}`, ""];
+  const told = left.size === 0 ? [] : [`  remaining units reported in refusals: ${[...left].join(", ")}`, ""];
   return [title, "", ...lines, "", ...told].join("\n");
 }
 
-await runCommand("lab", "npm run lab -- [options]: a plain check beside the gate", OPTIONS, main);
+await runCommand("lab", "npm run lab -- [options]: compares a plain limit check with holds", OPTIONS, main);

@@ -20,23 +20,23 @@ const { emptyTally, inParallel, runJob } = await import("./load/jobs.mjs");
 /** @typedef {ReturnType<typeof parseOptions<typeof OPTIONS>>} Options */
 
 const OPTIONS = /** @type {const} */ ({
-  jobs: { type: "integer", minimum: 1, maximum: 1_000_000, default: 120, help: "how many jobs to try" },
+  jobs: { type: "integer", minimum: 1, maximum: 1_000_000, default: 120, help: "number of jobs to attempt" },
   estimate: { type: "integer", minimum: 1, default: 1000, help: "units each job holds and spends" },
-  limit: { type: "integer", default: 100_000, help: "fixed limit of the fresh account, in units" },
-  concurrency: { type: "integer", minimum: 1, maximum: 1000, default: 50, help: "jobs at a time" },
-  charges: { type: "integer", minimum: 1, maximum: 1000, default: 3, help: "charges a job" },
-  url: { type: "url", default: "http://localhost:3000", help: "where the server is" },
-  "data-dir": { type: "string", default: ".holdfast", help: "where to find the operator key" },
-  "operator-key": { type: "string", help: "the operator key itself" },
-  "api-key": { type: "string", help: "run on the existing account of this key; its own limit counts" },
-  timeout: { type: "duration", default: 30_000, help: "longest wait for one answer, such as 30s" },
+  limit: { type: "integer", default: 100_000, help: "limit of the new test account, in units" },
+  concurrency: { type: "integer", minimum: 1, maximum: 1000, default: 50, help: "concurrent jobs" },
+  charges: { type: "integer", minimum: 1, maximum: 1000, default: 3, help: "charges per job" },
+  url: { type: "url", default: "http://localhost:3000", help: "server URL" },
+  "data-dir": { type: "string", default: ".holdfast", help: "directory containing the operator key" },
+  "operator-key": { type: "string", help: "operator key; overrides --data-dir" },
+  "api-key": { type: "string", help: "use this key's account and limit instead of a new account" },
+  timeout: { type: "duration", default: 30_000, help: "timeout for each request" },
   "retry-seconds": {
     type: "integer",
     maximum: 3600,
     default: 0,
-    help: "repeat a request for this long after connection errors, 502, 503 and 504",
+    help: "seconds to keep retrying after a connection error, 502, 503 or 504",
   },
-  json: { type: "boolean", help: "print one JSON object as the last line" },
+  json: { type: "boolean", help: "print the result as JSON on the last line" },
 });
 
 /** New jobs a minute an account may start unless an operator has set another number. */
@@ -48,9 +48,9 @@ async function main(argv) {
   if (code !== undefined && !code.startsWith("-")) return loadClicks(code, rest);
   const options = parseOptions(OPTIONS, argv);
   if (options.help) {
-    console.log(helpText("node scripts/load.mjs [options]: proves a usage limit under load", OPTIONS));
+    console.log(helpText("node scripts/load.mjs [options]: verifies a usage limit under load", OPTIONS));
     console.log(
-      "\nnode scripts/load.mjs <code>|new [options]: proves the count of clicks (--help after the code)",
+      "\nnode scripts/load.mjs <code>|new [options]: verifies click counts (add --help after the code for options)",
     );
     return 0;
   }
@@ -107,15 +107,15 @@ async function run(client, options) {
 async function prepare(client, options, runId) {
   const existing = options["api-key"];
   if (existing !== undefined) {
-    console.log("runs on an existing account: its own limit and rate count, --limit does not");
+    console.log("using an existing account: its usage and rate limits apply, and --limit is ignored");
     return existing;
   }
   const { started, refused, spent } = expectedOf(options);
-  console.log(`expects ${started} started, ${refused} refused, ${spent} spent`);
+  console.log(`expecting ${started} started, ${refused} refused, ${spent} spent`);
   const jobsPerMinute = options.jobs > JOBS_PER_MINUTE_DEFAULT ? options.jobs : undefined;
   if (jobsPerMinute !== undefined) {
     console.log(
-      `the fresh account may start ${jobsPerMinute} jobs a minute instead of ${JOBS_PER_MINUTE_DEFAULT}`,
+      `raised the test account's rate limit to ${jobsPerMinute} jobs per minute (default ${JOBS_PER_MINUTE_DEFAULT})`,
     );
   }
   const operatorKey = readOperatorKey({

@@ -23,12 +23,12 @@ const SEEDS = 4;
 const OPTIONS = {
   only: { type: "string", help: "mutant ids or rule files, separated by commas" },
   system: { type: "string", help: "gate, ledger, inbox, access, billing or links" },
-  list: { type: "boolean", help: "only lists them" },
+  list: { type: "boolean", help: "list the mutants without running them" },
   save: RESULT_OPTIONS.save,
-  "skip-sound": { type: "boolean", help: "does not run the tests without a fault first" },
+  "skip-sound": { type: "boolean", help: "skip the baseline test run on unmodified code" },
 } as const;
 
-const USAGE = "npm run mutants: breaks rules one at a time, and expects a test to notice";
+const USAGE = "npm run mutants -- [options]: injects one bug at a time and checks that a test fails";
 
 await runCommand("mutants", USAGE, OPTIONS, async (options) => {
   const { chosen, files } = choose(options.only, options.system);
@@ -79,10 +79,10 @@ async function isSound(tree: Tree, mutants: readonly Mutant[]): Promise<boolean>
   for (const name of new Set(mutants.flatMap(({ tests }) => tests))) {
     const verdict = await tree.test(name);
     if (verdict.kind !== "passed")
-      failing.push(`${name}: ${verdict.kind === "failed" ? verdict.test : "no end"}`);
+      failing.push(`${name}: ${verdict.kind === "failed" ? verdict.test : "timed out"}`);
   }
-  for (const line of failing) console.log(`fails without a fault: ${line}`);
-  if (failing.length === 0) console.log("all tests pass without a fault");
+  for (const line of failing) console.log(`baseline failure: ${line}`);
+  if (failing.length === 0) console.log("all baseline tests pass");
   return failing.length === 0;
 }
 

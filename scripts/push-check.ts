@@ -5,10 +5,10 @@ import { typeFaults } from "../lib/local-convex/push-check/types.ts";
 import { runCommand } from "./support/cli.mjs";
 
 const OPTIONS = {
-  functions: { type: "string", default: "convex", help: "the functions folder" },
+  functions: { type: "string", default: "convex", help: "Convex functions directory" },
 } as const;
 
-const USAGE = "npm run push-check -- [options]: checks what `npx convex deploy` would refuse";
+const USAGE = "npm run push-check -- [options]: checks for errors that would fail `npx convex deploy`";
 
 await runCommand("push-check", USAGE, OPTIONS, async (options) => {
   const { faults, moduleCount, authConfigVariables } = await checkPush(options.functions);
@@ -18,7 +18,7 @@ await runCommand("push-check", USAGE, OPTIONS, async (options) => {
   ];
   for (const line of lines) console.error(line);
   if (lines.length > 0) return 1;
-  console.log(`${options.functions}: ${moduleCount} modules, nothing that a push would refuse`);
+  console.log(`${options.functions}: ${moduleCount} modules, no deployment errors`);
   if (authConfigVariables.length > 0) {
     console.log(`auth.config needs these variables on the deployment: ${authConfigVariables.join(", ")}`);
   }

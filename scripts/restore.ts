@@ -10,17 +10,17 @@ import { contentsOf, draftIn, dropDraft, exchange } from "./backup/replace-data.
 import { removedAfter } from "./support/interrupts.ts";
 
 const OPTIONS = {
-  from: { type: "string", help: "a folder that npm run backup made" },
-  "data-dir": { type: "string", default: ".holdfast", help: "the data directory to put it in" },
-  replace: { type: "boolean", help: "move what is in the data directory aside first" },
+  from: { type: "string", help: "backup directory to restore" },
+  "data-dir": { type: "string", default: ".holdfast", help: "data directory to restore into" },
+  replace: { type: "boolean", help: "move existing data aside first" },
 } as const;
 
-const USAGE = `npm run restore -- --from FOLDER [options]: puts a backup in the place of a data directory.
-The stack has to be stopped. Every file is compared with the manifest before anything is touched, and what was there is
-kept in a folder before-restore-… in it. The next npm start audits the budgets and tells what it repaired.`;
+const USAGE = `npm run restore -- --from FOLDER [options]: restores a backup into a data directory.
+Stop Holdfast first. Every file is verified against the manifest before any change. Replaced data is kept in a
+before-restore-… subdirectory. The next npm start audits the budgets and reports any repairs.`;
 
 await runCommand("restore", USAGE, OPTIONS, async (options) => {
-  if (options.from === undefined) throw usageError("--from is missing: a folder that npm run backup made");
+  if (options.from === undefined) throw usageError("--from is required: the backup directory to restore");
   const from = resolve(options.from);
   const dataDir = resolve(options["data-dir"]);
   // A large backup takes its time to be proven; who has to stop the stack first is told now.
@@ -31,12 +31,12 @@ await runCommand("restore", USAGE, OPTIONS, async (options) => {
   try {
     const aside = `before-restore-${new Date().toISOString().replaceAll(":", "-")}`;
     const wasEmpty = await putIn(dataDir, { from, manifest, aside, replaces: options.replace });
-    if (!wasEmpty) console.log(`what was there: ${join(dataDir, aside)}`);
+    if (!wasEmpty) console.log(`previous data: ${join(dataDir, aside)}`);
   } finally {
     lock.release();
   }
   console.log(
-    `${dataDir}: the state of ${manifest.madeAt}, ${manifest.files.length} files. npm start audits it.`,
+    `${dataDir}: restored the backup from ${manifest.madeAt}, ${manifest.files.length} files. The next start audits the budgets.`,
   );
   return 0;
 });
@@ -45,7 +45,7 @@ function requireStopped(dataDir: string): void {
   const owner = lockOwner(lockPath(dataDir));
   if (owner === null) return;
   if (!isStack(owner)) throw beingCopied(dataDir, owner);
-  throw new CliError(`a stack runs on ${dataDir} (process ${owner.pid}); stop it first`);
+  throw new CliError(`Holdfast is running on ${dataDir} (process ${owner.pid}); stop it first`);
 }
 
 /** Nobody starts on a directory whose contents are being exchanged. */
@@ -53,7 +53,7 @@ function lockDataDir(dataDir: string): Lock {
   const outcome = takeLock(lockPath(dataDir));
   if (outcome.kind === "taken") return outcome.lock;
   requireStopped(dataDir);
-  throw new CliError(`the lock of ${dataDir} cannot be taken; try again`);
+  throw new CliError(`cannot lock ${dataDir}; try again`);
 }
 
 function lockPath(dataDir: string): string {
@@ -73,7 +73,7 @@ async function putIn(dataDir: string, { from, manifest, aside, replaces }: Resto
     const empty = contentsOf(dataDir).length === 0;
     if (empty || replaces) return empty;
     throw new CliError(
-      `${dataDir} is not empty; choose another --data-dir, or --replace to move what is there aside`,
+      `${dataDir} is not empty; choose another --data-dir, or use --replace to move its contents aside`,
     );
   };
   isEmpty();
@@ -88,7 +88,7 @@ async function putIn(dataDir: string, { from, manifest, aside, replaces }: Resto
       return wasEmpty;
     } catch (cause) {
       if (errorCode(cause) === undefined) throw cause;
-      throw new CliError(`${dataDir} cannot take the backup: ${folderFault(cause)}; it is as it was`, {
+      throw new CliError(`cannot restore into ${dataDir}: ${folderFault(cause)}; the data is unchanged`, {
         cause,
       });
     }

@@ -16,8 +16,8 @@ import { CliError, parseOptions, runMain } from "./support/cli.mjs";
 import { ROOT } from "./support/root.ts";
 
 const OPTIONS = {
-  hostname: { type: "string", default: "127.0.0.1", help: "address to bind" },
-  port: { type: "integer", minimum: 1, maximum: 65_535, default: 3000, help: "port to bind" },
+  hostname: { type: "string", default: "127.0.0.1", help: "address to listen on" },
+  port: { type: "integer", minimum: 1, maximum: 65_535, default: 3000, help: "port to listen on" },
   "api-only": { type: "boolean", help: "serve the API and redirects without Next.js" },
 } as const;
 

@@ -17,34 +17,39 @@ import { runCommand, usageError } from "./support/cli.mjs";
 import { RESULT_OPTIONS, saveRun, stampNow } from "./support/results.ts";
 
 const OPTIONS = {
-  seed: { type: "integer", minimum: 0, maximum: 999_999_999, help: "one seed" },
-  seeds: { type: "string", help: "several: 1..50" },
+  seed: { type: "integer", minimum: 0, maximum: 999_999_999, help: "run one seed" },
+  seeds: { type: "string", help: "run a range of seeds, such as 1..50" },
   every: {
     type: "integer",
     minimum: 1,
     maximum: 1_000,
     default: 1,
-    help: "of several one in so many: --seeds 5..500 --every 5 are those that hear little of the provider",
+    help: "run every nth seed; --seeds 5..500 --every 5 selects those with heavy webhook loss",
   },
-  steps: { type: "integer", minimum: 1, maximum: 100_000, default: 300, help: "steps of each" },
-  only: { type: "string", help: "of one seed, these steps only: 3,17-20" },
-  trace: { type: "integer", minimum: 1, help: "prints the last lines of the trace" },
-  workers: { type: "integer", minimum: 1, maximum: 64, default: 1, help: "processes that share the seeds" },
-  "for-seconds": { type: "integer", minimum: 1, help: "goes on with fresh seeds for so long in all" },
-  report: { type: "string", help: "a file for the result, as Vitest writes it" },
+  steps: { type: "integer", minimum: 1, maximum: 100_000, default: 300, help: "steps per seed" },
+  only: { type: "string", help: "run only these steps of one seed, such as 3,17-20" },
+  trace: { type: "integer", minimum: 1, help: "print this many lines from the end of the trace" },
+  workers: { type: "integer", minimum: 1, maximum: 64, default: 1, help: "number of worker processes" },
+  "for-seconds": {
+    type: "integer",
+    minimum: 1,
+    help: "continue with new seeds until this many seconds have passed in total",
+  },
+  report: { type: "string", help: "write the result to this file in Vitest's JSON format" },
   save: RESULT_OPTIONS.save,
-  "keep-going": { type: "boolean", help: "goes on after a seed that failed" },
-  "no-shrink": { type: "boolean", help: "prints a failure as it is" },
+  "keep-going": { type: "boolean", help: "continue after a seed fails" },
+  "no-shrink": { type: "boolean", help: "report a failure without minimizing its steps" },
 } as const;
 
-const USAGE = "npm run simulate: the product in a world where everything goes wrong";
+const USAGE =
+  "npm run simulate -- [options]: checks invariants in a deterministic simulation with injected faults";
 
 await runCommand("simulate", USAGE, OPTIONS, async (options) => {
   const { steps: count, only, seeds, workers } = options;
   if (seeds !== undefined && options.seed !== undefined)
-    throw usageError("--seed and --seeds exclude each other");
+    throw usageError("--seed cannot be combined with --seeds");
   if (only !== undefined && (seeds !== undefined || workers > 1 || options["for-seconds"] !== undefined))
-    throw usageError("--only is for one --seed");
+    throw usageError("--only requires a single --seed");
   const asked = seeds === undefined ? [options.seed ?? 1] : numbersOf("--seeds", seeds, "..");
   const fixed = asked.filter((_, index) => index % options.every === 0);
   const kept = only === undefined ? null : stepNumbers(only, count);
@@ -94,7 +99,7 @@ await runCommand("simulate", USAGE, OPTIONS, async (options) => {
   }
   const fresh = source.fresh();
   if (fresh !== null)
-    console.log(`the fresh ones again: npm run simulate -- --seeds ${fresh} --steps ${count}`);
+    console.log(`to repeat the fresh seeds: npm run simulate -- --seeds ${fresh} --steps ${count}`);
   const stepsRun = ended.reduce((sum, { begun }) => sum + begun, 0);
   const cleanCount = ended.length - failed.length;
   if (options.save) {

@@ -10,13 +10,13 @@ import { Soak } from "./soak/run.ts";
 import { requireProc } from "./soak/watch.ts";
 
 const OPTIONS = {
-  minutes: { type: "integer", minimum: 1, maximum: 24 * 60, default: 15, help: "real minutes" },
+  minutes: { type: "integer", minimum: 1, maximum: 24 * 60, default: 15, help: "duration in real minutes" },
   scale: {
     type: "integer",
     minimum: 60,
     maximum: 21_600,
     default: 7_200,
-    help: "seconds of the stack's time for each real second, in one jump between two rounds of work",
+    help: "simulated seconds per real second; the clock advances between rounds",
   },
   ...RESULT_OPTIONS,
 } as const;
@@ -24,13 +24,14 @@ const OPTIONS = {
 /** Several times what each process of the stack needs. A leak ends one. */
 const HEAP_MB_MAX = 160;
 
-const USAGE = "npm run soak -- [options]: the real stack for weeks of its own time";
+const USAGE =
+  "npm run soak -- [options]: runs weeks of simulated load and checks for leaks and incorrect totals";
 
 await runCommand("soak", USAGE, OPTIONS, async (options) => {
   requireProc();
   return await withTempFolder(async (folder) => {
     const dataDir = join(folder, "data");
-    console.log("starts the stack");
+    console.log("starting Holdfast");
     // Node collects when it has to: without a limit a busy machine lets garbage lie, and it looks like a leak.
     const env = { NODE_OPTIONS: `--max-old-space-size=${HEAP_MB_MAX}` };
     const stack = await startTempStack(dataDir, { more: ["--test-clock"], env });
@@ -42,7 +43,7 @@ await runCommand("soak", USAGE, OPTIONS, async (options) => {
     }
     console.log(growthTable(result.growth));
     console.log([...overdueLines(result.overdueHours), ...headline(result)].join("\n"));
-    for (const review of result.reviews) console.log(`told to a person: ${review}`);
+    for (const review of result.reviews) console.log(`review: ${review}`);
     for (const fault of [...result.answered.faults, ...result.faults]) console.error(`soak: ${fault}`);
     if (options.save) saveRun("soak", result);
     if (options.json) console.log(JSON.stringify(result));

@@ -13,44 +13,44 @@ import { supervise, type SupervisorOptions } from "./stack/supervisor.ts";
 import { normalizedOrigins } from "../lib/kinde/environment.ts";
 
 const OPTIONS = {
-  port: { type: "integer", minimum: 1, maximum: 65_535, default: 3000, help: "port of the app" },
+  port: { type: "integer", minimum: 1, maximum: 65_535, default: 3000, help: "app port" },
   "convex-port": {
     type: "integer",
     minimum: 1,
     maximum: 65_535,
     default: 3210,
-    help: "port of local-convex",
+    help: "embedded engine (local-convex) port",
   },
   "kinde-port": {
     type: "integer",
     minimum: 1,
     maximum: 65_535,
     default: 3220,
-    help: "port of the Kinde emulator",
+    help: "Kinde emulator port",
   },
-  host: { type: "string", default: "127.0.0.1", help: "address the app binds" },
-  "site-url": { type: "url", help: "the public address of the app; overrides KINDE_SITE_URL" },
+  host: { type: "string", default: "127.0.0.1", help: "address to listen on" },
+  "site-url": { type: "url", help: "public URL of the app; overrides KINDE_SITE_URL" },
   "api-only": { type: "boolean", help: "serve only the API and redirects, without pages or sign-in" },
-  "data-dir": { type: "string", default: ".holdfast", help: "where data and secrets live" },
-  "env-file": { type: "string", help: "variables to add to the environment; those of the file win" },
-  "test-clock": { type: "boolean", help: "time that `npm run clock` moves; for tests, not for real data" },
+  "data-dir": { type: "string", default: ".holdfast", help: "directory for data and secrets" },
+  "env-file": { type: "string", help: "load variables from this file; they override the environment" },
+  "test-clock": { type: "boolean", help: "use a clock that `npm run clock` can advance; for test data only" },
   "spool-fsync": {
     type: "boolean",
-    help: "redirects wait for the disk, so that a loss of power loses no answered click either",
+    help: "flush each click to disk before redirecting, so clicks survive a power failure",
   },
-  "exit-with-parent": { type: "boolean", help: "ends when its stdin closes; for a script that starts it" },
-  dev: { type: "boolean", help: "next dev with reload instead of the production build" },
+  "exit-with-parent": { type: "boolean", help: "exit when stdin closes; for use from a parent script" },
+  dev: { type: "boolean", help: "run next dev with hot reload instead of the production build" },
 } as const;
 
 const USAGE = `npm start -- [options]: runs Holdfast on this machine.
-With CONVEX_URL in the environment that deployment is used and no local-convex is started.
-With KINDE_ISSUER_URL in the environment that tenant is used and no Kinde emulator is started.
---env-file reads them from a file, as npm run doctor does. --dev also reads .env.local, which npx convex dev writes.`;
+Set CONVEX_URL to use a Convex deployment instead of the embedded engine.
+Set KINDE_ISSUER_URL to use a Kinde tenant instead of the emulator.
+--env-file loads these from a file, as in npm run doctor. --dev also loads .env.local, which npx convex dev writes.`;
 
 async function main(options: Parsed<typeof OPTIONS>): Promise<number> {
   // Every part of the stack reads the environment of this process.
   if (options["env-file"] !== undefined) Object.assign(process.env, readEnvFile(options["env-file"]));
-  if (options.dev && isPrebuilt(ROOT)) throw usageError("--dev needs a checkout of the sources");
+  if (options.dev && isPrebuilt(ROOT)) throw usageError("--dev requires a source checkout");
   if (options.dev) Object.assign(process.env, devEnvironment(ROOT, process.env));
   if (options["site-url"] !== undefined) process.env.KINDE_SITE_URL = options["site-url"];
   for (const warning of unknownVariableWarnings(process.env)) console.error(`holdfast: ${warning}`);
@@ -82,9 +82,7 @@ function supervisorOptions(options: Parsed<typeof OPTIONS>): SupervisorOptions {
     ...(options["api-only"] || hasTenant(process.env) ? {} : { "--kinde-port": options["kinde-port"] }),
   });
   if (convexUrl !== null && options["test-clock"]) {
-    throw usageError(
-      "--test-clock moves the time of local-convex, which is not started when CONVEX_URL is set",
-    );
+    throw usageError("--test-clock requires the embedded engine; unset CONVEX_URL");
   }
   return {
     root: ROOT,
@@ -106,7 +104,7 @@ function checkPortsDiffer(ports: Readonly<Record<string, number>>): void {
   for (const [index, [option, port]] of given.entries()) {
     const other = given.slice(index + 1).find(([, otherPort]) => otherPort === port);
     if (other !== undefined) {
-      throw usageError(`${option} and ${other[0]} are both ${port}; give them different ports`);
+      throw usageError(`${option} and ${other[0]} are both ${port}; use different ports`);
     }
   }
 }

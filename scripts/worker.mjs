@@ -15,25 +15,34 @@ const { answerFault, createApiClient, mustCall } = await import("./support/api-c
 /** @import { Job } from "../lib/sdk/index.ts" */
 
 const OPTIONS = /** @type {const} */ ({
-  key: { type: "string", help: "the job's key: the same key is the same job" },
+  key: { type: "string", help: "idempotency key of the job" },
   units: { type: "integer", minimum: 1, default: 10_000, help: "units to hold" },
-  "accept-units": { type: "integer", minimum: 1, help: "smallest hold to accept instead" },
-  steps: { type: "integer", minimum: 1, default: 10, help: "steps of the job" },
-  "step-units": { type: "integer", default: 1000, help: "units of each step" },
-  "step-ms": { type: "integer", maximum: 3_600_000, default: 500, help: "how long the work of a step takes" },
+  "accept-units": {
+    type: "integer",
+    minimum: 1,
+    help: "smallest acceptable hold if the full amount is unavailable",
+  },
+  steps: { type: "integer", minimum: 1, default: 10, help: "number of steps" },
+  "step-units": { type: "integer", default: 1000, help: "units per step" },
+  "step-ms": {
+    type: "integer",
+    maximum: 3_600_000,
+    default: 500,
+    help: "duration of each step, in milliseconds",
+  },
   "lease-ms": {
     type: "integer",
     minimum: 10_000,
     maximum: 120_000,
     default: 10_000,
-    help: "length of the lease",
+    help: "lease duration, in milliseconds",
   },
   "take-over": {
     type: "boolean",
-    help: "resume a running job at its next step, with the options it was started with; its older worker loses it",
+    help: "replace a running job's worker and resume at the next step; pass the job's original options",
   },
   kind: { type: "string", default: "worker", help: "kind of job, for estimates" },
-  url: { type: "url", default: "http://localhost:3000", help: "where the server is" },
+  url: { type: "url", default: "http://localhost:3000", help: "server URL" },
   "api-key": { type: "string", help: "API key of the account (default: HOLDFAST_API_KEY)" },
 });
 
@@ -52,8 +61,8 @@ async function main(argv) {
   }
   const { key } = options;
   const token = options["api-key"] ?? process.env.HOLDFAST_API_KEY;
-  if (key === undefined) throw usageError("--key is needed");
-  if (!token) throw usageError("an API key is needed: --api-key or HOLDFAST_API_KEY");
+  if (key === undefined) throw usageError("--key is required");
+  if (!token) throw usageError("an API key is required: pass --api-key or set HOLDFAST_API_KEY");
   const client = createApiClient({
     url: options.url,
     connections: 2,
@@ -97,7 +106,7 @@ async function begin(client, token, key, options) {
   // A replay with our own worker id is a retry after a lost response.
   const isOwn = job.workerId === body.workerId;
   if (!options["take-over"] && !isOwn) {
-    throw new CliError(`job ${job.id} already runs under the key ${key}; resume it with --take-over`);
+    throw new CliError(`job ${job.id} is already running with the key ${key}; resume it with --take-over`);
   }
   const path = `/jobs/${job.id}/heartbeat`;
   const taken = await mustCall(client, { method: "POST", path, token, body: { takeOver: true } });
@@ -161,7 +170,7 @@ function keepLease(client, token, { id, fence, leaseMs }, stop) {
     if (JOB_LOST_STATUSES.includes(answer.status)) stop.abort(error);
     throw error;
   };
-  const ended = `no charge or heartbeat got through for ${leaseMs / 1000} s, so the lease of job ${id} has ended`;
+  const ended = `no charge or heartbeat succeeded for ${leaseMs / 1000} s, so the lease of job ${id} has expired`;
   return new Lease(leaseMs, heartbeat, () => stop.abort(new CliError(ended)));
 }
 

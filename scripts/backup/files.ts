@@ -70,8 +70,7 @@ export async function makeManifest(
 export async function checkBackup(folder: string): Promise<Manifest> {
   const manifest = readManifest(folder);
   for (const { path, bytes, sha256 } of manifest.files) {
-    if (!isPlace(path))
-      throw new CliError(`${folder}: the manifest names ${path}, which is no file of a backup`);
+    if (!isPlace(path)) throw new CliError(`${folder}: the manifest lists an unexpected file, ${path}`);
     const file = join(folder, path);
     if (!existsSync(file)) throw new CliError(`${folder}: ${path} is missing`);
     const size = statSync(file).size;
@@ -87,12 +86,12 @@ function readManifest(folder: string): Manifest {
   try {
     text = readFileSync(join(folder, MANIFEST), "utf8");
   } catch (cause) {
-    throw new CliError(`${folder} is no backup: it has no ${MANIFEST}`, { cause });
+    throw new CliError(`${folder} is not a backup: ${MANIFEST} is missing`, { cause });
   }
   try {
     return manifestShape.parse(JSON.parse(text));
   } catch (cause) {
-    throw new CliError(`${join(folder, MANIFEST)} is not a manifest that this version writes`, { cause });
+    throw new CliError(`${join(folder, MANIFEST)} is invalid or from an unsupported version`, { cause });
   }
 }
 

@@ -28,7 +28,7 @@ export interface Sources {
 /** Throws CliError when the stack is just starting or ending, or somebody else holds the files. */
 export function openSources(dataDir: string): Sources {
   const outcome = takeLock(join(dataDir, "supervisor.lock"));
-  if (outcome.kind === "contended") throw new CliError(`the lock of ${dataDir} cannot be taken; try again`);
+  if (outcome.kind === "contended") throw new CliError(`cannot lock ${dataDir}; try again`);
   if (outcome.kind === "taken") return checking(stopped(dataDir, outcome.lock));
   // A stack says where its databases answer. Without that a copy would lack them and look whole.
   if (!isStack(outcome.owner)) throw beingCopied(dataDir, outcome.owner);
@@ -130,9 +130,9 @@ async function post(what: string, url: string, key: string, file: string): Promi
     [response] = (await once(asked, "response")) as [IncomingMessage];
     text = await textOf(response);
   } catch (cause) {
-    throw new CliError(`${what} gave no answer; if the stack is just starting, try again`, { cause });
+    throw new CliError(`${what} did not respond; if Holdfast is still starting, try again`, { cause });
   }
   if (response.statusCode !== 200) {
-    throw new CliError(`${what} made no copy (${response.statusCode}): ${text.slice(0, 300)}`);
+    throw new CliError(`${what} failed to copy its data (${response.statusCode}): ${text.slice(0, 300)}`);
   }
 }

@@ -31,7 +31,7 @@ export async function startBareNext(): Promise<{ port: number; stop(): Promise<v
     if (child.exitCode === null && performance.now() < deadlineMs) await sleep(100);
     else {
       await stop();
-      throw new CliError("the bare Next.js app does not answer");
+      throw new CliError("the bare Next.js app is not responding");
     }
   }
   return { port, stop };

@@ -21,9 +21,9 @@ const OPTIONS = {
     minimum: 0,
     maximum: 100,
     default: 1,
-    help: "milliseconds of each read or write",
+    help: "delay per read or write, in milliseconds",
   },
-  calls: { type: "integer", minimum: 10, maximum: 100_000, default: 400, help: "calls of each measurement" },
+  calls: { type: "integer", minimum: 10, maximum: 100_000, default: 400, help: "calls per measurement" },
   ...RESULT_OPTIONS,
 } as const;
 
@@ -36,7 +36,7 @@ let runs = 0;
 /** Accounts and the first rows of the counters are made without waiting. */
 let isMeasuring = false;
 
-const USAGE = "npm run bench:conflicts -- [options]: conflicts of optimistic transactions";
+const USAGE = "npm run bench:conflicts -- [options]: measures write conflicts under optimistic concurrency";
 
 await runCommand("bench:conflicts", USAGE, OPTIONS, async (options) => {
   const { latency, calls } = options;
@@ -89,7 +89,7 @@ function functionsWithOneShard(folder: string): string {
     ["convex/model/links/counters.ts", "LINK_SHARDS = 16"],
   ] as const) {
     const source = readFileSync(join(folder, file), "utf8");
-    if (source.split(text).length !== 2) throw new Error(`${file} does not have "${text}" once`);
+    if (source.split(text).length !== 2) throw new Error(`${file} must contain "${text}" exactly once`);
     writeFileSync(join(folder, file), source.replace(text, text.replace(/\d+$/, "1")));
   }
   return join(folder, "convex");

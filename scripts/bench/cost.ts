@@ -18,7 +18,7 @@ import { engineAccount, type EngineAuth, makeEngineAccount } from "./gate-calls.
 import { scattered } from "./measure.ts";
 import { flatten } from "./results.ts";
 
-const OPTIONS = { json: { type: "boolean", help: "print one JSON object as the last line" } } as const;
+const OPTIONS = { json: { type: "boolean", help: "print the result as JSON on the last line" } } as const;
 
 const SECRET = randomBytes(20).toString("hex");
 const KINDE_ENV = {

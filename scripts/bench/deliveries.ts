@@ -39,7 +39,7 @@ export async function deliverEach(
 ): Promise<Delivered> {
   const delivered = await deliverAll(url, tokens, atATime);
   const { refused } = delivered;
-  if (refused > 0) throw new Error(`${refused} of ${tokens.length} deliveries were not answered 200`);
+  if (refused > 0) throw new Error(`${refused} of ${tokens.length} deliveries did not return 200`);
   return delivered;
 }
 
@@ -57,5 +57,5 @@ export async function requireApplied(
     applied += page.events.length;
     ({ cursor } = page);
   } while (cursor !== null);
-  if (applied !== count) throw new Error(`${applied} of ${count} events are applied`);
+  if (applied !== count) throw new Error(`only ${applied} of ${count} events were applied`);
 }

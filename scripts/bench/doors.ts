@@ -20,7 +20,7 @@ const OPTIONS = {
     minimum: 1,
     maximum: 100,
     default: 5,
-    help: "rounds; figures are their medians",
+    help: "number of rounds; results are medians",
   },
   ...RESULT_OPTIONS,
 } as const;
@@ -34,7 +34,7 @@ const ROOMY = { limitUnits: 1_000_000_000_000, jobsPerMinute: 10_000_000 };
 /** Enough for the code of all servers and of the engine to be compiled. */
 const WARM_UP_CALLS = 5_000;
 
-const USAGE = "npm run bench:doors -- [options]: the front door beside Next.js";
+const USAGE = "npm run bench:doors -- [options]: compares Holdfast's HTTP server with next start";
 
 await runCommand("bench:doors", USAGE, OPTIONS, async (options) => {
   const rates = await withTempFolder((folder) =>

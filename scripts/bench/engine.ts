@@ -16,14 +16,14 @@ const OPTIONS = {
     minimum: 1000,
     maximum: 1_000_000,
     default: 1_000_000,
-    help: "largest table",
+    help: "rows in the largest table",
   },
   rounds: {
     type: "integer",
     minimum: 1,
     maximum: 100,
     default: 7,
-    help: "rounds; figures are their medians",
+    help: "number of rounds; results are medians",
   },
   ...RESULT_OPTIONS,
 } as const;
@@ -31,7 +31,7 @@ const OPTIONS = {
 const SIZES = [1000, 100_000, 1_000_000];
 const CALLS_A_ROUND = 400;
 
-const USAGE = "npm run bench:engine -- [options]: speed by table size";
+const USAGE = "npm run bench:engine -- [options]: measures engine speed by table size";
 
 await runCommand("bench:engine", USAGE, OPTIONS, async (options) => {
   const sizes = SIZES.filter((rows) => rows <= options["rows-max"]);

@@ -20,7 +20,7 @@ const JUNK = 1_000;
 const AT_A_TIME = 20;
 const POLL_MS = 20;
 
-const USAGE = "npm run bench:inbox -- [options]: billing webhooks";
+const USAGE = "npm run bench:inbox -- [options]: measures billing webhook processing";
 
 await runCommand("bench:inbox", USAGE, RESULT_OPTIONS, async (options) => {
   const figures = await withTempFolder((folder) => benchInbox(`${folder}/data.sqlite`));
@@ -52,7 +52,7 @@ async function benchInbox(dataFile: string) {
     log: (event) => console.error(JSON.stringify(event)),
   });
   const route = { matches: () => true, handle: webhooks.handle };
-  const rest = () => Promise.reject(new Error("every path is the endpoint's"));
+  const rest = () => Promise.reject(new Error("a request bypassed the webhook endpoint"));
   const site = createServer(createFrontDoor({ routes: [route], siteUrl: undefined, headers: {}, rest }));
   const url = await listening(site);
   const tokens = (name: string, count: number, kid = "key-1") =>
@@ -90,7 +90,7 @@ async function benchInbox(dataFile: string) {
       deliverAll(url, real, AT_A_TIME),
     ]);
     if (flood.refused !== JUNK)
-      throw new Error(`${JUNK - flood.refused} tokens with unknown keys were taken`);
+      throw new Error(`${JUNK - flood.refused} tokens with unknown keys were accepted`);
     return {
       "answered 200, p50 ms": rounded(quantile(plain.timesMs, 0.5) ?? Number.NaN, 1),
       "answered 200, p99 ms": rounded(quantile(plain.timesMs, 0.99) ?? Number.NaN, 1),

@@ -102,7 +102,7 @@ function answered(socket: Socket, status: number): Promise<string> {
       const body = bodyOf(text);
       if (body === null) return;
       const isRight = text.startsWith(`HTTP/1.1 ${status} `);
-      settle(isRight ? null : new Error(`not ${status}: ${text.slice(0, 400)}`), body);
+      settle(isRight ? null : new Error(`expected status ${status}: ${text.slice(0, 400)}`), body);
     };
     socket.on("data", onData).on("close", onClose).on("error", settle);
   });

@@ -17,8 +17,13 @@ import { memoryMb } from "./peak-memory.ts";
 import { ENGINE_FILE } from "../backup/files.ts";
 
 const OPTIONS = {
-  rows: { type: "integer", minimum: 64, maximum: 10_000_000, help: "one size instead of the three" },
-  export: { type: "boolean", help: "measure holdfast export of the rows instead; not saved" },
+  rows: {
+    type: "integer",
+    minimum: 64,
+    maximum: 10_000_000,
+    help: "ledger rows (default: 10,000, 100,000 and 1,000,000)",
+  },
+  export: { type: "boolean", help: "measure holdfast export instead; ignores --save" },
   ...RESULT_OPTIONS,
 } as const;
 
@@ -28,7 +33,7 @@ const BATCH = 2_000;
 /** Rows are an hour old, as nearly all are in the night: a counter's newest minute is read in one go. */
 const AGE_MS = HOUR_MS;
 
-const USAGE = "npm run bench:reconcile -- [options]: speed of the reconciler";
+const USAGE = "npm run bench:reconcile -- [options]: measures reconciliation speed and memory";
 
 await runCommand("bench:reconcile", USAGE, OPTIONS, async (options) => {
   const figures: Record<string, object> = {};

@@ -19,17 +19,17 @@ const OPTIONS = {
     minimum: 1,
     maximum: 100,
     default: 5,
-    help: "rounds; figures are their medians",
+    help: "number of rounds; results are medians",
   },
-  clicks: { type: "integer", minimum: 100, maximum: 1_000_000, default: 5000, help: "clicks of each run" },
+  clicks: { type: "integer", minimum: 100, maximum: 1_000_000, default: 5000, help: "clicks per run" },
   flood: {
     type: "integer",
     minimum: 0,
     maximum: 1_000_000,
     default: 100_000,
-    help: "clicks of the flood; 0 skips it",
+    help: "clicks in the flood test; 0 skips it",
   },
-  fsync: { type: "boolean", help: "with a spool that waits for the disk" },
+  fsync: { type: "boolean", help: "flush each click to disk before responding" },
   ...RESULT_OPTIONS,
 } as const;
 
@@ -55,7 +55,7 @@ interface Server {
   clicks: number;
 }
 
-const USAGE = "npm run bench:redirect -- [options]: speed of redirects";
+const USAGE = "npm run bench:redirect -- [options]: measures redirect throughput and latency";
 
 await runCommand("bench:redirect", USAGE, OPTIONS, async (options) => {
   const figures = await withTempFolder((folder) =>

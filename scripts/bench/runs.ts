@@ -17,7 +17,12 @@ import { startTempStack } from "../support/temp/stack.ts";
 import { memoryMb } from "./peak-memory.ts";
 
 const OPTIONS = {
-  customers: { type: "integer", minimum: 1, maximum: 1_000_000, help: "one size instead of the two" },
+  customers: {
+    type: "integer",
+    minimum: 1,
+    maximum: 1_000_000,
+    help: "number of customers (default: 2,000 and 20,000)",
+  },
 } as const;
 
 const PROVIDER_MS = 100;
@@ -25,7 +30,7 @@ const BATCH = 100;
 const TOKEN = { access_token: "bench", expires_in: 86_400 };
 const EMPTY_METER = { current_usage: 0, meter_usages: [], has_more: false };
 
-const USAGE = "npm run bench:runs -- [options]: time and memory of a long reconciliation";
+const USAGE = "npm run bench:runs -- [options]: measures the time and memory of a long reconciliation";
 
 await runCommand("bench:runs", USAGE, OPTIONS, async (options) => {
   const provider = createServer(({ url }, response) => {

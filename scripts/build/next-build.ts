@@ -31,11 +31,13 @@ export async function ensureBuilt(
     if (!force && isBuilt(root, hash)) return;
     requireBuildPackages(root);
     console.log(
-      "building the app (next build); this takes a minute and is needed once per change of the sources",
+      "building the app (next build); this takes about a minute and is repeated only when the sources change",
     );
     const runningPid = runsFromBuild(root);
     if (runningPid !== null) {
-      console.log(`process ${runningPid} runs from the build that this replaces; start it again afterwards`);
+      console.log(
+        `process ${runningPid} is serving the previous build; restart it after this build finishes`,
+      );
     }
     const exit = await children.start({
       name: "build",
@@ -43,8 +45,7 @@ export async function ensureBuilt(
       env: { NODE_ENV: "production", NEXT_TELEMETRY_DISABLED: "1", ...BUILD_ENV },
     });
     if (children.stopping) return;
-    if (exit.code !== 0)
-      throw new CliError(`the build failed (${describeExit(exit)}); its lines above say why`);
+    if (exit.code !== 0) throw new CliError(`the build failed (${describeExit(exit)}); see the output above`);
     bundleProcesses(root);
     aliasExternals(root);
     stampBuild(root, hash);
@@ -87,10 +88,10 @@ async function takeBuildLock(root: string, children: Children): Promise<Lock | n
     const outcome = takeLock(join(folder, "build.lock"));
     if (outcome.kind === "taken") return outcome.lock;
     if (waitedMs === 0 && outcome.kind === "held") {
-      console.log(`waiting for the build of process ${outcome.owner.pid}`);
+      console.log(`waiting for process ${outcome.owner.pid} to finish building`);
     }
     await sleep(ASK_EVERY_MS);
     if (children.stopping) return null;
   }
-  throw new CliError("another build did not end within 15 minutes");
+  throw new CliError("timed out after 15 minutes waiting for another build");
 }

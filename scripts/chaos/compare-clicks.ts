@@ -21,7 +21,8 @@ export function compareClicks(notes: readonly ClickNote[], remains: Remains, fin
     if (other !== undefined) findings.wrong("click", referrer, `counted as ${other.units}`);
   }
   for (const [referrer, found] of stored) {
-    if (!noted.has(referrer)) findings.wrong("click", referrer, `${found.length} rows that nobody clicked`);
+    if (!noted.has(referrer))
+      findings.wrong("click", referrer, `${found.length} rows without a matching click`);
   }
   compareLinks(rows, remains, findings);
 }

@@ -33,13 +33,13 @@ export function compareEvents(
 function compareTold(notes: readonly EventNote[], provider: ProviderRows, findings: Findings): void {
   const ids = new Set(provider.events.map(({ id }) => id));
   for (const { eventId, type } of notes) {
-    if (eventId !== null && !ids.has(eventId)) findings.lost("told event", eventId, `${type} is not there`);
+    if (eventId !== null && !ids.has(eventId)) findings.lost("told event", eventId, `${type} is missing`);
   }
   const customers = new Map(provider.users.map(({ id, customerId }) => [id, customerId]));
   const asked = grouped(notes, ({ userId, type }) => `${customers.get(userId)} customer.${type}`);
   for (const [name, told] of grouped(provider.told, ({ customerId, type }) => `${customerId} ${type}`)) {
     const sent = asked.get(name)?.length ?? 0;
-    if (told.length > sent) findings.doubled("told event", name, `${sent} sent, ${told.length} there`);
+    if (told.length > sent) findings.doubled("told event", name, `${sent} sent, ${told.length} found`);
   }
 }
 
@@ -51,9 +51,9 @@ function comparePlanChanges(plans: readonly PlanNote[], provider: ProviderRows, 
     // One is that of the sign-up.
     const begun = provider.agreements.filter((agreement) => agreement.customerId === customerId).length - 1;
     const answered = changes.filter((change) => change.answered).length;
-    if (begun < answered) findings.lost("plan change", userId, `${answered} answered, ${begun} there`);
+    if (begun < answered) findings.lost("plan change", userId, `${answered} acknowledged, ${begun} found`);
     if (begun > changes.length)
-      findings.doubled("plan change", userId, `${changes.length} sent, ${begun} there`);
+      findings.doubled("plan change", userId, `${changes.length} sent, ${begun} found`);
   }
 }
 
@@ -69,15 +69,15 @@ function compareInbox(remains: Remains, findings: Findings): void {
   const events = remains.rows("inboxEvents") as EventRow[];
   const stored = grouped(events, ({ eventId }) => String(eventId));
   for (const { eventId } of provider.accepted) {
-    if (!stored.has(eventId)) findings.lost("webhook", eventId, "answered 200 and not stored");
+    if (!stored.has(eventId)) findings.lost("webhook", eventId, "acknowledged with 200 but not stored");
   }
   for (const { eventId, status } of provider.deliveries) {
-    if (status !== "delivered") findings.wrong("webhook", eventId, `is ${status} in the end`);
+    if (status !== "delivered") findings.wrong("webhook", eventId, `final status is ${status}`);
   }
   const told = new Set(provider.events.map(({ id }) => id));
   for (const [eventId, rows] of stored) {
     if (rows.length > 1) findings.doubled("webhook", eventId, `stored ${rows.length} times`);
-    if (!told.has(eventId)) findings.wrong("webhook", eventId, "stored, and nobody told it");
+    if (!told.has(eventId)) findings.wrong("webhook", eventId, "stored but never sent");
   }
   const receipts = grouped(remains.rows("receipts"), ({ inboxEventId }) => String(inboxEventId));
   for (const { _id: id, eventId, seenCount } of events) {
@@ -110,20 +110,28 @@ function compareCustomers(remains: Remains, findings: Findings): void {
     const [account, ...others] = accounts.get(userId) ?? [];
     if (others.length > 0) findings.doubled("customer", userId, `${others.length + 1} accounts`);
     if (account === undefined) {
-      findings.lost("customer", userId, "there is no account");
+      findings.lost("customer", userId, "account not found");
       continue;
     }
     const agreements = provider.agreements.filter((agreement) => agreement.customerId === customerId);
     const current = agreements.findLast(({ endedAtMs }) => endedAtMs === null);
     if (account["planKey"] !== current?.planKey) {
-      findings.wrong("plan", userId, `${String(account["planKey"])} here, ${current?.planKey} there`);
+      findings.wrong(
+        "plan",
+        userId,
+        `${String(account["planKey"])} in Holdfast, ${current?.planKey} at the provider`,
+      );
     }
     const inForce = remains
       .rows("agreements")
       .filter(({ accountId, untilMs }) => accountId === account._id && untilMs === null)
       .map(({ agreementId }) => String(agreementId));
     if (inForce.join() !== current?.id) {
-      findings.wrong("agreement", userId, `${inForce.join(" and ")} here, ${current?.id} there`);
+      findings.wrong(
+        "agreement",
+        userId,
+        `${inForce.join(" and ")} in Holdfast, ${current?.id} at the provider`,
+      );
     }
     const granted = sumOf(
       remains

@@ -20,7 +20,7 @@ export function compareJobs(notes: readonly JobNote[], remains: Remains, finding
   const stored = grouped(jobs, nameOf);
   for (const [name, note] of noted) compareJob(note, stored.get(name) ?? [], findings);
   for (const [name, rows] of stored) {
-    if (!noted.has(name)) findings.wrong("job", name, `nobody asked for ${rows.length} of it`);
+    if (!noted.has(name)) findings.wrong("job", name, `${rows.length} jobs were never requested`);
   }
   compareBudgets(remains, jobs, findings);
 }
@@ -30,14 +30,15 @@ function compareJob(note: JobNote, rows: readonly JobRow[], findings: Findings):
   const [row] = rows;
   if (rows.length > 1) findings.doubled("admission", key, `${rows.length} jobs have this key`);
   if (row === undefined) {
-    if (admitted !== null) findings.lost("admission", key, `job ${admitted.id} is not there`);
+    if (admitted !== null) findings.lost("admission", key, `job ${admitted.id} is missing`);
     return;
   }
   if (admitted !== null && rows.every(({ _id }) => _id !== admitted.id)) {
-    findings.lost("admission", key, `answered as ${admitted.id}, there is ${row._id}`);
+    findings.lost("admission", key, `acknowledged as ${admitted.id}, stored as ${row._id}`);
   }
-  if (note.refused) findings.wrong("refusal", key, `refused, and there is job ${row._id}`);
-  if (row.status === "running") findings.wrong("job", key, `${row._id} still runs, its lease has ended`);
+  if (note.refused) findings.wrong("refusal", key, `refused, but job ${row._id} exists`);
+  if (row.status === "running")
+    findings.wrong("job", key, `${row._id} is still running after its lease expired`);
   compareHold(note, row, findings);
   compareUse(note, row, findings);
   compareEnd(note, row, findings);
@@ -56,7 +57,7 @@ function compareHold({ key, units, admitted, extensions }: JobNote, row: JobRow,
     possible = new Set([...possible].flatMap((sum) => [sum, sum + added]));
   }
   if (possible.has(row.heldUnits)) return;
-  const detail = `${[...possible].join(" or ")} units held by what was answered, ${row.heldUnits} there`;
+  const detail = `expected ${[...possible].join(" or ")} held units, found ${row.heldUnits}`;
   if (row.heldUnits < certain) findings.lost("extension", key, detail);
   else findings.doubled("extension", key, detail);
 }
@@ -67,12 +68,12 @@ function compareUse(note: JobNote, row: JobRow, findings: Findings): void {
   const answered = steps.filter(({ chargedUnits }) => chargedUnits !== null);
   const lastAnswered = answered.at(-1)?.step ?? 0;
   if (row.step < lastAnswered) {
-    findings.lost("charge", key, `step ${lastAnswered} was answered, step ${row.step} is there`);
+    findings.lost("charge", key, `step ${lastAnswered} was acknowledged, but step ${row.step} is stored`);
     return;
   }
   const sent = steps.filter(({ step }) => step <= row.step);
   if (sent.length < row.step) {
-    findings.wrong("charge", key, `step ${row.step} is there, ${steps.length} were sent`);
+    findings.wrong("charge", key, `step ${row.step} is stored, but ${steps.length} were sent`);
     return;
   }
   const charged = Math.min(
@@ -89,7 +90,7 @@ function compareEnd({ key, ended }: JobNote, row: JobRow, findings: Findings): v
   if (ended === null) return;
   const told = `${ended.status} with ${ended.usedUnits} of ${ended.heldUnits} used`;
   const is = `${row.status} with ${row.usedUnits} of ${row.heldUnits} used`;
-  if (told !== is) findings.lost("settle", key, `answered as ${told}, stored as ${is}`);
+  if (told !== is) findings.lost("settle", key, `acknowledged as ${told}, stored as ${is}`);
 }
 
 interface EntryRow extends Row {
@@ -114,7 +115,7 @@ function compareBudgets(remains: Remains, jobs: readonly JobRow[], findings: Fin
     if (found.length === 1) findings.compare("entry units", key, usedUnits, found[0]?.units ?? 0);
   }
   const ids = new Set(jobs.map(({ _id }) => _id));
-  for (const id of byKey.keys()) if (!ids.has(id)) findings.wrong("entry", id, "there is no such job");
+  for (const id of byKey.keys()) if (!ids.has(id)) findings.wrong("entry", id, "job not found");
   const limits = new Map(
     remains.rows("limits").map(({ accountId, limitUnits }) => [accountId, limitUnits as number | null]),
   );
@@ -128,7 +129,7 @@ function compareBudgets(remains: Remains, jobs: readonly JobRow[], findings: Fin
       findings.wrong("limit", id, `${units} units used of ${limitUnits}`);
     }
     if (budget["heldUnits"] !== 0) {
-      findings.wrong("budget", id, `${String(budget["heldUnits"])} units held in the end`);
+      findings.wrong("budget", id, `${String(budget["heldUnits"])} units are still held`);
     }
   }
 }

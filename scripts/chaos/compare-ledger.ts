@@ -34,7 +34,7 @@ export function compareLedger(remains: Remains, findings: Findings): void {
       sumOf(shards.get(id) ?? [], (row) => Number(row["units"])),
     );
     if (agreementId === null) {
-      if (units !== 0) findings.wrong("meter", id, `${units} units under no agreement`);
+      if (units !== 0) findings.wrong("meter", id, `${units} units without an agreement`);
       continue;
     }
     const sent = sumOf(reports.get(id) ?? [], ({ state }) => state.confirmed?.totalUnits ?? 0);
@@ -51,7 +51,11 @@ export function compareLedger(remains: Remains, findings: Findings): void {
   for (const { _id: id, verdict, ledgerUnits, providerUnits } of remains.rows("evidence")) {
     const isAbove = verdict === "copy_differed" && Number(providerUnits) > Number(ledgerUnits);
     if (verdict !== "over_billed" && !isAbove) continue;
-    findings.doubled("meter", id, `the reconciler saw ${String(providerUnits)} for ${String(ledgerUnits)}`);
+    findings.doubled(
+      "meter",
+      id,
+      `reconciliation found ${String(providerUnits)} at the provider and ${String(ledgerUnits)} in the ledger`,
+    );
   }
   for (const { _id: id, action, details } of remains.rows("audit")) {
     if (action === "budget_repaired") findings.wrong("audit", id, JSON.stringify(details));

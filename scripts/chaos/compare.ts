@@ -16,14 +16,14 @@ export function compare(journal: Journal, remains: Remains, lastWords: LastWords
   compareClicks(journal.clicks, remains, findings);
   compareEvents(journal.events, journal.plans, remains, findings);
   compareLedger(remains, findings);
-  if (lastWords.waiting !== null) findings.wrong("rest", "in the end", `${lastWords.waiting} still wait`);
+  if (lastWords.waiting !== null) findings.wrong("rest", "in the end", `${lastWords.waiting} still pending`);
   for (const meter of lastWords.unproven) findings.wrong("reconciliation", "in the end", meter);
   if (lastWords.budgetsRepaired > 0) {
     findings.wrong("audit", "in the end", `${lastWords.budgetsRepaired} budgets were repaired`);
   }
   for (const name of remains.spoolFiles) {
     // A write that a kill cut short is set aside; its click was not answered.
-    if (!name.endsWith(".damaged")) findings.wrong("spool", name, "a file of clicks is left");
+    if (!name.endsWith(".damaged")) findings.wrong("spool", name, "a click spool file remains");
   }
   for (const { _id: id, kind, detail, status } of remains.rows("reviews")) {
     if (status === "open") findings.wrong("review", id, `${String(kind)}: ${String(detail)}`);

@@ -27,7 +27,7 @@ export class Findings {
 
   /** `actual` is less than what was answered: lost. More: doubled. */
   compare(what: string, id: string, expected: number, actual: number): void {
-    const detail = `${expected} expected, ${actual} there`;
+    const detail = `expected ${expected}, found ${actual}`;
     if (actual < expected) this.lost(what, id, detail);
     else if (actual > expected) this.doubled(what, id, detail);
   }

@@ -77,7 +77,7 @@ class JobRun {
     if (!chance.strikes(ASKS_AGAIN)) return job;
     const again = await sendUntilAnswered(load, chance, request);
     const same = jobIn(again?.body ?? null);
-    if (again !== null && same?.id !== job.id) this.strange("the same admission again", again);
+    if (again !== null && same?.id !== job.id) this.strange("admission retry", again);
     this.see(same);
     return job;
   }
@@ -94,7 +94,7 @@ class JobRun {
       if (answer.status === 200) {
         const charged = Number(answer.body?.["chargedUnits"]);
         if (line.chargedUnits !== null && line.chargedUnits !== charged) {
-          this.strange(`step ${step} again`, answer);
+          this.strange(`step ${step} retry`, answer);
         }
         line.chargedUnits = charged;
       } else if (answer.status !== 409) this.strange(`step ${step}`, answer);
@@ -146,7 +146,7 @@ class JobRun {
 
   private strange(what: string, { status, body }: { status: number; body: unknown }): null {
     const text = JSON.stringify(body).slice(0, 300);
-    this.load.journal.strange.push(`${this.note.key}: ${what} was answered ${status}: ${text}`);
+    this.load.journal.strange.push(`${this.note.key}: ${what} returned ${status}: ${text}`);
     return null;
   }
 

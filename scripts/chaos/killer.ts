@@ -74,6 +74,6 @@ export async function killAndRestart(options: KillerOptions): Promise<readonly K
 function requireAlive(stack: ChaosStack): void {
   const [dead] = stack.dead();
   if (dead !== undefined) {
-    throw new CliError(`${dead} ended by itself; its lines are in ${stack.dataDir}/logs`);
+    throw new CliError(`${dead} exited unexpectedly; see ${stack.dataDir}/logs`);
   }
 }

@@ -61,7 +61,7 @@ async function addUser({ kindeUrl, secrets }: ChaosStack, wire: Wire, email: str
   });
   const user = reply.kind === "answered" && reply.status === 201 ? reply.body?.["user"] : null;
   if (typeof user !== "object" || user === null || !("id" in user)) {
-    throw new CliError(`the emulator did not take a user: ${JSON.stringify(reply)}`);
+    throw new CliError(`the emulator failed to create a user: ${JSON.stringify(reply)}`);
   }
   return String(user.id);
 }
@@ -77,7 +77,7 @@ async function accountOf({ secrets }: ChaosStack, client: ApiClient, email: stri
     if (found !== undefined) return found.id;
     await sleep(ASK_EVERY_MS);
   }
-  throw new CliError(`no webhook made ${email} known within a minute`);
+  throw new CliError(`no webhook created an account for ${email} within a minute`);
 }
 
 /** A key, a rate that no lane reaches, and a short link. */
@@ -93,7 +93,7 @@ async function equip(
     headers: { authorization: `Bearer ${operatorKey}`, "content-type": "application/json" },
     body: JSON.stringify({ jobsPerMinute: JOBS_PER_MINUTE }),
   });
-  if (!rate.ok) throw new CliError(`the rate of an account could not be set (${rate.status})`);
+  if (!rate.ok) throw new CliError(`failed to set an account's rate limit (${rate.status})`);
   const { secret } = await mustCall(client, post(`/accounts/${accountId}/keys`, operatorKey, {}));
   const token = String(secret);
   const { link } = await mustCall(client, post("/links", token, { target: "https://example.com/" }));

@@ -94,7 +94,7 @@ export function countKinds(kills: readonly Kill[]): Record<string, number> {
 export function tableOf(result: ChaosResult): string {
   const { kills, killsByKind, processesKilled, seconds, cutOff, lines } = result;
   const kinds = Object.entries(killsByKind).map(([kind, count]) => `${kind} ${count}`);
-  const head = ["", "answered", "no answer", "lost", "doubled", "wrong"];
+  const head = ["", "acknowledged", "no response", "lost", "duplicated", "wrong"];
   const rows = lines.map((line) => [
     line.what,
     ...[line.answered, line.open, line.lost, line.doubled, line.wrong].map((count) =>
@@ -113,7 +113,7 @@ export function tableOf(result: ChaosResult): string {
   );
   return [
     `${kills} kills of ${processesKilled} processes in ${seconds} s: ${kinds.join(", ")}`,
-    `${cutOff} requests of the client were cut off`,
+    `${cutOff} client requests were interrupted`,
     "",
     ...text.map((line) => `  ${line}`),
     "",
@@ -124,5 +124,5 @@ export function tableOf(result: ChaosResult): string {
 export function verdictOf(findings: readonly Finding[]): string {
   const count = (kind: FindingKind): number => findings.filter((one) => one.kind === kind).length;
   const wrong = count("wrong");
-  return `${count("lost")} lost, ${count("doubled")} doubled${wrong === 0 ? "" : `, ${wrong} wrong`}`;
+  return `${count("lost")} lost, ${count("doubled")} duplicated${wrong === 0 ? "" : `, ${wrong} wrong`}`;
 }

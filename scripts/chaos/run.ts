@@ -56,7 +56,7 @@ export async function runChaos({ kills, seed, keepsData, say }: ChaosOptions): P
     const cast = await openCast(stack);
     const startedMs = performance.now();
     const { journal, done, cutOff } = await hammer(stack, cast, { kills, seed, say });
-    say("the load has ended; waiting until nothing is under way");
+    say("load finished; waiting for pending work");
     const lastWords = await settle(stack, cast);
     const seconds = (performance.now() - startedMs) / 1_000;
     await stack.stop();
@@ -77,7 +77,7 @@ export async function runChaos({ kills, seed, keepsData, say }: ChaosOptions): P
   } finally {
     await stack.stop();
     endListening();
-    if (isKept) console.error(`the data of the run is in ${dataDir}`);
+    if (isKept) console.error(`the run's data is in ${dataDir}`);
     else rmSync(dataDir, { recursive: true, force: true });
   }
 }

@@ -68,7 +68,7 @@ interface MeterLine {
 export function whatWaits(remains: Remains): string | null {
   const { provider, spoolFiles } = remains;
   const clicks = spoolFiles.filter((name) => name.endsWith(".clicks")).length;
-  if (clicks > 0) return `${clicks} files of clicks`;
+  if (clicks > 0) return `${clicks} click spool files`;
   const pending = provider.deliveries.filter(({ status }) => status === "pending").length;
   if (pending > 0) return `${pending} webhooks to deliver`;
   const events = remains.rows("inboxEvents").filter(({ status }) => !SETTLED_EVENTS.has(status));
@@ -78,7 +78,7 @@ export function whatWaits(remains: Remains): string | null {
   const marks = remains.rows("marks").length;
   if (marks > 0) return `${marks} meters to report`;
   const leases = remains.rows("reports").filter(({ leaseExpiresAtMs }) => leaseExpiresAtMs !== null).length;
-  return leases > 0 ? `${leases} totals under way` : null;
+  return leases > 0 ? `${leases} meter reports in flight` : null;
 }
 
 async function setWebhookScale({ kindeUrl, secrets }: ChaosStack): Promise<void> {
@@ -102,5 +102,5 @@ async function post(url: string, key: string, body: object): Promise<void> {
     headers: { authorization: `Bearer ${key}`, "content-type": "application/json" },
     body: JSON.stringify(body),
   });
-  if (!response.ok) throw new CliError(`${url} answered ${response.status}: ${await response.text()}`);
+  if (!response.ok) throw new CliError(`${url} returned ${response.status}: ${await response.text()}`);
 }

@@ -124,7 +124,7 @@ export class ChaosStack {
     const { signal } = new AbortController();
     for (const name of names) {
       const { spec, healthUrl } = this.#parts[name];
-      await waitHealthy(`${spec.name} (its lines are in ${this.#logDir})`, healthUrl, {
+      await waitHealthy(`${spec.name} (logs in ${this.#logDir})`, healthUrl, {
         timeoutMs: HEALTHY_TIMEOUT_MS,
         signal,
       });

@@ -76,7 +76,7 @@ function meterLines({ reported, meter, verdict, isAtProvider }) {
     ];
   }
   return [
-    ["own copy of the total", orDash(meter)],
+    ["local meter total", orDash(meter)],
     ["verdict", verdict],
     ["provider's meter", "none"],
   ];
@@ -107,8 +107,8 @@ export function problemsOf({ sent, redirected, lost, verdict }, recorded, causes
   if (redirected !== sent) problems.push(`${sent - redirected} clicks were not redirected`);
   if (lost > 0) problems.push(`${lost} redirected clicks are not in the ledger`);
   if (twice > 0) problems.push(`${twice} clicks are in the ledger twice`);
-  if (uncounted > 0) problems.push(`${uncounted} clicks do not count (${[...rules].join(", ")})`);
-  if (verdict !== "match") problems.push([`the reconciler says ${verdict}`, ...causes].join(": "));
+  if (uncounted > 0) problems.push(`${uncounted} clicks are not billable (${[...rules].join(", ")})`);
+  if (verdict !== "match") problems.push([`reconciliation returned ${verdict}`, ...causes].join(": "));
   return problems;
 }
 

@@ -25,22 +25,28 @@ import { progressBar } from "../support/progress.mjs";
 
 const EXIT_INTERRUPTED = 130;
 const OPTIONS = /** @type {const} */ ({
-  clicks: { type: "integer", minimum: 1, maximum: 1_000_000, default: 5000, help: "how many clicks to send" },
-  concurrency: { type: "integer", minimum: 1, maximum: 1000, default: 100, help: "clicks at a time" },
-  url: { type: "url", default: "http://localhost:3000", help: "where the server is" },
-  "data-dir": { type: "string", default: ".holdfast", help: "where to find the operator key" },
-  "operator-key": { type: "string", help: "the operator key itself" },
+  clicks: {
+    type: "integer",
+    minimum: 1,
+    maximum: 1_000_000,
+    default: 5000,
+    help: "number of clicks to send",
+  },
+  concurrency: { type: "integer", minimum: 1, maximum: 1000, default: 100, help: "concurrent clicks" },
+  url: { type: "url", default: "http://localhost:3000", help: "server URL" },
+  "data-dir": { type: "string", default: ".holdfast", help: "directory containing the operator key" },
+  "operator-key": { type: "string", help: "operator key; overrides --data-dir" },
   "api-key": {
     type: "string",
-    help: "a key of the link's account; else the operator key makes one for the run",
+    help: "API key of the link's account (default: create one with the operator key)",
   },
-  timeout: { type: "duration", default: 30_000, help: "longest wait for one answer, such as 30s" },
+  timeout: { type: "duration", default: 30_000, help: "timeout for each request" },
   "drain-timeout": {
     type: "duration",
     default: 60_000,
-    help: "longest wait for the ledger to have every redirected click",
+    help: "how long to wait for all redirected clicks to reach the ledger",
   },
-  json: { type: "boolean", help: "print one JSON object as the last line" },
+  json: { type: "boolean", help: "print the result as JSON on the last line" },
 });
 
 /** As the first word instead of a code: a fresh account with a link of its own. */
@@ -56,7 +62,9 @@ const READ_AGAIN_MAX_MS = 2000;
 export async function loadClicks(code, argv) {
   const options = parseOptions(OPTIONS, argv);
   if (options.help) {
-    console.log(helpText("node scripts/load.mjs <code>|new [options]: proves the count of clicks", OPTIONS));
+    console.log(
+      helpText("node scripts/load.mjs <code>|new [options]: verifies click counts under load", OPTIONS),
+    );
     return 0;
   }
   if (options.timeout < 1) throw usageError("--timeout must be at least 1ms");
@@ -161,7 +169,7 @@ async function findTarget(client, operatorKey, code, apiKey, runId) {
   if (code !== NEW) return { accountId, code, token, close };
   const body = { target: NEW_TARGET, title: `load ${runId}` };
   const { link } = await mustCall(client, { method: "POST", path: "/links", token, body });
-  console.log(`follows /${link.code}, a link of a fresh account`);
+  console.log(`following /${link.code}, a link in a new test account`);
   return { accountId, code: link.code, token, close };
 }
 

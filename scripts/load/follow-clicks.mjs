@@ -127,7 +127,7 @@ export function createFollower({ url, connections, timeoutMs }) {
           status = response.statusCode ?? 0;
           response.resume();
         });
-        if (status !== 302) throw new Error(`answered ${status}`);
+        if (status !== 302) throw new Error(`returned ${status}`);
         tally.answerMs.push(performance.now() - sentAtMs);
         tally.redirected.add(number);
       } catch (error) {
@@ -155,7 +155,7 @@ export function createFollower({ url, connections, timeoutMs }) {
           if (status === 200) for (const line of lines) addRow(line, prefix, recorded);
         });
       });
-      if (status !== 200) throw new CliError(`GET ${path} answered ${status}: ${rest.slice(0, 300)}`);
+      if (status !== 200) throw new CliError(`GET ${path} returned ${status}: ${rest.slice(0, 300)}`);
     },
   };
 }
@@ -179,5 +179,5 @@ function addRow(line, prefix, recorded) {
 /** @param {unknown} error */
 function faultText(error) {
   if (!(error instanceof Error)) return String(error);
-  return "code" in error ? `no answer (${String(error.code)})` : error.message;
+  return "code" in error ? `no response (${String(error.code)})` : error.message;
 }

@@ -67,7 +67,8 @@ async function spend(client, token, { id, fence }, steps) {
     };
     const charged = await client.call(charge);
     if (charged.status !== 200) throw new Error(answerFault(charge, charged));
-    if (charged.body.capped === true) throw new Error(`step ${index + 1} was capped inside its own estimate`);
+    if (charged.body.capped === true)
+      throw new Error(`step ${index + 1} was capped although it was within the estimate`);
   }
   /** @type {Call} */
   const settle = { method: "POST", path: `/jobs/${id}/settle`, token, body: { outcome: "completed", fence } };
@@ -86,7 +87,7 @@ function isRefusal({ status, body }) {
 
 /** @param {unknown} error */
 function faultText(error) {
-  if (error instanceof HoldfastConnectionError) return `no answer (${error.reason})`;
+  if (error instanceof HoldfastConnectionError) return `no response (${error.reason})`;
   return error instanceof Error ? error.message : String(error);
 }
 

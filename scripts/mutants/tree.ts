@@ -120,7 +120,7 @@ export class Tree {
     args: readonly string[],
     msMax: number,
     output: "ignore" | "inherit" = "ignore",
-  ): Promise<"ok" | "failed" | "too long"> {
+  ): Promise<"ok" | "failed" | "timed out"> {
     return new Promise((resolve) => {
       const child = spawn(program, args, {
         cwd: this.path,
@@ -130,7 +130,7 @@ export class Tree {
       this.group = child.pid ?? null;
       const timer = setTimeout(() => {
         this.stop();
-        resolve("too long");
+        resolve("timed out");
       }, msMax);
       child.once("close", (code) => {
         clearTimeout(timer);
@@ -165,7 +165,7 @@ function firstFailure(text: string): string {
     .find(({ status }) => status === "failed");
   if (failed !== undefined) {
     const isSlow = failed.failureMessages.some((message) => message.includes("timed out in"));
-    return failed.fullName + (isSlow ? " (TIMED OUT: run it again on a machine that is idle)" : "");
+    return failed.fullName + (isSlow ? " (TIMED OUT: retry on an idle machine)" : "");
   }
-  return `nothing ran: ${testResults.find(({ message }) => message !== "")?.message.split("\n")[0] ?? "no test"}`;
+  return `no tests ran: ${testResults.find(({ message }) => message !== "")?.message.split("\n")[0] ?? "no test"}`;
 }

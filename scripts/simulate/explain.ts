@@ -33,7 +33,7 @@ export async function explain(
   }
   console.log(shown.trace.slice(-TRACE_LINES).join("\n"));
   if (kept.length <= LISTED_MAX) {
-    console.log(`\nsteps that matter: ${kept.map(({ number, what }) => `${number} ${what}`).join(", ")}`);
+    console.log(`\nsteps to reproduce: ${kept.map(({ number, what }) => `${number} ${what}`).join(", ")}`);
   }
   const isAll = options.isWhole && kept.length === options.count;
   const only = isAll ? "" : ` --only ${rangesOf(kept.map(({ number }) => number))}`;

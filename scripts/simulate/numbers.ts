@@ -7,8 +7,7 @@ export function numbersOf(name: string, text: string, between: string): number[]
     throw usageError(`${name} takes whole numbers, not "${part}"`);
   });
   // Of nothing there is nothing that fails, and it would be called clean.
-  if (more.length > 0 || last < first)
-    throw usageError(`${name} takes the lower number first, and then the higher one, not "${text}"`);
+  if (more.length > 0 || last < first) throw usageError(`${name} must be an ascending range, not "${text}"`);
   return Array.from({ length: last - first + 1 }, (_, index) => first + index);
 }
 
@@ -16,7 +15,8 @@ export function numbersOf(name: string, text: string, between: string): number[]
 export function stepNumbers(only: string, count: number): ReadonlySet<number> {
   const numbers = only.split(",").flatMap((range) => numbersOf("--only", range, "-"));
   const missing = numbers.find((number) => number < 1 || number > count);
-  if (missing !== undefined) throw usageError(`--only names step ${missing}, and there are ${count}`);
+  if (missing !== undefined)
+    throw usageError(`--only includes step ${missing}, but there are only ${count} steps`);
   return new Set(numbers);
 }
 

@@ -39,7 +39,7 @@ export async function runInWorkers(
         const startMs = performance.now();
         worker.send(seed);
         const answer = await Promise.race([once(worker, "message"), ended]);
-        if (answer === null) throw new Error(`the worker of seed ${seed} ended before the seed did`);
+        if (answer === null) throw new Error(`the worker exited before finishing seed ${seed}`);
         onEnd(answer[0] as Summary, performance.now() - startMs);
       }
     } finally {

@@ -94,14 +94,14 @@ export function readBooks(copies: Copies): Books {
 export function faultsOf(books: Books, answered: Answered): string[] {
   const faults: string[] = [];
   const equal = (what: string, found: number, wanted: number) => {
-    if (found !== wanted) faults.push(`${what}: ${found}, not ${wanted}`);
+    if (found !== wanted) faults.push(`${what}: ${found}, expected ${wanted}`);
   };
-  equal("jobs that were started", books.jobs, answered.jobs);
-  equal("clicks that were redirected", books.clicks, answered.clicks);
-  equal("reminders that were written", books.reminders, answered.reminders);
-  equal("units held at rest", books.held, 0);
-  equal("jobs running at rest", books.running, 0);
-  equal("meters marked at rest", books.marks, 0);
+  equal("jobs started", books.jobs, answered.jobs);
+  equal("clicks redirected", books.clicks, answered.clicks);
+  equal("reminders created", books.reminders, answered.reminders);
+  equal("units still held", books.held, 0);
+  equal("jobs still running", books.running, 0);
+  equal("meters still unreported", books.marks, 0);
   if (books.meters.length === 0) faults.push("there is no meter to compare");
   for (const each of books.meters) {
     const { name, ledger, counters, sent, meter } = each;

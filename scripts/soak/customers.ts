@@ -24,7 +24,7 @@ export async function control(stack: TempStack, path: string, body: object): Pro
     body: JSON.stringify(body),
   });
   if (!response.ok)
-    throw new CliError(`POST /control${path} answered ${response.status}: ${await response.text()}`);
+    throw new CliError(`POST /control${path} returned ${response.status}: ${await response.text()}`);
   return await response.json();
 }
 
@@ -73,7 +73,7 @@ async function accountOf(stack: TempStack, client: ApiClient, email: string): Pr
     if (account !== undefined) return account.id;
     await sleep(LOOK_AGAIN_MS);
   }
-  throw new CliError(`no webhook has told of ${email}`);
+  throw new CliError(`no webhook created an account for ${email}`);
 }
 
 async function equip(

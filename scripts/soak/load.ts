@@ -89,7 +89,7 @@ export class Load {
     if (started.status === 402) this.answered.refused += 1;
     if (started.status === 402) return;
     if (started.status !== 201 && started.status !== 200)
-      throw new Error(`POST /jobs answered ${started.status}: ${text(started.body)}`);
+      throw new Error(`POST /jobs returned ${started.status}: ${text(started.body)}`);
     this.answered.jobs += 1;
     const { id, fence } = started.body.job as { id: string; fence: number };
     const post = (path: string, more: object) =>
@@ -106,7 +106,7 @@ export class Load {
   private async refusal({ token }: Tenant, key: string): Promise<void> {
     const body = { key, units: TOO_LARGE_UNITS, kind: "soak" };
     const { status, body: answer } = await this.client.call({ method: "POST", path: "/jobs", token, body });
-    if (status !== 402) throw new Error(`a job beyond its limit was answered ${status}: ${text(answer)}`);
+    if (status !== 402) throw new Error(`a job over the limit returned ${status}: ${text(answer)}`);
     this.answered.refused += 1;
   }
 

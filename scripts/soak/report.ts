@@ -27,7 +27,7 @@ export interface SoakResult extends RunStamp {
 
 /** Rows that are removed in time are seen just before it. */
 const NEAR_HOURS = 24;
-const HEADER = ["Measured", "First quarter", "Second", "Last", "Most", "Rule"];
+const HEADER = ["Measured", "First quarter", "Second", "Last", "Peak", "Rule"];
 
 export function growthTable(growth: readonly Growth[]): string {
   const rows = growth.map((one) => cellsOf(one));
@@ -49,17 +49,17 @@ export function headline(result: SoakResult): string[] {
   const { jobs, refused, repeated, clicks, reminders, failed } = answered;
   return [
     `${rounded(days)} days in ${rounded(minutes)} minutes (scale ${scale}), ${rounds} rounds of work`,
-    `${jobs} jobs started, ${refused} refused, ${repeated} starts sent again, ${clicks} clicks, ${reminders} reminders, ${failed} failed`,
-    `${budgets} budgets audited, ${meters} meters: ledger = counters = sent = meter, but for ${lateMeters} with late usage that a person was told of`,
-    `an answer of /api/health: ${rounded(answerMs.first)} ms in the first quarter, ${rounded(answerMs.last)} ms in the last`,
-    faults.length === 0 ? "nothing grew that should not, and the books are right" : `${faults.length} faults`,
+    `${jobs} jobs started, ${refused} refused, ${repeated} starts retried, ${clicks} clicks, ${reminders} reminders, ${failed} failed`,
+    `${budgets} budgets audited, ${meters} meters: ledger = counters = sent = meter, except ${lateMeters} with late usage under review`,
+    `/api/health latency: ${rounded(answerMs.first)} ms in the first quarter, ${rounded(answerMs.last)} ms in the last`,
+    faults.length === 0 ? "no leaks found, and all totals match" : `${faults.length} failures`,
   ];
 }
 
 export function overdueLines(overdueHours: SoakResult["overdueHours"]): string[] {
   return Object.entries(overdueHours).map(([table, hours]) =>
     hours < -NEAR_HOURS
-      ? `${table}: no row has become as old as it may (${rounded(-hours / 24)} days to go)`
-      : `${table}: the oldest row that was seen was ${rounded(Math.abs(hours))} hours ${hours > 0 ? "past" : "before"} its time`,
+      ? `${table}: no row reached its retention limit (${rounded(-hours / 24)} days remaining)`
+      : `${table}: the oldest row was ${rounded(Math.abs(hours))} hours ${hours > 0 ? "past" : "before"} its retention limit`,
   );
 }

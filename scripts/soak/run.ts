@@ -78,7 +78,10 @@ export class Soak {
         ...growth.filter(({ isLeak }) => isLeak).map(({ name, rule }) => `${name} grew: ${rule}`),
         ...Object.entries(this.overdueMs)
           .filter(([, ms]) => ms > LATE_ROWS_MS + this.longestJumpMs)
-          .map(([table, ms]) => `${table}: a row stayed ${rounded(ms / HOUR_MS)} hours beyond its time`),
+          .map(
+            ([table, ms]) =>
+              `${table}: a row was kept ${rounded(ms / HOUR_MS)} hours past its retention limit`,
+          ),
         ...(repaired === 0 ? [] : [`the audit repaired ${Number(repaired)} budgets`]),
         ...(answered.failed === 0 ? [] : [`${answered.failed} calls failed`]),
       ];
@@ -178,7 +181,7 @@ export class Soak {
   private async drained(): Promise<void> {
     for (let waitedMs = 0; measureFiles(this.dataDir)["spool segments"] !== 0; waitedMs += DRAIN_LOOK_MS) {
       if (waitedMs > DRAIN_MS_MAX)
-        throw new CliError("the ledger does not take the clicks that were answered");
+        throw new CliError("timed out waiting for redirected clicks to reach the ledger");
       await sleep(DRAIN_LOOK_MS);
     }
   }

@@ -19,8 +19,7 @@ export type Processes = Readonly<Record<string, number>>;
 
 /** Throws CliError where the system has no /proc. */
 export function requireProc(): void {
-  if (!existsSync("/proc/self/status"))
-    throw new CliError("a soak reads /proc, which this system does not have");
+  if (!existsSync("/proc/self/status")) throw new CliError("the soak test requires /proc; run it on Linux");
 }
 
 /** Process ids by name, of a stack whose supervisor has this one. */

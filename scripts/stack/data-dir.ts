@@ -14,15 +14,15 @@ const STICKY = 0o1000;
 const PROBE_BYTES = 8_192;
 
 const FAULTS: Readonly<Record<string, string>> = {
-  EROFS: "it is on a read-only file system",
-  EACCES: "this user may not write there",
+  EROFS: "the file system is read-only",
+  EACCES: "permission denied",
   EPERM: "it belongs to another user",
-  ENOSPC: "no space is left on its disk",
-  EDQUOT: "the quota of its disk is used up",
-  EIO: "its disk fails",
-  EEXIST: "a file is in its place",
-  ENOTDIR: "a file is in its place",
-  ENOENT: "the folders above it cannot be made",
+  ENOSPC: "the disk is full",
+  EDQUOT: "the disk quota is exceeded",
+  EIO: "disk I/O error",
+  EEXIST: "the path is not a directory",
+  ENOTDIR: "the path is not a directory",
+  ENOENT: "its parent directory cannot be created",
 };
 
 /**
@@ -32,13 +32,14 @@ const FAULTS: Readonly<Record<string, string>> = {
 export function openDataDir(dataDir: string, write: typeof writeFileSync = writeFileSync): void {
   try {
     makeFolder(dataDir);
-    if (!statSync(dataDir).isDirectory()) throw Object.assign(new Error("not a folder"), { code: "ENOTDIR" });
+    if (!statSync(dataDir).isDirectory())
+      throw Object.assign(new Error("not a directory"), { code: "ENOTDIR" });
     closeFolder(dataDir);
     probe(join(dataDir, `write-test.${process.pid}`), write);
   } catch (cause) {
     const reason = folderFault(cause);
     throw new CliError(
-      `the data folder ${dataDir} cannot be used: ${reason}; mend that, or choose another with --data-dir`,
+      `cannot use the data directory ${dataDir}: ${reason}; fix this, or choose another with --data-dir`,
       { cause },
     );
   }
@@ -88,7 +89,7 @@ export const isStack = ({ note }: LockOwner): boolean => typeof note["engineUrl"
 
 /** Why nobody else may begin: stopping that process would cut a copy off. */
 export const beingCopied = (dataDir: string, { pid }: LockOwner): CliError =>
-  new CliError(`${dataDir} is being copied or restored by process ${pid}; try again when that has ended`);
+  new CliError(`${dataDir} is being copied or restored by process ${pid}; retry when it finishes`);
 
 export function errorCode(error: unknown): string | undefined {
   return error instanceof Error && "code" in error && typeof error.code === "string" ? error.code : undefined;

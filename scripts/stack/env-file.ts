@@ -33,7 +33,7 @@ export function readEnvFile(file: string): Record<string, string> {
     if (name === undefined) continue;
     const value = (quote === '"' ? quoted?.replaceAll(String.raw`\n`, "\n") : quoted) ?? bare;
     if ((values.get(name) ?? value) !== value)
-      throw new CliError(`the file ${file} gives ${name} twice, with different values`);
+      throw new CliError(`${file} sets ${name} twice with different values; remove one`);
     if (value !== "") values.set(name, value);
   }
   return Object.fromEntries(values);
@@ -54,7 +54,7 @@ function readText(file: string): string {
   try {
     bytes = readFileSync(file);
   } catch (cause) {
-    throw new CliError(`the file ${file} cannot be read`, { cause });
+    throw new CliError(`cannot read ${file}; check the path and permissions`, { cause });
   }
   const text = new TextDecoder(encodingOf(bytes)).decode(bytes);
   // Comments may be in any encoding. Zero bytes remain when PowerShell appends UTF-16 to a UTF-8 file.

@@ -136,14 +136,15 @@ function planEmulator(options: KindeStackOptions): KindeStack {
   const { secrets, host, port, kindePort, convexUrl } = options;
   if (convexUrl !== null && !isLoopback(new URL(convexUrl).hostname)) {
     throw new CliError(
-      "CONVEX_URL is another machine, which cannot reach the Kinde emulator on this one: " +
-        "set KINDE_ISSUER_URL and the other KINDE_* variables of a tenant, or set CONVEX_URL= (empty) to use the embedded engine",
+      "a remote CONVEX_URL cannot reach the local Kinde emulator: set KINDE_ISSUER_URL and the other " +
+        "KINDE_* variables of a tenant, or set CONVEX_URL= (empty) to use the embedded engine",
     );
   }
   if (!isLoopbackHost(host)) {
     throw new CliError(
-      `--host ${host} would let others sign in as anybody, because the Kinde emulator asks for no password: ` +
-        "set KINDE_ISSUER_URL and the other KINDE_* variables of a tenant, use --api-only, or leave --host out",
+      `--host ${host} would let anyone sign in as any user, because the Kinde emulator has no ` +
+        "passwords: set KINDE_ISSUER_URL and the other KINDE_* variables of a tenant, use --api-only, or " +
+        "omit --host",
     );
   }
   const settings: KindeEnvironment = {

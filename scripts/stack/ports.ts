@@ -81,7 +81,8 @@ function portFault(
   { what, host, port, option, hostOption }: PortUse,
 ): string {
   if (state === "taken") return `port ${port} (${what}) is in use; choose another with ${option}`;
-  if (state === "forbidden") return `port ${port} (${what}) needs more rights; choose another with ${option}`;
+  if (state === "forbidden")
+    return `port ${port} (${what}) requires elevated privileges; choose another with ${option}`;
   return `${host} is not an address of this machine; choose another with ${hostOption}`;
 }
 

@@ -24,7 +24,7 @@ export function requireBuildPackages(root: string): void {
   try {
     createRequire(join(root, "package.json")).resolve("@tailwindcss/postcss");
   } catch (cause) {
-    throw new CliError("the packages that build the app are not installed; run: npm ci --include=dev", {
+    throw new CliError("build dependencies are not installed; run: npm ci --include=dev", {
       cause,
     });
   }

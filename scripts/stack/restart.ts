@@ -37,7 +37,7 @@ export async function keepRunning(child: Supervised): Promise<string | null> {
     const exit = await child.start();
     exited.abort();
     if (signal.aborted) break;
-    if (!child.mayRestart()) return `${exit.name} ended by itself (${describeExit(exit)})`;
+    if (!child.mayRestart()) return `${exit.name} exited unexpectedly (${describeExit(exit)})`;
 
     failedRestarts = (await ready) ? 0 : failedRestarts + 1;
     const nowMs = performance.now();

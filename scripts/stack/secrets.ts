@@ -27,7 +27,7 @@ export interface Secrets {
 export type CallerSecrets = Pick<Secrets, "serverSecret" | "operatorKey"> & SecretPlaces;
 
 /** As it is told to a person. */
-export const GIVEN_SECRET_PLACE = "the variable HOLDFAST_SERVER_SECRET of this server";
+export const GIVEN_SECRET_PLACE = "this server's HOLDFAST_SERVER_SECRET";
 
 interface SecretKind {
   readonly file: string;
@@ -93,7 +93,7 @@ function openSecret(dataDir: string, kind: SecretKind): string {
   }
   if (!kind.shape.test(text)) {
     throw new CliError(
-      `the secret file ${path} is ${text === "" ? "empty" : "malformed"}; restore it, or delete it to have a new one made`,
+      `the secret file ${path} is ${text === "" ? "empty" : "malformed"}; restore it, or delete it to generate a new secret`,
     );
   }
   // A copy from a backup may have come back readable for all.

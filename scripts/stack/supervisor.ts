@@ -41,7 +41,7 @@ const HEALTHY_TIMEOUT_MS = 60_000;
 /** `next dev` compiles before its first answer. */
 const HEALTHY_TIMEOUT_DEV_MS = 180_000;
 const ENGINE_IS_SLOW_AFTER_MS = 15_000;
-const ENGINE_IS_SLOW = `waiting for ${ENGINE}; after an upgrade it may have to make an index of a large table`;
+const ENGINE_IS_SLOW = `waiting for ${ENGINE}; it may be indexing a large table after an upgrade`;
 /** The children of a supervisor that was killed notice within moments; their ports come free then. */
 const ORPHAN_GRACE_MS = 7000;
 
@@ -60,7 +60,7 @@ export async function supervise(options: SupervisorOptions, stop: AbortControlle
     );
   }
   if (outcome.kind === "contended") {
-    throw new CliError(`the lock ${lockPath} cannot be taken; delete it when its owner is gone`);
+    throw new CliError(`cannot acquire the lock ${lockPath}; delete it if its process has exited`);
   }
   const { lock } = outcome;
   const children = new Children(options.root);
@@ -123,10 +123,9 @@ interface Starting {
 async function startStack(options: SupervisorOptions, starting: Starting): Promise<void> {
   const { signal } = starting;
   if (isHalfExchanged(options.dataDir)) {
-    throw new CliError(`a restore into ${options.dataDir} was cut off; run it again, with --replace`);
+    throw new CliError(`a restore into ${options.dataDir} was interrupted; run it again with --replace`);
   }
-  if (dropDraft(options.dataDir))
-    console.log("a restore was cut off before it changed anything: the data is as it was before it");
+  if (dropDraft(options.dataDir)) console.log("discarded an interrupted restore; the data is unchanged");
   const secrets = openSecretsFor(options.convexUrl, options.dataDir, process.env);
   requireOwnSettings(process.env);
   const kinde = planKinde({ ...options, env: process.env, secrets });
@@ -240,7 +239,7 @@ interface Running {
 
 function welcome(options: SupervisorOptions, { convexUrl, webUrl, secrets, kinde }: Running): string {
   const url = options.host === LOOPBACK || process.env.KINDE_SITE_URL ? kinde.siteUrl : webUrl;
-  const emulated = kinde.emulator === null ? "" : " (emulator: any name signs in, no password)";
+  const emulated = kinde.emulator === null ? "" : " (emulator: sign in with any name, no password)";
   return [
     "",
     "Holdfast runs.",
@@ -251,8 +250,8 @@ function welcome(options: SupervisorOptions, { convexUrl, webUrl, secrets, kinde
     `  sign-in       ${options.apiOnly ? "none (--api-only)" : kinde.issuerUrl}${emulated}`,
     `  data          ${options.dataDir}`,
     `  operator key  in ${secrets.operatorKeyFile}`,
-    ...(options.testClock ? ["  test clock    on; move it with: npm run clock -- --advance 10m"] : []),
-    "  Ctrl-C stops everything.",
+    ...(options.testClock ? ["  test clock    on; advance it with: npm run clock -- --advance 10m"] : []),
+    "  Press Ctrl-C to stop.",
     "",
   ].join("\n");
 }
@@ -267,6 +266,6 @@ function report(failure: string | null): number {
     console.log("stopped");
     return 0;
   }
-  console.error(`holdfast: ${failure}; stopped the rest`);
+  console.error(`holdfast: ${failure}; stopped the other processes`);
   return 1;
 }

@@ -14,7 +14,7 @@ export async function waitHealthy(
   { timeoutMs, signal }: { timeoutMs: number; signal: AbortSignal },
 ): Promise<boolean> {
   const deadline = performance.now() + timeoutMs;
-  let last = "no answer";
+  let last = "no response";
   while (!signal.aborted) {
     const answer = await ask(url, signal);
     if (answer === "healthy") return true;

@@ -41,7 +41,7 @@ export async function warmUp(options: WarmUpOptions): Promise<string> {
     client.close();
   }
   const fault = tally.faults[0];
-  return `${tally.started} jobs${fault === undefined ? "" : `, then gave up (${fault})`}`;
+  return `${tally.started} jobs${fault === undefined ? "" : `, then failed (${fault})`}`;
 }
 
 /** The key of the warm-up account follows from the operator's: the same one at every start, kept nowhere. */

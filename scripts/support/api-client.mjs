@@ -56,7 +56,7 @@ export function answerFault({ method, path }, { status, body }) {
   const isObject = typeof body === "object" && body !== null;
   const detail = isObject ? (body.detail ?? body.title ?? body.code) : body;
   const next = isObject && typeof body.next === "string" ? ` ${body.next}` : "";
-  return `${method} /api/v1${path} answered ${status}${detail ? `: ${String(detail).slice(0, 300)}` : ""}${next}`;
+  return `${method} /api/v1${path} returned ${status}${detail ? `: ${String(detail).slice(0, 300)}` : ""}${next}`;
 }
 
 /**
@@ -72,7 +72,7 @@ export async function mustCall(client, call) {
   } catch (error) {
     if (error instanceof HoldfastConnectionError) {
       throw new CliError(
-        `the server does not answer (${error.reason}); is it running? Start it with: npm start`,
+        `cannot reach the server (${error.reason}); check --url, or start it with: npm start`,
         {
           cause: error,
         },
@@ -98,7 +98,7 @@ export function readOperatorKey({ operatorKey, dataDir }) {
   } catch (cause) {
     const code = cause instanceof Error && "code" in cause ? String(cause.code) : String(cause);
     throw new CliError(
-      `no operator key in ${path} (${code}); start the server once, or give --operator-key, --data-dir or --api-key`,
+      `no operator key in ${path} (${code}); start the server once, or pass --operator-key, --data-dir or --api-key`,
       { cause },
     );
   }

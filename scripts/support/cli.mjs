@@ -95,7 +95,7 @@ function rawValues(specs, argv) {
 function argumentFault(error, argv) {
   const message = error instanceof Error ? error.message : String(error);
   const option = /'(-[^ '=]+)/.exec(message)?.[1] ?? argv.find((word) => !word.startsWith("-")) ?? "";
-  if (message.startsWith("Unknown option")) return `unknown option ${option} (--help lists them)`;
+  if (message.startsWith("Unknown option")) return `unknown option ${option} (see --help)`;
   if (message.startsWith("Unexpected argument"))
     return `unexpected argument ${/'([^']*)'/.exec(message)?.[1]}`;
   if (message.includes("does not take an argument")) return `${option} takes no value`;
@@ -182,7 +182,7 @@ export function helpText(usage, specs) {
     const fallback = "default" in spec && spec.default !== undefined ? ` (default ${typed(spec)})` : "";
     return [`--${name}${value}`, `${spec.help}${fallback}`];
   });
-  rows.push(["--help", "this text"]);
+  rows.push(["--help", "show this help"]);
   const width = Math.max(...rows.map(([left]) => left?.length ?? 0));
   const text = [usage, "", ...rows.map(([left, right]) => `  ${left?.padEnd(width)}  ${right}`)].join("\n");
   const isBin = /\/holdfast(?:\.mjs)?$/.test(process.argv[1] ?? "");

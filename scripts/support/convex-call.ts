@@ -56,7 +56,7 @@ export async function callAsOperator(
     });
     text = await response.text();
   } catch (cause) {
-    throw new CliError(`${path} got no answer from ${url}`, { cause });
+    throw new CliError(`${path} got no response from ${url}`, { cause });
   }
   return text === "" ? null : parseAnswer(path, text, secrets);
 }
@@ -66,7 +66,7 @@ function parseAnswer(path: string, text: string, places: SecretPlaces): unknown 
   try {
     answer = JSON.parse(text);
   } catch (cause) {
-    throw new CliError(`${path} was answered with something that is not JSON: ${text.slice(0, 200)}`, {
+    throw new CliError(`${path} returned invalid JSON: ${text.slice(0, 200)}`, {
       cause,
     });
   }
@@ -101,12 +101,15 @@ function faultIn(answer: object, text: string, places: SecretPlaces): string {
   if (errorMessage === undefined) return message.slice(0, REASON_CHARACTERS_MAX);
   // Convex's own line, and below it the reason, which a production deployment keeps to its log.
   const [first = "", reason = ""] = errorMessage.split("\n");
-  return (reason === "" ? `${first}; npm run doctor says more` : reason).slice(0, REASON_CHARACTERS_MAX);
+  return (reason === "" ? `${first}; for details, run npm run doctor` : reason).slice(
+    0,
+    REASON_CHARACTERS_MAX,
+  );
 }
 
 function readAudit(answer: unknown): AuditResult {
   if (typeof answer !== "object" || answer === null || !("budgets" in answer) || !("repaired" in answer)) {
-    throw new CliError("ops:audit failed: its answer has no counts");
+    throw new CliError("ops:audit failed: the response has no counts");
   }
   return { budgets: Number(answer.budgets), repaired: Number(answer.repaired) };
 }

@@ -286,7 +286,7 @@ test("the command names what is refused and ends with 1, or says that nothing is
   write({ "convex/one.ts": QUERY, "convex/auth.config.ts": AUTH, "convex/tsconfig.json": PROJECT });
   expect(await runScript(command)).toEqual({
     status: 0,
-    stdout: `${join(root, "convex")}: 1 modules, nothing that a push would refuse\nauth.config needs these variables on the deployment: ISSUER\n`,
+    stdout: `${join(root, "convex")}: 1 modules, no deployment errors\nauth.config needs these variables on the deployment: ISSUER\n`,
     stderr: "",
   });
   write({ "convex/two-words.ts": QUERY });

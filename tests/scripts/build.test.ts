@@ -36,6 +36,6 @@ test("a build has all that a start needs, and says which running stack has to be
   write(".holdfast/supervisor.lock", JSON.stringify(owner));
   const log = vi.spyOn(console, "log").mockReturnValue();
   await ensureBuilt(root, new Children(root));
-  expect(log).toHaveBeenCalledWith(expect.stringMatching(new RegExp(`^process ${process.ppid} runs from`)));
+  expect(log).toHaveBeenCalledWith(expect.stringMatching(new RegExp(`^process ${process.ppid} .*restart`)));
   expect(existsSync(join(root, SERVE_FILE))).toBe(true);
 });

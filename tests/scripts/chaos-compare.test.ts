@@ -206,12 +206,12 @@ describe("rest", () => {
   });
 
   test.each<[string, (world: SmallWorld) => void]>([
-    ["1 files of clicks", ({ spoolFiles }) => void spoolFiles.push("a.00000001.clicks")],
+    ["1 click spool files", ({ spoolFiles }) => void spoolFiles.push("a.00000001.clicks")],
     ["1 webhooks to deliver", ({ provider }) => void (provider.deliveries[0]!.status = "pending")],
     ["1 events, one is failed", (world) => void (row(world, "inboxEvents")["status"] = "failed")],
     ["1 running jobs", (world) => void (row(world, "jobs")["status"] = "running")],
     ["1 meters to report", ({ tables }) => void (tables["marks"] = [{ meterId: "tokens" }])],
-    ["1 totals under way", (world) => void (row(world, "reports")["leaseExpiresAtMs"] = 1)],
+    ["1 meter reports in flight", (world) => void (row(world, "reports")["leaseExpiresAtMs"] = 1)],
   ])("is not there with %s", (waiting, plant) => {
     expect(whatWaits(remainsOf(planted(plant)))).toBe(waiting);
   });

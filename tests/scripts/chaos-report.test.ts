@@ -22,7 +22,7 @@ test("the table counts what was answered, by what it was", () => {
   expect(table).toMatch(/charge +2 +0 +0 +0 +0\n/);
   expect(table).toMatch(/click +2 +0 +0 +0 +0\n/);
   expect(table).toMatch(/webhook +2 +0 +0 +0 +0\n/);
-  expect(table).toContain("0 lost, 0 doubled");
+  expect(table).toContain("0 lost, 0 duplicated");
 });
 
 test("a finding is counted where it belongs, and in the sum", () => {
@@ -34,5 +34,5 @@ test("a finding is counted where it belongs, and in the sum", () => {
   expect(table).toMatch(/click +2 +0 +1 +0 +0\n/);
   // Counters, totals and the meter of the click that is gone; and the entry of the job.
   expect(table).toMatch(/books +0 +0 +0 +5 +1\n/);
-  expect(table).toContain("2 lost, 5 doubled, 1 wrong");
+  expect(table).toContain("2 lost, 5 duplicated, 1 wrong");
 });

@@ -44,7 +44,7 @@ describe("a command line", () => {
   });
 
   test.each([
-    { argv: ["--prot", "1"], line: "unknown option --prot (--help lists them)" },
+    { argv: ["--prot", "1"], line: "unknown option --prot (see --help)" },
     { argv: ["--port"], line: "--port needs a value" },
     { argv: ["--port", "-1"], line: "--port needs a value" },
     { argv: ["--port=-1"], line: "--port must be from 1 to 65535, not -1" },

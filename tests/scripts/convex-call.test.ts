@@ -41,7 +41,7 @@ test("a server that the deployment does not know: where its secret is, and no co
   expect(fault).toMatch(
     /^ops:audit failed: not accepted; .* the secret in \/srv\/data\/server-secret; extend /,
   );
-  expect(fault).toMatch(/with a comma .*, never replace it/);
+  expect(fault).toMatch(/comma .*keep the current value/);
   expect(fault).not.toContain("env set");
 });
 
@@ -69,7 +69,7 @@ test.each(["data", "my data's"])(
 
 test("a failure without a reason leads to the doctor; with one it is told", async () => {
   expect(await faultOf({ status: "error", errorMessage })).toBe(
-    `ops:audit failed: ${errorMessage}; npm run doctor says more`,
+    `ops:audit failed: ${errorMessage}; for details, run npm run doctor`,
   );
   await deployment.close();
   expect(await faultOf({ status: "error", errorMessage: `${errorMessage}\nUncaught Error: no disk\n` })).toBe(

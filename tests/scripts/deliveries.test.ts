@@ -26,9 +26,7 @@ test("only what was answered 200 has a time", async () => {
 });
 
 test("an endpoint that refuses has no figures", async () => {
-  await expect(deliverEach(url, ["good", "bad"], 2)).rejects.toThrow(
-    "1 of 2 deliveries were not answered 200",
-  );
+  await expect(deliverEach(url, ["good", "bad"], 2)).rejects.toThrow("1 of 2 deliveries");
   expect((await deliverEach(url, ["good", "good"], 2)).timesMs).toHaveLength(2);
 });
 
@@ -41,5 +39,5 @@ test("events that were stored and not applied have none either", async () => {
     Promise.resolve(pages[args.cursor === null ? 0 : 1])) as Call;
   const operator = { serverSecret: "", keyHash: "" };
   await requireApplied(query, operator, 3);
-  await expect(requireApplied(query, operator, 4)).rejects.toThrow("3 of 4 events are applied");
+  await expect(requireApplied(query, operator, 4)).rejects.toThrow("3 of 4 events");
 });

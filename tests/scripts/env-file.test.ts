@@ -9,14 +9,14 @@ test("an empty variable takes nothing away; a missing file and a variable with t
   const folder = mkdtempSync(join(tmpdir(), "holdfast-env-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   const file = join(folder, "tenant.env");
-  expect(() => readEnvFile(file)).toThrow(`the file ${file} cannot be read`);
+  expect(() => readEnvFile(file)).toThrow(`cannot read ${file}`);
   writeFileSync(file, "# a tenant\nKINDE_CLIENT_ID=web\nKINDE_API_AUDIENCE=\n");
   expect(readEnvFile(file)).toEqual({ KINDE_CLIENT_ID: "web" });
   writeFileSync(file, "A=\nB=same\nA=filled in\nB=same\n");
   expect(readEnvFile(file)).toEqual({ A: "filled in", B: "same" });
   for (const text of ["A=first\nB=b\nA=second\n", "A=first\nA=\n"]) {
     writeFileSync(file, text);
-    expect(() => readEnvFile(file)).toThrow(`the file ${file} gives A twice, with different values`);
+    expect(() => readEnvFile(file)).toThrow(`${file} sets A twice`);
   }
 });
 

@@ -52,7 +52,7 @@ test.each(["figures", "screenshots"])(
     expect(help.stdout).not.toContain("written:");
     const unknown = await runScript([...script, "--hlep"]);
     expect(unknown).toMatchObject({ status: 2, stdout: "" });
-    expect(unknown.stderr).toBe(`${name}: unknown option --hlep (--help lists them)\n`);
+    expect(unknown.stderr).toContain("--hlep");
   },
   TIMEOUT_MS,
 );

@@ -23,7 +23,7 @@ test("an audience that is left from a tenant is taken from the functions that as
 test("the emulator, which asks for no password, is for this machine alone", () => {
   const plan = (host: string) => () => planKinde({ ...address, host, env: {}, secrets });
   for (const host of ["127.0.0.1", "127.8.0.1", "localhost", "::1"]) expect(plan(host)).not.toThrow();
-  for (const host of ["0.0.0.0", "::", "192.0.2.1"]) expect(plan(host)).toThrow(/would let others sign in/);
+  for (const host of ["0.0.0.0", "::", "192.0.2.1"]) expect(plan(host)).toThrow(`--host ${host}`);
 });
 
 test("a site URL is used or refused, never ignored", () => {

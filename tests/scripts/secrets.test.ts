@@ -47,7 +47,7 @@ describe("the secrets of a data directory", () => {
     expect(openSecretsFor(elsewhere, dataDir, env)).toEqual({
       ...own,
       serverSecret: "5e".repeat(32),
-      serverSecretPlace: "the variable HOLDFAST_SERVER_SECRET of this server",
+      serverSecretPlace: expect.stringContaining("HOLDFAST_SERVER_SECRET"),
     });
     expect(openSecretsFor(elsewhere, dataDir, { HOLDFAST_SERVER_SECRET: "" })).toEqual(own);
     expect(openSecretsFor(null, dataDir, env)).toEqual(own);

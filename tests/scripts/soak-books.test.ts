@@ -16,12 +16,12 @@ test("books in which everything that was answered is there once, and all four nu
 });
 
 test.each<[string, Partial<Books>]>([
-  ["jobs that were started: 1, not 2", { jobs: 1 }],
-  ["clicks that were redirected: 6, not 5", { clicks: 6 }],
-  ["reminders that were written: 0, not 1", { reminders: 0 }],
-  ["units held at rest: 100, not 0", { held: 100 }],
-  ["jobs running at rest: 1, not 0", { running: 1 }],
-  ["meters marked at rest: 1, not 0", { marks: 1 }],
+  ["jobs started: 1, expected 2", { jobs: 1 }],
+  ["clicks redirected: 6, expected 5", { clicks: 6 }],
+  ["reminders created: 0, expected 1", { reminders: 0 }],
+  ["units still held: 100, expected 0", { held: 100 }],
+  ["jobs still running: 1, expected 0", { running: 1 }],
+  ["meters still unreported: 1, expected 0", { marks: 1 }],
 ])("%s", (fault, change) => {
   expect(faultsOf(books(change), ANSWERED)).toEqual([fault]);
 });

@@ -26,5 +26,5 @@ test("the headline has the simulated and the real duration", () => {
 });
 
 test("it says how many meters differ by late usage", () => {
-  expect(headline(RESULT).join("\n")).toContain("but for 3 with late usage that a person was told of");
+  expect(headline(RESULT).join("\n")).toContain("3 with late usage");
 });

@@ -54,13 +54,13 @@ test(
     const before = [...clicking.answered];
     const made = await backUp("copy");
     expect(made).toMatchObject({ status: 0, stderr: "" });
-    expect(made.stdout).toMatch(/ files, [\d.]+ MB of .+ \(while it runs\)/);
+    expect(made.stdout).toMatch(/ files, [\d.]+ MB from .+ \(running\)/);
     await clicking.stop();
     client.close();
     expect(clicking.answered.length).toBeGreaterThan(before.length);
 
     // Nothing is put where a stack runs or has run.
-    expect((await restore("copy", "data")).stderr).toMatch(/^restore: a stack runs on /);
+    expect((await restore("copy", "data")).stderr).toMatch(/^restore: Holdfast is running /);
     expect(await first.stop()).toBe(0);
     expect((await restore("copy", "data")).stderr).toMatch(/is not empty/);
     expect(await restore("copy", "restored")).toMatchObject({ status: 0, stderr: "" });
@@ -99,10 +99,12 @@ test("a backup that was changed, or is none, is refused before anything is touch
   const changed = await restore("copy", "restored");
   expect(changed.status).toBe(1);
   expect(changed.stderr).toMatch(/^restore: .+convex\.sqlite has been changed or damaged\n$/);
-  expect((await restore("data", "restored")).stderr).toMatch(/is no backup: it has no manifest\.json\n$/);
-  expect((await backUp("copy")).stderr).toMatch(/exists already; name a new folder\n$/);
-  expect((await script("backup", "--to=x", `--data-dir=${folder}`)).stderr).toMatch(/is no data directory/);
+  expect((await restore("data", "restored")).stderr).toMatch(/manifest\.json is missing\n$/);
+  expect((await backUp("copy")).stderr).toMatch(/already exists/);
+  expect((await script("backup", "--to=x", `--data-dir=${folder}`)).stderr).toMatch(
+    /not a Holdfast data directory/,
+  );
   const inAFile = await backUp("copy/manifest.json/x");
-  expect(inAFile.stderr).toMatch(/^backup: .+\/x cannot be made: a file is in its place \(ENOTDIR\)\n$/);
+  expect(inAFile.stderr).toMatch(/^backup: cannot create .+\/x: .+ \(ENOTDIR\)\n$/);
   expect(readdirSync(folder).toSorted()).toEqual(["copy", "data"]);
 }, 120_000);

@@ -34,18 +34,18 @@ const open = (path: string) => {
 
 describe("a data folder that cannot be used is one line with folder, reason and option", () => {
   test.each([
-    ["EROFS", "read-only file system"],
-    ["EACCES", "may not write"],
+    ["EROFS", "read-only"],
+    ["EACCES", "permission"],
     ["EPERM", "another user"],
-    ["ENOSPC", "no space"],
+    ["ENOSPC", "full"],
     ["EDQUOT", "quota"],
-    ["EIO", "disk fails"],
+    ["EIO", "I/O"],
   ])("%s", (code, reason) => {
     const fail = () => {
       throw Object.assign(new Error(`${code}: made by the test`), { code });
     };
     const words = new RegExp(
-      `^the data folder ${dataDir} cannot be used: .*${reason}.* \\(${code}\\); .*--data-dir$`,
+      `^cannot use the data directory ${dataDir}: .*${reason}.* \\(${code}\\); .*--data-dir$`,
     );
     expect(() => openDataDir(dataDir, fail)).toThrow(words);
     expect(readdirSync(dataDir)).toEqual([]);
@@ -57,7 +57,7 @@ describe("a data folder that cannot be used is one line with folder, reason and 
     const ended = await runScript(["--import", "tsx", START, "--data-dir", `${path}${below}`]);
     expect(ended.status).toBe(1);
     expect(ended.stderr).toBe(
-      `holdfast: the data folder ${path}${below} cannot be used: a file is in its place (${below === "" ? "EEXIST" : "ENOTDIR"}); mend that, or choose another with --data-dir\n`,
+      `holdfast: cannot use the data directory ${path}${below}: the path is not a directory (${below === "" ? "EEXIST" : "ENOTDIR"}); fix this, or choose another with --data-dir\n`,
     );
   });
 });

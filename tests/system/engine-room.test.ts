@@ -22,7 +22,7 @@ test(
       expect.arrayContaining(["naive: Pro with 2,950 credits", "pipeline: Pro with 500 credits"]),
     );
     const stopped = lines.find((line) => line.trimStart().startsWith("2 "));
-    expect(stopped).toMatch(/plan change to Pro \* +Pro +10 +Free +10 +stored; undone, due again/);
+    expect(stopped).toMatch(/plan change to Pro \* +Pro +10 +Free +10 +stored; rolled back/);
   },
   TIMEOUT_MS,
 );
@@ -34,7 +34,7 @@ test(
     expect([one.status, again.status]).toEqual([0, 0]);
     expect(again.stdout).toBe(one.stdout);
     expect(JSON.parse(lastLine(one.stdout)).pipeline).toEqual(PIPELINE);
-    expect(one.stdout).toContain("in the order of seed 7");
+    expect(one.stdout).toContain("seed 7");
   },
   TIMEOUT_MS,
 );

@@ -69,7 +69,7 @@ describe("a load run of clicks", () => {
 
   test("speaks of a provider's meter only where the account has one", async () => {
     const own = await load("new", "--clicks", "3");
-    expect(own.stdout).toMatch(/own copy of the total +3\n/);
+    expect(own.stdout).toMatch(/local meter total +3\n/);
     expect(own.stdout).toMatch(/provider's meter +none/);
     expect(own.stdout).not.toContain("sent to the meter");
     fake.isAtProvider = true;
@@ -106,7 +106,7 @@ describe("a load run of clicks", () => {
     const run = await load("new", "--clicks", "10");
     expect(run.status).toBe(1);
     expect(JSON.parse(lastLine(run.stdout))).toMatchObject({ recorded: 10, billable: 0, verdict: "match" });
-    expect(run.stderr).toContain("load: 10 clicks do not count (isbot: Chrome)\n");
+    expect(run.stderr).toContain("load: 10 clicks are not billable (isbot: Chrome)\n");
     expect(run.stderr).toContain("load: 0 billable, expected 10\n");
     expect((await load("sale", "--clicks", "3")).status).toBe(1);
   });

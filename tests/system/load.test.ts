@@ -49,7 +49,7 @@ describe("a load run", () => {
   test("raises the rate of its account when it needs to, and says so", async () => {
     const run = await load("--jobs", "300", "--limit", "1000000");
     expect(run.status).toBe(0);
-    expect(run.stdout).toContain("the fresh account may start 300 jobs a minute instead of 120");
+    expect(run.stdout).toContain("300 jobs per minute");
     expect(run.stdout).toMatch(/started +300\n/);
   });
 
@@ -62,7 +62,7 @@ describe("a load run", () => {
       spent: 99_000,
       limit: 100_000,
     });
-    expect(run.stdout).toContain("--limit does not");
+    expect(run.stdout).toContain("--limit is ignored");
   });
 
   test("fails when a request fails, and shows which", async () => {
@@ -151,7 +151,7 @@ describe("a load run", () => {
     ]);
     expect(run.status).toBe(1);
     expect(run.stderr).toBe(
-      "load: the server does not answer (ECONNREFUSED); is it running? Start it with: npm start\n",
+      "load: cannot reach the server (ECONNREFUSED); check --url, or start it with: npm start\n",
     );
   });
 

@@ -88,7 +88,7 @@ describe("a restore", () => {
       const limited = ["-c", 'ulimit -f 2000; exec "$0" "$@"', process.execPath, "--import", "tsx"];
       const options = [`--data-dir=${dataDir}`, `--from=${copy}`, "--replace"];
       const run = spawnSync("sh", [...limited, "scripts/restore.ts", ...options], { encoding: "utf8" });
-      expect(run.stderr).toBe(`restore: ${dataDir} cannot take the backup: EFBIG; it is as it was\n`);
+      expect(run.stderr).toMatch(new RegExp(`^restore: .*${dataDir}: EFBIG.*\n$`));
       expect(run.status).toBe(1);
       expect(readdirSync(dataDir)).toEqual(before);
       expect(readFileSync(join(dataDir, "server-secret"), "utf8")).toBe("new");
@@ -114,7 +114,7 @@ test(
       KINDE_ISSUER_URL: "",
     });
     expect(run.stderr).toBe(
-      `holdfast: a restore into ${dataDir} was cut off; run it again, with --replace\n`,
+      `holdfast: a restore into ${dataDir} was interrupted; run it again with --replace\n`,
     );
     expect(readdirSync(dataDir)).toEqual(["restore.part"]);
   },

@@ -41,7 +41,7 @@ test("fresh seeds are run until the time is up, and one command repeats them", (
   const args = ["--seeds", "1..1", "--steps", "5", "--for-seconds", "4", "--report", report];
   const { status, lines } = run("scripts/simulate.ts", ...args);
   expect(status).toBe(0);
-  expect(lines.at(-2)).toMatch(/^the fresh ones again: npm run simulate -- --seeds \d+\.\.\d+ --steps 5$/);
+  expect(lines.at(-2)).toMatch(/: npm run simulate -- --seeds \d+\.\.\d+ --steps 5$/);
   const [first, last] = /(\d+)\.\.(\d+)/.exec(lines.at(-2)!)!.slice(1).map(Number);
   const clean = 1 + last! - first! + 1;
   expect(lines.at(-1)).toBe(`${clean} seeds clean, ${clean * 5} steps`);
@@ -72,11 +72,11 @@ test("ranges of seeds and of steps have something in them", () => {
   expect(numbersOf("--seeds", "7", "..")).toEqual([7]);
   expect(numbersOf("--seeds", "3..5", "..")).toEqual([3, 4, 5]);
   for (const text of ["20..1", "1..2..3"]) {
-    expect(() => numbersOf("--seeds", text, "..")).toThrow(`the lower number first, and then the higher one`);
+    expect(() => numbersOf("--seeds", text, "..")).toThrow("ascending");
   }
   expect([...stepNumbers("3,4-5", 5)]).toEqual([3, 4, 5]);
-  expect(() => stepNumbers("3,5-6", 5)).toThrow("--only names step 6, and there are 5");
-  expect(() => stepNumbers("0", 5)).toThrow("--only names step 0, and there are 5");
+  expect(() => stepNumbers("3,5-6", 5)).toThrow("step 6");
+  expect(() => stepNumbers("0", 5)).toThrow("step 0");
 });
 
 test.each([

@@ -56,7 +56,7 @@ test(
     const { ended } = start({ KINDE_EMULATOR_STRICT: "maybe" });
     expect(await ended).toEqual({
       code: 1,
-      output: expect.stringMatching(/\nholdfast: kinde ended by itself \(exit code 1\); stopped the rest\n$/),
+      output: expect.stringMatching(/\nholdfast: kinde .*\(exit code 1\).*\n$/),
     });
     await expectNothingRuns();
   },

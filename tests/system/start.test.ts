@@ -76,22 +76,14 @@ describe("a start that cannot be", () => {
   });
 
   test.each<[Record<string, string>, string[], string]>([
-    [
-      { CONVEX_URL: "https://happy-otter-1.convex.cloud" },
-      [],
-      "CONVEX_URL is another machine, which cannot reach the Kinde emulator on this one",
-    ],
-    [{}, ["--host", "0.0.0.0"], "--host 0.0.0.0 would let others sign in as anybody"],
+    [{ CONVEX_URL: "https://happy-otter-1.convex.cloud" }, [], "a remote CONVEX_URL"],
+    [{}, ["--host", "0.0.0.0"], "--host 0.0.0.0 would let anyone sign in"],
     [{ KINDE_CLIENT_ID: "web" }, [], "KINDE_ISSUER_URL is not set"],
     [TENANT_WITH_BAD_SECRET, [], "KINDE_CLIENT_SECRET must be 40 to 60 letters and digits"],
     [TENANT_WITHOUT_MACHINE, [], "KINDE_M2M_CLIENT_SECRET is not set"],
     [LIVE_TENANT, ["--dev"], "--dev cannot serve the embedded engine"],
     [{}, ["--site-url", "https://app.example.com"], "KINDE_SITE_URL is a public address"],
-    [
-      { ...LIVE_TENANT, CONVEX_URL: "http://127.0.0.1:3210" },
-      [],
-      "CONVEX_URL is an address of this machine, which the browsers of https://app.example.com cannot reach",
-    ],
+    [{ ...LIVE_TENANT, CONVEX_URL: "http://127.0.0.1:3210" }, [], "CONVEX_URL is a loopback address"],
   ])("because of its provider ends with one line", async (env, argv, line) => {
     const run = await startWith(env, "--port", String(await freePort()), ...argv);
     expect(run.status).toBe(1);
@@ -160,7 +152,7 @@ describe("the test clock", () => {
   });
 
   test("is refused where the stack was not started with --test-clock", async () => {
-    const line = /^clock: no stack started with --test-clock runs on [^\n]+\n$/;
+    const line = /^clock: no server .*--test-clock on [^\n]+\n$/;
     expect(await clock("--advance", "1s")).toMatchObject({ status: 1, stderr: expect.stringMatching(line) });
     openDataDir(dataDir);
     takeLock(join(dataDir, "supervisor.lock"));

@@ -12,7 +12,7 @@ export const clicks = internalMutation({
   args: { accountId: v.id("accounts"), cycle: v.string(), from: v.number(), count: v.number() },
   returns: v.null(),
   handler: async (ctx, { accountId, cycle, from, count }) => {
-    const account = must(await ctx.db.get(accountId), `account ${accountId} is gone`);
+    const account = must(await ctx.db.get(accountId), `account ${accountId} not found`);
     const agreementId = `fixed:${accountId}`;
     const meter = await openMeter(ctx, account, { accountId, agreementId, feature: "clicks", cycle });
     const linkId = await ctx.db.insert("links", {
@@ -60,7 +60,7 @@ export const totals = internalMutation({
   args: { count: v.number() },
   returns: v.null(),
   handler: async (ctx, { count }) => {
-    const meter = must(await ctx.db.query("meters").first(), "there is a meter");
+    const meter = must(await ctx.db.query("meters").first(), "the meter must exist");
     for (let shard = 0; shard < SHARDS; shard += 1) {
       const units = Math.floor(count / SHARDS) + (shard < count % SHARDS ? 1 : 0);
       await ctx.db.insert("shards", { meterId: meter._id, shard, units });
@@ -89,7 +89,7 @@ export const customers = internalMutation({
       await ctx.db.patch(accountId, { cycleAnchorFrozenAtMs: nowMs });
       const agreementId = `agreement_${accountId}`;
       await ctx.db.insert("agreements", { accountId, agreementId, planKey: null, fromMs: 0, untilMs: null });
-      const account = must(await ctx.db.get(accountId), `account ${accountId} is gone`);
+      const account = must(await ctx.db.get(accountId), `account ${accountId} not found`);
       await openMeter(ctx, account, {
         accountId,
         agreementId,
