@@ -3,6 +3,7 @@
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { CliError, type Parsed, runCommand } from "./support/cli.mjs";
+import { columns } from "./support/progress.mjs";
 import { openEngine, withTempFolder, type LocalEngine } from "./support/temp/engine.ts";
 
 const OPTIONS = {
@@ -108,15 +109,11 @@ function report(run: Run, seed: number | undefined): string {
       return [String(index + 1), name, short(step.naive), short(step.pipeline), deed(step, before)];
     }),
   ];
-  const widths = rows[0]!.map((_, column) => Math.max(...rows.map((row) => row[column]!.length)));
-  const lines = rows.map((row) =>
-    `  ${row.map((cell, at) => cell.padEnd(widths[at]!)).join("  ")}`.trimEnd(),
-  );
   const { receipts, stored, copies, grants, ignored } = run.pipeline;
   return [
     `Nine deliveries of three events for a customer on Free with 10 credits${order}`,
     "",
-    ...lines,
+    columns(rows, Infinity),
     "",
     "  * the worker crashes between its two writes",
     `  pipeline: ${receipts} receipts, ${stored} events stored, ${copies} duplicates, ${grants} Pro grant, ${ignored} event ignored`,

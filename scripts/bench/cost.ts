@@ -12,7 +12,7 @@ import { createServiceKey } from "../../lib/server/auth/api-keys.ts";
 import { assert } from "../../lib/shared/assert.ts";
 import { HOUR_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
 import { runCommand } from "../support/cli.mjs";
-import { twoColumns } from "../support/progress.mjs";
+import { columns } from "../support/progress.mjs";
 import { engineEnvironment, type LocalEngine, openEngine, withTempFolder } from "../support/temp/engine.ts";
 import { engineAccount, type EngineAuth, makeEngineAccount } from "./gate-calls.ts";
 import { scattered } from "./measure.ts";
@@ -42,7 +42,7 @@ await runCommand("bench:cost", USAGE, OPTIONS, async (options) => {
       "50 accounts, one click at a time": await bytesPerClick(join(folder, "mixed.sqlite"), 50, 1),
     },
   }));
-  console.log(options.json ? JSON.stringify(figures) : twoColumns(flatten(figures)));
+  console.log(options.json ? JSON.stringify(figures) : columns(flatten(figures)));
   return 0;
 });
 

@@ -1,4 +1,4 @@
-import { twoColumns } from "../support/progress.mjs";
+import { columns } from "../support/progress.mjs";
 import { saveRun, stampNow } from "../support/results.ts";
 
 /** Prints the figures as a table, then applies --save and --json. */
@@ -8,7 +8,7 @@ export function reportBench(
   options: { readonly json: boolean; readonly save: boolean },
 ): void {
   const result = { bench, ...stampNow(), figures };
-  console.log(twoColumns(flatten(figures)));
+  console.log(columns(flatten(figures)));
   if (options.save) saveRun(`bench-${bench}`, result);
   if (options.json) console.log(JSON.stringify(result));
 }

@@ -1,4 +1,5 @@
 // What a run came to, in numbers and as a table for a person.
+import { columns } from "../support/progress.mjs";
 import type { Finding, FindingKind } from "./findings.ts";
 import type { Journal } from "./journal.ts";
 import type { Kill } from "./killer.ts";
@@ -101,21 +102,11 @@ export function tableOf(result: ChaosResult): string {
       count.toLocaleString("en-US"),
     ),
   ]);
-  const widths = head.map((_, column) =>
-    Math.max(...[head, ...rows].map((cells) => cells[column]?.length ?? 0)),
-  );
-  const text = [head, ...rows].map((cells) =>
-    cells
-      .map((cell, column) =>
-        column === 0 ? cell.padEnd(widths[0] ?? 0) : cell.padStart(widths[column] ?? 0),
-      )
-      .join("  "),
-  );
   return [
     `${kills} kills of ${processesKilled} processes in ${seconds} s: ${kinds.join(", ")}`,
     `${cutOff} client requests were interrupted`,
     "",
-    ...text.map((line) => `  ${line}`),
+    columns([head, ...rows]),
     "",
     verdictOf(result.findings),
   ].join("\n");

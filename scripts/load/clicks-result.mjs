@@ -1,6 +1,6 @@
 // What a load run of clicks found, and what of it is not as it has to be.
 import { refererPrefix } from "./follow-clicks.mjs";
-import { twoColumns } from "../support/progress.mjs";
+import { columns } from "../support/progress.mjs";
 import { quantile, rounded } from "../support/statistics.mjs";
 
 /** @import { ClickTally, Recorded } from "./follow-clicks.mjs" */
@@ -47,7 +47,7 @@ const orDash = (value) => value ?? "-";
 /** @param {Result} result */
 export function report(result) {
   const ms = (/** @type {number | null} */ value) => (value === null ? "-" : `${value} ms`);
-  return twoColumns([
+  return columns([
     ["sent", result.sent],
     ["redirected", result.redirected],
     ["recorded", result.recorded],

@@ -1,6 +1,6 @@
 // What a load run found, what it has to have found, and the difference. Every job holds its estimate and spends all of
 // it, so started, refused and spent follow from the options alone, in whatever order the jobs come.
-import { twoColumns } from "../support/progress.mjs";
+import { columns } from "../support/progress.mjs";
 import { quantile, rounded } from "../support/statistics.mjs";
 
 /** @import { Tally } from "./jobs.mjs" */
@@ -48,7 +48,7 @@ export function summary(tally, before, after, seconds, requests) {
 
 /** @param {Result} result */
 export function report(result) {
-  return twoColumns([
+  return columns([
     ["started", result.started],
     ["refused", result.refused],
     ["failed", result.failed],

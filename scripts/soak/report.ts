@@ -1,4 +1,5 @@
 // A soak for people: what grew, what did not, and what the books say.
+import { columns } from "../support/progress.mjs";
 import type { RunStamp } from "../support/results.ts";
 import { rounded } from "../support/statistics.mjs";
 import type { Answered } from "./load.ts";
@@ -30,13 +31,7 @@ const NEAR_HOURS = 24;
 const HEADER = ["Measured", "First quarter", "Second", "Last", "Peak", "Rule"];
 
 export function growthTable(growth: readonly Growth[]): string {
-  const rows = growth.map((one) => cellsOf(one));
-  const widths = HEADER.map((name, column) =>
-    Math.max(name.length, ...rows.map((row) => row[column]!.length)),
-  );
-  const line = (cells: readonly string[]) =>
-    `  ${cells.map((cell, column) => (column === 0 ? cell.padEnd(widths[0]!) : cell.padStart(widths[column]!))).join("  ")}`;
-  return [line(HEADER), ...rows.map(line)].join("\n");
+  return columns([HEADER, ...growth.map(cellsOf)]);
 }
 
 function cellsOf({ name, first, second, last, max, rule, isLeak }: Growth): string[] {

@@ -38,13 +38,13 @@ export function barLine(done, total) {
 }
 
 /**
- * Rows of a name and a value, the values aligned to the right.
- * @param {readonly (readonly [string, string | number])[]} rows
+ * An indented table. Columns after the first `leftColumns` are right-aligned.
+ * @param {readonly (readonly (string | number)[])[]} rows
+ * @param {number} [leftColumns]
  */
-export function twoColumns(rows) {
-  const nameWidth = Math.max(...rows.map(([name]) => name.length));
-  const valueWidth = Math.max(...rows.map(([, value]) => String(value).length));
-  return rows
-    .map(([name, value]) => `  ${name.padEnd(nameWidth)}  ${String(value).padStart(valueWidth)}`)
-    .join("\n");
+export function columns(rows, leftColumns = 1) {
+  const widths = (rows[0] ?? []).map((_, at) => Math.max(...rows.map((row) => String(row[at]).length)));
+  const pad = (/** @type {string | number} */ cell, /** @type {number} */ at) =>
+    String(cell)[at < leftColumns ? "padEnd" : "padStart"](widths[at] ?? 0);
+  return rows.map((row) => `  ${row.map(pad).join("  ")}`.trimEnd()).join("\n");
 }

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { barLine, twoColumns } from "../../scripts/support/progress.mjs";
+import { barLine, columns } from "../../scripts/support/progress.mjs";
 import { median, quantile, splitEvenly } from "../../scripts/support/statistics.mjs";
 
 describe("a quantile", () => {
@@ -36,7 +36,7 @@ test("a bar is full exactly at the end", () => {
 
 test("a table aligns its values to the right", () => {
   expect(
-    twoColumns([
+    columns([
       ["started", 100],
       ["p50", "3 ms"],
     ]),
