@@ -10,6 +10,7 @@ import {
   LAB_STEPS_MAX,
 } from "../lib/lab/bounds.ts";
 import { CliError, type Parsed, runCommand, usageError } from "./support/cli.mjs";
+import { columns } from "./support/progress.mjs";
 import { openEngine, withTempFolder, type LocalEngine } from "./support/temp/engine.ts";
 
 const OPTIONS = {
@@ -101,13 +102,10 @@ function table({ jobs, units, limit }: Options, { plain, held, lanes }: LabRun):
     ["spent", number(plain.spentUnits), number(held.spentUnits)],
     ["over the limit", number(plain.overUnits), number(Math.max(0, held.spentUnits - limit))],
   ];
-  const lines = rows.map(
-    ([name = "", ...cells]) => `  ${name.padEnd(16)}${cells.map((c) => c.padStart(14)).join("")}`,
-  );
   const title = `${jobs} concurrent jobs of ${number(units)} units, limit ${number(limit)}`;
   const left = new Set(lanes.flatMap(({ refusal }) => refusal?.freeUnits ?? []).map(number));
   const told = left.size === 0 ? [] : [`  remaining units reported in refusals: ${[...left].join(", ")}`, ""];
-  return [title, "", ...lines, "", ...told].join("\n");
+  return [title, "", columns(rows), "", ...told].join("\n");
 }
 
 await runCommand("lab", "npm run lab -- [options]: compares a plain limit check with holds", OPTIONS, main);

@@ -1,4 +1,5 @@
 // What bench:inbox sends and what has to become of it: an endpoint that refuses is quick, and its times say nothing.
+import { inParallel } from "../load/jobs.mjs";
 import type { Call } from "../support/temp/engine.ts";
 
 const PAGE = 100;
@@ -16,18 +17,14 @@ export async function deliverAll(
   atATime: number,
 ): Promise<Delivered> {
   const timesMs: number[] = [];
-  let next = 0;
   let refused = 0;
-  const lane = async (): Promise<void> => {
-    for (let index = next++; index < tokens.length; index = next++) {
-      const startedMs = performance.now();
-      const response = await fetch(url, { method: "POST", body: tokens[index]! });
-      await response.arrayBuffer();
-      if (response.status === 200) timesMs.push(performance.now() - startedMs);
-      else refused += 1;
-    }
-  };
-  await Promise.all(Array.from({ length: atATime }, lane));
+  await inParallel(tokens.length, atATime, async (index) => {
+    const startedMs = performance.now();
+    const response = await fetch(url, { method: "POST", body: tokens[index]! });
+    await response.arrayBuffer();
+    if (response.status === 200) timesMs.push(performance.now() - startedMs);
+    else refused += 1;
+  });
   return { timesMs, refused };
 }
 

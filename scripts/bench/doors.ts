@@ -12,16 +12,10 @@ import { startTempStack } from "../support/temp/stack.ts";
 import { startBareNext } from "./bare-next.ts";
 import { AT_A_TIME, inRounds } from "./measure.ts";
 import { followMany, postText, sendMany, type Sent } from "./raw-http.ts";
-import { reportBench } from "./results.ts";
+import { reportBench, ROUNDS_OPTION } from "./results.ts";
 
 const OPTIONS = {
-  rounds: {
-    type: "integer",
-    minimum: 1,
-    maximum: 100,
-    default: 5,
-    help: "number of rounds; results are medians",
-  },
+  rounds: { ...ROUNDS_OPTION, default: 5 },
   ...RESULT_OPTIONS,
 } as const;
 

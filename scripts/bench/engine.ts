@@ -7,7 +7,7 @@ import { openEngine, withTempFolder, type LocalEngine } from "../support/temp/en
 import { engineMemoryMb } from "./engine-memory.ts";
 import { engineAccount } from "./gate-calls.ts";
 import { callsPerSecond, inRounds, medianMicros, scattered } from "./measure.ts";
-import { reportBench } from "./results.ts";
+import { reportBench, ROUNDS_OPTION } from "./results.ts";
 import { fillJobTables, fillRowTables, ROW_FUNCTIONS, type FilledTable } from "./tables.ts";
 
 const OPTIONS = {
@@ -18,13 +18,7 @@ const OPTIONS = {
     default: 1_000_000,
     help: "rows in the largest table",
   },
-  rounds: {
-    type: "integer",
-    minimum: 1,
-    maximum: 100,
-    default: 7,
-    help: "number of rounds; results are medians",
-  },
+  rounds: { ...ROUNDS_OPTION, default: 7 },
   ...RESULT_OPTIONS,
 } as const;
 

@@ -25,16 +25,10 @@ import {
 import { AT_A_TIME, inRounds } from "./measure.ts";
 import { withPostgres } from "./postgres.ts";
 import { followMany } from "./raw-http.ts";
-import { reportBench } from "./results.ts";
+import { reportBench, ROUNDS_OPTION } from "./results.ts";
 
 const OPTIONS = {
-  rounds: {
-    type: "integer",
-    minimum: 1,
-    maximum: 100,
-    default: 3,
-    help: "number of rounds; results are medians",
-  },
+  rounds: { ...ROUNDS_OPTION, default: 3 },
   url: { type: "url", help: "benchmark a running server instead of starting one" },
   "data-dir": {
     type: "string",

@@ -1,17 +1,15 @@
 // `npm run bench:reconcile -- --json`: one reconciliation of an account with 10,000, 100,000 and 1,000,000 ledger rows
 // on an engine as a process of its own: rows a second, and the most memory that the engine had.
-import { execFileSync, spawn } from "node:child_process";
-import { once } from "node:events";
+import { execFileSync } from "node:child_process";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
 import { cycleAt } from "../../lib/billing/cycle.ts";
 import { HOUR_MS } from "../../lib/shared/durations.ts";
 import { runCommand } from "../support/cli.mjs";
-import { freePort } from "../stack/ports.ts";
 import { RESULT_OPTIONS } from "../support/results.ts";
 import { ROOT } from "../support/root.ts";
 import { rounded } from "../support/statistics.mjs";
 import { engineEnvironment, openEngine, withTempFolder } from "../support/temp/engine.ts";
+import { call, withEngineProcess } from "./engine-process.ts";
 import { reportBench } from "./results.ts";
 import { memoryMb } from "./peak-memory.ts";
 import { ENGINE_FILE } from "../backup/files.ts";
@@ -50,17 +48,8 @@ async function benchSize(folder: string, rows: number, isExport: boolean) {
   const dataFile = join(folder, ENGINE_FILE);
   const accountId = await fill(dataFile, rows);
   if (isExport) return benchExport(folder);
-  const port = await freePort();
-  const args = ["--data-file", dataFile, "--port", String(port), "--exit-with-parent"];
-  const engine = spawn(process.execPath, ["--import", "tsx", "lib/local-convex/main.ts", ...args], {
-    cwd: ROOT,
-    env: { ...process.env, ...engineEnvironment.env },
-    stdio: ["pipe", "pipe", "inherit"],
-  });
-  const ended = once(engine, "close");
-  try {
-    for await (const line of createInterface({ input: engine.stdout })) if (line.includes("listening")) break;
-    const startedMb = memoryMb(engine.pid!);
+  return await withEngineProcess(["--data-file", dataFile], async (port, pid) => {
+    const startedMb = memoryMb(pid);
     const startMs = performance.now();
     const checked = await reconcile(port, accountId);
     const seconds = (performance.now() - startMs) / 1_000;
@@ -69,12 +58,9 @@ async function benchSize(folder: string, rows: number, isExport: boolean) {
       seconds: rounded(seconds, 2),
       "rows a second": rounded(rows / seconds),
       "memory before, MB": startedMb,
-      "peak memory, MB": memoryMb(engine.pid!),
+      "peak memory, MB": memoryMb(pid),
     };
-  } finally {
-    engine.kill("SIGTERM");
-    await ended;
-  }
+  });
 }
 
 /** The account with so many rows. */
@@ -114,27 +100,18 @@ interface Reconciled {
 
 /** Reconciles and returns how many rows were added up. Throws with the reasons when it was no plain match. */
 async function reconcile(port: number, accountId: string): Promise<number> {
-  const run = await call<Reconciled>(port, "action", "ops:reconcile", { accountId });
+  const { operator } = engineEnvironment;
+  const run = await call<Reconciled>(port, "action", "ops:reconcile", { ...operator, accountId });
   if (run.status !== "good" || run.meters[0]?.verdict !== "match") {
-    const reviews = await call(port, "query", "reviews:list", { status: "open", cursor: null, limit: 10 });
+    const reviews = await call(port, "query", "reviews:list", {
+      ...operator,
+      status: "open",
+      cursor: null,
+      limit: 10,
+    });
     throw new Error(`not reconciled: ${JSON.stringify({ run, reviews })}`);
   }
   return run.counts["rows"] ?? 0;
-}
-
-async function call<T>(port: number, kind: "action" | "query", path: string, args: object): Promise<T> {
-  const response = await fetch(`http://127.0.0.1:${port}/api/${kind}`, {
-    method: "POST",
-    headers: { "content-type": "application/json" },
-    body: JSON.stringify({
-      path,
-      format: "convex_encoded_json",
-      args: [{ ...engineEnvironment.operator, ...args }],
-    }),
-  });
-  const answer = (await response.json()) as { value?: T; errorMessage?: string };
-  if (answer.value === undefined) throw new Error(`${path}: ${answer.errorMessage}`);
-  return answer.value;
 }
 
 function benchExport(folder: string) {

@@ -11,16 +11,10 @@ import { withTempFolder } from "../support/temp/engine.ts";
 import { startTempStack } from "../support/temp/stack.ts";
 import { startBareNext } from "./bare-next.ts";
 import { followMany } from "./raw-http.ts";
-import { reportBench } from "./results.ts";
+import { reportBench, ROUNDS_OPTION } from "./results.ts";
 
 const OPTIONS = {
-  rounds: {
-    type: "integer",
-    minimum: 1,
-    maximum: 100,
-    default: 5,
-    help: "number of rounds; results are medians",
-  },
+  rounds: { ...ROUNDS_OPTION, default: 5 },
   clicks: { type: "integer", minimum: 100, maximum: 1_000_000, default: 5000, help: "clicks per run" },
   flood: {
     type: "integer",

@@ -1,6 +1,13 @@
 import { columns } from "../support/progress.mjs";
 import { saveRun, stampNow } from "../support/results.ts";
 
+export const ROUNDS_OPTION = {
+  type: "integer",
+  minimum: 1,
+  maximum: 100,
+  help: "number of rounds; results are medians",
+} as const;
+
 /** Prints the figures as a table, then applies --save and --json. */
 export function reportBench(
   bench: string,

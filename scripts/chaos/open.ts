@@ -33,13 +33,15 @@ export async function openCast(stack: ChaosStack): Promise<Cast> {
     for (let number = 1; number <= CUSTOMERS; number++) {
       const email = `customer-${number}@example.com`;
       const userId = await addUser(stack, wire, email);
-      customers.push(await equip(stack, client, await accountOf(stack, client, email), userId));
+      customers.push(
+        await equip(stack, client, await accountOf(stack.secrets.operatorKey, client, email), userId),
+      );
     }
     const body = { name: "opened by an operator", limitUnits: FIXED_LIMIT_UNITS };
     const { account } = await mustCall(client, post("/accounts", stack.secrets.operatorKey, body));
     customers.push(await equip(stack, client, String(account.id), null));
     const changingUserId = await addUser(stack, wire, CHANGING_EMAIL);
-    await accountOf(stack, client, CHANGING_EMAIL);
+    await accountOf(stack.secrets.operatorKey, client, CHANGING_EMAIL);
     const userIds = customers.flatMap(({ userId }) => userId ?? []);
     return { customers, userIds: [...userIds, changingUserId], changingUserId };
   } finally {
@@ -67,10 +69,9 @@ async function addUser({ kindeUrl, secrets }: ChaosStack, wire: Wire, email: str
 }
 
 /** The account that the events about a user made. */
-async function accountOf({ secrets }: ChaosStack, client: ApiClient, email: string): Promise<string> {
+export async function accountOf(token: string, client: ApiClient, email: string): Promise<string> {
   const deadlineMs = performance.now() + KNOWN_WITHIN_MS;
   while (performance.now() < deadlineMs) {
-    const token = secrets.operatorKey;
     const page = await mustCall(client, { method: "GET", path: "/accounts?limit=100", token });
     const accounts = page.accounts as readonly { id: string; email: string | null }[];
     const found = accounts.find((account) => account.email === email);

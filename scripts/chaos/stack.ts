@@ -3,7 +3,7 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { appendFileSync, closeSync, mkdirSync, openSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ChildExit, ChildSpec } from "../stack/children.ts";
+import { type ChildExit, type ChildSpec, signalGroup } from "../stack/children.ts";
 import { keepRunning } from "../stack/restart.ts";
 import { planKinde } from "../stack/kinde.ts";
 import { ROOT } from "../support/root.ts";
@@ -192,14 +192,5 @@ export class ChaosStack {
     part.process = null;
     if (!this.#killed.has(child)) this.#dead.add(name);
     return { name: spec.name, code: child.exitCode, signal: child.signalCode };
-  }
-}
-
-function signalGroup(child: ChildProcess | null, signal: NodeJS.Signals): void {
-  if (child?.pid === undefined || child.exitCode !== null || child.signalCode !== null) return;
-  try {
-    process.kill(-child.pid, signal);
-  } catch {
-    child.kill(signal);
   }
 }

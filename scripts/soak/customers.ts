@@ -1,5 +1,5 @@
 // Who a soak is about: customers of the emulator, who have agreements and get webhooks, and accounts with a fixed limit.
-import { setTimeout as sleep } from "node:timers/promises";
+import { accountOf } from "../chaos/open.ts";
 import { type ApiClient, mustCall } from "../support/api-client.mjs";
 import { CliError } from "../support/cli.mjs";
 import type { TempStack } from "../support/temp/stack.ts";
@@ -14,8 +14,6 @@ export interface Tenant {
 
 const PLANS = ["customer_starter_plan", "customer_pro_plan", "customer_free_plan"] as const;
 const FIXED_LIMIT_UNITS = 1_000_000;
-const WEBHOOK_WAIT_MS = 30_000;
-const LOOK_AGAIN_MS = 200;
 
 export async function control(stack: TempStack, path: string, body: object): Promise<unknown> {
   const response = await fetch(`${stack.kindeUrl}/control${path}`, {
@@ -52,7 +50,7 @@ export async function openTenants(
       email,
       planKey: PLANS[0],
     })) as { user: { id: string } };
-    tenants.push(await equip(stack, client, await accountOf(stack, client, email), user.id));
+    tenants.push(await equip(stack, client, await accountOf(stack.operatorKey, client, email), user.id));
   }
   return tenants;
 }
@@ -61,19 +59,6 @@ export async function openTenants(
 export async function changePlan(stack: TempStack, { kindeUserId }: Tenant, turn: number): Promise<void> {
   const planKey = PLANS[turn % PLANS.length];
   if (kindeUserId !== null) await control(stack, `/users/${kindeUserId}/plan`, { planKey });
-}
-
-/** A customer's account is made by the first webhook that tells of them. */
-async function accountOf(stack: TempStack, client: ApiClient, email: string): Promise<string> {
-  for (let waitedMs = 0; waitedMs < WEBHOOK_WAIT_MS; waitedMs += LOOK_AGAIN_MS) {
-    const path = "/accounts?limit=100";
-    const page = await mustCall(client, { method: "GET", path, token: stack.operatorKey });
-    const accounts = page.accounts as { id: string; email: string | null }[];
-    const account = accounts.find((one) => one.email === email);
-    if (account !== undefined) return account.id;
-    await sleep(LOOK_AGAIN_MS);
-  }
-  throw new CliError(`no webhook created an account for ${email}`);
 }
 
 async function equip(
