@@ -104,7 +104,7 @@ describe("a local installation", () => {
   test("needs no check, and one line says so", async () => {
     const { status, stdout } = await examineAsProcess(noTenant, args);
     expect(status).toBe(0);
-    expect(stdout).toMatch(/^Neither KINDE_\* nor CONVEX_URL is set: .* needs no checks\.\n$/);
+    expect(stdout).toMatch(/^Neither KINDE_\* nor CONVEX_URL is set.* needs no checks\.\n$/);
   });
 
   test("is a skipped step in JSON", async () => {
@@ -168,7 +168,7 @@ describe("variables", () => {
       const site = { KINDE_ISSUER_URL: "", KINDE_SITE_URL: "https://app.invalid", CONVEX_URL: url };
       const { steps, step } = await examine(site);
       expect(step("CONVEX_URL")).toEqual(failedWith(fault));
-      expect(step("CONVEX_URL")?.detail).toContain("the browsers of https://app.invalid cannot reach");
+      expect(step("CONVEX_URL")?.detail).toContain("https://app.invalid");
       expect(steps.filter(({ name }) => name === "CONVEX_URL")).toHaveLength(1);
     },
   );

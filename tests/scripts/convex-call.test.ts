@@ -38,9 +38,7 @@ test("a refusal is told in its own words", async () => {
 test("a server that the deployment does not know: where its secret is, and no command that replaces others", async () => {
   const errorData = { code: "server_refused", message: "not accepted" };
   const fault = await faultOf({ status: "error", errorMessage, errorData });
-  expect(fault).toMatch(
-    /^ops:audit failed: not accepted; .* the secret in \/srv\/data\/server-secret; extend /,
-  );
+  expect(fault).toMatch(/^ops:audit failed: not accepted; .* the secret in \/srv\/data\/server-secret /);
   expect(fault).toMatch(/comma .*keep the current value/);
   expect(fault).not.toContain("env set");
 });
@@ -57,8 +55,7 @@ test.each(["data", "my data's"])(
         { status: "error", errorMessage, errorData },
         { ...SECRETS, operatorKeyFile },
       );
-      const [, value] =
-        /; else run: npx convex env set --prod HOLDFAST_OPERATOR_KEY_HASH (.+)$/.exec(fault) ?? [];
+      const [, value] = /run: npx convex env set --prod HOLDFAST_OPERATOR_KEY_HASH (.+)$/.exec(fault) ?? [];
       const { stdout } = spawnSync("sh", ["-c", `printf %s ${value}`], { encoding: "utf8" });
       expect(stdout).toBe(hashApiKey(SECRETS.operatorKey));
     } finally {

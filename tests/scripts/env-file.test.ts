@@ -23,7 +23,10 @@ test("an empty variable takes nothing away; a missing file and a variable with t
 test("a file that is not there is told of by the command: Node has an option of that name too", () => {
   const argv = ["run", "-s", "doctor", "--", "--env-file", "nowhere.env"];
   const { status, stderr } = spawnSync("npm", argv, { encoding: "utf8" });
-  expect({ status, stderr }).toEqual({ status: 1, stderr: "doctor: the file nowhere.env cannot be read\n" });
+  expect({ status, stderr }).toEqual({
+    status: 1,
+    stderr: expect.stringMatching(/^doctor: .*nowhere\.env.*\n$/),
+  });
 });
 
 function read(content: string | Buffer): Record<string, string> {

@@ -15,7 +15,7 @@ const { signal } = new AbortController();
 test("a warm-up that cannot open its account, or cannot reach the server, says so and ends", async () => {
   const nobody = `http://127.0.0.1:${await freePort()}`;
   const unopened = await warmUp({ webUrl: nobody, convexUrl: nobody, secrets, signal });
-  expect(unopened).toMatch(/^0 jobs, then failed \(lab:openWarmUp got no answer/);
+  expect(unopened).toMatch(/^0 jobs, then failed \(lab:openWarmUp got no response/);
 
   const deployment = createServer((_request, response) => response.end('{"status":"success","value":null}'));
   await new Promise<void>((resolve) => deployment.listen(0, "127.0.0.1", resolve));
