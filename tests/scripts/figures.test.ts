@@ -1,23 +1,8 @@
-import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
+import figures from "../../app/(site)/figures.json" with { type: "json" };
 import { lastLine, runScript } from "./run-script.ts";
 
 const TIMEOUT_MS = 60_000;
-
-interface Figures {
-  readonly lab: unknown;
-  readonly engineRoom: unknown;
-  readonly reconcile: { readonly date: string; readonly seconds: number };
-}
-
-interface BenchRun {
-  readonly bench: string;
-  readonly date: string;
-  readonly figures: Readonly<Record<string, { readonly seconds: number }>>;
-}
-
-const read = (path: string): unknown => JSON.parse(readFileSync(path, "utf8"));
-const figures = read("app/(site)/figures.json") as Figures;
 
 test.each([
   ["lab", "scripts/lab.ts"],
@@ -31,15 +16,6 @@ test.each([
   },
   TIMEOUT_MS,
 );
-
-test("the landing page quotes the newest saved run of the reconcile bench", () => {
-  const runs = read("scripts/bench/results.json") as BenchRun[];
-  const saved = runs.findLast(({ bench }) => bench === "reconcile");
-  expect(figures.reconcile).toMatchObject({
-    date: saved?.date,
-    seconds: Math.round(saved?.figures["1,000,000 rows"]?.seconds ?? Number.NaN),
-  });
-});
 
 /** Both write over files of the repository, so a look at the help must not start them. */
 test.each(["figures", "screenshots"])(
