@@ -15,14 +15,15 @@ export const MUTANTS: readonly Mutant[] = [
   {
     id: "gate/retry-key-not-remembered",
     rule: "a repeated key returns the same job",
-    original: "  if (existing !== null) {",
-    replacement: "  if (existing !== null && nowMs < 0) {",
+    original: "const existing = await findJobByKey(ctx, accountId, request.key, desk.isService);",
+    replacement: "const existing = null;",
     tests: ["convex/gate/admission.test.ts"],
   },
   {
     id: "gate/budget-not-saved",
     rule: "the budget and the job are written together",
-    original: "await saveBudget(ctx, accountId, cycle.name, rows.stored, budget);",
+    original:
+      "await saveBudget(ctx, { accountId, feature: rows.feature, cycle: cycle.name }, rows.stored, budget);",
     replacement: "",
     tests: ["convex/gate/admission.test.ts"],
   },
@@ -64,8 +65,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     id: "gate/settled-twice",
     rule: "a job is settled once",
-    original: 'if (reaction !== "apply") return',
-    replacement: "if (nowMs < 0) return",
+    original: 'if (reaction !== "apply") {',
+    replacement: "if (nowMs < 0) {",
     tests: ["convex/gate/job-life.test.ts"],
   },
   {
@@ -85,7 +86,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     id: "gate/refresh-lease-used-again",
     rule: "a refresh lease allows one provider call",
-    original: "if (row.refreshUsedFence === fence) return false;",
+    original: "if (row.refreshUsedFence === fence) return null;",
     replacement: "",
     tests: ["convex/gate/limits.test.ts"],
   },
@@ -113,8 +114,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     id: "ledger/link-total-not-written",
     rule: "a click counts toward its link's total",
-    original: "await addBilledUnits(ctx, link._id, shard, units);",
-    replacement: "",
+    original: "(own?.billedUnits ?? 0) + addedUnits",
+    replacement: "own?.billedUnits ?? 0",
     tests: ["convex/links/clicks.test.ts"],
   },
   {
@@ -198,8 +199,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     id: "access/revoked-key-lives",
     rule: "a revoked key is rejected",
-    original: "if (apiKey === null || apiKey.revokedAtMs !== null)",
-    replacement: "if (apiKey === null)",
+    original: "if (apiKey !== null && apiKey.revokedAtMs === null)",
+    replacement: "if (apiKey !== null)",
     tests: ["convex/access.test.ts"],
   },
   {
@@ -213,7 +214,7 @@ export const MUTANTS: readonly Mutant[] = [
     id: "access/anybody-operates",
     rule: "operator functions require the permission",
     original:
-      'if (!signedIn.isOperator) refuse("forbidden", `the permission ${OPERATOR_PERMISSION} is needed`);',
+      'if (!signedIn.isOperator) refuse("forbidden", `The ${OPERATOR_PERMISSION} permission is required`);',
     replacement: "",
     tests: ["convex/accounts/sign-in.test.ts"],
   },
