@@ -112,8 +112,8 @@ test.each<[name: string, body: object | null, where: string]>([
     { ...emptyEntitlements, plans: [{ code: "p", subscribed_on: "soon" }] },
     "unexpected value at plans.0.subscribed_on",
   ],
-  ["an array", [], "unexpected value at the top"],
-  ["null", null, "unexpected value at the top"],
+  ["an array", [], "unexpected value at the top level"],
+  ["null", null, "unexpected value at the top level"],
 ])("%s is a bad answer that names the place", async (_name, body, where) => {
   bench.server.script(ENTITLEMENTS_PATH, json(200, body));
   expect(await ask()).toEqual(
