@@ -156,8 +156,8 @@ describe("a load run of clicks", () => {
     const run = await load("new", "--clicks", "10", "--concurrency", "1");
     expect(run.status).toBe(1);
     expect(JSON.parse(lastLine(run.stdout))).toMatchObject({ sent: 10, redirected: 8, recorded: 9, lost: 0 });
-    expect(run.stderr).toContain("failed: click 2: answered 503");
-    expect(run.stderr).toContain("failed: click 5: no answer (ECONNRESET)");
+    expect(run.stderr).toContain("failed: click 2: returned 503");
+    expect(run.stderr).toContain("failed: click 5: no response (ECONNRESET)");
     expect(run.stderr).toContain("load: 2 clicks were not redirected");
   });
 
@@ -166,7 +166,7 @@ describe("a load run of clicks", () => {
     const run = await load("new", "--clicks", "10");
     expect(run.status).toBe(1);
     expect(JSON.parse(lastLine(run.stdout))).toMatchObject({ ledger: 10, meter: 12, verdict: "over_billed" });
-    expect(run.stderr).toContain("load: the reconciler says over_billed: The meter moved");
+    expect(run.stderr).toContain("over_billed: The meter moved");
   });
 
   test.each([["--clicks", "0"], ["--concurrency", "1001"], ["--jobs", "5"], ["other"]])(

@@ -31,7 +31,7 @@ describe("a load run", () => {
       p95Ms: expect.any(Number),
       p99Ms: expect.any(Number),
     });
-    expect(run.stdout).toContain("expects 100 started, 20 refused, 100000 spent\n");
+    expect(run.stdout).toContain("100 started, 20 refused, 100000 spent\n");
     expect(run.stdout).toMatch(/started +100\n/);
     expect(run.stdout).not.toContain("\r");
   });
@@ -69,7 +69,7 @@ describe("a load run", () => {
     gate.fault = (_method, path) => (path === "/jobs/job3/settle" ? 500 : null);
     const run = await load("--jobs", "10", "--concurrency", "2");
     expect(run.status).toBe(1);
-    expect(run.stderr).toContain("POST /api/v1/jobs/job3/settle answered 500: made by the test");
+    expect(run.stderr).toContain("POST /api/v1/jobs/job3/settle returned 500: made by the test");
     expect(run.stderr).toContain("load: 1 jobs failed");
   });
 

@@ -154,7 +154,7 @@ describe("a worker", () => {
     gate.fault = (_method, path) => (path === "/jobs/job0/heartbeat" ? status : null);
     const run = await worker("--steps", "2", "--step-ms", "10000");
     expect(run.status).toBe(1);
-    expect(run.stderr).toContain(`heartbeat answered ${status}: made by the test`);
+    expect(run.stderr).toContain(`heartbeat returned ${status}: made by the test`);
     expect(gate.seen).not.toContain("POST /jobs/job0/settle");
   });
 
@@ -173,7 +173,7 @@ describe("a worker", () => {
     };
     const run = await worker("--steps", "50", "--step-ms", "50");
     expect(run.status).toBe(1);
-    expect(run.stderr).toContain("answered 409: Another worker has taken the job over.");
+    expect(run.stderr).toContain("returned 409: Another worker has taken the job over.");
     expect(gate.seen).not.toContain("POST /jobs/job0/settle");
   });
 
