@@ -6,38 +6,17 @@
  *
  * Not responsible for: what a document means, transactions of user functions, schema.
  */
-import { chmodSync, closeSync, existsSync, openSync, readSync, renameSync, rmSync, statSync } from "node:fs";
+import { chmodSync, renameSync, rmSync } from "node:fs";
 import { open } from "node:fs/promises";
-import Database from "better-sqlite3";
-import { makeCommitsDurable } from "../shared/durable-commits.ts";
-import { closeDatabaseToOthers, PRIVATE_FILE_MODE } from "../shared/private-files.ts";
+import type Database from "better-sqlite3";
+import { describe, openFile } from "./database-file.ts";
 import { StorageError } from "./errors.ts";
-import { isPackReference, PACK_ROWS, Packs, PACKS_TABLE } from "./packs.ts";
+import { isPackReference, PACK_ROWS, Packs } from "./packs.ts";
 import { Trees } from "./trees.ts";
 import { decodeId } from "./values/doc-id.ts";
 
-/** "HOLD": marks the file as ours, so that a foreign database is never written to. */
-const APPLICATION_ID = 0x484f4c44;
-const FORMAT_VERSION = 3;
-/** Format 2 lacks only the table of packs, and is upgraded when it is opened. */
-const OLDEST_VERSION = 2;
-/** Where SQLite keeps these in the first bytes of a file. */
-const SQLITE_MAGIC = "SQLite format 3\0";
-const HEADER_BYTES = 100;
-const USER_VERSION_AT = 60;
-const APPLICATION_ID_AT = 68;
 /** Greater than every key: user keys start with a tag of at most 0x15, ids with a creation time. */
 const KEY_MAX = Buffer.alloc(17, 0xff);
-/**
- * Documents are keyed by an integer, so the inner pages of their trees hold no rows and a million are three levels
- * deep, with pages of 4 KiB as with 8. A point read there mostly waits for one leaf of an index and one of documents
- * to come in from the file: a third less time with the smaller page while the cache fills, the same once it is full.
- */
-const PAGE_BYTES = 4_096;
-/** 128 MiB of page cache: a million-row table (370 MB) stays mostly on disk, the engine well under 300 MB. */
-const CACHE_KIB = 128 * 1024;
-/** Files up to this size are checked page by page at start (a second or two at most). */
-const CHECK_BYTES_MAX = 256 * 1024 * 1024;
 /** Pages that a copy takes in one turn of the event loop: about a millisecond. */
 const COPY_PAGES = 200;
 /**
@@ -46,8 +25,6 @@ const COPY_PAGES = 200;
  */
 const UNFLUSHED_PAGES_MAX = 2_000;
 const ID_BYTES = 16;
-/** Pages the log holds before they are moved into the file: 16 MiB. */
-const CHECKPOINT_PAGES = 4_000;
 const CREATION_TIME_BYTES = 8;
 const CREATED_MAX = 2n ** 63n - 1n;
 
@@ -91,31 +68,7 @@ export class Storage {
    * @throws StorageError when the file is foreign, damaged, of another version or in use
    */
   static open(file: string, options: { pagesMax?: number } = {}): Storage {
-    let db: Database.Database | null = null;
-    try {
-      if (!existsSync(file) || statSync(file).size === 0) createFile(file);
-      else checkFile(file);
-      closeDatabaseToOthers(file);
-      db = new Database(file, { timeout: 0, fileMustExist: true });
-      db.pragma("locking_mode = EXCLUSIVE");
-      db.pragma("journal_mode = WAL");
-      makeCommitsDurable(db);
-      db.pragma(`cache_size = -${CACHE_KIB}`);
-      db.pragma("temp_store = MEMORY");
-      db.pragma(`wal_autocheckpoint = ${CHECKPOINT_PAGES}`);
-      // Taking the write lock now makes a second opener fail at once instead of at its first write.
-      db.exec("BEGIN IMMEDIATE; COMMIT");
-      if (db.pragma("user_version", { simple: true }) !== FORMAT_VERSION) {
-        db.exec(`BEGIN; ${PACKS_TABLE}; PRAGMA user_version = ${FORMAT_VERSION}; COMMIT`);
-        // An older release reads the version from the file's header, and must refuse the file from now on.
-        db.pragma("wal_checkpoint(TRUNCATE)");
-      }
-      if (options.pagesMax !== undefined) db.pragma(`max_page_count = ${options.pagesMax}`);
-      return new Storage(db, file);
-    } catch (error) {
-      db?.close();
-      throw describe(error, file);
-    }
+    return openFile(file, options, (db) => new Storage(db, file));
   }
 
   /** Told when a read finds the file damaged or unreadable; the read itself throws the same error. */
@@ -325,110 +278,9 @@ function prepare(db: Database.Database) {
   };
 }
 
-/** Builds the file beside its place and moves it there whole: a crash leaves no half-made database. */
-function createFile(file: string): void {
-  const draft = `${file}.new`;
-  rmSync(draft, { force: true });
-  // SQLite makes its log as open as the file is.
-  closeSync(openSync(draft, "wx", PRIVATE_FILE_MODE));
-  const db = new Database(draft);
-  try {
-    db.exec(`
-      PRAGMA page_size = ${PAGE_BYTES};
-      BEGIN;
-      CREATE TABLE meta (name TEXT PRIMARY KEY, value TEXT NOT NULL) WITHOUT ROWID;
-      ${PACKS_TABLE};
-      PRAGMA application_id = ${APPLICATION_ID};
-      PRAGMA user_version = ${FORMAT_VERSION};
-      COMMIT;
-    `);
-  } finally {
-    db.close();
-  }
-  renameSync(draft, file);
-}
-
 /** A disk that fails says so to SQLite as well, which flushes at the end whatever was done here. */
 async function flush(file: string): Promise<void> {
   const handle = await open(file, "r+").catch(() => null);
   await handle?.datasync().catch(() => undefined);
   await handle?.close();
-}
-
-/**
- * Looks before anything is opened for writing, so that a file that is not ours keeps every byte. Throws StorageError when it
- * is no database of ours, or a damaged one.
- */
-export function checkFile(file: string): void {
-  const header = readHeader(file);
-  if (header.length < HEADER_BYTES || header.toString("latin1", 0, SQLITE_MAGIC.length) !== SQLITE_MAGIC) {
-    throw new StorageError("not_a_database", `${file} is not a Holdfast database; it was left as it is.`);
-  }
-  if (header.readUInt32BE(APPLICATION_ID_AT) !== APPLICATION_ID) {
-    throw new StorageError(
-      "foreign_database",
-      `${file} is an SQLite database of another program; it was left as it is.`,
-    );
-  }
-  const version = header.readUInt32BE(USER_VERSION_AT);
-  if (version < OLDEST_VERSION || version > FORMAT_VERSION) {
-    throw new StorageError(
-      "wrong_version",
-      `${file} has format version ${version}, this program reads version ${FORMAT_VERSION}; it was left as it is.`,
-    );
-  }
-  // A reader never moves the log into the file, so a damaged file stays as it was found.
-  const db = new Database(file, { timeout: 0, readonly: true });
-  try {
-    const pages = db.pragma("page_count", { simple: true }) as number;
-    const check =
-      statSync(file).size > CHECK_BYTES_MAX ? null : db.pragma("quick_check(1)", { simple: true });
-    if (pages === 0 || (check !== null && check !== "ok"))
-      throw new StorageError("corrupt", `${file} is damaged (${String(check)}); it was left as it is.`);
-  } finally {
-    db.close();
-  }
-}
-
-function readHeader(file: string): Buffer {
-  const header = Buffer.alloc(HEADER_BYTES);
-  const descriptor = openSync(file, "r");
-  try {
-    return header.subarray(0, readSync(descriptor, header, 0, HEADER_BYTES, 0));
-  } finally {
-    closeSync(descriptor);
-  }
-}
-
-function describe(error: unknown, file: string): Error {
-  if (error instanceof StorageError) return error;
-  const code = (error as { code?: unknown }).code;
-  const text = error instanceof Error ? error.message : String(error);
-  if (typeof code !== "string" || !code.startsWith("SQLITE")) {
-    if (/directory does not exist/.test(text))
-      return new StorageError("io", `${file} cannot be opened: its folder does not exist.`);
-    return error instanceof Error ? error : new Error(text);
-  }
-  const because = { cause: error };
-  if (code === "SQLITE_NOTADB") {
-    return new StorageError(
-      "not_a_database",
-      `${file} is not a Holdfast database; it was left as it is.`,
-      because,
-    );
-  }
-  if (code.startsWith("SQLITE_BUSY") || code.startsWith("SQLITE_LOCKED")) {
-    return new StorageError("locked", `${file} is in use by another process.`, because);
-  }
-  if (code.startsWith("SQLITE_CORRUPT")) {
-    return new StorageError("corrupt", `${file} is damaged (${text}); it was left as it is.`, because);
-  }
-  if (code === "SQLITE_FULL") {
-    return new StorageError(
-      "full",
-      `${file} cannot grow: the disk is full. What was answered is safe.`,
-      because,
-    );
-  }
-  return new StorageError("io", `${file}: ${text} (${code}).`, because);
 }

@@ -1,0 +1,165 @@
+/** Creates, validates, upgrades and opens the SQLite file. */
+import { closeSync, existsSync, openSync, readSync, renameSync, rmSync, statSync } from "node:fs";
+import Database from "better-sqlite3";
+import { makeCommitsDurable } from "../shared/durable-commits.ts";
+import { closeDatabaseToOthers, PRIVATE_FILE_MODE } from "../shared/private-files.ts";
+import { StorageError } from "./errors.ts";
+import { PACKS_TABLE } from "./packs.ts";
+
+/** "HOLD": marks the file as ours, so that a foreign database is never written to. */
+const APPLICATION_ID = 0x484f4c44;
+const FORMAT_VERSION = 3;
+/** Format 2 lacks only the table of packs, and is upgraded when it is opened. */
+const OLDEST_VERSION = 2;
+/** Where SQLite keeps these in the first bytes of a file. */
+const SQLITE_MAGIC = "SQLite format 3\0";
+const HEADER_BYTES = 100;
+const USER_VERSION_AT = 60;
+const APPLICATION_ID_AT = 68;
+/**
+ * Documents are keyed by an integer, so the inner pages of their trees hold no rows and a million are three levels
+ * deep, with pages of 4 KiB as with 8. A point read there mostly waits for one leaf of an index and one of documents
+ * to come in from the file: a third less time with the smaller page while the cache fills, the same once it is full.
+ */
+const PAGE_BYTES = 4_096;
+/** 128 MiB of page cache: a million-row table (370 MB) stays mostly on disk, the engine well under 300 MB. */
+const CACHE_KIB = 128 * 1024;
+/** Files up to this size are checked page by page at start (a second or two at most). */
+const CHECK_BYTES_MAX = 256 * 1024 * 1024;
+/** Pages the log holds before they are moved into the file: 16 MiB. */
+const CHECKPOINT_PAGES = 4_000;
+
+/** Opens the file exclusively and passes it to `use`. If either step fails, the file is closed again. */
+export function openFile<T>(
+  file: string,
+  options: { pagesMax?: number },
+  use: (db: Database.Database) => T,
+): T {
+  let db: Database.Database | null = null;
+  try {
+    if (!existsSync(file) || statSync(file).size === 0) createFile(file);
+    else checkFile(file);
+    closeDatabaseToOthers(file);
+    db = new Database(file, { timeout: 0, fileMustExist: true });
+    db.pragma("locking_mode = EXCLUSIVE");
+    db.pragma("journal_mode = WAL");
+    makeCommitsDurable(db);
+    db.pragma(`cache_size = -${CACHE_KIB}`);
+    db.pragma("temp_store = MEMORY");
+    db.pragma(`wal_autocheckpoint = ${CHECKPOINT_PAGES}`);
+    // Taking the write lock now makes a second opener fail at once instead of at its first write.
+    db.exec("BEGIN IMMEDIATE; COMMIT");
+    if (db.pragma("user_version", { simple: true }) !== FORMAT_VERSION) {
+      db.exec(`BEGIN; ${PACKS_TABLE}; PRAGMA user_version = ${FORMAT_VERSION}; COMMIT`);
+      // An older release reads the version from the file's header, and must refuse the file from now on.
+      db.pragma("wal_checkpoint(TRUNCATE)");
+    }
+    if (options.pagesMax !== undefined) db.pragma(`max_page_count = ${options.pagesMax}`);
+    return use(db);
+  } catch (error) {
+    db?.close();
+    throw describe(error, file);
+  }
+}
+
+/** Builds the file beside its place and moves it there whole: a crash leaves no half-made database. */
+function createFile(file: string): void {
+  const draft = `${file}.new`;
+  rmSync(draft, { force: true });
+  // SQLite makes its log as open as the file is.
+  closeSync(openSync(draft, "wx", PRIVATE_FILE_MODE));
+  const db = new Database(draft);
+  try {
+    db.exec(`
+      PRAGMA page_size = ${PAGE_BYTES};
+      BEGIN;
+      CREATE TABLE meta (name TEXT PRIMARY KEY, value TEXT NOT NULL) WITHOUT ROWID;
+      ${PACKS_TABLE};
+      PRAGMA application_id = ${APPLICATION_ID};
+      PRAGMA user_version = ${FORMAT_VERSION};
+      COMMIT;
+    `);
+  } finally {
+    db.close();
+  }
+  renameSync(draft, file);
+}
+
+/**
+ * Looks before anything is opened for writing, so that a file that is not ours keeps every byte. Throws StorageError when it
+ * is no database of ours, or a damaged one.
+ */
+export function checkFile(file: string): void {
+  const header = readHeader(file);
+  if (header.length < HEADER_BYTES || header.toString("latin1", 0, SQLITE_MAGIC.length) !== SQLITE_MAGIC) {
+    throw new StorageError("not_a_database", `${file} is not a Holdfast database; it was left as it is.`);
+  }
+  if (header.readUInt32BE(APPLICATION_ID_AT) !== APPLICATION_ID) {
+    throw new StorageError(
+      "foreign_database",
+      `${file} is an SQLite database of another program; it was left as it is.`,
+    );
+  }
+  const version = header.readUInt32BE(USER_VERSION_AT);
+  if (version < OLDEST_VERSION || version > FORMAT_VERSION) {
+    throw new StorageError(
+      "wrong_version",
+      `${file} has format version ${version}, this program reads version ${FORMAT_VERSION}; it was left as it is.`,
+    );
+  }
+  // A reader never moves the log into the file, so a damaged file stays as it was found.
+  const db = new Database(file, { timeout: 0, readonly: true });
+  try {
+    const pages = db.pragma("page_count", { simple: true }) as number;
+    const check =
+      statSync(file).size > CHECK_BYTES_MAX ? null : db.pragma("quick_check(1)", { simple: true });
+    if (pages === 0 || (check !== null && check !== "ok"))
+      throw new StorageError("corrupt", `${file} is damaged (${String(check)}); it was left as it is.`);
+  } finally {
+    db.close();
+  }
+}
+
+function readHeader(file: string): Buffer {
+  const header = Buffer.alloc(HEADER_BYTES);
+  const descriptor = openSync(file, "r");
+  try {
+    return header.subarray(0, readSync(descriptor, header, 0, HEADER_BYTES, 0));
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+/** Converts a driver error to a StorageError. */
+export function describe(error: unknown, file: string): Error {
+  if (error instanceof StorageError) return error;
+  const code = (error as { code?: unknown }).code;
+  const text = error instanceof Error ? error.message : String(error);
+  if (typeof code !== "string" || !code.startsWith("SQLITE")) {
+    if (/directory does not exist/.test(text))
+      return new StorageError("io", `${file} cannot be opened: its folder does not exist.`);
+    return error instanceof Error ? error : new Error(text);
+  }
+  const because = { cause: error };
+  if (code === "SQLITE_NOTADB") {
+    return new StorageError(
+      "not_a_database",
+      `${file} is not a Holdfast database; it was left as it is.`,
+      because,
+    );
+  }
+  if (code.startsWith("SQLITE_BUSY") || code.startsWith("SQLITE_LOCKED")) {
+    return new StorageError("locked", `${file} is in use by another process.`, because);
+  }
+  if (code.startsWith("SQLITE_CORRUPT")) {
+    return new StorageError("corrupt", `${file} is damaged (${text}); it was left as it is.`, because);
+  }
+  if (code === "SQLITE_FULL") {
+    return new StorageError(
+      "full",
+      `${file} cannot grow: the disk is full. What was answered is safe.`,
+      because,
+    );
+  }
+  return new StorageError("io", `${file}: ${text} (${code}).`, because);
+}
