@@ -12,6 +12,7 @@ import type Database from "better-sqlite3";
 import { describe, openFile } from "./database-file.ts";
 import { StorageError } from "./errors.ts";
 import { isPackReference, PACK_ROWS, Packs } from "./packs.ts";
+import { CACHED_SCAN_ROWS_MAX, ReadCache, type Scan } from "./read-cache.ts";
 import { Trees } from "./trees.ts";
 import { decodeId } from "./values/doc-id.ts";
 
@@ -49,6 +50,7 @@ export class Storage {
   private readonly statements;
   private readonly trees: Trees;
   private readonly packs: Packs;
+  private readonly cache = new ReadCache();
   /** Per table: the newest appended rows, stored as they are until there are enough for a pack. */
   private readonly unpacked = new Map<number, Row[]>();
 
@@ -75,9 +77,14 @@ export class Storage {
   onReadFailure: (error: StorageError) => void = () => undefined;
 
   getDocument(tableNumber: number, id: string): string | null {
+    const cached = this.cache.document(tableNumber, id);
+    if (cached !== undefined) return cached;
     try {
       const row = this.trees.documents(tableNumber)?.get.get(createdOf(id), toBuffer(id));
-      return row === undefined ? null : this.packs.resolve((row as [string])[0]);
+      if (row === undefined) return null;
+      const json = this.packs.resolve((row as [string])[0]);
+      this.cache.setDocument(tableNumber, id, json);
+      return json;
     } catch (error) {
       throw this.readFailed(error);
     }
@@ -91,9 +98,11 @@ export class Storage {
     order: "asc" | "desc",
     limit: number,
   ): Row[] {
-    const scan = this.trees.scanDocuments(tableNumber, order, limit);
-    const until = hi === null ? CREATED_MAX : createdOf(hi);
-    return this.rows(scan, createdOf(lo), until, toBuffer(lo), hi === null ? KEY_MAX : toBuffer(hi));
+    return this.cachedScan(-tableNumber, tableNumber, { lo, hi, order, limit }, () => {
+      const scan = this.trees.scanDocuments(tableNumber, order, limit);
+      const until = hi === null ? CREATED_MAX : createdOf(hi);
+      return this.rows(scan, createdOf(lo), until, toBuffer(lo), hi === null ? KEY_MAX : toBuffer(hi));
+    });
   }
 
   /** Rows of an index with lo <= key < hi, each with its document, in the given order. */
@@ -105,8 +114,10 @@ export class Storage {
     order: "asc" | "desc",
     limit: number,
   ): Row[] {
-    const scan = this.trees.scanIndex(indexId, tableNumber, order, limit);
-    return this.rows(scan, toBuffer(lo), hi === null ? KEY_MAX : toBuffer(hi));
+    return this.cachedScan(indexId, tableNumber, { lo, hi, order, limit }, () => {
+      const scan = this.trees.scanIndex(indexId, tableNumber, order, limit);
+      return this.rows(scan, toBuffer(lo), hi === null ? KEY_MAX : toBuffer(hi));
+    });
   }
 
   /** The largest internal id of a table, null when it is empty. */
@@ -118,6 +129,7 @@ export class Storage {
   putDocument(tableNumber: number, id: string, json: string): void {
     this.unpacked.delete(tableNumber);
     this.put(tableNumber, id, json);
+    this.cache.setDocument(tableNumber, id, json);
   }
 
   /** Inserts new rows into a table whose rows rarely change, and packs them. */
@@ -137,6 +149,7 @@ export class Storage {
   }
 
   private put(tableNumber: number, id: string, json: string): void {
+    this.cache.invalidateScans(-tableNumber);
     const { put } = this.trees.documentsForWrite(tableNumber);
     if (put.run(createdOf(id), toBuffer(id), json).changes === 1) return;
     if (this.unpack(tableNumber, id)) return this.put(tableNumber, id, json);
@@ -145,6 +158,8 @@ export class Storage {
 
   deleteDocument(tableNumber: number, id: string): void {
     this.unpacked.delete(tableNumber);
+    this.cache.deleteDocument(id);
+    this.cache.invalidateScans(-tableNumber);
     const result = this.trees.documents(tableNumber)?.delete.run(createdOf(id));
     if (result?.changes === 0 && this.unpack(tableNumber, id)) this.deleteDocument(tableNumber, id);
   }
@@ -161,15 +176,18 @@ export class Storage {
 
   /** Every key ends with the internal id of its document. */
   putIndexKey(indexId: number, key: string): void {
+    this.cache.invalidateScans(indexId);
     this.trees.indexForWrite(indexId).put.run(toBuffer(key), createdOf(key.slice(-ID_BYTES)));
   }
 
   deleteIndexKey(indexId: number, key: string): void {
+    this.cache.invalidateScans(indexId);
     this.trees.index(indexId)?.delete.run(toBuffer(key));
   }
 
   /** Removes an index with all its keys; pages that held keys are not written, so it takes little of the log. */
   dropIndex(indexId: number): void {
+    this.cache.invalidateScans(indexId);
     this.trees.dropIndex(indexId);
   }
 
@@ -204,6 +222,7 @@ export class Storage {
     // SQLite may have rolled back by itself.
     this.unpacked.clear();
     this.packs.forget();
+    this.cache.clear();
     if (!this.db.inTransaction) return;
     this.statements.rollback.run();
     this.trees.forget();
@@ -248,7 +267,22 @@ export class Storage {
   }
 
   close(): void {
+    this.cache.clear();
     this.db.close();
+  }
+
+  private cachedScan(space: number, tableNumber: number, scan: Scan, read: () => Row[]): Row[] {
+    const keys = this.cache.keys(space, scan);
+    if (keys !== undefined)
+      return keys.map((key) => [key, this.getDocument(tableNumber, key.slice(-ID_BYTES))!]);
+    const rows = read();
+    if (rows.length <= CACHED_SCAN_ROWS_MAX)
+      this.cache.setKeys(
+        space,
+        scan,
+        rows.map(([key]) => key),
+      );
+    return rows;
   }
 
   private rows(scan: Database.Statement | null, ...parameters: unknown[]): Row[] {

@@ -1,0 +1,72 @@
+/**
+ * Recent documents and short scans. Most reads of a request repeat those of the previous one (key, account, limit,
+ * budget), and a call into SQLite costs several times a lookup here. `Storage` reports every write and rollback.
+ */
+import { LRUCache } from "lru-cache";
+
+const DOCUMENT_CHARS_MAX = 4 * 1024 * 1024;
+const SCAN_CHARS_MAX = 4 * 1024 * 1024;
+/** Approximate memory of an entry beyond its text. */
+const ENTRY_CHARS = 200;
+/** Longer results come from lists and exports, which would evict the hot rows. */
+export const CACHED_SCAN_ROWS_MAX = 4;
+
+export interface Scan {
+  readonly lo: string;
+  readonly hi: string | null;
+  readonly order: "asc" | "desc";
+  readonly limit: number;
+}
+
+export class ReadCache {
+  private readonly documents = new LRUCache<string, { tableNumber: number; json: string }>({
+    maxSize: DOCUMENT_CHARS_MAX,
+    sizeCalculation: ({ json }) => json.length + ENTRY_CHARS,
+  });
+  /** By key space (see read-set.ts), then by lower bound. Only keys are kept, so updating a document keeps its scans. */
+  private readonly scans = new Map<number, Map<string, { scan: Scan; keys: readonly string[] }>>();
+  /** Added since `scans` was last emptied, which is an upper bound of its size. */
+  private scanChars = 0;
+
+  document(tableNumber: number, id: string): string | undefined {
+    const found = this.documents.get(id);
+    return found?.tableNumber === tableNumber ? found.json : undefined;
+  }
+
+  setDocument(tableNumber: number, id: string, json: string): void {
+    this.documents.set(id, { tableNumber, json });
+  }
+
+  deleteDocument(id: string): void {
+    this.documents.delete(id);
+  }
+
+  keys(space: number, { lo, hi, order, limit }: Scan): readonly string[] | undefined {
+    const found = this.scans.get(space)?.get(lo);
+    if (found === undefined) return undefined;
+    const { scan, keys } = found;
+    return scan.hi === hi && scan.order === order && scan.limit === limit ? keys : undefined;
+  }
+
+  setKeys(space: number, scan: Scan, keys: readonly string[]): void {
+    if (this.scanChars > SCAN_CHARS_MAX) {
+      this.scans.clear();
+      this.scanChars = 0;
+    }
+    this.scanChars += ENTRY_CHARS + scan.lo.length + (scan.hi?.length ?? 0);
+    for (const key of keys) this.scanChars += key.length;
+    let ofSpace = this.scans.get(space);
+    if (ofSpace === undefined) this.scans.set(space, (ofSpace = new Map()));
+    ofSpace.set(scan.lo, { scan, keys });
+  }
+
+  /** Call this when a key enters or leaves the space. */
+  invalidateScans(space: number): void {
+    this.scans.delete(space);
+  }
+
+  clear(): void {
+    this.documents.clear();
+    this.scans.clear();
+  }
+}
