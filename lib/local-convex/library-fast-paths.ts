@@ -3,7 +3,7 @@ import type { Plugin } from "esbuild";
 
 /*
  * Convex's library talks to its backend in JSON text, one call per row, and copies every value it converts. In one process
- * that is a large part of a small transaction. The bundle therefore appends shortcuts to three of the library's modules. Anything
+ * that is a large part of a small transaction. The bundle therefore appends shortcuts to some of the library's modules. Anything
  * unusual falls through to the library's own code, so results and errors are the same (tests/contract).
  */
 const ADDITIONS: Readonly<Record<string, string>> = {
@@ -29,6 +29,12 @@ const ADDITIONS: Readonly<Record<string, string>> = {
       const { query } = this.state;
       this.state = { type: "consumed" };
       return jsonToConvex(await performAsyncSyscall("local/collect", { query }));
+    };
+    // Not async: a promise that only forwards another still runs the hooks that carry the current invocation.
+    const checkedTake = QueryImpl.prototype.take;
+    QueryImpl.prototype.take = function (n) {
+      const isUsual = this.state.type === "preparing" && Number.isInteger(n) && n >= 0;
+      return isUsual ? this.limit(n).collect() : checkedTake.call(this, n);
     };`,
 
   // Objects of one shape have their field names validated and sorted once.
@@ -72,6 +78,13 @@ const ADDITIONS: Readonly<Record<string, string>> = {
       const copy = plainCopy(value);
       return copy === UNUSUAL ? encode(value) : copy;
     };
+    const encodePatch = patchValueToJson;
+    patchValueToJson = (value) => {
+      const copy = plainCopy(value);
+      if (copy === UNUSUAL || typeof copy !== "object") return encodePatch(value);
+      for (const key in value) if (value[key] === undefined) copy[key] = { $undefined: null };
+      return copy;
+    };
     function hasEncoding(value) {
       if (Array.isArray(value)) return value.some(hasEncoding);
       if (typeof value !== "object") return false;
@@ -84,13 +97,18 @@ const ADDITIONS: Readonly<Record<string, string>> = {
     jsonToConvex = (value) => (hasEncoding(value) ? decode(value) : value);`,
 };
 
+/** The library declares class fields through one shared helper, which V8 cannot optimize for so many classes. */
+const FIELD_DECLARATION = /__publicField\(this, "(\w+)"\);/g;
+
 export const libraryFastPaths: Plugin = {
   name: "convex-fast-paths",
   setup(build) {
-    for (const [file, addition] of Object.entries(ADDITIONS)) {
-      build.onLoad({ filter: new RegExp(`/convex/dist/esm/${file}$`) }, async ({ path }) => ({
-        contents: (await readFile(path, "utf8")) + addition,
-      }));
-    }
+    build.onLoad(
+      { filter: /\/convex\/dist\/esm\/(server\/.*(query_impl|syscall|range_builder).*|values\/value)\.js$/ },
+      async ({ path }) => {
+        const source = (await readFile(path, "utf8")).replaceAll(FIELD_DECLARATION, "this.$1 = undefined;");
+        return { contents: source + (ADDITIONS[path.split("/dist/esm/").at(-1)!] ?? "") };
+      },
+    );
   },
 };

@@ -80,12 +80,8 @@ export function resolveRange(
   const index = visibleIndex(table, indexName);
   if (table === null || index === undefined) throw new Error(`Index ${tableName}.${indexName} not found.`);
   const fields = [...index.fields, "_creationTime", "_id"];
-  return {
-    source: indexSource(table, index),
-    order,
-    fields,
-    ...bounds(table, `${tableName}.${indexName}`, fields, steps),
-  };
+  const { lo, hi } = prefixBounds(index, steps) ?? bounds(table, `${tableName}.${indexName}`, fields, steps);
+  return { source: indexSource(table, index), order, fields, lo, hi };
 }
 
 /** Identifies a query for cursors: another query's cursor must be refused. */
@@ -229,6 +225,16 @@ function splitIndexName(indexName: string): [table: string, index: string] {
 
 function visibleIndex(table: TableInfo | null, name: string): IndexInfo | undefined {
   return name.startsWith("_") ? undefined : table?.indexes.find((index) => index.name === name);
+}
+
+/** The usual range: equalities on the first fields of an index, in order. Null for any other. */
+function prefixBounds({ fields }: IndexInfo, steps: RangeStep[]): { lo: string; hi: string | null } | null {
+  let prefix = "";
+  for (const [position, { type, fieldPath, value }] of steps.entries()) {
+    if (type !== "Eq" || fieldPath !== fields[position]) return null;
+    prefix += encodeKeyPart(plain(value));
+  }
+  return { lo: prefix, hi: keySuccessor(prefix) };
 }
 
 /** Turns range steps into key bounds; equalities must be a prefix, one field may have bounds after them. */
