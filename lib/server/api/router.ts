@@ -168,7 +168,10 @@ function matchPath(path: string): Match[] {
   const given = path.split("/").slice(1);
   const found: Match[] = [];
   for (const { route, segments } of table) {
-    const params = segments.length === given.length ? matchSegments(segments, given) : undefined;
+    const params =
+      segments.length === given.length && segments[0] === given[0]
+        ? matchSegments(segments, given)
+        : undefined;
     if (params) found.push({ route, params });
   }
   const fixed = found.filter((match) => Object.keys(match.params).length === 0);

@@ -1,4 +1,4 @@
-import { createHash, randomBytes } from "node:crypto";
+import { hash, randomBytes } from "node:crypto";
 import type { PlainRequest } from "../http/messages.ts";
 
 /** Random bytes behind a key: 256 bits, 43 characters of base64url. */
@@ -19,7 +19,7 @@ export interface NewApiKey {
 
 /** Hex SHA-256 of a key: the only form in which a key leaves this process. Keys are random, so no salt is needed. */
 export function hashApiKey(secret: string): string {
-  return createHash("sha256").update(secret, "utf8").digest("hex");
+  return hash("sha256", secret, "hex");
 }
 
 /** Makes a key `hf_live_` + 43 characters. `random` is `crypto.randomBytes` outside tests. */

@@ -6,6 +6,7 @@ import {
   type ServerOptions,
   ServerResponse,
 } from "node:http";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Duplex } from "node:stream";
 import type { Answer, PlainRequest } from "./messages.ts";
 import { isHttpSite } from "../site.ts";
@@ -111,8 +112,17 @@ export function toRequest(incoming: IncomingMessage): PlainRequest {
       },
     },
     // Whoever stops reading half-way still has an answer to send: the connection stays, and `endAfterBody` drops the rest.
-    body: hasBody(incoming) ? incoming.iterator({ destroyOnReturn: false }) : null,
+    body: hasBody(incoming) ? bodyOf(incoming) : null,
   };
+}
+
+/** A small body usually arrives with its headers. Taking it from the buffer avoids the listeners of a stream iterator. */
+async function* bodyOf(incoming: IncomingMessage): AsyncGenerator<Uint8Array> {
+  // The parser reaches the body only after the request listener has returned.
+  await nextTurn();
+  if (incoming.complete && !incoming.destroyed && incoming.readableLength > 0)
+    yield incoming.read() as Buffer;
+  else yield* incoming.iterator({ destroyOnReturn: false });
 }
 
 /** As in fetch, a GET or HEAD has no body that anybody reads. */
