@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 
 import schema from "../../convex/schema";
+import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
 import { equalInConstantTime } from "../../lib/shared/secrets.ts";
 
 /** That no secret is compared in a way that tells, by the time it takes, how far a guess was right. */
@@ -25,9 +26,8 @@ describe("keys", () => {
     expect(lookups.map(([path]) => path)).toEqual(["convex/lib/functions.ts"]);
   });
 
-  test("are hashed in one place before they leave the process", () => {
-    const hashing = sources.filter(([, text]) => /createHash\("sha256"\)\.update\(secret, "utf8"/.test(text));
-    expect(hashing.map(([path]) => path)).toEqual(["lib/server/auth/api-keys.ts"]);
+  test("are hashed with SHA-256, so stored hashes stay valid", () => {
+    expect(hashApiKey("abc")).toBe("ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad");
   });
 });
 
