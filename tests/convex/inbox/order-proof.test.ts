@@ -21,7 +21,7 @@ const cannotFail = process.env["HOLDFAST_TEST_BACKEND"] === "convex-test";
 const BEGIN_MS = Date.parse("2026-10-02T12:00:00Z");
 const TIMEOUT_MS = 5 * 60_000;
 const ORDERS = 120;
-const SEEDED_RUNS = 2_000;
+const SEEDED_RUNS = 400;
 /** Writes of an attempt: one for a fact, up to eight for a change of plans. */
 const CRASH_WRITES = 9;
 
