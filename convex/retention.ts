@@ -6,7 +6,7 @@ import { ROWS_AT_ONCE, sweepValidator, removeAll, oldRows } from "./model/operat
 
 /**
  * Removes what lib/retention keeps for a time only, every hour. Each batch is one transaction over one index range, the
- * oldest rows first. Events are removed by retentionEvents.ts, runs of the labs by labPurge.ts.
+ * oldest rows first. Events are removed by eventRetention.ts, runs of the labs by labPurge.ts.
  */
 
 /** By cron, and by itself while there is more than one run takes. */

@@ -52,7 +52,7 @@ const summaryFields = {
 export const list = operatorQuery({
   args: {
     only: v.optional(v.union(v.literal("overdue"), v.literal("deleted"), v.literal("lab"))),
-    /** Part of the name, the email or an id. What names an account exactly finds it at once (exactIds.ts). */
+    /** Part of the name, the email or an id. What names an account exactly finds it at once (idSearch.ts). */
     text: v.optional(v.string()),
     cursor: v.union(v.string(), v.null()),
   },

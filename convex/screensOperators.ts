@@ -28,7 +28,7 @@ const NEWEST = ["_creationTime"];
 const cursorValidator = v.union(v.string(), v.null());
 /**
  * Part of what a row says, whatever its case. What names a row or its account exactly finds it whatever its age
- * (exactIds.ts).
+ * (idSearch.ts).
  */
 const text = v.optional(v.string());
 

@@ -34,7 +34,7 @@ export const accounts = operatorQuery({
   args: {
     /** `trouble`: somebody should look at it. `unproven`: not read since the ledger went on. */
     only: v.optional(v.union(v.literal("trouble"), v.literal("unproven"), v.literal("repaired"))),
-    /** Part of the name or the email, whatever its case; or what names an account exactly (exactIds.ts). */
+    /** Part of the name or the email, whatever its case; or what names an account exactly (idSearch.ts). */
     text: v.optional(v.string()),
     cursor: v.union(v.string(), v.null()),
   },

@@ -1,5 +1,5 @@
 // The web process of `npm start`: a Node HTTP server that answers the fast lane itself and hands the rest to Next.js.
-// Runs as one file of JavaScript (support/serve-bundle.ts) and expects a production build. Ends when its stdin closes
+// Runs as one file of JavaScript (build/serve-bundle.ts) and expects a production build. Ends when its stdin closes
 // (exit-with-parent) and on SIGTERM or SIGINT.
 import { createServer } from "node:http";
 import { parseTrustedProxies, proxyFaults } from "../lib/server/rate-limit/client-address.ts";

@@ -150,7 +150,7 @@ export const inboxTables = {
 
   /**
    * An Engine Room run on its own throw-away account. Written by engineRoom.ts only; the oldest are removed with all
-   * that belongs to their accounts (labRemoval.ts).
+   * that belongs to their accounts (model/labs/removal.ts).
    */
   engineRoomRuns: defineTable({
     accountId: v.id("accounts"),

@@ -45,7 +45,7 @@ export const ledgerTables = {
 
   /**
    * The ledger: append only. Inserted in one place, ledger.ts; never changed, and deleted with a throw-away lab account
-   * only (labRemoval.ts).
+   * only (model/labs/removal.ts).
    */
   entries: defineTable({
     accountId: v.id("accounts"),

@@ -114,7 +114,7 @@ export const operationTables = {
     expiresAtMs: v.number(),
   }).index("by_issuer", ["issuerUrl"]),
 
-  /** How often somebody had the provider asked in the minute that began last. Written by providerAsks.ts. */
+  /** How often somebody had the provider asked in the minute that began last. Written by providers/throttle.ts. */
   providerAsks: defineTable({
     /** The account; for "enter" the user at the provider, who may have none yet. */
     who: v.string(),

@@ -20,7 +20,7 @@ export interface Answered {
 export interface NoAnswer {
   readonly kind: "no_answer";
   readonly fault: FaultCode;
-  /** Completes "… does not answer: ". */
+  /** Completes "… is unreachable: ". */
   readonly reason: string;
   readonly next: string;
 }

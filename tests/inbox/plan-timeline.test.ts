@@ -17,7 +17,7 @@ const MS = 1_000_000n;
 const STARTED_NS = BigInt(STARTED_WITHIN_MS) * MS;
 const REPLACED_NS = BigInt(REPLACED_WITHIN_MS) * MS;
 
-/** The rules as README.md tells them, looked up afresh for each instant: slow, and plain to read. */
+/** The rules as lib/inbox/README.md tells them, looked up afresh for each instant: slow, and plain to read. */
 function planAfter(facts: readonly PlanFact[]): PlanDecision {
   const isCancelled = (fact: PlanFact, newer: readonly PlanFact[]): boolean =>
     newer.some(({ kind, agreementId }) => kind === "agreement_cancelled" && agreementId === fact.agreementId);
