@@ -13,8 +13,8 @@ test("a new customer signs up, sees the account live, upgrades, and the next job
   await open(page, "Jobs");
   await startJob(page, { units: 50_000, stepUnits: 100 });
   const outcome = page.getByRole("region", { name: "Start jobs" }).getByRole("status");
-  await expect(outcome.getByText("The job is larger than the whole limit")).toBeVisible();
-  await expect(outcome.getByText("You asked for 50,000; 10,000 of 10,000 are free")).toBeVisible();
+  await expect(outcome.getByText("exceeds the total limit")).toBeVisible();
+  await expect(outcome.getByText("You requested 50,000; 10,000 of 10,000 are available")).toBeVisible();
 
   await outcome.getByRole("link", { name: "View plans" }).click();
   await page.getByRole("link", { name: "Change plan" }).click();

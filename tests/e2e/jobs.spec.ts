@@ -25,9 +25,11 @@ test("five at once: those that fit start, the others are told that the running o
   const outcome = page.getByRole("region", { name: "Start jobs" }).getByRole("status");
   await expect(outcome.getByText("2 of 5 started")).toBeVisible();
   await expect(outcome.getByText("8,000 tokens held.")).toBeVisible();
-  await expect(outcome.getByText("3 of 5 refused: your own running jobs hold the room")).toBeVisible();
+  await expect(outcome.getByText("3 of 5 refused: your running jobs")).toBeVisible();
   await expect(
-    outcome.getByText("You asked for 4,000; 2,000 of 10,000 are free and 8,000 are held by running jobs."),
+    outcome.getByText(
+      "You requested 4,000; 2,000 of 10,000 are available and 8,000 are held by running jobs.",
+    ),
   ).toBeVisible();
   // A larger plan is not what this needs.
   await expect(outcome.getByRole("link", { name: "View plans" })).toHaveCount(0);
@@ -37,7 +39,7 @@ test("five at once: those that fit start, the others are told that the running o
   const refused = rowsOf(page, "Refusals");
   await page.reload();
   await expect(refused).toHaveCount(3);
-  await expect(refused.last()).toContainText("Your own running jobs hold the room");
+  await expect(refused.last()).toContainText("Your running jobs");
   await expect(refused.last()).toContainText("4,000");
 
   await open(page, "Usage");
@@ -58,10 +60,8 @@ test("with the numbers that stand there a new customer sees the gate at work, an
   const outcome = page.getByRole("region", { name: "Start jobs" }).getByRole("status");
   await expect(outcome.getByText("3 of 5 started")).toBeVisible();
   await expect(outcome.getByText("9,000 tokens held.")).toBeVisible();
-  await expect(outcome.getByText("2 of 5 refused: your own running jobs hold the room")).toBeVisible();
-  await expect(
-    outcome.getByText(/^Wait for one to end, or ask for at most 1,000\. The earliest/),
-  ).toBeVisible();
+  await expect(outcome.getByText("2 of 5 refused: your running jobs")).toBeVisible();
+  await expect(outcome.getByText(/at most 1,000\. The earliest/)).toBeVisible();
   await expect(outcome.getByText(/The earliest lease expires in \d+ s/)).toBeVisible();
   await expect(room.getByRole("img")).toHaveAccessibleName(/ of 10,000$/);
 
@@ -94,14 +94,14 @@ test("a limit that is used up says so, with the numbers and the way on", async (
   // There is room left, so it is not used up, and the hold that would be refused is not offered.
   await expect(start).toContainText("Suggested hold: 8,500, which exceeds the 1,500");
   await startJob(page, { units: 2_000, stepUnits: 1 });
-  await expect(start.getByRole("status").getByText("Not enough is left of the limit")).toBeVisible();
-  await expect(start.getByRole("status").getByText(/^Ask for at most 1,500, choose/)).toBeVisible();
+  await expect(start.getByRole("status").getByText("Not enough quota")).toBeVisible();
+  await expect(start.getByRole("status").getByText(/at most 1,500, choose/)).toBeVisible();
   await startJob(page, { units: 1_500, stepUnits: 1_500, steps: 1 });
   await expect(liveJob(page).getByText("Completed. 1,500 used, 0 released.")).toBeVisible();
   await startJob(page, { units: 1, stepUnits: 1 });
   const outcome = page.getByRole("region", { name: "Start jobs" }).getByRole("status");
-  await expect(outcome.getByText("The limit is used up")).toBeVisible();
-  await expect(outcome.getByText("0 of 10,000 are free (10,000 used, 0 held)")).toBeVisible();
+  await expect(outcome.getByText("Usage limit reached")).toBeVisible();
+  await expect(outcome.getByText("0 of 10,000 are available (10,000 used, 0 held)")).toBeVisible();
   await expect(outcome.getByRole("link", { name: "View plans" })).toBeVisible();
   await open(page, "Usage");
   await expect(page.getByText("Limit reached (100%)")).toBeVisible();

@@ -86,7 +86,7 @@ test("the lab takes other numbers, says what is wrong with some, and opens a pas
   await page.getByLabel("Jobs", { exact: true }).fill("4");
   await page.getByLabel("Tokens per job").fill("301");
   await expect(
-    page.getByText("Tokens each must divide into 4 equal steps: 301 does not, 300 does."),
+    page.getByText("Tokens per job must divide into 4 equal steps: 301 does not, 300 does."),
   ).toBeVisible();
   await page.getByLabel("Tokens per job").fill("300");
   await page.getByLabel("Limit", { exact: true }).fill("1000");

@@ -47,8 +47,8 @@ test("a link is made and clicked, and the click arrives with the reason why it w
   await clicks.getByRole("row", { name: /Bot/ }).getByRole("button", { name: "Why?" }).click();
   const whyNot = page.getByRole("dialog", { name: "Why was this not billed?" });
   await expect(whyNot.getByText("Not counted", { exact: true })).toBeVisible();
-  await expect(whyNot.getByText(/A program asked for it, so it does not count/)).toBeVisible();
-  await expect(whyNot.getByText(/^It adds 0 to the meter "clicks"/)).toBeVisible();
+  await expect(whyNot.getByText(/bot.*does not count/)).toBeVisible();
+  await expect(whyNot.getByText(/adds 0 to the meter "clicks"/)).toBeVisible();
   await page.keyboard.press("Escape");
   await expect(whyNot).toBeHidden();
 

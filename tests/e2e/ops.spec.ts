@@ -132,7 +132,7 @@ test("a meter that somebody else wrote to is found, repaired and read back, and 
   await page.goto(`${stack.siteUrl}/app`);
   const mine = page.getByRole("list", { name: "Meters" }).getByRole("listitem").first();
   await expect(mine).toContainText("Repaired");
-  await expect(mine).toContainText(/differed when it was read on .*: provider 7, ledger 3/);
+  await expect(mine).toContainText(/did not match on .*: provider 7, ledger 3/);
   await page.goto(`${stack.siteUrl}/ops/reconciliation`);
 
   await row.getByRole("link", { name: `Evidence for ${person.name}`, exact: true }).click();
@@ -140,7 +140,7 @@ test("a meter that somebody else wrote to is found, repaired and read back, and 
   const newest = page.getByRole("list", { name: "Evidence" }).getByRole("listitem").first();
   await expect(newest).toContainText("difference +4");
   await expect(newest).toContainText("over-billed");
-  await expect(newest).toContainText("something else wrote to the meter");
+  await expect(newest).toContainText("another client wrote to the meter");
   await expect(newest).toContainText("was set to 3.");
   await expect(newest).toContainText("now shows 3 and matches");
 
@@ -175,12 +175,12 @@ test("why a customer's job was refused and their click counted is on the page of
   await page.goto(`${stack.siteUrl}/ops/accounts`);
   await page.getByRole("link", { name }).first().click();
   await expect(rowsOf(page, "Holds")).toHaveCount(2);
-  await expect(rowsOf(page, "Refusals").first()).toContainText("Your own running jobs hold the room");
-  await expect(rowsOf(page, "Refusals").first()).toContainText("2,000 of 10,000 are free");
+  await expect(rowsOf(page, "Refusals").first()).toContainText("Your running jobs");
+  await expect(rowsOf(page, "Refusals").first()).toContainText("2,000 of 10,000 are available");
   const entry = rowsOf(page, "Entries").filter({ hasText: "/asked-about" });
   await entry.getByRole("button", { name: "Why?" }).click();
   const why = page.getByRole("dialog", { name: "Why was this billed?" });
-  await expect(why.getByText(/None of the reasons against it applied/)).toBeVisible();
+  await expect(why.getByText(/No exclusion applied/)).toBeVisible();
   await expectAccessible(page, "why, for an operator");
   await page.keyboard.press("Escape");
   await expectAccessible(page, "an account with entries");

@@ -98,7 +98,7 @@ test("/ops answers 403 to a customer, on the page and in the functions", async (
   await signUp(page, stack);
   const answer = await page.goto(`${stack.siteUrl}/ops`);
   expect(answer?.status()).toBe(403);
-  await expect(page.getByRole("heading", { name: "This part is for operators" })).toBeVisible();
+  await expect(page.getByRole("heading", { name: "Operator access required" })).toBeVisible();
 
   await page.goto(`${stack.siteUrl}/app`);
   const token = await page.evaluate(async () => {

@@ -94,7 +94,7 @@ test("the API reference has every operation of the document", async ({ page, sta
   }
   const start = page.locator("#startJob");
   await expect(start).toBeHidden();
-  await page.locator("summary", { hasText: "Hold units and start a job" }).focus();
+  await page.locator("summary", { hasText: "Create a job" }).focus();
   await page.keyboard.press("Enter");
   await expect(start).toContainText(`curl -s -X POST ${stack.siteUrl}/api/v1/jobs`);
   await start.getByText("Body", { exact: true }).click();
