@@ -76,7 +76,7 @@ function Against({ name, units, of }: { name: string; units: number; of: number 
         <span className="font-medium">{name}</span>
         <span className={`tabular-nums ${overUnits > 0 ? "text-bad" : "text-good"}`}>
           {formatUnits(units)}
-          {overUnits > 0 && `, ${formatUnits(overUnits)} over`}
+          {overUnits > 0 && ` (${formatUnits(overUnits)} over)`}
         </span>
       </p>
       <div aria-hidden className="relative flex h-3 overflow-hidden rounded-full bg-card">

@@ -99,7 +99,7 @@ export function UsageScreen() {
                 A running job&apos;s usage counts as held until the job ends.
               </p>
             )}
-            <dl className="grid gap-x-8 gap-y-2 border-t border-line pt-4 text-sm sm:grid-cols-2">
+            <dl className="grid items-baseline gap-x-8 gap-y-2 border-t border-line pt-4 text-sm sm:grid-cols-2">
               <Fact name="Next reset">
                 <Instant ms={usage.cycle.endMs} /> (<ZoneName />
                 ), in <Countdown untilMs={usage.cycle.endMs} over="a moment" />
@@ -145,7 +145,7 @@ function Fact({ name, children }: { name: string; children: ReactNode }) {
   return (
     <div className="flex flex-wrap items-baseline gap-x-2">
       <dt className="text-muted">{name}</dt>
-      <dd>{children}</dd>
+      <dd className="[&>button]:align-middle">{children}</dd>
     </div>
   );
 }

@@ -5,7 +5,7 @@ import { linkClass } from "./button.tsx";
 function Description({ docs, children }: { docs: string | undefined; children: ReactNode }): ReactNode {
   if (children === undefined) return null;
   return (
-    <p className="text-sm text-pretty text-muted">
+    <p className="text-sm text-pretty break-words text-muted">
       {children}{" "}
       {docs !== undefined && (
         <a href={`/docs/${docs}`} className={`${linkClass} whitespace-nowrap print:hidden`}>

@@ -29,7 +29,11 @@ export function Ago({ ms, nowMs: betterMs }: { ms: number; nowMs?: number }) {
   if (nowMs === null) return <time dateTime={new Date(ms).toISOString()} />;
   const ageMs = nowMs - ms;
   return (
-    <time dateTime={new Date(ms).toISOString()} title={formatInstantSeconds(ms)} className={FITTING}>
+    <time
+      dateTime={new Date(ms).toISOString()}
+      title={formatInstantSeconds(ms)}
+      className="whitespace-nowrap"
+    >
       {ageMs < 1000 ? "just now" : `${formatDuration(ageMs)} ago`}
     </time>
   );

@@ -45,7 +45,7 @@ test("a link is made and clicked, and the click arrives with the reason why it w
   await click("Googlebot/2.1");
   await expect(rowsOf(page, "Entries")).toHaveCount(2);
   await clicks.getByRole("row", { name: /Bot/ }).getByRole("button", { name: "Why?" }).click();
-  const whyNot = page.getByRole("dialog", { name: "Why was this not billed?" });
+  const whyNot = page.getByRole("dialog", { name: "Why was this not counted?" });
   await expect(whyNot.getByText("Not counted", { exact: true })).toBeVisible();
   await expect(whyNot.getByText(/bot.*does not count/)).toBeVisible();
   await expect(whyNot.getByText(/adds 0 to the meter "clicks"/)).toBeVisible();
@@ -55,7 +55,7 @@ test("a link is made and clicked, and the click arrives with the reason why it w
   await open(page, "Entries");
   await expect(rowsOf(page, "Entries")).toHaveCount(1);
   await clicks.getByRole("button", { name: "Why?" }).click();
-  const why = page.getByRole("dialog", { name: "Why was this billed?" });
+  const why = page.getByRole("dialog", { name: "Why was this counted?" });
   await expect(why.getByText("Counted: 1 click")).toBeVisible();
   await expect(why.getByText("The link's cap is 1 click; 1 is counted.")).toBeVisible();
   await page.keyboard.press("Escape");

@@ -179,7 +179,7 @@ test("why a customer's job was refused and their click counted is on the page of
   await expect(rowsOf(page, "Refusals").first()).toContainText("2,000 of 10,000 are available");
   const entry = rowsOf(page, "Entries").filter({ hasText: "/asked-about" });
   await entry.getByRole("button", { name: "Why?" }).click();
-  const why = page.getByRole("dialog", { name: "Why was this billed?" });
+  const why = page.getByRole("dialog", { name: "Why was this counted?" });
   await expect(why.getByText(/No exclusion applied/)).toBeVisible();
   await expectAccessible(page, "why, for an operator");
   await page.keyboard.press("Escape");

@@ -24,7 +24,7 @@ const columnsOf = (onWhy: (entry: EntryView) => void): readonly Column<EntryView
   { name: "Source", cell: (entry) => <What entry={entry} /> },
   { name: "Class", cell: (entry) => <ClassBadge entry={entry} /> },
   {
-    name: "Billed",
+    name: "Units",
     isNumber: true,
     cell: ({ units, feature }) => amount(units, feature),
   },
@@ -147,5 +147,5 @@ function ClassBadge({ entry: { origin, units } }: { entry: EntryView }) {
     return <Badge tone={tone}>{name}</Badge>;
   }
   if (origin.kind !== "job" && origin.kind !== "event") return <Badge tone="accent">Correction</Badge>;
-  return units > 0 ? <Badge tone="good">Billed</Badge> : <Badge>No usage</Badge>;
+  return units > 0 ? <Badge tone="good">Billable</Badge> : <Badge>No usage</Badge>;
 }

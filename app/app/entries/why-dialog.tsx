@@ -27,7 +27,7 @@ export function WhyDialog(props: {
       isForReading
       isOpen={props.isOpen}
       onClose={props.onClose}
-      title={props.entry?.units === 0 ? "Why was this not billed?" : "Why was this billed?"}
+      title={props.entry?.units === 0 ? "Why was this not counted?" : "Why was this counted?"}
     >
       {props.entry !== null && (
         <WhyOf

@@ -77,7 +77,10 @@ export function JobTable() {
         filters={[
           filterBy(
             "Status",
-            [["", "Any status"], ...JOB_STATUSES.map((one) => [one, one] as const)],
+            [
+              ["", "Any status"],
+              ...JOB_STATUSES.map((one) => [one, one.charAt(0).toUpperCase() + one.slice(1)] as const),
+            ],
             status,
             setStatus,
           ),

@@ -9,7 +9,7 @@ interface Look {
 
 /** How the classes of clicks are named and painted; the order is that of the chart, from the bottom. */
 export const CLICK_CLASSES: Readonly<Record<StatsClass, Look>> = {
-  billable: { name: "Billed", tone: "good", color: 1 },
+  billable: { name: "Billable", tone: "good", color: 1 },
   bot: { name: "Bot", tone: "neutral", color: 4 },
   prefetch: { name: "Prefetch", tone: "neutral", color: 3 },
   head: { name: "Headers only", tone: "neutral", color: 6 },

@@ -31,7 +31,7 @@ export function OfferItem(props: {
           {props.isOn && <Badge tone="warn">Active</Badge>}
         </h3>
         <p className="text-pretty text-muted">{about}</p>
-        <NextLine offerId={props.offer.id} />
+        {props.isOn && <NextLine offerId={props.offer.id} />}
       </div>
       <div className="flex items-end gap-2">
         <FilterField

@@ -91,7 +91,13 @@ export function PlansPanel(): ReactNode {
           <LimitField key={feature.key} feature={feature} limit={shownLimits.get(feature.key)} />
         ))}
         <div className="grid grid-cols-2 gap-4">
-          <TextField label="Currency" name="currency" placeholder="e.g. USD" defaultValue={shown?.currency} />
+          <TextField
+            className="col-span-2"
+            label="Currency"
+            name="currency"
+            placeholder="e.g. USD"
+            defaultValue={shown?.currency}
+          />
           {allFeatures.map(({ key, name }) => (
             <TextField
               key={key}

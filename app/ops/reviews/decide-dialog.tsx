@@ -126,7 +126,7 @@ export function DecideDialog(props: {
       <FormError error={sending.fault} />
       <DialogActions>
         <Button onClick={sending.close} disabled={sending.isHeld}>
-          Cancel
+          Close
         </Button>
         <Button look="primary" isBusy={sending.isBusy} onClick={() => void onDecide()}>
           {decision === null ? "Resolve" : late === null ? "Resolve" : DECISIONS[decision].name}

@@ -58,9 +58,16 @@ export default function ErrorsPage() {
         text={`HTTP/1.1 402 Payment Required
 content-type: application/problem+json
 
-{"type": "urn:holdfast:problem:held_by_running_jobs", "code": "held_by_running_jobs", "status": 402,
- "title": "${PROBLEMS.held_by_running_jobs.title}", "detail": "…", "next": "…",
- "requestedUnits": 4000, "freeUnits": 1700, "limitUnits": 10000, "usedUnits": 300, "heldUnits": 8000, …}`}
+{
+  "type": "urn:holdfast:problem:held_by_running_jobs",
+  "code": "held_by_running_jobs",
+  "status": 402,
+  "title": "${PROBLEMS.held_by_running_jobs.title}",
+  "next": "Wait for a job to end, or request at most 1,700.",
+  "requestedUnits": 4000,
+  "freeUnits": 1700,
+  …
+}`}
       />
       <Text>
         Requests with a <Code>key</Code> are idempotent, so you can retry them after any error or lost
