@@ -1,4 +1,4 @@
-import { existsSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { renderToStaticMarkup } from "react-dom/server";
 import { expect, test } from "vitest";
@@ -22,6 +22,19 @@ test("relative links in the guides lead to existing files and headings", () => {
       !existsSync(path) || (anchor !== undefined && pages.get(path)?.includes(`id="${anchor}"`) === false),
   );
   expect(broken).toEqual([]);
+});
+
+test("the screens link to existing guides and headings", () => {
+  const links = readdirSync("app", { recursive: true, encoding: "utf8" })
+    .filter((file) => file.endsWith(".tsx"))
+    .flatMap((file) => [
+      ...readFileSync(join("app", file), "utf8").matchAll(/ docs="([\w-]+)(?:#([\w-]+))?"/g),
+    ]);
+  expect(links.length).toBeGreaterThan(0);
+  for (const [, name, anchor] of links) {
+    const source = readFileSync(join("docs", `${name}.md`), "utf8");
+    expect(html(source)).toContain(anchor === undefined ? "<h1" : `id="${anchor}"`);
+  }
 });
 
 test("links to guides become site URLs, and links to other repository files become text", () => {
