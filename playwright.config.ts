@@ -14,6 +14,9 @@ function chromiumPath(): string {
   }
 }
 
+/** These mostly wait for leases and tokens to expire, so they get a worker of their own. */
+const TIMER_SPECS = ["jobs.spec.ts", "short-tokens.spec.ts"];
+
 export default defineConfig({
   testDir: "tests/e2e",
   testMatch: "*.spec.ts",
@@ -21,7 +24,11 @@ export default defineConfig({
   forbidOnly: Boolean(process.env["CI"]),
   globalSetup: "./tests/e2e/global-setup.ts",
   // Each worker runs its own stack.
-  workers: 2,
+  workers: 3,
+  projects: [
+    { name: "timers", testMatch: TIMER_SPECS, workers: 1 },
+    { name: "screens", testIgnore: TIMER_SPECS, workers: 2 },
+  ],
   timeout: 120_000,
   expect: { timeout: 20_000 },
   reporter: "list",
