@@ -11,8 +11,8 @@ import { withServers } from "./stack/servers.ts";
 import { startTempStack, type TempStack } from "./support/temp/stack.ts";
 import { withTempFolder } from "./support/temp/engine.ts";
 
-const USAGE = `npm run screenshots: starts the product and does what a new user does, in a browser.
-Writes the pictures of README.md over those in docs/screenshots.`;
+const USAGE =
+  "npm run screenshots: starts a temporary server and regenerates the images in docs/screenshots.";
 
 const FOLDER = join(ROOT, "docs/screenshots");
 const DESKTOP = { width: 1280, height: 800 };
@@ -106,7 +106,7 @@ async function operator(page: Page, stack: TempStack): Promise<void> {
   await page.getByRole("region", { name: "Result" }).waitFor();
   await page
     .getByRole("region", { name: "Plain check", exact: true })
-    .evaluate((part) => part.scrollIntoView());
+    .evaluate((part) => part.scrollIntoView({ block: "end" }));
   await take(page, "lab");
   await page.goto(`${stack.siteUrl}/ops/engine-room`);
   await page.getByRole("button", { name: "Run scenario" }).click();
