@@ -48,11 +48,12 @@ export const refresh = accountAction({
     const { accountId } = ctx;
     const lease = parseRefreshLease(refreshLease);
     if (lease === null) return { kind: "failed" };
-    const prefetched: Prefetched | null = await ctx.runMutation(internal.limits.useLease, {
+    const prefetched: Prefetched | "refreshed" | null = await ctx.runMutation(internal.limits.useLease, {
       accountId,
       ...lease,
     });
     if (prefetched === null) return { kind: "failed" };
+    if (prefetched === "refreshed") return { kind: "refreshed" };
     prefetch(ctx, prefetched);
     return await readAndStore(ctx, accountId, lease);
   },
@@ -108,13 +109,20 @@ const leaseArgs = { accountId: v.id("accounts"), feature: v.string(), fence: v.n
 /** Uses up the refresh lease. Null if it is not the current one, or was used before. */
 export const useLease = internalMutation({
   args: leaseArgs,
-  returns: v.union(prefetchedValidator, v.null()),
+  returns: v.union(prefetchedValidator, v.literal("refreshed"), v.null()),
   handler: async (ctx, { accountId, feature, fence }) => {
     const row = await findLimit(ctx, accountId, feature);
     if (row === null || row.refreshFence !== fence || row.refreshLeaseExpiresAtMs === null) return null;
     if (row.refreshUsedFence === fence) return null;
     await ctx.db.patch(row._id, { refreshUsedFence: fence });
     const { provider, customerId } = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
+    // A limit that is stored here needs no request, which saves two billed calls.
+    const fixed = isAtProvider({ provider }) ? null : await findFixedLimit(ctx, accountId, feature);
+    if (fixed !== null) {
+      const read = { fence, sentAtMs: Date.now(), limitUnits: fixed.limitUnits, planKey: null };
+      await ctx.db.patch(row._id, applyRead(row, read, read.sentAtMs));
+      return "refreshed" as const;
+    }
     return { token: await storedToken(ctx), account: { id: accountId, provider, customerId } };
   },
 });
