@@ -113,6 +113,7 @@ import type * as model_ledger_ledger from "../model/ledger/ledger.js";
 import type * as model_ledger_meterReviews from "../model/ledger/meterReviews.js";
 import type * as model_ledger_meterState from "../model/ledger/meterState.js";
 import type * as model_ledger_meterStatus from "../model/ledger/meterStatus.js";
+import type * as model_ledger_meterTarget from "../model/ledger/meterTarget.js";
 import type * as model_ledger_reconcile from "../model/ledger/reconcile.js";
 import type * as model_ledger_reconcileRun from "../model/ledger/reconcileRun.js";
 import type * as model_ledger_reportRounds from "../model/ledger/reportRounds.js";
@@ -137,6 +138,7 @@ import type * as model_operations_retention from "../model/operations/retention.
 import type * as model_operations_reviews from "../model/operations/reviews.js";
 import type * as model_operations_settings from "../model/operations/settings.js";
 import type * as model_providers_kinde from "../model/providers/kinde.js";
+import type * as model_providers_learnAgreements from "../model/providers/learnAgreements.js";
 import type * as model_providers_prefetch from "../model/providers/prefetch.js";
 import type * as model_providers_providers from "../model/providers/providers.js";
 import type * as model_providers_throttle from "../model/providers/throttle.js";
@@ -288,6 +290,7 @@ declare const fullApi: ApiFromModules<{
   "model/ledger/meterReviews": typeof model_ledger_meterReviews;
   "model/ledger/meterState": typeof model_ledger_meterState;
   "model/ledger/meterStatus": typeof model_ledger_meterStatus;
+  "model/ledger/meterTarget": typeof model_ledger_meterTarget;
   "model/ledger/reconcile": typeof model_ledger_reconcile;
   "model/ledger/reconcileRun": typeof model_ledger_reconcileRun;
   "model/ledger/reportRounds": typeof model_ledger_reportRounds;
@@ -312,6 +315,7 @@ declare const fullApi: ApiFromModules<{
   "model/operations/reviews": typeof model_operations_reviews;
   "model/operations/settings": typeof model_operations_settings;
   "model/providers/kinde": typeof model_providers_kinde;
+  "model/providers/learnAgreements": typeof model_providers_learnAgreements;
   "model/providers/prefetch": typeof model_providers_prefetch;
   "model/providers/providers": typeof model_providers_providers;
   "model/providers/throttle": typeof model_providers_throttle;

@@ -4,7 +4,7 @@ import type { LimitRead } from "../../../lib/billing/provider";
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { ActionCtx, MutationCtx } from "../../_generated/server";
-import { learnAgreements } from "../ledger/agreements";
+import { learnAgreements } from "../providers/learnAgreements";
 import { limitProvider } from "../providers/providers";
 
 export type Refreshed = { kind: "refreshed" | "failed" };

@@ -8,7 +8,7 @@ import { MINUTE_MS } from "../../../lib/shared/durations";
 import { internal } from "../../_generated/api";
 import type { Id } from "../../_generated/dataModel";
 import type { ActionCtx } from "../../_generated/server";
-import { learnAgreements } from "../ledger/agreements";
+import { learnAgreements } from "../providers/learnAgreements";
 import { ACCOUNTS_PAGE, type AccountsPage, type CheckedAccount, type Judged } from "./driftFindings";
 import { kindeClient, learnCustomer } from "../providers/kinde";
 import { finishRun, lastStartedAtMs, noteProgress } from "../../lib/runs";

@@ -6,9 +6,8 @@ import type { Told } from "../../../lib/ledger/learn-agreements";
 import { movableFromMs } from "../../../lib/ledger/meter";
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
-import type { ActionCtx, MutationCtx } from "../../_generated/server";
+import type { MutationCtx } from "../../_generated/server";
 import { moveFamilies } from "./entryMoves";
-import { ADAPTERS } from "../providers/providers";
 import { metersOfAccount } from "./meterState";
 import { nextCursor } from "../../lib/lookups";
 import { providerValidator } from "../../tables/validators";
@@ -16,27 +15,6 @@ import { planHistory } from "../inbox/planHistory";
 
 /** Families in one batch. Each may have corrections to read and two rows to write. */
 const MOVE_BATCH = 200;
-
-export type Learnt = "learnt" | "failed";
-
-/**
- * Reads the agreements of an account and stores what is new. Callers go on whatever comes of it: until it succeeds,
- * usage is counted under the agreement that is known, or under none.
- */
-export async function learnAgreements(ctx: ActionCtx, accountId: Id<"accounts">): Promise<Learnt> {
-  const account: ProviderOf = await ctx.runQuery(internal.agreements.providerOf, { accountId });
-  try {
-    const read = account.isLab
-      ? { sentAtMs: Date.now(), listed: [], anchorMs: null }
-      : await ADAPTERS[account.provider].readAgreements(ctx, accountId, account.isAnchorOpen);
-    if (read === null) return "failed";
-    await ctx.runMutation(internal.agreements.learn, { accountId, ...read });
-    return "learnt";
-  } catch {
-    // A deployment without settings for the provider: its writes fail too, and say so.
-    return "failed";
-  }
-}
 
 export const listedValidator = v.object({
   agreementId: v.string(),
@@ -49,7 +27,7 @@ export const providerOfValidator = v.object({
   isLab: v.boolean(),
   isAnchorOpen: v.boolean(),
 });
-type ProviderOf = Infer<typeof providerOfValidator>;
+export type ProviderOf = Infer<typeof providerOfValidator>;
 
 export async function toldByEvents(ctx: MutationCtx, account: Doc<"accounts">): Promise<Told> {
   const { rows: facts } = await planHistory(ctx, account);

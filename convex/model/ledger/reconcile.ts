@@ -26,7 +26,7 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import { internalMutation, internalQuery, type MutationCtx, type QueryCtx } from "../../_generated/server";
 import { closingOf, ledgerUnitsOf, metersOfAccount, reportStateOf, saveReportState } from "./meterState";
 import { reviewDrift, withdraw } from "./meterReviews";
-import { meterTarget, meterTargetValidator, placeOf } from "../providers/providers";
+import { meterTarget, meterTargetValidator, placeOf } from "./meterTarget";
 import {
   applySettled,
   applyStep,

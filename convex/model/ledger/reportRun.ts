@@ -5,7 +5,7 @@ import { internal } from "../../_generated/api";
 import type { Id } from "../../_generated/dataModel";
 import type { ActionCtx } from "../../_generated/server";
 import { prefetch } from "../providers/prefetch";
-import { type Learnt, learnAgreements } from "./agreements";
+import { type Learnt, learnAgreements } from "../providers/learnAgreements";
 import { readTotal, writeTotal } from "../providers/providers";
 import type { Started } from "./reportRounds";
 import type { Claimed } from "./reports";

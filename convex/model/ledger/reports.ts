@@ -29,7 +29,7 @@ import {
   saveReportState,
   setMark,
 } from "./meterState";
-import { meterTarget, meterTargetValidator, placeOf } from "../providers/providers";
+import { meterTarget, meterTargetValidator, placeOf } from "./meterTarget";
 import { openReview } from "../operations/reviews";
 import { isAtProvider } from "../../../lib/billing/provider";
 import { refreshUnbilledReview } from "./unbilledUsage";

@@ -1,4 +1,4 @@
-import { type Infer, v } from "convex/values";
+import { v } from "convex/values";
 
 import {
   fixedProvider,
@@ -7,18 +7,16 @@ import {
   type TotalWrite,
   type AgreementsRead,
   fixedAgreement,
-  isAtProvider,
   type ProviderName,
 } from "../../../lib/billing/provider";
-import { opensAtMs, type Place } from "../../../lib/ledger/report";
 import type { Reading } from "../../../lib/ledger/report-outcome";
 import { kindeProvider } from "../../../lib/kinde/provider";
 import { must } from "../../../lib/shared/assert";
 import { internal } from "../../_generated/api";
-import type { Doc, Id } from "../../_generated/dataModel";
+import type { Id } from "../../_generated/dataModel";
 import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "../../_generated/server";
 import { customerIdOf, kindeClient, readKindeAgreements } from "./kinde";
-import { closingOf, findAgreement, reportStateOf } from "../ledger/meterState";
+import type { MeterTarget } from "../ledger/meterTarget";
 import { limitUnitsValidator, providerValidator } from "../../tables/validators";
 import { findFixedLimit } from "../../lib/lookups";
 import { prefetchedAccount } from "./prefetch";
@@ -54,50 +52,6 @@ export async function limitProvider(ctx: ActionCtx, accountId: Id<"accounts">): 
     prefetchedAccount(ctx, accountId)?.provider ??
     (await ctx.runQuery(internal.model.providers.providers.nameOf, { accountId }));
   return ADAPTERS[name].connect(ctx, accountId, null);
-}
-
-/** Where the totals of a meter go. */
-export const meterTargetValidator = v.object({
-  meterId: v.id("meters"),
-  accountId: v.id("accounts"),
-  provider: providerValidator,
-  agreementId: v.union(v.string(), v.null()),
-  feature: v.string(),
-  cycle: v.string(),
-  cycleStartMs: v.number(),
-  cycleEndMs: v.number(),
-  closesAtMs: v.number(),
-  hasBegun: v.boolean(),
-});
-export type MeterTarget = Infer<typeof meterTargetValidator>;
-
-export async function meterTarget(
-  ctx: Pick<QueryCtx, "db">,
-  meter: Doc<"meters">,
-  account: Doc<"accounts">,
-): Promise<MeterTarget> {
-  const { _id: meterId, accountId, agreementId, feature, cycle, cycleStartMs, cycleEndMs } = meter;
-  const closesAtMs = await closingOf(ctx, meter);
-  const { provider } = account;
-  const hasBegun = (await reportStateOf(ctx, meterId)).confirmed !== null;
-  const span = { cycle, cycleStartMs, cycleEndMs, closesAtMs, hasBegun };
-  return { meterId, accountId, provider, agreementId, feature, ...span };
-}
-
-/** Where and when the totals of a meter may go. Copies of our own are kept by cycle, so there no total can go to another one. */
-export async function placeOf(
-  ctx: Pick<QueryCtx, "db">,
-  meter: Doc<"meters">,
-  account: Doc<"accounts">,
-): Promise<Place> {
-  const { _id, agreementId, cycleStartMs } = meter;
-  const place = { agreementId, closesAtMs: await closingOf(ctx, meter) };
-  const hasBegun = (await reportStateOf(ctx, _id)).confirmed !== null;
-  if (hasBegun || agreementId === null || !isAtProvider(account))
-    return { ...place, opensAtMs: cycleStartMs };
-  const fromMs = (await findAgreement(ctx, agreementId))?.fromMs ?? 0;
-  // The first agreement of an account is taken to be as old as time.
-  return { ...place, opensAtMs: opensAtMs(cycleStartMs, Math.max(fromMs, account._creationTime)) };
 }
 
 function meterProvider(ctx: ActionCtx, { provider, accountId, meterId }: MeterTarget): LimitProvider {

@@ -1,0 +1,26 @@
+import { internal } from "../../_generated/api";
+import type { Id } from "../../_generated/dataModel";
+import type { ActionCtx } from "../../_generated/server";
+import type { ProviderOf } from "../ledger/agreements";
+import { ADAPTERS } from "./providers";
+
+export type Learnt = "learnt" | "failed";
+
+/**
+ * Reads the agreements of an account and stores what is new. Callers go on whatever comes of it: until it succeeds,
+ * usage is counted under the agreement that is known, or under none.
+ */
+export async function learnAgreements(ctx: ActionCtx, accountId: Id<"accounts">): Promise<Learnt> {
+  const account: ProviderOf = await ctx.runQuery(internal.agreements.providerOf, { accountId });
+  try {
+    const read = account.isLab
+      ? { sentAtMs: Date.now(), listed: [], anchorMs: null }
+      : await ADAPTERS[account.provider].readAgreements(ctx, accountId, account.isAnchorOpen);
+    if (read === null) return "failed";
+    await ctx.runMutation(internal.agreements.learn, { accountId, ...read });
+    return "learnt";
+  } catch {
+    // A deployment without settings for the provider: its writes fail too, and say so.
+    return "failed";
+  }
+}

@@ -1,0 +1,16 @@
+import { build } from "esbuild";
+import { expect, test } from "vitest";
+
+// Convex loads a function's bundle for each call, and zod would be most of it.
+test.each(["gate", "gateBatch", "clicks", "usage", "links", "runner", "wake"])(
+  "%s does not load zod",
+  async (name) => {
+    const { metafile } = await build({
+      entryPoints: [`convex/${name}.ts`],
+      bundle: true,
+      write: false,
+      metafile: true,
+    });
+    expect(Object.keys(metafile.inputs).filter((path) => path.includes("node_modules/zod/"))).toEqual([]);
+  },
+);
