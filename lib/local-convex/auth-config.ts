@@ -88,7 +88,7 @@ export function withScheme(issuer: string): string {
 }
 
 function readText(value: unknown, at: string): string {
-  if (typeof value !== "string" || value === "") throw invalid(`${at} must be a text.`);
+  if (typeof value !== "string" || value === "") throw invalid(`${at} must be a string.`);
   return value;
 }
 

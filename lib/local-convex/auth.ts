@@ -148,9 +148,9 @@ async function verifyOnce(
     currentDate: new Date(nowMs),
     clockTolerance: isOidc ? 0 : CUSTOM_JWT_LEEWAY_SECONDS,
   });
-  if (typeof payload.sub !== "string") throw new TokenError("The token's subject is not a text.");
+  if (typeof payload.sub !== "string") throw new TokenError("The token's subject is not a string.");
   if (isOidc) checkOidc(payload, protectedHeader, set.issuer);
-  else if (protectedHeader.kid === undefined) throw new TokenError("The token names no key (kid).");
+  else if (protectedHeader.kid === undefined) throw new TokenError("The token has no key ID (kid).");
   return payload;
 }
 
@@ -166,7 +166,7 @@ function checkOidc(
   if (cty !== undefined) throw new TokenError("The token has a content type.");
   if (audiencesOf(payload).length !== 1) throw new TokenError("The token has more than one audience.");
   if (payload.iss !== issuer) {
-    throw new TokenError(`The token's issuer is ${payload.iss}, but the provider calls itself ${issuer}.`);
+    throw new TokenError(`The token's issuer is ${payload.iss}, but the provider reports ${issuer}.`);
   }
 }
 
@@ -178,6 +178,6 @@ class TokenError extends Error {
 function reasonOf(error: unknown): string {
   if (error instanceof errors.JWTExpired) return "The token has expired.";
   if (error instanceof errors.JWSSignatureVerificationFailed) return "The token's signature is not valid.";
-  if (error instanceof errors.JWKSNoMatchingKey) return "The provider has no key that fits the token.";
+  if (error instanceof errors.JWKSNoMatchingKey) return "The provider has no key that matches the token.";
   return error instanceof Error ? error.message : String(error);
 }

@@ -17,7 +17,8 @@ export async function backUp(
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
-  if (backupKey === undefined) throw new RequestError(404, "NotFound", "This engine makes no backups.");
+  if (backupKey === undefined)
+    throw new RequestError(404, "NotFound", "Backups are not enabled on this engine.");
   const given = /^bearer (.+)$/i.exec(request.headers.authorization ?? "")?.[1] ?? "";
   if (!equalInConstantTime(backupKey, given)) {
     throw new RequestError(401, "BadBackupKey", "The backup key is missing or wrong.");

@@ -92,19 +92,19 @@ function createFile(file: string): void {
 export function checkFile(file: string): void {
   const header = readHeader(file);
   if (header.length < HEADER_BYTES || header.toString("latin1", 0, SQLITE_MAGIC.length) !== SQLITE_MAGIC) {
-    throw new StorageError("not_a_database", `${file} is not a Holdfast database; it was left as it is.`);
+    throw new StorageError("not_a_database", `${file} is not a Holdfast database. The file was not changed.`);
   }
   if (header.readUInt32BE(APPLICATION_ID_AT) !== APPLICATION_ID) {
     throw new StorageError(
       "foreign_database",
-      `${file} is an SQLite database of another program; it was left as it is.`,
+      `${file} is another program's SQLite database. The file was not changed.`,
     );
   }
   const version = header.readUInt32BE(USER_VERSION_AT);
   if (version < OLDEST_VERSION || version > FORMAT_VERSION) {
     throw new StorageError(
       "wrong_version",
-      `${file} has format version ${version}, this program reads version ${FORMAT_VERSION}; it was left as it is.`,
+      `${file} has format version ${version}, but this release reads versions ${OLDEST_VERSION} to ${FORMAT_VERSION}. The file was not changed.`,
     );
   }
   // A reader never moves the log into the file, so a damaged file stays as it was found.
@@ -114,7 +114,7 @@ export function checkFile(file: string): void {
     const check =
       statSync(file).size > CHECK_BYTES_MAX ? null : db.pragma("quick_check(1)", { simple: true });
     if (pages === 0 || (check !== null && check !== "ok"))
-      throw new StorageError("corrupt", `${file} is damaged (${String(check)}); it was left as it is.`);
+      throw new StorageError("corrupt", `${file} is damaged (${String(check)}). The file was not changed.`);
   } finally {
     db.close();
   }
@@ -144,7 +144,7 @@ export function describe(error: unknown, file: string): Error {
   if (code === "SQLITE_NOTADB") {
     return new StorageError(
       "not_a_database",
-      `${file} is not a Holdfast database; it was left as it is.`,
+      `${file} is not a Holdfast database. The file was not changed.`,
       because,
     );
   }
@@ -152,12 +152,12 @@ export function describe(error: unknown, file: string): Error {
     return new StorageError("locked", `${file} is in use by another process.`, because);
   }
   if (code.startsWith("SQLITE_CORRUPT")) {
-    return new StorageError("corrupt", `${file} is damaged (${text}); it was left as it is.`, because);
+    return new StorageError("corrupt", `${file} is damaged (${text}). The file was not changed.`, because);
   }
   if (code === "SQLITE_FULL") {
     return new StorageError(
       "full",
-      `${file} cannot grow: the disk is full. What was answered is safe.`,
+      `${file} cannot grow: the disk is full. Acknowledged writes are safe.`,
       because,
     );
   }

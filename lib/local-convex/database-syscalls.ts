@@ -202,7 +202,7 @@ function keepSystemFields(before: JsonObject, value: JsonObject): void {
 function insertable(value: JsonObject): JsonObject {
   for (const field of ["_id", "_creationTime"]) {
     if (field in value)
-      throw new Error(`Provided document has field '${field}', which the database gives itself.`);
+      throw new Error(`Provided document has field '${field}', which is set by the database.`);
   }
   return value;
 }

@@ -154,7 +154,7 @@ async function send(answer: Response, isHead: boolean, response: ServerResponse)
     const { done, value } = await reader.read();
     if (done || response.destroyed) break;
     bytes += value.length;
-    if (bytes > BODY_BYTES_MAX) throw new Error(`The answer is larger than ${BODY_BYTES_MAX} bytes.`);
+    if (bytes > BODY_BYTES_MAX) throw new Error(`The response is larger than ${BODY_BYTES_MAX} bytes.`);
     if (!response.write(value)) await drained(response);
   }
   response.end();

@@ -55,7 +55,7 @@ export class IssuerKeys {
     ) {
       await atMost(STALE_WAIT_MS, this.ask());
     }
-    if (this.known === null) throw this.lastFailure ?? new IssuerError("The issuer gave no keys.");
+    if (this.known === null) throw this.lastFailure ?? new IssuerError("The issuer returned no keys.");
     return this.known;
   }
 
@@ -158,7 +158,7 @@ function shown(url: string): string {
 
 function reasonOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
-  if (error.name === "TimeoutError") return `no answer within ${FETCH_TIMEOUT_MS / 1_000} s`;
+  if (error.name === "TimeoutError") return `no response within ${FETCH_TIMEOUT_MS / 1_000} s`;
   const cause = error.cause as { code?: string } | undefined;
   return cause?.code ?? error.message;
 }

@@ -6,14 +6,14 @@ import { RequestError } from "./errors.ts";
 /** A foreign page can make its own name resolve to this machine; the Host header then still names the page. */
 export function checkLoopbackHost(request: IncomingMessage): void {
   if (isLoopbackHost(request.headers.host)) return;
-  throw new RequestError(403, "ForbiddenHost", "Only requests to a loopback host are answered.");
+  throw new RequestError(403, "ForbiddenHost", "Only requests to a loopback host are accepted.");
 }
 
 /** Refuses what a page of another origin sends: browsers send such requests even where they hide the answer. */
 export function checkLoopbackOrigin(request: IncomingMessage): void {
   const { origin } = request.headers;
   if (origin === undefined || isLoopbackOrigin(origin)) return;
-  throw new RequestError(403, "ForbiddenOrigin", "Only pages of a loopback origin are answered.");
+  throw new RequestError(403, "ForbiddenOrigin", "Only requests from a loopback origin are accepted.");
 }
 
 /** A Host header that names this machine, on any port. */

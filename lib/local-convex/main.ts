@@ -46,7 +46,8 @@ function readOptions() {
   const port = readPort("port", values.port);
   const sitePort = values["site-port"] === undefined ? null : readPort("site-port", values["site-port"]);
   const stuckMs = Number(values["stuck-ms"]);
-  if (!(stuckMs > 0)) throw new Error(`--stuck-ms ${values["stuck-ms"]} is not a time.`);
+  if (!(stuckMs > 0))
+    throw new Error(`--stuck-ms ${values["stuck-ms"]} must be a positive number of milliseconds.`);
   return { ...values, dataFile, port, sitePort, stuckMs };
 }
 

@@ -106,7 +106,7 @@ export function loadModules(
   for (const { name, functionPath } of loaded.crons) {
     const kind = functions.get(functionPath)?.kind;
     if (kind === undefined || kind === "query")
-      throw new Error(`Cron job "${name}" calls ${functionPath}, which is no mutation or action.`);
+      throw new Error(`Cron job "${name}" calls ${functionPath}, which is not a mutation or action.`);
   }
   return loaded;
 }

@@ -153,7 +153,7 @@ export class Storage {
     const { put } = this.trees.documentsForWrite(tableNumber);
     if (put.run(createdOf(id), toBuffer(id), json).changes === 1) return;
     if (this.unpack(tableNumber, id)) return this.put(tableNumber, id, json);
-    throw new StorageError("corrupt", `${this.file}: two documents have one creation time.`);
+    throw new StorageError("corrupt", `${this.file}: two documents have the same creation time.`);
   }
 
   deleteDocument(tableNumber: number, id: string): void {

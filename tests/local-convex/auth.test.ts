@@ -237,7 +237,7 @@ describe("which provider", () => {
     authenticator.use([oidc({ issuer: `${issuer.url}/` })]);
     expect(await identityOf(await issuer.sign())).toHaveProperty("tokenIdentifier", `${issuer.url}|kp_1`);
     const withSlash = await issuer.sign({ iss: `${issuer.url}/` });
-    expect(await refusalOf(withSlash)).toMatch(/calls itself/);
+    expect(await refusalOf(withSlash)).toMatch(/provider reports/);
     authenticator.use([oidc()]);
     issuer.discovery = () => ({ issuer: `${issuer.url}/`, jwks_uri: issuer.jwksUrl });
     expect(await identityOf(withSlash)).toHaveProperty("tokenIdentifier", `${issuer.url}/|kp_1`);
@@ -245,7 +245,7 @@ describe("which provider", () => {
 
   test("a discovery document of another issuer is not believed", async () => {
     issuer.discovery = () => ({ issuer: "https://evil.example", jwks_uri: issuer.jwksUrl });
-    expect(await refusalOf(await issuer.sign())).toMatch(/calls itself https:\/\/evil.example/);
+    expect(await refusalOf(await issuer.sign())).toMatch(/provider reports https:\/\/evil.example/);
   });
 });
 

@@ -120,7 +120,7 @@ describe("refused", () => {
       { "convex/my users.ts": QUERY },
       "convex/my users.ts is left out of the push: its path has a space",
     ],
-    ["the folder _deps", { "convex/_deps/one.ts": QUERY }, "convex/_deps/one.ts lies in _deps"],
+    ["the folder _deps", { "convex/_deps/one.ts": QUERY }, "convex/_deps/one.ts is in _deps"],
     [
       "a Node built-in in the default runtime",
       { "convex/one.ts": `import { readFileSync } from "node:fs";\nexport const read = readFileSync;` },
@@ -170,7 +170,7 @@ describe("refused", () => {
     [
       'a file of actions/ without "use node"',
       { "convex/actions/one.ts": ACTION },
-      'convex/actions/one.ts lies in actions/ and has no "use node"',
+      'convex/actions/one.ts is in actions/ and has no "use node"',
     ],
     [
       "a query in Node",
@@ -205,12 +205,12 @@ describe("refused", () => {
         "convex/auth.config.ts": `export default { providers: [] };`,
         "convex/auth.config.js": `export default { providers: [] };`,
       },
-      "convex/auth.config.js lies beside auth.config.ts",
+      "convex/auth.config.js conflicts with auth.config.ts",
     ],
     [
       "a provider without applicationID",
       { "convex/auth.config.ts": `export default { providers: [{ domain: process.env.ISSUER }] };` },
-      "convex/auth.config is refused: providers[0].applicationID must be a text.",
+      "convex/auth.config is refused: providers[0].applicationID must be a string.",
     ],
   ])("%s", async (_name, files, fault) => {
     const faults = await faultsOf({ "convex/fine.ts": QUERY, ...files });

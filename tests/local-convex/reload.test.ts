@@ -317,7 +317,7 @@ describe("cron jobs", () => {
   test("a job that calls what does not exist is refused when it is loaded", async () => {
     write("crons.ts", crons('crons.interval("tick", { seconds: 10 }, f("notes:nothing"));'));
     await expect(open()).rejects.toThrow(
-      'Cron job "tick" calls notes.js:nothing, which is no mutation or action.',
+      'Cron job "tick" calls notes.js:nothing, which is not a mutation or action.',
     );
   });
 });

@@ -65,7 +65,7 @@ const FILES: [name: string, make: () => Promise<void>, says: RegExp][] = [
       db.exec("PRAGMA journal_mode = WAL; CREATE TABLE theirs (x); INSERT INTO theirs VALUES (1)");
       db.close();
     },
-    /database of another program/,
+    /another program/,
   ],
   [
     "of another format version",
@@ -85,7 +85,7 @@ const FILES: [name: string, make: () => Promise<void>, says: RegExp][] = [
       db.pragma("user_version = 1");
       db.close();
     },
-    /format version 1, this program reads version 3/,
+    /format version 1.* versions 2 to 3/,
   ],
   [
     "with a damaged header",
@@ -128,7 +128,7 @@ test("a process that refuses its file says one line and exits with 1", async () 
   writeFileSync(dataFile, "hello ".repeat(2_000));
   const before = hash();
   const { code, stderr } = await runEngineProcess({ "data-file": dataFile, functions: FUNCTIONS });
-  expect(stderr).toBe(`local-convex: ${dataFile} is not a Holdfast database; it was left as it is.\n`);
+  expect(stderr).toBe(`local-convex: ${dataFile} is not a Holdfast database. The file was not changed.\n`);
   expect(code).toBe(1);
   expect(hash()).toBe(before);
 });
@@ -180,7 +180,7 @@ test("a full disk ends the engine with one line, and everything answered before 
     answered.push(text);
   }
   expect(await engine.ended).toBe(1);
-  expect(engine.output()).toMatch(/the disk is full\. What was answered is safe\. Stopping\.\n$/);
+  expect(engine.output()).toMatch(/the disk is full\. Acknowledged writes are safe\. Stopping\.\n$/);
   const backend = await localBackend({ functionsDir: FUNCTIONS, dataFile });
   const stored = new Set(await backend.query<string[]>("faults:notes"));
   await backend.close();

@@ -144,7 +144,7 @@ async function authConfigFaults(functionsDir: string, read: Set<string>): Promis
       {
         file: `${basename(functionsDir)}/auth.config`,
         what: `is refused: ${error instanceof Error ? error.message : String(error)}`,
-        why: "A push loads it to learn who may sign users in.",
+        why: "A push loads it to read the sign-in providers.",
       },
     ];
   }

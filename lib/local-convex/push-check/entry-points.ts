@@ -30,7 +30,7 @@ export function findEntryPoints(functionsDir: string): EntryPoints {
   const node: string[] = [];
   for (const path of filesBelow(functionsDir, "")) {
     if (path.startsWith("_deps/")) {
-      refuse(path, "lies in _deps", "The push keeps its own files there. Move it to another folder.");
+      refuse(path, "is in _deps", "The push keeps its own files there. Move it to another folder.");
       continue;
     }
     if (!isCandidate(path)) continue;
@@ -51,7 +51,7 @@ export function findEntryPoints(functionsDir: string): EntryPoints {
     existsSync(join(functionsDir, name)),
   );
   if (authConfigs.length > 1) {
-    refuse("auth.config.js", "lies beside auth.config.ts", "There may be only one. Delete the other.");
+    refuse("auth.config.js", "conflicts with auth.config.ts", "There may be only one. Delete the other.");
   }
   for (const name of authConfigs) {
     checkRuntime(name, hasUseNode(readFileSync(join(functionsDir, name), "utf8")), refuse);
@@ -120,7 +120,7 @@ function checkRuntime(path: string, usesNode: boolean, refuse: Refuse): void {
   if (!usesNode && path.startsWith("actions/")) {
     refuse(
       path,
-      'lies in actions/ and has no "use node"',
+      'is in actions/ and has no "use node"',
       "All files of that folder need it. Add it or move the file.",
     );
   }

@@ -31,7 +31,7 @@ export function indexFaults(file: string, exported: string): PushFault[] {
     });
     if (all.length <= INDEXES_MAX) return faults;
     const what = `has ${all.length} indexes of "${tableName}"`;
-    return [...faults, { file, what, why: `A table has ${INDEXES_MAX} at most.` }];
+    return [...faults, { file, what, why: `A table can have at most ${INDEXES_MAX}.` }];
   });
 }
 
@@ -42,5 +42,5 @@ function brokenRule(name: string, fields: readonly string[]): string | null {
   const own = fields.find((field) => field.startsWith("_"));
   return own === undefined
     ? null
-    : `"${own}" is a field of Convex; each index ends with _creationTime by itself.`;
+    : `"${own}" is a system field. Convex appends _creationTime to every index.`;
 }

@@ -116,7 +116,7 @@ export class Connection {
     if (this.isClosed) return;
     this.unansweredProbes = 0;
     try {
-      if (isBinary) throw new ProtocolError("Only text frames are understood.");
+      if (isBinary) throw new ProtocolError("Only text frames are supported.");
       const message = parseClientMessage(text);
       const added =
         message.type === "ModifyQuerySet"
@@ -200,7 +200,10 @@ export class Connection {
     const wallTs = BigInt(Math.floor(clock.nowMs())) * 1_000_000n;
     const newestTs = executor.timestamp > wallTs ? executor.timestamp : wallTs;
     if (maxObservedTs !== null && maxObservedTs > newestTs) {
-      this.host.runtime.report("sync", "A client has seen a commit of the future; it is sent away.");
+      this.host.runtime.report(
+        "sync",
+        "Disconnected a client that has seen a newer commit than this database has.",
+      );
       return this.close(CLOSE_FAILED, "InternalServerError");
     }
     this.sessionId = sessionId;

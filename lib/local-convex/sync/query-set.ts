@@ -73,8 +73,7 @@ export class QuerySet {
   }
 
   private add(add: AddQuery, caller: LiveCaller): void {
-    if (this.subscriptions.has(add.queryId))
-      throw new ProtocolError(`Query ${add.queryId} is there already.`);
+    if (this.subscriptions.has(add.queryId)) throw new ProtocolError(`Query ${add.queryId} already exists.`);
     if (this.isPublic) {
       const { subscriptions, subscriptionChars } = PUBLIC_LIMITS;
       if (this.subscriptions.size >= subscriptions)

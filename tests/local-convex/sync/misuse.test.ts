@@ -59,7 +59,7 @@ describe("trap 19: only a broken protocol is fatal", () => {
         newVersion: 1,
         modifications: [1, 1].map((queryId) => ({ type: "Add", queryId, udfPath: "sync:total", args: [{}] })),
       },
-      "Query 1 is there already",
+      "Query 1 already exists",
     ],
   ])("%s", async (_name, message, text) => {
     const client = await wireClient(sync.url);
