@@ -6,7 +6,6 @@ import {
   type ServerOptions,
   ServerResponse,
 } from "node:http";
-import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Duplex } from "node:stream";
 import type { Answer, PlainRequest } from "./messages.ts";
 import { isHttpSite } from "../site.ts";
@@ -119,10 +118,12 @@ export function toRequest(incoming: IncomingMessage): PlainRequest {
 /** A small body usually arrives with its headers. Taking it from the buffer avoids the listeners of a stream iterator. */
 async function* bodyOf(incoming: IncomingMessage): AsyncGenerator<Uint8Array> {
   // The parser reaches the body only after the request listener has returned.
-  await nextTurn();
-  if (incoming.complete && !incoming.destroyed && incoming.readableLength > 0)
-    yield incoming.read() as Buffer;
-  else yield* incoming.iterator({ destroyOnReturn: false });
+  await Promise.resolve();
+  if (incoming.destroyed || incoming.readableLength !== Number(incoming.headers["content-length"]))
+    return yield* incoming.iterator({ destroyOnReturn: false });
+  const body = incoming.read() as Buffer;
+  incoming.resume();
+  yield body;
 }
 
 /** As in fetch, a GET or HEAD has no body that anybody reads. */
