@@ -337,12 +337,12 @@ describe("the keys of an issuer", () => {
     expect(await refusalOf(old)).toBe("accepted");
     issuer.keys = [otherRsa, rsa];
     const rotated = await issuer.sign();
-    expect(await refusalOf(rotated)).toMatch(/no key that fits/);
+    expect(await refusalOf(rotated)).toMatch(/no key that matches/);
     aheadMs += 11_000;
     expect(await refusalOf(rotated)).toBe("accepted");
     expect(fetches()).toBe(2);
     for (const kid of ["made", "up", "names"]) {
-      expect(await refusalOf(await issuer.sign({}, { header: { kid } }))).toMatch(/no key that fits/);
+      expect(await refusalOf(await issuer.sign({}, { header: { kid } }))).toMatch(/no key that matches/);
     }
     expect(fetches()).toBe(2);
     expect(await refusalOf(old)).toBe("accepted");
@@ -372,7 +372,7 @@ describe("the keys of an issuer", () => {
     expect(await refusalOf(token)).toBe("accepted");
     issuer.keys = [otherRsa];
     aheadMs = 10_001;
-    expect(await refusalOf(token)).toMatch(/no key that fits/);
+    expect(await refusalOf(token)).toMatch(/no key that matches/);
   });
 
   test("stay in use while the issuer is down", async () => {

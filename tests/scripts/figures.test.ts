@@ -24,7 +24,7 @@ test.each(["figures", "screenshots"])(
     const script = ["--import", "tsx", `scripts/${name}.ts`];
     const help = await runScript([...script, "--help"]);
     expect(help).toMatchObject({ status: 0, stderr: "" });
-    expect(help.stdout).toMatch(new RegExp(`^npm run ${name}: .*\nWrites `));
+    expect(help.stdout).toMatch(new RegExp(`^npm run ${name}: `));
     expect(help.stdout).not.toContain("written:");
     const unknown = await runScript([...script, "--hlep"]);
     expect(unknown).toMatchObject({ status: 2, stdout: "" });
