@@ -12,7 +12,8 @@ const SYSTEM = "tests/system/**/*.test.ts";
  * `npm test` share workers, so code is imported and optimized once.
  */
 const ISOLATED = `tests/{${[
-  "{app,attack,server/auth}/**/*",
+  "{app,server/auth}/**/*",
+  "attack/{bodies,requests,cookie-routes}",
   "server/{next-only,request-ids,model-jobs,http/small-body,observability/health,redirect/spool-sync}",
   "{shared/file-lock-ps,scripts/restart}",
 ].join(",")}}.test.ts`;
