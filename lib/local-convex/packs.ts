@@ -12,7 +12,7 @@ import { StorageError } from "./errors.ts";
 export const PACKED_TABLES: ReadonlySet<string> = new Set(["entries"]);
 
 /** More rows compress slightly better, but reading one row inflates all of them. */
-export const PACK_ROWS = 64;
+export const PACK_ROWS = 32;
 const CACHED_CHARS_MAX = 8 * 1024 * 1024;
 
 export const PACKS_TABLE =
