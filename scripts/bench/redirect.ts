@@ -138,14 +138,15 @@ async function flood(
   let isFlooding = true;
   const startMs = performance.now();
   const [answered, busy, delays] = await Promise.all([
-    run(front, clicks, AT_A_TIME[1]).finally(() => (isFlooding = false)),
+    // Not `run`: sorting its samples would block this process while an admission is being timed.
+    followMany(front, clicks, AT_A_TIME[1]).finally(() => (isFlooding = false)),
     admissions(() => isFlooding),
     clickDelays(() => isFlooding),
   ]);
-  await drained(client, link, front.clicks);
+  await drained(client, link, front.clicks + clicks);
   const p99 = (times: number[]): number => quantile(times, 0.99) ?? Number.NaN;
   return {
-    "clicks answered a second": rounded(answered["redirects a second"], 0),
+    "clicks answered a second": rounded(clicks / answered.seconds, 0),
     "clicks recorded a second": rounded((clicks * 1000) / (performance.now() - startMs), 0),
     "another account's click recorded, slowest, ms": rounded(Math.max(...delays), 0),
     "admission p50 idle, ms": rounded(median(idle)),
