@@ -28,6 +28,7 @@ import { logLine } from "../process-deps.ts";
 import { processRedirects } from "../redirect/deps.ts";
 import { REQUEST_ID_HEADER, requestIdOf, withRequestId } from "../observability/request-id.ts";
 import { readPath } from "./request-path.ts";
+import { limitPerTurn } from "./turn-limit.ts";
 import { siteRedirect } from "../site.ts";
 import { handleWebhook } from "../webhooks/process.ts";
 
@@ -81,11 +82,19 @@ const browserTokenRoute: FastRoute = {
   handle: (request, visit) => answerBrowserToken(request, { takeTurn: () => takeRenewalTurn(visit) }),
 };
 
+/** About a millisecond of work. Fewer would mean more writes to the spool, which has one per turn. */
+const REDIRECTS_PER_TURN = 16;
+const inTurn = limitPerTurn(REDIRECTS_PER_TURN);
+
 /** A word that is reserved in any case is Next's: a page of the app, or nothing. */
 const linkRoute: FastRoute = {
   matches: (pathname, method) =>
     (method === "GET" || method === "HEAD") && codeInSegment(pathname.slice(1)) !== null,
-  handle: (request, visit) => processRedirects().handle(request, visit.client()),
+  handle: (request, visit) => {
+    // Read now: a socket that closes while the request waits loses its address.
+    const client = visit.client();
+    return inTurn(() => processRedirects().handle(request, client));
+  },
   guard: codeGuard((segment) => processRedirects().links.has(codeInSegment(segment) ?? segment)),
 };
 

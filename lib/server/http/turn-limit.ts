@@ -1,0 +1,22 @@
+/**
+ * Starts at most `perTurn` tasks in one turn of the event loop, in order of arrival. Node.js handles every ready socket
+ * before it polls again, so without a limit a flood makes each turn long, and other requests need several turns.
+ */
+export function limitPerTurn(perTurn: number): <T>(task: () => Promise<T>) => Promise<T> {
+  const waiting: (() => void)[] = [];
+  let started = 0;
+
+  function endTurn(): void {
+    const next = waiting.splice(0, perTurn);
+    started = next.length;
+    if (started > 0) setImmediate(endTurn);
+    for (const start of next) start();
+  }
+
+  return (task) => {
+    if (started >= perTurn) return new Promise<void>((start) => waiting.push(start)).then(task);
+    if (started === 0) setImmediate(endTurn);
+    started += 1;
+    return task();
+  };
+}
