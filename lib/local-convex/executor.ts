@@ -147,6 +147,12 @@ export class Executor {
     await this.durableNow();
   }
 
+  /** Resolves when the transactions queued by the end of this turn are on disk. Later ones do not prolong the wait. */
+  async yieldToQueued(): Promise<void> {
+    await nextTurn(this.options.host);
+    await this.reads(async () => undefined);
+  }
+
   /** Runs `work` while no transaction runs and everything committed is on disk; what arrives meanwhile waits. */
   async exclusive<T>(work: () => T | Promise<T>): Promise<T> {
     while (this.isPaused) await nextTurn(this.options.host);

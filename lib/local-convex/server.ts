@@ -45,6 +45,8 @@ export interface RunningServer {
 
 /** How long answers under way may take when the server ends. */
 const ANSWERS_WAIT_MS = 2_000;
+/** A larger call, such as a batch of clicks, runs long. Calls ahead of it would wait for it if they shared its flush. */
+const BULK_BYTES = 16 * 1024;
 
 type Format = "convex_encoded_json" | "json";
 
@@ -186,7 +188,9 @@ async function route(
   }
   if (!(path in CALL_ROUTES)) throw new RequestError(404, "NotFound", `No route for POST ${path}.`);
   const caller = await callerOf(engine, options.adminKey, request);
-  await answer(engine, response, parseBody(await readJson(request), "json"), caller, CALL_ROUTES[path]!);
+  const body = parseBody(await readJson(request), "json");
+  if (Number(request.headers["content-length"]) > BULK_BYTES) await engine.runtime.executor.yieldToQueued();
+  await answer(engine, response, body, caller, CALL_ROUTES[path]!);
 }
 
 const PLAIN_PAGES: Record<string, string> = {

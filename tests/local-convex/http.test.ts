@@ -61,6 +61,17 @@ async function post(path: string, body: unknown, headers: Record<string, string>
 
 const encoded = (path: string, args: object = {}) => ({ path, format: "convex_encoded_json", args: [args] });
 
+test("a small mutation is committed and flushed before a bulk one that arrives with it", async () => {
+  const { executor } = backend.engine.runtime;
+  const store = (value: string) => backend.mutation("guards:store", { value });
+  const { flushes } = executor.counts;
+  const bulk = executor.yieldToQueued().then(() => store("bulk"));
+  const small = store("small");
+  expect(await Promise.race([bulk, small])).toMatchObject({ value: "small" });
+  await bulk;
+  expect(executor.counts.flushes - flushes).toBe(2);
+});
+
 describe("the official clients", () => {
   test("ConvexHttpClient runs queries, mutations and actions with values of every type", async () => {
     const value = {
