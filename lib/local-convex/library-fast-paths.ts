@@ -100,11 +100,17 @@ const ADDITIONS: Readonly<Record<string, string>> = {
 /** The library declares class fields through one shared helper, which V8 cannot optimize for so many classes. */
 const FIELD_DECLARATION = /__publicField\(this, "(\w+)"\);/g;
 
+const PATCHED_MODULES = [
+  ...Object.keys(ADDITIONS),
+  "server/index_range_builder.js",
+  "server/impl/index_range_builder_impl.js",
+];
+
 export const libraryFastPaths: Plugin = {
   name: "convex-fast-paths",
   setup(build) {
     build.onLoad(
-      { filter: /\/convex\/dist\/esm\/(server\/.*(query_impl|syscall|range_builder).*|values\/value)\.js$/ },
+      { filter: new RegExp(`/convex/dist/esm/(${PATCHED_MODULES.join("|")})$`) },
       async ({ path }) => {
         const source = (await readFile(path, "utf8")).replaceAll(FIELD_DECLARATION, "this.$1 = undefined;");
         return { contents: source + (ADDITIONS[path.split("/dist/esm/").at(-1)!] ?? "") };
