@@ -29,14 +29,16 @@ If none of the variables is set, the installation uses the local Kinde emulator 
 
 const LOCAL =
   "neither KINDE_* nor CONVEX_URL is set, and a local installation with the Kinde emulator needs no checks";
+const NO_SITE = "the address of the server is unknown; set KINDE_SITE_URL to check it";
 
 async function main(options: Parsed<typeof OPTIONS>): Promise<number> {
   const file = options["env-file"];
   const env = file === undefined ? process.env : { ...process.env, ...readEnvFile(file) };
   for (const warning of unknownVariableWarnings(env)) console.error(`doctor: ${warning}`);
   if (file === undefined && isLocalOnly(env)) {
-    const steps: Step[] = [{ name: "tenant and deployment", ...skipped(LOCAL) }];
-    console.log(options.json ? JSON.stringify({ ...summarize(steps), steps }, null, 2) : sentence(LOCAL));
+    const reason = options["api-only"] ? NO_SITE : LOCAL;
+    const steps: Step[] = [{ name: "tenant and deployment", ...skipped(reason) }];
+    console.log(options.json ? JSON.stringify({ ...summarize(steps), steps }, null, 2) : sentence(reason));
     return 0;
   }
   const dataDir = resolve(options["data-dir"]);

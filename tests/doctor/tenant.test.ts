@@ -107,6 +107,11 @@ describe("a local installation", () => {
     expect(stdout).toMatch(/^Neither KINDE_\* nor CONVEX_URL is set.* needs no checks\.\n$/);
   });
 
+  test("with --api-only asks for the address of the server", async () => {
+    const { stdout } = await examineAsProcess(noTenant, [...args, "--api-only"]);
+    expect(stdout).toContain("KINDE_SITE_URL");
+  });
+
   test("is a skipped step in JSON", async () => {
     const { status, stdout } = await examineAsProcess(noTenant, [...args, "--json"]);
     expect(status).toBe(0);
