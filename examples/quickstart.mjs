@@ -20,7 +20,15 @@ const model = wrapLanguageModel({
   middleware: holdfastMiddleware({ client, customer }),
 });
 
-const result = streamText({ model, prompt: "Describe a lighthouse.", maxOutputTokens: 400 });
+const result = streamText({
+  model,
+  prompt: "Describe a lighthouse.",
+  maxOutputTokens: 400,
+  onError({ error }) {
+    process.stderr.write(`${String(error)}\n`);
+    process.exitCode = 1;
+  },
+});
 for await (const text of result.textStream) process.stdout.write(text);
 
 const usage = await client.usage.get({ customer });

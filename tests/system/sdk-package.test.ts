@@ -48,7 +48,8 @@ test.for([
     writeFileSync(join(cwd, "quickstart.mjs"), EXAMPLE);
     writeFileSync(
       join(cwd, "typed.ts"),
-      `declare const process: { env: Record<string, string>; stdout: { write(text: string): void } };
+      `type Output = { write(text: string): void };
+    declare const process: { env: Record<string, string>; stdout: Output; stderr: Output; exitCode: number };
     ${EXAMPLE}
     import { refusalResponse } from "@holdfast/sdk/ai";
     await refusalResponse(result);
@@ -71,6 +72,12 @@ test.for([
     };
     const { stdout } = await exec(process.execPath, ["quickstart.mjs"], { cwd, env });
     expect(stdout).toBe(`${WORD.repeat(30)}\n50 tokens used, 950 left\n`);
+
+    writeFileSync(join(cwd, "no-quota.mjs"), EXAMPLE.replace("tokens: 1000", "tokens: 50"));
+    await expect(exec(process.execPath, ["no-quota.mjs"], { cwd, env })).rejects.toMatchObject({
+      code: 1,
+      stderr: expect.stringMatching(/^.*limit.*\n$/i),
+    });
   },
 );
 
