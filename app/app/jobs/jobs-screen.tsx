@@ -59,7 +59,7 @@ function Room() {
   return (
     <section aria-label="Quota" className="flex flex-col gap-2">
       {usage === undefined ? <div className="h-2" /> : <UsageBar isSmall usage={usage} />}
-      <p className="flex min-h-5 flex-wrap gap-x-4 gap-y-1 text-sm text-muted tabular-nums">
+      <p className="flex min-h-11 flex-wrap gap-x-4 gap-y-1 text-sm text-muted tabular-nums sm:min-h-5">
         {usage !== undefined && (
           <>
             <Part look="used" name="used" units={usage.usedUnits} />
