@@ -70,8 +70,7 @@ export const ledgerTables = {
     .index("by_key", ["key"])
     .index("by_meter_shard", ["meterId", "shard"])
     .index("by_account_feature_cycle", ["accountId", "feature", "cycle", "atMs"])
-    .index("by_account_feature_budgetCycle", ["accountId", "feature", "budgetCycle"])
-    .index("by_corrected", ["correctsEntryId"]),
+    .index("by_account_feature_budgetCycle", ["accountId", "feature", "budgetCycle"]),
 
   /** The counters of a meter, 64 at most. Written by ledger.ts, rebuilt by the reconciler. */
   shards: defineTable({ meterId: v.id("meters"), shard: v.number(), units: v.number() }).index(

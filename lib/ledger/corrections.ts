@@ -47,7 +47,8 @@ export function pairsThatMove(rows: readonly EntryRow[], meterOf: MeterOf): read
     const wrong = family.unitsByMeter.filter(({ meter }) => meterKey(meter) !== meterKey(right));
     return wrong.map(({ meter, units }, index) => {
       // The number of rows so far tells a move there from a later one back and there again.
-      const keyOf = (side: string): string => `move:${entry.id}:${family.rows + index}:${side}`;
+      const keyOf = (side: string): string =>
+        `${correctionKeyPrefix(entry.id)}${family.rows + index}:${side}`;
       const common = { atMs: entry.atMs, correctsEntryId: entry.id };
       return {
         out: { key: keyOf("out"), meter, units: -units, ...common },
@@ -57,20 +58,9 @@ export function pairsThatMove(rows: readonly EntryRow[], meterOf: MeterOf): read
   });
 }
 
-/**
- * Takes an entry back: for each meter in which its family has units, as many with the other sign. Nothing is left to
- * take back the second time. Takes one whole family.
- */
-export function rowsThatTakeBack(family: readonly EntryRow[]): readonly NewEntry[] {
-  const [only, ...others] = familiesOf(family);
-  assert(only !== undefined && others.length === 0, `expected one entry with its corrections`);
-  return only.unitsByMeter.map(({ meter, units }, index) => ({
-    key: `take_back:${only.entry.id}:${only.rows + index}`,
-    meter,
-    units: -units,
-    atMs: only.entry.atMs,
-    correctsEntryId: only.entry.id,
-  }));
+/** The keys of an entry's corrections start with this. Stored rows are looked up by it, so it must not change. */
+export function correctionKeyPrefix(entryId: string): string {
+  return `move:${entryId}:`;
 }
 
 interface Family {

@@ -1,11 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { FEATURE_CLICKS } from "../../lib/billing/features.ts";
-import {
-  pairsThatMove,
-  rowsThatTakeBack,
-  type EntryRow,
-  type NewEntry,
-} from "../../lib/ledger/corrections.ts";
+import { pairsThatMove, type EntryRow, type NewEntry } from "../../lib/ledger/corrections.ts";
 import {
   agreementAt,
   type AgreementSpan,
@@ -256,17 +251,6 @@ describe("corrections", () => {
     expect(ledger.units((m) => m.agreementId === "b")).toBe(40);
   });
 
-  test("an entry is taken back in the meter it lies in by now, and once", () => {
-    const ledger = new Ledger();
-    const id = ledger.click(meter("a"), 1);
-    move(ledger, () => meter("b"));
-    const rows = rowsThatTakeBack(ledger.family(id));
-    expect(rows).toMatchObject([{ units: -1, meter: meter("b"), correctsEntryId: id }]);
-    ledger.book(rows);
-    expect(rowsThatTakeBack(ledger.family(id))).toEqual([]);
-    expect(move(ledger, () => meter("c"))).toBe(0);
-  });
-
   test("clicks that counted nothing have nothing to move", () => {
     const ledger = new Ledger();
     ledger.click(meter("a"), 1, 0);
@@ -299,10 +283,6 @@ describe("corrections", () => {
             agreements: [...account.agreements, span(`a${step}`, atMs, atMs + below(3e9))],
           };
           move(ledger, meterOf);
-        } else if (ids.length > 0) {
-          const rows = rowsThatTakeBack(ledger.family(ids[below(ids.length)]!));
-          booked += rows.reduce((sum, { units }) => sum + units, 0);
-          ledger.book(rows);
         }
       }
       move(ledger, meterOf);

@@ -11,7 +11,7 @@ import { refuse } from "../../lib/functions";
 import { cycleValidator } from "../../tables/validators";
 import { listFeatures } from "../catalog/features";
 import { currentLimit } from "../gate/limits";
-import { agreementsOf, findEntryByKey } from "../ledger/ledger";
+import { agreementsOf, correctionsOf, findEntryByKey } from "../ledger/ledger";
 import { ledgerUnitsOf } from "../ledger/meterState";
 import { proofOf, standingValidator } from "../ledger/meterStatus";
 import { pricingOf } from "./prices";
@@ -128,10 +128,7 @@ async function correctionsByMeter(
     for (const key of [closingKey(review._id), carriedKey(review._id)]) {
       const entry = await findEntryByKey(ctx, key);
       if (entry === null) continue;
-      const moves = await ctx.db
-        .query("entries")
-        .withIndex("by_corrected", (q) => q.eq("correctsEntryId", entry._id))
-        .collect();
+      const moves = await correctionsOf(ctx, entry._id);
       for (const { meterId, units } of [entry, ...moves]) sums.set(meterId, (sums.get(meterId) ?? 0) + units);
     }
   }

@@ -4,10 +4,7 @@ import { meterFinder } from "../../../lib/ledger/meter";
 import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
-import { meteredAccount, openMeter, recordInMeter } from "./ledger";
-
-/** Corrections of one entry: two for each time that it was moved. */
-const FAMILY_ROWS_MAX = 100;
+import { correctionsOf, meteredAccount, openMeter, recordInMeter } from "./ledger";
 
 /**
  * Moves what of these entries of an account lies in another meter than it belongs to by now. What was used in an account
@@ -24,10 +21,7 @@ export async function moveFamilies(
   const meters = new Map<Id<"meters">, Doc<"meters">>();
   const rows: EntryRow[] = [];
   for (const first of await firstsOf(ctx, account._id, entries)) {
-    const corrections = await ctx.db
-      .query("entries")
-      .withIndex("by_corrected", (q) => q.eq("correctsEntryId", first._id))
-      .take(FAMILY_ROWS_MAX);
+    const corrections = await correctionsOf(ctx, first._id);
     for (const { _id: id, meterId, units, atMs, sinceMs, correctsEntryId } of [first, ...corrections]) {
       const meter = meters.get(meterId) ?? must(await ctx.db.get(meterId), "an entry without meter");
       meters.set(meterId, meter);

@@ -4,6 +4,7 @@ import { AssertionError, must } from "../../../lib/shared/assert";
 import { eventKeyOf } from "../../../lib/usage/event";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
+import { correctionsOf } from "./ledger";
 import { findAgreement, ledgerSumOf, reportStateOf } from "./meterState";
 import { meterProofValidator, proofOf } from "./meterStatus";
 import { clickClassValidator, endedStatusValidator, metadataValidator } from "../../tables/validators";
@@ -14,8 +15,6 @@ type Reader = Pick<QueryCtx, "db">;
 
 /** Shards of a link's counter, as many as a meter has. */
 const LINK_SHARDS_MAX = 64;
-/** Corrections of one entry that are looked through, the newest first. */
-const CORRECTIONS_MAX = 100;
 
 /** The words of lib/ledger/why.ts, and what else a click tells. */
 const originViewValidator = v.union(
@@ -150,11 +149,7 @@ export async function whyFactsOf(
 
 /** The last row that brought the units of an entry to another meter; null when they are where they were booked. */
 async function moverOf(ctx: Reader, { _id, units }: Doc<"entries">): Promise<Doc<"entries"> | null> {
-  const corrections = await ctx.db
-    .query("entries")
-    .withIndex("by_corrected", (q) => q.eq("correctsEntryId", _id))
-    .order("desc")
-    .take(CORRECTIONS_MAX);
+  const corrections = (await correctionsOf(ctx, _id)).reverse();
   // Of each pair the one with the sign of the entry is where the units went.
   return corrections.find((row) => row.origin.kind === "move" && row.units > 0 === units > 0) ?? null;
 }

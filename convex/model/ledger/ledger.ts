@@ -1,4 +1,5 @@
 import { cycleByName } from "../../../lib/billing/cycle";
+import { correctionKeyPrefix } from "../../../lib/ledger/corrections";
 import { type Meter, meterFinder, type MeteredAccount } from "../../../lib/ledger/meter";
 import { addToShard, chooseShard } from "../../../lib/ledger/shard";
 import { must } from "../../../lib/shared/assert";
@@ -177,6 +178,22 @@ export function findEntryByKey(ctx: Pick<QueryCtx, "db">, key: string): Promise<
     .query("entries")
     .withIndex("by_key", (q) => q.eq("key", key))
     .first();
+}
+
+/**
+ * The corrections of an entry, oldest first: two for each time it was moved. They are found by key, because an index on
+ * `correctsEntryId` would add a row for every click.
+ */
+export async function correctionsOf(
+  ctx: Pick<QueryCtx, "db">,
+  entryId: Id<"entries">,
+): Promise<Doc<"entries">[]> {
+  const prefix = correctionKeyPrefix(entryId);
+  const rows = await ctx.db
+    .query("entries")
+    .withIndex("by_key", (q) => q.gt("key", prefix).lt("key", `${prefix}~`))
+    .collect();
+  return rows.sort((a, b) => a._creationTime - b._creationTime);
 }
 
 async function insertEntry(
