@@ -32,7 +32,10 @@ export interface EngineOptions {
   dataFile: string;
   /** The `convex/` folder. */
   functionsDir: string;
-  /** That folder, built already: for many engines on the same functions. Left out: it is built at every load. */
+  /**
+   * That folder, already built. Engines on one build share its modules, which must therefore keep no state and read
+   * `process.env` only inside functions. Default: the folder is built at every load.
+   */
   build?: FunctionsBuild;
   /** `process.env` of the functions. Values of names that end like a secret (KEY, TOKEN ...) never leave in a text. */
   env?: Record<string, string>;
@@ -67,7 +70,6 @@ export class Engine {
   private constructor(
     readonly runtime: Runtime,
     private readonly options: EngineOptions,
-    private readonly env: Readonly<Record<string, string>>,
   ) {}
 
   static async create(options: EngineOptions): Promise<Engine> {
@@ -92,6 +94,7 @@ export class Engine {
         catalog,
         clock,
         host,
+        env,
         new Timers(clock, host),
         new StuckGuard(host, options.handlerStuckMs),
         random,
@@ -110,7 +113,7 @@ export class Engine {
         options,
         new InternalIds(storage, catalog.tableNumbers, random),
       );
-      const engine = new Engine(runtime, options, env);
+      const engine = new Engine(runtime, options);
       await engine.load();
       await runtime.scheduler.start();
       await runtime.crons.start();
@@ -130,10 +133,12 @@ export class Engine {
     const build = this.options.build ?? (await buildFunctions(functionsDir));
     const { functions, authConfig } = build;
     const providers =
-      authConfig === null ? [] : readAuthConfig(authConfig, this.globals(strictEnv(this.env)), functionsDir);
-    const modules = sharedModules(build, this.env, () =>
-      loadModules(functions, this.globals(this.env), functionsDir),
-    );
+      authConfig === null
+        ? []
+        : readAuthConfig(authConfig, this.globals(strictEnv(runtime.env)), functionsDir);
+    const modules =
+      loadedBuilds.get(build) ?? loadModules(functions, this.globals(runtime.env), functionsDir);
+    loadedBuilds.set(build, modules);
     await runtime.executor.exclusive(() => {
       runtime.catalog.apply(
         tableSpecs(runtime.catalog, modules.schema),
@@ -312,28 +317,8 @@ function makeExecutor(runtime: Runtime, options: EngineOptions, ids: InternalIds
   return executor;
 }
 
-/**
- * The modules of the newest engine that was started on a build. Functions may keep no state in them, on a deployment no
- * more than here, so the next engine with the same environment takes them over, and the code that runs in them stays
- * optimised: a simulated world starts several engines a second.
- */
-const newestModules = new WeakMap<
-  FunctionsBuild,
-  { readonly env: string; readonly modules: LoadedModules }
->();
-
-function sharedModules(
-  build: FunctionsBuild,
-  env: Readonly<Record<string, string>>,
-  load: () => LoadedModules,
-): LoadedModules {
-  const envText = JSON.stringify(env);
-  const known = newestModules.get(build);
-  if (known?.env === envText) return known.modules;
-  const modules = load();
-  newestModules.set(build, { env: envText, modules });
-  return modules;
-}
+/** Engines on one build share its modules, so the code stays optimized: tests and simulations start several engines a second. */
+const loadedBuilds = new WeakMap<FunctionsBuild, LoadedModules>();
 
 function tableSpecs(catalog: Catalog, schema: SchemaExport | null): TableSpec[] {
   return (schema?.tables ?? []).map(({ tableName, indexes, documentType, checkDocument }) => ({

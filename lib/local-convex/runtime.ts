@@ -79,6 +79,7 @@ export class Runtime {
     readonly catalog: Catalog,
     readonly clock: EngineClock,
     readonly host: EngineHost,
+    readonly env: Readonly<Record<string, string>>,
     readonly timers: Timers,
     readonly stuck: StuckGuard,
     readonly random: Random,

@@ -32,8 +32,8 @@ const transactionOf = (): Invocation | null => {
 };
 
 /**
- * Parameter names and values for the compiled bundle. Time, timers and the network are those of the engine that runs the
- * function; `clock` and `host` serve what modules do while they are loaded.
+ * Parameter names and values for the compiled bundle. Time, timers, variables and the network are those of the engine that
+ * runs the function; `clock`, `env` and `host` serve what modules do while they are loaded.
  */
 export function sandboxGlobals(
   convex: SyscallTable,
@@ -48,7 +48,11 @@ export function sandboxGlobals(
     Math: guardedMath(),
     crypto: guardedCrypto(),
     console: functionConsole(),
-    process: { env },
+    process: {
+      get env() {
+        return currentInvocation.getStore()?.runtime.env ?? env;
+      },
+    },
     performance: { now: () => monotonicMs(hostNow()) },
     clearTimeout: (timer: unknown) => hostNow().clearTimeout(timer),
     clearInterval: (timer: unknown) => hostNow().clearInterval(timer),
