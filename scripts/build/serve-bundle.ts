@@ -25,7 +25,8 @@ export function bundleProcesses(root: string): void {
   bundle(root, "lib/local-convex/main.ts", ENGINE_BUNDLE);
 }
 
-function bundle(root: string, entry: string, output: string): void {
+/** Writes `entry` and its imports, except packages, to one file. Both paths are relative to `root`. */
+export function bundle(root: string, entry: string, output: string): void {
   // The other way leaves a process of the bundler beside whoever asked.
   const { outputFiles } = buildSync({
     entryPoints: [join(root, entry)],

@@ -1,8 +1,12 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { join } from "node:path";
+import { bundle } from "../../scripts/build/serve-bundle.ts";
 
 const REPOSITORY = join(import.meta.dirname, "..", "..");
 const READY_WITHIN_MS = 30_000;
+/** Outside `.next`, which another test may be rebuilding. */
+const ENGINE = "node_modules/.cache/holdfast/local-convex.mjs";
+let isBundled = false;
 
 /** The engine as its own process, as `npm start` runs it. */
 export interface EngineProcess {
@@ -64,19 +68,17 @@ export async function runEngineProcess(
 }
 
 function launch(args: Record<string, string | true>, env: Record<string, string>) {
+  if (!isBundled) bundle(REPOSITORY, "lib/local-convex/main.ts", ENGINE);
+  isBundled = true;
   const options: Record<string, string | true> = { port: "0", ...args };
   const words = Object.entries(options).flatMap(([name, value]) =>
     value === true ? [`--${name}`] : [`--${name}`, value],
   );
-  const child: ChildProcess = spawn(
-    process.execPath,
-    ["--import", "tsx", "lib/local-convex/main.ts", ...words],
-    {
-      cwd: REPOSITORY,
-      env: { PATH: process.env["PATH"], NODE_ENV: "test", ...env },
-      stdio: ["ignore", "pipe", "pipe"],
-    },
-  );
+  const child: ChildProcess = spawn(process.execPath, [ENGINE, ...words], {
+    cwd: REPOSITORY,
+    env: { PATH: process.env["PATH"], NODE_ENV: "test", ...env },
+    stdio: ["ignore", "pipe", "pipe"],
+  });
   const stdout: string[] = [];
   const stderr: string[] = [];
   child.stdout!.on("data", (chunk: Buffer) => stdout.push(chunk.toString()));

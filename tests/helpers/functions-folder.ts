@@ -1,5 +1,6 @@
+import { hash } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
-import { basename, dirname, join } from "node:path";
+import { dirname, join } from "node:path";
 import { inject } from "vitest";
 
 import { buildFunctions, listModules, type FunctionsBuild } from "../../lib/local-convex/bundle.ts";
@@ -14,18 +15,18 @@ const builds = new Map<string, Promise<FunctionsBuild>>();
 /** The folder that re-exports `convex/` and the test-only functions. `sharedBuild` fills it on first use. */
 export const foldersTogether = (): string => join(inject("runFolder"), "with-test-functions");
 
-/** Holdfast's functions, bundled once per test run. Any other folder is bundled by the engine that loads it. */
+/** Bundles `convex/` and fixtures named `*functions` once per test run. Other folders may change, so each load bundles them. */
 export async function sharedBuild(functionsDir: string): Promise<{ build?: FunctionsBuild }> {
-  if (functionsDir !== CONVEX && functionsDir !== foldersTogether()) return {};
+  if (functionsDir !== CONVEX && !functionsDir.endsWith("functions")) return {};
   const build = builds.get(functionsDir) ?? readOrBuild(functionsDir);
   builds.set(functionsDir, build);
   return { build: await build };
 }
 
 async function readOrBuild(functionsDir: string): Promise<FunctionsBuild> {
-  const file = join(inject("runFolder"), `${basename(functionsDir)}.json`);
+  const file = join(inject("runFolder"), `${hash("sha256", functionsDir)}.json`);
   if (existsSync(file)) return JSON.parse(readFileSync(file, "utf8")) as FunctionsBuild;
-  if (functionsDir !== CONVEX) {
+  if (functionsDir === foldersTogether()) {
     for (const path of [...listModules(CONVEX), "auth.config.ts"]) reExport(CONVEX, path);
     for (const path of listModules(TEST_FUNCTIONS)) reExport(TEST_FUNCTIONS, path);
   }
