@@ -18,17 +18,29 @@ const ISOLATED = `tests/{${[
   "{shared/file-lock-ps,scripts/restart}",
 ].join(",")}}.test.ts`;
 
-function project(name: string, include: string, exclude: readonly string[] = []): TestProjectConfiguration {
+const setupFiles = ["tests/helpers/skip-fsync.ts", "tests/helpers/reset-process.ts"];
+const unsupported = isMock ? ENGINE_ONLY : [];
+
+interface ProjectOptions {
+  readonly exclude?: readonly string[];
+  readonly setupFiles?: string[];
+  readonly isolate?: boolean;
+}
+
+function project(
+  name: string,
+  include: string,
+  { exclude = [], ...options }: ProjectOptions = {},
+): TestProjectConfiguration {
   return {
     test: {
       name,
       include: [include],
       exclude: [...configDefaults.exclude, ...exclude],
-      setupFiles:
-        include !== UNIT && include !== SYSTEM
-          ? ["tests/helpers/skip-fsync.ts", "tests/helpers/reset-process.ts"]
-          : [],
-      isolate: include === SYSTEM || include === ISOLATED,
+      isolate: false,
+      ...options,
+      // Most of what a test allocates dies with it, so a larger young generation saves garbage collections.
+      execArgv: ["--max-semi-space-size=64"],
       testTimeout: 30_000,
       hookTimeout: 60_000,
       // Many polls wait for another process or for the disk.
@@ -41,9 +53,12 @@ export default defineConfig({
   test: {
     projects: [
       project("unit", UNIT),
-      project("integration", "tests/**/*.test.ts", [UNIT, SYSTEM, ISOLATED, ...(isMock ? ENGINE_ONLY : [])]),
-      project("isolated", ISOLATED, isMock ? ENGINE_ONLY : []),
-      project("system", SYSTEM),
+      project("integration", "tests/**/*.test.ts", {
+        setupFiles,
+        exclude: [UNIT, SYSTEM, ISOLATED, ...unsupported],
+      }),
+      project("isolated", ISOLATED, { setupFiles, exclude: unsupported, isolate: true }),
+      project("system", SYSTEM, { isolate: true }),
     ],
     globalSetup: ["tests/helpers/global-setup.ts"],
     // Many tests wait for a timer or a process, so three workers keep two cores busy.
