@@ -1,7 +1,7 @@
 import { beforeAll, expect, test } from "vitest";
 
 import type { Functions } from "../../lib/simulator/world.ts";
-import { builtFunctions, run } from "./functions.ts";
+import { builtFunctions, run } from "../simulator/functions.ts";
 
 const STEPS = 300;
 /** Other seeds on other days, so that the fixed ones are not all that is ever tried. The name of the test tells them. */

@@ -7,8 +7,8 @@ import { DEPLOY } from "../../lib/doctor/convex-commands.ts";
 import { addCustomer } from "../kinde-emulator/calls.ts";
 import { type EngineProcess, startEngineProcess } from "../helpers/engine-process.ts";
 import { openEmulator, type TestEmulator } from "../kinde-emulator/emulator-server.ts";
-import { examine, type ExamineOptions, SERVER_SECRET } from "./doctor-run.ts";
-import { answerJson, standIn } from "./stand-in-server.ts";
+import { examine, type ExamineOptions, SERVER_SECRET } from "../doctor/doctor-run.ts";
+import { answerJson, standIn } from "../doctor/stand-in-server.ts";
 
 const OPERATOR_KEY = `hf_op_${"k".repeat(43)}`;
 

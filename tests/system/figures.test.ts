@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import figures from "../../app/(site)/figures.json" with { type: "json" };
-import { lastLine, runScript } from "./run-script.ts";
+import { lastLine, runScript } from "../scripts/run-script.ts";
 
 const TIMEOUT_MS = 60_000;
 
