@@ -149,9 +149,9 @@ export async function whyFactsOf(
 
 /** The last row that brought the units of an entry to another meter; null when they are where they were booked. */
 async function moverOf(ctx: Reader, { _id, units }: Doc<"entries">): Promise<Doc<"entries"> | null> {
-  const corrections = (await correctionsOf(ctx, _id)).reverse();
+  const corrections = await correctionsOf(ctx, _id);
   // Of each pair the one with the sign of the entry is where the units went.
-  return corrections.find((row) => row.origin.kind === "move" && row.units > 0 === units > 0) ?? null;
+  return corrections.findLast((row) => row.origin.kind === "move" && row.units > 0 === units > 0) ?? null;
 }
 
 async function movedTo(

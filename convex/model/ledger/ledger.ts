@@ -193,7 +193,7 @@ export async function correctionsOf(
     .query("entries")
     .withIndex("by_key", (q) => q.gt("key", prefix).lt("key", `${prefix}~`))
     .collect();
-  return rows.sort((a, b) => a._creationTime - b._creationTime);
+  return rows.toSorted((a, b) => a._creationTime - b._creationTime);
 }
 
 async function insertEntry(
