@@ -19,8 +19,9 @@ export async function learnAgreements(ctx: ActionCtx, accountId: Id<"accounts">)
     if (read === null) return "failed";
     await ctx.runMutation(internal.agreements.learn, { accountId, ...read });
     return "learnt";
-  } catch {
-    // A deployment without settings for the provider: its writes fail too, and say so.
+  } catch (error) {
+    // oxlint-disable-next-line no-console -- The console is the function log on Convex.
+    console.error(`Could not update the agreements of account ${accountId}: ${String(error)}`);
     return "failed";
   }
 }
