@@ -158,10 +158,11 @@ function functionConsole(): Record<string, (...args: unknown[]) => void> {
   const logger =
     (level: string) =>
     (...args: unknown[]): void => {
-      const lines = currentInvocation.getStore()?.logLines;
-      if (lines === undefined || lines.length >= LOG_LINES_MAX) return;
+      const invocation = currentInvocation.getStore();
+      if (invocation === undefined || invocation.logLines.length >= LOG_LINES_MAX) return;
       const text = args.map((arg) => (typeof arg === "string" ? `'${arg}'` : inspect(arg))).join(" ");
-      lines.push(`[${level}] ${text}`.slice(0, LOG_LINE_CHARS_MAX));
+      if (level === "ERROR") invocation.runtime.report("console.error", text);
+      invocation.logLines.push(`[${level}] ${text}`.slice(0, LOG_LINE_CHARS_MAX));
     };
   return {
     debug: logger("DEBUG"),

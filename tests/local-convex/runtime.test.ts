@@ -104,6 +104,16 @@ test("values of secrets appear neither in errors nor in log lines nor in reports
   expect(everything).toContain("[redacted]");
 });
 
+test("console.error reaches the engine's log, because a scheduled function has no caller to read it", async () => {
+  const reports: string[] = [];
+  const { query } = await open({
+    env: { HOLDFAST_TEST_SECRET: SECRET },
+    onReport: (_source, text) => reports.push(text),
+  });
+  await failure(query("faults:leak"));
+  expect(reports).toContain("'the secret is [redacted]'");
+});
+
 test("closing while jobs run and wait ends in peace, and the waiting ones run after the next start", async () => {
   const folder = mkdtempSync(join(tmpdir(), "close-"));
   folders.push(folder);

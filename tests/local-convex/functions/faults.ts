@@ -168,7 +168,7 @@ export const forgottenWrite = mutation({
 export const leak = query({
   args: {},
   handler: async () => {
-    console.log(`the secret is ${process.env["HOLDFAST_TEST_SECRET"]}`);
+    console.error(`the secret is ${process.env["HOLDFAST_TEST_SECRET"]}`);
     throw new Error(`failed with ${process.env["HOLDFAST_TEST_SECRET"]}`);
   },
 });
