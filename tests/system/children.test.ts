@@ -113,7 +113,7 @@ describe("children", () => {
   test("loaded with exit-with-parent end when their supervisor is killed", async () => {
     const child = program("child", FOREVER);
     const spec = { name: "a", args: ["--import", "./scripts/stack/exit-with-parent.mjs", ...child] };
-    const code = `import { Children } from "../scripts/scripts/stack/children.ts";
+    const code = `import { Children } from "./scripts/stack/children.ts";
       void new Children(process.cwd()).start(${JSON.stringify(spec)});`;
     const script = join(folder, "supervisor.ts");
     writeFileSync(script, code.replace("./scripts", join(process.cwd(), "scripts")));
