@@ -76,7 +76,7 @@ test.for([
     writeFileSync(join(cwd, "no-quota.mjs"), EXAMPLE.replace("tokens: 1000", "tokens: 50"));
     await expect(exec(process.execPath, ["no-quota.mjs"], { cwd, env })).rejects.toMatchObject({
       code: 1,
-      stderr: expect.stringMatching(/^.*limit.*\n$/i),
+      stderr: expect.stringMatching(/^HoldfastApiError: .*\n$/),
     });
   },
 );
