@@ -1,3 +1,6 @@
+/** Pipelined requests can arrive faster than any limit. Beyond this many, the oldest start anyway, which bounds the queue. */
+const WAITING_MAX = 1_000;
+
 /**
  * Starts at most `perTurn` tasks in one turn of the event loop, in order of arrival. Node.js handles every ready socket
  * before it polls again, so without a limit a flood makes each turn long, and other requests need several turns.
@@ -7,7 +10,7 @@ export function limitPerTurn(perTurn: number): <T>(task: () => Promise<T>) => Pr
   let started = 0;
 
   function endTurn(): void {
-    const next = waiting.splice(0, perTurn);
+    const next = waiting.splice(0, Math.max(perTurn, waiting.length - WAITING_MAX));
     started = next.length;
     if (started > 0) setImmediate(endTurn);
     for (const start of next) start();

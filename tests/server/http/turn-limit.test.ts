@@ -25,3 +25,12 @@ test("a task that hangs or fails does not block later ones", async () => {
   const results = await Promise.allSettled([inTurn(() => Promise.reject(error)), inTurn(async () => "done")]);
   expect(results).toMatchObject([{ reason: error }, { value: "done" }]);
 });
+
+test("keeps at most 1,000 tasks waiting when they arrive faster than the limit", async () => {
+  const inTurn = limitPerTurn(16);
+  let started = 0;
+  const tasks = Array.from({ length: 5_000 }, () => inTurn(async () => (started += 1)));
+  await nextTurn();
+  expect(started).toBe(4_000);
+  expect(await tasks.at(-1)).toBe(5_000);
+});
