@@ -17,9 +17,13 @@ const BATCH_MAX = 256;
  * After this long the runner lets sockets and timers have their turn. Node accepts one new connection a turn, so a
  * long turn keeps new callers waiting.
  */
-const SLICE_MS = 3;
-/** A batch stays open over several turns while more work waits to join it, up to this long. */
-const BATCH_OPEN_MS = 20;
+const SLICE_MS = 2;
+/**
+ * A batch stays open while more work waits to join it, for twice the usual duration of a flush, within these bounds.
+ * If it waited for the whole queue, all callers would get their responses at once and the engine would then be idle.
+ */
+const BATCH_OPEN_MS_MIN = 3;
+const BATCH_OPEN_MS_MAX = 20;
 /** Real Convex re-runs a mutation that a caller waits for four times. */
 export const CALL_RETRIES_MAX = 4;
 /**
@@ -80,6 +84,8 @@ export class Executor {
   private lastTs: bigint;
   private failed: Error | null = null;
   private isPaused = false;
+  /** Moving average of the duration of a flush. */
+  private flushMs = 0;
 
   constructor(private readonly options: ExecutorOptions) {
     this.lastTs = BigInt(options.storage.getMeta("last_ts") ?? "0");
@@ -261,7 +267,8 @@ export class Executor {
     if (this.batch === null) return;
     const { host, concurrency } = this.options;
     const isJoined = this.queue.length > 0 && !this.isPaused && concurrency === 1;
-    if (isJoined && host.elapsedMs() - this.batch.openedAtMs < BATCH_OPEN_MS)
+    const openMs = Math.min(Math.max(2 * this.flushMs, BATCH_OPEN_MS_MIN), BATCH_OPEN_MS_MAX);
+    if (isJoined && host.elapsedMs() - this.batch.openedAtMs < openMs)
       host.setImmediate(() => this.flushSoon());
     else this.flush();
   }
@@ -287,14 +294,16 @@ export class Executor {
   private flush(): void {
     const { batch } = this;
     if (batch === null) return;
-    const { storage } = this.options;
+    const { storage, host } = this.options;
     this.batch = null;
+    const startMs = host.elapsedMs();
     try {
       if (batch.size > 0) {
         storage.setMeta("last_ts", this.lastTs.toString());
         this.counts.flushes++;
       }
       storage.commit();
+      if (batch.size > 0) this.flushMs += (host.elapsedMs() - startMs - this.flushMs) / 8;
       batch.resolve();
     } catch (error) {
       batch.reject(this.fail(storage.explain(error)));

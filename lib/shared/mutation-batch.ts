@@ -6,5 +6,5 @@
 export const BATCH_PATH = "/api/mutation_batch";
 /** The engine sends this response header to announce the extension. */
 export const BATCH_HEADER = "local-convex-batch";
-/** Small enough that the engine works on one batch while the web process prepares the next. */
+/** The most that the engine accepts in one request. */
 export const BATCH_CALLS_MAX = 32;

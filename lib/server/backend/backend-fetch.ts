@@ -1,7 +1,7 @@
 import { Agent as HttpAgent, request as httpRequest, type IncomingMessage } from "node:http";
 import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { BATCH_CALLS_MAX, BATCH_HEADER, BATCH_PATH } from "../../shared/mutation-batch.ts";
+import { BATCH_HEADER, BATCH_PATH } from "../../shared/mutation-batch.ts";
 
 /**
  * An idle connection is given up before the other side does (Node servers wait 5 s), so that a request does not meet
@@ -15,6 +15,8 @@ const agents = { http: new HttpAgent(agentOptions), https: new HttpsAgent(agentO
 
 /** A large mutation travels alone, so that small ones do not wait for it. */
 const SHARED_CHARS_MAX = 1_024;
+/** About one flush of the engine, which works on the next request while this process handles the results. */
+const SHARED_CALLS_MAX = 12;
 
 interface Init {
   readonly headers: Record<string, string>;
@@ -44,7 +46,7 @@ export function createBackendFetch(timeoutMs: number): typeof fetch {
 
   /** Mutations of one turn of the event loop share a request: HTTP costs more than the transaction. */
   const gather = async (address: string, { headers, body }: Init): Promise<Reply> => {
-    if (gathering === null || gathering.bodies.length === BATCH_CALLS_MAX) {
+    if (gathering === null || gathering.bodies.length === SHARED_CALLS_MAX) {
       const bodies: string[] = [];
       const lines = nextTurn().then(() => {
         if (gathering?.bodies === bodies) gathering = null;
