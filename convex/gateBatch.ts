@@ -5,6 +5,7 @@ import { must } from "../lib/shared/assert";
 import type { MutationCtx } from "./_generated/server";
 import { accountMutation, type Principal, refuse } from "./lib/functions";
 import * as calls from "./model/gate/calls";
+import { SettlementWrites } from "./model/gate/settlementWrites";
 
 /** Several writes of one account in one transaction. */
 
@@ -39,12 +40,15 @@ export const run = accountMutation({
     const nowMs = Date.now();
     const { principal } = ctx;
     const answers: Answer[] = [];
+    const settlements = new SettlementWrites(ctx, nowMs);
     for (let next = 0; next < sent.length; next = answers.length) {
+      const call = must(sent[next], "the batch has no next call");
+      if (call.call !== "settle") await settlements.save();
       const admissions = admissionsFrom(sent, next);
       if (admissions.length > 0) answers.push(...(await calls.admitEach(ctx, principal, admissions, nowMs)));
-      else
-        answers.push(await runOther(ctx, principal, must(sent[next], "the batch has no next call"), nowMs));
+      else answers.push(await runOther(ctx, principal, call, nowMs, settlements));
     }
+    await settlements.save();
     return answers;
   },
 });
@@ -63,7 +67,13 @@ function admissionsFrom(sent: readonly Call[], start: number) {
   return admissions;
 }
 
-async function runOther(ctx: MutationCtx, principal: Principal, call: Call, nowMs: number): Promise<Answer> {
+async function runOther(
+  ctx: MutationCtx,
+  principal: Principal,
+  call: Call,
+  nowMs: number,
+  settlements: SettlementWrites,
+): Promise<Answer> {
   switch (call.call) {
     case "charge":
       return await calls.charge(ctx, principal, call, nowMs);
@@ -72,7 +82,7 @@ async function runOther(ctx: MutationCtx, principal: Principal, call: Call, nowM
     case "extend":
       return await calls.extend(ctx, principal, call, nowMs);
     case "settle":
-      return await calls.settle(ctx, principal, call, nowMs);
+      return await calls.settle(ctx, principal, call, nowMs, settlements);
     case "admit":
       throw new Error("admissions are run together");
   }

@@ -81,6 +81,7 @@ import type * as model_gate_preview from "../model/gate/preview.js";
 import type * as model_gate_refreshLease from "../model/gate/refreshLease.js";
 import type * as model_gate_refusals from "../model/gate/refusals.js";
 import type * as model_gate_requests from "../model/gate/requests.js";
+import type * as model_gate_settlementWrites from "../model/gate/settlementWrites.js";
 import type * as model_gate_sweep from "../model/gate/sweep.js";
 import type * as model_inbox_customerState from "../model/inbox/customerState.js";
 import type * as model_inbox_driftFindings from "../model/inbox/driftFindings.js";
@@ -258,6 +259,7 @@ declare const fullApi: ApiFromModules<{
   "model/gate/refreshLease": typeof model_gate_refreshLease;
   "model/gate/refusals": typeof model_gate_refusals;
   "model/gate/requests": typeof model_gate_requests;
+  "model/gate/settlementWrites": typeof model_gate_settlementWrites;
   "model/gate/sweep": typeof model_gate_sweep;
   "model/inbox/customerState": typeof model_inbox_customerState;
   "model/inbox/driftFindings": typeof model_inbox_driftFindings;

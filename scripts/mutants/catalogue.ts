@@ -72,8 +72,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     id: "gate/entry-not-booked",
     rule: "all usage has a ledger entry",
-    original: "if (decision.entryUnits > 0) {",
-    replacement: "if (decision.entryUnits > 1) {",
+    original: "decision.entryUnits > 0",
+    replacement: "decision.entryUnits > 1",
     tests: ["convex/gate/random-life.test.ts"],
   },
   {

@@ -9,7 +9,7 @@ import { scheduleSummary } from "../usage/summaries";
 import { currentLimit } from "./limits";
 
 export type BudgetId = Pick<Doc<"budgets">, "accountId" | "feature" | "cycle">;
-type BudgetChange = Budget & Pick<Doc<"budgets">, "overCapUnits" | "entryCount" | "notified">;
+export type BudgetChange = Budget & Pick<Doc<"budgets">, "overCapUnits" | "entryCount" | "notified">;
 
 export async function saveBudget(
   ctx: MutationCtx,

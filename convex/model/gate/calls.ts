@@ -20,6 +20,7 @@ import {
   settleOutcomeValidator,
 } from "../../tables/validators";
 import { findWritableJob, requestReader } from "./requests";
+import type { SettlementWrites } from "./settlementWrites";
 
 /**
  * What an account can write through the gate: arguments, answers, and the checks before the rules. Each is a mutation of
@@ -171,11 +172,12 @@ export async function settle(
   principal: Principal,
   { jobId, outcome, usedUnits, fence, estimated }: ObjectType<typeof settleArgs>,
   nowMs: number,
+  shared?: SettlementWrites,
 ) {
   const refusal = usedUnits === undefined ? null : checkUnits("usedUnits", usedUnits);
   if (refusal !== null) return { kind: "refused" as const, refusal };
   const job = await findWritableJob(ctx, principal, jobId);
   if (job === null) return { kind: "not_found" as const };
   const request = { outcome, usedUnits: usedUnits ?? 0, fence: fence ?? null, estimated };
-  return await settleJob(ctx, job, request, nowMs);
+  return await settleJob(ctx, job, request, nowMs, shared);
 }

@@ -7,10 +7,9 @@ import { UNITS_MAX } from "../../../lib/shared/units";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { queueWebhook } from "../alerts/queue";
-import { unbooked } from "../ledger/ledger";
 import { openReview } from "../operations/reviews";
 import { findBudget, findLapsedJobs } from "../../lib/lookups";
-import { spend } from "./budgets";
+import { SettlementWrites } from "./settlementWrites";
 
 /** How a job ends: the one writer of ended jobs, of returned holds and of ledger entries for tokens. */
 
@@ -21,19 +20,30 @@ export class BrokenJobError extends Error {
 
 /**
  * Ends a running job and returns it as it is then stored. `charged` are fields that a charge of the same transaction
- * changed and nobody has written yet.
+ * changed and nobody has written yet. With `shared`, the caller saves the budget and the ledger entry.
  */
 export async function endJob(
   ctx: MutationCtx,
   job: Doc<"jobs">,
-  end: { status: EndedStatus; reportedUnits: number; nowMs: number },
+  end: { status: Exclude<EndedStatus, "expired">; reportedUnits: number; nowMs: number },
   charged: Partial<Doc<"jobs">> = {},
+  shared?: SettlementWrites,
 ): Promise<Doc<"jobs">> {
-  const budget = await findBudget(ctx, job.accountId, job.feature, job.cycle);
+  const writes = shared ?? new SettlementWrites(ctx, end.nowMs);
+  const budget = await writes.budget(job);
   const current = { ...job, ...charged };
   const decision = decideSettle(current, budget, end);
   if (decision.kind === "broken") throw new BrokenJobError(`job ${job._id}: ${decision.reason}`);
-  return await writeEnd(ctx, current, must(budget, "a settled job has a budget"), decision, charged);
+  const ended = await writeEnd(
+    ctx,
+    writes,
+    job,
+    must(budget, "a settled job has a budget"),
+    decision,
+    charged,
+  );
+  if (shared === undefined) await writes.save();
+  return ended;
 }
 
 /** Ends a job whose lease is over. Null when it is not, "broken" when its rows contradict each other. */
@@ -42,7 +52,8 @@ export async function expireJob(
   job: Doc<"jobs">,
   nowMs: number,
 ): Promise<Doc<"jobs"> | "broken" | null> {
-  const budget = await findBudget(ctx, job.accountId, job.feature, job.cycle);
+  const writes = new SettlementWrites(ctx, nowMs);
+  const budget = await writes.budget(job);
   const decision = decideExpire(job, budget, nowMs);
   if (decision === null) return null;
   if (decision.kind === "broken" || budget === null) {
@@ -56,7 +67,11 @@ export async function expireJob(
     });
     return "broken";
   }
-  return await writeEnd(ctx, job, budget, decision, {});
+  const ended = await writeEnd(ctx, writes, job, budget, decision);
+  await writes.save();
+  const account = must(await ctx.db.get(job.accountId), `account of job ${job._id} is missing`);
+  await queueWebhook(ctx, { type: "job.expired", account, data: { job: viewJob(job._id, ended) }, nowMs });
+  return ended;
 }
 
 /** Settles ended leases of an account, so that they do not count as held. Returns how many gave their hold back. */
@@ -75,42 +90,29 @@ export async function expireLapsedJobs(
 
 async function writeEnd(
   ctx: MutationCtx,
+  writes: SettlementWrites,
   job: Doc<"jobs">,
-  stored: Doc<"budgets">,
+  budget: Doc<"budgets">,
   decision: Extract<SettleDecision, { kind: "ended" }>,
-  charged: Partial<Doc<"jobs">>,
+  charged: Partial<Doc<"jobs">> = {},
 ): Promise<Doc<"jobs">> {
   const patch = { ...charged, ...decision.end, runnerStepId: null };
   await ctx.db.patch(job._id, patch);
-  const ended = { ...job, ...patch };
-  const { _id: jobId, feature, cycle, overCapUnits, endedAtMs: nowMs } = ended;
+  const { overCapUnits, endedAtMs } = decision.end;
   const after =
     overCapUnits === 0
       ? decision.budget
-      : { ...decision.budget, overCapUnits: tally(stored.overCapUnits, overCapUnits) };
-  const account = must(await ctx.db.get(job.accountId), `account of job ${jobId} is missing`);
-  if (decision.entryUnits > 0) {
-    const entry = {
-      key: jobId,
-      units: decision.entryUnits,
-      atMs: nowMs,
-      sinceMs: job.startedAtMs,
-      origin: { kind: "job" as const, jobId },
-      budgetCycle: cycle,
-    };
-    await spend(
-      ctx,
-      account,
-      { feature, cycle, stored, after, entries: await unbooked(ctx, [entry]) },
-      nowMs,
-    );
-  } else {
-    await ctx.db.patch(stored._id, after);
-  }
-  if (ended.status === "expired") {
-    await queueWebhook(ctx, { type: "job.expired", account, data: { job: viewJob(jobId, ended) }, nowMs });
-  }
-  return ended;
+      : { ...decision.budget, overCapUnits: tally(budget.overCapUnits, overCapUnits) };
+  const entry = {
+    key: job._id,
+    units: decision.entryUnits,
+    atMs: endedAtMs,
+    sinceMs: job.startedAtMs,
+    origin: { kind: "job" as const, jobId: job._id },
+    budgetCycle: job.cycle,
+  };
+  writes.add(budget, after, decision.entryUnits > 0 ? entry : null);
+  return { ...job, ...patch };
 }
 
 /** Keeps usage that was reported after the job had ended. It is not billed, because the hold was already returned. */

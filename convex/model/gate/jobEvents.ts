@@ -7,6 +7,7 @@ import type { SettleOutcome } from "../../../lib/gate/types";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { addLateUnits, BrokenJobError, endJob, expireJob } from "./jobEnds";
+import type { SettlementWrites } from "./settlementWrites";
 
 /** What happens to an admitted job between its start and its end. Callers have found the job and checked the numbers. */
 
@@ -91,9 +92,11 @@ export async function settleJob(
   job: Doc<"jobs">,
   request: { outcome: SettleOutcome; usedUnits: number; fence: number | null; estimated?: boolean },
   nowMs: number,
+  shared?: SettlementWrites,
 ): Promise<SettleAnswer> {
   const reaction = reactionTo(phaseOf(job, nowMs), "settle");
   if (reaction !== "apply") {
+    await shared?.save();
     const ended = reaction === "expire" ? await expireNow(ctx, job, nowMs) : job;
     const lateUnits = newLateUnits(ended, request.usedUnits);
     if (lateUnits === 0) return { kind: "settled", job: view(ended), replayed: true };
@@ -103,7 +106,7 @@ export async function settleJob(
   const end = { status: request.outcome, reportedUnits: request.usedUnits, nowMs };
   return {
     kind: "settled",
-    job: view(await endJob(ctx, job, end, request.estimated ? { estimated: true } : {})),
+    job: view(await endJob(ctx, job, end, request.estimated ? { estimated: true } : {}, shared)),
     replayed: false,
   };
 }

@@ -84,6 +84,45 @@ describe("a batch", () => {
     ]);
   });
 
+  test("settles jobs of several budgets, with duplicates, an expired lease and usage above the hold", async () => {
+    const cycleAnchor = new Date(backend.nowMs() + 5_000).toISOString();
+    const tenant = await createTenant(backend, { limitUnits: 1_000, cycleAnchor });
+    const start = async (key: string, leaseMs = 60_000) =>
+      (await tenant.start({ key, units: 10, leaseMs })).id;
+    const old = await start("previous cycle");
+    await backend.advanceMs(6_000);
+    const [a, b, c, unused] = [await start("a"), await start("b"), await start("c"), await start("unused")];
+    const lapsed = await start("lapsed", 10_000);
+    await tenant.charge({ jobId: lapsed, step: 1, units: 2, fence: 1 });
+    await backend.advanceMs(10_001);
+    const usage = [
+      [a, 12],
+      [b, 13],
+      [a, 1],
+      [unused, 0],
+      [old, 7],
+      [c, 4],
+      [lapsed, 5],
+    ] as const;
+    const answers = await runBatch(
+      tenant,
+      usage.map(([jobId, usedUnits]): Call => ({ call: "settle", jobId, outcome: "completed", usedUnits })),
+    );
+    expect(answers).toMatchObject(usage.map(() => ({ kind: "settled" })));
+    expect(await backend.readAll("budgets")).toMatchObject([
+      { usedUnits: 7, heldUnits: 0 },
+      { usedUnits: 26, heldUnits: 0, overCapUnits: 5, lateUnits: 3, entryCount: 4 },
+    ]);
+    expect(await backend.readAll("entries")).toMatchObject([
+      { key: a, units: 10 },
+      { key: b, units: 10 },
+      { key: old, units: 7 },
+      { key: c, units: 4 },
+      { key: lapsed, units: 2 },
+    ]);
+    expect(await operatorOf(backend).audit()).toMatchObject({ repaired: 0 });
+  });
+
   test("writes the first budget row of a cycle once, also when it is written before the end", async () => {
     const tenant = await createTenant(backend, { limitUnits: 100 });
     expect(await tenant.admit({ key: "too large", units: 101 })).toMatchObject({ kind: "refused" });
