@@ -23,7 +23,7 @@ export function processDeps(env: NodeJS.ProcessEnv = process.env): ServerDeps {
   const url = readVariable(env, "CONVEX_URL");
   const serverSecret = readVariable(env, "HOLDFAST_SERVER_SECRET");
   if (kept?.url !== url || kept.serverSecret !== serverSecret) {
-    const gateway = gatherGateCalls(createConvexGateway({ url, serverSecret }), Date.now);
+    const gateway = gatherGateCalls(createConvexGateway({ url, serverSecret }), Date.now, setImmediate);
     kept = { url, serverSecret, gateway };
   }
   return {

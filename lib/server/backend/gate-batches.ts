@@ -48,8 +48,13 @@ interface Waiting {
  * while it is on its way are gathered and sent as one transaction (`gateBatch:run`) when it is back. They would have
  * met at the budget row of the account in any case: together they neither conflict nor pay for a transaction each.
  * Every caller has the answer that its call would have had alone. Other calls pass through.
+ * @param defer delays the results of a batch until the next one is sent, so the backend works while responses are written
  */
-export function gatherGateCalls(gateway: ConvexGateway, nowMs: () => number): ConvexGateway {
+export function gatherGateCalls(
+  gateway: ConvexGateway,
+  nowMs: () => number,
+  defer: (deliver: () => void) => void = queueMicrotask,
+): ConvexGateway {
   /** By key hash and customer; an entry is here while one of its calls is on its way. */
   const waitingByKey = new Map<string, Waiting[]>();
 
@@ -57,7 +62,7 @@ export function gatherGateCalls(gateway: ConvexGateway, nowMs: () => number): Co
     const waiting: Waiting[] = [];
     waitingByKey.set(queue, waiting);
     await first().catch(ignore);
-    while (waiting.length > 0) await sendBatch(gateway, caller, takeBatch(waiting, nowMs()), nowMs);
+    while (waiting.length > 0) await sendBatch(gateway, caller, takeBatch(waiting, nowMs()), nowMs, defer);
     waitingByKey.delete(queue);
   };
 
@@ -86,15 +91,23 @@ export function gatherGateCalls(gateway: ConvexGateway, nowMs: () => number): Co
 }
 
 /**
- * The calls of the next transaction. Admissions come last: what others give back they may have, and next to each other
- * they read and write their common rows once. Whoever has waited too long hears so now, however many wait: with a
- * backend that hangs, the next transaction would take as long as the one before it.
+ * Consecutive settlements, and consecutive admissions, read and write their common rows once. Admissions come last, so that
+ * they can use the units that settlements release.
  */
+const ORDER: Readonly<Record<GateCall["call"], number>> = {
+  charge: 0,
+  heartbeat: 0,
+  extend: 0,
+  settle: 1,
+  admit: 2,
+};
+
+/** The calls of the next transaction. All late calls are rejected now: if the backend hangs, this one will be as slow. */
 function takeBatch(waiting: Waiting[], nowMs: number): Waiting[] {
   const inTime = withoutLate(waiting.splice(0), nowMs);
   const batch = inTime.splice(0, GATE_BATCH_MAX);
   waiting.push(...inTime);
-  return batch.toSorted((a, b) => Number(a.call.call === "admit") - Number(b.call.call === "admit"));
+  return batch.toSorted((a, b) => ORDER[a.call.call] - ORDER[b.call.call]);
 }
 
 /** Those that may still be sent. The others are told that they were not: nothing is known of a backend this slow. */
@@ -117,6 +130,7 @@ async function sendBatch(
   caller: Caller,
   batch: readonly Waiting[],
   nowMs: () => number,
+  defer: (deliver: () => void) => void,
 ): Promise<void> {
   if (batch.length <= 1) return await sendAlone(batch);
   try {
@@ -125,7 +139,9 @@ async function sendBatch(
     const counts = batchCounts();
     counts.batches += 1;
     counts.batched += batch.length;
-    for (const [index, each] of batch.entries()) each.resolve(answers[index]);
+    defer(() => {
+      for (const [index, each] of batch.entries()) each.resolve(answers[index]);
+    });
   } catch (error) {
     const fault = error instanceof BackendError ? error.fault : undefined;
     // Nothing was committed and one call may be the cause: each finds out for itself.

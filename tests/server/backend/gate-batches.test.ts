@@ -20,6 +20,7 @@ interface SentCall {
 
 let sent: SentCall[];
 let nowMs: number;
+let backend: ConvexGateway;
 let gateway: ConvexGateway;
 beforeEach(() => {
   sent = [];
@@ -28,7 +29,8 @@ beforeEach(() => {
     new Promise<never>((resolve, reject) => {
       sent.push({ name: getFunctionName(ref), args, caller, answer: resolve as never, fail: reject });
     });
-  gateway = gatherGateCalls({ query: keep, mutation: keep, action: keep }, () => nowMs);
+  backend = { query: keep, mutation: keep, action: keep };
+  gateway = gatherGateCalls(backend, () => nowMs);
 });
 
 const keyOf = (keyHash: string): Caller => ({ kind: "key", keyHash });
@@ -78,6 +80,28 @@ test("in a batch, what gives back comes before what takes, and each has its own 
   expect(kinds).toEqual(["settle", "settle", "admit", "admit"]);
   answer(1);
   expect(await answers).toEqual(["a", "b", "job1", "c", "job2"]);
+});
+
+test("the next batch is sent before the results of the previous one are delivered", async () => {
+  const deferred: (() => void)[] = [];
+  gateway = gatherGateCalls(
+    backend,
+    () => nowMs,
+    (deliver) => void deferred.push(deliver),
+  );
+  const results: unknown[] = [];
+  const start = (key: string) => void admit(key).then((result) => results.push(result));
+  ["a", "b", "c"].forEach(start);
+  answer(0);
+  await turn();
+  ["d", "e"].forEach(start);
+  answer(1);
+  await turn();
+  expect(sent[2]!.args.calls).toMatchObject([{ key: "d" }, { key: "e" }]);
+  expect(results).toEqual(["a"]);
+  deferred[0]!();
+  await turn();
+  expect(results).toEqual(["a", "b", "c"]);
 });
 
 test(`a batch has ${GATE_BATCH_MAX} calls at most, and the rest goes with the next`, async () => {
