@@ -9,6 +9,7 @@ import { startEmulator } from "../../lib/kinde-emulator/server.ts";
 import { Storage } from "../../lib/kinde-emulator/storage.ts";
 import { ManualClock } from "../../lib/local-convex/clock.ts";
 import { createServiceKey } from "../../lib/server/auth/api-keys.ts";
+import { CLICK_BATCH_MAX } from "../../lib/server/redirect/click-writer.ts";
 import { assert } from "../../lib/shared/assert.ts";
 import { HOUR_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
 import { runCommand } from "../support/cli.mjs";
@@ -38,7 +39,7 @@ await runCommand("bench:cost", USAGE, OPTIONS, async (options) => {
   const figures = await withTempFolder(async (folder) => ({
     ...(await countCalls(folder)),
     "bytes on disk per click": {
-      "one link, batches of 100": await bytesPerClick(join(folder, "flood.sqlite"), 1, 100),
+      "one link, full batches": await bytesPerClick(join(folder, "flood.sqlite"), 1, CLICK_BATCH_MAX),
       "50 accounts, one click at a time": await bytesPerClick(join(folder, "mixed.sqlite"), 50, 1),
     },
   }));
@@ -178,14 +179,15 @@ async function clicker(
 /** The size of the whole file, with indexes, counters and its fixed overhead. */
 async function bytesPerClick(file: string, accounts: number, batch: number): Promise<number> {
   const local = await openEngine(file);
+  let sent = 0;
   try {
     const links = await Promise.all(
       Array.from({ length: accounts }, async () => clicker(local, await makeEngineAccount(local, "bench"))),
     );
-    for (let sent = 0; sent < CLICKS; sent += accounts * batch)
+    for (; sent < CLICKS; sent += accounts * batch)
       await Promise.all(links.map((click) => click(batch, Date.now())));
   } finally {
     await local.close();
   }
-  return Math.round(statSync(file).size / CLICKS);
+  return Math.round(statSync(file).size / sent);
 }

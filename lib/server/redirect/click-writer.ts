@@ -5,8 +5,8 @@ import { ClickLanes, type QueuedClick } from "./click-lanes.ts";
 import { SEGMENT_RECORDS_MAX, type Spool } from "./spool.ts";
 import { within, type After } from "./timers.ts";
 
-/** Clicks of one mutation: it stays well within Convex's limits, and one conflict costs little. */
-const BATCH_MAX = 100;
+/** Clicks per mutation. The embedded engine runs one transaction at a time, so an admission can wait for a whole batch. */
+export const CLICK_BATCH_MAX = 64;
 const IN_FLIGHT_MAX = 4;
 /** With a spool an answered click is safe, so it can wait for company: fewer, fuller mutations. */
 const FLUSH_AFTER_MS = 200;
@@ -95,7 +95,7 @@ export function createClickWriter(options: ClickWriterOptions): ClickWriter {
 
   const lanes = new ClickLanes({
     write: options.write,
-    batchMax: options.batchMax ?? BATCH_MAX,
+    batchMax: options.batchMax ?? CLICK_BATCH_MAX,
     inFlightMax: options.inFlightMax ?? IN_FLIGHT_MAX,
     flushAfterMs: options.flushAfterMs ?? FLUSH_AFTER_MS,
     after,
