@@ -15,6 +15,7 @@ import { isPackReference, PACK_ROWS, Packs } from "./packs.ts";
 import { CACHED_SCAN_ROWS_MAX, ReadCache, type Scan } from "./read-cache.ts";
 import { Trees } from "./trees.ts";
 import { decodeId } from "./values/doc-id.ts";
+import { bufferToKey, keyToBuffer } from "./values/order-key.ts";
 
 /** Greater than every key: user keys start with a tag of at most 0x15, ids with a creation time. */
 const KEY_MAX = Buffer.alloc(17, 0xff);
@@ -30,8 +31,6 @@ const CREATION_TIME_BYTES = 8;
 const CREATED_MAX = 2n ** 63n - 1n;
 
 export type Row = [key: string, json: string];
-
-const toBuffer = (key: string): Buffer => Buffer.from(key, "latin1");
 
 const scratch = new DataView(new ArrayBuffer(CREATION_TIME_BYTES));
 
@@ -80,7 +79,7 @@ export class Storage {
     const cached = this.cache.document(tableNumber, id);
     if (cached !== undefined) return cached;
     try {
-      const row = this.trees.documents(tableNumber)?.get.get(createdOf(id), toBuffer(id));
+      const row = this.trees.documents(tableNumber)?.get.get(createdOf(id), keyToBuffer(id));
       if (row === undefined) return null;
       const json = this.packs.resolve((row as [string])[0]);
       this.cache.setDocument(tableNumber, id, json);
@@ -101,7 +100,7 @@ export class Storage {
     return this.cachedScan(-tableNumber, tableNumber, { lo, hi, order, limit }, () => {
       const scan = this.trees.scanDocuments(tableNumber, order, limit);
       const until = hi === null ? CREATED_MAX : createdOf(hi);
-      return this.rows(scan, createdOf(lo), until, toBuffer(lo), hi === null ? KEY_MAX : toBuffer(hi));
+      return this.rows(scan, createdOf(lo), until, keyToBuffer(lo), hi === null ? KEY_MAX : keyToBuffer(hi));
     });
   }
 
@@ -116,7 +115,7 @@ export class Storage {
   ): Row[] {
     return this.cachedScan(indexId, tableNumber, { lo, hi, order, limit }, () => {
       const scan = this.trees.scanIndex(indexId, tableNumber, order, limit);
-      return this.rows(scan, toBuffer(lo), hi === null ? KEY_MAX : toBuffer(hi));
+      return this.rows(scan, keyToBuffer(lo), hi === null ? KEY_MAX : keyToBuffer(hi));
     });
   }
 
@@ -151,7 +150,7 @@ export class Storage {
   private put(tableNumber: number, id: string, json: string): void {
     this.cache.invalidateScans(-tableNumber);
     const { put } = this.trees.documentsForWrite(tableNumber);
-    if (put.run(createdOf(id), toBuffer(id), json).changes === 1) return;
+    if (put.run(createdOf(id), keyToBuffer(id), json).changes === 1) return;
     if (this.unpack(tableNumber, id)) return this.put(tableNumber, id, json);
     throw new StorageError("corrupt", `${this.file}: two documents have the same creation time.`);
   }
@@ -167,7 +166,7 @@ export class Storage {
   /** Dissolves the pack of a document, so that no old text outlives a change. False if it is not packed. */
   private unpack(tableNumber: number, id: string): boolean {
     const { get, restore } = this.trees.documentsForWrite(tableNumber);
-    const [stored] = (get.get(createdOf(id), toBuffer(id)) ?? []) as [string?];
+    const [stored] = (get.get(createdOf(id), keyToBuffer(id)) ?? []) as [string?];
     if (stored === undefined || !isPackReference(stored)) return false;
     for (const json of this.packs.remove(stored))
       restore.run(json, createdOf(decodeId((JSON.parse(json) as { _id: string })._id)!.internal));
@@ -177,12 +176,12 @@ export class Storage {
   /** Every key ends with the internal id of its document. */
   putIndexKey(indexId: number, key: string): void {
     this.cache.invalidateScans(indexId);
-    this.trees.indexForWrite(indexId).put.run(toBuffer(key), createdOf(key.slice(-ID_BYTES)));
+    this.trees.indexForWrite(indexId).put.run(keyToBuffer(key), createdOf(key.slice(-ID_BYTES)));
   }
 
   deleteIndexKey(indexId: number, key: string): void {
     this.cache.invalidateScans(indexId);
-    this.trees.index(indexId)?.delete.run(toBuffer(key));
+    this.trees.index(indexId)?.delete.run(keyToBuffer(key));
   }
 
   /** Removes an index with all its keys; pages that held keys are not written, so it takes little of the log. */
@@ -289,7 +288,7 @@ export class Storage {
     if (scan === null) return [];
     try {
       const rows = scan.all(...parameters) as [Buffer, string][];
-      return rows.map(([key, stored]) => [key.toString("latin1"), this.packs.resolve(stored)]);
+      return rows.map(([key, stored]) => [bufferToKey(key), this.packs.resolve(stored)]);
     } catch (error) {
       throw this.readFailed(error);
     }

@@ -62,23 +62,6 @@ export function checkArgs(args: JsonValue): number {
   return bytes;
 }
 
-/** The size of a value by Convex's measure, in bytes. Expects a valid value. */
-export function valueSize(value: JsonValue): number {
-  if (typeof value === "string") return 2 + utf8Length(value);
-  if (typeof value === "number") return NUMBER_BYTES;
-  if (typeof value === "boolean" || value === null) return 1;
-  let bytes = 2;
-  if (Array.isArray(value)) {
-    for (const element of value) bytes += valueSize(element);
-    return bytes;
-  }
-  for (const field in value) {
-    if (field.charCodeAt(0) === 36) return encodedSize(value, field);
-    bytes += utf8Length(field) + 1 + valueSize(value[field]!);
-  }
-  return bytes;
-}
-
 function check(value: JsonValue, depth: number): number {
   if (typeof value === "string") return 2 + checkString(value);
   if (typeof value === "number") {
@@ -193,10 +176,6 @@ function checkSpecial(value: number): void {
   }
 }
 
-function encodedSize(object: JsonObject, field: string): number {
-  return field === "$bytes" ? 2 + Buffer.byteLength(encodedText(object, "$bytes"), "base64") : NUMBER_BYTES;
-}
-
 function checkString(text: string): number {
   const bytes = wellFormedUtf8Length(text);
   if (bytes === -1) {
@@ -205,11 +184,6 @@ function checkString(text: string): number {
     );
   }
   return bytes;
-}
-
-function utf8Length(text: string): number {
-  const bytes = wellFormedUtf8Length(text);
-  return bytes === -1 ? Buffer.byteLength(text, "utf8") : bytes;
 }
 
 /** The number of UTF-8 bytes, or -1 when there is a lone surrogate. */

@@ -78,8 +78,8 @@ export function keyToBuffer(key: string): Buffer {
 }
 
 /** The key stored in a BLOB column. */
-export function bufferToKey(buffer: Uint8Array): string {
-  return Buffer.from(buffer.buffer, buffer.byteOffset, buffer.byteLength).toString("latin1");
+export function bufferToKey(buffer: Buffer): string {
+  return buffer.toString("latin1");
 }
 
 /**

@@ -1,12 +1,7 @@
 import { type Value, convexToJson, getConvexSize, getDocumentSize } from "convex/values";
 import { describe, expect, test } from "vitest";
 import * as fc from "fast-check";
-import {
-  checkArgs,
-  checkDocument,
-  checkValue,
-  valueSize,
-} from "../../../lib/local-convex/values/check-value.ts";
+import { checkArgs, checkDocument, checkValue } from "../../../lib/local-convex/values/check-value.ts";
 import type { JsonObject, JsonValue } from "../../../lib/local-convex/values/json.ts";
 import { convexObject, convexValue } from "../../helpers/convex-values.ts";
 
@@ -24,7 +19,6 @@ describe("sizes", () => {
   test("random values have the size the official library gives them", () => {
     const property = fc.property(convexValue(), (value) => {
       const json = convexToJson(value);
-      expect(valueSize(json)).toBe(getConvexSize(value));
       expect(checkValue(json)).toBe(getConvexSize(value));
     });
     fc.assert(property, { seed: 6, numRuns: 5000 });

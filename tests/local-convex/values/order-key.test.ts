@@ -122,7 +122,7 @@ describe("keys as bytes", () => {
   });
 
   test("a view into a larger buffer gives only its own bytes", () => {
-    expect(bufferToKey(new Uint8Array([9, 65, 66, 9]).subarray(1, 3))).toBe("AB");
+    expect(bufferToKey(Buffer.from([9, 65, 66, 9]).subarray(1, 3))).toBe("AB");
   });
 
   test.each([
