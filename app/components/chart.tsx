@@ -7,8 +7,8 @@ import { useId } from "react";
 export interface Series {
   readonly name: string;
   readonly values: readonly (number | null)[];
-  /** --chart-1 to --chart-6 of app/globals.css. */
-  readonly color: 1 | 2 | 3 | 4 | 5 | 6;
+  /** --chart-1 to --chart-7 of app/globals.css. */
+  readonly color: 1 | 2 | 3 | 4 | 5 | 6 | 7;
   readonly kind?: "bar" | "line";
 }
 

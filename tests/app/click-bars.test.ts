@@ -1,4 +1,5 @@
 import { afterEach, expect, test, vi } from "vitest";
+import { CLICK_CLASSES } from "../../app/app/links/click-classes.ts";
 import { askedSpans, barOf, barStarts, lastTurnMs, SPANS } from "../../app/app/links/[linkId]/click-bars.ts";
 import { HOUR_MS } from "../../lib/shared/durations.ts";
 
@@ -72,4 +73,9 @@ test("30 days are no longer than one answer may be asked for", () => {
   const hourMs = Date.parse("2026-11-05T22:00Z");
   const { over } = askedSpans(barStarts(MONTH, hourMs), hourMs);
   expect(over.untilMs - over.fromMs).toBeLessThanOrEqual(31 * 24 * HOUR_MS);
+});
+
+test("every class of clicks has its own colour in the chart", () => {
+  const colors = Object.values(CLICK_CLASSES).map(({ color }) => color);
+  expect([...new Set(colors)]).toEqual(colors);
 });

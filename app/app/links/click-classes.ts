@@ -1,10 +1,11 @@
 import type { StatsClass } from "../../../lib/links/classify.ts";
 import type { Tone } from "../../components/badge.tsx";
+import type { Series } from "../../components/chart.tsx";
 
 interface Look {
   readonly name: string;
   readonly tone: Tone;
-  readonly color: 1 | 2 | 3 | 4 | 5 | 6;
+  readonly color: Series["color"];
 }
 
 /** How the classes of clicks are named and painted; the order is that of the chart, from the bottom. */
@@ -15,5 +16,5 @@ export const CLICK_CLASSES: Readonly<Record<StatsClass, Look>> = {
   head: { name: "Headers only", tone: "neutral", color: 6 },
   over_cap: { name: "Over the cap", tone: "warn", color: 2 },
   inactive: { name: "Link inactive", tone: "neutral", color: 5 },
-  throttled: { name: "Over the visitor limit", tone: "warn", color: 2 },
+  throttled: { name: "Over the visitor limit", tone: "warn", color: 7 },
 };
