@@ -37,8 +37,8 @@ export default function ChartCanvas({ data }: { data: ChartData }) {
     const plot = new uPlot(options, valuesOf(data), element);
     const sized = new ResizeObserver(() => plot.setSize({ width: element.clientWidth, height: HEIGHT_PX }));
     sized.observe(element);
-    // Colours are read when it is drawn, so another theme means drawing again.
-    const repaint = () => plot.redraw(false);
+    // Bars keep their colour in cached paths, which `redraw(false)` would reuse after a theme change.
+    const repaint = () => plot.setData(plot.data);
     const dark = matchMedia("(prefers-color-scheme: dark)");
     const chosen = new MutationObserver(repaint);
     dark.addEventListener("change", repaint);

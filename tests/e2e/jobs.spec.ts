@@ -147,9 +147,18 @@ test("heartbeat, extension and cap are seen as they happen", async ({ page, stac
   await expect(page.getByRole("table", { name: "Estimates by kind" })).toContainText("1,800");
   const estimates = page.getByRole("region", { name: "Estimated and actual usage" });
   await expect(estimates).toContainText(/held 1,500 .* used 1,500 \(100%\).* 1,800/);
-  await expect(
-    estimates.getByRole("figure", { name: /^Tokens held and used/ }).locator("canvas"),
-  ).toBeVisible();
+  const canvas = estimates.getByRole("figure", { name: /^Tokens held and used/ }).locator("canvas");
+  await expect(canvas).toBeVisible();
+  const barMatchesTheme = () =>
+    canvas.evaluate((element: HTMLCanvasElement) => {
+      element.style.color = "var(--chart-1)";
+      const { width, height } = element;
+      const [red, green, blue] = element.getContext("2d")!.getImageData(width / 2, height * 0.6, 1, 1).data;
+      return getComputedStyle(element).color === `rgb(${red}, ${green}, ${blue})`;
+    });
+  await expect.poll(barMatchesTheme).toBe(true);
+  await page.emulateMedia({ colorScheme: "dark" });
+  await expect.poll(barMatchesTheme).toBe(true);
   await estimates.getByText("View data").click();
   await expect(estimates.getByRole("columnheader", { name: "Over the hold" })).toBeVisible();
 });
