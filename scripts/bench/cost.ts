@@ -39,6 +39,7 @@ await runCommand("bench:cost", USAGE, OPTIONS, async (options) => {
   const figures = await withTempFolder(async (folder) => ({
     ...(await countCalls(folder)),
     "bytes on disk per click": {
+      "one link, batches of 100": await bytesPerClick(join(folder, "hundreds.sqlite"), 1, 100),
       "one link, full batches": await bytesPerClick(join(folder, "flood.sqlite"), 1, CLICK_BATCH_MAX),
       "50 accounts, one click at a time": await bytesPerClick(join(folder, "mixed.sqlite"), 50, 1),
     },
