@@ -16,7 +16,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { LogEvent } from "../../../lib/server/deps.ts";
 import type { Click } from "../../../lib/server/redirect/click.ts";
-import { CLICK_BATCH_MAX, createClickWriter } from "../../../lib/server/redirect/click-writer.ts";
+import { createClickWriter } from "../../../lib/server/redirect/click-writer.ts";
 import { decodeRecords, encodeRecord } from "../../../lib/server/redirect/spool-records.ts";
 import { SEGMENT_RECORDS_MAX, Spool, type SpoolOptions } from "../../../lib/server/redirect/spool.ts";
 import { FakeLedger, makeClick, ManualTime, newKey, settle } from "./helpers.ts";
@@ -138,9 +138,9 @@ describe("the writer with a spool", () => {
 
   test("a full batch does not wait for the time", async () => {
     const writer = makeWriter(openSpool());
-    await Promise.all(Array.from({ length: CLICK_BATCH_MAX }, () => writer.record(makeClick())));
+    await Promise.all(Array.from({ length: 64 }, () => writer.record(makeClick())));
     await settle();
-    expect(ledger.batches.map(({ clicks }) => clicks.length)).toEqual([CLICK_BATCH_MAX]);
+    expect(ledger.batches.map(({ clicks }) => clicks.length)).toEqual([64]);
   });
 
   test("files do not pile up while the ledger keeps pace", async () => {
