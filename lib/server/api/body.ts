@@ -1,4 +1,5 @@
 import type { PlainRequest } from "../http/messages.ts";
+import { readRawBody } from "../http/raw-body.ts";
 import { ApiProblem } from "./answers.ts";
 import { spoilRoundedNumbers } from "./exact-numbers.ts";
 import { jsonErrorPosition } from "./json-position.ts";
@@ -37,22 +38,11 @@ export async function readJsonBody(
 }
 
 /** Reads a whole body. Throws `ApiProblem` (`too_large`, `invalid`). */
-export async function readBytes({ body, headers }: PlainRequest, bytesMax: number): Promise<Uint8Array> {
-  if (Number(headers.get("content-length") ?? "0") > bytesMax) throw tooLarge(bytesMax);
-  const chunks: Uint8Array[] = [];
-  let bytes = 0;
-  try {
-    for await (const chunk of body ?? []) {
-      bytes += chunk.byteLength;
-      if (bytes > bytesMax) throw tooLarge(bytesMax);
-      chunks.push(chunk);
-    }
-  } catch (error) {
-    if (error instanceof ApiProblem) throw error;
-    // The caller went before the end. Nobody reads this answer, and it is no fault of ours to be logged.
-    throw invalidBody("The request body is incomplete.");
-  }
-  return Buffer.concat(chunks);
+export async function readBytes(request: PlainRequest, bytesMax: number): Promise<Uint8Array> {
+  const raw = await readRawBody(request, bytesMax);
+  if (raw.kind === "too_large") throw tooLarge(bytesMax);
+  if (raw.kind === "cut") throw invalidBody("The request body is incomplete.");
+  return raw.bytes;
 }
 
 function decode(bytes: Uint8Array): string {
