@@ -131,6 +131,7 @@ export const operationTables = {
       v.literal("late_usage"),
       v.literal("closed_cycle_drift"),
       v.literal("repeated_failure"),
+      v.literal("zero_rejected"),
       v.literal("dead_event"),
       v.literal("unknown_plan"),
       v.literal("missed_webhooks"),

@@ -51,6 +51,9 @@ export function kindeProvider(client: KindeClient, { customerIdOf }: KindeProvid
         const refusal = await beforeItsCycle(client, { agreementId, featureKey }, meter);
         if (refusal !== null) return refusal;
       }
+      // Kinde may reject a value of 0, so it is only sent to a meter that shows something else.
+      if (totalUnits === 0 && (await showsTotal(client, { agreementId, featureKey }, 0)))
+        return { kind: "set" };
       const answer = await client.writeMeter({ agreementId, featureKey, totalUnits, startBeforeMs });
       if (answer.kind !== "failed") return { kind: "set" };
       return isUnpriced(answer)
@@ -121,12 +124,16 @@ async function withoutPrice(
   totalUnits: number,
   refusal: Failure,
 ): Promise<TotalWrite> {
-  const answer = await client.readMeter(address);
-  if (answer.kind !== "failed") {
-    const total = liveTotalOf(answer);
-    if (total.kind === "total" && total.totalUnits === totalUnits) return { kind: "set" };
-  }
+  if (await showsTotal(client, address, totalUnits)) return { kind: "set" };
   return { ...meterFailure(refusal), retryAfterMs: WAIT_MS_MAX };
+}
+
+/** False also when the meter cannot be read. */
+async function showsTotal(client: KindeClient, address: MeterAddress, totalUnits: number): Promise<boolean> {
+  const answer = await client.readMeter(address);
+  if (answer.kind === "failed") return false;
+  const total = liveTotalOf(answer);
+  return total.kind === "total" && total.totalUnits === totalUnits;
 }
 
 function readOf(total: CycleTotal): TotalRead {

@@ -13,7 +13,13 @@ import { WAIT_MS_MAX } from "../shared/due.ts";
 /** `not_started`: the sender looked at the clock and found that it was too late to begin. */
 export type SendOutcome =
   | { readonly kind: "confirmed" }
-  | { readonly kind: "failed"; readonly retryAfterMs: number | null; readonly error: string }
+  | {
+      readonly kind: "failed";
+      readonly retryAfterMs: number | null;
+      readonly error: string;
+      /** The provider refused a total of 0. */
+      readonly isZeroRejected?: true;
+    }
   | { readonly kind: "unknown"; readonly retryAfterMs: number | null; readonly error: string }
   | { readonly kind: "not_started" };
 
@@ -42,6 +48,8 @@ export type Settled =
       readonly markNotBeforeMs: number | null;
       /** It has failed ten times in a row or more: have a review open. */
       readonly review: boolean;
+      /** Retrying is unlikely to help and the customer is over-billed, so a review opens at once. */
+      readonly isZeroRejected?: true;
     }
   /** The answer of a sender that lost the meter to another one. Nothing is stored. */
   | { readonly kind: "stale" };
@@ -77,7 +85,8 @@ export function afterSend(
         notBeforeMs,
         error: outcome.error,
       } as const;
-      return settled(failed, notBeforeMs);
+      const result = settled(failed, notBeforeMs);
+      return outcome.isZeroRejected ? { ...result, isZeroRejected: true } : result;
     }
     case "unknown":
       return settleUnknown(answered, outcome, meter, nowMs);
@@ -219,7 +228,7 @@ function ownWait(attempts: number, { closesAtMs }: { readonly closesAtMs: number
   return Math.min(waitMs, Math.max(FLUSH_EVERY_MS, closesAtMs - FLUSH_SPAN_MS - nowMs));
 }
 
-function settled(state: ReportState, markNotBeforeMs: number | null): Settled {
+function settled(state: ReportState, markNotBeforeMs: number | null): Extract<Settled, { kind: "settled" }> {
   const review = state.attempts >= REVIEW_AFTER_ATTEMPTS && state.error !== null;
   return { kind: "settled", state, markNotBeforeMs, review };
 }

@@ -9,7 +9,12 @@ import { Actor } from "../actor.tsx";
 import { OwnerLink } from "../owner-link.tsx";
 import { type Decision, DECISIONS, kindOf, type ReviewView } from "./words.ts";
 
-const METER_KINDS: readonly string[] = ["late_usage", "closed_cycle_drift", "repeated_failure"];
+const METER_KINDS: readonly string[] = [
+  "late_usage",
+  "closed_cycle_drift",
+  "repeated_failure",
+  "zero_rejected",
+];
 
 /** One review: what it is, the evidence, and the decision or the way to it. */
 export function ReviewItem({ review, onDecide }: { review: ReviewView; onDecide: () => void }) {

@@ -23,6 +23,11 @@ export const KINDS: Record<Known, { name: string; about: string }> = {
     name: "Reports keep failing",
     about: "Reporting failed repeatedly. Retries continue. Check why the provider rejects the report.",
   },
+  zero_rejected: {
+    name: "Meter cannot be reset to 0",
+    about:
+      "The ledger has no usage for this meter, but the provider rejects a total of 0 and may bill the old total. Correct the meter or the invoice at the provider. Retries continue.",
+  },
   dead_event: {
     name: "Billing event failed",
     about: "The event ran out of attempts or cannot be applied. Inspect and replay it in the inbox.",

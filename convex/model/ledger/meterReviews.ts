@@ -51,7 +51,7 @@ export async function reviewLate(
 export async function withdraw(
   ctx: MutationCtx,
   meter: Doc<"meters">,
-  kind: "late_usage" | "closed_cycle_drift" | "repeated_failure",
+  kind: "late_usage" | "closed_cycle_drift" | "repeated_failure" | "zero_rejected",
   why: keyof typeof WITHDRAWN,
   nowMs: number,
 ): Promise<void> {

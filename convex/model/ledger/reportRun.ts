@@ -182,7 +182,10 @@ export async function attemptWrite(
 ): Promise<{ outcome: SendOutcome; isRefused: boolean }> {
   if (Date.now() >= startBeforeMs) return { outcome: { kind: "not_started" }, isRefused: false };
   const write = await writeTotal(ctx, target, totalUnits, startBeforeMs);
-  return { outcome: outcomeOf(answerOf(write)), isRefused: write.kind === "failed" && write.isRefused };
+  const outcome = outcomeOf(answerOf(write));
+  const isRefused = write.kind === "failed" && write.isRefused;
+  const isZeroRejected = isRefused && totalUnits === 0 && outcome.kind === "failed";
+  return { outcome: isZeroRejected ? { ...outcome, isZeroRejected } : outcome, isRefused };
 }
 
 function answerOf(write: TotalWrite): Parameters<typeof outcomeOf>[0] {

@@ -174,6 +174,7 @@ export async function applyStep(
   const isOver = step.kind === "done" || step.kind === "review";
   if (isOver && stored.attempts >= REVIEW_AFTER_ATTEMPTS)
     await withdraw(ctx, meter, "repeated_failure", "over", nowMs);
+  if (isOver && stored.attempts > 0) await withdraw(ctx, meter, "zero_rejected", "over", nowMs);
   switch (step.kind) {
     case "send":
       await withdraw(ctx, meter, "late_usage", "reopened", nowMs);
@@ -239,6 +240,7 @@ export const outcomeValidator = v.union(
     kind: v.union(v.literal("failed"), v.literal("unknown")),
     retryAfterMs: v.union(v.number(), v.null()),
     error: v.string(),
+    isZeroRejected: v.optional(v.literal(true)),
   }),
   v.object({ kind: v.literal("not_started") }),
 );
@@ -313,7 +315,16 @@ export async function applySettled(
   if (state.attempts === 0 && before.attempts >= REVIEW_AFTER_ATTEMPTS)
     await withdraw(ctx, meter, "repeated_failure", "sent", nowMs);
   if (markNotBeforeMs !== null) await markMeter(ctx, meter._id, markNotBeforeMs);
-  if (review) {
+  if (state.attempts === 0 && before.attempts > 0) await withdraw(ctx, meter, "zero_rejected", "sent", nowMs);
+  if (settled.isZeroRejected) {
+    await openReview(ctx, {
+      kind: "zero_rejected",
+      subject: meter._id,
+      accountId: meter.accountId,
+      detail: `The provider rejected a total of 0 for ${meter.feature} ${meter.cycle}: ${state.error}`,
+      nowMs,
+    });
+  } else if (review) {
     await openReview(ctx, {
       kind: "repeated_failure",
       subject: meter._id,

@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 
 import { CAUSES } from "../../../lib/ledger/reconcile.ts";
 import { REQUEST_TIMEOUT_MS, SEND_LEASE_MS } from "../../../lib/ledger/report-state.ts";
@@ -636,4 +636,27 @@ describe("the end of a cycle", () => {
     await kinde.ledger.reconcile(kinde.accountId);
     expect(await shown()).toEqual([{ totalUnits: 1, atMs: kinde.backend.nowMs() }]);
   });
+});
+
+test("a rejected total of 0 opens a review at once, which is withdrawn when the meter reads 0", async () => {
+  await clicks(7);
+  await kinde.ledger.report();
+  await clicks(1, { units: -7 });
+  const realFetch = fetch;
+  const rejecting = vi
+    .spyOn(globalThis, "fetch")
+    .mockImplementation(async (url, init) =>
+      typeof init?.body === "string" && init.body.includes('"meter_value":"0"')
+        ? Response.json({ errors: [{ code: "METER_VALUE_INVALID" }] }, { status: 400 })
+        : await realFetch(url, init),
+    );
+  onTestFinished(() => rejecting.mockRestore());
+  expect(await kinde.ledger.report()).toMatchObject({ refused: 1 });
+  expect(await kinde.ledger.reviews()).toMatchObject([{ kind: "zero_rejected", status: "open" }]);
+
+  await kinde.write(-7, { meter_type_code: "delta" });
+  await kinde.advance(SEND_LEASE_MS);
+  await kinde.ledger.report();
+  expect(await kinde.ledger.reviews()).toMatchObject([{ kind: "zero_rejected", status: "withdrawn" }]);
+  expect(await only()).toMatchObject({ ledgerUnits: 0, meterUnits: 0, verdict: "match" });
 });

@@ -181,3 +181,12 @@ test("the fixed provider without such a place says that it has no meter", async 
   expect(await fixed.setTotal(meter, 12, LATER_MS)).toMatchObject({ kind: "no_meter" });
   expect(await fixed.readTotal(meter)).toMatchObject({ kind: "no_meter" });
 });
+
+test.each([
+  [0, ["GET"]],
+  [5, ["GET", "POST"]],
+])("a total of 0 for a meter that reads %i takes the requests %j", async (current_usage, methods) => {
+  bench.server.script(METER_PATH, ...methods.map(() => ({ ...OK, current_usage, meter_usages: [] })));
+  expect(await provider().setTotal(meter, 0, LATER_MS)).toEqual({ kind: "set" });
+  expect(bench.server.seen.map(({ method }) => method)).toEqual(methods);
+});
