@@ -4,7 +4,7 @@ import { useConvex } from "convex/react";
 import { type ReactNode, useEffect, useRef, useState } from "react";
 import { api } from "../../convex/_generated/api.js";
 import { sumUnits } from "../../lib/gate/audit.ts";
-import { readSummary, type UsageSummary } from "../../lib/usage/summary.ts";
+import { type Group, readSummary, type UsageSummary } from "../../lib/usage/summary.ts";
 import { FormError } from "../components/field.tsx";
 import { formatUnits } from "../components/format.ts";
 import { FilterField } from "../components/list-controls.tsx";
@@ -59,7 +59,7 @@ function Bars({
 }: {
   summary: UsageSummary;
 }): ReactNode {
-  const bars = [
+  const bars: Omit<Group, "count">[] = [
     ...groups.slice(0, BARS_MAX),
     { key: "(other)", units: otherUnits + sumUnits(groups.slice(BARS_MAX)) },
     { key: "(not set)", units: ungroupedUnits },
@@ -68,11 +68,14 @@ function Bars({
     <ul className="flex flex-col gap-3 text-sm">
       {bars
         .filter(({ units }) => units > 0)
-        .map(({ key, units }) => (
+        .map(({ key, units, missingUnitsMax = 0 }) => (
           <li key={key} className="flex flex-col gap-1">
             <span className="flex justify-between gap-4">
               <span className="truncate">{key}</span>
-              <span className="tabular-nums">{formatUnits(units)}</span>
+              <span className="shrink-0 tabular-nums">
+                {missingUnitsMax > 0 && "At least "}
+                {formatUnits(units)}
+              </span>
             </span>
             <MeterBar
               isSmall

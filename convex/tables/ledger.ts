@@ -101,6 +101,7 @@ export const ledgerTables = {
     totalUnits: v.number(),
     groups: v.array(groupValidator),
     otherUnits: v.number(),
+    unlistedUnitsMax: v.optional(v.number()),
   }).index("by_account_feature_cycle", ["accountId", "feature", "cycle"]),
 
   /** "This meter may be behind": at most one a meter. Written by ledger.ts, taken by the reporter when it is due. */

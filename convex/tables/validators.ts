@@ -18,7 +18,12 @@ export const metadataValidator = v.record(v.string(), v.string());
 /** Units per cycle by feature. Null means unlimited. */
 export const limitsValidator = v.record(v.string(), v.union(v.number(), v.null()));
 export const cycleValidator = v.object({ name: v.string(), startMs: v.number(), endMs: v.number() });
-export const groupValidator = v.object({ key: v.string(), units: v.number(), count: v.number() });
+export const groupValidator = v.object({
+  key: v.string(),
+  units: v.number(),
+  count: v.number(),
+  missingUnitsMax: v.optional(v.number()),
+});
 export const webhookEventValidator = v.union(...WEBHOOK_EVENTS.map((type) => v.literal(type)));
 
 export const providerValidator = v.union(v.literal("fixed"), v.literal("kinde"));

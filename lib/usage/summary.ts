@@ -10,12 +10,16 @@ export interface Group {
   key: string;
   units: number;
   count: number;
+  /** Set if earlier usage of this value may be in `otherUnits`: the most that `units` can be short by. */
+  missingUnitsMax?: number;
 }
 
 export interface Breakdown {
   readonly groups: Group[];
-  /** Units of values that first appeared after `GROUPS_MAX` others. */
+  /** Units of the groups that were dropped. */
   readonly otherUnits: number;
+  /** Set once a group was dropped: the most that a value without a group can have used. */
+  readonly unlistedUnitsMax?: number;
 }
 
 export const EMPTY_BREAKDOWN: Breakdown = { groups: [], otherUnits: 0 };
@@ -32,20 +36,32 @@ export function labelsOf(
   return labels;
 }
 
-/** Adds groups in order. A group that is listed is always exact: a value is never split with `otherUnits`. */
-export function addGroups(
-  before: Breakdown,
-  added: readonly Group[],
-  groupsMax: number = GROUPS_MAX,
-): Breakdown {
+/** Adds groups without dropping any. A new value may have been dropped earlier, so it is marked as possibly short. */
+export function addGroups(before: Breakdown, added: readonly Group[]): Breakdown {
   const groups = new Map(before.groups.map((group) => [group.key, group]));
-  let { otherUnits } = before;
+  const { otherUnits, unlistedUnitsMax } = before;
+  const mark = unlistedUnitsMax === undefined ? {} : { missingUnitsMax: unlistedUnitsMax };
   for (const { key, units, count } of added) {
-    const known = groups.get(key);
-    if (known === undefined && groups.size >= groupsMax) otherUnits += units;
-    else groups.set(key, { key, units: units + (known?.units ?? 0), count: count + (known?.count ?? 0) });
+    const known = groups.get(key) ?? { key, units: 0, count: 0, ...mark };
+    groups.set(key, { ...known, units: known.units + units, count: known.count + count });
   }
-  return { groups: [...groups.values()], otherUnits };
+  return { groups: [...groups.values()], otherUnits, unlistedUnitsMax };
+}
+
+/**
+ * Bounds a breakdown for storage with the Space-Saving algorithm. Groups rank by the most they can have used, so a value
+ * that grows in small steps still displaces the others. One with more than 1/`GROUPS_MAX` of all units is never dropped.
+ */
+export function keepLargest(breakdown: Breakdown): Breakdown {
+  const unitsMax = ({ units, missingUnitsMax = 0 }: Group): number => units + missingUnitsMax;
+  const groups = breakdown.groups.toSorted((a, b) => unitsMax(b) - unitsMax(a));
+  const dropped = groups.splice(GROUPS_MAX);
+  if (dropped[0] === undefined) return breakdown;
+  return {
+    groups,
+    otherUnits: breakdown.otherUnits + sumUnits(dropped),
+    unlistedUnitsMax: unitsMax(dropped[0]),
+  };
 }
 
 interface SummaryFields extends Breakdown {
@@ -55,38 +71,41 @@ interface SummaryFields extends Breakdown {
   readonly metadataKeys: string[];
 }
 
-export interface UsageSummary extends SummaryFields {
+export interface UsageSummary extends Omit<SummaryFields, "unlistedUnitsMax"> {
   readonly groupBy: string;
   readonly ungroupedUnits: number;
+  /** Every value is listed, with exact figures. */
+  readonly isComplete: boolean;
 }
 
-/** Adds up the pages of a summary. Days are sorted by date, other groups by units. */
+/** Adds up the pages of a summary and lists the largest groups. Days are sorted by date, other groups by units. */
 export async function readSummary(
   groupBy: string,
   readPage: (after?: number) => Promise<SummaryFields & { next: number | null }>,
 ): Promise<UsageSummary> {
   let page = await readPage();
   let { totalUnits, metadataKeys } = page;
-  let breakdown = addGroups({ groups: [], otherUnits: page.otherUnits }, page.groups);
+  let breakdown: Breakdown = page;
   while (page.next !== null) {
     page = await readPage(page.next);
     totalUnits += page.totalUnits;
     metadataKeys = [...new Set([...metadataKeys, ...page.metadataKeys])];
     breakdown = addGroups(breakdown, page.groups);
   }
-  const { otherUnits } = breakdown;
   const groups = breakdown.groups.toSorted(
     (a, b) => (groupBy === "day" ? 0 : b.units - a.units) || (a.key < b.key ? -1 : 1),
   );
-  const ungroupedUnits = totalUnits - sumUnits(groups) - otherUnits;
+  const dropped = groups.splice(GROUPS_MAX);
+  const otherUnits = breakdown.otherUnits + sumUnits(dropped);
   return {
     feature: page.feature,
     cycle: page.cycle,
     groupBy,
     totalUnits,
     groups,
-    ungroupedUnits,
+    ungroupedUnits: totalUnits - sumUnits(groups) - otherUnits,
     otherUnits,
+    isComplete: dropped.length === 0 && breakdown.unlistedUnitsMax === undefined,
     metadataKeys: metadataKeys.toSorted(),
   };
 }

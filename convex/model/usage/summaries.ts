@@ -5,9 +5,11 @@ import { assert } from "../../../lib/shared/assert";
 import { SECOND_MS } from "../../../lib/shared/durations";
 import {
   addGroups,
+  type Breakdown,
   EMPTY_BREAKDOWN,
   type Group,
   GROUP_BY_PATTERN,
+  keepLargest,
   labelsOf,
 } from "../../../lib/usage/summary";
 import { internal } from "../../_generated/api";
@@ -26,9 +28,13 @@ import { SETTLED_AGE_MS } from "../ledger/entrySums";
 
 /** Each entry may need a read for its job, and a function has 4,096 reads. */
 const PAGE = 2_000;
+/** Convex allows a function 1,000 concurrent operations. */
+const READS_AT_ONCE = 500;
 const CHECKPOINT_EVERY = 1_000;
 /** Day, kind and 30 metadata keys. Further keys are still exact, but are computed from the entries alone. */
 const DIMENSIONS_MAX = 32;
+/** Up to five pages, a dimension whose checkpoint dropped groups is computed from the entries, and so stays exact. */
+const RECOUNT_ENTRIES_MAX = 5 * PAGE;
 
 type Reader = Pick<QueryCtx, "db">;
 
@@ -43,6 +49,7 @@ export const summaryPageValidator = v.object({
   totalUnits: v.number(),
   groups: v.array(groupValidator),
   otherUnits: v.number(),
+  unlistedUnitsMax: v.optional(v.number()),
   metadataKeys: v.array(v.string()),
   /** Pass it as `after` and add the next page to this one. Null on the last page. */
   next: v.union(v.number(), v.null()),
@@ -64,12 +71,10 @@ export async function readSummaryPage(
   const id = { accountId: account._id, feature, cycle: name };
 
   const stored = args.after === undefined ? await checkpointsOf(ctx, id) : [];
-  const own = stored.find(({ dimension }) => dimension === args.groupBy);
-  // While there is room for more dimensions, a missing one means that no earlier entry had it.
-  const position = own ?? (stored.length < DIMENSIONS_MAX ? stored[0] : undefined);
+  const { position, start } = startOf(stored, args.groupBy);
   const { rows, next } = await readEntries(ctx, id, args.after ?? position?.untilCreationTime ?? 0, Infinity);
   // The caller applies the bound on groups, since it alone sees all pages.
-  const breakdown = addGroups(own ?? EMPTY_BREAKDOWN, groupsOf(rows, args.groupBy), Infinity);
+  const breakdown = addGroups(start, groupsOf(rows, args.groupBy));
   return {
     cycle: { name, startMs, endMs },
     feature,
@@ -80,6 +85,26 @@ export async function readSummaryPage(
       .map((dimension) => dimension.slice("metadata.".length)),
     next,
   };
+}
+
+/** The checkpoint that a summary continues from. Without a position, it starts at the first entry. */
+function startOf(
+  stored: readonly Doc<"usageSummaries">[],
+  groupBy: string,
+): { position?: Doc<"usageSummaries">; start: Breakdown } {
+  const own = stored.find(({ dimension }) => dimension === groupBy);
+  // While there is room for more dimensions, a missing one means that no earlier entry had it.
+  if (own === undefined)
+    return { position: stored.length < DIMENSIONS_MAX ? stored[0] : undefined, start: EMPTY_BREAKDOWN };
+  const days = stored.find(({ dimension }) => dimension === "day")?.groups ?? [];
+  const isSmall = days.reduce((sum, { count }) => sum + count, 0) <= RECOUNT_ENTRIES_MAX;
+  const isRecounted = isOutdated(own) || (isSmall && own.unlistedUnitsMax !== undefined);
+  return isRecounted ? { start: EMPTY_BREAKDOWN } : { position: own, start: own };
+}
+
+/** Version 0.1 kept the first groups instead of the largest, with no bound on what it dropped. */
+function isOutdated({ otherUnits, unlistedUnitsMax }: Breakdown): boolean {
+  return otherUnits > 0 && unlistedUnitsMax === undefined;
 }
 
 /** Schedules a checkpoint each time the budget has gained enough entries. */
@@ -96,6 +121,11 @@ export async function scheduleSummary(
 /** Adds one page of entries to the checkpoint. It reads only old entries, so it never conflicts with new usage. */
 export async function advanceCheckpoint(ctx: MutationCtx, id: BudgetId, nowMs: number): Promise<void> {
   const stored = await checkpointsOf(ctx, id);
+  if (stored.some(isOutdated)) {
+    for (const { _id } of stored) await ctx.db.delete(_id);
+    await ctx.scheduler.runAfter(0, internal.usage.checkpoint, id);
+    return;
+  }
   const settledMs = nowMs - SETTLED_AGE_MS;
   const { rows, next } = await readEntries(ctx, id, stored[0]?.untilCreationTime ?? 0, settledMs);
   if (rows.length === 0) return;
@@ -105,7 +135,8 @@ export async function advanceCheckpoint(ctx: MutationCtx, id: BudgetId, nowMs: n
   };
   for (const dimension of dimensionsOf(stored, rows)) {
     const row = stored.find((each) => each.dimension === dimension);
-    const fields = { ...position, ...addGroups(row ?? EMPTY_BREAKDOWN, groupsOf(rows, dimension)) };
+    const breakdown = keepLargest(addGroups(row ?? EMPTY_BREAKDOWN, groupsOf(rows, dimension)));
+    const fields = { ...position, ...breakdown };
     if (row === undefined) await ctx.db.insert("usageSummaries", { ...id, dimension, ...fields });
     else await ctx.db.patch(row._id, fields);
   }
@@ -144,14 +175,15 @@ async function readEntries(
     .take(PAGE + 1);
   const next = entries[PAGE]?._creationTime ?? null;
   assert(next !== from, `more than ${PAGE} entries share the creation time ${from}`);
+  const page = entries.filter(({ _creationTime }) => _creationTime !== next);
   const rows: LabelledUnits[] = [];
-  for (const { _creationTime, origin, units, atMs } of entries) {
-    if (_creationTime === next) break;
-    const job = origin.kind === "job" ? await ctx.db.get(origin.jobId) : null;
-    rows.push({
-      units,
-      labels: labelsOf(atMs, job?.kind, origin.kind === "event" ? origin.metadata : job?.metadata),
+  for (let start = 0; start < page.length; start += READS_AT_ONCE) {
+    const labelled = page.slice(start, start + READS_AT_ONCE).map(async ({ origin, units, atMs }) => {
+      const job = origin.kind === "job" ? await ctx.db.get(origin.jobId) : null;
+      const metadata = origin.kind === "event" ? origin.metadata : job?.metadata;
+      return { units, labels: labelsOf(atMs, job?.kind, metadata) };
     });
+    rows.push(...(await Promise.all(labelled)));
   }
   return { rows, next };
 }

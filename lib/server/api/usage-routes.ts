@@ -19,10 +19,22 @@ const summary = z.object({
   metadataKeys: z.array(z.string()).describe("Metadata keys seen in this cycle"),
   totalUnits: z.number().int(),
   groups: z
-    .array(z.object({ key: z.string(), units: z.number().int(), count: z.number().int() }))
+    .array(
+      z.object({
+        key: z.string(),
+        units: z.number().int(),
+        count: z.number().int(),
+        missingUnitsMax: z
+          .number()
+          .int()
+          .optional()
+          .describe("Present if units and count may be too low: the most that units can be short by"),
+      }),
+    )
     .describe("UTC days in order; other groups by units, largest first"),
   ungroupedUnits: z.number().int().describe("Usage that has no value for groupBy"),
-  otherUnits: z.number().int().describe(`Usage of values beyond the first ${GROUPS_MAX}`),
+  otherUnits: z.number().int().describe(`Usage that is not counted in the ${GROUPS_MAX} largest groups`),
+  isComplete: z.boolean().describe("Whether every value is listed, with exact figures"),
 });
 
 export const usageRoutes: readonly Route[] = [
