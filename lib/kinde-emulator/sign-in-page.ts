@@ -76,7 +76,7 @@ function newUserForm({ action, draft, error }: SignInPage): Html {
       />
       <label for="email">Email</label>
       <input
-        type="email"
+        inputmode="email"
         id="email"
         name="email"
         value="${draft.email}"

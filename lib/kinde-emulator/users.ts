@@ -4,6 +4,7 @@ import { recordChange } from "./changes.ts";
 import type { Emulator } from "./context.ts";
 import { timedId } from "./ids.ts";
 import { BILLING_PERMISSION, OPERATOR_PERMISSION } from "../kinde/permissions.ts";
+import { EMAIL_PATTERN } from "../shared/email.ts";
 
 /** The test users that the sign-in page offers. */
 const OFFERED_MAX = 50;
@@ -26,7 +27,11 @@ const name = z.string().trim().min(1, "is missing").max(100, "has more than 100 
 export const newUser = z.object({
   givenName: name,
   familyName: name,
-  email: z.string().trim().max(254, "has more than 254 characters").pipe(z.email("is not an email address")),
+  email: z
+    .string()
+    .trim()
+    .max(254, "has more than 254 characters")
+    .regex(EMAIL_PATTERN, "is not an email address"),
   operator: z.boolean().default(false),
 });
 

@@ -80,11 +80,11 @@ export interface Operations {
        */
       feature?: string;
       /**
-       * Up to 10 labels of up to 128 characters, stored as strings
+       * Up to 10 labels of up to 128 characters, stored as strings. A null label is left out
        */
       metadata?: {
-        [k: string]: string | number | boolean;
-      };
+        [k: string]: string | number | boolean | null;
+      } | null;
       /**
        * Stored on the job and ignored on replay, so that a worker can recognize its own job
        */
@@ -151,11 +151,11 @@ export interface Operations {
        */
       feature?: string;
       /**
-       * Up to 10 labels of up to 128 characters, stored as strings
+       * Up to 10 labels of up to 128 characters, stored as strings. A null label is left out
        */
       metadata?: {
-        [k: string]: string | number | boolean;
-      };
+        [k: string]: string | number | boolean | null;
+      } | null;
       /**
        * Stored on the job and ignored on replay, so that a worker can recognize its own job
        */
@@ -399,11 +399,11 @@ export interface Operations {
          */
         atMs?: number;
         /**
-         * Up to 10 labels of up to 128 characters, stored as strings
+         * Up to 10 labels of up to 128 characters, stored as strings. A null label is left out
          */
         metadata?: {
-          [k: string]: string | number | boolean;
-        };
+          [k: string]: string | number | boolean | null;
+        } | null;
         /**
          * Refuse the event if it would exceed the limit, including holds
          */
@@ -453,15 +453,23 @@ export interface Operations {
         key: string;
         units: number;
         count: number;
+        /**
+         * Present if units and count may be too low: the most that units can be short by
+         */
+        missingUnitsMax?: number;
       }[];
       /**
        * Usage that has no value for groupBy
        */
       ungroupedUnits: number;
       /**
-       * Usage of values beyond the first 500
+       * Usage that is not counted in the 500 largest groups
        */
       otherUnits: number;
+      /**
+       * Whether every value is listed, with exact figures
+       */
+      isComplete: boolean;
     };
   };
   getStatement: {

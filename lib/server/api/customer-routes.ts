@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { isAtProvider } from "../../billing/provider.ts";
 import { isOrgCode } from "../../kinde/owner.ts";
+import { emailAddress } from "../../shared/email.ts";
 import { askWithLimit } from "../backend/admission.ts";
 import { type Answered, convexApi } from "../backend/convex-functions.ts";
 import { account, usage } from "./answer-schemas.ts";
@@ -38,7 +39,7 @@ export const customerSchema = z
 const customerBody = z
   .strictObject({
     name: text(NAME_LENGTH_MAX).optional(),
-    email: z.email().max(254).nullable().optional(),
+    email: emailAddress.nullable().optional(),
     plan: catalogKey.nullable().optional().describe("The key of a local plan; null removes it"),
     limits: limitsByFeature
       .optional()
@@ -89,7 +90,7 @@ export const customerRoutes: readonly Route[] = [
     auth: "service",
     answers: {
       200: {
-        description: "The customer and its current usage of every feature",
+        description: "The customer and its current usage of every feature, with clicks last",
         schema: z.object({
           customer: customerSchema,
           usage: z.array(usage.omit({ accountId: true, running: true })),

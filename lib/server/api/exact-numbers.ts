@@ -4,20 +4,26 @@ const MAY_BE_ROUNDED = /\d[.eE]|\d{16}/;
 const TOKEN = /"(?:[^"\\]|\\.)*"|(-?\d+)(?:\.(\d+))?(?:[eE]([+-]?\d+))?/g;
 /** Shifts beyond this belong to no amount; their digits are not worked out. */
 const SHIFT_MAX = 400;
-/** Stands in for a number that would be rounded to a whole one: no schema of amounts lets it through. */
-const NOT_WHOLE = "0.5";
+/** Any double can be printed with this many significant digits. Further ones are lost in parsing. */
+const DIGITS_MAX = 17;
+/** Replaces a number that would be rounded. It parses as Infinity, which no schema accepts. */
+const REFUSED = "1e999";
 
 /**
- * JSON text can spell numbers that a double cannot hold, and `JSON.parse` rounds them without a word:
- * 9007199254740990.6 becomes a whole number. Amounts must never be rounded, so in the text returned such a number is
- * one that validation refuses at its path. `json` is well-formed.
+ * `JSON.parse` silently rounds numbers that a double cannot hold: 9007199254740990.6 becomes a whole number. Amounts
+ * and labels must never be rounded, so such a number is replaced by one that validation refuses at its path. `json` is
+ * well-formed.
  */
 export function spoilRoundedNumbers(json: string): string {
   if (!MAY_BE_ROUNDED.test(json)) return json;
   return json.replaceAll(TOKEN, (text: string, whole?: string, fraction = "", exponent = "0") => {
     const parsed = Number(text);
-    if (whole === undefined || !Number.isSafeInteger(parsed)) return text;
-    return isExactly(parsed, whole + fraction, Number(exponent) - fraction.length) ? text : NOT_WHOLE;
+    if (whole === undefined || Math.abs(parsed) > Number.MAX_SAFE_INTEGER) return text;
+    if (!Number.isInteger(parsed)) {
+      const digits = whole + fraction;
+      return /[1-9]/.test(digits.slice(digits.search(/[1-9]/) + DIGITS_MAX)) ? REFUSED : text;
+    }
+    return isExactly(parsed, whole + fraction, Number(exponent) - fraction.length) ? text : REFUSED;
   });
 }
 

@@ -12,8 +12,9 @@ import {
   WORKER_ID_LENGTH_MAX,
 } from "../../gate/request.ts";
 import { ENTRY_CURSOR } from "../../ledger/entry-order.ts";
+import { emailAddress } from "../../shared/email.ts";
 import { UNITS_MAX } from "../../shared/units.ts";
-import { METADATA_KEYS_MAX, METADATA_VALUE_LENGTH_MAX } from "../../usage/metadata.ts";
+import { type Metadata, METADATA_KEYS_MAX, METADATA_VALUE_LENGTH_MAX } from "../../usage/metadata.ts";
 import { jobStatus, outcome, scope } from "./answer-schemas.ts";
 import { TAG_CHARS_MAX, TAGS_MAX } from "../../links/link-fields.ts";
 
@@ -64,13 +65,21 @@ export const externalIdSchema = text(256).refine(
   (id) => id === id.trim(),
   "Must not start or end with a space",
 );
+const LABEL_RULE =
+  "Must be a string, boolean, null or a number that is exact as a double. Send long ids as strings";
+/** Larger numbers were rounded, by the caller or by the JSON parser, so two ids could become one label. */
+const labelNumber = z.number().refine((value) => Math.abs(value) <= Number.MAX_SAFE_INTEGER, LABEL_RULE);
 export const metadataSchema = z
-  .record(
-    catalogKey,
-    z.union([z.string(), z.number(), z.boolean()], "Must be a string, number or boolean").transform(String),
+  .record(catalogKey, z.union([z.string(), labelNumber, z.boolean(), z.null()], LABEL_RULE))
+  .nullable()
+  .transform((labels): Metadata =>
+    Object.fromEntries(
+      Object.entries(labels ?? {}).flatMap(([key, value]) => (value === null ? [] : [[key, String(value)]])),
+    ),
   )
   .describe(
-    `Up to ${METADATA_KEYS_MAX} labels of up to ${METADATA_VALUE_LENGTH_MAX} characters, stored as strings`,
+    `Up to ${METADATA_KEYS_MAX} labels of up to ${METADATA_VALUE_LENGTH_MAX} characters, stored as strings. ` +
+      "A null label is left out",
   );
 
 const kind = text(KIND_LENGTH_MAX);
@@ -197,7 +206,7 @@ export const noQuery = z.strictObject({});
 
 export const accountBody = z.strictObject({
   name: text(NAME_LENGTH_MAX),
-  email: z.email().max(254).optional(),
+  email: emailAddress.optional(),
   limitUnits: units(
     0,
     "Units per cycle; null is unlimited. If omitted, jobs cannot start until a limit is set",

@@ -105,8 +105,8 @@ test("summaries are the same before and after a checkpoint", { timeout: 120_000 
         { key: "large", units: 1_009 },
       ],
     },
-    { otherUnits: 1_000, ungroupedUnits: 9 },
-    { groups: [], ungroupedUnits: 5_009 },
+    { otherUnits: 1_000, ungroupedUnits: 9, isComplete: false },
+    { groups: [], ungroupedUnits: 5_009, isComplete: true },
   ]);
   await backend.advanceMs(65_000);
   expect(await backend.readAll("usageSummaries")).toMatchObject(
@@ -115,4 +115,87 @@ test("summaries are the same before and after a checkpoint", { timeout: 120_000 
   expect(await read()).toEqual(before);
   await acme("POST /usage/events", { events: [{ key: "new", units: 1, metadata: { none: "now" } }] });
   expect((await read())[4]).toMatchObject({ totalUnits: 5_010, groups: [{ key: "now", units: 1 }] });
+});
+
+test(
+  "the largest values are listed, also from a checkpoint of version 0.1",
+  { timeout: 120_000 },
+  async () => {
+    const { customer, backend } = await openProduct();
+    const acme = await customer("acme", { limits: { tokens: null } });
+    const record = (key: string, prefix: string, length: number, units: number) =>
+      acme("POST /usage/events", {
+        events: Array.from({ length }, (_, at) => ({
+          key: key + at,
+          units,
+          metadata: { member: prefix + at },
+        })),
+      });
+    const expectLargest = async (otherUnits: number) => {
+      const { groups, ...summary } = await acme("GET /usage/summary?groupBy=metadata.member");
+      expect(summary).toMatchObject({ otherUnits, ungroupedUnits: 0, isComplete: false });
+      const large = { key: expect.stringMatching(/^large/), units: 100_000, count: 1 };
+      expect(groups.slice(0, 20)).toEqual(Array.from({ length: 20 }, () => large));
+    };
+    const checkpoint = async () => (await backend.readAll("usageSummaries")).at(-1)!;
+    await record("a", "small", 500, 1);
+    await record("b", "small", 500, 1);
+    await backend.advanceMs(65_000);
+    await record("c", "large", 20, 100_000);
+    await expectLargest(40);
+
+    await backend.advanceMs(1_000);
+    for (const { _id } of await backend.readAll("usageSummaries"))
+      await backend.patchRow(_id, { untilCreationTime: backend.nowMs() - 1, totalUnits: 2_001_000 });
+    await backend.patchRow((await checkpoint())._id, { otherUnits: 2_000_000 });
+    await expectLargest(40);
+    await record("d", "small", 500, 1);
+    await record("e", "small", 500, 1);
+    await backend.advanceMs(65_000);
+    expect(await checkpoint()).toMatchObject({ otherUnits: 80, unlistedUnitsMax: 4 });
+
+    // A budget with too many entries to recount is read from its checkpoint.
+    const days = [{ key: "2026-10-10", units: 2_002_000, count: 10_001 }];
+    await backend.patchRow((await backend.readAll("usageSummaries"))[0]!._id, { groups: days });
+    await record("f", "new", 1, 500_000);
+    expect((await acme("GET /usage/summary?groupBy=metadata.member")).groups[0]).toEqual({
+      key: "new0",
+      units: 500_000,
+      count: 1,
+      missingUnitsMax: 4,
+    });
+  },
+);
+
+test("a label is stored exactly, left out if null, or refused by name", async () => {
+  const { customer } = await openProduct();
+  const acme = await customer("acme", { limits: { tokens: null } });
+  const cases: [json: string, stored: object | null][] = [
+    ['{"member":null,"model":"m"}', { model: "m" }],
+    ["null", {}],
+    ['{"member":9007199254740991}', { member: "9007199254740991" }],
+    ['{"member":0.30000000000000004}', { member: "0.30000000000000004" }],
+    ['{"member":"1234567890123456789"}', { member: "1234567890123456789" }],
+    ['{"member":1234567890123456789}', null],
+    ['{"member":-1234567890123456790}', null],
+    ['{"member":1234567890.123456789}', null],
+    ['{"member":1.00000000000000000001}', null],
+  ];
+  const post = (path: string, json: string) =>
+    acme(`POST ${path}`, Buffer.from(json), { "content-type": "application/json" });
+  for (const [index, [json, stored]] of cases.entries()) {
+    const body = `{"key":"k${index}","units":1,"metadata":${json}}`;
+    const { job, errors } = await post("/jobs", body);
+    const { results } = await post("/usage/events", `{"events":[${body}]}`);
+    expect({ stored: job?.metadata ?? null, errors, results }, json).toEqual(
+      stored === null
+        ? {
+            stored,
+            errors: [{ path: "metadata.member", message: expect.stringContaining("as strings") }],
+            results: [{ status: "invalid", reason: expect.stringContaining("metadata.member") }],
+          }
+        : { stored, results: [{ status: "recorded" }] },
+    );
+  }
+  expect(await acme("GET /usage/summary?groupBy=metadata.member")).toMatchObject({ ungroupedUnits: 2 });
 });

@@ -1,0 +1,21 @@
+import { z } from "zod";
+
+const LOCAL_PART = /[^\s\p{Cc}"(),:;<>@[\\\]]+|"(?:[^\p{Cc}"\\]|\\[ -~])+"/u;
+const LABEL = /(?:\w|[^\s\p{ASCII}\p{Cc}])(?:[\w-]|[^\s\p{ASCII}\p{Cc}])*/u;
+const ADDRESS_LITERAL = /\[(?:[\d.]+|IPv6:[\da-fA-F:.]+)\]/u;
+
+/**
+ * A mailbox as in RFC 5321 and RFC 6531: symbols, quoted names, international names and address literals. Dots may stand
+ * anywhere before the @, because some carriers issued such addresses.
+ */
+export const EMAIL_PATTERN = new RegExp(
+  `^(?:${LOCAL_PART.source})@(?:${LABEL.source}(?:\\.${LABEL.source})*|${ADDRESS_LITERAL.source})$`,
+  "u",
+);
+
+export const emailAddress = z
+  .string()
+  .trim()
+  .max(254)
+  .refine((address) => EMAIL_PATTERN.test(address), "Must be an email address, such as name@example.com")
+  .meta({ format: "idn-email" });
