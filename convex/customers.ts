@@ -11,6 +11,7 @@ import {
   savedCustomerValidator,
   viewCustomer,
 } from "./model/accounts/customers";
+import { clickUsage } from "./model/usage/clickUsage";
 import { featureUsageValidator, usageOfAllFeatures } from "./model/usage/featureUsage";
 import { afterArgs } from "./tables/validators";
 
@@ -35,9 +36,10 @@ export const get = serviceQuery({
   returns: v.object({ customer: customerValidator, usage: v.array(featureUsageValidator) }),
   handler: async (ctx, { externalId }) => {
     const account = await requireCustomer(ctx, externalId);
+    const nowMs = Date.now();
     return {
       customer: await viewCustomer(ctx, account),
-      usage: await usageOfAllFeatures(ctx, account, Date.now()),
+      usage: [...(await usageOfAllFeatures(ctx, account, nowMs)), await clickUsage(ctx, account, nowMs)],
     };
   },
 });

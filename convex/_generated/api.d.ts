@@ -143,6 +143,7 @@ import type * as model_providers_learnAgreements from "../model/providers/learnA
 import type * as model_providers_prefetch from "../model/providers/prefetch.js";
 import type * as model_providers_providers from "../model/providers/providers.js";
 import type * as model_providers_throttle from "../model/providers/throttle.js";
+import type * as model_usage_clickUsage from "../model/usage/clickUsage.js";
 import type * as model_usage_events from "../model/usage/events.js";
 import type * as model_usage_featureUsage from "../model/usage/featureUsage.js";
 import type * as model_usage_summaries from "../model/usage/summaries.js";
@@ -321,6 +322,7 @@ declare const fullApi: ApiFromModules<{
   "model/providers/prefetch": typeof model_providers_prefetch;
   "model/providers/providers": typeof model_providers_providers;
   "model/providers/throttle": typeof model_providers_throttle;
+  "model/usage/clickUsage": typeof model_usage_clickUsage;
   "model/usage/events": typeof model_usage_events;
   "model/usage/featureUsage": typeof model_usage_featureUsage;
   "model/usage/summaries": typeof model_usage_summaries;

@@ -116,7 +116,7 @@ export async function readStatement(
 }
 
 /** Units that operators wrote off or carried over. Each such entry comes from a review. */
-async function correctionsByMeter(
+export async function correctionsByMeter(
   ctx: Reader,
   accountId: Id<"accounts">,
 ): Promise<Map<Id<"meters">, number>> {

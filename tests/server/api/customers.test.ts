@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { readPath } from "../../../lib/server/http/request-path.ts";
+import { ledgerOf } from "../../helpers/ledger.ts";
 import { openProduct, statuses } from "../../helpers/product.ts";
 
 describe("features and plans", () => {
@@ -71,13 +72,13 @@ describe("features and plans", () => {
     expect(await service("PUT /customers/acme", { plan: "pro" })).toMatchObject({ status: 400 });
     await operator("PUT /plans/pro", { name: "Pro", limits: { tokens: 10 } });
     await service("PUT /customers/acme", { plan: "pro" });
-    expect(await free()).toEqual([0, 10]);
+    expect(await free()).toEqual([0, 10, null]);
     await operator("PUT /plans/pro", { name: "Pro", limits: { tokens: 20, images: null } });
-    expect(await free()).toEqual([null, 20]);
+    expect(await free()).toEqual([null, 20, null]);
     await service("PUT /customers/acme", { limits: { images: 3 } });
-    expect(await free()).toEqual([3, 20]);
+    expect(await free()).toEqual([3, 20, null]);
     await service("PUT /customers/acme", { limits: {} });
-    expect(await free()).toEqual([null, 20]);
+    expect(await free()).toEqual([null, 20, null]);
     expect(await operator("GET /plans")).toMatchObject({ plans: [{ key: "pro" }] });
   });
 
@@ -220,4 +221,36 @@ describe("service keys", () => {
       { heldUnits: 20 },
     ]);
   });
+});
+
+test("any address that can receive mail is accepted", async () => {
+  const { service, operator } = await openProduct();
+  const valid = ["r&d@example.com", "josé@example.com", "a=b/c#d@example.com", '"a b@c"@example.com'];
+  valid.push("用户@例子.广告", "a@example.xn--p1ai", "a@[192.0.2.1]", "a..b.@example.jp", "root@intranet");
+  const invalid = ["", "ada", "@example.com", "a@", "a b@example.com", "a@b@example.com", "a@example..com"];
+  invalid.push(
+    "Ada <a@example.com>",
+    "a@example.com,b",
+    "a\nb@example.com",
+    `${"a".repeat(250)}@example.com`,
+  );
+  for (const email of valid) {
+    expect(await service("PUT /customers/acme", { email })).toMatchObject({ customer: { email } });
+    expect(await operator("POST /accounts", { name: "Acme", email })).toMatchObject({ account: { email } });
+  }
+  for (const email of invalid)
+    expect(await service("PUT /customers/acme", { email }), email).toMatchObject({
+      errors: [{ path: "email" }],
+    });
+});
+
+test("a customer's usage includes the clicks of the cycle", async () => {
+  const { customer, service, backend } = await openProduct();
+  const { accountId } = await customer("acme", { limits: { tokens: 5 } });
+  await ledgerOf({ ...backend, conflictCount: () => 0 }).clicks(accountId, 3);
+  expect((await service("GET /customers/acme")).usage).toMatchObject([
+    { feature: "images" },
+    { feature: "tokens", usedUnits: 0 },
+    { feature: "clicks", usedUnits: 3, limitState: "unlimited" },
+  ]);
 });

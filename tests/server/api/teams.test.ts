@@ -43,7 +43,7 @@ test("a linked user has Kinde's limits without signing in, and the same account 
   });
   expect(await service("GET /customers/u1")).toMatchObject({
     customer: { name: "Own name", plan: PRO },
-    usage: [{ freeUnits: 3 }, { freeUnits: 100_000 }],
+    usage: [{ freeUnits: 3 }, { freeUnits: 100_000 }, { feature: "clicks" }],
   });
   expect(await service("PUT /customers/u1", { kindeUserId: userId })).toMatchObject({ status: 200 });
   expect(await service("PUT /customers/u1", { plan: "pro" })).toMatchObject({ code: "limit_of_plan" });
