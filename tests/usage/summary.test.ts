@@ -21,7 +21,7 @@ test("a value that grows in small steps displaces earlier ones, and every bound 
   expect(sumUnits(groups) + otherUnits).toBe([...actual.values()].reduce((a, b) => a + b));
   for (const [key, units] of actual) {
     const group = groups.find((each) => each.key === key) ?? { units: 0, missingUnitsMax: unlistedUnitsMax };
-    expect(units, key).toBeGreaterThanOrEqual(group.units);
-    expect(units, key).toBeLessThanOrEqual(group.units + (group.missingUnitsMax ?? 0));
+    expect(units).toBeGreaterThanOrEqual(group.units);
+    expect(units).toBeLessThanOrEqual(group.units + (group.missingUnitsMax ?? 0));
   }
 });

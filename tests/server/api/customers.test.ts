@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { readPath } from "../../../lib/server/http/request-path.ts";
+import type { Backend } from "../../helpers/backend.ts";
 import { ledgerOf } from "../../helpers/ledger.ts";
 import { openProduct, statuses } from "../../helpers/product.ts";
 
@@ -239,7 +240,7 @@ test("any address that can receive mail is accepted", async () => {
     expect(await operator("POST /accounts", { name: "Acme", email })).toMatchObject({ account: { email } });
   }
   for (const email of invalid)
-    expect(await service("PUT /customers/acme", { email }), email).toMatchObject({
+    expect(await service("PUT /customers/acme", { email })).toMatchObject({
       errors: [{ path: "email" }],
     });
 });
@@ -247,7 +248,7 @@ test("any address that can receive mail is accepted", async () => {
 test("a customer's usage includes the clicks of the cycle", async () => {
   const { customer, service, backend } = await openProduct();
   const { accountId } = await customer("acme", { limits: { tokens: 5 } });
-  await ledgerOf({ ...backend, conflictCount: () => 0 }).clicks(accountId, 3);
+  await ledgerOf(backend as unknown as Backend).clicks(accountId, 3);
   expect((await service("GET /customers/acme")).usage).toMatchObject([
     { feature: "images" },
     { feature: "tokens", usedUnits: 0 },

@@ -181,21 +181,20 @@ test("a label is stored exactly, left out if null, or refused by name", async ()
     ['{"member":1234567890.123456789}', null],
     ['{"member":1.00000000000000000001}', null],
   ];
+  const refused = {
+    errors: [{ path: "metadata.member", message: expect.stringContaining("as strings") }],
+    results: [{ status: "invalid", reason: expect.stringContaining("metadata.member") }],
+  };
   const post = (path: string, json: string) =>
     acme(`POST ${path}`, Buffer.from(json), { "content-type": "application/json" });
   for (const [index, [json, stored]] of cases.entries()) {
     const body = `{"key":"k${index}","units":1,"metadata":${json}}`;
     const { job, errors } = await post("/jobs", body);
     const { results } = await post("/usage/events", `{"events":[${body}]}`);
-    expect({ stored: job?.metadata ?? null, errors, results }, json).toEqual(
-      stored === null
-        ? {
-            stored,
-            errors: [{ path: "metadata.member", message: expect.stringContaining("as strings") }],
-            results: [{ status: "invalid", reason: expect.stringContaining("metadata.member") }],
-          }
-        : { stored, results: [{ status: "recorded" }] },
-    );
+    expect({ stored: job?.metadata ?? null, errors, results }).toEqual({
+      stored,
+      ...(stored === null ? refused : { results: [{ status: "recorded" }] }),
+    });
   }
   expect(await acme("GET /usage/summary?groupBy=metadata.member")).toMatchObject({ ungroupedUnits: 2 });
 });
