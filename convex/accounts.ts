@@ -224,10 +224,11 @@ export const ofUser = internalQuery({
     ownerId: v.string(),
     accountId: v.union(v.id("accounts"), v.null()),
     isComplete: v.boolean(),
+    isUnchecked: v.optional(v.literal(true)),
   }),
   handler: async (ctx, session) => {
-    const { ownerId, account } = await sessionOwner(ctx, session);
-    if (account === null) return { ownerId, accountId: null, isComplete: false };
+    const { ownerId, account, isUnchecked } = await sessionOwner(ctx, session);
+    if (account === null) return { ownerId, accountId: null, isComplete: false, isUnchecked };
     // A deletion is final. An account that a billing event created still needs its first sign-in.
     const isComplete =
       account.deletedAtMs !== null || (account.customerId !== null && account.source !== "event");

@@ -21,6 +21,7 @@ export const settings = serverQuery({
     issuerUrl: v.string(),
     shortUrl: v.string(),
     machineHash: v.string(),
+    customerType: v.string(),
     missing: v.array(v.string()),
     faults: v.array(v.object({ variable: v.string(), message: v.string() })),
     allowances: v.string(),

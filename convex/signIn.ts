@@ -6,6 +6,7 @@ import type { Id } from "./_generated/dataModel";
 import { internalMutation } from "./_generated/server";
 import { refuse, sessionOwner, signedInAction, signedInQuery } from "./lib/functions";
 import { kindeOwnerValidator, linkOwner } from "./model/accounts/linkOwner";
+import { checkOrganization } from "./model/accounts/organizations";
 import { kindeClient } from "./model/providers/kinde";
 import { refreshLimit } from "./model/gate/limitRefresh";
 import { providerValidator } from "./tables/validators";
@@ -27,6 +28,13 @@ const accountViewValidator = v.object({
   /** Nothing else of a deleted account can be read. */
   deletedAtMs: v.union(v.number(), v.null()),
 });
+
+interface SessionOwner {
+  readonly ownerId: string;
+  readonly accountId: Id<"accounts"> | null;
+  readonly isComplete: boolean;
+  readonly isUnchecked?: true;
+}
 
 /** The account of the caller; null until `enter` has made it. */
 export const me = signedInQuery({
@@ -59,15 +67,17 @@ export const me = signedInQuery({
 /**
  * Makes the account of the caller, or finds it. The customer id is read first, so that an account which a billing
  * event made before the first sign-in is found by it. A provider that does not answer does not keep anybody out: the
- * account is then made without a customer id, which the next limit read looks up.
+ * account is then made without a customer id, which the next limit read looks up. Only an organization's first
+ * check needs a response, because its members may be strangers.
  */
 export const enter = signedInAction({
   args: {},
   returns: v.object({ accountId: v.string() }),
   handler: async (ctx): Promise<{ accountId: string }> => {
     const { kindeUserId, orgCode } = ctx.signedIn;
-    const known: { ownerId: string; accountId: Id<"accounts"> | null; isComplete: boolean } =
-      await ctx.runQuery(internal.accounts.ofUser, { kindeUserId, orgCode });
+    const lookUp = (): Promise<SessionOwner> =>
+      ctx.runQuery(internal.accounts.ofUser, { kindeUserId, orgCode });
+    let known = await lookUp();
     if (known.accountId !== null && known.isComplete) return { accountId: known.accountId };
     // As long as the provider names no customer, each call would ask it again.
     const asking = { who: kindeUserId, act: "enter" as const };
@@ -80,7 +90,13 @@ export const enter = signedInAction({
         );
       return { accountId: known.accountId };
     }
-    const found = await kindeClient(ctx).findCustomer({ userId: known.ownerId });
+    const organization = known.isUnchecked ? await checkOrganization(ctx, known.ownerId) : null;
+    if (organization !== null) known = await lookUp();
+    if (known.accountId !== null && known.isComplete) return { accountId: known.accountId };
+    const found =
+      organization !== null && known.ownerId === orgCode
+        ? organization
+        : await kindeClient(ctx).findCustomer({ userId: known.ownerId });
     const customer = found.kind === "found" ? found : { customerId: null, email: null, name: null };
     const accountId: Id<"accounts"> = await ctx.runMutation(internal.signIn.link, {
       kindeUserId: known.ownerId,

@@ -57,6 +57,7 @@ import type * as model_accounts_customers from "../model/accounts/customers.js";
 import type * as model_accounts_deletion from "../model/accounts/deletion.js";
 import type * as model_accounts_linkOwner from "../model/accounts/linkOwner.js";
 import type * as model_accounts_merge from "../model/accounts/merge.js";
+import type * as model_accounts_organizations from "../model/accounts/organizations.js";
 import type * as model_accounts_reminders from "../model/accounts/reminders.js";
 import type * as model_accounts_softDelete from "../model/accounts/softDelete.js";
 import type * as model_accounts_summaries from "../model/accounts/summaries.js";
@@ -236,6 +237,7 @@ declare const fullApi: ApiFromModules<{
   "model/accounts/deletion": typeof model_accounts_deletion;
   "model/accounts/linkOwner": typeof model_accounts_linkOwner;
   "model/accounts/merge": typeof model_accounts_merge;
+  "model/accounts/organizations": typeof model_accounts_organizations;
   "model/accounts/reminders": typeof model_accounts_reminders;
   "model/accounts/softDelete": typeof model_accounts_softDelete;
   "model/accounts/summaries": typeof model_accounts_summaries;

@@ -16,7 +16,7 @@ import { internal } from "../_generated/api";
 import type { Doc, Id } from "../_generated/dataModel";
 import { action, mutation, type MutationCtx, query, type QueryCtx } from "../_generated/server";
 import { withConflictRetry } from "./conflictRetry";
-import { findAccountOfUser, findCustomerAccount, findSurvivor } from "./lookups";
+import { findAccountOfUser, findCustomerAccount, findOrganization, findSurvivor } from "./lookups";
 import type { Scope } from "../tables/validators";
 
 /**
@@ -168,15 +168,22 @@ export async function requireCustomer(
 
 /**
  * The owner that a session acts for, and its account. Every token names an organization, so that alone does not make it
- * a team: it must have been linked as a customer, or the installation bills organizations.
+ * a team: it must have been linked as a customer, or the installation bills organizations. Unless it was linked, Kinde
+ * must also have confirmed that it is not the default organization, whose members are strangers. Until then the session
+ * is `isUnchecked` and has no account.
  */
 export async function sessionOwner(
   ctx: Pick<QueryCtx, "db">,
   { kindeUserId, orgCode }: Pick<SignedIn, "kindeUserId" | "orgCode">,
-): Promise<{ ownerId: string; account: Doc<"accounts"> | null }> {
+): Promise<{ ownerId: string; account: Doc<"accounts"> | null; isUnchecked?: true }> {
   if (orgCode !== null) {
     const account = await findAccountOfUser(ctx, orgCode);
-    if (account !== null || billsOrganizations(process.env)) return { ownerId: orgCode, account };
+    if (account?.externalId !== undefined) return { ownerId: orgCode, account };
+    if (account !== null || billsOrganizations(process.env)) {
+      const organization = await findOrganization(ctx, orgCode);
+      if (organization === null) return { ownerId: orgCode, account: null, isUnchecked: true };
+      if (!organization.isDefault) return { ownerId: orgCode, account };
+    }
   }
   return { ownerId: kindeUserId, account: await findAccountOfUser(ctx, kindeUserId) };
 }

@@ -66,6 +66,13 @@ export function findAccountOfUser(ctx: Reader, kindeUserId: string): Promise<Doc
     .unique();
 }
 
+export function findOrganization(ctx: Reader, code: string): Promise<Doc<"organizations"> | null> {
+  return ctx.db
+    .query("organizations")
+    .withIndex("by_code", (q) => q.eq("code", code))
+    .unique();
+}
+
 /** The account of a customer of the billing provider. */
 export function findAccountOfCustomer(ctx: Reader, customerId: string): Promise<Doc<"accounts"> | null> {
   return ctx.db

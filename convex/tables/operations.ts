@@ -123,6 +123,9 @@ export const operationTables = {
     count: v.number(),
   }).index("by_who_act", ["who", "act"]),
 
+  /** Kinde organizations that were checked at a sign-in. Written by model/accounts/organizations.ts. */
+  organizations: defineTable({ code: v.string(), isDefault: v.boolean() }).index("by_code", ["code"]),
+
   /** What a person must look at. Written by whoever finds it, once while it is open. */
   reviews: defineTable({
     kind: v.union(
@@ -138,6 +141,7 @@ export const operationTables = {
       v.literal("customer_gone"),
       v.literal("customer_taken"),
       v.literal("cycle_differs"),
+      v.literal("default_organization"),
     ),
     /** What it is about, by id or by name; with the kind it is unique among the open ones. */
     subject: v.string(),

@@ -31,6 +31,7 @@ const settingsAnswer = z.object({
   issuerUrl: z.string(),
   shortUrl: z.string(),
   machineHash: z.string(),
+  customerType: z.string().optional(),
   missing: z.array(z.string()),
   faults: z.array(z.object({ variable: z.string(), message: z.string() })),
   allowances: z.string(),
@@ -112,6 +113,13 @@ export function judgeSettings(settings: DeploymentSettings, here: SharedSettings
       "short_url_differs",
       `the deployment creates short links at ${settings.shortUrl}, but the server serves them at ${here.shortUrl}`,
       `set KINDE_SITE_URL and HOLDFAST_SHORT_URL on the deployment to this server's values: ${setVariable("NAME", "VALUE")}`,
+    );
+  }
+  if (settings.customerType !== undefined && settings.customerType !== here.customerType) {
+    return failed(
+      "customer_type_differs",
+      `the customer type is ${settings.customerType} on the deployment, but ${here.customerType} on this server`,
+      `give HOLDFAST_CUSTOMER_TYPE the same value on this server and the deployment: ${setVariable("HOLDFAST_CUSTOMER_TYPE", "…")}`,
     );
   }
   return ok("all set on the deployment");

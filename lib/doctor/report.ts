@@ -31,6 +31,7 @@ export type FaultCode =
   | "operator_key_refused"
   | "auth_issuer_differs"
   | "machine_differs"
+  | "customer_type_differs"
   | "short_url_differs"
   | "auth_audience_differs"
   | "issuer_unreachable_for_convex"

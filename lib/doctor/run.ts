@@ -1,5 +1,6 @@
 import { DEFAULT_ALLOWANCES, parseAllowances } from "../inbox/allowance.ts";
 import { billsOrganizations } from "../kinde/owner.ts";
+import { BILLING_PERMISSION } from "../kinde/permissions.ts";
 import { hashApiKey } from "../server/auth/api-keys.ts";
 import { checkPlans, checkWebhook, type Management } from "./billing.ts";
 import {
@@ -28,6 +29,15 @@ const BILLING_POLICY: Step = {
   ...skipped(
     "the doctor cannot read it; by default Kinde forgives unpaid metered usage on a plan change or cancellation",
     "in Kinde, under Settings > Environment > Billing, set both policies to charge for unpaid metered usage",
+  ),
+};
+
+const TEAM_SIGN_UP: Step = {
+  name: "team sign-up",
+  ...skipped(
+    "the doctor cannot read it; a new team needs its own organization, and a member who can choose its plan",
+    'in Kinde, keep "Allow organization creation on sign up" on, and under Settings > Roles add a role with ' +
+      `${BILLING_PERMISSION} and "Assign to the creator"`,
   ),
 };
 
@@ -73,6 +83,7 @@ class Doctor {
     await this.convex(noIssuer);
     await this.management(noIssuer);
     this.add(BILLING_POLICY);
+    if (billsOrganizations(this.input.env)) this.add(TEAM_SIGN_UP);
     await this.step("site", ["KINDE_SITE_URL"], null, () =>
       checkSite(this.input.probe, this.value("KINDE_SITE_URL")),
     );

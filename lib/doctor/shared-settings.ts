@@ -1,3 +1,4 @@
+import { billsOrganizations } from "../kinde/owner.ts";
 import { normalizeOrigin } from "../kinde/settings.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -9,6 +10,7 @@ export interface SharedSettings {
   readonly shortUrl: string;
   /** Of the machine application's id, secret and audience: the secret itself is shown to nobody. */
   readonly machineHash: string;
+  readonly customerType: string;
 }
 
 export async function sharedSettings(env: Environment): Promise<SharedSettings> {
@@ -25,5 +27,6 @@ export async function sharedSettings(env: Environment): Promise<SharedSettings> 
     issuerUrl,
     shortUrl: read("HOLDFAST_SHORT_URL") || normalizeOrigin(read("KINDE_SITE_URL")),
     machineHash,
+    customerType: billsOrganizations(env) ? "organization" : "user",
   };
 }

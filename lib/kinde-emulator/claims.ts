@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import type { Claims } from "./jwt.ts";
 import type { User } from "./users.ts";
-import { OPERATOR_PERMISSION } from "../kinde/permissions.ts";
+import { BILLING_PERMISSION, OPERATOR_PERMISSION } from "../kinde/permissions.ts";
 
 /** The default organization that every Kinde tenant has. It is not a billing customer. */
 export const ORGANIZATION = { code: "org_0000000000a", name: "Holdfast (emulated)" } as const;
@@ -21,9 +21,14 @@ export interface Role {
   readonly name: string;
 }
 
+/** The role that grants each permission. The billing role goes to the creator of an organization. */
+const ROLES: Readonly<Record<string, Role>> = {
+  [OPERATOR_PERMISSION]: { id: "role_operator", key: "operator", name: "Operator" },
+  [BILLING_PERMISSION]: { id: "role_billing_admin", key: "billing_admin", name: "Billing admin" },
+};
+
 export function rolesOf(user: User): Role[] {
-  const isOperator = user.permissions.includes(OPERATOR_PERMISSION);
-  return isOperator ? [{ id: "role_operator", key: "operator", name: "Operator" }] : [];
+  return user.permissions.flatMap((permission) => ROLES[permission] ?? []);
 }
 
 export function accessClaims(

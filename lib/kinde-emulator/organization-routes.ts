@@ -25,13 +25,14 @@ export const organizationRoutes: readonly Route[] = [
 function getOrganization(emulator: Emulator, call: Call): Answer {
   requireMachine(emulator, call, "read:organizations");
   const code = requiredQuery(call, "code");
-  if (code === ORGANIZATION.code) return json(200, ORGANIZATION);
+  if (code === ORGANIZATION.code) return json(200, { ...ORGANIZATION, is_default: true });
   const { name, customerId } = existing(emulator, code);
   const agreement = currentAgreement(emulator, customerId);
   const agreements = agreement === null ? [] : [{ agreement_id: agreement.id, plan_code: agreement.planKey }];
   return json(200, {
     code,
     name,
+    is_default: false,
     ...(expands(call, "billing") ? { billing: { billing_customer_id: customerId, agreements } } : {}),
   });
 }

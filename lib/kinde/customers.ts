@@ -13,6 +13,8 @@ export type CustomerLookup =
       readonly customerId: string | null;
       readonly email: string | null;
       readonly name: string | null;
+      /** Set for the tenant's default organization, which Kinde fills with unrelated users. */
+      readonly isDefaultOrganization?: true;
     }
   | { readonly kind: "not_found" };
 
@@ -46,12 +48,13 @@ async function findOrganization(api: ManagementApi, code: string): Promise<Custo
       status: 200,
       message: `GET ${path} returned a different organization`,
     });
-  const { billing, name } = answer.value;
+  const { billing, name, is_default } = answer.value;
   return {
     kind: "found",
     customerId: textOrNull(billing?.billing_customer_id),
     email: null,
     name: textOrNull(name),
+    ...(is_default === true ? { isDefaultOrganization: true } : {}),
   };
 }
 

@@ -20,3 +20,14 @@ export function viewOwner(ownerId: string | null): {
 export function billsOrganizations(env: Readonly<Record<string, string | undefined>>): boolean {
   return env["HOLDFAST_CUSTOMER_TYPE"] === "organization";
 }
+
+/**
+ * Whether a sign-in link needs `is_create_org`. Without it, Kinde puts a new user in the default organization. A link that
+ * names an organization or carries an invitation joins an existing team instead.
+ */
+export function createsOrganization(
+  env: Readonly<Record<string, string | undefined>>,
+  query: URLSearchParams,
+): boolean {
+  return billsOrganizations(env) && !query.get("org_code") && !query.get("invitation_code");
+}

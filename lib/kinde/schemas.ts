@@ -152,6 +152,7 @@ export const userAnswer = z.object({
 export const organizationAnswer = z.object({
   code: name,
   name: z.string().nullish(),
+  is_default: z.boolean().nullish(),
   billing: z.object({ billing_customer_id: z.string().nullish() }).nullish(),
 });
 

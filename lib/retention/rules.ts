@@ -72,6 +72,7 @@ export const RETENTION = {
   engineRoomRuns: removed(30, "all but the newest 20, and all but the newest 50 at once", LOOKED_BACK),
 
   // Customers, keys, operators
+  organizations: forEver("they decide whether members share an account"),
   accounts: forEver(
     "customer records; lab accounts are removed with their runs, and the warm-up account at the next start",
   ),

@@ -57,6 +57,11 @@ export const KINDS: Record<Known, { name: string; about: string }> = {
     about:
       "The provider's billing period differs from Holdfast's monthly cycle, for example after a plan change or on a non-monthly plan. Check the invoice at the provider. This is reported only once.",
   },
+  default_organization: {
+    name: "Account of the default organization",
+    about:
+      "Members can no longer sign in to this account. Its data is kept, and its keys and links still work. If they are one team, link it as a customer with kindeOrgCode. Otherwise, revoke its keys and check its links.",
+  },
   broken_job: {
     name: "Job cannot be settled",
     about: "The job's record is inconsistent, so the sweeper skips it. Inspect it in the database.",

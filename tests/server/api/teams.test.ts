@@ -107,8 +107,10 @@ test("the team's billing events apply, a member's deletion spares it, and its ow
   expect(await service("GET /customers/team")).toMatchObject({ status: 404 });
 });
 
-test("when organizations are billed, the first sign-in creates the team; one without billing has no plan", async () => {
-  const { session } = await openTenant({ HOLDFAST_CUSTOMER_TYPE: "organization" });
+const TEAMS = { HOLDFAST_CUSTOMER_TYPE: "organization" };
+
+test("when organizations are billed, the first sign-in creates the team", async () => {
+  const { session } = await openTenant(TEAMS);
   expect(await session("kp_a").action("signIn:enter", {})).toEqual(
     await session("kp_b").action("signIn:enter", {}),
   );
@@ -117,9 +119,57 @@ test("when organizations are billed, the first sign-in creates the team; one wit
     isTeam: true,
     canManageBilling: false,
   });
-  const unbilled = session("kp_c", ORGANIZATION.code);
-  await unbilled.action("signIn:enter", {});
-  expect(await unbilled.mutation("gate:admit", { key: "k", units: 1 })).toMatchObject({
+});
+
+test("strangers in the default organization get separate accounts", async () => {
+  const { session, backend } = await openTenant(TEAMS);
+  const [ada, bob] = [session("kp_a", ORGANIZATION.code), session("kp_b", ORGANIZATION.code)];
+  expect(await ada.action("signIn:enter", {})).not.toEqual(await bob.action("signIn:enter", {}));
+  expect(await bob.query("signIn:me", {})).toMatchObject({ isTeam: false });
+  expect(await bob.mutation("gate:admit", { key: "k", units: 1 })).toMatchObject({
     refusal: { code: "no_plan" },
   });
+  expect(await backend.readAll("accounts")).toMatchObject([{ kindeUserId: "kp_a" }, { kindeUserId: "kp_b" }]);
+  expect(await backend.readAll("reviews")).toEqual([]);
+});
+
+test.each([TEAMS, {}])(
+  "the default organization's existing account is kept, reviewed and closed to members until linked (%j)",
+  async (env) => {
+    const { session, backend, operator, customer, ownKey } = await openTenant(env);
+    const owner = { kindeUserId: ORGANIZATION.code, customerId: null, email: null };
+    const accountId = await backend.mutation<string>("signIn:link", owner);
+    const key = await ownKey({ accountId });
+    await key("POST /usage/events", { events: [{ key: "k", units: 7 }] });
+
+    const member = session("kp_a", ORGANIZATION.code);
+    await expect(member.mutation("gate:admit", { key: "k", units: 1 })).rejects.toMatchObject({
+      data: { code: "no_account" },
+    });
+    expect(await member.action("signIn:enter", {})).not.toEqual({ accountId });
+    expect(await session("kp_b", ORGANIZATION.code).action("signIn:enter", {})).not.toEqual({ accountId });
+    expect(await operator("GET /ops/reviews")).toMatchObject({
+      reviews: [{ kind: "default_organization", accountId, status: "open" }],
+    });
+    expect(await key("GET /usage")).toMatchObject({ usedUnits: 7 });
+
+    await customer("staff", { kindeOrgCode: ORGANIZATION.code });
+    expect(await member.query("signIn:me", {})).toMatchObject({ id: accountId, isTeam: true });
+  },
+);
+
+test("an existing team keeps its account, which opens once Kinde has confirmed the organization", async () => {
+  const { session, backend, kinde, organization } = await openTenant(TEAMS);
+  const owner = { kindeUserId: organization.code, customerId: organization.customerId, email: null };
+  const accountId = await backend.mutation<string>("signIn:link", owner);
+  const fault = { fault: "forbidden", endpoint: "GET /api/v1/organization" };
+  await kinde("/control/faults", fault);
+  await expect(session("kp_a").action("signIn:enter", {})).rejects.toMatchObject({
+    data: { code: "unavailable" },
+  });
+  await kinde("/control/faults", undefined, "DELETE");
+  expect(await session("kp_a").action("signIn:enter", {})).toEqual({ accountId });
+  await kinde("/control/faults", fault);
+  expect(await session("kp_b").action("signIn:enter", {})).toEqual({ accountId });
+  expect(await backend.readAll("reviews")).toEqual([]);
 });

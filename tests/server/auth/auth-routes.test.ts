@@ -102,3 +102,17 @@ test("a second tab continues with the first tab's session, without exchanging it
   expect(answer.headers.get("location")).toBe(`${SITE}/app`);
   expect(provider).not.toHaveBeenCalled();
 });
+
+test.each([
+  ["organization", "login", "post_login_redirect_url=/app", "true"],
+  ["organization", "register", "", "true"],
+  ["organization", "register", "invitation_code=abc", null],
+  ["organization", "login", "org_code=org_1", null],
+  ["user", "register", "", null],
+])("with the customer type %s, %s?%s sends is_create_org=%s", async (type, name, query, expected) => {
+  vi.stubEnv("HOLDFAST_CUSTOMER_TYPE", type);
+  const { answer } = await ask(name, {}, query);
+  const sent = new URL(answer.headers.get("location")!).searchParams;
+  expect(sent.get("is_create_org")).toBe(expected);
+  expect(Object.fromEntries(sent)).toMatchObject(Object.fromEntries(new URLSearchParams(query)));
+});

@@ -1,6 +1,7 @@
 import "../../../../lib/server/auth/sign-in-environment.ts";
 import { handleAuth } from "@kinde-oss/kinde-auth-nextjs/server";
-import { type NextRequest, NextResponse } from "next/server";
+import { NextRequest, NextResponse } from "next/server";
+import { createsOrganization } from "../../../../lib/kinde/owner.ts";
 import { signInUnfinished } from "../../../../lib/server/http/notice-page.ts";
 import { isOwnRequest } from "../../../../lib/server/auth/session-token.ts";
 
@@ -26,6 +27,13 @@ export async function GET(request: NextRequest, context: Context): Promise<Respo
   }
   // Whether the provider leads back to any address that it is given is not for us to find out.
   if (name === "portal" && !isOfSite(request.nextUrl.searchParams.get("returnUrl"))) return unfinished(400);
+  // Kinde's sign-in page also offers sign-up, so both links need the parameter.
+  const isSignIn = name === "login" || name === "register";
+  if (isSignIn && createsOrganization(process.env, request.nextUrl.searchParams)) {
+    const url = new URL(request.url);
+    url.searchParams.set("is_create_org", "true");
+    return await answer(new NextRequest(url, { headers: request.headers }), context);
+  }
   return name === "kinde_callback" ? await finishSignIn(request, context) : await answer(request, context);
 }
 

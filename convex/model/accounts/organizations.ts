@@ -1,0 +1,37 @@
+import { v } from "convex/values";
+import type { CustomerLookup } from "../../../lib/kinde/customers";
+import { internal } from "../../_generated/api";
+import { type ActionCtx, internalMutation } from "../../_generated/server";
+import { refuse } from "../../lib/functions";
+import { findAccountOfUser, findOrganization } from "../../lib/lookups";
+import { openReview } from "../operations/reviews";
+import { kindeClient } from "../providers/kinde";
+
+/** Asks Kinde whether an organization is the default one, and stores the result. Throws `unavailable` without one. */
+export async function checkOrganization(ctx: ActionCtx, code: string): Promise<CustomerLookup> {
+  const found = await kindeClient(ctx).findCustomer({ userId: code });
+  if (found.kind === "failed")
+    refuse("unavailable", `The organization could not be checked with Kinde: ${found.message}`);
+  const isDefault = found.kind === "found" && found.isDefaultOrganization === true;
+  await ctx.runMutation(internal.model.accounts.organizations.record, { code, isDefault });
+  return found;
+}
+
+export const record = internalMutation({
+  args: { code: v.string(), isDefault: v.boolean() },
+  returns: v.null(),
+  handler: async (ctx, { code, isDefault }) => {
+    if ((await findOrganization(ctx, code)) !== null) return null;
+    await ctx.db.insert("organizations", { code, isDefault });
+    const account = isDefault ? await findAccountOfUser(ctx, code) : null;
+    if (account === null || account.deletedAtMs !== null || account.externalId !== undefined) return null;
+    await openReview(ctx, {
+      kind: "default_organization",
+      subject: code,
+      accountId: account._id,
+      detail: `This account belongs to Kinde's default organization, ${code}, so unrelated users may have shared it.`,
+      nowMs: Date.now(),
+    });
+    return null;
+  },
+});
