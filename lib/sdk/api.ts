@@ -64,6 +64,7 @@ export function createCall(options: ApiOptions): Call {
       delete fields[name];
       return segment;
     });
+    const json = JSON.stringify(fields, rejectNonFinite);
     const hasBody = method !== "GET" && method !== "DELETE";
     const response = await send(fetchTransport(options.fetch ?? fetch), {
       method,
@@ -72,7 +73,7 @@ export function createCall(options: ApiOptions): Call {
         ...jsonHeaders(apiKey),
         ...(customer !== undefined && { "holdfast-customer": encodeId("customer", customer) }),
       },
-      body: hasBody ? JSON.stringify(fields) : undefined,
+      body: hasBody ? json : undefined,
       isIdempotent:
         method !== "POST" || IDEMPOTENT_POSTS.includes(id) || (fields.key ?? fields.heldUnits) !== undefined,
       retryRateLimits: true,
@@ -98,6 +99,14 @@ function encodeId(name: string, value: unknown): string {
     throw new TypeError(`${name} must be a non-empty string other than "." and ".."`);
   }
   return encodeURIComponent(value);
+}
+
+/** JSON turns NaN, infinities and invalid dates into null, which the API reads as "unlimited" or "never". */
+function rejectNonFinite(this: Record<string, unknown>, name: string, value: unknown): unknown {
+  const given = this[name];
+  const number = given instanceof Date ? given.getTime() : value;
+  if (typeof number !== "number" || Number.isFinite(number)) return value;
+  throw new RangeError(`${name} must be a finite number, got ${String(given)}`);
 }
 
 function queryString(fields: Record<string, unknown>): string {

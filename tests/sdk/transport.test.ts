@@ -93,6 +93,18 @@ test.each(["", ".."])("rejects the id %j, which would address another route", as
   await expect(setUp().client.links.get(id)).rejects.toThrow(TypeError);
 });
 
+test.each([Number.NaN, Infinity, -Infinity])("sends no request that contains %d", async (value) => {
+  const { client, fetch } = setUp();
+  await expect(client.customers.upsert("a", { limits: { tokens: value } })).rejects.toThrow(/^tokens /);
+  await expect(client.events.record([{ key: "k", units: value }])).rejects.toThrow(/^units /);
+  await expect(client.jobs.list({ limit: value })).rejects.toThrow(/^limit /);
+  await expect(client.start({ units: value, failOpen: true })).rejects.toThrow(RangeError);
+  await expect(client.links.update("a", { expiresAtMs: new Date(value) as never })).rejects.toThrow(
+    RangeError,
+  );
+  expect(fetch).not.toHaveBeenCalled();
+});
+
 test("aborts a job on the local clock when no heartbeat gets through", async () => {
   const { client, fetch } = setUp();
   const admitted = { job: { id: "j", status: "running", leaseMs: 10_000, usedUnits: 0 } };
