@@ -11,4 +11,5 @@ export {
 } from "./errors.ts";
 export type { Charge, Outcome, RunningJob, StartedJob } from "./job.ts";
 export type { JobOptions } from "./start-job.ts";
-export { verifyWebhook, type WebhookDelivery, type WebhookEvent } from "./webhooks.ts";
+export type { TypedWebhookEvent, WebhookEvent, WebhookEventData } from "./webhook-events.ts";
+export { verifyWebhook, type WebhookDelivery } from "./webhooks.ts";

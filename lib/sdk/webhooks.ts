@@ -1,13 +1,5 @@
 import { HoldfastError } from "./errors.ts";
-
-export interface WebhookEvent {
-  /** The same for every delivery of one event. Use it to skip duplicates. */
-  readonly id: string;
-  readonly type: string;
-  /** When the event happened, in ISO 8601. */
-  readonly timestamp: string;
-  readonly data: Record<string, unknown>;
-}
+import type { TypedWebhookEvent } from "./webhook-events.ts";
 
 export interface WebhookDelivery {
   /** The raw request body. Parsing and re-serializing it breaks the signature. */
@@ -27,7 +19,7 @@ export async function verifyWebhook({
   headers,
   secret = "",
   nowMs = Date.now(),
-}: WebhookDelivery): Promise<WebhookEvent> {
+}: WebhookDelivery): Promise<TypedWebhookEvent> {
   const secretBytes = decodeBase64(secret.trim().replace(/^whsec_/, ""));
   if (secretBytes === null) throw new TypeError("secret must be the endpoint's signing secret (whsec_…)");
   if (typeof body !== "string" && !(body instanceof ArrayBuffer) && !ArrayBuffer.isView(body)) {
@@ -35,7 +27,7 @@ export async function verifyWebhook({
   }
   const id = requireHeader(headers, "webhook-id");
   const sentAt = requireHeader(headers, "webhook-timestamp");
-  if (!/^\d+$/.test(sentAt) || Math.abs(nowMs - Number(sentAt) * 1000) > TOLERANCE_MS) {
+  if (!/^\d+$/.test(sentAt) || !(Math.abs(nowMs - Number(sentAt) * 1000) <= TOLERANCE_MS)) {
     throw invalid("the timestamp is not within five minutes of the current time");
   }
   const text = typeof body === "string" ? body : new TextDecoder().decode(body);
@@ -46,7 +38,7 @@ export async function verifyWebhook({
   for (const entry of requireHeader(headers, "webhook-signature").split(" ")) {
     const signature = entry.startsWith("v1,") ? decodeBase64(entry.slice("v1,".length)) : null;
     if (signature && (await crypto.subtle.verify("HMAC", key, signature, signed))) {
-      return { ...(JSON.parse(text) as WebhookEvent), id };
+      return { ...(JSON.parse(text) as TypedWebhookEvent), id };
     }
   }
   throw invalid("no signature matches the body and secret");

@@ -1,6 +1,13 @@
 import { Webhook } from "standardwebhooks";
-import { expect, test } from "vitest";
-import { verifyWebhook, type WebhookDelivery } from "../../lib/sdk/index.ts";
+import { expect, expectTypeOf, test } from "vitest";
+import {
+  type Job,
+  verifyWebhook,
+  type WebhookDelivery,
+  type WebhookEvent,
+  type WebhookEventData,
+} from "../../lib/sdk/index.ts";
+import type { WebhookEvent as ServerEventType } from "../../lib/usage/webhook-events.ts";
 
 const secret = `whsec_${btoa("a secret of at least 24 bytes")}`;
 const nowMs = Date.UTC(2026, 0, 1);
@@ -29,6 +36,7 @@ test.each([
   ["another secret", { secret: `whsec_${btoa("other")}` }],
   ["an old timestamp", { nowMs: nowMs + 301_000 }],
   ["a future timestamp", { nowMs: nowMs - 301_000 }],
+  ["a clock that is not a number", { nowMs: Number.NaN }],
   ["no headers", { headers: {} }],
 ])("rejects a delivery with %s", async (_name, changes) => {
   await expect(verify(changes)).rejects.toMatchObject({ code: "invalid_webhook" });
@@ -37,4 +45,15 @@ test.each([
 test("reports a missing secret or a parsed body as a programming error", async () => {
   await expect(verify({ secret: undefined })).rejects.toThrow(TypeError);
   await expect(verify({ body: event as never })).rejects.toThrow(TypeError);
+});
+
+test("types the data of every event that the server sends", async () => {
+  expectTypeOf<ServerEventType>().toExtend<keyof WebhookEventData>();
+  const verified = await verify({});
+  if (verified.type === "job.expired") expectTypeOf(verified.data.job).toEqualTypeOf<Job>();
+  if (verified.type === "usage.limit_reached") expectTypeOf(verified.data.resetsAtMs).toBeNumber();
+  expectTypeOf(verified.data.customer).toEqualTypeOf<string | null>();
+  // Code that treats the event as untyped still compiles.
+  expectTypeOf(verified).toExtend<WebhookEvent>();
+  expectTypeOf(verified.data.anyField).toBeUnknown();
 });

@@ -1,0 +1,57 @@
+import type { Job, Reminder } from "./api.generated.ts";
+
+/** Any event, including types that a newer server adds. */
+export interface WebhookEvent {
+  /** The same for every delivery of one event. Use it to skip duplicates. */
+  readonly id: string;
+  readonly type: string;
+  /** When the event happened, in ISO 8601. */
+  readonly timestamp: string;
+  readonly data: Record<string, unknown>;
+}
+
+/** The fields of `data` for each event type, besides `customer` and `accountId`. */
+export interface WebhookEventData {
+  "usage.threshold_reached": {
+    feature: string;
+    cycle: string;
+    /** A percentage of the limit. */
+    threshold: number;
+    usedUnits: number;
+    limitUnits: number;
+  };
+  "usage.limit_reached": {
+    feature: string;
+    cycle: string;
+    usedUnits: number;
+    heldUnits: number;
+    limitUnits: number;
+    requestedUnits: number;
+    resetsAtMs: number;
+    /** Present when a cap refused the request. */
+    cap?: { key: string; per: string; by?: string; value?: string | null };
+  };
+  "grant.threshold_reached": {
+    feature: string;
+    key: string;
+    threshold: number;
+    units: number;
+    usedUnits: number;
+    expiresAtMs: number | null;
+  };
+  "job.expired": { job: Job };
+  "plan.changed": { plan: string | null; previousPlan: string | null };
+  "reminder.due": { reminder: Reminder };
+  "review.opened": { reviewId: string; kind: string; subject: string; detail: string };
+}
+
+interface CommonData extends Record<string, unknown> {
+  /** Your id for the customer. */
+  customer: string | null;
+  accountId: string | null;
+}
+
+/** An event whose `data` follows from its `type`. */
+export type TypedWebhookEvent<Type extends keyof WebhookEventData = keyof WebhookEventData> = {
+  [Name in Type]: WebhookEvent & { readonly type: Name; readonly data: CommonData & WebhookEventData[Name] };
+}[Type];
