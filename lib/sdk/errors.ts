@@ -8,6 +8,7 @@ type ClientErrorCode =
   | "job_running"
   | "capped"
   | "usage_not_recorded"
+  | "unbounded_call"
   | "invalid_webhook";
 
 export type ErrorCode = Problem["code"] | ClientErrorCode;

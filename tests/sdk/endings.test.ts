@@ -39,7 +39,7 @@ async function setUp(version: number, replies: Reply[]) {
     abort,
     failedUrls,
     streamErrors,
-    generate: () => ai.generateText(common),
+    generate: (maxRetries?: number) => ai.generateText({ ...common, maxRetries }),
     stream: () => ai.streamText({ ...common, onError: ({ error }) => void streamErrors.push(error) }),
     streamWithTools: () => ai.streamText({ ...common, tools, stopWhen: ai.stepCountIs(5) }),
     progressCharged: () =>
@@ -223,6 +223,39 @@ const ENDINGS: Ending[] = [
     result: "",
     jobs: [["completed", 0]],
   },
+  {
+    name: "generate with a cut socket",
+    replies: [{ ending: "cut" }],
+    act: (call) => call.generate(0).then(String, () => "rejected"),
+    result: "rejected",
+    jobs: [["failed", 4 + 4, "estimated"]],
+  },
+  ...(["stream", "generate"] as const).flatMap((method): Ending[] => {
+    const act: Ending["act"] = async (call) =>
+      (method === "stream" ? call.stream() : await call.generate()).text;
+    const reasoning = { completion_tokens_details: { reasoning_tokens: 300 } };
+    const usages: [string, object, Ending["jobs"][number]][] = [
+      [
+        "text and a usage of zero",
+        { prompt_tokens: 0, completion_tokens: 0, total_tokens: 0 },
+        ["completed", ESTIMATED, "estimated"],
+      ],
+      ["only an input count", { prompt_tokens: 20 }, ["completed", 50, "estimated"]],
+      ["only a total", { total_tokens: 360 }, ["completed", 360, "estimated"]],
+      [
+        "reasoning beside the output",
+        { prompt_tokens: 20, completion_tokens: 40, total_tokens: 360, ...reasoning },
+        ["completed", 360],
+      ],
+    ];
+    return usages.map(([name, usage, job]) => ({
+      name: `${method} with ${name}`,
+      replies: [{ usage }],
+      act,
+      result: TEXT,
+      jobs: [job],
+    }));
+  }),
   {
     name: "generate aborted",
     replies: [{ pause: true }],

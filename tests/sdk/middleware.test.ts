@@ -1,5 +1,4 @@
 import { afterAll, describe, expect, onTestFinished, test } from "vitest";
-import { estimateInput, OutputEstimate } from "../../lib/sdk/ai/estimate.ts";
 import { type MiddlewareOptions, refusalResponse } from "../../lib/sdk/ai/index.ts";
 import { Holdfast } from "../../lib/sdk/index.ts";
 import { AI_VERSIONS, gatedModel } from "./gated-model.ts";
@@ -46,17 +45,11 @@ describe.each(AI_VERSIONS)("AI SDK %i", (version) => {
     expect(call.server.requests).toMatchObject([{ max_tokens: 4_096 }]);
   });
 
-  test.each([
-    { provider: "openai", settings: { maxCompletionTokens: 900 }, heldUnits: 920 },
-    {
-      provider: "anthropic",
-      settings: { thinking: { type: "enabled", budgetTokens: 2_000 } },
-      heldUnits: 2_120,
-    },
-  ])("holds for $provider options that raise the cap", async ({ provider, settings, heldUnits }) => {
-    const call = await setUp(10_000);
-    await call.ai.generateText({ ...call.request, providerOptions: { [provider]: settings } });
-    expect(await call.jobs()).toMatchObject([{ heldUnits }]);
+  test("bills nothing when the provider is unreachable", async () => {
+    const call = await setUp(1_000);
+    call.server.close();
+    await expect(call.ai.generateText({ ...call.request, maxRetries: 0 })).rejects.toThrow("ECONNREFUSED");
+    expect(await call.jobs()).toMatchObject([{ status: "failed", usedUnits: 0 }]);
   });
 
   test.each([
@@ -123,16 +116,4 @@ describe.each(AI_VERSIONS)("AI SDK %i", (version) => {
     const call = await setUp(1_000, {}, { client, customer: undefined });
     await expect(refusalResponse(call.stream())).rejects.toMatchObject({ code: "unauthorized" });
   });
-});
-
-test("the input estimate of a file does not depend on its encoded size", () => {
-  const estimate = (data: string | Uint8Array) =>
-    estimateInput({ prompt: [{ role: "user", content: [{ type: "file", mediaType: "image/png", data }] }] });
-  expect(estimate("A".repeat(1_000_000))).toEqual(estimate(new Uint8Array(10)));
-});
-
-test("the low output estimate stays below the word count when a proxy sends single characters", () => {
-  const output = new OutputEstimate();
-  for (const char of "the quick brown fox jumps over the lazy dog") output.add(char);
-  expect(output.low).toBeLessThan(9);
 });

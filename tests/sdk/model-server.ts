@@ -14,6 +14,8 @@ export interface Reply {
   readonly tokens?: number;
   readonly inputTokens?: number;
   readonly cachedTokens?: number;
+  /** Replaces the usage object. */
+  readonly usage?: object;
   /** Stays silent after the text until `release` is called. */
   readonly pause?: boolean;
   readonly ending?: "cut" | "error" | "no usage" | "tool call";
@@ -49,6 +51,7 @@ export async function startModel(...replies: Reply[]): Promise<ModelServer> {
       cachedTokens = 0,
       pause,
       ending,
+      usage: scriptedUsage,
     } = replies.shift() ?? {};
     const error = { message: "Scripted failure" };
     if (status) return response.writeHead(status, { "retry-after-ms": "1" }).end(JSON.stringify({ error }));
@@ -65,11 +68,11 @@ export async function startModel(...replies: Reply[]): Promise<ModelServer> {
     const usage =
       ending === "no usage"
         ? undefined
-        : {
+        : (scriptedUsage ?? {
             prompt_tokens: inputTokens,
             completion_tokens: count,
             prompt_tokens_details: { cached_tokens: cachedTokens },
-          };
+          });
     const send = (chunk: object) => response.write(`data: ${JSON.stringify(chunk)}\n\n`);
 
     response.setHeader("content-type", body.stream ? "text/event-stream" : "application/json");

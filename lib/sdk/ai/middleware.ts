@@ -1,9 +1,13 @@
 import type { LanguageModelMiddleware } from "ai";
 import { requireInteger } from "../errors.ts";
 import type { Outcome } from "../job.ts";
+import { estimateInput, type InputEstimate } from "../metering/estimate.ts";
+import { holdModelCall, type ModelCall } from "../metering/model-call.ts";
+import type { ReportedUsage } from "../metering/usage.ts";
 import { sleep } from "../transport.ts";
-import { holdModelCall, type ModelCall } from "./model-call.ts";
-import type { CallParams, FinishPart, MiddlewareOptions, StreamPart } from "./types.ts";
+import { planOutput } from "./output-cap.ts";
+import { promptContent } from "./prompt.ts";
+import type { CallParams, FinishPart, MiddlewareOptions, Model, StreamPart } from "./types.ts";
 
 const CHARGE_EVERY_MS = 1_000;
 /**
@@ -20,19 +24,19 @@ export function holdfastMiddleware(options: MiddlewareOptions): LanguageModelMid
   return {
     specificationVersion: "v3",
     async wrapGenerate({ model, params }) {
-      const call = await begin(options, model.modelId, params);
+      const call = await begin(options, model, params);
       const result = await request(call, () => model.doGenerate(call.params));
       for (const part of result.content) {
         if (part.type === "text" || part.type === "reasoning") call.output.add(part.text);
         if (part.type === "tool-call") call.output.add(part.input);
       }
       await call.end(
-        call.settle(result.finishReason.unified === "error" ? "failed" : "completed", result.usage),
+        call.settle(result.finishReason.unified === "error" ? "failed" : "completed", reported(result.usage)),
       );
       return result;
     },
     async wrapStream({ model, params }) {
-      const call = await begin(options, model.modelId, params);
+      const call = await begin(options, model, params);
       const result = await request(call, () => model.doStream(call.params));
       return { ...result, stream: eagerStream((emit) => drain(options, call, result.stream, emit)) };
     },
@@ -40,15 +44,23 @@ export function holdfastMiddleware(options: MiddlewareOptions): LanguageModelMid
 }
 
 interface TrackedCall extends ModelCall {
-  /** The outcome of a call that ends early. */
-  failure(): Outcome;
+  /** The parameters to send, with a cap that fits the hold and the job's abort signal. */
+  readonly params: CallParams;
   /** Waits briefly for the settlement. Its failure goes to the client's `onError`. */
   end(settlement: Promise<void>): Promise<void>;
 }
 
 /** Registers the settlement before the model is called, while a serverless host still accepts `waitUntil`. */
-async function begin(options: MiddlewareOptions, modelId: string, params: CallParams): Promise<TrackedCall> {
-  const call = await holdModelCall(options, modelId, params);
+async function begin(options: MiddlewareOptions, model: Model, params: CallParams): Promise<TrackedCall> {
+  const output = planOutput(options, model, params);
+  const call = await holdModelCall(options, {
+    modelId: model.modelId,
+    input: await countInput(options, params),
+    output,
+    signal: params.abortSignal,
+    onHold: ({ id, heldUnits }, tokens) =>
+      options.onHold?.({ jobId: id, heldUnits, maxOutputTokens: output.capWithin(tokens) }),
+  });
   const settled = new AbortController();
   let adopt: (settlement: Promise<void>) => void;
   const pending = new Promise<void>((resolve) => (adopt = resolve));
@@ -58,7 +70,7 @@ async function begin(options: MiddlewareOptions, modelId: string, params: CallPa
   );
   return {
     ...call,
-    failure: () => (params.abortSignal?.aborted ? "cancelled" : "failed"),
+    params: { ...output.paramsWithin(call.allowedTokens), abortSignal: call.job.signal },
     end(settlement) {
       adopt(settlement);
       return sleep(SETTLE_WAIT_MS, settled.signal);
@@ -66,14 +78,35 @@ async function begin(options: MiddlewareOptions, modelId: string, params: CallPa
   };
 }
 
-/** Sends the request. One that the provider never accepted is free; one that was interrupted pays for its input. */
+async function countInput(
+  { countInputTokens }: MiddlewareOptions,
+  params: CallParams,
+): Promise<InputEstimate> {
+  const estimate = estimateInput(promptContent(params));
+  if (!countInputTokens) return estimate;
+  const tokens = await countInputTokens(params);
+  requireInteger("The result of countInputTokens", tokens);
+  return { low: Math.min(estimate.low, tokens), likely: tokens, high: tokens };
+}
+
+/** Community providers leave out parts that the type requires. */
+function reported(usage: Partial<FinishPart["usage"]> | undefined): ReportedUsage {
+  const { inputTokens, outputTokens, raw } = usage ?? {};
+  return {
+    inputTokens: inputTokens?.total,
+    cacheReadTokens: inputTokens?.cacheRead,
+    cacheWriteTokens: inputTokens?.cacheWrite,
+    outputTokens: outputTokens?.total,
+    reasoningTokens: outputTokens?.reasoning,
+    totalTokens: raw?.total_tokens,
+  };
+}
+
 async function request<Result>(call: TrackedCall, send: () => PromiseLike<Result>): Promise<Result> {
   try {
     return await send();
   } catch (error) {
-    const wasAccepted =
-      call.job.signal.aborted || (error as { statusCode?: unknown } | null)?.statusCode === 200;
-    await call.end(wasAccepted ? call.settle(call.failure()) : call.job.settle("failed"));
+    await call.end(call.settleFailedRequest(error));
     throw error;
   }
 }
@@ -97,18 +130,18 @@ async function drain(
   const write = (part: StreamPart): void => {
     if ("delta" in part) call.output.add(part.delta);
     if (part.type === "error" || (part.type === "finish" && part.finishReason.unified === "error"))
-      outcome = call.failure();
+      outcome = call.interruption();
     if (part.type === "finish") finish = part;
     else emit(part);
   };
   try {
     await source.pipeTo(new WritableStream({ write }), { signal: call.job.signal });
   } catch (error) {
-    outcome = call.failure();
+    outcome = call.interruption();
     throw error;
   } finally {
     clearInterval(timer);
-    await call.end(call.settle(outcome, finish?.usage));
+    await call.end(call.settle(outcome, reported(finish?.usage)));
   }
   if (finish) emit(finish);
 }

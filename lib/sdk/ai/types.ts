@@ -1,6 +1,5 @@
 import type { LanguageModelMiddleware } from "ai";
-import type { Holdfast } from "../client.ts";
-import type { JobOptions } from "../start-job.ts";
+import type { MeteringOptions } from "../metering/model-call.ts";
 
 // Derived from the middleware type, so that they follow whichever version of `ai` is installed.
 type WrapStream = NonNullable<LanguageModelMiddleware["wrapStream"]>;
@@ -8,25 +7,9 @@ export type CallParams = Parameters<WrapStream>[0]["params"];
 export type StreamPart =
   Awaited<ReturnType<WrapStream>>["stream"] extends ReadableStream<infer Part> ? Part : never;
 export type FinishPart = Extract<StreamPart, { type: "finish" }>;
+export type Model = Pick<Parameters<WrapStream>[0]["model"], "provider" | "modelId">;
 
-export interface ModelUsage {
-  readonly modelId: string;
-  /** All input tokens, including cache reads and writes. */
-  readonly inputTokens: number;
-  readonly cacheReadTokens: number;
-  readonly cacheWriteTokens: number;
-  /** All output tokens, including reasoning. */
-  readonly outputTokens: number;
-  readonly reasoningTokens: number;
-}
-
-export interface MiddlewareOptions extends Pick<
-  JobOptions,
-  "customer" | "feature" | "kind" | "metadata" | "leaseMs" | "failOpen" | "waitUntil"
-> {
-  readonly client: Holdfast;
-  /** Converts usage to units, rounded up. It must not decrease as tokens increase. Default: input plus output. */
-  readonly cost?: (usage: ModelUsage) => number;
+export interface MiddlewareOptions extends MeteringOptions {
   /** The output cap for calls that set none. Default: 4,096. */
   readonly defaultMaxOutputTokens?: number;
   /** The smallest output cap worth running with when little quota remains. Default: 16. */

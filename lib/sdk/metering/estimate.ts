@@ -1,4 +1,12 @@
-import type { CallParams } from "./types.ts";
+/** What a request puts in the model's context, in any protocol. */
+export interface PromptContent {
+  /** The text of the messages. */
+  readonly prose: string;
+  /** Tool definitions, calls, results and schemas, serialized. */
+  readonly structured: string;
+  readonly files: number;
+  readonly messages: number;
+}
 
 /** Token counts without a tokenizer. Each use needs its error in a different direction. */
 export interface InputEstimate {
@@ -18,33 +26,18 @@ const TEMPLATE_TOKENS_HIGH = 32;
 const LOW_INPUT_TOKENS_MAX = 1_000;
 /** Prose averages between four and five characters per token. */
 const LOW_CHARS_PER_TOKEN = 6;
-const FILE_PART = /^(?:file|image|media|reasoning-file)(?:-|$)/;
+/** Only long runs of one character come near this. */
+const CHARS_PER_TOKEN_MAX = 64;
 
-export function estimateInput({ prompt, tools, responseFormat }: CallParams): InputEstimate {
-  let files = 0;
-  const serialize = (value: unknown): string =>
-    JSON.stringify(value, (key, inner: { type?: unknown } | null) => {
-      const isFile = typeof inner?.type === "string" && FILE_PART.test(inner.type);
-      if (isFile) files++;
-      return isFile || key === "providerOptions" ? undefined : inner;
-    }) ?? "";
-
-  let prose = "";
-  let structured = serialize(tools) + (responseFormat?.type === "json" ? serialize(responseFormat) : "");
-  for (const { content } of prompt) {
-    for (const part of typeof content === "string" ? [{ type: "text", text: content } as const] : content) {
-      if (part.type === "text") prose += `${part.text}\n`;
-      else structured += serialize(part);
-    }
-  }
+export function estimateInput({ prose, structured, files, messages }: PromptContent): InputEstimate {
   const text = prose + structured;
   const tokens = likelyTokens(text);
   // A token is at least one byte. For long prompts that bound would hold four times too much, so a margin replaces it.
   const highTokens = Math.min(new TextEncoder().encode(text).length, tokens * 1.25 + 256);
   return {
     low: Math.floor(Math.min(prose.trim().split(/\s+/, LOW_INPUT_TOKENS_MAX * 2).length, tokens) / 2),
-    likely: Math.ceil(tokens) + files * FILE_TOKENS + prompt.length * TEMPLATE_TOKENS_LIKELY,
-    high: Math.ceil(highTokens) + files * FILE_TOKENS + (prompt.length + 1) * TEMPLATE_TOKENS_HIGH,
+    likely: Math.ceil(tokens) + files * FILE_TOKENS + messages * TEMPLATE_TOKENS_LIKELY,
+    high: Math.ceil(highTokens) + files * FILE_TOKENS + (messages + 1) * TEMPLATE_TOKENS_HIGH,
   };
 }
 
@@ -68,6 +61,11 @@ export class OutputEstimate {
 
   get likely(): number {
     return Math.max(this.#chunks, Math.ceil(this.#tokens));
+  }
+
+  /** No tokenizer counts fewer, so a smaller reported count is wrong. Zero only if there was no output. */
+  get leastPlausible(): number {
+    return Math.ceil(Math.max(this.low / 2, this.#chars / CHARS_PER_TOKEN_MAX));
   }
 }
 

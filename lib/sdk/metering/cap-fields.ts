@@ -1,0 +1,47 @@
+import { requireInteger } from "../errors.ts";
+
+/** Fields of a request body to a model server. */
+export type Fields = Readonly<Record<string, unknown>>;
+
+/** The names under which servers take an output cap. Which one wins differs, so each must fit the hold. */
+const CAP_FIELDS = [
+  "max_tokens",
+  "max_completion_tokens",
+  "max_output_tokens",
+  "max_new_tokens",
+  "max_gen_len",
+  "n_predict",
+  "num_predict",
+];
+/** Each of these multiplies the output. */
+const CHOICE_FIELDS = ["n", "n_cmpl", "best_of"];
+
+/** The largest cap that the fields ask for. Values such as null and -1 mean "no cap". */
+export function requestedCap(fields: Fields): number | undefined {
+  const caps = CAP_FIELDS.flatMap((name) => capOf(fields[name]) ?? []);
+  return caps.length > 0 ? Math.max(...caps) : undefined;
+}
+
+/** Lowers every cap field that is present to `cap`. */
+export function withCapFields(fields: Fields, cap: number): Fields {
+  const present = CAP_FIELDS.filter((name) => name in fields);
+  return { ...fields, ...Object.fromEntries(present.map((name) => [name, lowered(fields[name], cap)])) };
+}
+
+export function lowered(value: unknown, cap: number): number {
+  return Math.min(capOf(value) ?? cap, cap);
+}
+
+export function requestedChoices(fields: Fields): number {
+  const counts = CHOICE_FIELDS.map((name) => {
+    const count = Number(fields[name] ?? 1);
+    requireInteger(name, count, 1);
+    return count;
+  });
+  return Math.max(...counts);
+}
+
+export function capOf(value: unknown): number | undefined {
+  const cap = typeof value === "number" || typeof value === "string" ? Math.floor(Number(value)) : 0;
+  return Number.isSafeInteger(cap) && cap > 0 ? cap : undefined;
+}

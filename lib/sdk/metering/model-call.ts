@@ -1,0 +1,116 @@
+import type { Holdfast } from "../client.ts";
+import type { Outcome, StartedJob } from "../job.ts";
+import type { JobOptions } from "../start-job.ts";
+import { type InputEstimate, OutputEstimate } from "./estimate.ts";
+import { wasAccepted } from "./failed-request.ts";
+import { largestCap, type ModelUsage, possiblePrices, pricing } from "./pricing.ts";
+import { billableUsage, type ReportedUsage } from "./usage.ts";
+
+/** The API's limit. Model ids can be long file paths or ARNs. */
+const METADATA_VALUE_LENGTH_MAX = 128;
+
+export interface MeteringOptions extends Pick<
+  JobOptions,
+  "customer" | "feature" | "kind" | "metadata" | "leaseMs" | "failOpen" | "waitUntil"
+> {
+  readonly client: Holdfast;
+  /** Converts usage to units, rounded up. It must not decrease as tokens increase. Default: input plus output. */
+  readonly cost?: (usage: ModelUsage) => number;
+}
+
+/** The output that a request asks for. Token counts are per choice and include reasoning. */
+export interface OutputRange {
+  readonly wantedTokens: number;
+  /** The call is refused if this much cannot be held. */
+  readonly smallestTokens: number;
+  readonly choices: number;
+}
+
+export interface ModelRequest {
+  readonly modelId: string;
+  readonly input: InputEstimate;
+  readonly output: OutputRange;
+  readonly signal?: AbortSignal;
+  /** If it throws, the hold is released. */
+  readonly onHold?: (job: StartedJob, allowedTokens: number) => void;
+}
+
+/** The billing of one request to a model, in any protocol. */
+export interface ModelCall {
+  readonly job: StartedJob;
+  /** The output tokens per choice that the hold covers. The request must not allow more. */
+  readonly allowedTokens: number;
+  /** Receives the output as it arrives. */
+  readonly output: OutputEstimate;
+  /** The outcome of a call that ends early. */
+  interruption(): Outcome;
+  /** Charges a low estimate of the usage so far. */
+  chargeProgress(): Promise<void>;
+  /** Settles with the provider's usage, estimating any count that is missing or implausible. */
+  settle(outcome: Outcome, usage?: ReportedUsage): Promise<void>;
+  /** A request that the provider never accepted is free; one that was interrupted pays for its input. */
+  settleFailedRequest(error: unknown): Promise<void>;
+}
+
+/** Holds the estimated input plus the wanted output, or as much of the output as the remaining quota allows. */
+export async function holdModelCall(options: MeteringOptions, request: ModelRequest): Promise<ModelCall> {
+  const { client, customer, feature, kind = "model", metadata, leaseMs, failOpen, waitUntil } = options;
+  const { modelId, input, signal } = request;
+  const { wantedTokens, smallestTokens, choices } = request.output;
+  const price = pricing(options.cost, modelId);
+  const holdFor = (tokens: number): number =>
+    Math.max(1, ...possiblePrices(price, input.high, tokens * choices));
+
+  const job = await client.start({
+    customer,
+    feature,
+    kind,
+    metadata: { model: modelId.slice(-METADATA_VALUE_LENGTH_MAX), ...metadata },
+    leaseMs,
+    failOpen,
+    waitUntil,
+    units: holdFor(wantedTokens),
+    acceptUnits: holdFor(smallestTokens),
+    signal,
+  });
+  let allowedTokens: number;
+  try {
+    job.signal.throwIfAborted();
+    allowedTokens = largestCap(smallestTokens, wantedTokens, (tokens) => holdFor(tokens) <= job.heldUnits);
+    request.onHold?.(job, allowedTokens);
+  } catch (error) {
+    client.defer(job.settle(job.signal.aborted ? "cancelled" : "failed"), waitUntil);
+    throw error;
+  }
+
+  const output = new OutputEstimate();
+  const interruption = (): Outcome => (signal?.aborted ? "cancelled" : "failed");
+  const settle: ModelCall["settle"] = async (outcome, usage = {}) => {
+    try {
+      const { counts, estimated } = billableUsage(usage, {
+        isComplete: outcome === "completed",
+        likelyInputTokens: input.likely,
+        likelyOutputTokens: Math.min(output.likely, allowedTokens * choices),
+        leastOutputTokens: Math.min(output.leastPlausible, allowedTokens),
+      });
+      const units = price(counts);
+      // If interim charges exceeded the reported usage, the bill is an estimate as well.
+      job.report(units, { estimated: estimated || units < job.usedUnits });
+    } finally {
+      await job.settle(outcome);
+    }
+  };
+  return {
+    job,
+    allowedTokens,
+    output,
+    interruption,
+    settle,
+    settleFailedRequest: (error) =>
+      job.signal.aborted || wasAccepted(error) ? settle(interruption()) : job.settle("failed"),
+    async chargeProgress() {
+      const units = Math.min(...possiblePrices(price, input.low, output.low)) - job.usedUnits;
+      if (units > 0) await job.charge(units);
+    },
+  };
+}

@@ -1,0 +1,38 @@
+import type { TokenCounts } from "./usage.ts";
+
+export interface ModelUsage extends TokenCounts {
+  readonly modelId: string;
+}
+
+/** Converts tokens to whole units. */
+export type Price = (counts: TokenCounts) => number;
+
+export function pricing(cost: ((usage: ModelUsage) => number) | undefined, modelId: string): Price {
+  return (counts) => {
+    if (!cost) return counts.inputTokens + counts.outputTokens;
+    const exact = cost({ modelId, ...counts });
+    if (!Number.isFinite(exact) || exact < 0) {
+      throw new RangeError(`cost() must return a non-negative number, got ${String(exact)} for ${modelId}`);
+    }
+    // 100 * 1.1 is 110.00000000000001 in floating point and must not round up to 111.
+    return Math.ceil(Number(exact.toFixed(9)));
+  };
+}
+
+/** The cached and reasoning shares are unknown until the call ends, so this prices each extreme. */
+export function possiblePrices(price: Price, inputTokens: number, outputTokens: number): number[] {
+  const uncached = { inputTokens, outputTokens, cacheReadTokens: 0, cacheWriteTokens: 0 };
+  return [{}, { cacheReadTokens: inputTokens }, { cacheWriteTokens: inputTokens }].flatMap((cache) =>
+    [0, outputTokens].map((reasoningTokens) => price({ ...uncached, ...cache, reasoningTokens })),
+  );
+}
+
+/** The largest cap from `low` to `high` that fits. `low` is known to fit. */
+export function largestCap(low: number, high: number, fits: (cap: number) => boolean): number {
+  while (low < high) {
+    const middle = low + Math.ceil((high - low) / 2);
+    if (fits(middle)) low = middle;
+    else high = middle - 1;
+  }
+  return low;
+}

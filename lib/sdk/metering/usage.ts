@@ -1,0 +1,78 @@
+export interface TokenCounts {
+  /** All input tokens, including cache reads and writes. */
+  readonly inputTokens: number;
+  readonly cacheReadTokens: number;
+  readonly cacheWriteTokens: number;
+  /** All output tokens, including reasoning. */
+  readonly outputTokens: number;
+  readonly reasoningTokens: number;
+}
+
+/** Counts as the provider sent them. Any of them can be missing or wrong. */
+export type ReportedUsage = { readonly [Name in keyof TokenCounts | "totalTokens"]?: unknown };
+
+/** What the caller saw of the call. */
+export interface Observed {
+  readonly isComplete: boolean;
+  readonly likelyInputTokens: number;
+  readonly likelyOutputTokens: number;
+  /** A reported output below this is wrong. */
+  readonly leastOutputTokens: number;
+}
+
+export interface BillableUsage {
+  readonly counts: TokenCounts;
+  readonly estimated: boolean;
+}
+
+/** Keeps the reported counts that are plausible, and derives or estimates the others. */
+export function billableUsage(reported: ReportedUsage, observed: Observed): BillableUsage {
+  const details = {
+    cacheReadTokens: countOf(reported.cacheReadTokens),
+    cacheWriteTokens: countOf(reported.cacheWriteTokens),
+    reasoningTokens: countOf(reported.reasoningTokens),
+  };
+  const cached = details.cacheReadTokens + details.cacheWriteTokens;
+  const reasoning = details.reasoningTokens;
+  const total = countOf(reported.totalTokens);
+  let input = countOf(reported.inputTokens);
+  let output = countOf(reported.outputTokens);
+
+  // Providers turn a missing count into 0, so 0 is believed only where the call confirms it.
+  const hasOutput = isCount(reported.outputTokens) && output >= observed.leastOutputTokens;
+  const isFree = reported.inputTokens === 0 && hasOutput && output + total === 0 && observed.isComplete;
+  const hasInput = isCount(reported.inputTokens) && (input + cached > 0 || isFree);
+  let estimated = !hasInput || !hasOutput;
+
+  if (hasInput && hasOutput) {
+    // Some servers count reasoning or cached tokens beside their total instead of inside it.
+    const surplus = total - input - output;
+    const isOutside = (part: number, whole: number): boolean =>
+      part > whole || surplus === cached + reasoning;
+    const isReasoningOutside = isOutside(reasoning, output) || surplus === reasoning;
+    if (isOutside(cached, input) || (surplus === cached && !isReasoningOutside)) input += cached;
+    if (isReasoningOutside) output += reasoning;
+  }
+  if (!hasOutput) {
+    const derived = hasInput ? total - input : 0;
+    const isDerived = derived > 0 && derived >= observed.leastOutputTokens;
+    output = Math.max(isDerived ? derived : observed.likelyOutputTokens, reasoning);
+  }
+  if (!hasInput) input = total > output ? total - output : observed.likelyInputTokens;
+  input = Math.max(input, cached);
+  if (total > input + output) {
+    // Tokens that appear only in the total are hidden reasoning.
+    details.reasoningTokens += total - input - output;
+    output = total - input;
+    estimated = true;
+  }
+  return { counts: { inputTokens: input, outputTokens: output, ...details }, estimated };
+}
+
+function isCount(value: unknown): value is number {
+  return Number.isSafeInteger(value) && (value as number) >= 0;
+}
+
+function countOf(value: unknown): number {
+  return isCount(value) ? value : 0;
+}

@@ -1,0 +1,108 @@
+import { expect, test } from "vitest";
+import { promptContent } from "../../lib/sdk/ai/prompt.ts";
+import type { CallParams } from "../../lib/sdk/ai/types.ts";
+import { estimateInput, OutputEstimate } from "../../lib/sdk/metering/estimate.ts";
+import { wasAccepted } from "../../lib/sdk/metering/failed-request.ts";
+import { billableUsage } from "../../lib/sdk/metering/usage.ts";
+
+const OBSERVED = { isComplete: true, likelyInputTokens: 8, likelyOutputTokens: 30, leastOutputTokens: 10 };
+const NO_OUTPUT = { likelyOutputTokens: 0, leastOutputTokens: 0 };
+
+test.each([
+  [
+    "details inside their totals",
+    [20, 40, 60],
+    { reasoningTokens: 30, cacheReadTokens: 15 },
+    {},
+    [20, 40, false],
+  ],
+  ["reasoning beside the output", [20, 40, 360], { reasoningTokens: 300 }, {}, [20, 340, false]],
+  ["short reasoning beside the output", [20, 40, 70], { reasoningTokens: 10 }, {}, [20, 50, false]],
+  ["reasoning above the output, without a total", [20, 40], { reasoningTokens: 300 }, {}, [20, 340, false]],
+  ["reasoning alone", [20, 0, 320], { reasoningTokens: 300 }, NO_OUTPUT, [20, 300, false]],
+  ["cached tokens beside the input", [20, 40, 75], { cacheReadTokens: 15 }, {}, [35, 40, false]],
+  [
+    "both beside their totals",
+    [20, 40, 85],
+    { cacheReadTokens: 15, reasoningTokens: 10 },
+    {},
+    [35, 50, false],
+  ],
+  ["an unexplained total", [20, 40, 360], {}, {}, [20, 340, true]],
+  ["a total below its parts", [20, 40, 20], {}, {}, [20, 40, false]],
+  ["zeros with output", [0, 0, 0], {}, {}, [8, 30, true]],
+  ["zeros without output", [0, 0, 0], {}, NO_OUTPUT, [0, 0, false]],
+  ["zeros after a failure", [0, 0, 0], {}, { ...NO_OUTPUT, isComplete: false }, [8, 0, true]],
+  ["no input count", [0, 40, 40], {}, {}, [8, 40, true]],
+  ["no output count", [20, 0, 20], {}, {}, [20, 30, true]],
+  ["the output count of a stream's first event", [20, 1], {}, {}, [20, 30, true]],
+  ["the input and the total", [20, 0, 45], {}, {}, [20, 25, true]],
+  ["only the total", [0, 0, 100], {}, {}, [70, 30, true]],
+  ["negative and fractional counts", [-1, 40.5], {}, {}, [8, 30, true]],
+  ["counts that are not numbers", [Number.NaN, "many"], { cacheReadTokens: null }, {}, [8, 30, true]],
+])("usage with %s", (_name, [inputTokens, outputTokens, totalTokens], details, observed, expected) => {
+  const reported = { inputTokens, outputTokens, totalTokens, ...details };
+  const { counts, estimated } = billableUsage(reported, { ...OBSERVED, ...observed });
+  expect([counts.inputTokens, counts.outputTokens, estimated]).toEqual(expected);
+});
+
+test.each([
+  ["a refused connection", { cause: { code: "ECONNREFUSED" } }, false],
+  [
+    "a failed TLS handshake",
+    {
+      code: "ECONNRESET",
+      message: "Client network socket disconnected before secure TLS connection was established",
+    },
+    false,
+  ],
+  [
+    "a rejection whose body was cut",
+    { statusCode: 500, responseHeaders: {}, cause: { code: "ECONNRESET" } },
+    false,
+  ],
+  [
+    "a reset that a client gave a status",
+    { statusCode: 500, cause: { cause: { code: "ECONNRESET" } } },
+    true,
+  ],
+  ["a timeout waiting for the response", { cause: { code: "UND_ERR_HEADERS_TIMEOUT" } }, true],
+  ["a timeout of the caller's fetch", new DOMException("", "TimeoutError"), true],
+  ["an unreadable success", { statusCode: 200 }, true],
+  ["no error object", null, false],
+])("whether a request is billed after %s", (_name, error, expected) => {
+  expect(wasAccepted(error)).toBe(expected);
+});
+
+/** 3,891 characters of JSON, or about 973 tokens. */
+const LISTING = Array.from({ length: 100 }, (_, index) => ({ type: "file", name: `report-${index}.pdf` }));
+const TOOL = { toolCallId: "1", toolName: "list" };
+const IMAGE = { type: "image-data", mediaType: "image/png", data: "A".repeat(1_000_000) };
+
+test.each([
+  [
+    "a JSON tool result",
+    { ...TOOL, type: "tool-result", output: { type: "json", value: LISTING } },
+    0,
+    1_000,
+  ],
+  ["a tool input", { ...TOOL, type: "tool-call", input: LISTING }, 0, 993],
+  ["data named providerOptions", { ...TOOL, type: "tool-call", input: { providerOptions: LISTING } }, 0, 998],
+  [
+    "an image from a tool",
+    { ...TOOL, type: "tool-result", output: { type: "content", value: [IMAGE] } },
+    1,
+    1_019,
+  ],
+  ["an encoded file", { ...IMAGE, type: "file" }, 1, 1_004],
+  ["a binary file", { ...IMAGE, type: "file", data: new Uint8Array(10) }, 1, 1_004],
+])("the input estimate of %s", (_name, part, files, tokens) => {
+  const content = promptContent({ prompt: [{ role: "assistant", content: [part] }] } as CallParams);
+  expect([content.files, estimateInput(content).likely]).toEqual([files, tokens]);
+});
+
+test("the low output estimate stays below the word count when a proxy sends single characters", () => {
+  const output = new OutputEstimate();
+  for (const char of "the quick brown fox jumps over the lazy dog") output.add(char);
+  expect(output.low).toBeLessThan(9);
+});
