@@ -110,7 +110,7 @@ export const statuses = ({ results }: { results: { status: string }[] }) =>
   results.map(({ status }) => status);
 
 /** A webhook receiver on loopback. */
-export async function openReceiver() {
+export async function openReceiver(port = 0) {
   const requests: { body: string; headers: Record<string, string> }[] = [];
   const state = { status: 200 };
   const server = createServer((request, response) => {
@@ -119,7 +119,9 @@ export async function openReceiver() {
       response.writeHead(state.status).end();
     });
   });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  await new Promise<void>((resolve, reject) =>
+    server.once("error", reject).listen(port, "127.0.0.1", resolve),
+  );
   onTestFinished(() => {
     server.close().closeAllConnections();
   });

@@ -1,9 +1,16 @@
 /// <reference types="vite/client" />
-import { expect, test } from "vitest";
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, expectTypeOf, test } from "vitest";
 
+import type * as ai from "../../lib/sdk/ai/index.ts";
+import type * as sdk from "../../lib/sdk/index.ts";
 import { openApiDocument } from "../../lib/server/api/router.ts";
+import { PROBLEMS } from "../../lib/shared/problem.ts";
 import manifest from "../../package.json" with { type: "json" };
-import released from "./89bf7d2.json" with { type: "json" };
+import { ROOT } from "../../scripts/support/root.ts";
+import { apiFields } from "./api-fields.ts";
+import { RELEASES } from "./releases.ts";
 
 interface Registered {
   readonly isPublic?: true;
@@ -22,42 +29,146 @@ async function load(path: string): Promise<Registered> {
   return found;
 }
 
-test("released public functions keep their path, kind and arguments, and require no new argument", async () => {
-  for (const [path, signature] of Object.entries(released.publicFunctions)) {
-    const [kind, ...names] = signature.split(" ");
-    const found = await load(path);
-    const { value: args } = JSON.parse(found.exportArgs()) as {
-      value: Record<string, { optional: boolean }>;
-    };
-    expect
-      .soft({
-        path,
-        isPublic: found.isPublic,
-        kind: found.isQuery ? "query" : found.isMutation ? "mutation" : "action",
-        removed: names.filter((name) => !(name in args)),
-        newlyRequired: Object.keys(args).filter((name) => !args[name]!.optional && !names.includes(name)),
-      })
-      .toEqual({ path, isPublic: true, kind, removed: [], newlyRequired: [] });
-  }
-}, 120_000);
+const sdkModules = import.meta.glob<object>("../../lib/sdk/**/index.ts");
+const readSources = (folder: string): string[] =>
+  readdirSync(join(ROOT, folder), { recursive: true, encoding: "utf8" })
+    .filter((file) => file.endsWith(".ts"))
+    .map((file) => readFileSync(join(ROOT, folder, file), "utf8"));
 
-test("functions that a released database may have scheduled can still be scheduled", async () => {
-  for (const path of released.scheduledFunctions) {
-    const { isMutation, isAction } = await load(path);
-    expect.soft([path, isMutation ?? isAction]).toEqual([path, true]);
-  }
+const missing = (released: readonly string[], current: readonly string[]): string[] =>
+  released.filter((name) => !current.includes(name));
+
+async function expectSignature(path: string, signature: string): Promise<void> {
+  const [kind, ...names] = signature.split(" ");
+  const found = await load(path);
+  const { value: args } = JSON.parse(found.exportArgs()) as { value: Record<string, { optional: boolean }> };
+  expect
+    .soft({
+      path,
+      kind: found.isQuery ? "query" : found.isMutation ? "mutation" : "action",
+      removed: missing(names, Object.keys(args)),
+      newlyRequired: Object.keys(args).filter((name) => !args[name]!.optional && !names.includes(name)),
+    })
+    .toEqual({ path, kind, removed: [], newlyRequired: [] });
+}
+
+describe.each(RELEASES)("release $commit", { timeout: 120_000 }, (release) => {
+  test("public functions keep their path, kind and arguments, and require no new argument", async () => {
+    for (const [path, signature] of Object.entries(release.publicFunctions)) {
+      expect.soft([path, (await load(path)).isPublic]).toEqual([path, true]);
+      await expectSignature(path, signature);
+    }
+  });
+
+  test("functions that its database may have scheduled can still run", async () => {
+    for (const path of release.scheduledFunctions) {
+      const { isMutation, isAction } = await load(path);
+      expect.soft([path, isMutation ?? isAction]).toEqual([path, true]);
+    }
+    for (const [path, signature] of Object.entries(release.scheduledArguments ?? {}))
+      await expectSignature(path, signature);
+  });
+
+  test("API operations keep their method, path and id", () => {
+    const paths = openApiDocument()["paths"] as Record<string, Record<string, { operationId: string }>>;
+    const operations = Object.entries(paths).flatMap(([path, methods]) =>
+      Object.entries(methods).map(
+        ([method, { operationId }]) => `${method.toUpperCase()} ${path} ${operationId}`,
+      ),
+    );
+    expect(missing(release.operations, operations)).toEqual([]);
+  });
+
+  test("npm scripts exist", () => {
+    expect(missing(release.commands, Object.keys(manifest.scripts))).toEqual([]);
+  });
 });
 
-test("released API operations keep their method, path and id", () => {
-  const paths = openApiDocument()["paths"] as Record<string, Record<string, { operationId: string }>>;
-  const operations = Object.entries(paths).flatMap(([path, methods]) =>
-    Object.entries(methods).map(
-      ([method, { operationId }]) => `${method.toUpperCase()} ${path} ${operationId}`,
-    ),
-  );
-  expect(released.operations.filter((operation) => !operations.includes(operation))).toEqual([]);
+describe.each(RELEASES.filter((release) => "fields" in release))("release $commit", (release) => {
+  const { fields = {}, errorCodes = {}, variables = [], sdkExports = {} } = release;
+
+  test("API parameters and fields exist", () => {
+    const current = apiFields(openApiDocument(), true);
+    for (const [id, names] of Object.entries(fields))
+      expect.soft([id, missing(names.split(" "), current[id] ?? [])]).toEqual([id, []]);
+  });
+
+  test("error codes keep their status", () => {
+    const current = Object.entries(PROBLEMS).map(([code, { status }]) => [code, status]);
+    expect(Object.fromEntries(current)).toMatchObject(errorCodes);
+  });
+
+  test("environment variables are still named in the code", () => {
+    const code = ["lib", "convex", "scripts"].flatMap(readSources).join("\n");
+    expect(missing(variables, code.match(/\b[A-Z]+_[A-Z0-9_]+/g) ?? [])).toEqual([]);
+  });
+
+  test.each(Object.entries(sdkExports))("the SDK's %s keeps its exports", async (file, names) => {
+    const current = await sdkModules[`../../lib/sdk/${file}`]!();
+    expect(missing(names.split(" "), Object.keys(current))).toEqual([]);
+  });
 });
 
-test("released npm scripts exist", () => {
-  expect(released.commands.filter((name) => !(name in manifest.scripts))).toEqual([]);
-});
+// The type check fails when the SDK stops exporting one of the types of dd609f6e.
+expectTypeOf<
+  [
+    sdk.Refusal,
+    sdk.Api,
+    sdk.Operations,
+    sdk.Job,
+    sdk.Limit,
+    sdk.Customer,
+    sdk.Link,
+    sdk.Entry,
+    sdk.Reminder,
+    sdk.BillingEvent,
+    sdk.Problems,
+    sdk.Problem,
+    sdk.InvalidProblem,
+    sdk.OutOfRangeProblem,
+    sdk.UnauthorizedProblem,
+    sdk.WebhookRefusedProblem,
+    sdk.LimitReachedProblem,
+    sdk.HeldByRunningJobsProblem,
+    sdk.NoPlanProblem,
+    sdk.NoCreditsProblem,
+    sdk.PaymentOverdueProblem,
+    sdk.ForbiddenProblem,
+    sdk.NotFoundProblem,
+    sdk.MethodNotAllowedProblem,
+    sdk.KeyConflictProblem,
+    sdk.CustomerConflictProblem,
+    sdk.CycleEndedProblem,
+    sdk.CodeTakenProblem,
+    sdk.LimitOfPlanProblem,
+    sdk.LeaseLostProblem,
+    sdk.NotRunningProblem,
+    sdk.StepConflictProblem,
+    sdk.TooLateProblem,
+    sdk.EventRunningProblem,
+    sdk.ReviewConflictProblem,
+    sdk.TooLargeProblem,
+    sdk.UnsupportedEncodingProblem,
+    sdk.RateLimitedProblem,
+    sdk.TooManyRequestsProblem,
+    sdk.InternalProblem,
+    sdk.LimitUnknownProblem,
+    sdk.BusyProblem,
+    sdk.UnavailableProblem,
+    sdk.Input<"startJob">,
+    sdk.Output<"startJob">,
+    sdk.RequestOptions,
+    sdk.HoldfastOptions,
+    sdk.UsageEvent,
+    sdk.ErrorCode,
+    sdk.Charge,
+    sdk.Outcome,
+    sdk.RunningJob,
+    sdk.StartedJob,
+    sdk.JobOptions,
+    sdk.WebhookDelivery,
+    sdk.WebhookEvent,
+    ai.MiddlewareOptions,
+    ai.ModelUsage,
+  ]
+>().toBeArray();

@@ -1,4 +1,4 @@
-// The archive was written by 89bf7d2 on a test clock, with throw-away secrets. It holds a data directory whose stack was
+// Each archive was written by its release on a test clock, with throw-away secrets. It holds a data directory whose stack was
 // killed with two clicks in the spool, a backup of that directory, and the API's responses from just before the kill.
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -9,7 +9,21 @@ import { expect, onTestFinished, test } from "vitest";
 import { MINUTE_MS } from "../../lib/shared/durations.ts";
 import { startTempStack } from "../../scripts/support/temp/stack.ts";
 import { clockFile, replaceClock } from "../../scripts/stack/test-clock.ts";
+import { openReceiver, statuses } from "../helpers/product.ts";
+import { RELEASES } from "../release/releases.ts";
 import { recordedReferrers } from "../scripts/clicking.ts";
+
+type Responses = Readonly<Record<string, object>>;
+
+/** A local customer on a priced plan, with 70 packed entries and a webhook whose first attempt failed. */
+interface Product {
+  readonly serviceKey: string;
+  readonly customer: string;
+  readonly operatorResponses: Responses;
+  readonly customerResponses: Responses;
+  readonly serviceResponses: Readonly<Record<string, { usage?: object[] }>>;
+  readonly webhook: { port: number; secret: string; id: string; body: string };
+}
 
 interface Recorded {
   readonly stoppedAtMs: number;
@@ -18,16 +32,22 @@ interface Recorded {
   readonly runningJobId: string;
   readonly accounts: object;
   /** Jobs, reminders and billing events, by API path. */
-  readonly responses: Readonly<Record<string, object>>;
+  readonly responses: Responses;
+  /** Since dd609f6e. */
+  readonly product?: Product;
 }
 
-const ARCHIVE = join(import.meta.dirname, "../release/89bf7d2-data.tar.gz");
+/** The token limit of each archive's Kinde customer, and its HEAD requests, which are clicks without a referrer. */
+const EXPECTED: Readonly<Record<string, { limitUnits: number; headClicks: null[] }>> = {
+  "89bf7d2": { limitUnits: 100_000, headClicks: [] },
+  dd609f6e: { limitUnits: 10_000, headClicks: [null] },
+};
 const REFERRERS = ["recorded", "spooled-1", "spooled-2"].map((name) => `https://${name}.example.com/`);
 
-async function unpack(source: string): Promise<Recorded & { dataDir: string }> {
+async function unpack(commit: string, source: string): Promise<Recorded & { dataDir: string }> {
   const folder = mkdtempSync(join(tmpdir(), "holdfast-release-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  execFileSync("tar", ["-xzf", ARCHIVE, "-C", folder]);
+  execFileSync("tar", ["-xzf", join(import.meta.dirname, `../release/${commit}-data.tar.gz`), "-C", folder]);
   const dataDir = join(folder, source === "backup" ? "restored" : "data");
   if (source === "backup") {
     const flags = [`--from=${join(folder, "backup")}`, `--data-dir=${dataDir}`];
@@ -36,11 +56,48 @@ async function unpack(source: string): Promise<Recorded & { dataDir: string }> {
   return { ...(JSON.parse(readFileSync(join(folder, "recorded.json"), "utf8")) as Recorded), dataDir };
 }
 
-test.each(["data directory", "backup"])(
-  "a %s of 89bf7d2 opens whole and its pending work completes",
+type Call = (path: string, key: string, body?: object, customer?: string) => Promise<unknown>;
+
+async function expectProduct(call: Call, operatorKey: string, product: Product): Promise<void> {
+  const { serviceKey, customer } = product;
+  for (const [path, response] of Object.entries(product.operatorResponses))
+    expect(await call(path, operatorKey)).toMatchObject(response);
+  for (const [path, response] of Object.entries(product.customerResponses))
+    expect(await call(path, serviceKey, undefined, customer)).toMatchObject(response);
+  for (const [path, { usage = [], ...response }] of Object.entries(product.serviceResponses)) {
+    const current = (await call(path, serviceKey)) as { usage?: object[] };
+    expect(current).toMatchObject(response);
+    // A customer's usage may list more features than it did.
+    for (const feature of usage) expect(current.usage).toContainEqual(expect.objectContaining(feature));
+  }
+  const events = ["image-0", "new"].map((key) => ({
+    key,
+    customer,
+    feature: "images",
+    units: 3,
+    metadata: { member: "u0" },
+  }));
+  const recorded = (await call("/usage/events", serviceKey, { events })) as Parameters<typeof statuses>[0];
+  expect(statuses(recorded)).toEqual(["duplicate", "recorded"]);
+  expect(await call("/usage/statement", serviceKey, undefined, customer)).toMatchObject({
+    amount: "53.31",
+    currency: "EUR",
+  });
+}
+
+test.each(
+  RELEASES.flatMap(({ commit }) => ["data directory", "backup"].map((source) => [source, commit] as const)),
+)(
+  "a %s of %s opens whole and its pending work completes",
   { timeout: 10 * MINUTE_MS },
-  async (source) => {
-    const { dataDir, stoppedAtMs, apiKey, code, runningJobId, accounts, responses } = await unpack(source);
+  async (source, commit) => {
+    const { dataDir, stoppedAtMs, apiKey, code, runningJobId, accounts, responses, product } = await unpack(
+      commit,
+      source,
+    );
+    const { limitUnits, headClicks } = EXPECTED[commit]!;
+    // The endpoint's port is part of the stored data.
+    const receiver = await openReceiver(product?.webhook.port);
     // The clock resumes at the kill and stands still, so today's date and the machine's speed do not matter.
     const setClock = (afterMs: number): void =>
       replaceClock(clockFile(dataDir), {
@@ -51,8 +108,12 @@ test.each(["data directory", "backup"])(
     setClock(0);
     const stack = await startTempStack(dataDir, { more: ["--test-clock"] });
     onTestFinished(async () => void (await stack.stop()));
-    const call = async (path: string, key = apiKey, body?: object): Promise<unknown> => {
-      const headers = { authorization: `Bearer ${key}`, "content-type": "application/json" };
+    const call = async (path: string, key = apiKey, body?: object, customer?: string): Promise<unknown> => {
+      const headers = {
+        authorization: `Bearer ${key}`,
+        "content-type": "application/json",
+        ...(customer === undefined ? {} : { "holdfast-customer": customer }),
+      };
       const post = body === undefined ? {} : { method: "POST", body: JSON.stringify(body) };
       return await (await fetch(`${stack.url}/api/v1${path}`, { headers, ...post })).json();
     };
@@ -60,8 +121,16 @@ test.each(["data directory", "backup"])(
     expect(await call("/accounts", stack.operatorKey)).toMatchObject(accounts);
     for (const [path, response] of Object.entries(responses))
       expect(await call(path)).toMatchObject(response);
-    expect(await call("/usage")).toMatchObject({ usedUnits: 250, heldUnits: 100, freeUnits: 99_650 });
-    expect((await recordedReferrers(stack.url, apiKey, REFERRERS)).toSorted()).toEqual(REFERRERS);
+    if (product) await expectProduct(call, stack.operatorKey, product);
+    expect(await call("/usage")).toMatchObject({
+      usedUnits: 250,
+      heldUnits: 100,
+      freeUnits: limitUnits - 350,
+    });
+    expect((await recordedReferrers(stack.url, apiKey, REFERRERS)).toSorted()).toEqual([
+      ...REFERRERS,
+      ...headClicks,
+    ]);
     const click = await fetch(`${stack.url}/${code}`, { redirect: "manual" });
     expect(click.headers.get("location")).toBe("https://example.com/released");
 
@@ -73,12 +142,18 @@ test.each(["data directory", "backup"])(
 
     setClock(30 * MINUTE_MS);
     await expect.poll(() => call("/reminders")).toMatchObject({ reminders: [{ status: "delivered" }] });
+    const pending = product ? [product.webhook] : [];
+    await expect
+      .poll(() => receiver.requests)
+      .toMatchObject(pending.map(({ id, body }) => ({ body, headers: { "webhook-id": id } })));
+    for (const { secret } of pending)
+      expect(receiver.events(secret)).toMatchObject([{ data: { threshold: 80, usedUnits: 210 } }]);
     // The cached limit has expired, so this admission reads the plan from the emulator's stored state.
     expect(await call("/jobs", apiKey, { key: "new", units: 1 })).toMatchObject({
       job: { status: "running" },
     });
     expect(await call("/usage")).toMatchObject({
-      limit: { limitUnits: 100_000, readAtMs: stoppedAtMs + 30 * MINUTE_MS },
+      limit: { limitUnits, readAtMs: stoppedAtMs + 30 * MINUTE_MS },
     });
   },
 );
