@@ -9,6 +9,7 @@ import type { Call, Emulator, Route } from "./context.ts";
 import { entitlementAnswer } from "./entitlement-answers.ts";
 import { subscribedPlans } from "./management-billing.ts";
 import { makePortalLink } from "./portal.ts";
+import type { User } from "./users.ts";
 
 const PREFIX = "/account_api/v1";
 
@@ -22,11 +23,11 @@ export const accountRoutes: readonly Route[] = [
   { method: "GET", path: `${PREFIX}/portal_link`, handler: getPortalLink },
 ];
 
-const ORG = { org_code: ORGANIZATION.code };
+const orgCodeOf = (user: User): string => (user.organization ?? ORGANIZATION).code;
 
-function list(data: Record<string, unknown>): Answer {
+function list(user: User, data: Record<string, unknown>): Answer {
   return json(200, {
-    data: { ...ORG, ...data },
+    data: { org_code: orgCodeOf(user), ...data },
     metadata: { has_more: false, next_page_starting_after: null },
   });
 }
@@ -38,7 +39,7 @@ function getEntitlements(emulator: Emulator, call: Call): Answer {
   const page = cutPage(call, entitlements);
   return json(200, {
     data: {
-      ...ORG,
+      org_code: orgCodeOf(user),
       plans: subscribedPlans(emulator, agreement, "key", call),
       entitlements: page.items.map((item) => entitlementAnswer(item, "feature_key", call.shape)),
     },
@@ -55,14 +56,14 @@ function getEntitlement(emulator: Emulator, call: Call): Answer {
   const found = entitlements.find(({ feature }) => feature.key === call.params["key"]);
   if (found === undefined) throw apiRefusal(404, "ENTITLEMENT_NOT_FOUND", "There is no such entitlement.");
   return json(200, {
-    data: { ...ORG, entitlement: entitlementAnswer(found, "feature_key", call.shape) },
+    data: { org_code: orgCodeOf(user), entitlement: entitlementAnswer(found, "feature_key", call.shape) },
     metadata: {},
   });
 }
 
 function getPermissions(emulator: Emulator, call: Call): Answer {
   const { user } = requireUser(emulator, call);
-  return list({
+  return list(user, {
     permissions: user.permissions.map((key) => ({
       id: `permission_${key}`,
       name: key,
@@ -77,16 +78,17 @@ function getPermission(emulator: Emulator, call: Call): Answer {
   const { user } = requireUser(emulator, call);
   const permissionKey = call.params["key"]!;
   const isGranted = user.permissions.includes(permissionKey);
-  return json(200, { permissionKey, orgCode: ORGANIZATION.code, isGranted });
+  return json(200, { permissionKey, orgCode: orgCodeOf(user), isGranted });
 }
 
 function getRoles(emulator: Emulator, call: Call): Answer {
-  return list({ roles: rolesOf(requireUser(emulator, call).user) });
+  const { user } = requireUser(emulator, call);
+  return list(user, { roles: rolesOf(user) });
 }
 
 function getFeatureFlags(emulator: Emulator, call: Call): Answer {
-  requireUser(emulator, call);
-  return list({ feature_flags: [] });
+  const { user } = requireUser(emulator, call);
+  return list(user, { feature_flags: [] });
 }
 
 /** `subnav` and `sub_nav` are both in use and select whose plan page opens: the user's or the organization's. */

@@ -29,7 +29,7 @@ p{margin:.25rem 0 1rem}ul{list-style:none;padding:0;margin:0;display:grid;gap:.5
 .note{color:light-dark(#555b66,#a9b0bd);font-size:.875rem}
 .error{border-left:.25rem solid light-dark(#b42318,#ff9b8f);padding:.25rem .75rem}
 label{display:block;margin:.75rem 0 .25rem}label.check{display:flex;gap:.5rem;align-items:center}
-input[type=text],input[type=email]{width:100%;font:inherit;padding:.6rem;border:1px solid #888;border-radius:.4rem;background:light-dark(#fff,#1a1d24);color:inherit}
+input[type=text]{width:100%;font:inherit;padding:.6rem;border:1px solid #888;border-radius:.4rem;background:light-dark(#fff,#1a1d24);color:inherit}
 input[type=checkbox]{width:1.15rem;height:1.15rem}
 button{font:inherit;min-height:2.75rem;padding:.5rem 1rem;border-radius:.4rem;border:1px solid var(--accent);background:var(--accent);color:var(--on);cursor:pointer}
 button.row{width:100%;text-align:left;background:light-dark(#fff,#1a1d24);color:inherit;border-color:#888;overflow-wrap:anywhere}

@@ -76,6 +76,7 @@ function newUserForm({ action, draft, error }: SignInPage): Html {
       />
       <label for="email">Email</label>
       <input
+        type="text"
         inputmode="email"
         id="email"
         name="email"
