@@ -8,20 +8,26 @@ import { startTempStack, type TempStack } from "../../scripts/support/temp/stack
 const START_TIMEOUT_MS = 600_000;
 
 /** A test with the whole product running: `npm start` on free ports and a fresh data directory, one for each worker. */
-export const test = base.extend<object, { tokenLifeSeconds: number; stack: TempStack }>({
-  tokenLifeSeconds: [86_400, { scope: "worker", option: true }],
-  stack: [
-    async ({ tokenLifeSeconds }, use) => {
-      const folder = mkdtempSync(join(tmpdir(), "holdfast-e2e-"));
-      const env = { KINDE_EMULATOR_TOKEN_LIFE_SECONDS: String(tokenLifeSeconds) };
-      const stack = await startTempStack(join(folder, "data"), { env });
-      await use(stack);
-      await stack.stop();
-      rmSync(folder, { recursive: true, force: true });
-    },
-    { scope: "worker", timeout: START_TIMEOUT_MS },
-  ],
-});
+export const test = base.extend<object, { tokenLifeSeconds: number; customerType: string; stack: TempStack }>(
+  {
+    tokenLifeSeconds: [86_400, { scope: "worker", option: true }],
+    customerType: ["user", { scope: "worker", option: true }],
+    stack: [
+      async ({ tokenLifeSeconds, customerType }, use) => {
+        const folder = mkdtempSync(join(tmpdir(), "holdfast-e2e-"));
+        const env = {
+          KINDE_EMULATOR_TOKEN_LIFE_SECONDS: String(tokenLifeSeconds),
+          HOLDFAST_CUSTOMER_TYPE: customerType,
+        };
+        const stack = await startTempStack(join(folder, "data"), { env });
+        await use(stack);
+        await stack.stop();
+        rmSync(folder, { recursive: true, force: true });
+      },
+      { scope: "worker", timeout: START_TIMEOUT_MS },
+    ],
+  },
+);
 
 export { expect };
 

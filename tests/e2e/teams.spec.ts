@@ -1,0 +1,24 @@
+import { expect, figure, liveJob, open, signUp, startJob, test } from "./stack.ts";
+
+test.use({ customerType: "organization" });
+
+test("two strangers who sign up get a team each, and can manage its plan", async ({
+  page,
+  stack,
+  browser,
+}) => {
+  await signUp(page, stack);
+  await open(page, "Jobs");
+  await startJob(page, { units: 100, stepUnits: 100, steps: 1 });
+  await liveJob(page).first().waitFor();
+  await page.goto(`${stack.siteUrl}/app`);
+  await expect(figure(page, "Used")).toHaveText("100");
+
+  const stranger = await (await browser.newContext()).newPage();
+  await signUp(stranger, stack);
+  await expect(figure(stranger, "Used")).toHaveText("0");
+  await stranger.goto(`${stack.siteUrl}/app/plan/change`);
+  await expect(stranger.getByRole("button", { name: "Choose Pro" })).toBeVisible();
+  // Without org_name, the emulator names an organization "Team".
+  await expect(stranger.getByRole("main")).toContainText("Team");
+});
