@@ -1,5 +1,6 @@
 import { v } from "convex/values";
-import { parseBody, parseJson } from "../lib/inbox/event";
+import { parseBody } from "../lib/inbox/event";
+import { parseJson } from "../lib/shared/json";
 import { holdsLease } from "../lib/inbox/worker";
 import { assert } from "../lib/shared/assert";
 import { internal } from "./_generated/api";

@@ -1,3 +1,4 @@
+import { JSON_DEPTH_MAX } from "../shared/json.ts";
 import { DAY_MS } from "../shared/durations.ts";
 import { msOfNs, parseEventNs } from "./event-time.ts";
 
@@ -22,7 +23,11 @@ export type ParsedBody =
 
 /** Reads what every event has. Never throws: whatever the tenant signed is stored, so this says how. */
 export function parseBody(json: unknown): ParsedBody {
-  if (!isRecord(json)) return { kind: "malformed", reason: "the body is not a JSON object" };
+  if (!isRecord(json))
+    return {
+      kind: "malformed",
+      reason: `the body is not a JSON object with at most ${JSON_DEPTH_MAX} levels`,
+    };
   const { type, event_id: eventId } = json;
   if (!isName(eventId))
     return { kind: "malformed", reason: "event_id must be a string of 1 to 200 characters" };
@@ -42,15 +47,6 @@ export function quarantineReason(occurredAtNs: bigint, nowMs: number): string | 
   return ageMs > 0
     ? `first received ${days} days after its event time; the maximum is 7 days`
     : `the event time is ${days} days in the future; the maximum is 7 days`;
-}
-
-/** Parses JSON text; undefined when it is none, which is no value of JSON. */
-export function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text) as unknown;
-  } catch {
-    return undefined;
-  }
 }
 
 export function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {

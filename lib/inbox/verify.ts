@@ -5,7 +5,8 @@ import {
   type CompactJWSHeaderParameters,
   type CryptoKey,
 } from "jose";
-import { isRecord, parseBody, parseJson, type ParsedBody } from "./event.ts";
+import { isRecord, parseBody, type ParsedBody } from "./event.ts";
+import { parseJson } from "../shared/json.ts";
 import type { KeySource } from "./keys.ts";
 
 /** A larger body is not read: 413. Room for an event of 1 MB, which its token makes a third longer. */

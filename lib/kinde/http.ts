@@ -1,3 +1,4 @@
+import { parseJson } from "../shared/json.ts";
 import { parseRetryAfterMs } from "./back-off.ts";
 
 /** An answer larger than this is not read. A page of a hundred entitlements is about 40 KB. */
@@ -119,14 +120,6 @@ async function readBounded(response: Response): Promise<string | Unread> {
     }
   } catch {
     return { code: "unreachable", reason: "the connection was lost during the response" };
-  }
-}
-
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text) as unknown;
-  } catch {
-    return undefined;
   }
 }
 

@@ -1,7 +1,9 @@
 /** Reading a bounded JSON body and writing JSON answers on plain Node HTTP. */
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { isTooDeep } from "../shared/json.ts";
 import { readBoundedBody } from "../shared/read-body.ts";
 import { RequestError } from "./errors.ts";
+import { MESSAGE_DEPTH_MAX } from "./limits.ts";
 
 /** Arguments may be 16 MiB; the rest of a request body is small. */
 const BODY_BYTES_MAX = 17 * 1024 * 1024;
@@ -12,8 +14,15 @@ export async function readJson(request: IncomingMessage): Promise<unknown> {
   if (body === "aborted") throw new RequestError(400, "BodyAborted", "The body ended early.");
   if (body === "too_large")
     throw new RequestError(413, "BodyTooLarge", `The body is larger than ${BODY_BYTES_MAX} bytes.`);
+  const text = body.toString("utf8");
+  if (isTooDeep(text, MESSAGE_DEPTH_MAX))
+    throw new RequestError(
+      400,
+      "BadJsonBody",
+      `The body is nested more than ${MESSAGE_DEPTH_MAX} levels deep.`,
+    );
   try {
-    return JSON.parse(body.toString("utf8"));
+    return JSON.parse(text);
   } catch {
     throw new RequestError(400, "BadJsonBody", "The body is not valid JSON.");
   }

@@ -95,3 +95,6 @@ export class Limits {
     };
   }
 }
+
+/** JSON levels in a request or WebSocket message: a value's 64, with ample room for the protocol's envelope. */
+export const MESSAGE_DEPTH_MAX = 128;

@@ -8,6 +8,7 @@
 import { randomBytes } from "node:crypto";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
+import { parseJson } from "../shared/json.ts";
 import { endServer, spareAnswers } from "../shared/end-server.ts";
 import { BATCH_CALLS_MAX, BATCH_HEADER, BATCH_PATH } from "../shared/mutation-batch.ts";
 import { backUp } from "./backup-route.ts";
@@ -306,12 +307,9 @@ function parseBody(body: unknown, defaultFormat: Format, fixedPath?: string): Ca
 }
 
 function bodyFromUrl(url: URL): CallBody {
-  let args: unknown;
-  try {
-    args = JSON.parse(url.searchParams.get("args") ?? "{}");
-  } catch {
-    throw new RequestError(400, "BadRequest", "`args` is not valid JSON.");
-  }
+  const args = parseJson(url.searchParams.get("args") ?? "{}");
+  if (args === undefined)
+    throw new RequestError(400, "BadRequest", "`args` is not valid JSON or is nested too deeply.");
   const format = url.searchParams.get("format") ?? undefined;
   return parseBody(
     { path: url.searchParams.get("path"), args, ...(format === undefined ? {} : { format }) },

@@ -1,7 +1,8 @@
 /** Brings the provider's events to our server: once or more, soon or late, in any order, and some never. */
 import { createHash } from "node:crypto";
 
-import { parseBody, parseJson } from "../inbox/event.ts";
+import { parseBody } from "../inbox/event.ts";
+import { parseJson } from "../shared/json.ts";
 import type { EventClaims } from "../kinde-emulator/webhooks-events.ts";
 import type { Chance } from "./chance.ts";
 import type { Checks } from "./checks.ts";

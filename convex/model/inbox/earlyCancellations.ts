@@ -1,4 +1,4 @@
-import { parseJson } from "../../../lib/inbox/event";
+import { parseJson } from "../../../lib/shared/json";
 import { decideEvent } from "../../../lib/inbox/handlers";
 import { readEvent, type ReadEvent } from "../../../lib/inbox/read-event";
 import { withOutcome } from "../../../lib/inbox/worker";

@@ -1,5 +1,5 @@
 import { type Infer, v } from "convex/values";
-import { parseJson } from "../../../lib/inbox/event";
+import { parseJson } from "../../../lib/shared/json";
 import { msOfNs } from "../../../lib/inbox/event-time";
 import { replay as replayEvent } from "../../../lib/inbox/worker";
 import { internal } from "../../_generated/api";

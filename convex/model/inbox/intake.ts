@@ -1,4 +1,4 @@
-import { parseJson } from "../../../lib/inbox/event";
+import { parseJson } from "../../../lib/shared/json";
 import { decideIntake, eventKeyOf, type StoredIdentity } from "../../../lib/inbox/intake";
 import { readEvent } from "../../../lib/inbox/read-event";
 import { newProgress, withCopy } from "../../../lib/inbox/worker";

@@ -1,5 +1,5 @@
 import { type Infer, v } from "convex/values";
-import { parseJson } from "../../../lib/inbox/event";
+import { parseJson } from "../../../lib/shared/json";
 import { type Decision, decideEvent } from "../../../lib/inbox/handlers";
 import { readEvent } from "../../../lib/inbox/read-event";
 import { claim as claimEvent, finish, LEASE_MS } from "../../../lib/inbox/worker";

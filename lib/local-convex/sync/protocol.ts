@@ -2,6 +2,8 @@
  * The messages of Convex's sync protocol and their encoding. Results are spliced in as the JSON
  * text that functions returned, so no value is decoded on its way to a client.
  */
+import { isTooDeep } from "../../shared/json.ts";
+import { MESSAGE_DEPTH_MAX } from "../limits.ts";
 import type { JsonObject, JsonValue } from "../values/json.ts";
 
 export interface AddQuery {
@@ -46,6 +48,8 @@ const SESSION_CHARS_MAX = 128;
 
 /** @throws ProtocolError when the text is no message of the protocol */
 export function parseClientMessage(text: string): ClientMessage {
+  if (isTooDeep(text, MESSAGE_DEPTH_MAX))
+    throw new ProtocolError(`The message is nested more than ${MESSAGE_DEPTH_MAX} levels deep.`);
   let message: unknown;
   try {
     message = JSON.parse(text);

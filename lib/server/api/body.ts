@@ -1,3 +1,4 @@
+import { isTooDeep, JSON_DEPTH_MAX } from "../../shared/json.ts";
 import type { PlainRequest } from "../http/messages.ts";
 import { readRawBody } from "../http/raw-body.ts";
 import { ApiProblem } from "./answers.ts";
@@ -27,6 +28,8 @@ export async function readJsonBody(
   if (!JSON_TYPE.test(type.trim())) {
     throw invalidBody("Send the body with the header Content-Type: application/json.");
   }
+  if (isTooDeep(text))
+    throw invalidBody(`The body must not be nested more than ${JSON_DEPTH_MAX} levels deep.`);
   try {
     const value: unknown = JSON.parse(text);
     const exact = spoilRoundedNumbers(text);

@@ -30,9 +30,9 @@ export function validate<S extends z.ZodObject>(schema: S, input: unknown): z.ou
 
 /**
  * Half of a surrogate pair is no text: JSON can carry one, no database takes it, and that would be found out long after
- * this request looked fine. What a schema let through is as deep as the schema. Throws `ApiProblem`.
+ * this request looked fine. `JSON_DEPTH_MAX` bounds the recursion. Throws `ApiProblem`.
  */
-function refuseHalfCharacters(value: unknown, path: readonly string[]): void {
+function refuseHalfCharacters(value: unknown, path: string[]): void {
   if (typeof value === "string") {
     if (!/\p{Surrogate}/u.test(value)) return;
     const message = "Must be well-formed Unicode.";
@@ -41,7 +41,11 @@ function refuseHalfCharacters(value: unknown, path: readonly string[]): void {
     });
   }
   if (typeof value !== "object" || value === null) return;
-  for (const [name, inner] of Object.entries(value)) refuseHalfCharacters(inner, [...path, name]);
+  for (const [name, inner] of Object.entries(value)) {
+    path.push(name);
+    refuseHalfCharacters(inner, path);
+    path.pop();
+  }
 }
 
 interface Range {

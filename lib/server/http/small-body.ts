@@ -1,3 +1,4 @@
+import { parseJson } from "../../shared/json.ts";
 import type { PlainRequest } from "./messages.ts";
 import { readRawBody } from "./raw-body.ts";
 
@@ -13,13 +14,8 @@ export async function readSmallBody(request: Pick<PlainRequest, "headers" | "bod
   const raw = await readRawBody(request, SMALL_BODY_BYTES_MAX);
   if (raw.kind === "too_large") return raw;
   // Who went before the end reads no answer.
-  return { kind: "read", json: raw.kind === "read" ? parseJson(raw.bytes) : undefined };
-}
-
-function parseJson(bytes: Uint8Array): unknown {
-  try {
-    return JSON.parse(Buffer.from(bytes).toString("utf8")) as unknown;
-  } catch {
-    return undefined;
-  }
+  return {
+    kind: "read",
+    json: raw.kind === "read" ? parseJson(Buffer.from(raw.bytes).toString()) : undefined,
+  };
 }
