@@ -99,7 +99,7 @@ function titleFault(title: string): string | null {
 }
 
 /** The lower bound catches a time sent in seconds, which would expire the link at once. */
-function isExpiry(atMs: number): boolean {
+export function isExpiry(atMs: number): boolean {
   return Number.isInteger(atMs) && atMs >= Date.UTC(2000, 0) && atMs <= AT_MS_MAX;
 }
 

@@ -814,6 +814,16 @@ export interface Operations {
         row: number;
         cause: string;
       }[];
+      /**
+       * Ignored columns, a guessed encoding, and values that were shortened or could not be read
+       */
+      warnings: {
+        /**
+         * Null for the file as a whole
+         */
+        row: number | null;
+        message: string;
+      }[];
     };
   };
   getLinkBreakdown: {

@@ -10,7 +10,7 @@ function read(file: string | Buffer) {
   const sheet = readSheet(Buffer.from(file));
   const mapping = guessMapping(sheet.header);
   expect(mappingError(mapping)).toBeNull();
-  return [...readRows(sheet, mapping)].map((item) => ("link" in item ? item.link : item));
+  return [...readRows(sheet, mapping, Date.UTC(2027, 0))].map((item) => ("link" in item ? item.link : item));
 }
 
 const target = "https://shop.test/café?a=1,2;b=3";
@@ -29,9 +29,9 @@ const EXPORTS: [name: string, header: string, row: string[], links: object[]][] 
     "Shlink",
     "createdAt,domain,shortCode,shortUrl,longUrl,title,tags,visits",
     ["2026-08-21T11:30:00+02:00", "s.test", "Ab1", "https://s.test/Ab1", target, title, "a|b", "9"],
-    [{ ...link, title, createdAtMs, tags: ["a", "b"] }],
+    [{ ...link, title, createdAtMs, tags: ["a", "b"], forwardQuery: true }],
   ],
-  ["YOURLS", "source,target,hits", ["/Ab1/", target, "9"], [link]],
+  ["YOURLS", "source,target,hits", ["/Ab1/", target, "9"], [{ ...link, forwardQuery: undefined }]],
   [
     "Bitly",
     "Link,Custom Link,Date created,Title,Destination URL,Engagements,Status",
@@ -89,7 +89,16 @@ test.each([
   ["an unquoted comma", "a,,https://x.test/1,2,", /cells/],
   ["a truncated row", "a,,https://x.te", /cells/],
   ["a code that a spreadsheet changed", "7,https://s.test/007,https://x.test/,", /does not match/],
-  ["an ambiguous expiry", "a,,https://x.test/,01/02/2027", /ISO 8601/],
+  [
+    "an ambiguous expiry",
+    "a,,https://x.test/,01/02/2027",
+    /"01\/02\/2027" in the column "expires at" could be day first/,
+  ],
+  ["an expiry in the last century", "a,,https://x.test/,1970-01-01", /"expires at" is before 2000/],
+  ["a missing target", "a,,,", /"target" is empty/],
+  ["a target without a scheme", "a,,x.test,", /"x.test" in the column "target" must start with http/],
+  ["a short link with a path", ",https://s.test/a/b,https://x.test/,", /code "a\/b" must contain only/],
+  ["a short link without a code", ",https://s.test/,https://x.test/,", /has no code/],
 ])("%s fails only its own row", (_name, line, cause) => {
   expect(read(`code,short url,target,expires at\n\nok,,https://x.test/,\n${line}`)).toMatchObject([
     { code: "ok" },
@@ -102,9 +111,16 @@ test.each([
   ["a,https://x.test/", /no header/],
   ["", /no header/],
   ["PK\x03\x04\0\0", /not a text file/],
+  ["code,target\na,https://shop.test/\xd6\xe5\xed\xfb", /does not look like Windows-1252/],
   ["title,target\ncaf\xc3\xa9 caf\xe9,https://x.test/", /mixes UTF-8/],
 ])("the file %j is rejected", (file, message) => {
   expect(() => read(Buffer.from(file, "latin1"))).toThrow(message);
+});
+
+test("spaces after separators are not part of a value", () => {
+  expect(read("code, target, title\na, https://x.test/, Sale")).toMatchObject([
+    { code: "a", target: "https://x.test/", title: "Sale" },
+  ]);
 });
 
 test("a title survives the formula escaping of our export", () => {

@@ -42,9 +42,16 @@ export async function importLink(
   const code = link.code ?? derivedCode(`${accountId} ${link.target}`);
   const existing = await findConflict(ctx, accountId, code);
   if (existing !== null) {
-    if (existing.accountId !== accountId) return { cause: `code ${code} is taken` };
+    if (existing.accountId !== accountId)
+      return { cause: `code ${code} is taken by another account, in this or another letter case` };
+    if (existing.deletedAtMs !== null && link.code === undefined)
+      return { cause: "the link that was imported for this target has been deleted; give the row a code" };
     if (existing.deletedAtMs !== null)
       return { cause: `code ${code} belongs to a deleted link and cannot be reused` };
+    if (link.code === undefined && existing.location !== checked.fields.location)
+      return {
+        cause: `this target was imported as ${code}, which now has another target; give the row a code`,
+      };
     return existing.location === checked.fields.location
       ? "skipped"
       : { cause: `code ${code} already exists with a different target` };

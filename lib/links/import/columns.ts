@@ -1,4 +1,4 @@
-/** What a column can hold, with the headers that other shorteners and our own export use for it. */
+/** What a column can hold. Its label is a header too, beside those of other shorteners and our own export. */
 export const COLUMNS = {
   target: {
     label: "Target",
@@ -10,13 +10,28 @@ export const COLUMNS = {
     label: "Second short link",
     headers: ["customlink", "customlinks", "custombitlink", "custombitlinks"],
   },
-  title: { label: "Title", headers: ["title"] },
-  tags: { label: "Tags", headers: ["tags"] },
-  createdAt: { label: "Created", headers: ["createdat", "created", "datecreated", "timestamp"] },
-  active: { label: "Active", headers: ["active", "status"] },
-  expiresAt: { label: "Expiry", headers: ["expiresat"] },
-  expiredTarget: { label: "Target after expiry", headers: ["expiredtarget"] },
-  cap: { label: "Click cap", headers: ["cap", "capunits"] },
+  title: { label: "Title", headers: ["title", "linktitle"] },
+  tags: { label: "Tags", headers: ["tags", "tag"] },
+  createdAt: {
+    label: "Created",
+    headers: ["createdat", "created", "createdon", "createddate", "creationdate", "datecreated", "timestamp"],
+  },
+  active: { label: "Active", headers: ["isactive", "enabled", "status"] },
+  expiresAt: {
+    label: "Expiry",
+    headers: [
+      "expires",
+      "expiresat",
+      "expiresatms",
+      "expireson",
+      "expirydate",
+      "expiration",
+      "expirationdate",
+      "validuntil",
+    ],
+  },
+  expiredTarget: { label: "Target after expiry", headers: ["expiredtarget", "expiredurl", "expirationurl"] },
+  cap: { label: "Click cap", headers: ["cap", "capunits", "clicklimit", "maxclicks", "maxvisits"] },
   overCapTarget: { label: "Target over the cap", headers: ["overcaptarget"] },
   forwardQuery: { label: "Forward query", headers: ["forwardquery"] },
 } as const;
@@ -27,12 +42,18 @@ export const FIELDS = Object.keys(COLUMNS) as Field[];
 /** The field of each column, or null for a column that is ignored. */
 export type Mapping = readonly (Field | null)[];
 
+const normalize = (name: string): string => name.toLowerCase().replaceAll(/[^\p{L}\p{N}]/gu, "");
+
+const FIELD_OF_HEADER = new Map(
+  FIELDS.flatMap((field) =>
+    [COLUMNS[field].label, ...COLUMNS[field].headers].map((name) => [normalize(name), field] as const),
+  ),
+);
+
 /** Matches headers regardless of case, spacing and punctuation. */
 export function guessMapping(header: readonly string[]): Mapping {
-  const names = header.map((name) => name.toLowerCase().replaceAll(/[^\p{L}\p{N}]/gu, ""));
-  const mapping = names.map(
-    (name) => FIELDS.find((field) => COLUMNS[field].headers.some((known) => known === name)) ?? null,
-  );
+  const names = header.map(normalize);
+  const mapping = names.map((name) => FIELD_OF_HEADER.get(name) ?? null);
   // Vague headers only fill a gap: "Link" is the short link at Bitly, but the target in a plain list.
   const fill = (field: Field, name: string): void => {
     if (mapping.includes(field)) return;
@@ -44,6 +65,16 @@ export function guessMapping(header: readonly string[]): Mapping {
   }
   if (mapping.includes("code") || names.length === 1) fill("target", "link");
   return mapping;
+}
+
+export function isShlinkExport(header: readonly string[]): boolean {
+  const names = new Set(header.map(normalize));
+  return ["shortcode", "shorturl", "longurl"].every((name) => names.has(name));
+}
+
+/** A column as the file names it, or by its position if it has no header. */
+export function columnName(header: readonly string[], index: number): string {
+  return header[index] === "" ? `unnamed column ${index + 1}` : `column "${header[index]}"`;
 }
 
 export function hasCodes(mapping: Mapping): boolean {

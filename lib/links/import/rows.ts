@@ -1,24 +1,37 @@
-import { parseAnchor } from "../../billing/cycle.ts";
 import { unescapeFormulas } from "../../shared/csv.ts";
-import { splitTags } from "../link-fields.ts";
-import { COLUMNS, type Field, type Mapping } from "./columns.ts";
+import { checkCustomCode } from "../code.ts";
+import { isExpiry, splitTags, TAG_CHARS_MAX, TAGS_MAX, TITLE_CHARS_MAX } from "../link-fields.ts";
+import { checkTarget } from "../target.ts";
+import { columnName, type Field, isShlinkExport, type Mapping } from "./columns.ts";
+import { ImportError } from "./errors.ts";
 import type { ImportedLink, ImportRow } from "./run.ts";
-import { ImportError, isFilled, type Sheet } from "./sheet.ts";
+import { isFilled, type Sheet } from "./sheet.ts";
+import { NO_VALUE, parseCap, type Parsed, parseFlag, parseTime } from "./values.ts";
 
-/** Keeps a batch small. The rules for links, which the backend applies, are stricter. */
+/** Bounds the work on one cell. It is more than any field keeps. */
 const CELL_CHARS_MAX = 2_500;
+const QUOTED_CHARS_MAX = 80;
 const ADDRESSES_MAX = 10;
-/** Archived and hidden links still redirect at other shorteners. */
-const YES = /^(?:yes|true|1|active|enabled|archived|hidden)$/i;
-const NO = /^(?:no|false|0|inactive|disabled|deactivated|deleted|expired)$/i;
+
+/** What applies to the whole file: a doubtful encoding, and columns that are not read. */
+export function fileWarnings({ header, rows, encodingWarning }: Sheet, mapping: Mapping): string[] {
+  const ignored = header.flatMap((name, index) =>
+    mapping[index] === null && (name !== "" || rows.some(({ cells }) => isFilled(cells[index] ?? "")))
+      ? [`The ${columnName(header, index)} is ignored.`]
+      : [],
+  );
+  return encodingWarning === undefined ? ignored : [encodingWarning, ...ignored];
+}
 
 /** The links in a sheet, read lazily. A row with two short links gives two. */
-export function* readRows({ header, rows }: Sheet, mapping: Mapping): Generator<ImportRow> {
+export function* readRows({ header, rows }: Sheet, mapping: Mapping, nowMs: number): Generator<ImportRow> {
   // Some programs end every row with a separator.
   const width = Math.max(
     header.length,
     rows.reduce((least, { cells }) => Math.min(least, cells.length), Infinity),
   );
+  // Shlink forwards queries by default, and its export has no column for that.
+  const forwardsByDefault = isShlinkExport(header) || undefined;
   for (const { row, cells } of rows) {
     try {
       if (
@@ -26,11 +39,25 @@ export function* readRows({ header, rows }: Sheet, mapping: Mapping): Generator<
         cells.length > width ||
         cells.slice(header.length).some(isFilled)
       ) {
+        const advice =
+          cells.length < header.length
+            ? "it may be cut off or use another separator"
+            : "put quotes around a cell that contains the separator";
         throw new ImportError(
-          `the row has ${cells.length} cells but the header has ${header.length}; check its separators and quotes`,
+          `the header has ${header.length} cells but the row has ${cells.length}; ${advice}`,
         );
       }
-      for (const link of readLinks(cells, mapping)) yield { row, link };
+      const reader = new RowReader(header, cells, mapping);
+      const link = reader.link(nowMs, forwardsByDefault);
+      const { warnings } = reader;
+      const codes = readCodes(reader.text("code"), reader.text("shortLink"), reader.text("customLink"));
+      if (codes.length === 0) yield { row, link, warnings };
+      for (const code of codes) {
+        const checked = checkCustomCode(code);
+        yield checked.kind === "ok"
+          ? { row, link: { ...link, code }, warnings }
+          : { row, cause: `the code ${quote(code)} ${checked.message}` };
+      }
     } catch (error) {
       if (!(error instanceof ImportError)) throw error;
       yield { row, cause: error.message };
@@ -38,77 +65,124 @@ export function* readRows({ header, rows }: Sheet, mapping: Mapping): Generator<
   }
 }
 
-function readLinks(cells: readonly string[], mapping: Mapping): ImportedLink[] {
-  const raw = (field: Field): string => {
-    const cell = cells[mapping.indexOf(field)] ?? "";
-    if (cell.length > CELL_CHARS_MAX) throw invalid(field, "is too long");
-    return unescapeFormulas(cell, mapping.includes("overCapTarget"));
-  };
-  const text = (field: Field): string => raw(field).trim();
-  const optional = <T>(
-    field: Field,
-    read: (value: string) => T | undefined,
-    expected: string,
-  ): T | undefined => {
-    if (text(field) === "") return undefined;
-    const value = read(text(field));
-    if (value === undefined) throw invalid(field, `must be ${expected}`);
-    return value;
-  };
-  const link = {
-    target: text("target"),
-    title: raw("title").replaceAll(/[\t\n]+/g, " "),
-    tags: splitTags(text("tags")),
-    // Only informative, so an unreadable date does not fail the row.
-    createdAtMs: readTime(text("createdAt")),
-    isActive: optional("active", readFlag, "yes or no"),
-    forwardQuery: optional("forwardQuery", readFlag, "yes or no"),
-    expiresAtMs: optional("expiresAt", readTime, "an ISO 8601 time, such as 2027-01-31T12:00Z"),
-    expiredTarget: text("expiredTarget") || undefined,
-    capUnits: optional(
-      "cap",
-      (value) => (/^\d{1,16}$/.test(value) ? Number(value) : undefined),
-      "digits only",
-    ),
-    overCapTarget: text("overCapTarget") || undefined,
-  };
-  const codes = readCodes(text("code"), text("shortLink"), text("customLink"));
-  return codes.length === 0 ? [link] : codes.map((code) => ({ ...link, code }));
+/** A fault in a value that affects the redirect fails the row. A fault in a label or the creation date is a warning. */
+class RowReader {
+  readonly warnings: string[] = [];
+
+  constructor(
+    private readonly header: readonly string[],
+    private readonly cells: readonly string[],
+    private readonly mapping: Mapping,
+  ) {}
+
+  link(nowMs: number, forwardsByDefault: true | undefined): ImportedLink {
+    const target = this.optional("target", parseTarget);
+    if (target === undefined) throw new ImportError(`the ${this.column("target")} is empty`);
+    return {
+      target,
+      title: this.shortened("the title", this.raw("title").replaceAll(/\p{Cc}+/gu, " "), TITLE_CHARS_MAX),
+      tags: this.tags(),
+      createdAtMs: this.createdAtMs(nowMs),
+      isActive: this.optional("active", parseFlag),
+      forwardQuery: this.optional("forwardQuery", parseFlag) ?? forwardsByDefault,
+      expiresAtMs: this.optional("expiresAt", parseExpiry),
+      expiredTarget: this.optional("expiredTarget", parseTarget),
+      capUnits: this.optional("cap", parseCap),
+      overCapTarget: this.optional("overCapTarget", parseTarget),
+    };
+  }
+
+  text(field: Field): string {
+    return this.raw(field).trim();
+  }
+
+  private raw(field: Field): string {
+    const cell = this.cells[this.mapping.indexOf(field)] ?? "";
+    if (cell.length > CELL_CHARS_MAX && !["title", "tags", "createdAt"].includes(field))
+      throw new ImportError(`the ${this.column(field)} is too long: it has ${cell.length} characters`);
+    const isOwnExport = this.mapping.includes("overCapTarget");
+    // Database dumps write these for an empty cell. Elsewhere, NULL can be a code.
+    if (cell === "\\N" || (cell === "NULL" && field !== "code" && !isOwnExport)) return "";
+    const text = unescapeFormulas(cell.slice(0, CELL_CHARS_MAX), isOwnExport);
+    // Our export keeps a title exactly. In other files, spaces around a cell are layout.
+    return isOwnExport ? text : text.trim();
+  }
+
+  private column(field: Field): string {
+    return columnName(this.header, this.mapping.indexOf(field));
+  }
+
+  private fault(field: Field, problem: string): string {
+    return `${quote(this.text(field))} in the ${this.column(field)} ${problem}`;
+  }
+
+  private optional<T>(field: Field, parse: (text: string) => Parsed<T>): T | undefined {
+    const text = this.text(field);
+    if (NO_VALUE.test(text)) return undefined;
+    const parsed = parse(text);
+    if ("problem" in parsed) throw new ImportError(this.fault(field, parsed.problem));
+    return parsed.value;
+  }
+
+  private createdAtMs(nowMs: number): number | undefined {
+    const text = this.text("createdAt");
+    if (NO_VALUE.test(text)) return undefined;
+    const parsed = parseTime(text);
+    if ("value" in parsed && parsed.value >= 0 && parsed.value <= nowMs) return parsed.value;
+    const problem = "problem" in parsed ? parsed.problem : "is in the future or before 1970";
+    this.warnings.push(`the link is dated today because ${this.fault("createdAt", problem)}`);
+    return undefined;
+  }
+
+  private tags(): string[] {
+    const tags = splitTags(this.text("tags").replaceAll(/\p{Cc}+/gu, ","));
+    if (tags.length > TAGS_MAX) this.warnings.push(`only the first ${TAGS_MAX} tags are kept`);
+    return tags.slice(0, TAGS_MAX).map((tag) => this.shortened("a tag", tag, TAG_CHARS_MAX));
+  }
+
+  private shortened(what: string, text: string, charsMax: number): string {
+    if (text.length <= charsMax) return text;
+    this.warnings.push(`${what} is shortened to ${charsMax} characters`);
+    return cut(text, charsMax);
+  }
+}
+
+/** Never ends in half of a surrogate pair. */
+function cut(text: string, charsMax: number): string {
+  return text.length <= charsMax ? text : `${text.slice(0, charsMax - 1).replace(/\p{Surrogate}$/u, "")}…`;
+}
+
+const quote = (text: string): string => `"${cut(text, QUOTED_CHARS_MAX)}"`;
+
+/** The backend checks it again, and knows the site's own hosts. */
+function parseTarget(text: string): Parsed<string> {
+  const checked = checkTarget(text, []);
+  return checked.kind === "ok" ? { value: text } : { problem: checked.message };
+}
+
+function parseExpiry(text: string): Parsed<number> {
+  const parsed = parseTime(text);
+  return "problem" in parsed || isExpiry(parsed.value)
+    ? parsed
+    : { problem: "is before 2000 or too far in the future" };
 }
 
 function readCodes(code: string, shortLink: string, customLinks: string): string[] {
   // Spreadsheets turn the code 007 into 7, but leave the short link intact.
   if (code !== "" && shortLink !== "" && !`/${pathOf(shortLink)}`.endsWith(`/${pathOf(code)}`)) {
-    throw new ImportError(`the code ${code} does not match the short link ${shortLink}`);
+    throw new ImportError(`the code ${quote(code)} does not match the short link ${quote(shortLink)}`);
   }
   const addresses = [code || shortLink, ...customLinks.split(/[\s,;|]+(?=\S*\/)/)].filter(isFilled);
   if (addresses.length > ADDRESSES_MAX)
     throw new ImportError(`a row can have at most ${ADDRESSES_MAX} short links`);
+  const bare = addresses.find((address) => pathOf(address) === "");
+  if (bare !== undefined) throw new ImportError(`the short link ${quote(bare)} has no code after its host`);
   return [...new Set(addresses.map(pathOf))];
 }
 
-/** "abc" from "https://sho.rt/abc", "sho.rt/abc", "/abc/" or "abc". */
+/** "abc" from "https://sho.rt/abc?a=1", "sho.rt/abc", "/abc/" or "abc". */
 function pathOf(address: string): string {
   return address
-    .replace(/^(?:https?:\/\/[^/]*|[^/]+\.[a-z]{2,}(?::\d+)?(?=\/))/i, "")
+    .replace(/^(?:https?:\/\/[^/]*|[^/]+\.[a-z]{2,}(?::\d+)?(?=\/))([^?#]*).*/is, "$1")
     .replaceAll(/^\/|\/$/g, "");
-}
-
-function readFlag(text: string): boolean | undefined {
-  if (YES.test(text)) return true;
-  return NO.test(text) ? false : undefined;
-}
-
-/** ISO 8601 only, because 01/02/2026 is ambiguous. A time without a zone is UTC. */
-function readTime(text: string): number | undefined {
-  const iso = text
-    .replace(" ", "T")
-    .replace(/ ?([+-]\d\d)(\d\d)$/, "$1:$2")
-    .replace(/T[\d:.]+$/, "$&Z");
-  const parsed = parseAnchor(iso);
-  return parsed.ok ? parsed.anchorMs : undefined;
-}
-
-function invalid(field: Field, problem: string): ImportError {
-  return new ImportError(`the column "${COLUMNS[field].label}" ${problem}`);
 }

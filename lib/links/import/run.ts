@@ -17,9 +17,17 @@ export interface RowError {
   readonly cause: string;
 }
 
+export interface ImportWarning {
+  /** Null for the file as a whole. */
+  readonly row: number | null;
+  readonly message: string;
+}
+
 interface LinkRow {
   readonly row: number;
   readonly link: ImportedLink;
+  /** Reported unless the link is refused. */
+  readonly warnings: readonly string[];
 }
 
 export type ImportRow = LinkRow | RowError;
@@ -29,25 +37,34 @@ export interface ImportResult {
   created: number;
   skipped: number;
   errors: RowError[];
+  warnings: ImportWarning[];
 }
 
 /** Sends rows in batches. Duplicates within the file are decided here, so that a dry run gives the real result. */
 export async function runImport(
   rows: Iterable<ImportRow>,
+  fileWarnings: readonly string[],
   send: (links: ImportedLink[]) => Promise<ImportOutcome[]>,
   onProgress?: (row: number) => void,
 ): Promise<ImportResult> {
-  const result: ImportResult = { created: 0, skipped: 0, errors: [] };
+  const result: ImportResult = {
+    created: 0,
+    skipped: 0,
+    errors: [],
+    warnings: fileWarnings.map((message) => ({ row: null, message })),
+  };
   const accepted = new Map<string, { row: number; target: string }>();
   const batch = new Map<string, LinkRow>();
   let batchChars = 0;
   const flush = async (): Promise<void> => {
     const outcomes = await send(Array.from(batch.values(), ({ link }) => link));
-    for (const [index, [key, { row, link }]] of [...batch].entries()) {
+    for (const [index, [key, { row, link, warnings }]] of [...batch].entries()) {
       const outcome = outcomes[index]!;
       if (typeof outcome === "string") {
         result[outcome] += 1;
         accepted.set(key, { row, target: link.target });
+        if (result.warnings.at(-1)?.row !== row)
+          result.warnings.push(...warnings.map((message) => ({ row, message })));
       } else result.errors.push({ row, cause: outcome.cause });
       if (index === batch.size - 1) onProgress?.(row);
     }

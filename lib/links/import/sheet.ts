@@ -1,5 +1,7 @@
 import Papa from "papaparse";
 import { guessMapping } from "./columns.ts";
+import { decodeFile } from "./encoding.ts";
+import { ImportError } from "./errors.ts";
 
 export const IMPORT_BYTES_MAX = 16 * 1024 * 1024;
 export const IMPORT_ROWS_MAX = 100_000;
@@ -8,11 +10,6 @@ const COLUMNS_MAX = 100;
 const CELLS_MAX = 3_000_000;
 const HEADER_WITHIN_ROWS = 50;
 const HEADER_WITHIN_CHARS = 64 * 1024;
-
-/** The file, or one row of it, cannot be read. The message is for the user. */
-export class ImportError extends Error {
-  override readonly name = "ImportError";
-}
 
 export interface SheetRow {
   /** As a spreadsheet numbers it: from 1, including the header and empty rows. */
@@ -23,11 +20,13 @@ export interface SheetRow {
 export interface Sheet {
   readonly header: readonly string[];
   readonly rows: readonly SheetRow[];
+  readonly encodingWarning?: string;
 }
 
-/** Reads a CSV file, detecting its encoding, separator and header row. Throws `ImportError`. */
-export function readSheet(bytes: Uint8Array): Sheet {
-  const text = decode(bytes).replaceAll(/\r\n?/g, "\n");
+/** Reads a CSV file, detecting its separator, its header row and, without `charset`, its encoding. Throws `ImportError`. */
+export function readSheet(bytes: Uint8Array, charset?: string): Sheet {
+  const decoded = decodeFile(bytes, charset);
+  const text = decoded.text.replaceAll(/\r\n?/g, "\n");
   if (text.includes("\0")) throw new ImportError("This is not a text file. Save the spreadsheet as CSV.");
   const { delimiter, cells: header, row: headerRow } = findHeader(text);
   checkCellCount(text, delimiter);
@@ -45,30 +44,14 @@ export function readSheet(bytes: Uint8Array): Sheet {
         throw new ImportError(`The file has more than ${IMPORT_ROWS_MAX} rows. Split it.`);
     },
   });
-  return { header: header.map((name) => name.trim()), rows };
+  return { header: header.map((name) => name.trim()), rows, encodingWarning: decoded.warning };
 }
 
 export const isFilled = (cell: string): boolean => cell.trim() !== "";
 
-function decode(bytes: Uint8Array): string {
-  const [first, second] = bytes;
-  // UTF-16 without a byte order mark shows by the zero byte of its first ASCII letter.
-  if ((first === 0xff && second === 0xfe) || second === 0) return new TextDecoder("utf-16le").decode(bytes);
-  if ((first === 0xfe && second === 0xff) || first === 0) return new TextDecoder("utf-16be").decode(bytes);
-  try {
-    return new TextDecoder("utf-8", { fatal: true }).decode(bytes);
-  } catch {
-    // Streaming avoids a fast path in some Node versions that decodes Windows-1252 as Latin-1.
-    const text = new TextDecoder("windows-1252").decode(bytes, { stream: true });
-    if (/^ï»¿|Ã[\u00a0-\u00bf]|â€/.test(text))
-      throw new ImportError("The file mixes UTF-8 with another encoding. Save it as UTF-8.");
-    return text;
-  }
-}
-
 /** The row and separator that give the most known headers; failing that, the most cells. Data rows hold a URL. */
 function findHeader(text: string): SheetRow & { delimiter: string } {
-  const candidates = [",", ";", "\t"].flatMap((delimiter) => {
+  const candidates = [",", ";", "\t", "|"].flatMap((delimiter) => {
     const { data } = Papa.parse<string[]>(text.slice(0, HEADER_WITHIN_CHARS), {
       delimiter,
       newline: "\n",

@@ -1,8 +1,9 @@
 import { z } from "zod";
 import { guessMapping, hasCodes, mappingError } from "../../links/import/columns.ts";
-import { readRows } from "../../links/import/rows.ts";
+import { ImportError } from "../../links/import/errors.ts";
+import { fileWarnings, readRows } from "../../links/import/rows.ts";
 import { type ImportedLink, type ImportRow, runImport } from "../../links/import/run.ts";
-import { IMPORT_BYTES_MAX, ImportError, readSheet } from "../../links/import/sheet.ts";
+import { IMPORT_BYTES_MAX, readSheet } from "../../links/import/sheet.ts";
 import { type Cell, csvRow } from "../../shared/csv.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import type { link } from "./answer-schemas.ts";
@@ -44,6 +45,14 @@ const importResult = z.object({
       cause: z.string(),
     }),
   ),
+  warnings: z
+    .array(
+      z.object({
+        row: z.number().int().nullable().describe("Null for the file as a whole"),
+        message: z.string(),
+      }),
+    )
+    .describe("Ignored columns, a guessed encoding, and values that were shortened or could not be read"),
 });
 
 const shares = z.array(z.object({ name: z.string(), clicks: z.number().int() }));
@@ -75,23 +84,26 @@ export const linkDataRoutes: readonly Route[] = [
     answers: {
       200: {
         description:
-          "Counts, and the rows that were not imported. The text/csv body can be " +
+          "Counts, warnings and the rows that were not imported. The text/csv body, which may declare a charset, can be " +
           "an export from Bitly, Dub, Shlink, YOURLS or Holdfast",
         schema: importResult,
       },
     },
     problems: ["too_large"],
     repeatAdvice: "Send the file again: links that already exist are skipped.",
-    async handle({ request, query, backend }) {
+    async handle({ request, query, backend, deps }) {
       const send = (batch: ImportedLink[]) =>
         backend.mutation(links.importBatch, { links: batch, dryRun: query.dryRun === "true" });
       // An empty batch checks the key before the file is parsed.
       await send([]);
       // `curl -d` sends a form type and strips line breaks, which would leave a header without rows.
-      if (/json|form/i.test(request.headers.get("content-type") ?? "")) {
+      const type = request.headers.get("content-type") ?? "";
+      if (/json|form/i.test(type)) {
         throw invalidBody("Send the file itself as the body, with Content-Type: text/csv.");
       }
-      return jsonResponse(await runImport(rowsOf(await readBytes(request, IMPORT_BYTES_MAX)), send));
+      const charset = /;\s*charset\s*=\s*"?([^";\s]+)/i.exec(type)?.[1];
+      const { rows, warnings } = readFile(await readBytes(request, IMPORT_BYTES_MAX), charset, deps.nowMs());
+      return jsonResponse(await runImport(rows, warnings, send));
     },
   }),
   route({
@@ -148,9 +160,13 @@ export const linkDataRoutes: readonly Route[] = [
   }),
 ];
 
-function rowsOf(bytes: Uint8Array): Iterable<ImportRow> {
+function readFile(
+  bytes: Uint8Array,
+  charset: string | undefined,
+  nowMs: number,
+): { rows: Iterable<ImportRow>; warnings: string[] } {
   try {
-    const sheet = readSheet(bytes);
+    const sheet = readSheet(bytes, charset);
     const mapping = guessMapping(sheet.header);
     const error = mappingError(mapping);
     if (error !== null) throw invalidBody(error);
@@ -161,7 +177,7 @@ function rowsOf(bytes: Uint8Array): Iterable<ImportRow> {
           'add an empty "Code" column to generate codes.',
       );
     }
-    return readRows(sheet, mapping);
+    return { rows: readRows(sheet, mapping, nowMs), warnings: fileWarnings(sheet, mapping) };
   } catch (error) {
     throw error instanceof ImportError ? invalidBody(error.message) : error;
   }

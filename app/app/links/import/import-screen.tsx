@@ -11,7 +11,7 @@ import {
   type Mapping,
   mappingError,
 } from "../../../../lib/links/import/columns.ts";
-import { readRows } from "../../../../lib/links/import/rows.ts";
+import { fileWarnings, readRows } from "../../../../lib/links/import/rows.ts";
 import { type ImportResult, runImport } from "../../../../lib/links/import/run.ts";
 import { IMPORT_BYTES_MAX, readSheet, type Sheet } from "../../../../lib/links/import/sheet.ts";
 import { BackLink } from "../../../components/back-link.tsx";
@@ -21,9 +21,26 @@ import { countOf } from "../../../components/format.ts";
 import { Notice } from "../../../components/notice.tsx";
 import { Panel, ScreenHead } from "../../../components/panel.tsx";
 import { ProgressBar } from "../../../components/progress-bar.tsx";
-import { ImportReport, Preview } from "./import-tables.tsx";
+import { FileWarnings, ImportReport, Preview } from "./import-tables.tsx";
 
 const SIZE_LIMIT = `${IMPORT_BYTES_MAX / 1024 / 1024} MB`;
+
+const ENCODINGS: Readonly<Record<string, string>> = {
+  "utf-8": "UTF-8",
+  "windows-1252": "Western European (Windows-1252)",
+  "windows-1250": "Central European (Windows-1250)",
+  "windows-1251": "Cyrillic (Windows-1251)",
+  "windows-1253": "Greek (Windows-1253)",
+  "windows-1254": "Turkish (Windows-1254)",
+  "windows-1255": "Hebrew (Windows-1255)",
+  "windows-1256": "Arabic (Windows-1256)",
+  "windows-1257": "Baltic (Windows-1257)",
+  macintosh: "Western European (Mac)",
+  shift_jis: "Japanese (Shift JIS)",
+  gb18030: "Simplified Chinese (GB18030)",
+  big5: "Traditional Chinese (Big5)",
+  "euc-kr": "Korean (EUC-KR)",
+};
 
 type Status =
   | { kind: "idle" }
@@ -38,6 +55,7 @@ const messageOf = (error: unknown): string => (error instanceof Error ? error.me
 /** Parses the file in the browser, with the same code as the API, and sends it in batches. */
 export function ImportScreen(): ReactNode {
   const importBatch = useMutation(api.links.importBatch);
+  const [source, setSource] = useState<{ file?: File; charset?: string }>({});
   const [sheet, setSheet] = useState<Sheet | null>(null);
   const [mapping, setMapping] = useState<Mapping>([]);
   const [status, setStatus] = useState<Status>({ kind: "idle" });
@@ -48,13 +66,14 @@ export function ImportScreen(): ReactNode {
     setStatus({ kind: "idle" });
   }
 
-  async function choose(file: File | undefined): Promise<void> {
+  async function choose(file: File | undefined, charset: string | undefined): Promise<void> {
+    setSource({ file, charset });
     setSheet(null);
     remap([]);
     if (file === undefined) return;
     try {
       if (file.size > IMPORT_BYTES_MAX) throw new Error(`The file is larger than ${SIZE_LIMIT}. Split it.`);
-      const read = readSheet(new Uint8Array(await file.arrayBuffer()));
+      const read = readSheet(new Uint8Array(await file.arrayBuffer()), charset);
       setSheet(read);
       remap(guessMapping(read.header));
     } catch (error) {
@@ -67,7 +86,8 @@ export function ImportScreen(): ReactNode {
     onProgress(0);
     try {
       const result = await runImport(
-        readRows(from, mapping),
+        readRows(from, mapping, Date.now()),
+        fileWarnings(from, mapping),
         async (links) => (await Promise.all([importBatch({ links, dryRun }), pause()]))[0],
         onProgress,
       );
@@ -98,9 +118,26 @@ export function ImportScreen(): ReactNode {
           aria-label="CSV file"
           accept=".csv,.tsv,.txt"
           disabled={isRunning}
-          onChange={({ target }) => void choose(target.files?.[0])}
+          onChange={({ target }) => void choose(target.files?.[0], undefined)}
           className="w-full text-sm file:mr-3 file:h-9 file:cursor-pointer file:rounded-md file:border file:border-edge file:px-3 file:font-medium"
         />
+        {source.file !== undefined && (
+          <div className="max-w-sm">
+            <SelectField
+              label="Encoding"
+              value={source.charset ?? ""}
+              disabled={isRunning}
+              onChange={({ target }) => void choose(source.file, target.value || undefined)}
+            >
+              <option value="">Detect automatically</option>
+              {Object.entries(ENCODINGS).map(([charset, name]) => (
+                <option key={charset} value={charset}>
+                  {name}
+                </option>
+              ))}
+            </SelectField>
+          </div>
+        )}
         <FormError error={status.kind === "unreadable" ? status.message : null} />
       </Panel>
       {sheet !== null && (
@@ -113,6 +150,7 @@ export function ImportScreen(): ReactNode {
           about={`The file has ${countOf(sheet.rows.length, "row")}. Keep this page open while it imports.`}
         >
           <Preview sheet={sheet} mapping={mapping} />
+          <FileWarnings sheet={sheet} mapping={mapping} />
           <div className="flex flex-wrap gap-2">
             <Button look="primary" disabled={isRunning} onClick={() => void run(sheet, false)}>
               Import links

@@ -2,7 +2,7 @@
 
 import type { ReactNode } from "react";
 import type { Mapping } from "../../../../lib/links/import/columns.ts";
-import { readRows } from "../../../../lib/links/import/rows.ts";
+import { fileWarnings, readRows } from "../../../../lib/links/import/rows.ts";
 import type { ImportResult, ImportRow, RowError } from "../../../../lib/links/import/run.ts";
 import type { Sheet } from "../../../../lib/links/import/sheet.ts";
 import { csvRow } from "../../../../lib/shared/csv.ts";
@@ -13,7 +13,7 @@ import { type Column, Table } from "../../../components/table.tsx";
 import { checkTarget } from "../../../../lib/links/target.ts";
 
 const PREVIEW_ROWS = 5;
-const ERRORS_SHOWN = 50;
+const ISSUES_SHOWN = 50;
 
 const ROW: Column<ImportRow> = { name: "Row", cell: ({ row }) => `Row ${row}` };
 const PREVIEW: readonly Column<ImportRow>[] = [
@@ -34,7 +34,7 @@ const PREVIEW: readonly Column<ImportRow>[] = [
 ];
 const ERRORS: readonly Column<RowError>[] = [
   ROW,
-  { name: "Cause", isWide: true, cell: ({ cause }) => cause },
+  { name: "Cause", isWide: true, cell: ({ cause }) => <span className="wrap-anywhere">{cause}</span> },
 ];
 
 /** Shows a look-alike host in its xn-- form. */
@@ -44,46 +44,75 @@ function asStored(target: string): string {
 }
 
 export function Preview({ sheet, mapping }: { sheet: Sheet; mapping: Mapping }): ReactNode {
-  const rows = [...readRows({ ...sheet, rows: sheet.rows.slice(0, PREVIEW_ROWS) }, mapping)];
+  // The preview shows no dates, so the current time does not matter.
+  const rows = [...readRows({ ...sheet, rows: sheet.rows.slice(0, PREVIEW_ROWS) }, mapping, Infinity)];
   return (
     <Table label="First rows" columns={PREVIEW} rows={rows} keyOf={(row) => String(rows.indexOf(row))} />
   );
 }
 
+export function FileWarnings({ sheet, mapping }: { sheet: Sheet; mapping: Mapping }): ReactNode {
+  const warnings = [...new Set(fileWarnings(sheet, mapping))];
+  return (
+    warnings.length > 0 && (
+      <Notice tone="warn" title="Check before you import">
+        <ul className="break-words">
+          {warnings.map((message) => (
+            <li key={message}>{message}</li>
+          ))}
+        </ul>
+      </Notice>
+    )
+  );
+}
+
 export function ImportReport({
-  result: { created, skipped, errors },
+  result: { created, skipped, errors, warnings },
   dryRun,
 }: {
   result: ImportResult;
   dryRun: boolean;
 }): ReactNode {
-  const csv = `\uFEFF${csvRow(["row", "cause"])}${errors.map(({ row, cause }) => csvRow([row, cause])).join("")}`;
+  // Warnings about the whole file are already shown with the preview.
+  const rowWarnings = warnings.flatMap(({ row, message }) => (row === null ? [] : [{ row, cause: message }]));
   return (
     <>
       <Notice
         isNews
-        tone={errors.length === 0 ? "good" : "warn"}
+        tone={errors.length + rowWarnings.length === 0 ? "good" : "warn"}
         title={`${countOf(created, "link")} ${dryRun ? "would be created" : "created"}`}
       >
-        {formatUnits(skipped)} already imported, {countOf(errors.length, "error")}.{" "}
-        {errors.length > 0 && (
-          <a
-            download="import-errors.csv"
-            href={`data:text/csv;charset=utf-8,${encodeURIComponent(csv)}`}
-            className={linkClass}
-          >
-            Download all errors
-          </a>
-        )}
+        {formatUnits(skipped)} already imported, {countOf(errors.length, "error")},{" "}
+        {countOf(rowWarnings.length, "row warning")}.
       </Notice>
-      {errors.length > 0 && (
-        <Table
-          label="Errors"
-          columns={ERRORS}
-          rows={errors.slice(0, ERRORS_SHOWN)}
-          keyOf={(error) => String(errors.indexOf(error))}
-        />
-      )}
+      <RowIssues label="Errors" issues={errors} />
+      <RowIssues label="Warnings" issues={rowWarnings} />
+    </>
+  );
+}
+
+function RowIssues({ label, issues }: { label: string; issues: readonly RowError[] }): ReactNode {
+  if (issues.length === 0) return null;
+  const name = label.toLowerCase();
+  const csv = `\uFEFF${csvRow(["row", "cause"])}${issues.map(({ row, cause }) => csvRow([row, cause])).join("")}`;
+  return (
+    <>
+      <div className="flex items-baseline justify-between gap-3 text-sm">
+        <h3 className="font-semibold">{label}</h3>
+        <a
+          download={`import-${name}.csv`}
+          href={`data:text/csv;charset=utf-8,${encodeURIComponent(csv)}`}
+          className={linkClass}
+        >
+          Download all {name}
+        </a>
+      </div>
+      <Table
+        label={label}
+        columns={ERRORS}
+        rows={issues.slice(0, ISSUES_SHOWN)}
+        keyOf={(issue) => String(issues.indexOf(issue))}
+      />
     </>
   );
 }
