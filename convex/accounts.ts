@@ -8,7 +8,8 @@ import { setAnchor } from "./model/ledger/cycleAnchor";
 import { operatorMutation, operatorQuery, refuse, sessionOwner } from "./lib/functions";
 import { findAccount, findBilling, findFixedLimit, findLimit, findSurvivor, nextCursor } from "./lib/lookups";
 import { anchorSourceValidator } from "./tables/inboxValidators";
-import { limitUnitsValidator, notFoundValidator, providerValidator } from "./tables/validators";
+import { providerValidator } from "../lib/gate/validators";
+import { limitUnitsValidator, notFoundValidator } from "./tables/validators";
 import { insertAccount, anchorFrom, checkLimit, checkRate, viewAccount } from "./model/accounts/accounts";
 import { isAtProvider } from "../lib/billing/provider";
 

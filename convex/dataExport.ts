@@ -10,7 +10,8 @@ import { eventViewValidator, findEvent, viewEvent } from "./model/inbox/eventVie
 import { creditReasonValidator, planFactKindValidator } from "./tables/inboxValidators";
 import { linkValidator, view as viewLink } from "./model/links/links";
 import { nextCursor } from "./lib/lookups";
-import { limitStateValidator, limitUnitsValidator, refusalValidator } from "./tables/validators";
+import { refusalValidator } from "../lib/gate/validators";
+import { limitStateValidator, limitUnitsValidator } from "./tables/validators";
 
 /**
  * What the data export of a customer reads beside the lists of the API (jobs, reminders, keys): everything the account

@@ -16,13 +16,13 @@ import schema from "./schema";
 import * as calls from "./model/gate/calls";
 import { findJobsThatTellCost, findOwnJob, runningJobs } from "./lib/lookups";
 import {
-  afterArgs,
   jobStatusValidator,
   jobViewValidator,
   limitViewValidator,
   refusalValidator,
   requestArgs,
-} from "./tables/validators";
+} from "../lib/gate/validators";
+import { afterArgs } from "./tables/validators";
 
 /** The gate as an account sees it: arguments and identity here, rules in lib/gate, writes beside this file. */
 

@@ -9,7 +9,8 @@ import { internalMutation, type MutationCtx } from "./_generated/server";
 import { accountMutation } from "./lib/functions";
 import { chargeJob, expireNow, settleJob } from "./model/gate/jobEvents";
 import { findWritableJob } from "./model/gate/requests";
-import { jobViewValidator, notFoundValidator, notRunningValidator } from "./tables/validators";
+import { jobViewValidator } from "../lib/gate/validators";
+import { notFoundValidator, notRunningValidator } from "./tables/validators";
 
 /**
  * The step runner: one scheduled mutation a step, each of which charges and schedules the next. It is a worker like

@@ -14,13 +14,8 @@ import { accountSourceValidator, anchorSourceValidator } from "./tables/inboxVal
 import { refreshLimit } from "./model/gate/limitRefresh";
 import { findAccount, findBilling, hasPart, runningJobs } from "./lib/lookups";
 import schema from "./schema";
-import {
-  afterArgs,
-  jobViewValidator,
-  limitUnitsValidator,
-  notFoundValidator,
-  providerValidator,
-} from "./tables/validators";
+import { jobViewValidator, providerValidator } from "../lib/gate/validators";
+import { afterArgs, limitUnitsValidator, notFoundValidator } from "./tables/validators";
 import { isWanted, namesOf, summaryOf } from "./model/accounts/summaries";
 
 /** Accounts as the operators' screens show them: who, which plan, how much of it is used, and what stands in the way. */

@@ -6,7 +6,7 @@ import { accountQuery } from "./lib/functions";
 import { findLinkByCode, shortLinks } from "./model/links/counters";
 import { linkValidator, type LinkView, view as viewLink } from "./model/links/links";
 import { hasPart } from "./lib/lookups";
-import { jobViewValidator } from "./tables/validators";
+import { jobViewValidator } from "../lib/gate/validators";
 
 /** Searches of the screens. The lists without a search are those of the API. */
 

@@ -7,7 +7,7 @@ import { accountQuery, operatorQuery } from "./lib/functions";
 import { livePage } from "./lib/pagination";
 import schema from "./schema";
 import { findAccount } from "./lib/lookups";
-import { refusalValidator } from "./tables/validators";
+import { refusalValidator } from "../lib/gate/validators";
 
 /** Refused jobs, for the screen that shows them after the answer itself is gone. */
 

@@ -9,7 +9,7 @@ import { kindeOwnerValidator, linkOwner } from "./model/accounts/linkOwner";
 import { checkOrganization } from "./model/accounts/organizations";
 import { kindeClient } from "./model/providers/kinde";
 import { refreshLimit } from "./model/gate/limitRefresh";
-import { providerValidator } from "./tables/validators";
+import { providerValidator } from "../lib/gate/validators";
 
 /** Sign-in: whoever holds a valid token gets exactly one account, however many tabs ask at once. */
 

@@ -1,13 +1,8 @@
 import { defineTable } from "convex/server";
 import { v } from "convex/values";
 
-import {
-  jobFields,
-  labStepFields,
-  limitUnitsValidator,
-  providerValidator,
-  refusalValidator,
-} from "./validators";
+import { jobFields, providerValidator, refusalValidator } from "../../lib/gate/validators";
+import { labStepFields, limitUnitsValidator } from "./validators";
 
 /** Tables of the gate: limits, budgets, jobs and the labs that show them. */
 export const gateTables = {

@@ -2,10 +2,10 @@ import { defineTable } from "convex/server";
 import { v } from "convex/values";
 
 import { accountSourceValidator, anchorSourceValidator } from "./inboxValidators";
+import { providerValidator } from "../../lib/gate/validators";
 import {
   lateUsageValidator,
   providerActValidator,
-  providerValidator,
   reviewStatusValidator,
   scopeValidator,
 } from "./validators";

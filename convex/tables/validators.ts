@@ -1,7 +1,8 @@
 import { type Infer, v } from "convex/values";
+import { jobViewValidator, metadataValidator, refusalValidator } from "../../lib/gate/validators";
 import { WEBHOOK_EVENTS } from "../../lib/usage/webhook-events";
 
-/** Validators that tables and answers share. Their TypeScript twins live in lib/gate/types.ts. */
+/** Validators that tables and answers share. The gate's own are in lib/gate/validators.ts. */
 
 export const scopeValidator = v.union(
   v.literal("jobs:read"),
@@ -14,7 +15,6 @@ export const scopeValidator = v.union(
 );
 export type Scope = Infer<typeof scopeValidator>;
 
-export const metadataValidator = v.record(v.string(), v.string());
 /** Units per cycle by feature. Null means unlimited. */
 export const limitsValidator = v.record(v.string(), v.union(v.number(), v.null()));
 export const cycleValidator = v.object({ name: v.string(), startMs: v.number(), endMs: v.number() });
@@ -26,8 +26,6 @@ export const groupValidator = v.object({
 });
 export const webhookEventValidator = v.union(...WEBHOOK_EVENTS.map((type) => v.literal(type)));
 
-export const providerValidator = v.union(v.literal("fixed"), v.literal("kinde"));
-
 /** What a signed-in person can have the provider asked for. */
 export const providerActValidator = v.union(
   v.literal("enter"),
@@ -36,92 +34,11 @@ export const providerActValidator = v.union(
   v.literal("send_meters"),
 );
 
-export const endedStatusValidator = v.union(
-  v.literal("completed"),
-  v.literal("failed"),
-  v.literal("cancelled"),
-  v.literal("capped"),
-  v.literal("expired"),
-);
-export const jobStatusValidator = v.union(v.literal("running"), ...endedStatusValidator.members);
-
-export const settleOutcomeValidator = v.union(
-  v.literal("completed"),
-  v.literal("failed"),
-  v.literal("cancelled"),
-);
-
-export const runnerPlanValidator = v.object({
-  steps: v.number(),
-  stepUnits: v.number(),
-  stepMs: v.number(),
-  endAs: settleOutcomeValidator,
-});
-
 /**
  * For public queries that read the clock. Convex reuses their results for up to 17 s, and a subscription does not rerun
  * when a cycle ends. A new `afterMs` forces a fresh run; the result still uses the deployment's clock.
  */
 export const afterArgs = { afterMs: v.optional(v.number()) };
-
-/** What an admission or a preview is asked. Numbers are judged by lib/gate/request.ts, not here. */
-export const requestArgs = {
-  units: v.union(v.number(), v.literal("auto")),
-  fallbackUnits: v.optional(v.number()),
-  feature: v.optional(v.string()),
-  metadata: v.optional(metadataValidator),
-  workerId: v.optional(v.string()),
-  acceptUnits: v.optional(v.number()),
-  kind: v.optional(v.string()),
-  leaseMs: v.optional(v.number()),
-  runner: v.optional(
-    v.object({
-      steps: v.number(),
-      stepUnits: v.number(),
-      stepMs: v.number(),
-      endAs: v.optional(settleOutcomeValidator),
-    }),
-  ),
-};
-
-/** The fields of a job that lib/gate decides about. The table adds whose it is and its scheduled step. */
-export const jobFields = {
-  key: v.string(),
-  fingerprint: v.string(),
-  kind: v.string(),
-  feature: v.string(),
-  status: jobStatusValidator,
-  requestedUnits: v.number(),
-  heldUnits: v.number(),
-  usedUnits: v.number(),
-  overCapUnits: v.number(),
-  step: v.number(),
-  lastStepUnits: v.number(),
-  fence: v.number(),
-  leaseMs: v.number(),
-  leaseExpiresAtMs: v.number(),
-  cycle: v.string(),
-  startedAtMs: v.number(),
-  endedAtMs: v.union(v.number(), v.null()),
-  runner: v.union(runnerPlanValidator, v.null()),
-  lateUnits: v.optional(v.number()),
-  metadata: v.optional(metadataValidator),
-  estimated: v.optional(v.boolean()),
-  startedByService: v.optional(v.boolean()),
-  workerId: v.optional(v.string()),
-};
-
-const { fingerprint: _fingerprint, lastStepUnits: _lastStepUnits, ...shownJobFields } = jobFields;
-export const jobViewValidator = v.object({
-  id: v.string(),
-  ...shownJobFields,
-  returnedUnits: v.number(),
-  lateUnits: v.number(),
-  metadata: metadataValidator,
-  estimated: v.boolean(),
-  startedByService: v.boolean(),
-  workerId: v.union(v.string(), v.null()),
-});
 
 /** Null means unlimited. */
 export const limitUnitsValidator = v.union(v.number(), v.null());
@@ -138,13 +55,6 @@ export const priceFields = {
 
 /** The words of lib/gate/limit-state.ts. */
 export const limitStateValidator = v.union(v.literal("known"), v.literal("unlimited"), v.literal("unknown"));
-
-export const limitViewValidator = v.object({
-  limitUnits: limitUnitsValidator,
-  readAtMs: v.number(),
-  stale: v.boolean(),
-  provider: providerValidator,
-});
 
 export const clickClassValidator = v.union(
   v.literal("billable"),
@@ -230,37 +140,6 @@ export const lateUsageValidator = v.object({
 
 /** Withdrawn: its cause had gone before anybody decided, so there is nothing to decide (meterReviews.ts). */
 export const reviewStatusValidator = v.union(v.literal("open"), v.literal("decided"), v.literal("withdrawn"));
-
-const roomNumbers = {
-  requestedUnits: v.number(),
-  usedUnits: v.number(),
-  heldUnits: v.number(),
-  limitUnits: v.number(),
-  freeUnits: v.number(),
-  nextCycleStartMs: v.number(),
-};
-
-export const refusalValidator = v.union(
-  v.object({ code: v.literal("limit_reached"), ...roomNumbers }),
-  v.object({
-    code: v.literal("held_by_running_jobs"),
-    ...roomNumbers,
-    earliestLeaseExpiresAtMs: v.number(),
-  }),
-  v.object({ code: v.literal("limit_unknown"), retryAfterMs: v.number() }),
-  v.object({ code: v.literal("rate_limited"), limitPerMinute: v.number(), retryAfterMs: v.number() }),
-  v.object({ code: v.literal("no_plan") }),
-  v.object({ code: v.literal("cycle_ended"), cycle: v.string() }),
-  v.object({ code: v.literal("payment_overdue"), overdueSinceMs: v.number(), blockedSinceMs: v.number() }),
-  v.object({
-    code: v.literal("out_of_range"),
-    field: v.string(),
-    minimum: v.number(),
-    maximum: v.number(),
-    message: v.string(),
-  }),
-  v.object({ code: v.literal("key_conflict"), message: v.string() }),
-);
 
 export const refusedValidator = v.object({ kind: v.literal("refused"), refusal: refusalValidator });
 export const refreshNeededValidator = v.object({

@@ -1,9 +1,9 @@
 import { FEATURE_TOKENS } from "../billing/features.ts";
 import { SECOND_MS } from "../shared/durations.ts";
 import { checkUnits, type OutOfRange } from "../shared/units.ts";
-import { type Metadata, sortedMetadata } from "../usage/metadata.ts";
+import { sortedMetadata } from "../usage/metadata.ts";
 import { LEASE_MS_DEFAULT, LEASE_MS_MAX, LEASE_MS_MIN } from "./lease.ts";
-import { KIND_DEFAULT, type RunnerPlan, type SettleOutcome } from "./types.ts";
+import { KIND_DEFAULT, type JobLabels, type RequestInput, type RunnerPlan } from "./types.ts";
 
 /** Long enough for a UUID with a prefix or a content hash, short enough for an index key. */
 export const KEY_LENGTH_MAX = 200;
@@ -17,29 +17,8 @@ export const RUNNER_STEP_MS_MAX = 60 * SECOND_MS;
 export const RUNNER_STEP_MS_MIN = 20;
 export const RUNNER_STEP_UNITS_MIN = 1;
 
-/** What a caller sends. Absent fields take their defaults in `parseRequest`. */
-export interface RequestInput {
-  readonly key: string;
-  readonly units: number | "auto";
-  readonly fallbackUnits?: number | undefined;
-  readonly feature?: string | undefined;
-  readonly metadata?: Metadata | undefined;
-  readonly workerId?: string | undefined;
-  readonly acceptUnits?: number | undefined;
-  readonly kind?: string | undefined;
-  readonly leaseMs?: number | undefined;
-  readonly runner?:
-    | {
-        readonly steps: number;
-        readonly stepUnits: number;
-        readonly stepMs: number;
-        readonly endAs?: SettleOutcome | undefined;
-      }
-    | undefined;
-}
-
 /** A request whose numbers were checked and whose defaults are filled in. */
-export interface AdmissionRequest {
+export interface AdmissionRequest extends JobLabels {
   readonly key: string;
   readonly units: number;
   /** The smallest hold the caller takes; null means the whole of `units`. */
@@ -50,8 +29,6 @@ export interface AdmissionRequest {
   readonly feature: string;
   /** `units` is the fallback, until the gate replaces it with a learned estimate. */
   readonly isAuto?: true;
-  readonly metadata?: Metadata;
-  readonly workerId?: string;
 }
 
 /** Checks every number and length of a request. The first one out of range is the refusal. */
@@ -59,7 +36,7 @@ export function parseRequest(input: RequestInput): AdmissionRequest | OutOfRange
   const leaseMs = input.leaseMs ?? LEASE_MS_DEFAULT;
   const kind = input.kind ?? KIND_DEFAULT;
   const isAuto = input.units === "auto";
-  const units = isAuto ? (input.fallbackUnits ?? 0) : input.units;
+  const units = input.units === "auto" ? (input.fallbackUnits ?? 0) : input.units;
   const fault =
     checkLength("key", input.key, KEY_LENGTH_MAX) ??
     checkLength("kind", kind, KIND_LENGTH_MAX) ??

@@ -7,7 +7,8 @@ import {
   previewAdmission,
 } from "../../lib/gate/admit.ts";
 import { placeHold } from "../../lib/gate/room.ts";
-import { parseRequest, type AdmissionRequest, type RequestInput } from "../../lib/gate/request.ts";
+import { parseRequest, type AdmissionRequest } from "../../lib/gate/request.ts";
+import type { RequestInput } from "../../lib/gate/types.ts";
 import { UNITS_MAX } from "../../lib/shared/units.ts";
 import { makeJob, makeLimitRow, NOW_MS } from "./fixtures.ts";
 

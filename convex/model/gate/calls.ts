@@ -9,15 +9,17 @@ import { type Principal, refuse } from "../../lib/functions";
 import { chargeJob, heartbeatJob, settleJob } from "./jobEvents";
 import {
   jobViewValidator,
-  leaseLostValidator,
   limitViewValidator,
+  requestArgs,
+  settleOutcomeValidator,
+} from "../../../lib/gate/validators";
+import {
+  leaseLostValidator,
   notFoundValidator,
   notRunningValidator,
   refreshNeededValidator,
   refreshPendingValidator,
   refusedValidator,
-  requestArgs,
-  settleOutcomeValidator,
 } from "../../tables/validators";
 import { findWritableJob, requestReader } from "./requests";
 import type { SettlementWrites } from "./settlementWrites";

@@ -1,5 +1,6 @@
 import { ESTIMATE_SPAN_MS, estimateKinds } from "../../../lib/gate/estimates";
-import { type AdmissionRequest, parseRequest, type RequestInput } from "../../../lib/gate/request";
+import { type AdmissionRequest, parseRequest } from "../../../lib/gate/request";
+import type { RequestInput } from "../../../lib/gate/types";
 import type { OutOfRange } from "../../../lib/shared/units";
 import { metadataError } from "../../../lib/usage/metadata";
 import type { Doc, Id } from "../../_generated/dataModel";

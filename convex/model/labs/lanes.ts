@@ -8,7 +8,8 @@ import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { findBudget } from "../../lib/lookups";
-import { jobViewValidator, refusalValidator, type labStepFields } from "../../tables/validators";
+import { jobViewValidator, refusalValidator } from "../../../lib/gate/validators";
+import { type labStepFields } from "../../tables/validators";
 
 /** The rows of a Concurrency Lab run: its lanes, their record, and what they come to. */
 

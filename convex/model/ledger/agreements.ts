@@ -10,7 +10,7 @@ import type { MutationCtx } from "../../_generated/server";
 import { moveFamilies } from "./entryMoves";
 import { metersOfAccount } from "./meterState";
 import { nextCursor } from "../../lib/lookups";
-import { providerValidator } from "../../tables/validators";
+import { providerValidator } from "../../../lib/gate/validators";
 import { planHistory } from "../inbox/planHistory";
 
 /** Families in one batch. Each may have corrections to read and two rows to write. */

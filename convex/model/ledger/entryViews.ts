@@ -7,7 +7,8 @@ import type { QueryCtx } from "../../_generated/server";
 import { correctionsOf } from "./ledger";
 import { findAgreement, ledgerSumOf, reportStateOf } from "./meterState";
 import { meterProofValidator, proofOf } from "./meterStatus";
-import { clickClassValidator, endedStatusValidator, metadataValidator } from "../../tables/validators";
+import { endedStatusValidator, metadataValidator } from "../../../lib/gate/validators";
+import { clickClassValidator } from "../../tables/validators";
 
 /** Entries with the names of what they point at, as their account is shown them. */
 

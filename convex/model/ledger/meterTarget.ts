@@ -4,7 +4,7 @@ import { isAtProvider } from "../../../lib/billing/provider";
 import { opensAtMs, type Place } from "../../../lib/ledger/report";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
-import { providerValidator } from "../../tables/validators";
+import { providerValidator } from "../../../lib/gate/validators";
 import { closingOf, findAgreement, reportStateOf } from "./meterState";
 
 /** Where the totals of a meter go. */

@@ -17,7 +17,8 @@ import type { Id } from "../../_generated/dataModel";
 import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "../../_generated/server";
 import { customerIdOf, kindeClient, readKindeAgreements } from "./kinde";
 import type { MeterTarget } from "../ledger/meterTarget";
-import { limitUnitsValidator, providerValidator } from "../../tables/validators";
+import { providerValidator } from "../../../lib/gate/validators";
+import { limitUnitsValidator } from "../../tables/validators";
 import { findFixedLimit } from "../../lib/lookups";
 import { prefetchedAccount } from "./prefetch";
 

@@ -19,7 +19,7 @@ import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { type Principal, refuse } from "../../lib/functions";
 import { findBudget } from "../../lib/lookups";
-import { metadataValidator, refusalValidator } from "../../tables/validators";
+import { metadataValidator, refusalValidator } from "../../../lib/gate/validators";
 import { featureError } from "../catalog/features";
 import { spend } from "../gate/budgets";
 import { expireLapsedJobs } from "../gate/jobEnds";

@@ -1,0 +1,139 @@
+import { v } from "convex/values";
+
+/** The shapes that the gate stores and returns, each declared once. `types.ts` infers their TypeScript types. */
+
+const nullableNumber = v.union(v.number(), v.null());
+
+export const metadataValidator = v.record(v.string(), v.string());
+export const providerValidator = v.union(v.literal("fixed"), v.literal("kinde"));
+
+/** The outcomes that a caller can name. Only the gate ends a job as capped or expired. */
+export const settleOutcomeValidator = v.union(
+  v.literal("completed"),
+  v.literal("failed"),
+  v.literal("cancelled"),
+);
+export const endedStatusValidator = v.union(
+  ...settleOutcomeValidator.members,
+  v.literal("capped"),
+  v.literal("expired"),
+);
+export const jobStatusValidator = v.union(v.literal("running"), ...endedStatusValidator.members);
+
+/** The step runner charges `stepUnits` every `stepMs`, then settles the job as `endAs`. */
+export const runnerPlanValidator = v.object({
+  steps: v.number(),
+  stepUnits: v.number(),
+  stepMs: v.number(),
+  endAs: settleOutcomeValidator,
+});
+
+/** Request fields that a job stores unchanged. */
+export const jobLabelFields = {
+  metadata: v.optional(metadataValidator),
+  /** Lets a worker recognize its own job in a replayed response. */
+  workerId: v.optional(v.string()),
+};
+
+/** The arguments of an admission or a preview. `parseRequest` checks their ranges and applies defaults. */
+export const requestArgs = {
+  units: v.union(v.number(), v.literal("auto")),
+  fallbackUnits: v.optional(v.number()),
+  feature: v.optional(v.string()),
+  acceptUnits: v.optional(v.number()),
+  kind: v.optional(v.string()),
+  leaseMs: v.optional(v.number()),
+  runner: v.optional(v.object({ ...runnerPlanValidator.fields, endAs: v.optional(settleOutcomeValidator) })),
+  ...jobLabelFields,
+};
+
+const publicJobFields = {
+  key: v.string(),
+  kind: v.string(),
+  feature: v.string(),
+  status: jobStatusValidator,
+  requestedUnits: v.number(),
+  /** The size of the hold. It keeps its value after the job ends. */
+  heldUnits: v.number(),
+  usedUnits: v.number(),
+  /** Units reported beyond the hold. They are not billed. */
+  overCapUnits: v.number(),
+  /** The last charged step, or 0. */
+  step: v.number(),
+  /** Increases with each takeover. Calls with an older fence are rejected. */
+  fence: v.number(),
+  leaseMs: v.number(),
+  leaseExpiresAtMs: v.number(),
+  /** The cycle that admitted the job. Its hold and usage stay on that cycle's budget. */
+  cycle: v.string(),
+  startedAtMs: v.number(),
+  endedAtMs: nullableNumber,
+  runner: v.union(runnerPlanValidator, v.null()),
+};
+
+/** Optional in storage. Responses always have them, with the defaults in `job-view.ts`. */
+const optionalJobFields = v.object({
+  /** Units reported after the job ended. They are not billed. */
+  lateUnits: v.optional(v.number()),
+  /** The caller estimated the usage because its model provider did not report it. */
+  estimated: v.optional(v.boolean()),
+  /** The customer's own keys and sessions can read such a job, but not change it. */
+  startedByService: v.optional(v.boolean()),
+  ...jobLabelFields,
+});
+
+export const jobFields = {
+  ...publicJobFields,
+  ...optionalJobFields.fields,
+  fingerprint: v.string(),
+  /** The amount of the last charge, for replaying it. */
+  lastStepUnits: v.number(),
+};
+
+export const jobViewValidator = v.object({
+  id: v.string(),
+  ...publicJobFields,
+  /** The part of the hold that was released. 0 while the job runs. */
+  returnedUnits: v.number(),
+  lateUnits: v.number(),
+  estimated: v.boolean(),
+  startedByService: v.boolean(),
+  metadata: metadataValidator,
+  workerId: v.union(v.string(), v.null()),
+});
+
+export const limitViewValidator = v.object({
+  /** Null means unlimited. */
+  limitUnits: nullableNumber,
+  readAtMs: v.number(),
+  /** The limit is over a minute old, or a plan change requires a newer one. */
+  stale: v.boolean(),
+  provider: providerValidator,
+});
+
+const quotaFields = {
+  requestedUnits: v.number(),
+  usedUnits: v.number(),
+  heldUnits: v.number(),
+  limitUnits: v.number(),
+  freeUnits: v.number(),
+  nextCycleStartMs: v.number(),
+};
+
+export const refusalValidator = v.union(
+  v.object({ code: v.literal("limit_reached"), ...quotaFields }),
+  v.object({ code: v.literal("held_by_running_jobs"), ...quotaFields, earliestLeaseExpiresAtMs: v.number() }),
+  v.object({ code: v.literal("limit_unknown"), retryAfterMs: v.number() }),
+  v.object({ code: v.literal("rate_limited"), limitPerMinute: v.number(), retryAfterMs: v.number() }),
+  v.object({ code: v.literal("no_plan") }),
+  v.object({ code: v.literal("cycle_ended"), cycle: v.string() }),
+  v.object({ code: v.literal("payment_overdue"), overdueSinceMs: v.number(), blockedSinceMs: v.number() }),
+  v.object({
+    code: v.literal("out_of_range"),
+    field: v.string(),
+    minimum: v.number(),
+    maximum: v.number(),
+    message: v.string(),
+  }),
+  v.object({ code: v.literal("key_conflict"), message: v.string() }),
+);
