@@ -3,6 +3,7 @@ import { JOBS_PER_MINUTE_DEFAULT } from "../lib/gate/rate";
 import { internalQuery } from "./_generated/server";
 import { checkPageSize } from "./lib/pagination";
 import { requireFeature } from "./model/catalog/features";
+import { readRate } from "./model/gate/terms";
 import { recordAct } from "./model/operations/auditLog";
 import { setAnchor } from "./model/ledger/cycleAnchor";
 import { operatorMutation, operatorQuery, refuse, sessionOwner } from "./lib/functions";
@@ -42,6 +43,7 @@ export const create = operatorMutation({
     limitUnits: v.optional(limitUnitsValidator),
     jobsPerMinute: v.optional(v.number()),
     cycleAnchor: v.optional(v.string()),
+    muteWebhooks: v.optional(v.boolean()),
   },
   returns: v.object({ account: accountValidator }),
   handler: async (ctx, args) => {
@@ -59,6 +61,7 @@ export const create = operatorMutation({
       anchorMs,
       jobsPerMinute,
       limitUnits: args.limitUnits,
+      muteWebhooks: args.muteWebhooks,
       nowMs,
     });
     const details = { name: args.name, jobsPerMinute, limitUnits: args.limitUnits ?? null };
@@ -147,7 +150,7 @@ export const setRate = operatorMutation({
     const billing = account === null ? null : await findBilling(ctx, account._id);
     if (account === null || billing === null) return { kind: "not_found" as const };
     checkRate(jobsPerMinute);
-    await ctx.db.patch(billing._id, { limitPerMinute: jobsPerMinute });
+    await ctx.db.patch(billing._id, { limitPerMinute: jobsPerMinute, isOwnRate: true });
     const details = { before: billing.limitPerMinute, after: jobsPerMinute };
     await recordAct(ctx, {
       actor: ctx.actor,
@@ -183,8 +186,10 @@ export const setCycleAnchor = operatorMutation({
       details,
       nowMs: Date.now(),
     });
-    const billing = await findBilling(ctx, account._id);
-    return { kind: "set" as const, account: viewAccount({ ...account, ...anchor }, billing?.limitPerMinute) };
+    return {
+      kind: "set" as const,
+      account: viewAccount({ ...account, ...anchor }, await readRate(ctx, account)),
+    };
   },
 });
 
@@ -194,7 +199,7 @@ export const get = operatorQuery({
   handler: async (ctx, { accountId }) => {
     const account = await findAccount(ctx, accountId);
     if (account === null) return null;
-    return viewAccount(account, (await findBilling(ctx, account._id))?.limitPerMinute);
+    return viewAccount(account, await readRate(ctx, account));
   },
 });
 
@@ -212,7 +217,7 @@ export const list = operatorQuery({
     const accounts = [];
     for (const account of page.page) {
       if (account.mergedIntoAccountId !== null) continue;
-      accounts.push(viewAccount(account, (await findBilling(ctx, account._id))?.limitPerMinute));
+      accounts.push(viewAccount(account, await readRate(ctx, account)));
     }
     return { accounts, cursor: nextCursor(page) };
   },

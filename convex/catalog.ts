@@ -1,7 +1,7 @@
 import { v } from "convex/values";
 import { operatorMutation, operatorQuery, signedInQuery } from "./lib/functions";
 import { listFeatures, saveFeature } from "./model/catalog/features";
-import { listPlans, planValidator, savePlan } from "./model/catalog/plans";
+import { deletePlan, listPlans, planArgs, planValidator, savePlan } from "./model/catalog/plans";
 
 /** Features and local plans. */
 
@@ -30,11 +30,17 @@ export const featureNames = signedInQuery({
 });
 
 export const putPlan = operatorMutation({
-  args: planValidator.fields,
+  args: planArgs,
   returns: v.object({ plan: planValidator }),
-  handler: async (ctx, plan) => {
-    await savePlan(ctx, plan, ctx.actor, Date.now());
-    return { plan };
+  handler: async (ctx, change) => ({ plan: await savePlan(ctx, change, ctx.actor, Date.now()) }),
+});
+
+export const removePlan = operatorMutation({
+  args: { key: v.string() },
+  returns: v.null(),
+  handler: async (ctx, { key }) => {
+    await deletePlan(ctx, key, ctx.actor, Date.now());
+    return null;
   },
 });
 

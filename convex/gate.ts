@@ -4,24 +4,18 @@ import { v } from "convex/values";
 import { estimateKinds, ESTIMATE_JOBS_MAX, ESTIMATE_SPAN_MS } from "../lib/gate/estimates";
 import { viewJob } from "../lib/gate/job-view";
 import { leaseHasEnded } from "../lib/gate/lease";
-import { freeUnitsOf } from "../lib/gate/room";
 import { requireFeature } from "./model/catalog/features";
 import { previewJob } from "./model/gate/preview";
 import { accountMutation, accountQuery } from "./lib/functions";
 import type { Doc } from "./_generated/dataModel";
 import { checkPageSize, livePage } from "./lib/pagination";
-import { requestReader } from "./model/gate/requests";
+import * as results from "./model/gate/results";
+import { GateState } from "./model/gate/state";
 import { featureUsage, featureUsageValidator } from "./model/usage/featureUsage";
 import schema from "./schema";
 import * as calls from "./model/gate/calls";
 import { findJobsThatTellCost, findOwnJob, runningJobs } from "./lib/lookups";
-import {
-  jobStatusValidator,
-  jobViewValidator,
-  limitViewValidator,
-  refusalValidator,
-  requestArgs,
-} from "../lib/gate/validators";
+import { jobStatusValidator, jobViewValidator, requestArgs } from "../lib/gate/validators";
 import { afterArgs } from "./tables/validators";
 
 /** The gate as an account sees it: arguments and identity here, rules in lib/gate, writes beside this file. */
@@ -34,78 +28,45 @@ const WRITES = { scope: "jobs:write" } as const;
 export const admit = accountMutation({
   ...WRITES,
   args: calls.admitArgs,
-  returns: calls.admitReturns,
-  handler: (ctx, args) => calls.admit(ctx, ctx.principal, args, Date.now()),
+  returns: results.admitReturns,
+  handler: calls.transaction(calls.admit),
 });
 
 export const preview = accountQuery({
   scope: "jobs:read",
   args: { ...requestArgs, key: v.optional(v.string()), nowMs: v.optional(v.number()), ...afterArgs },
-  returns: v.union(
-    v.object({
-      kind: v.literal("would_admit"),
-      requestedUnits: v.number(),
-      heldUnits: v.number(),
-      usedUnits: v.number(),
-      freeUnits: v.union(v.number(), v.null()),
-      limit: limitViewValidator,
-    }),
-    v.object({ kind: v.literal("would_refuse"), refusal: refusalValidator }),
-    v.object({ kind: v.literal("refresh_needed") }),
-  ),
-  handler: async (ctx, { nowMs, key, afterMs: _afterMs, ...args }) => {
-    // A preview consumes no key, so which one it would be makes no difference to the answer.
-    const request = await requestReader(
-      ctx,
-      ctx.principal.accountId,
-      nowMs ?? Date.now(),
-    )({ ...args, key: key ?? "preview" });
-    if ("code" in request) return { kind: "would_refuse" as const, refusal: request };
-    const { decision, budget, refusal } = await previewJob(
-      ctx,
-      ctx.principal.account,
-      request,
-      nowMs ?? Date.now(),
-    );
-    if (refusal !== null) return { kind: "would_refuse" as const, refusal };
-    if (decision?.kind !== "admit") return { kind: "refresh_needed" as const };
-    return {
-      kind: "would_admit" as const,
-      requestedUnits: request.units,
-      heldUnits: decision.job.heldUnits,
-      usedUnits: budget.usedUnits,
-      freeUnits: freeUnitsOf(decision.limit.limitUnits, budget),
-      limit: decision.limit,
-    };
-  },
+  returns: results.previewReturns,
+  // A preview consumes no key, so any valid one gives the same result.
+  handler: (ctx, { nowMs = Date.now(), key = "preview", ...args }) =>
+    previewJob(new GateState(ctx, ctx.principal.account, nowMs), { ...args, key }),
 });
 
 export const charge = accountMutation({
   ...WRITES,
   args: calls.chargeArgs,
-  returns: calls.chargeReturns,
-  handler: (ctx, args) => calls.charge(ctx, ctx.principal, args, Date.now()),
+  returns: results.chargeReturns,
+  handler: calls.transaction(calls.charge),
 });
 
 export const heartbeat = accountMutation({
   ...WRITES,
   args: calls.heartbeatArgs,
-  returns: calls.heartbeatReturns,
-  handler: (ctx, args) => calls.heartbeat(ctx, ctx.principal, args, Date.now()),
+  returns: results.heartbeatReturns,
+  handler: calls.transaction(calls.heartbeat),
 });
 
 export const extend = accountMutation({
   ...WRITES,
   args: calls.extendArgs,
-  returns: calls.extendReturns,
-  handler: (ctx, args) => calls.extend(ctx, ctx.principal, args, Date.now()),
+  returns: results.extendReturns,
+  handler: calls.transaction(calls.extend),
 });
 
 export const settle = accountMutation({
   ...WRITES,
   args: calls.settleArgs,
-  returns: calls.settleReturns,
-  handler: (ctx, args) => calls.settle(ctx, ctx.principal, args, Date.now()),
+  returns: results.settleReturns,
+  handler: calls.transaction(calls.settle),
 });
 
 export const getJob = accountQuery({
@@ -163,7 +124,7 @@ export const usage = accountQuery({
     const nowMs = args.nowMs ?? Date.now();
     const feature = await requireFeature(ctx, args.feature);
     const running = (await runningJobs(ctx, accountId, feature)).filter((job) => !leaseHasEnded(job, nowMs));
-    return { accountId, ...(await featureUsage(ctx, account, feature, nowMs)), running };
+    return { accountId, ...(await featureUsage(new GateState(ctx, account, nowMs), feature)), running };
   },
 });
 

@@ -7,6 +7,7 @@ import type { Doc } from "./_generated/dataModel";
 import { internalMutation, type MutationCtx } from "./_generated/server";
 import { admitJob } from "./model/gate/admission";
 import { chargeJob, settleJob } from "./model/gate/jobEvents";
+import { inUnitOfWork } from "./model/gate/unitOfWork";
 import { loadLane, readBooks, writeStep } from "./model/labs/lanes";
 
 /**
@@ -67,7 +68,7 @@ export const startHeld = internalMutation({
     const readFreeUnits = Math.max(0, run.limitUnits - before.countedUnits - before.heldUnits);
     const request = parseRequest({ key: `lane-${lane.lane}`, units: run.units, kind: "lab" });
     assert(!("code" in request), "the lab checked its numbers at the start");
-    const answer = await admitJob(ctx, account, request, Date.now());
+    const answer = await inUnitOfWork(ctx, account, Date.now(), (unit) => admitJob(unit, request, false));
     if (answer.kind === "admitted") {
       const jobId = ctx.db.normalizeId("jobs", answer.job.id);
       await ctx.db.patch(lane._id, { status: "gated", jobId });
@@ -99,7 +100,7 @@ export const stepHeld = internalMutation({
     const { fence } = job;
     const step = lane.step + 1;
     const charge = { step, units: run.units / run.steps, fence };
-    const answer = await chargeJob(ctx, job, charge, Date.now());
+    const answer = await inUnitOfWork(ctx, account, Date.now(), (unit) => chargeJob(unit, job, charge));
     if (answer.kind !== "charged") {
       // The engine stood still for longer than a lease, and the sweeper ended the job.
       const books = await readBooks(ctx, account);
@@ -114,7 +115,9 @@ export const stepHeld = internalMutation({
       return null;
     }
     const charged = must(await ctx.db.get(job._id), "the job was just charged");
-    await settleJob(ctx, charged, { outcome: "completed", usedUnits: 0, fence }, Date.now());
+    await inUnitOfWork(ctx, account, Date.now(), (unit) =>
+      settleJob(unit, charged, { outcome: "completed", usedUnits: 0, fence }),
+    );
     await writeStep(ctx, lane, { kind: "ended", ...spent, units: 0, ...(await readBooks(ctx, account)) });
     return null;
   },

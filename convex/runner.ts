@@ -7,7 +7,9 @@ import { internal } from "./_generated/api";
 import type { Doc } from "./_generated/dataModel";
 import { internalMutation, type MutationCtx } from "./_generated/server";
 import { accountMutation } from "./lib/functions";
-import { chargeJob, expireNow, settleJob } from "./model/gate/jobEvents";
+import { expireNow } from "./model/gate/jobEnds";
+import { chargeJob, settleJob } from "./model/gate/jobEvents";
+import { inUnitOfWork } from "./model/gate/unitOfWork";
 import { findWritableJob } from "./model/gate/requests";
 import { jobViewValidator } from "../lib/gate/validators";
 import { notFoundValidator, notRunningValidator } from "./tables/validators";
@@ -21,7 +23,7 @@ import { notFoundValidator, notRunningValidator } from "./tables/validators";
 export const step = internalMutation({
   args: { jobId: v.id("jobs"), step: v.number(), fence: v.number() },
   returns: v.null(),
-  handler: async (ctx, { jobId, step, fence }) => {
+  handler: async (ctx, { jobId, step, fence }): Promise<null> => {
     const job = await ctx.db.get(jobId);
     if (job === null || job.runner === null) return null;
     const { steps, stepUnits, stepMs, endAs } = job.runner;
@@ -29,20 +31,22 @@ export const step = internalMutation({
     const account = must(await ctx.db.get(job.accountId), `account ${job.accountId} is gone`);
     // Nobody can use what is made for a customer who was deleted: the job ends with its lease.
     if (account.deletedAtMs !== null) return await leave(ctx, job);
-    const answer = await chargeJob(ctx, job, { step, units: stepUnits, fence }, nowMs);
-    if (answer.kind !== "charged" || answer.capped || answer.replayed) return await leave(ctx, job);
-    if (step < steps) {
-      const runnerStepId = await ctx.scheduler.runAfter(stepMs, internal.runner.step, {
-        jobId,
-        step: step + 1,
-        fence,
-      });
-      await ctx.db.patch(jobId, { runnerStepId });
+    return await inUnitOfWork(ctx, account, nowMs, async (unit) => {
+      const answer = await chargeJob(unit, job, { step, units: stepUnits, fence });
+      if (answer.kind !== "charged" || answer.capped || answer.replayed) return await leave(ctx, job);
+      if (step < steps) {
+        const runnerStepId = await ctx.scheduler.runAfter(stepMs, internal.runner.step, {
+          jobId,
+          step: step + 1,
+          fence,
+        });
+        await ctx.db.patch(jobId, { runnerStepId });
+        return null;
+      }
+      const charged = await ctx.db.get(jobId);
+      if (charged !== null) await settleJob(unit, charged, { outcome: endAs, usedUnits: 0, fence });
       return null;
-    }
-    const charged = await ctx.db.get(jobId);
-    if (charged !== null) await settleJob(ctx, charged, { outcome: endAs, usedUnits: 0, fence }, nowMs);
-    return null;
+    });
   },
 });
 
@@ -66,7 +70,10 @@ export const kill = accountMutation({
     if (job === null) return { kind: "not_found" as const };
     const reaction = reactionTo(phaseOf(job, Date.now()), "kill");
     if (reaction === "expire") {
-      return { kind: "not_running" as const, job: viewJob(job._id, await expireNow(ctx, job, Date.now())) };
+      const ended = await inUnitOfWork(ctx, ctx.principal.account, Date.now(), (unit) =>
+        expireNow(unit, job),
+      );
+      return { kind: "not_running" as const, job: viewJob(job._id, ended) };
     }
     // A job that a worker over HTTP runs has no step here to take away, and neither has one killed before.
     if (reaction !== "apply" || job.runnerStepId === null) {

@@ -1,8 +1,8 @@
 import { stream } from "convex-helpers/server/stream";
 import { v } from "convex/values";
 import { FEATURE_TOKENS } from "../lib/billing/features";
-import { freeUnitsOf } from "../lib/gate/room";
-import { JOBS_PER_MINUTE_DEFAULT } from "../lib/gate/rate";
+import { remainingUnits } from "../lib/gate/quota";
+import { readRate } from "./model/gate/terms";
 import { cycleAt } from "../lib/billing/cycle";
 import { internal } from "./_generated/api";
 import type { Doc, Id } from "./_generated/dataModel";
@@ -12,7 +12,7 @@ import { operatorAction, operatorQuery } from "./lib/functions";
 import { livePage } from "./lib/pagination";
 import { accountSourceValidator, anchorSourceValidator } from "./tables/inboxValidators";
 import { refreshLimit } from "./model/gate/limitRefresh";
-import { findAccount, findBilling, hasPart, runningJobs } from "./lib/lookups";
+import { findAccount, hasPart, runningJobs } from "./lib/lookups";
 import schema from "./schema";
 import { jobViewValidator, providerValidator } from "../lib/gate/validators";
 import { afterArgs, limitUnitsValidator, notFoundValidator } from "./tables/validators";
@@ -125,10 +125,13 @@ export const get = operatorQuery({
     const { refreshFailure: reason = null, refreshFailedAtMs: atMs = null } = cached ?? {};
     return {
       ...summary,
-      freeUnits: limit === null ? null : freeUnitsOf(limit.limitUnits, { usedUnits, heldUnits }),
+      freeUnits:
+        limit === null || limit.limitUnits === null
+          ? null
+          : remainingUnits(limit.limitUnits, { usedUnits, heldUnits }),
       kindeUserId,
       customerId,
-      jobsPerMinute: (await findBilling(ctx, account._id))?.limitPerMinute ?? JOBS_PER_MINUTE_DEFAULT,
+      jobsPerMinute: await readRate(ctx, account),
       cycle: { name, startMs, endMs },
       cycleAnchorMs: account.cycleAnchorMs,
       cycleAnchorSource,

@@ -17,6 +17,8 @@ const refusedValidator = v.object({
   id: v.string(),
   key: v.string(),
   kind: v.string(),
+  /** An enforced usage event instead of a job. */
+  isEvent: v.optional(v.boolean()),
   requestedUnits: v.number(),
   /** With the numbers of that moment, for lib/gate/refusal-text.ts. */
   refusal: refusalValidator,
@@ -56,8 +58,8 @@ async function readPage(ctx: QueryCtx, accountId: Id<"accounts">, cursor: string
     .withIndex("by_account", (q) => q.eq("accountId", accountId))
     .order("desc");
   const page = await livePage(all, { numItems: PAGE, cursor });
-  const refused = page.rows.map(({ _id: id, key, kind, requestedUnits, refusal, atMs, times }) => {
-    return { id, key, kind, requestedUnits, refusal, atMs, times };
+  const refused = page.rows.map(({ _id: id, key, kind, isEvent, requestedUnits, refusal, atMs, times }) => {
+    return { id, key, kind, isEvent, requestedUnits, refusal, atMs, times };
   });
   return { refused, cursor: page.cursor };
 }

@@ -2,6 +2,7 @@ import { v } from "convex/values";
 
 import { FEATURE_TOKENS } from "../lib/billing/features";
 import { cycleAt } from "../lib/billing/cycle";
+import { usageOf } from "../lib/ledger/parts";
 import { lastSent } from "../lib/ledger/report-state";
 import { unitsByDay } from "../lib/ledger/units-by-day";
 import { accountQuery } from "./lib/functions";
@@ -49,7 +50,11 @@ export const byDay = accountQuery({
           .lt("atMs", untilMs ?? Infinity),
       )
       .take(ROWS_MAX + 1);
-    const { days, nextFromMs } = unitsByDay(rows, startMs, ROWS_MAX);
+    const { days, nextFromMs } = unitsByDay(
+      rows.map((row) => ({ atMs: row.atMs, units: usageOf(row) })),
+      startMs,
+      ROWS_MAX,
+    );
     return { days: [...days], nextFromMs };
   },
 });

@@ -1,11 +1,11 @@
 import { v } from "convex/values";
 import { EXPIRE_BATCH_MAX } from "../lib/gate/expire";
 import { internalMutation, internalQuery } from "./_generated/server";
-import { expireJob } from "./model/gate/jobEnds";
 import { internalAction } from "./lib/conflictRetry";
 import { openReview } from "./model/operations/reviews";
 import { nextCursor } from "./lib/lookups";
-import { sweep, jobsDue, jobsLeasedTooLong, shortenLease } from "./model/gate/sweep";
+import { expireDueJobs } from "./model/gate/expiry";
+import { sweep, jobsDue, jobsLeasedTooLong } from "./model/gate/sweep";
 
 /**
  * Ends running jobs whose lease is over, so that the hold of a dead worker comes back. It goes once through what was
@@ -38,18 +38,7 @@ export const listDue = internalQuery({
 export const expireJobs = internalMutation({
   args: { jobIds: v.array(v.id("jobs")) },
   returns: v.object({ expired: v.number(), broken: v.number() }),
-  handler: async (ctx, { jobIds }) => {
-    const nowMs = Date.now();
-    const counts = { expired: 0, broken: 0 };
-    for (const jobId of jobIds) {
-      const job = await ctx.db.get(jobId);
-      if (job === null || (await shortenLease(ctx, job, nowMs))) continue;
-      const ended = await expireJob(ctx, job, nowMs);
-      if (ended === "broken") counts.broken += 1;
-      else if (ended !== null) counts.expired += 1;
-    }
-    return counts;
-  },
+  handler: (ctx, { jobIds }) => expireDueJobs(ctx, jobIds, Date.now()),
 });
 
 export const reportBroken = internalMutation({

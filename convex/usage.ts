@@ -2,6 +2,8 @@ import { v } from "convex/values";
 import { internalMutation } from "./_generated/server";
 import { accountMutation, accountQuery, operatorQuery } from "./lib/functions";
 import { findAccount } from "./lib/lookups";
+import { transaction } from "./model/gate/calls";
+import { refundArgs, refundResultValidator, refundUsage } from "./model/usage/refunds";
 import { eventResultValidator, recordEvents, usageEventValidator } from "./model/usage/events";
 import { featureUsageValidator, usageOfAllFeatures } from "./model/usage/featureUsage";
 import { advanceCheckpoint, readSummaryPage, summaryPageValidator } from "./model/usage/summaries";
@@ -18,7 +20,14 @@ export const record = accountMutation({
     refreshNeededValidator,
     refreshPendingValidator,
   ),
-  handler: (ctx, args) => recordEvents(ctx, ctx.principal, args, Date.now()),
+  handler: transaction(recordEvents),
+});
+
+export const refund = accountMutation({
+  scope: "jobs:write",
+  args: refundArgs,
+  returns: refundResultValidator,
+  handler: transaction(refundUsage),
 });
 
 export const summaryPage = accountQuery({

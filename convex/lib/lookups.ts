@@ -168,6 +168,17 @@ export function findBudget(
     .unique();
 }
 
+export function findRunningJobs(
+  ctx: Reader,
+  accountId: Id<"accounts">,
+  countMax: number,
+): Promise<Doc<"jobs">[]> {
+  return ctx.db
+    .query("jobs")
+    .withIndex("by_account_status_lease", (q) => q.eq("accountId", accountId).eq("status", "running"))
+    .take(countMax);
+}
+
 /** Running jobs of an account whose lease is over, the longest over first. */
 export function findLapsedJobs(
   ctx: Reader,

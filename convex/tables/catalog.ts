@@ -1,7 +1,7 @@
 import { defineTable } from "convex/server";
 import { v } from "convex/values";
 
-import { limitsValidator, priceFields, webhookEventValidator } from "./validators";
+import { limitsValidator, priceFields, pricingFields, webhookEventValidator } from "./validators";
 
 /** What operators configure for their product. */
 export const catalogTables = {
@@ -9,10 +9,14 @@ export const catalogTables = {
   features: defineTable({ key: v.string(), name: v.string() }).index("by_key", ["key"]),
 
   /** Plans for customers that have no billing provider. */
-  plans: defineTable({ key: v.string(), name: v.string(), limits: limitsValidator, ...priceFields }).index(
-    "by_key",
-    ["key"],
-  ),
+  plans: defineTable({
+    key: v.string(),
+    name: v.string(),
+    limits: limitsValidator,
+    ...priceFields,
+    ...pricingFields,
+    jobsPerMinute: v.optional(v.number()),
+  }).index("by_key", ["key"]),
 
   /** The prices of agreements over time. Append only; see model/billing/prices.ts. */
   priceTerms: defineTable({

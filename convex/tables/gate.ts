@@ -1,8 +1,13 @@
 import { defineTable } from "convex/server";
 import { v } from "convex/values";
 
-import { jobFields, providerValidator, refusalValidator } from "../../lib/gate/validators";
-import { labStepFields, limitUnitsValidator } from "./validators";
+import {
+  balanceIdValidator,
+  jobFields,
+  providerValidator,
+  refusalValidator,
+} from "../../lib/gate/validators";
+import { unbilledFields, labStepFields, limitUnitsValidator } from "./validators";
 
 /** Tables of the gate: limits, budgets, jobs and the labs that show them. */
 export const gateTables = {
@@ -25,6 +30,8 @@ export const gateTables = {
     refreshRequiredAtMs: v.union(v.number(), v.null()),
     /** The last refresh lease that was used. Rows of before have none until then. */
     refreshUsedFence: v.optional(v.number()),
+    /** Whether the provider charges for each unit. */
+    isPriced: v.optional(v.boolean()),
   }).index("by_account_feature", ["accountId", "feature"]),
 
   /** The fixed provider's own table: what an operator set. Also the limits of a customer that override its plan. */
@@ -42,6 +49,8 @@ export const gateTables = {
     cycle: v.string(),
     usedUnits: v.number(),
     heldUnits: v.number(),
+    /** Included units are part of `usedUnits`. Prepaid units are not. */
+    ...unbilledFields,
     /** Unbilled work of the cycle's jobs. */
     lateUnits: v.optional(v.number()),
     overCapUnits: v.optional(v.number()),
@@ -50,6 +59,52 @@ export const gateTables = {
     /** The thresholds for which a webhook was queued. */
     notified: v.optional(v.array(v.string())),
   }).index("by_account_feature_cycle", ["accountId", "feature", "cycle"]),
+
+  /** Prepaid units. Created and revoked by model/gate/grants.ts, spent by the gate, repaired by the audit. */
+  grants: defineTable({
+    accountId: v.id("accounts"),
+    key: v.string(),
+    feature: v.string(),
+    units: v.number(),
+    usedUnits: v.number(),
+    heldUnits: v.number(),
+    expiresAtMs: v.union(v.number(), v.null()),
+    revokedAtMs: v.union(v.number(), v.null()),
+    createdAtMs: v.number(),
+    /** Derived, so that one index range lists the open grants in the order of payment. */
+    isUsedUp: v.boolean(),
+    endsAtMs: v.number(),
+    notified: v.optional(v.array(v.string())),
+  })
+    .index("by_account", ["accountId"])
+    .index("by_account_key", ["accountId", "key"])
+    .index("by_open", ["accountId", "feature", "isUsedUp", "endsAtMs"]),
+
+  /** Usage under one cap, metadata value and window. Its size is the cap's. Written by the gate, repaired by the audit. */
+  capWindows: defineTable({
+    accountId: v.id("accounts"),
+    feature: v.string(),
+    /** `capIdentity` of lib/gate/caps.ts. */
+    cap: v.string(),
+    value: v.union(v.string(), v.null()),
+    startMs: v.number(),
+    endMs: v.number(),
+    usedUnits: v.number(),
+    heldUnits: v.number(),
+    notified: v.optional(v.array(v.string())),
+  })
+    .index("by_value", ["accountId", "feature", "cap", "value", "endMs"])
+    .index("by_end", ["accountId", "feature", "cap", "endMs"]),
+
+  /** What each ledger entry took from a grant or counted against a cap window. Append only; written by the gate. */
+  draws: defineTable({
+    accountId: v.id("accounts"),
+    entryKey: v.string(),
+    balanceId: balanceIdValidator,
+    units: v.number(),
+  })
+    .index("by_entry", ["entryKey"])
+    .index("by_balance", ["balanceId"]),
 
   /** Admitted jobs, running and ended. Written by the gate only. Inserted in one place: admission.ts. */
   jobs: defineTable({
@@ -65,7 +120,7 @@ export const gateTables = {
     .index("by_status_lease", ["status", "leaseExpiresAtMs"]),
 
   /**
-   * Refused admissions with the numbers at that moment. Written by the gate; removed after 30 days (lib/retention).
+   * Refused jobs and enforced events, with the numbers at that moment. Written by the gate; removed after 30 days (lib/retention).
    * A key or a number that was never acceptable is not recorded, nor is more than one rate refusal a window. Past 20 of
    * an account in a minute one more row counts the rest, with the numbers of the last (lib/gate/refusal-rows.ts).
    */
@@ -75,6 +130,7 @@ export const gateTables = {
     kind: v.string(),
     requestedUnits: v.number(),
     refusal: refusalValidator,
+    isEvent: v.optional(v.literal(true)),
     atMs: v.number(),
     ordinal: v.number(),
     times: v.number(),

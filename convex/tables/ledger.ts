@@ -7,6 +7,7 @@ import {
   evidenceStatusValidator,
   groupValidator,
   reportStateValidator,
+  unbilledFields,
   verdictValidator,
 } from "./validators";
 
@@ -57,7 +58,9 @@ export const ledgerTables = {
     cycle: v.string(),
     /** Counts once: the id of the job, the key of the click, or what a correction is made from. */
     key: v.string(),
+    /** The billable units, which the meter counts. */
     units: v.number(),
+    ...unbilledFields,
     atMs: v.number(),
     /** Since when it was used, where that took a while: a job has one entry, of its end. */
     sinceMs: v.optional(v.number()),
@@ -73,10 +76,12 @@ export const ledgerTables = {
     .index("by_account_feature_budgetCycle", ["accountId", "feature", "budgetCycle"]),
 
   /** The counters of a meter, 64 at most. Written by ledger.ts, rebuilt by the reconciler. */
-  shards: defineTable({ meterId: v.id("meters"), shard: v.number(), units: v.number() }).index(
-    "by_meter_shard",
-    ["meterId", "shard"],
-  ),
+  shards: defineTable({
+    meterId: v.id("meters"),
+    shard: v.number(),
+    units: v.number(),
+    ...unbilledFields,
+  }).index("by_meter_shard", ["meterId", "shard"]),
 
   /** The sum of the older entries of a counter or a budget that has thousands of them. Written by entrySums.ts. */
   entrySums: defineTable({
@@ -86,6 +91,7 @@ export const ledgerTables = {
     /** The creation time of the last entry that is in it. */
     untilCreationTime: v.number(),
     units: v.number(),
+    ...unbilledFields,
   })
     .index("by_part", ["part"])
     .index("by_account", ["accountId"]),

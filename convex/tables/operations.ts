@@ -5,6 +5,7 @@ import { accountSourceValidator, anchorSourceValidator } from "./inboxValidators
 import { providerValidator } from "../../lib/gate/validators";
 import {
   lateUsageValidator,
+  pricingFields,
   providerActValidator,
   reviewStatusValidator,
   scopeValidator,
@@ -41,6 +42,12 @@ export const operationTables = {
     externalId: v.optional(v.string()),
     /** The key of a row of `plans`. */
     localPlanKey: v.optional(v.string()),
+    /** The customer's own settings, which override the plan's. */
+    ...pricingFields,
+    /** Grants ever created, by feature. The gate looks for grants only where there are some. */
+    grantCounts: v.optional(v.record(v.string(), v.number())),
+    /** A test account, whose events are sent to no webhook endpoint. */
+    muteWebhooks: v.optional(v.boolean()),
     /** The owner: a Kinde user id or organization code (lib/kinde/owner.ts). Unique. */
     kindeUserId: v.union(v.string(), v.null()),
     /** The billing customer of that user, once the provider told it. Unique among the accounts that have one. */
@@ -75,6 +82,7 @@ export const operationTables = {
     .index("by_kinde_user", ["kindeUserId"])
     .index("by_customer", ["customerId"])
     .index("by_external_id", ["externalId"])
+    .index("by_local_plan", ["localPlanKey", "deletedAtMs"])
     .index("by_email", ["email"])
     .index("by_throw_away", ["isThrowAway"])
     .index("by_throw_away_customer", ["isThrowAway", "customerId"]),
@@ -101,6 +109,8 @@ export const operationTables = {
   billing: defineTable({
     accountId: v.id("accounts"),
     limitPerMinute: v.number(),
+    /** The rate was set for this account, so it overrides the plan's even if it equals the default. */
+    isOwnRate: v.optional(v.boolean()),
     windowStartMs: v.number(),
     count: v.number(),
     /** Start of the last window in which a refusal was recorded: one row a window is enough. */

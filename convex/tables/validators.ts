@@ -1,5 +1,10 @@
 import { type Infer, v } from "convex/values";
-import { jobViewValidator, metadataValidator, refusalValidator } from "../../lib/gate/validators";
+import {
+  capValidator,
+  jobViewValidator,
+  metadataValidator,
+  refusalValidator,
+} from "../../lib/gate/validators";
 import { WEBHOOK_EVENTS } from "../../lib/usage/webhook-events";
 
 /** Validators that tables and answers share. The gate's own are in lib/gate/validators.ts. */
@@ -17,6 +22,15 @@ export type Scope = Infer<typeof scopeValidator>;
 
 /** Units per cycle by feature. Null means unlimited. */
 export const limitsValidator = v.record(v.string(), v.union(v.number(), v.null()));
+/** Units per cycle and feature that are not billed. */
+export const includedValidator = v.record(v.string(), v.number());
+/** The stored form of the settings that plans and customers share. */
+export const pricingFields = {
+  included: v.optional(includedValidator),
+  caps: v.optional(v.array(capValidator)),
+};
+/** `UnbilledParts` of lib/ledger/parts.ts. */
+export const unbilledFields = { includedUnits: v.optional(v.number()), prepaidUnits: v.optional(v.number()) };
 export const cycleValidator = v.object({ name: v.string(), startMs: v.number(), endMs: v.number() });
 export const groupValidator = v.object({
   key: v.string(),

@@ -1,43 +1,34 @@
 import type { Cycle } from "../billing/cycle.ts";
-import { grantRefresh, emptyLimitRow, judgeLimit, usableLimit, type LimitRow } from "./limit-cache.ts";
+import { sumUnits } from "./audit.ts";
+import type { LimitJudgement } from "./limit-cache.ts";
+import { decideQuota, type Portion, type QuotaRefusal, type QuotaRequest, type Sources } from "./quota.ts";
 import { decideRate, type RateWindow } from "./rate.ts";
-import { differencesFrom, fingerprintOf, type AdmissionRequest } from "./request.ts";
-import { decideRoom, placeHold, roomLimitOf, type RoomDecision } from "./room.ts";
-import type { Budget, Job, LimitView, Refusal, RoomNumbers } from "./types.ts";
-import type { ProviderName } from "../billing/provider.ts";
+import { type AdmissionRequest, differencesFrom, fingerprintOf } from "./request.ts";
+import type { Job, LimitView, Refusal } from "./types.ts";
 
-/** Everything an admission looks at, read in one snapshot. */
-export interface AdmissionState {
+/** What a request for a hold is checked against, read in one snapshot. */
+export interface HoldState {
   readonly nowMs: number;
   readonly cycle: Cycle;
-  readonly provider: ProviderName;
-  readonly rate: RateWindow | null;
-  readonly limit: LimitRow | null;
-  readonly budget: Budget;
+  readonly limit: LimitJudgement;
+  readonly sources: Sources;
 }
 
-/** Running jobs hold the room. The caller adds `earliestLeaseExpiresAtMs`, which costs a read of its own. */
-export interface HeldRefusal extends RoomNumbers {
-  readonly code: "held_by_running_jobs";
-}
-
-export type AdmissionDecision =
-  | {
-      readonly kind: "admit";
-      readonly job: Job;
-      readonly limit: LimitView;
-      /** The rows as they are once the job is in. */
-      readonly budget: Budget;
-      readonly rate: RateWindow;
-    }
-  | { readonly kind: "refresh"; readonly usable: LimitView | null; readonly row: LimitRow }
+/** Why a hold is not placed now. */
+export type NoHold =
+  | { readonly kind: "refresh" }
   | { readonly kind: "pending"; readonly retryAfterMs: number }
-  | { readonly kind: "refused"; readonly refusal: Refusal | HeldRefusal };
+  | { readonly kind: "refused"; readonly refusal: Refusal | QuotaRefusal };
 
-/**
- * What a key that already names a job means: the same request again is answered with the job, another one is a
- * conflict. Only an admission binds a key, so a refused request never gets here.
- */
+export interface Hold {
+  readonly kind: "hold";
+  readonly portions: Portion[];
+  readonly limit: LimitView;
+}
+
+export type AdmissionDecision = NoHold | (Hold & { readonly job: Job; readonly rate: RateWindow });
+
+/** Null if the request repeats the one that started the job. A refused request does not bind its key. */
 export function decideReplay(existing: Job, request: AdmissionRequest): Refusal | null {
   if (existing.fingerprint === fingerprintOf(request)) return null;
   const differences = differencesFrom(existing.fingerprint, request);
@@ -47,117 +38,46 @@ export function decideReplay(existing: Job, request: AdmissionRequest): Refusal 
   return { code: "key_conflict", message };
 }
 
-/**
- * Decides a new key: rate, then limit, then room. Reads nothing and writes nothing, so preview and admit share it
- * and cannot disagree. Refusals come in the order of the checks; a refresh is asked for before room is judged.
- */
-export function decideAdmission(request: AdmissionRequest, state: AdmissionState): AdmissionDecision {
-  const rate = decideRate(state.rate, state.nowMs);
-  if (rate.kind === "closed") return { kind: "refused", refusal: rate.refusal };
-
-  const judged = judgeLimit(state.limit, state.nowMs);
-  switch (judged.kind) {
-    case "refresh": {
-      const row = grantRefresh(state.limit ?? emptyLimitRow(state.provider), state.nowMs);
-      return { kind: "refresh", usable: judged.usable, row };
-    }
-    case "pending":
-      return judged;
-    case "unknown":
-      return { kind: "refused", refusal: judged.refusal };
-    case "use":
-      return decideWithLimit(request, state, judged.limit, rate.after);
-  }
-}
-
-/** The last step of an admission, for a limit that may be used. A preview that must not refresh starts here. */
-export function decideWithLimit(
+/** Checks the rate, then the limit's age, then the quota. Previews call it too, so they agree with admissions. */
+export function decideAdmission(
   request: AdmissionRequest,
-  state: AdmissionState,
-  limit: LimitView,
-  rate: RateWindow,
+  state: HoldState,
+  rateWindow: RateWindow | null,
 ): AdmissionDecision {
-  const { budget, cycle, nowMs } = state;
-  const room = decideRoom({
-    limitUnits: limit.limitUnits,
-    budget,
-    requestedUnits: request.units,
-    acceptUnits: request.acceptUnits,
-    ownUnits: 0,
-  });
-  if (room.kind !== "room") {
-    return {
-      kind: "refused",
-      refusal: refuseRoom(room, request.units, limit.limitUnits, budget, cycle.endMs),
-    };
-  }
+  const rate = decideRate(rateWindow, state.nowMs);
+  if (rate.kind === "closed") return { kind: "refused", refusal: rate.refusal };
+  const hold = decideHold(request, state);
+  if (hold.kind !== "hold") return hold;
+  return { ...hold, job: newJob(request, sumUnits(hold.portions), state), rate: rate.after };
+}
+
+/** The check that admissions, extensions and enforced events share. */
+export function decideHold(request: QuotaRequest, { limit, sources, cycle }: HoldState): Hold | NoHold {
+  if (limit.kind === "unknown") return { kind: "refused", refusal: limit.refusal };
+  if (limit.kind !== "use") return limit;
+  const decision = decideQuota({ ...sources, limitUnits: limit.limit.limitUnits }, request, cycle.endMs);
+  return decision.kind === "refused"
+    ? decision
+    : { kind: "hold", portions: decision.portions, limit: limit.limit };
+}
+
+function newJob(request: AdmissionRequest, heldUnits: number, { cycle, nowMs, sources }: HoldState): Job {
+  const { units, acceptUnits: _acceptUnits, isAuto: _isAuto, ...copied } = request;
   return {
-    kind: "admit",
-    job: newJob(request, room.grantedUnits, cycle.name, nowMs),
-    limit,
-    budget: placeHold(budget, room.grantedUnits, limit.limitUnits),
-    rate,
-  };
-}
-
-/**
- * What admit would answer, without the power to refresh: a limit that admit would first read again is used while it
- * is under ten minutes old. `refresh_needed` means that no usable limit is known.
- */
-export function previewAdmission(
-  request: AdmissionRequest,
-  state: AdmissionState,
-): AdmissionDecision | { readonly kind: "refresh_needed" } {
-  const decision = decideAdmission(request, state);
-  if (decision.kind !== "refresh" && decision.kind !== "pending") return decision;
-  const rate = decideRate(state.rate, state.nowMs);
-  const usable = state.limit === null ? null : usableLimit(state.limit, state.nowMs);
-  if (usable === null || rate.kind === "closed") return { kind: "refresh_needed" };
-  return decideWithLimit(request, state, usable, rate.after);
-}
-
-/** Words a room decision that is not "room" as a refusal with the numbers at this moment. */
-export function refuseRoom(
-  room: Exclude<RoomDecision, { kind: "room" }>,
-  requestedUnits: number,
-  limitUnits: number | null,
-  budget: Budget,
-  nextCycleStartMs: number,
-): Refusal | HeldRefusal {
-  const numbers: RoomNumbers = {
-    requestedUnits,
-    usedUnits: budget.usedUnits,
-    heldUnits: budget.heldUnits,
-    limitUnits: roomLimitOf(limitUnits),
-    freeUnits: room.freeUnits,
-    nextCycleStartMs,
-  };
-  return room.kind === "limit_reached"
-    ? { code: "limit_reached", ...numbers }
-    : { code: "held_by_running_jobs", ...numbers };
-}
-
-function newJob(request: AdmissionRequest, heldUnits: number, cycle: string, nowMs: number): Job {
-  return {
-    key: request.key,
+    ...copied,
     fingerprint: fingerprintOf(request),
-    kind: request.kind,
-    feature: request.feature,
     status: "running",
-    requestedUnits: request.units,
+    requestedUnits: units,
     heldUnits,
     usedUnits: 0,
     overCapUnits: 0,
     step: 0,
     lastStepUnits: 0,
     fence: 1,
-    leaseMs: request.leaseMs,
     leaseExpiresAtMs: nowMs + request.leaseMs,
-    cycle,
+    cycle: cycle.name,
     startedAtMs: nowMs,
     endedAtMs: null,
-    runner: request.runner,
-    metadata: request.metadata,
-    workerId: request.workerId,
+    includedLimitUnits: sources.includedUnits ?? undefined,
   };
 }

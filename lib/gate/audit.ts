@@ -1,23 +1,23 @@
+import type { Parts } from "../ledger/parts.ts";
+import { slicesOf, sumSlices } from "./slices.ts";
 import type { Budget, Job } from "./types.ts";
-import { addUnits } from "../shared/units.ts";
 
-/** What the budget of one cycle must say, from the rows it is a copy of. */
+const BUDGET_COUNTERS = ["usedUnits", "heldUnits", "includedUnits", "prepaidUnits"] as const;
+
+/** A budget's counters, from the sum of its entries and from the running jobs of its feature. */
 export function recomputeBudget(
-  settledUnits: number,
-  running: readonly Pick<Job, "cycle" | "heldUnits">[],
+  { units, includedUnits = 0, prepaidUnits = 0 }: Parts,
+  running: readonly Pick<Job, "cycle" | "heldUnits" | "slices">[],
   cycle: string,
 ): Budget {
-  const heldUnits = running
-    .filter((job) => job.cycle === cycle)
-    .reduce((sum, job) => addUnits(sum, job.heldUnits), 0);
-  return { usedUnits: settledUnits, heldUnits };
+  const { heldUnits } = sumSlices(running.filter((job) => job.cycle === cycle).flatMap(slicesOf)).budget;
+  const unbilled = { includedUnits: includedUnits || undefined, prepaidUnits: prepaidUnits || undefined };
+  return { usedUnits: units + includedUnits, heldUnits, ...unbilled };
 }
 
-/** Whether the stored budget has to be repaired. A missing one counts as zeros, which may be right. */
+/** A missing row or counter counts as zero. */
 export function budgetDiffers(stored: Budget | null, recomputed: Budget): boolean {
-  const usedUnits = stored?.usedUnits ?? 0;
-  const heldUnits = stored?.heldUnits ?? 0;
-  return usedUnits !== recomputed.usedUnits || heldUnits !== recomputed.heldUnits;
+  return BUDGET_COUNTERS.some((counter) => (stored?.[counter] ?? 0) !== (recomputed[counter] ?? 0));
 }
 
 /** The sum of ledger units. Corrections are negative, so a part of the rows may sum below zero; the whole may not. */

@@ -1,5 +1,6 @@
 import { UNITS_MAX } from "../shared/units.ts";
-import type { LimitUnknown, Refusal, RoomNumbers } from "./types.ts";
+import { hoursOf } from "./caps.ts";
+import type { CapView, LimitUnknown, Refusal, QuotaNumbers } from "./types.ts";
 
 /** A refusal for a person: what happened, the numbers, and what to do next. */
 export interface RefusalText {
@@ -18,16 +19,19 @@ export function refusalText(
   formatTime: (instantMs: number) => string,
   largestUnits: number = UNITS_MAX,
 ): RefusalText {
+  if ("cap" in refusal && refusal.cap !== undefined) return capText(refusal, refusal.cap, formatTime);
   switch (refusal.code) {
     case "limit_reached":
+      if (refusal.prepaidUnits !== undefined) return prepaidText(refusal, formatTime);
       return limitReachedText(refusal, formatTime, largestUnits);
     case "held_by_running_jobs":
       return {
         title: "Your running jobs are holding the remaining quota",
         detail:
-          `You requested ${count(refusal.requestedUnits)}; ${count(refusal.freeUnits)} of ` +
-          `${count(refusal.limitUnits)} are available and ${count(refusal.heldUnits)} are held by running ` +
-          "jobs.",
+          refusal.prepaidUnits === undefined
+            ? `You requested ${count(refusal.requestedUnits)}; ${count(refusal.freeUnits)} of ` +
+              `${count(refusal.limitUnits)} are available and ${count(refusal.heldUnits)} are held by running jobs.`
+            : prepaidText(refusal, formatTime).detail,
         next:
           refusal.freeUnits > 0
             ? `Wait for a job to end, or request at most ${count(refusal.freeUnits)}.`
@@ -89,9 +93,47 @@ export function refusalText(
   }
 }
 
+/** A cap in words, such as `300 per day for member ann`. */
+export function describeCap({ units, per, by, value }: CapView): string {
+  const hours = hoursOf(per);
+  const period = hours === null ? per : hours === 1 ? "hour" : `${hours} hours`;
+  const scope =
+    by === undefined ? "" : typeof value === "string" ? ` for ${by} ${value}` : ` without a ${by}`;
+  return `${count(units)} per ${period}${scope}`;
+}
+
+function capText(
+  { code, requestedUnits, freeUnits, resetsAtMs = 0 }: QuotaNumbers & { readonly code: string },
+  cap: CapView,
+  formatTime: (instantMs: number) => string,
+): RefusalText {
+  const detail =
+    `You requested ${count(requestedUnits)}; ${count(freeUnits)} are available under the cap of ` +
+    `${describeCap(cap)} (${count(cap.usedUnits)} used, ${count(cap.heldUnits)} held).`;
+  if (code === "held_by_running_jobs")
+    return {
+      title: "Your running jobs are holding the remaining quota",
+      detail,
+      next: "Wait for a job to end.",
+    };
+  if (requestedUnits > cap.units)
+    return { title: "The request exceeds a usage cap", detail, next: `Request at most ${count(cap.units)}.` };
+  return { title: "Usage cap reached", detail, next: `Wait for the reset on ${formatTime(resetsAtMs)}.` };
+}
+
+function prepaidText(numbers: QuotaNumbers, formatTime: (instantMs: number) => string): RefusalText {
+  const { requestedUnits, freeUnits, prepaidUnits = 0, limitUnits, nextCycleStartMs } = numbers;
+  const reset = limitUnits === 0 ? "" : `, or wait for the reset on ${formatTime(nextCycleStartMs)}`;
+  return {
+    title: "Not enough quota remaining",
+    detail: `You requested ${count(requestedUnits)}; ${count(freeUnits)} are available, including ${count(prepaidUnits)} prepaid.`,
+    next: `Add prepaid units${reset}.`,
+  };
+}
+
 /** What was asked for is more than use leaves of the limit. There may be room for less, and what is held may make some. */
 function limitReachedText(
-  numbers: RoomNumbers,
+  numbers: QuotaNumbers,
   formatTime: (instantMs: number) => string,
   largestUnits: number,
 ): RefusalText {

@@ -1,8 +1,11 @@
-import { addUnits, subtractUnits } from "../shared/units.ts";
-import type { Budget, Job } from "./types.ts";
 import type { EndedStatus } from "../billing/job-status.ts";
+import { makeParts, type Parts } from "../ledger/parts.ts";
+import { addUnits } from "../shared/units.ts";
+import { sumUnits } from "./audit.ts";
+import { slicesOf, sumSlices } from "./slices.ts";
+import type { Balance, BalanceId, Budget, Job } from "./types.ts";
 
-/** The fields of a job that its end changes. */
+/** The fields of a job that change when it ends. */
 export interface JobEnd {
   readonly status: EndedStatus;
   readonly usedUnits: number;
@@ -10,56 +13,50 @@ export interface JobEnd {
   readonly endedAtMs: number;
 }
 
-export type SettleDecision =
-  | {
-      readonly kind: "ended";
-      readonly end: JobEnd;
-      /** The budget of the job's own cycle once the hold has become use. */
-      readonly budget: Budget;
-      /** Units of the ledger entry; 0 means that there is nothing to book. */
-      readonly entryUnits: number;
-    }
-  /** The stored numbers cannot be right: ending the job would drive the budget below zero. */
-  | { readonly kind: "broken"; readonly reason: string };
-
 /**
- * Ends a running job: completed, failed, cancelled, capped and expired are this one step with another outcome.
- * Charged = min(max(used, reported), held), so a report never lowers what was charged and never passes the hold; the
- * excess is recorded in `overCapUnits`. The rest of the hold returns. The limit is not looked at: a limit that fell
- * never stops a job from ending.
+ * Every outcome settles the same way. A report never lowers what was charged and never exceeds the hold; the excess
+ * goes to `overCapUnits`. The limit is not read, so lowering it never stops a job from ending.
  */
-export function decideSettle(
-  job: Job,
-  budget: Budget | null,
-  end: { readonly status: EndedStatus; readonly reportedUnits: number; readonly nowMs: number },
-): SettleDecision {
-  const reason = findDamage(job, budget);
-  if (reason !== null || budget === null)
-    return { kind: "broken", reason: reason ?? "the budget row is missing" };
-  const reported = Math.max(job.usedUnits, end.reportedUnits);
-  const usedUnits = Math.min(reported, job.heldUnits);
-  const overCapUnits = addUnits(job.overCapUnits, reported - usedUnits);
-  return {
-    kind: "ended",
-    end: { status: end.status, usedUnits, overCapUnits, endedAtMs: end.nowMs },
-    budget: {
-      usedUnits: addUnits(budget.usedUnits, usedUnits),
-      heldUnits: subtractUnits(budget.heldUnits, job.heldUnits),
-    },
-    entryUnits: usedUnits,
-  };
+export function decideEnd(job: Job, status: EndedStatus, reportedUnits: number, nowMs: number): JobEnd {
+  const claimedUnits = Math.max(job.usedUnits, reportedUnits);
+  const usedUnits = Math.min(claimedUnits, job.heldUnits);
+  const overCapUnits = addUnits(job.overCapUnits, claimedUnits - usedUnits);
+  return { status, usedUnits, overCapUnits, endedAtMs: nowMs };
 }
 
-/** The checks of the way in, repeated on the way out: rows can be damaged between two transactions. */
-function findDamage(job: Job, budget: Budget | null): string | null {
+/**
+ * Splits usage into billable, included and prepaid units. Units that the budget pays are included until the budget has
+ * given `includedLimitUnits`. This is decided at settlement, so an unused hold never causes a charge.
+ */
+export function splitUsage(
+  usage: { readonly usedUnits: number; readonly budgetUnits: number; readonly includedLimitUnits?: number },
+  budget: Budget,
+): Parts {
+  const { usedUnits, budgetUnits, includedLimitUnits = 0 } = usage;
+  const includedUnits = Math.min(budgetUnits, Math.max(0, includedLimitUnits - (budget.includedUnits ?? 0)));
+  return makeParts(budgetUnits - includedUnits, includedUnits, usedUnits - budgetUnits);
+}
+
+/** Why the stored rows make it impossible to end a job, or null. Rows can be damaged between two transactions. */
+export function findDamage(
+  job: Job,
+  budget: Budget | null,
+  balances: ReadonlyMap<BalanceId, Balance | null>,
+): string | null {
   if (!Number.isSafeInteger(job.heldUnits) || job.heldUnits < 1) return `the hold is ${job.heldUnits} units`;
   if (!Number.isSafeInteger(job.usedUnits) || job.usedUnits < 0) return `the usage is ${job.usedUnits} units`;
   if (job.usedUnits > job.heldUnits) return `${job.usedUnits} units used of a hold of ${job.heldUnits}`;
+  if (sumUnits(slicesOf(job)) !== job.heldUnits) return "the parts of the hold do not add up to its size";
   if (budget === null) return `no budget row for cycle ${job.cycle}`;
   if (!Number.isSafeInteger(budget.usedUnits) || budget.usedUnits < 0)
     return `the budget's usage is ${budget.usedUnits}`;
-  if (!Number.isSafeInteger(budget.heldUnits) || budget.heldUnits < job.heldUnits) {
-    return `the budget holds ${budget.heldUnits} units, the job ${job.heldUnits}`;
+  const held = sumSlices(slicesOf(job));
+  if (!Number.isSafeInteger(budget.heldUnits) || budget.heldUnits < held.budget.heldUnits)
+    return `the budget holds ${budget.heldUnits} units, the job ${held.budget.heldUnits}`;
+  for (const [id, { heldUnits }] of held.balances) {
+    const storedUnits = balances.get(id)?.heldUnits ?? 0;
+    if (!(storedUnits >= heldUnits))
+      return `the grant or cap ${id} holds ${storedUnits} units, the job ${heldUnits}`;
   }
   return null;
 }

@@ -1,4 +1,4 @@
-import type { Infer, ObjectType } from "convex/values";
+import type { GenericId, Infer, ObjectType } from "convex/values";
 import type * as validators from "./validators.ts";
 
 /** The kind of a job that names none. */
@@ -14,17 +14,29 @@ export type LimitView = Infer<typeof validators.limitViewValidator>;
 
 export type Refusal = Infer<typeof validators.refusalValidator>;
 export type RefusalOf<Code extends Refusal["code"]> = Extract<Refusal, { code: Code }>;
-export type RoomNumbers = Omit<RefusalOf<"limit_reached">, "code">;
+export type QuotaNumbers = Omit<RefusalOf<"limit_reached">, "code">;
 export type LimitUnknown = RefusalOf<"limit_unknown">;
 export type NoPlan = RefusalOf<"no_plan">;
 export type RateLimited = RefusalOf<"rate_limited">;
 export type PaymentOverdue = RefusalOf<"payment_overdue">;
 
-/** The usage of an account, feature and cycle. Charges of running jobs are inside `heldUnits`. */
-export interface Budget {
+export type Cap = Infer<typeof validators.capValidator>;
+export type CapView = Infer<typeof validators.capViewValidator>;
+export type Slice = Infer<typeof validators.sliceValidator>;
+export type GrantId = GenericId<"grants">;
+export type WindowId = GenericId<"capWindows">;
+export type BalanceId = GrantId | WindowId;
+
+/** The counters of a budget, grant or cap window. Charges of running jobs are inside `heldUnits`. */
+export interface Balance {
   readonly usedUnits: number;
   readonly heldUnits: number;
 }
 
-/** A cycle without a budget row. */
-export const NOTHING_YET: Budget = { usedUnits: 0, heldUnits: 0 };
+/** The usage of an account, feature and cycle that counts toward the limit. */
+export interface Budget extends Balance {
+  /** The part of `usedUnits` that was included. */
+  readonly includedUnits?: number;
+  /** Usage that grants paid for. It is not part of `usedUnits`. */
+  readonly prepaidUnits?: number;
+}

@@ -47,6 +47,43 @@ export const requestArgs = {
   ...jobLabelFields,
 };
 
+const capCountsValidator = v.union(v.literal("all"), v.literal("plan"));
+
+/** A restriction per window of time. See `caps.ts` for the rules. */
+export const capValidator = v.object({
+  key: v.string(),
+  feature: v.string(),
+  units: v.number(),
+  per: v.string(),
+  /** A metadata key. Each of its values has its own window. */
+  by: v.optional(v.string()),
+  /** With "plan", units that grants pay are not counted. */
+  counts: v.optional(capCountsValidator),
+  /** A list, because Convex field names cannot hold arbitrary text. */
+  overrides: v.optional(v.array(v.object({ value: v.string(), units: v.number() }))),
+});
+
+/** One window of a cap. */
+export const capViewValidator = v.object({
+  key: v.string(),
+  per: v.string(),
+  counts: capCountsValidator,
+  by: v.optional(v.string()),
+  value: v.optional(v.union(v.string(), v.null())),
+  units: v.number(),
+  usedUnits: v.number(),
+  heldUnits: v.number(),
+});
+
+export const balanceIdValidator = v.union(v.id("grants"), v.id("capWindows"));
+
+/** A part of a hold. Without a grant, the budget pays for it. */
+export const sliceValidator = v.object({
+  units: v.number(),
+  grantId: v.optional(v.id("grants")),
+  windowIds: v.optional(v.array(v.id("capWindows"))),
+});
+
 const publicJobFields = {
   key: v.string(),
   kind: v.string(),
@@ -71,25 +108,25 @@ const publicJobFields = {
   runner: v.union(runnerPlanValidator, v.null()),
 };
 
-/** Optional in storage. Responses always have them, with the defaults in `job-view.ts`. */
-const optionalJobFields = v.object({
+export const jobFields = {
+  ...publicJobFields,
+  ...jobLabelFields,
   /** Units reported after the job ended. They are not billed. */
   lateUnits: v.optional(v.number()),
   /** The caller estimated the usage because its model provider did not report it. */
   estimated: v.optional(v.boolean()),
   /** The customer's own keys and sessions can read such a job, but not change it. */
   startedByService: v.optional(v.boolean()),
-  ...jobLabelFields,
-});
-
-export const jobFields = {
-  ...publicJobFields,
-  ...optionalJobFields.fields,
   fingerprint: v.string(),
   /** The amount of the last charge, for replaying it. */
   lastStepUnits: v.number(),
+  /** Absent if the budget pays for the whole hold and no cap applies. */
+  slices: v.optional(v.array(sliceValidator)),
+  /** The included units per cycle when the job was admitted. */
+  includedLimitUnits: v.optional(v.number()),
 };
 
+/** A job in responses. `viewJob` fills in the fields that are optional in storage. */
 export const jobViewValidator = v.object({
   id: v.string(),
   ...publicJobFields,
@@ -111,23 +148,43 @@ export const limitViewValidator = v.object({
   provider: providerValidator,
 });
 
+/** Absent from refusals that version 0.1 stored. */
+const feature = v.optional(v.string());
+
+/** `usedUnits`, `heldUnits` and `limitUnits` are the budget's. `freeUnits` also reflects grants and caps. */
 const quotaFields = {
+  feature,
   requestedUnits: v.number(),
   usedUnits: v.number(),
   heldUnits: v.number(),
   limitUnits: v.number(),
   freeUnits: v.number(),
   nextCycleStartMs: v.number(),
+  /** Free units in open grants, if there are any. */
+  prepaidUnits: v.optional(v.number()),
+  /** The cap that refused the request, and when its window ends. */
+  cap: v.optional(capViewValidator),
+  resetsAtMs: v.optional(v.number()),
 };
 
 export const refusalValidator = v.union(
   v.object({ code: v.literal("limit_reached"), ...quotaFields }),
   v.object({ code: v.literal("held_by_running_jobs"), ...quotaFields, earliestLeaseExpiresAtMs: v.number() }),
-  v.object({ code: v.literal("limit_unknown"), retryAfterMs: v.number() }),
-  v.object({ code: v.literal("rate_limited"), limitPerMinute: v.number(), retryAfterMs: v.number() }),
-  v.object({ code: v.literal("no_plan") }),
-  v.object({ code: v.literal("cycle_ended"), cycle: v.string() }),
-  v.object({ code: v.literal("payment_overdue"), overdueSinceMs: v.number(), blockedSinceMs: v.number() }),
+  v.object({ code: v.literal("limit_unknown"), feature, retryAfterMs: v.number() }),
+  v.object({
+    code: v.literal("rate_limited"),
+    feature,
+    limitPerMinute: v.number(),
+    retryAfterMs: v.number(),
+  }),
+  v.object({ code: v.literal("no_plan"), feature }),
+  v.object({ code: v.literal("cycle_ended"), feature, cycle: v.string() }),
+  v.object({
+    code: v.literal("payment_overdue"),
+    feature,
+    overdueSinceMs: v.number(),
+    blockedSinceMs: v.number(),
+  }),
   v.object({
     code: v.literal("out_of_range"),
     field: v.string(),

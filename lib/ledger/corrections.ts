@@ -1,5 +1,6 @@
 import { assert, must } from "../shared/assert.ts";
 import { meterKey, type Meter, type MeterOf } from "./meter.ts";
+import { isEmpty, makeParts, negateParts, type Parts, sumParts } from "./parts.ts";
 
 /*
  * No entry is ever changed. What was booked wrongly is put right by new entries that name the one they correct. An
@@ -7,10 +8,9 @@ import { meterKey, type Meter, type MeterOf } from "./meter.ts";
  */
 
 /** A stored row of the ledger, as far as corrections look at it. */
-export interface EntryRow {
+export interface EntryRow extends Parts {
   readonly id: string;
   readonly meter: Meter;
-  readonly units: number;
   /** When what it counts happened. A correction carries the instant of the entry it corrects. */
   readonly atMs: number;
   /** Since when it happened, where it took a while. */
@@ -20,10 +20,9 @@ export interface EntryRow {
 }
 
 /** A row to be added. The same key is added once, so a retry of the same decision adds nothing. */
-export interface NewEntry {
+export interface NewEntry extends Parts {
   readonly key: string;
   readonly meter: Meter;
-  readonly units: number;
   readonly atMs: number;
   readonly correctsEntryId: string;
 }
@@ -45,14 +44,14 @@ export function pairsThatMove(rows: readonly EntryRow[], meterOf: MeterOf): read
     const { entry } = family;
     const right = meterOf(entry.atMs, entry.sinceMs);
     const wrong = family.unitsByMeter.filter(({ meter }) => meterKey(meter) !== meterKey(right));
-    return wrong.map(({ meter, units }, index) => {
+    return wrong.map(({ meter, parts }, index) => {
       // The number of rows so far tells a move there from a later one back and there again.
       const keyOf = (side: string): string =>
         `${correctionKeyPrefix(entry.id)}${family.rows + index}:${side}`;
       const common = { atMs: entry.atMs, correctsEntryId: entry.id };
       return {
-        out: { key: keyOf("out"), meter, units: -units, ...common },
-        in: { key: keyOf("in"), meter: right, units, ...common },
+        out: { key: keyOf("out"), meter, ...negateParts(parts), ...common },
+        in: { key: keyOf("in"), meter: right, ...parts, ...common },
       };
     });
   });
@@ -67,7 +66,7 @@ interface Family {
   readonly entry: EntryRow;
   readonly rows: number;
   /** Only meters in which units are left. */
-  readonly unitsByMeter: readonly { readonly meter: Meter; readonly units: number }[];
+  readonly unitsByMeter: readonly { readonly meter: Meter; readonly parts: Parts }[];
 }
 
 /** In the order of their first rows. */
@@ -85,16 +84,20 @@ function familiesOf(rows: readonly EntryRow[]): Family[] {
       `the corrections of ${entryId} came without it`,
     );
     assert(entry.correctsEntryId === null, `${entryId} is a correction and has corrections of its own`);
-    const sums = new Map<string, { meter: Meter; units: number }>();
-    for (const { meter, units } of group) {
-      const sum = (sums.get(meterKey(meter))?.units ?? 0) + units;
-      assert(Number.isSafeInteger(sum), `${entryId} has ${sum} units in one meter`);
-      sums.set(meterKey(meter), { meter, units: sum });
+    const sums = new Map<string, { meter: Meter; parts: Parts }>();
+    for (const row of group) {
+      const { meter } = row;
+      const { units, includedUnits, prepaidUnits } = sumParts([
+        sums.get(meterKey(meter))?.parts ?? { units: 0 },
+        row,
+      ]);
+      assert(Number.isSafeInteger(units), `${entryId} has ${units} units in one meter`);
+      sums.set(meterKey(meter), { meter, parts: makeParts(units, includedUnits, prepaidUnits) });
     }
     return {
       entry,
       rows: group.length,
-      unitsByMeter: [...sums.values()].filter(({ units }) => units !== 0),
+      unitsByMeter: [...sums.values()].filter(({ parts }) => !isEmpty(parts)),
     };
   });
 }

@@ -3,6 +3,7 @@ import { must, unreachable } from "../shared/assert.ts";
 import type { ClickClass } from "../links/classify.ts";
 import type { Cycle } from "../billing/cycle.ts";
 import type { Meter } from "./meter.ts";
+import { type Parts, usageOf } from "./parts.ts";
 import { amount, type MeterProof, proofText } from "./proof.ts";
 
 /** What an entry came from. */
@@ -26,8 +27,7 @@ export interface WhyJob {
 
 export interface WhyFacts {
   /** `atMs` is when it happened; a correction has that of the entry it corrects, and was booked later. */
-  readonly entry: {
-    readonly units: number;
+  readonly entry: Parts & {
     readonly atMs: number;
     readonly bookedAtMs: number;
     readonly origin: EntryOrigin;
@@ -81,6 +81,7 @@ export function whyText(
     title: titleOf(facts),
     reasons: [
       originText(facts, formatTime),
+      ...unbilledText(facts),
       ...(facts.cap === null ? [] : [capText(facts.cap, facts.meter.feature)]),
       meterText(facts, formatTime, planName),
       ...(facts.moved === null ? [] : [movedText(facts.moved, facts.meter.feature, formatTime, planName)]),
@@ -90,13 +91,23 @@ export function whyText(
   };
 }
 
-function titleOf({ entry: { units, origin }, meter: { feature } }: WhyFacts): string {
+function titleOf({ entry, meter: { feature } }: WhyFacts): string {
+  const { origin } = entry;
+  const units = usageOf(entry);
   if (units === 0) return "Not counted";
   if (origin.kind === "click" || origin.kind === "job" || origin.kind === "event")
     return `Counted: ${amount(units, feature)}`;
   return units > 0
     ? `Correction: ${amount(units, feature)} more`
     : `Correction: ${amount(-units, feature)} less`;
+}
+
+function unbilledText({ entry: { units, includedUnits = 0, prepaidUnits = 0 } }: WhyFacts): string[] {
+  if (includedUnits === 0 && prepaidUnits === 0) return [];
+  return [
+    `Of these units, ${count(Math.abs(includedUnits))} are included in the plan, ${count(Math.abs(prepaidUnits))} are ` +
+      `prepaid and ${count(Math.abs(units))} are billable. The meter counts only billable units.`,
+  ];
 }
 
 function originText(facts: WhyFacts, formatTime: (instantMs: number) => string): string {
@@ -122,7 +133,7 @@ function originText(facts: WhyFacts, formatTime: (instantMs: number) => string):
         "to zero."
       );
     case "take_back":
-      return `Entry ${origin.correctsEntryId} from ${time} was reversed on ${formatTime(facts.entry.bookedAtMs)}.`;
+      return `Entry ${origin.correctsEntryId} from ${time} was refunded on ${formatTime(facts.entry.bookedAtMs)}.`;
     case "carry_over":
       return (
         `Review ${origin.reviewId} carried over usage that was not reported in ` +

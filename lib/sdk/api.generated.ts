@@ -6,41 +6,72 @@
 export type Refusal =
   | {
       code: "limit_reached";
+      feature?: string;
       requestedUnits: number;
       usedUnits: number;
       heldUnits: number;
       limitUnits: number;
+      /**
+       * The most that could be held now, including grants and caps
+       */
       freeUnits: number;
       nextCycleStartMs: number;
+      /**
+       * Free units in active grants, if there are any
+       */
+      prepaidUnits?: number;
+      cap?: CapWindow;
+      /**
+       * With `cap`: when its window ends
+       */
+      resetsAtMs?: number;
     }
   | {
       code: "held_by_running_jobs";
+      feature?: string;
       requestedUnits: number;
       usedUnits: number;
       heldUnits: number;
       limitUnits: number;
+      /**
+       * The most that could be held now, including grants and caps
+       */
       freeUnits: number;
       nextCycleStartMs: number;
+      /**
+       * Free units in active grants, if there are any
+       */
+      prepaidUnits?: number;
+      cap?: CapWindow;
+      /**
+       * With `cap`: when its window ends
+       */
+      resetsAtMs?: number;
       earliestLeaseExpiresAtMs: number;
     }
   | {
       code: "limit_unknown";
+      feature?: string;
       retryAfterMs: number;
     }
   | {
       code: "rate_limited";
+      feature?: string;
       limitPerMinute: number;
       retryAfterMs: number;
     }
   | {
       code: "no_plan";
+      feature?: string;
     }
   | {
       code: "cycle_ended";
+      feature?: string;
       cycle: string;
     }
   | {
       code: "payment_overdue";
+      feature?: string;
       overdueSinceMs: number;
       blockedSinceMs: number;
     }
@@ -335,7 +366,7 @@ export interface Operations {
         endMs: number;
       };
       /**
-       * Usage of ended jobs and of events
+       * Usage of ended jobs and of events, except what grants paid for
        */
       usedUnits: number;
       /**
@@ -363,9 +394,49 @@ export interface Operations {
        */
       limitAgeMs: number | null;
       /**
-       * Remaining quota; null unless limitState is known
+       * The most that could be held now, including grants and caps without `by`. 0 without a plan; null if unlimited or unknown
        */
       freeUnits: number | null;
+      /**
+       * Units per cycle that are not billed
+       */
+      included: {
+        units: number;
+        usedUnits: number;
+      } | null;
+      /**
+       * Free units in active grants
+       */
+      prepaidUnits: number;
+      /**
+       * Usage of this cycle that grants paid for
+       */
+      prepaidUsedUnits: number;
+      /**
+       * Active grants, in the order that they pay
+       */
+      grants: Grant[];
+      /**
+       * One window per cap. A cap with `by` also lists up to 100 values that have an open window
+       */
+      caps: {
+        key: string;
+        per: string;
+        counts: "all" | "plan";
+        by?: string;
+        /**
+         * The value of the metadata key `by`; null for requests without it
+         */
+        value?: string | null;
+        units: number;
+        usedUnits: number;
+        heldUnits: number;
+        freeUnits: number;
+        /**
+         * null until a window of hours opens
+         */
+        resetsAtMs: number | null;
+      }[];
       /**
        * Up to 100 running jobs, earliest lease expiry first. GET /jobs?status=running lists all
        */
@@ -419,6 +490,38 @@ export interface Operations {
         reason?: string;
         refusal?: Refusal;
       }[];
+    };
+  };
+  refundUsage: {
+    input: {
+      jobId?: string;
+      /**
+       * Send either jobId or eventKey
+       */
+      eventKey?: string;
+    };
+    output: {
+      refund: {
+        feature: string;
+        /**
+         * The cycle whose budget had paid
+         */
+        cycle: string;
+        /**
+         * The sum of the three parts below
+         */
+        refundedUnits: number;
+        /**
+         * Billable units, which leave the meter
+         */
+        units: number;
+        includedUnits: number;
+        prepaidUnits: number;
+      };
+      /**
+       * It had already been refunded
+       */
+      replayed: boolean;
     };
   };
   getUsageSummary: {
@@ -512,9 +615,17 @@ export interface Operations {
         plan: string | null;
         agreementId: string | null;
         /**
-         * The ledger's total, including corrections
+         * Billable units: the meter's total, including corrections
          */
         units: number;
+        /**
+         * Further usage that the plan included
+         */
+        includedUnits: number;
+        /**
+         * Further usage that grants paid for
+         */
+        prepaidUnits: number;
         /**
          * Written off or carried over by an operator
          */
@@ -575,6 +686,56 @@ export interface Operations {
       limits?: {
         [k: string]: number | null;
       };
+      /**
+       * Units per cycle that are not billed, by feature. If omitted, it is unchanged; null clears it
+       */
+      included?: {
+        /**
+         * Units per cycle that are not billed
+         */
+        [k: string]: number;
+      } | null;
+      /**
+       * Limits per window, at most 4 per feature. If omitted, it is unchanged; null clears it
+       */
+      caps?:
+        | {
+            /**
+             * Unique per feature. A customer's cap replaces the plan's cap with the same key
+             */
+            key: string;
+            feature?: string;
+            /**
+             * Units per window
+             */
+            units: number;
+            /**
+             * The window. It must be "day", "week", "cycle", or hours from "1h" to "744h". Days and weeks are in UTC; hours run from first use
+             */
+            per: string;
+            /**
+             * A metadata key, such as member. Each value has its own window
+             */
+            by?: string;
+            /**
+             * With plan, grants continue past the cap. Defaults to all
+             */
+            counts?: "all" | "plan";
+            /**
+             * Other sizes for named values of `by`. At most 200 across all caps
+             */
+            overrides?: {
+              /**
+               * Units per window
+               */
+              [k: string]: number;
+            };
+          }[]
+        | null;
+      /**
+       * New jobs per minute. If omitted, it is unchanged; null clears it
+       */
+      jobsPerMinute?: number | null;
       kindeUserId?: string;
       kindeOrgCode?: string;
     };
@@ -597,7 +758,7 @@ export interface Operations {
           endMs: number;
         };
         /**
-         * Usage of ended jobs and of events
+         * Usage of ended jobs and of events, except what grants paid for
          */
         usedUnits: number;
         /**
@@ -625,9 +786,49 @@ export interface Operations {
          */
         limitAgeMs: number | null;
         /**
-         * Remaining quota; null unless limitState is known
+         * The most that could be held now, including grants and caps without `by`. 0 without a plan; null if unlimited or unknown
          */
         freeUnits: number | null;
+        /**
+         * Units per cycle that are not billed
+         */
+        included: {
+          units: number;
+          usedUnits: number;
+        } | null;
+        /**
+         * Free units in active grants
+         */
+        prepaidUnits: number;
+        /**
+         * Usage of this cycle that grants paid for
+         */
+        prepaidUsedUnits: number;
+        /**
+         * Active grants, in the order that they pay
+         */
+        grants: Grant[];
+        /**
+         * One window per cap. A cap with `by` also lists up to 100 values that have an open window
+         */
+        caps: {
+          key: string;
+          per: string;
+          counts: "all" | "plan";
+          by?: string;
+          /**
+           * The value of the metadata key `by`; null for requests without it
+           */
+          value?: string | null;
+          units: number;
+          usedUnits: number;
+          heldUnits: number;
+          freeUnits: number;
+          /**
+           * null until a window of hours opens
+           */
+          resetsAtMs: number | null;
+        }[];
       }[];
     };
   };
@@ -650,6 +851,57 @@ export interface Operations {
     };
     output: {
       customers: Customer[];
+      cursor: string | null;
+    };
+  };
+  putGrant: {
+    input: {
+      externalId: string;
+      key: string;
+      /**
+       * The key of a feature. Defaults to tokens
+       */
+      feature?: string;
+      /**
+       * Units to add
+       */
+      units: number;
+      expiresAtMs?: number | null;
+    };
+    output: {
+      grant: Grant;
+      created: boolean;
+    };
+  };
+  getGrant: {
+    input: {
+      externalId: string;
+      key: string;
+    };
+    output: {
+      grant: Grant;
+    };
+  };
+  revokeGrant: {
+    input: {
+      externalId: string;
+      key: string;
+    };
+    output: {
+      grant: Grant;
+    };
+  };
+  listGrants: {
+    input: {
+      externalId: string;
+      /**
+       * The cursor from the previous page
+       */
+      cursor?: string;
+      limit?: number;
+    };
+    output: {
+      grants: Grant[];
       cursor: string | null;
     };
   };
@@ -1160,6 +1412,40 @@ export interface Limit {
   provider: "fixed" | "kinde";
 }
 /**
+ * The current window of a cap
+ */
+export interface CapWindow {
+  key: string;
+  per: string;
+  counts: "all" | "plan";
+  by?: string;
+  /**
+   * The value of the metadata key `by`; null for requests without it
+   */
+  value?: string | null;
+  units: number;
+  usedUnits: number;
+  heldUnits: number;
+}
+/**
+ * Prepaid units of one feature
+ */
+export interface Grant {
+  key: string;
+  feature: string;
+  status: "active" | "used_up" | "expired" | "revoked";
+  units: number;
+  usedUnits: number;
+  heldUnits: number;
+  /**
+   * Neither used nor held. Can be spent only while the grant is active
+   */
+  freeUnits: number;
+  expiresAtMs: number | null;
+  revokedAtMs: number | null;
+  createdAtMs: number;
+}
+/**
  * One of your customers
  */
 export interface Customer {
@@ -1183,6 +1469,45 @@ export interface Customer {
   limits: {
     [k: string]: number | null;
   };
+  included?: {
+    /**
+     * Units per cycle that are not billed
+     */
+    [k: string]: number;
+  };
+  caps?: {
+    /**
+     * Unique per feature. A customer's cap replaces the plan's cap with the same key
+     */
+    key: string;
+    feature: string;
+    /**
+     * Units per window
+     */
+    units: number;
+    /**
+     * The window. It must be "day", "week", "cycle", or hours from "1h" to "744h". Days and weeks are in UTC; hours run from first use
+     */
+    per: string;
+    /**
+     * A metadata key, such as member. Each value has its own window
+     */
+    by?: string;
+    /**
+     * With plan, grants continue past the cap. Defaults to all
+     */
+    counts?: "all" | "plan";
+    /**
+     * Other sizes for named values of `by`. At most 200 across all caps
+     */
+    overrides?: {
+      /**
+       * Units per window
+       */
+      [k: string]: number;
+    };
+  }[];
+  jobsPerMinute?: number;
   kindeUserId: string | null;
   kindeOrgCode: string | null;
   provider: "fixed" | "kinde";
@@ -1239,9 +1564,17 @@ export interface Entry {
    */
   key: string;
   /**
-   * 0 if not billed. Negative values are corrections
+   * Billable units. Negative values are corrections
    */
   units: number;
+  /**
+   * Further units that the plan includes. Omitted if 0
+   */
+  includedUnits?: number;
+  /**
+   * Further units that grants paid for. Omitted if 0
+   */
+  prepaidUnits?: number;
   /**
    * When the usage occurred. A correction has the time of the original entry
    */
@@ -1420,6 +1753,12 @@ export interface Problems {
   not_running: Problem & {
     code?: "not_running";
   } & NotRunningProblem;
+  job_running: Problem & {
+    code?: "job_running";
+  } & JobRunningProblem;
+  plan_in_use: Problem & {
+    code?: "plan_in_use";
+  } & PlanInUseProblem;
   step_conflict: Problem & {
     code?: "step_conflict";
   } & StepConflictProblem;
@@ -1482,6 +1821,8 @@ export interface Problem {
     | "limit_of_plan"
     | "lease_lost"
     | "not_running"
+    | "job_running"
+    | "plan_in_use"
     | "step_conflict"
     | "too_late"
     | "event_running"
@@ -1523,31 +1864,59 @@ export interface WebhookRefusedProblem {
 }
 export interface LimitReachedProblem {
   code: "limit_reached";
+  feature?: string;
   requestedUnits: number;
   usedUnits: number;
   heldUnits: number;
   limitUnits: number;
+  /**
+   * The most that could be held now, including grants and caps
+   */
   freeUnits: number;
   nextCycleStartMs: number;
+  /**
+   * Free units in active grants, if there are any
+   */
+  prepaidUnits?: number;
+  cap?: CapWindow;
+  /**
+   * With `cap`: when its window ends
+   */
+  resetsAtMs?: number;
 }
 export interface HeldByRunningJobsProblem {
   code: "held_by_running_jobs";
+  feature?: string;
   requestedUnits: number;
   usedUnits: number;
   heldUnits: number;
   limitUnits: number;
+  /**
+   * The most that could be held now, including grants and caps
+   */
   freeUnits: number;
   nextCycleStartMs: number;
+  /**
+   * Free units in active grants, if there are any
+   */
+  prepaidUnits?: number;
+  cap?: CapWindow;
+  /**
+   * With `cap`: when its window ends
+   */
+  resetsAtMs?: number;
   earliestLeaseExpiresAtMs: number;
 }
 export interface NoPlanProblem {
   code: "no_plan";
+  feature?: string;
 }
 export interface NoCreditsProblem {
   code: "no_credits";
 }
 export interface PaymentOverdueProblem {
   code: "payment_overdue";
+  feature?: string;
   overdueSinceMs: number;
   blockedSinceMs: number;
 }
@@ -1568,6 +1937,7 @@ export interface CustomerConflictProblem {
 }
 export interface CycleEndedProblem {
   code: "cycle_ended";
+  feature?: string;
   cycle: string;
 }
 export interface CodeTakenProblem {
@@ -1583,6 +1953,12 @@ export interface LeaseLostProblem {
 export interface NotRunningProblem {
   code: "not_running";
   job: Job;
+}
+export interface JobRunningProblem {
+  code: "job_running";
+}
+export interface PlanInUseProblem {
+  code: "plan_in_use";
 }
 export interface StepConflictProblem {
   code: "step_conflict";
@@ -1612,6 +1988,7 @@ export interface UnsupportedEncodingProblem {
 }
 export interface RateLimitedProblem {
   code: "rate_limited";
+  feature?: string;
   limitPerMinute: number;
   retryAfterMs: number;
 }
@@ -1625,6 +2002,7 @@ export interface InternalProblem {
 }
 export interface LimitUnknownProblem {
   code: "limit_unknown";
+  feature?: string;
   retryAfterMs: number;
 }
 export interface BusyProblem {
@@ -1650,12 +2028,17 @@ export const ROUTES = {
   killRunner: ["POST", "/jobs/{jobId}/kill"],
   getUsage: ["GET", "/usage"],
   recordUsageEvents: ["POST", "/usage/events"],
+  refundUsage: ["POST", "/usage/refunds"],
   getUsageSummary: ["GET", "/usage/summary"],
   getStatement: ["GET", "/usage/statement"],
   putCustomer: ["PUT", "/customers/{externalId}"],
   getCustomer: ["GET", "/customers/{externalId}"],
   deleteCustomer: ["DELETE", "/customers/{externalId}"],
   listCustomers: ["GET", "/customers"],
+  putGrant: ["PUT", "/customers/{externalId}/grants/{key}"],
+  getGrant: ["GET", "/customers/{externalId}/grants/{key}"],
+  revokeGrant: ["DELETE", "/customers/{externalId}/grants/{key}"],
+  listGrants: ["GET", "/customers/{externalId}/grants"],
   createLink: ["POST", "/links"],
   listLinks: ["GET", "/links"],
   getLink: ["GET", "/links/{linkId}"],

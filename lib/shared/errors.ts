@@ -13,6 +13,9 @@ export type ContractCode =
   | "not_found"
   | "customer_conflict"
   | "limit_of_plan"
+  | "key_conflict"
+  | "job_running"
+  | "plan_in_use"
   | "unavailable";
 
 /** The data of a thrown contract error. The caller matches on the code, never on the message. */

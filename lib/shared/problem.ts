@@ -22,6 +22,8 @@ export const PROBLEMS = {
   limit_of_plan: { status: 409, title: "This account's limit is set by its plan" },
   lease_lost: { status: 409, title: "The job's lease expired or was taken over" },
   not_running: { status: 409, title: "The job has already ended" },
+  job_running: { status: 409, title: "The job has not been settled" },
+  plan_in_use: { status: 409, title: "The plan has customers" },
   step_conflict: { status: 409, title: "Step out of sequence" },
   too_late: { status: 409, title: "The reminder is already due" },
   event_running: { status: 409, title: "The event is being processed" },

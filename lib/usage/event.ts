@@ -1,8 +1,4 @@
-import type { Cycle } from "../billing/cycle.ts";
-import { type HeldRefusal, refuseRoom } from "../gate/admit.ts";
 import { KEY_LENGTH_MAX } from "../gate/request.ts";
-import { decideRoom } from "../gate/room.ts";
-import type { Budget, Refusal } from "../gate/types.ts";
 import { DAY_MS, MINUTE_MS } from "../shared/durations.ts";
 import { checkUnits } from "../shared/units.ts";
 import { type Metadata, metadataError, sortedMetadata } from "./metadata.ts";
@@ -46,17 +42,6 @@ export function eventDifferences(recorded: UsageEvent, event: UsageEvent): strin
     );
     return was === is ? [] : [`${field} was ${was} and is ${is}`];
   });
-}
-
-/** The gate's own check: null when the units fit beside what is used and held. */
-export function spendRefusal(
-  units: number,
-  limitUnits: number | null,
-  budget: Budget,
-  cycle: Cycle,
-): Refusal | HeldRefusal | null {
-  const room = decideRoom({ limitUnits, budget, requestedUnits: units, acceptUnits: null, ownUnits: 0 });
-  return room.kind === "room" ? null : refuseRoom(room, units, limitUnits, budget, cycle.endMs);
 }
 
 /**

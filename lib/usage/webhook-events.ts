@@ -1,6 +1,8 @@
 /** The events that an endpoint can subscribe to. */
 export const WEBHOOK_EVENTS = [
   "usage.threshold_reached",
+  "usage.limit_reached",
+  "grant.threshold_reached",
   "job.expired",
   "plan.changed",
   "reminder.due",

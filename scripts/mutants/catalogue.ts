@@ -15,36 +15,36 @@ export const MUTANTS: readonly Mutant[] = [
   {
     id: "gate/retry-key-not-remembered",
     rule: "a repeated key returns the same job",
-    original: "const existing = await findJobByKey(ctx, accountId, request.key, desk.isService);",
+    original: "const existing = await findJobByKey(ctx, account._id, key, isService);",
     replacement: "const existing = null;",
     tests: ["convex/gate/admission.test.ts"],
   },
   {
     id: "gate/budget-not-saved",
     rule: "the budget and the job are written together",
-    original:
-      "await saveBudget(ctx, { accountId, feature: rows.feature, cycle: cycle.name }, rows.stored, budget);",
+    original: "budget.heldUnits = addUnits(budget.heldUnits, totals.budget.heldUnits);",
     replacement: "",
     tests: ["convex/gate/admission.test.ts"],
   },
   {
     id: "gate/batch-forgets-its-own",
     rule: "an admission counts the earlier ones in its batch",
-    original: "const budget = unsaved?.budget ?? stored ?? NOTHING_YET;",
-    replacement: "const budget = stored ?? NOTHING_YET;",
+    original: "if (!this.reads.has(name)) this.reads.set(name, read());",
+    replacement: "this.reads.set(name, read());",
     tests: ["convex/gate/gate-batch.test.ts"],
   },
   {
     id: "gate/batch-not-written",
     rule: "a batch stores the holds it granted",
-    original: "await closeDesk(desk);\n  return answers;",
-    replacement: "return answers;",
+    original: "await unit.flush();",
+    replacement: "",
     tests: ["convex/gate/gate-batch.test.ts"],
   },
   {
     id: "gate/ended-leases-hold-on",
     rule: "admission frees expired holds without waiting for the sweeper",
-    original: "if ((await expireLapsedJobs(ctx, accountId, nowMs)) > 0) desk.rows = null;",
+    original:
+      "if (isShortOfQuota(decision) && (await expireLapsedJobs(unit)) > 0) decision = await decide();",
     replacement: "",
     tests: ["convex/gate/admission.test.ts"],
   },
@@ -58,8 +58,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     id: "gate/capped-job-runs-on",
     rule: "a job that exceeds its hold ends",
-    original: "if (cappedUnits === 0) {",
-    replacement: "if (cappedUnits >= 0) {",
+    original: "const capped = cappedUnits > 0;",
+    replacement: "const capped = cappedUnits < 0;",
     tests: ["convex/gate/job-life.test.ts"],
   },
   {
@@ -72,8 +72,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     id: "gate/entry-not-booked",
     rule: "all usage has a ledger entry",
-    original: "decision.entryUnits > 0",
-    replacement: "decision.entryUnits > 1",
+    original: "usedUnits > 0 ? entry : null",
+    replacement: "usedUnits > 1 ? entry : null",
     tests: ["convex/gate/random-life.test.ts"],
   },
   {

@@ -29,7 +29,7 @@ test("A11: every path that starts a job goes through the one insert of a job row
 });
 
 test("A11: the start sites are these", () => {
-  expect(filesWith(/\b(?:admitJob|openDesk)\(/, ["convex"])).toEqual([
+  expect(filesWith(/\badmitJob\(/, ["convex"])).toEqual([
     "convex/labSteps.ts",
     "convex/model/gate/admission.ts",
     "convex/model/gate/calls.ts",
@@ -39,7 +39,7 @@ test("A11: the start sites are these", () => {
 test("budgets are written by the gate and repaired by the audit, nowhere else", () => {
   expect(filesWith(/insert\(\s*["']budgets["']/, ["convex"])).toEqual([
     "convex/model/gate/budgetCheck.ts",
-    "convex/model/gate/budgets.ts",
+    "convex/model/gate/unitOfWork.ts",
   ]);
 });
 

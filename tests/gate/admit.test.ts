@@ -1,16 +1,11 @@
 import { describe, expect, test } from "vitest";
 
-import {
-  type AdmissionState,
-  decideAdmission,
-  decideReplay,
-  previewAdmission,
-} from "../../lib/gate/admit.ts";
-import { placeHold } from "../../lib/gate/room.ts";
+import { decideAdmission, decideReplay, type HoldState } from "../../lib/gate/admit.ts";
+import { judgeLimit } from "../../lib/gate/limit-cache.ts";
 import { parseRequest, type AdmissionRequest } from "../../lib/gate/request.ts";
 import type { RequestInput } from "../../lib/gate/types.ts";
 import { UNITS_MAX } from "../../lib/shared/units.ts";
-import { makeJob, makeLimitRow, NOW_MS } from "./fixtures.ts";
+import { makeJob, makeLimitRow, makeSources, NOW_MS } from "./fixtures.ts";
 
 const cycle = { name: "2026-10", startMs: NOW_MS - 1, endMs: NOW_MS + 1_000_000 };
 
@@ -20,19 +15,12 @@ function request(input: Partial<RequestInput>): AdmissionRequest {
   return parsed;
 }
 
-function state(limitUnits: number | null, usedUnits: number, heldUnits: number): AdmissionState {
-  const limit = makeLimitRow({ limitUnits });
-  return { nowMs: NOW_MS, cycle, provider: "fixed", rate: null, limit, budget: { usedUnits, heldUnits } };
+function state(limitUnits: number | null, usedUnits: number, heldUnits: number): HoldState {
+  const limit = judgeLimit(makeLimitRow({ limitUnits }), NOW_MS);
+  return { nowMs: NOW_MS, cycle, limit, sources: makeSources(usedUnits, heldUnits) };
 }
 
-describe("room", () => {
-  test("no hold is placed past the limit, whatever was decided before", () => {
-    const budget = { usedUnits: 60, heldUnits: 30 };
-    expect(placeHold(budget, 10, 100)).toEqual({ usedUnits: 60, heldUnits: 40 });
-    expect(() => placeHold(budget, 11, 100)).toThrow("101 units used and held exceed the limit 100");
-    expect(placeHold(budget, 11, null)).toEqual({ usedUnits: 60, heldUnits: 41 });
-  });
-
+describe("quota", () => {
   test.each([
     // limit, used, held, asked, accepted -> granted, or the refusal and what is free
     ["the whole limit", 100, 0, 0, 100, undefined, 100],
@@ -71,20 +59,20 @@ describe("room", () => {
     ],
     ["unlimited, past the end but a part will do", null, UNITS_MAX - 10, 4, 7, 2, 6],
   ] as const)("%s", (_name, limitUnits, used, held, units, acceptUnits, expected) => {
-    const decision = decideAdmission(request({ units, acceptUnits }), state(limitUnits, used, held));
+    const decision = decideAdmission(request({ units, acceptUnits }), state(limitUnits, used, held), null);
     expect(decision).toMatchObject(
       typeof expected === "string"
         ? { kind: "refused", refusal: { code: expected } }
         : {
-            kind: "admit",
+            kind: "hold",
             job: { heldUnits: expected, requestedUnits: units },
-            budget: { usedUnits: used, heldUnits: held + expected },
+            portions: [{ units: expected }],
           },
     );
   });
 
   test("A16: a refusal carries every number that led to it", () => {
-    const decision = decideAdmission(request({ units: 10 }), state(100, 20, 80));
+    const decision = decideAdmission(request({ units: 10 }), state(100, 20, 80), null);
     expect(decision).toEqual({
       kind: "refused",
       refusal: {
@@ -102,20 +90,21 @@ describe("room", () => {
 
 describe("order of checks", () => {
   const full = { limitPerMinute: 1, windowStartMs: NOW_MS, count: 1 };
+  const unread = { ...state(0, 0, 0), limit: judgeLimit(null, NOW_MS) };
 
   test("rate comes before limit and room", () => {
-    const decision = decideAdmission(request({}), { ...state(0, 0, 0), rate: full, limit: null });
+    const decision = decideAdmission(request({}), unread, full);
     expect(decision).toMatchObject({ kind: "refused", refusal: { code: "rate_limited" } });
   });
 
   test("a limit that has to be read comes before room", () => {
-    const decision = decideAdmission(request({}), { ...state(0, 0, 0), limit: null });
-    expect(decision).toMatchObject({ kind: "refresh", row: { refreshFence: 1 } });
+    const decision = decideAdmission(request({}), unread, null);
+    expect(decision).toMatchObject({ kind: "refresh" });
   });
 
   test("A34: a key that names a job is answered by its request alone", () => {
-    const first = decideAdmission(request({ units: 10 }), state(100, 0, 0));
-    if (first.kind !== "admit") throw new Error("not admitted");
+    const first = decideAdmission(request({ units: 10 }), state(100, 0, 0), null);
+    if (first.kind !== "hold") throw new Error("not admitted");
     expect(decideReplay(first.job, request({ units: 10 }))).toBeNull();
     const runner = { steps: 3, stepUnits: 1, stepMs: 100, endAs: "completed" as const };
     for (const [other, differences] of [
@@ -129,26 +118,6 @@ describe("order of checks", () => {
       const message = `The key "k" was already used for a job with different parameters: ${differences}.`;
       expect(decideReplay(first.job, request(other))).toEqual({ code: "key_conflict", message });
     }
-  });
-});
-
-describe("preview", () => {
-  test("A24: agrees with admit wherever admit needs no refresh", () => {
-    for (const [used, held, units] of [
-      [0, 0, 10],
-      [95, 0, 10],
-      [20, 80, 10],
-    ] as const) {
-      const now = state(100, used, held);
-      expect(previewAdmission(request({ units }), now)).toEqual(decideAdmission(request({ units }), now));
-    }
-  });
-
-  test("answers from a limit under ten minutes old, because it may not refresh", () => {
-    const stale = { ...state(100, 0, 0), limit: makeLimitRow({ readAtMs: NOW_MS - 599_999 }) };
-    expect(previewAdmission(request({}), stale)).toMatchObject({ kind: "admit", limit: { stale: true } });
-    const old = { ...state(100, 0, 0), limit: makeLimitRow({ readAtMs: NOW_MS - 600_000 }) };
-    expect(previewAdmission(request({}), old)).toEqual({ kind: "refresh_needed" });
   });
 });
 

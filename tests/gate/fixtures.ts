@@ -1,4 +1,5 @@
 import { emptyLimitRow, type LimitRow } from "../../lib/gate/limit-cache.ts";
+import type { Sources } from "../../lib/gate/quota.ts";
 import type { Job } from "../../lib/gate/types.ts";
 
 export const NOW_MS = 1_000_000_000_000;
@@ -31,4 +32,9 @@ export function makeJob(fields: Partial<Job> = {}): Job {
 /** A limit of 100 that was read at this instant. */
 export function makeLimitRow(fields: Partial<LimitRow> = {}): LimitRow {
   return { ...emptyLimitRow("fixed"), limitUnits: 100, readAtMs: NOW_MS, ...fields };
+}
+
+/** A budget without included units, prices, grants or caps. */
+export function makeSources(usedUnits: number, heldUnits: number): Sources {
+  return { budget: { usedUnits, heldUnits }, includedUnits: null, isPriced: false, grants: [], windows: [] };
 }

@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 
 import { refusalText } from "../../lib/gate/refusal-text.ts";
-import { decideRoom, freeUnitsOf } from "../../lib/gate/room.ts";
+import { decideQuota, remainingUnits } from "../../lib/gate/quota.ts";
+import { makeSources } from "./fixtures.ts";
 import type { LimitUnknown, Refusal } from "../../lib/gate/types.ts";
 
 const room = {
@@ -161,14 +162,13 @@ test.each<[name: string, numbers: Room, next: string]>([
 
 /** What the gate says to a request for `units` at the same moment. */
 function gateOn({ limit, used, held }: Room, units: number) {
-  const budget = { usedUnits: used, heldUnits: held };
-  return decideRoom({ limitUnits: limit, budget, requestedUnits: units, acceptUnits: null, ownUnits: 0 })
-    .kind;
+  const decision = decideQuota({ ...makeSources(used, held), limitUnits: limit }, { units }, 5);
+  return decision.kind === "granted" ? "room" : decision.refusal.code;
 }
 
 function roomOf({ asked, limit, used, held }: Room) {
   const budget = { usedUnits: used, heldUnits: held };
-  const freeUnits = freeUnitsOf(limit, budget) ?? 0;
+  const freeUnits = remainingUnits(limit, budget);
   return { requestedUnits: asked, limitUnits: limit, freeUnits, nextCycleStartMs: 5, ...budget };
 }
 

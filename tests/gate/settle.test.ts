@@ -1,12 +1,12 @@
 import { describe, expect, test } from "vitest";
 
-import { budgetAfterExpiry, decideExpire } from "../../lib/gate/expire.ts";
-import { decideSettle } from "../../lib/gate/settle.ts";
+import { decideEnd, findDamage } from "../../lib/gate/settle.ts";
+import type { GrantId } from "../../lib/gate/types.ts";
 import { makeJob, NOW_MS } from "./fixtures.ts";
 
-const end = { status: "completed", nowMs: NOW_MS } as const;
+const grantId = "grant" as GrantId;
 
-describe("decideSettle", () => {
+describe("ending a job", () => {
   test.each([
     // held, charged before, reported -> charged, over the cap
     ["S4: less than the hold", 40_000, 31_200, 0, 31_200, 0],
@@ -18,13 +18,13 @@ describe("decideSettle", () => {
     ["all of it", 100, 100, 100, 100, 0],
   ])("%s", (_name, heldUnits, usedUnits, reportedUnits, charged, over) => {
     const job = makeJob({ heldUnits, usedUnits });
-    const decision = decideSettle(job, { usedUnits: 5, heldUnits: heldUnits + 3 }, { ...end, reportedUnits });
-    expect(decision).toEqual({
-      kind: "ended",
-      end: { status: "completed", usedUnits: charged, overCapUnits: over, endedAtMs: NOW_MS },
-      budget: { usedUnits: 5 + charged, heldUnits: 3 },
-      entryUnits: charged,
+    expect(decideEnd(job, "completed", reportedUnits, NOW_MS)).toEqual({
+      status: "completed",
+      usedUnits: charged,
+      overCapUnits: over,
+      endedAtMs: NOW_MS,
     });
+    expect(findDamage(job, { usedUnits: 5, heldUnits }, new Map())).toBeNull();
   });
 
   test.each([
@@ -34,33 +34,15 @@ describe("decideSettle", () => {
     ["a hold of nothing", makeJob({ heldUnits: 0 }), { usedUnits: 0, heldUnits: 100 }],
     ["a use that is no amount", makeJob({ usedUnits: 0.5 }), { usedUnits: 0, heldUnits: 100 }],
     ["a budget that is no amount", makeJob(), { usedUnits: -1, heldUnits: 100 }],
+    ["slices that do not add up", makeJob({ slices: [{ units: 99 }] }), { usedUnits: 0, heldUnits: 100 }],
+    [
+      "a grant that holds less than the job",
+      makeJob({ slices: [{ units: 100, grantId }] }),
+      { usedUnits: 0, heldUnits: 0 },
+    ],
   ])("damage is reported, never settled: %s", (_name, job, budget) => {
-    expect(decideSettle(job, budget, { ...end, reportedUnits: 0 }).kind).toBe("broken");
-  });
-});
-
-describe("decideExpire", () => {
-  test("A27: a lease ends at its instant", () => {
-    const job = makeJob({ usedUnits: 40, leaseExpiresAtMs: NOW_MS });
-    const budget = { usedUnits: 0, heldUnits: 100 };
-    expect(decideExpire(job, budget, NOW_MS - 1)).toBeNull();
-    expect(decideExpire(job, budget, NOW_MS)).toMatchObject({
-      end: { status: "expired", usedUnits: 40 },
-      budget: { usedUnits: 40, heldUnits: 0 },
-    });
-  });
-
-  test("an ended job does not expire", () => {
-    const job = makeJob({ status: "completed", leaseExpiresAtMs: 0 });
-    expect(decideExpire(job, { usedUnits: 0, heldUnits: 100 }, NOW_MS)).toBeNull();
-  });
-
-  test("on paper, only lapsed and sound jobs of the cycle give their hold back", () => {
-    const lapsed = makeJob({ usedUnits: 10, leaseExpiresAtMs: NOW_MS });
-    const jobs = [lapsed, makeJob(), { ...lapsed, cycle: "2026-09" }, { ...lapsed, usedUnits: 101 }];
-    expect(budgetAfterExpiry({ usedUnits: 1, heldUnits: 400 }, "2026-10", jobs, NOW_MS)).toEqual({
-      usedUnits: 11,
-      heldUnits: 300,
-    });
+    expect(findDamage(job, budget, new Map([[grantId, { usedUnits: 0, heldUnits: 99 }]]))).toEqual(
+      expect.any(String),
+    );
   });
 });

@@ -23,6 +23,7 @@ export async function insertAccount(
     customerId?: string | null;
     anchorMs: number | null;
     jobsPerMinute: number;
+    muteWebhooks?: boolean;
     /** Undefined: none is set. Null: unlimited. */
     limitUnits: number | null | undefined;
     nowMs: number;
@@ -37,6 +38,7 @@ export async function insertAccount(
     provider: source === "sign_in" || source === "event" ? "kinde" : "fixed",
     kindeUserId: fields.kindeUserId ?? null,
     customerId: fields.customerId ?? null,
+    muteWebhooks: fields.muteWebhooks,
     mergedIntoAccountId: null,
     cycleAnchorMs: anchorMs ?? nowMs,
     cycleAnchorSource: anchorMs === null ? "creation" : "operator",

@@ -1,4 +1,4 @@
-import { type Infer, type ObjectType, v } from "convex/values";
+import { convexToJson, type Infer, type ObjectType, v, type Value } from "convex/values";
 import { FEATURE_TOKENS } from "../../../lib/billing/features";
 import { isAtProvider } from "../../../lib/billing/provider";
 import { JOBS_PER_MINUTE_DEFAULT } from "../../../lib/gate/rate";
@@ -7,12 +7,14 @@ import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
-import { findCustomerAccount, findLimit } from "../../lib/lookups";
+import { findBilling, findCustomerAccount, findLimit } from "../../lib/lookups";
 import { providerValidator } from "../../../lib/gate/validators";
-import { limitsValidator } from "../../tables/validators";
+import { limitsValidator, pricingFields } from "../../tables/validators";
 import { queueWebhook } from "../alerts/queue";
 import { checkLimits, type LocalPlan, requirePlan } from "../catalog/plans";
+import { changed, checkPricing, pricingArgs, pricingDetails } from "../catalog/pricing";
 import { ownLimits } from "../gate/limits";
+import { ownRateOf } from "../gate/terms";
 import { agreementsOf } from "../ledger/ledger";
 import { recordAct } from "../operations/auditLog";
 import { insertAccount } from "./accounts";
@@ -33,6 +35,8 @@ export const customerValidator = v.object({
   email: nullableString,
   plan: nullableString,
   limits: limitsValidator,
+  ...pricingFields,
+  jobsPerMinute: v.optional(v.number()),
   kindeUserId: nullableString,
   kindeOrgCode: nullableString,
   provider: providerValidator,
@@ -46,6 +50,7 @@ export const customerArgs = {
   email: v.optional(nullableString),
   plan: v.optional(nullableString),
   limits: v.optional(limitsValidator),
+  ...pricingArgs,
 };
 export type CustomerChange = ObjectType<typeof customerArgs>;
 
@@ -64,6 +69,9 @@ export async function viewCustomer(
     email,
     plan: await planOf(ctx, account),
     limits: Object.fromEntries((await ownLimits(ctx, accountId)).map((row) => [row.feature, row.limitUnits])),
+    included: account.included,
+    caps: account.caps,
+    jobsPerMinute: ownRateOf(await findBilling(ctx, accountId)),
     ...viewOwner(account.kindeUserId),
     provider,
     createdAtMs,
@@ -86,6 +94,7 @@ export async function saveCustomer(
   nowMs: number,
 ): Promise<SavedCustomer> {
   const { externalId, plan, limits } = change;
+  await checkPricing(ctx, change);
   const known = await findCustomerAccount(ctx, externalId);
   const before = known === null ? null : await viewCustomer(ctx, known);
   const accountId =
@@ -110,22 +119,23 @@ export async function saveCustomer(
   }
   const { name = (known ?? stored).name, email = known?.email ?? stored.email } = change;
   const localPlanKey = plan === undefined ? stored.localPlanKey : (plan ?? undefined);
-  const fields = { externalId, name, email, localPlanKey };
+  const included = changed(stored.included, change.included);
+  const fields = { externalId, name, email, localPlanKey, included, caps: changed(stored.caps, change.caps) };
   const account = { ...stored, ...fields };
   // Every request of the customer reads this row, so a repeated upsert must not write it.
-  const isSame =
-    externalId === stored.externalId &&
-    name === stored.name &&
-    email === stored.email &&
-    localPlanKey === stored.localPlanKey;
-  if (!isSame) await ctx.db.patch(accountId, fields);
+  if (!isSameValue(account, stored)) await ctx.db.patch(accountId, fields);
+  if (change.jobsPerMinute !== undefined) await setOwnRate(ctx, accountId, change.jobsPerMinute);
   if (localPlanKey !== stored.localPlanKey)
     await recordTerms(ctx, accountSubject(accountId), { planKey: localPlanKey ?? null }, nowMs);
   if (limits !== undefined) await replaceLimits(ctx, accountId, limits, nowMs);
 
   const customer = await viewCustomer(ctx, account);
-  if (JSON.stringify(customer) !== JSON.stringify(before)) {
-    const details = { plan: customer.plan, limits: JSON.stringify(customer.limits) };
+  if (!isSameValue(customer, before)) {
+    const details = {
+      plan: customer.plan,
+      limits: JSON.stringify(customer.limits),
+      ...pricingDetails(customer),
+    };
     await recordAct(ctx, { actor, action: "customer_saved", accountId, details, nowMs });
   }
   if (known !== null && localPlanKey !== stored.localPlanKey) {
@@ -133,6 +143,24 @@ export async function saveCustomer(
     await queueWebhook(ctx, { type: "plan.changed", account, data, nowMs });
   }
   return { customer, created: known === null };
+}
+
+/** Ignores the order of fields, and those that are undefined. */
+function isSameValue(one: Value, other: Value): boolean {
+  return JSON.stringify(convexToJson(one)) === JSON.stringify(convexToJson(other));
+}
+
+async function setOwnRate(
+  ctx: MutationCtx,
+  accountId: Id<"accounts">,
+  jobsPerMinute: number | null,
+): Promise<void> {
+  const billing = must(await findBilling(ctx, accountId), `account ${accountId} has no rate window`);
+  if ((ownRateOf(billing) ?? null) === jobsPerMinute) return;
+  await ctx.db.patch(billing._id, {
+    limitPerMinute: jobsPerMinute ?? JOBS_PER_MINUTE_DEFAULT,
+    isOwnRate: jobsPerMinute !== null,
+  });
 }
 
 /** The account of a Kinde user or organization: the same one that sign-in and billing events find. */

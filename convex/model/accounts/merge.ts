@@ -1,8 +1,8 @@
-import { JOBS_PER_MINUTE_DEFAULT } from "../../../lib/gate/rate";
 import { assert } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { ownLimits } from "../gate/limits";
+import { ownRateOf } from "../gate/terms";
 import { recordAct } from "../operations/auditLog";
 import { findBilling } from "../../lib/lookups";
 import { buryAccount, dropSighting, ERASED } from "./softDelete";
@@ -20,6 +20,7 @@ const MOVED_TABLES = [
   "apiKeys",
   "links",
   "reminders",
+  "grants",
 ] as const;
 /** Credit lines that go with the reminders. Grants stay: the facts of the survivor say what it is worth. */
 const MOVED_CREDITS = ["reminder", "reminder_returned"] as const;
@@ -78,6 +79,11 @@ export async function mergeAccounts(
     kindeUserId: survivor.kindeUserId ?? merged.kindeUserId,
     customerId: survivor.customerId ?? merged.customerId,
     externalId: survivor.externalId ?? merged.externalId,
+    included: survivor.included ?? merged.included,
+    caps: survivor.caps ?? merged.caps,
+    grantCounts: merged.grantCounts
+      ? { ...merged.grantCounts, ...survivor.grantCounts }
+      : survivor.grantCounts,
     ...personOf(survivor, merged),
   });
   // Whichever was deleted: what came from the other one has to go as well.
@@ -91,6 +97,7 @@ export async function mergeAccounts(
     name: MERGED_NAME,
     kindeUserId: null,
     customerId: null,
+    localPlanKey: undefined,
     overdueSinceMs: null,
     mergedIntoAccountId: survivor._id,
   });
@@ -122,8 +129,8 @@ async function moveCredits(
 async function moveRate(ctx: MutationCtx, merged: Doc<"accounts">, accountId: Id<"accounts">): Promise<void> {
   const from = await findBilling(ctx, merged._id);
   const to = await findBilling(ctx, accountId);
-  if (from === null || to === null || to.limitPerMinute !== JOBS_PER_MINUTE_DEFAULT) return;
-  await ctx.db.patch(to._id, { limitPerMinute: from.limitPerMinute });
+  if (from === null || to === null || ownRateOf(to) !== undefined) return;
+  await ctx.db.patch(to._id, { limitPerMinute: from.limitPerMinute, isOwnRate: from.isOwnRate });
 }
 
 function checkCount(merged: Doc<"accounts">, table: string, count: number): void {

@@ -3,7 +3,13 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 
 /** What is left of who the customer was, in a row that has to stay. */
-export const ERASED = { email: null, name: "Deleted customer", profile: null, externalId: undefined };
+export const ERASED = {
+  email: null,
+  name: "Deleted customer",
+  profile: null,
+  externalId: undefined,
+  caps: undefined,
+};
 
 /**
  * From this transaction on nobody gets in: every door asks whether the account is deleted. Keys, links and reminders

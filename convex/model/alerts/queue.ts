@@ -27,14 +27,12 @@ export function allEndpoints(ctx: Pick<QueryCtx, "db">): Promise<Doc<"webhookEnd
   return ctx.db.query("webhookEndpoints").take(ENDPOINTS_MAX);
 }
 
-/** Lab accounts are not customers, so their events go nowhere. */
-export async function subscribers(
+/** The endpoints that can receive an account's events. Lab and test accounts have none. */
+export async function endpointsOf(
   ctx: Pick<QueryCtx, "db">,
-  type: WebhookEvent,
   account: Doc<"accounts"> | null,
 ): Promise<Doc<"webhookEndpoints">[]> {
-  if (account?.source === "lab") return [];
-  return (await allEndpoints(ctx)).filter(({ events }) => events.includes(type));
+  return account?.source === "lab" || account?.muteWebhooks ? [] : await allEndpoints(ctx);
 }
 
 /** Queues an event in the transaction that causes it, for its subscribers or for the given endpoints. */
@@ -55,7 +53,9 @@ export async function queueWebhook(
     data: { ...owner, ...data },
   });
   const alertIds: Id<"alerts">[] = [];
-  for (const { _id: endpointId } of endpoints ?? (await subscribers(ctx, type, account))) {
+  const receivers =
+    endpoints ?? (await endpointsOf(ctx, account)).filter(({ events }) => events.includes(type));
+  for (const { _id: endpointId } of receivers) {
     alertIds.push(
       await ctx.db.insert("alerts", {
         endpointId,

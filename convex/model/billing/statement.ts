@@ -3,16 +3,18 @@ import { cycleAt, cycleByName } from "../../../lib/billing/cycle";
 import { FEATURE_CLICKS } from "../../../lib/billing/features";
 import { times } from "../../../lib/billing/money";
 import { expectedUnits, totalOf } from "../../../lib/billing/statement";
+import { prepaidUnitsOf } from "../../../lib/gate/quota";
 import { carriedKey, closingKey } from "../../../lib/ledger/late-usage";
+import { isEmpty, type UnbilledParts, usageOf } from "../../../lib/ledger/parts";
 import { agreementAt } from "../../../lib/ledger/meter";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { cycleValidator } from "../../tables/validators";
 import { listFeatures } from "../catalog/features";
-import { currentLimit } from "../gate/limits";
+import { GateState } from "../gate/state";
 import { agreementsOf, correctionsOf, findEntryByKey } from "../ledger/ledger";
-import { ledgerUnitsOf } from "../ledger/meterState";
+import { ledgerPartsOf } from "../ledger/meterState";
 import { proofOf, standingValidator } from "../ledger/meterStatus";
 import { pricingOf } from "./prices";
 
@@ -33,6 +35,8 @@ export const statementValidator = v.object({
       plan: nullableString,
       agreementId: nullableString,
       units: v.number(),
+      includedUnits: v.number(),
+      prepaidUnits: v.number(),
       correctionUnits: v.number(),
       projectedUnits: v.number(),
       unitPrice: nullableString,
@@ -59,6 +63,7 @@ export async function readStatement(
   if (cycle === null) return refuse("invalid", "cycle must be a month, such as 2026-10");
   const agreements = await agreementsOf(ctx, account._id);
   const corrections = await correctionsByMeter(ctx, account._id);
+  const state = new GateState(ctx, account, nowMs);
   const lines: Statement["lines"] = [];
   for (const { key: feature, name } of await listFeatures(ctx)) {
     const meters = await ctx.db
@@ -67,16 +72,19 @@ export async function readStatement(
         q.eq("accountId", account._id).eq("feature", feature).eq("cycle", cycle.name),
       )
       .collect();
+    if (meters.length === 0) continue;
+    const unbilled = await unbilledUnitsLeft(state, feature);
     // The gate stops usage at the limit, so the projection stops there too.
-    const limit = feature === FEATURE_CLICKS ? null : await currentLimit(ctx, account, feature, nowMs);
+    const limit = feature === FEATURE_CLICKS ? null : await state.limitRow(feature);
     let freeUnits = limit?.limitUnits ?? Infinity;
     for (const meter of meters.toSorted((a, b) => a._creationTime - b._creationTime)) {
       const { agreementId } = meter;
-      const units = await ledgerUnitsOf(ctx, meter._id);
+      const parts = await ledgerPartsOf(ctx, meter._id);
+      const { units, includedUnits } = parts;
       const correctionUnits = corrections.get(meter._id) ?? 0;
       const { standing, reading } = await proofOf(ctx, meter, units);
       const providerUnits = reading?.meterUnits ?? null;
-      if (units === 0 && correctionUnits === 0 && (providerUnits ?? 0) === 0) continue;
+      if (isEmpty(parts) && correctionUnits === 0 && (providerUnits ?? 0) === 0) continue;
 
       const agreement = agreements.find((each) => each.agreementId === agreementId) ?? null;
       const span = {
@@ -86,9 +94,13 @@ export async function readStatement(
             ? Math.min(cycle.endMs, agreement?.untilMs ?? Infinity)
             : nowMs,
       };
-      const usedUnits = units - correctionUnits;
-      freeUnits = Math.max(0, freeUnits - usedUnits);
-      const projectedUnits = units + Math.min(freeUnits, expectedUnits(usedUnits, span, nowMs));
+      const usedUnits = usageOf(parts) - correctionUnits;
+      freeUnits = Math.max(0, freeUnits - (units - correctionUnits) - includedUnits);
+      const billableUnits = Math.max(
+        0,
+        expectedUnits(usedUnits, span, nowMs) - unbilled.includedUnits - unbilled.prepaidUnits,
+      );
+      const projectedUnits = units + Math.min(Math.max(0, freeUnits - unbilled.includedUnits), billableUnits);
       const { planKey, price } = await pricingOf(ctx, account, agreement, meter);
       const priced = (count: number): string | null =>
         price === null ? null : times(price.unitPrice, count);
@@ -97,7 +109,7 @@ export async function readStatement(
         name,
         plan: planKey,
         agreementId,
-        units,
+        ...parts,
         correctionUnits,
         projectedUnits,
         currency: price?.currency ?? null,
@@ -113,6 +125,16 @@ export async function readStatement(
   // Usage under no agreement reaches no invoice.
   const total = totalOf(lines.filter(({ agreementId }) => agreementId !== null));
   return { cycle, isOpen: nowMs < cycle.endMs, isEstimate: true, ...total, lines };
+}
+
+/** What the customer can still use in this cycle before anything is billed. */
+async function unbilledUnitsLeft(state: GateState, feature: string): Promise<Required<UnbilledParts>> {
+  const includedUnits = await state.includedUnits(feature);
+  const givenUnits = includedUnits === null ? 0 : ((await state.budget(feature)).includedUnits ?? 0);
+  return {
+    includedUnits: Math.max(0, (includedUnits ?? 0) - givenUnits),
+    prepaidUnits: prepaidUnitsOf(await state.grants(feature)),
+  };
 }
 
 /** Units that operators wrote off or carried over. Each such entry comes from a review. */

@@ -1,11 +1,13 @@
-import { type Infer, v } from "convex/values";
+import { type Infer, type ObjectType, v } from "convex/values";
+import { isAtProvider } from "../../../lib/billing/provider";
 import { checkUnits } from "../../../lib/shared/units";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
-import { limitsValidator, priceFields } from "../../tables/validators";
+import { limitsValidator, priceFields, pricingFields } from "../../tables/validators";
 import { recordAct } from "../operations/auditLog";
 import { checkKeyAndName, meteredFeatures, requireFeature } from "./features";
+import { changed, checkPricing, pricingArgs, pricingDetails } from "./pricing";
 import { CURRENCY_PATTERN, CURRENCY_RULE, PRICE_PATTERN, PRICE_RULE } from "../../../lib/billing/money";
 import { planSubject, recordTerms } from "../billing/prices";
 
@@ -16,14 +18,28 @@ export const planValidator = v.object({
   name: v.string(),
   limits: limitsValidator,
   ...priceFields,
+  ...pricingFields,
+  jobsPerMinute: v.optional(v.number()),
 });
 export type LocalPlan = Infer<typeof planValidator>;
+
+export const planArgs = { ...planValidator.fields, ...pricingArgs };
 
 export function findLocalPlan(ctx: Pick<QueryCtx, "db">, key: string): Promise<Doc<"plans"> | null> {
   return ctx.db
     .query("plans")
     .withIndex("by_key", (q) => q.eq("key", key))
     .unique();
+}
+
+/** The local plan of an account. A billing provider's customer has none. */
+export async function findPlanOf(
+  ctx: Pick<QueryCtx, "db">,
+  account: Doc<"accounts">,
+): Promise<Doc<"plans"> | null> {
+  return account.localPlanKey === undefined || isAtProvider(account)
+    ? null
+    : await findLocalPlan(ctx, account.localPlanKey);
 }
 
 export async function listPlans(ctx: Pick<QueryCtx, "db">): Promise<LocalPlan[]> {
@@ -41,14 +57,21 @@ export async function requirePlan(ctx: Pick<QueryCtx, "db">, key: string): Promi
 /** Creates or replaces a plan. The gate reads plans directly, so new limits apply to the next request. */
 export async function savePlan(
   ctx: MutationCtx,
-  plan: LocalPlan,
+  change: ObjectType<typeof planArgs>,
   actor: string,
   nowMs: number,
-): Promise<void> {
-  checkKeyAndName(plan);
+): Promise<LocalPlan> {
+  checkKeyAndName(change);
+  await checkPricing(ctx, change);
+  const row = await findLocalPlan(ctx, change.key);
+  const plan: LocalPlan = {
+    ...change,
+    included: changed(row?.included, change.included),
+    caps: changed(row?.caps, change.caps),
+    jobsPerMinute: changed(row?.jobsPerMinute, change.jobsPerMinute),
+  };
   await checkLimits(ctx, plan.limits);
   await checkPrices(ctx, plan);
-  const row = await findLocalPlan(ctx, plan.key);
   if (row !== null) await ctx.db.replace(row._id, plan);
   else if ((await listPlans(ctx)).length < PLANS_MAX) await ctx.db.insert("plans", plan);
   else refuse("invalid", `An installation can have at most ${PLANS_MAX} plans`);
@@ -59,8 +82,26 @@ export async function savePlan(
     name: plan.name,
     limits: JSON.stringify(plan.limits),
     ...(prices && { prices: `${currency} ${JSON.stringify(prices)}` }),
+    ...pricingDetails(plan),
   };
   await recordAct(ctx, { actor, action: "plan_saved", accountId: null, details, nowMs });
+  return plan;
+}
+
+/** Earlier statements keep their prices, which are stored apart from the plan. */
+export async function deletePlan(ctx: MutationCtx, key: string, actor: string, nowMs: number): Promise<void> {
+  const plan = (await findLocalPlan(ctx, key)) ?? refuse("not_found", `No such plan: ${JSON.stringify(key)}`);
+  const customer = await ctx.db
+    .query("accounts")
+    .withIndex("by_local_plan", (q) => q.eq("localPlanKey", key).eq("deletedAtMs", null))
+    .first();
+  if (customer !== null)
+    refuse(
+      "plan_in_use",
+      `Move the plan's customers to another plan first, such as ${JSON.stringify(customer.externalId)}`,
+    );
+  await ctx.db.delete(plan._id);
+  await recordAct(ctx, { actor, action: "plan_deleted", accountId: null, details: { key }, nowMs });
 }
 
 export async function checkLimits(ctx: Pick<QueryCtx, "db">, limits: LocalPlan["limits"]): Promise<void> {

@@ -8,9 +8,10 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "../../_generated/server";
 import { gatedFeatures } from "../catalog/features";
 import { recordAct } from "../operations/auditLog";
-import { ENTRIES_MAX, shorten, unitsOf } from "../ledger/entrySums";
+import { ENTRIES_MAX, shorten, TAIL_MAX, unitsOf } from "../ledger/entrySums";
 import { openReview } from "../operations/reviews";
-import { findBudget } from "../../lib/lookups";
+import { findBudget, findRunningJobs } from "../../lib/lookups";
+import { type BalanceGroup, balanceGroupsOf, balanceGroupValidator, checkBalances } from "./balanceCheck";
 
 /**
  * Recomputes the budgets of an account from the rows they are copies of: held from running jobs, used from ledger
@@ -22,8 +23,6 @@ import { findBudget } from "../../lib/lookups";
 const CYCLES_MAX = 240;
 /** A look that has read so many entries leaves the other cycles to the next one. */
 const ENTRIES_ENOUGH = 6_000;
-/** Below the 32,000 documents a function may read, for the newest entries and for the running jobs each. */
-const TAIL_MAX = 12_000;
 
 /** The cycles that can be hurt, because admissions and running jobs count on them; or all of an account. */
 export type Which = "open" | "all";
@@ -46,6 +45,7 @@ export async function checkBudgets(
   let repaired = 0;
   // The first look names the other features.
   const features = new Set([FEATURE_TOKENS]);
+  let groups: BalanceGroup[] | undefined;
   for (const feature of features) {
     let from = which === "open" ? null : "";
     do {
@@ -55,6 +55,7 @@ export async function checkBudgets(
         feature,
         from,
       });
+      groups ??= look.groups;
       for (const other of look.features) features.add(other);
       for (const cycle of look.unsure) {
         const isShort = await shorten(ctx, { kind: "budget", accountId, feature, cycle }, watch);
@@ -70,11 +71,13 @@ export async function checkBudgets(
       from = look.next;
     } while (from !== null);
   }
-  return { budgets, repaired, isWhole: true };
+  const balances = await checkBalances(ctx, accountId, groups ?? [], isTimeUp);
+  return { budgets, repaired: repaired + balances.repaired, isWhole: balances.isWhole };
 }
 
 const lookValidator = v.object({
   features: v.array(v.string()),
+  groups: v.array(balanceGroupValidator),
   budgets: v.number(),
   /** Cycles whose budget differs from its rows, or has too many to tell it here. */
   unsure: v.array(v.string()),
@@ -94,9 +97,10 @@ export const look = internalQuery({
   returns: lookValidator,
   handler: async (ctx, { nowMs, accountId, feature, from }): Promise<Look> => {
     const account = await ctx.db.get(accountId);
-    if (account === null) return { features: [], budgets: 0, unsure: [], next: null };
-    const running = await runningJobs(ctx, accountId);
+    if (account === null) return { features: [], groups: [], budgets: 0, unsure: [], next: null };
+    const running = await findRunningJobs(ctx, accountId, TAIL_MAX);
     const features = feature === FEATURE_TOKENS ? await gatedFeatures(ctx) : [];
+    const groups = feature === FEATURE_TOKENS ? await balanceGroupsOf(ctx, account) : [];
     const unsure: string[] = [];
     let budgets = 0;
     let entries = 0;
@@ -108,7 +112,7 @@ export const look = internalQuery({
       from ?? firstOpen(account, running, nowMs),
     )) {
       if (budgets === CYCLES_MAX || entries >= ENTRIES_ENOUGH)
-        return { features, budgets, unsure, next: cycle };
+        return { features, groups, budgets, unsure, next: cycle };
       const stored = await findBudget(ctx, accountId, feature, cycle);
       const counted = await unitsOf(ctx, { kind: "budget", accountId, feature, cycle });
       const isRight =
@@ -117,7 +121,7 @@ export const look = internalQuery({
         !budgetDiffers(
           stored,
           recomputeBudget(
-            counted.units,
+            counted,
             running.filter((job) => job.feature === feature),
             cycle,
           ),
@@ -126,7 +130,7 @@ export const look = internalQuery({
       budgets += 1;
       entries += counted?.rows ?? ENTRIES_MAX;
     }
-    return { features, budgets, unsure, next: null };
+    return { features, groups, budgets, unsure, next: null };
   },
 });
 
@@ -186,7 +190,7 @@ export const repair = internalMutation({
   handler: async (ctx, { accountId, feature, cycle }) => {
     const nowMs = Date.now();
     const stored = await findBudget(ctx, accountId, feature, cycle);
-    const running = await runningJobs(ctx, accountId);
+    const running = await findRunningJobs(ctx, accountId, TAIL_MAX);
     const counted = await unitsOf(ctx, { kind: "budget", accountId, feature, cycle }, TAIL_MAX);
     if (counted === null || running.length === TAIL_MAX) {
       const subject = `${accountId}/${cycle}`;
@@ -195,7 +199,7 @@ export const repair = internalMutation({
       return false;
     }
     const recomputed = recomputeBudget(
-      counted.units,
+      counted,
       running.filter((job) => job.feature === feature),
       cycle,
     );
@@ -217,10 +221,3 @@ export const repair = internalMutation({
     return true;
   },
 });
-
-function runningJobs(ctx: Reader, accountId: Id<"accounts">): Promise<Doc<"jobs">[]> {
-  return ctx.db
-    .query("jobs")
-    .withIndex("by_account_status_lease", (q) => q.eq("accountId", accountId).eq("status", "running"))
-    .take(TAIL_MAX);
-}

@@ -1,130 +1,78 @@
-import { decideExpire, EXPIRE_BATCH_MAX } from "../../../lib/gate/expire";
-import { viewJob } from "../../../lib/gate/job-view";
-import { decideSettle, type SettleDecision } from "../../../lib/gate/settle";
 import type { EndedStatus } from "../../../lib/billing/job-status";
-import { must } from "../../../lib/shared/assert";
+import { EXPIRE_BATCH_MAX } from "../../../lib/gate/expire";
+import { viewJob } from "../../../lib/gate/job-view";
+import { decideEnd } from "../../../lib/gate/settle";
+import { slicesOf } from "../../../lib/gate/slices";
 import { UNITS_MAX } from "../../../lib/shared/units";
-import type { Doc, Id } from "../../_generated/dataModel";
-import type { MutationCtx } from "../../_generated/server";
+import type { Doc } from "../../_generated/dataModel";
+import { findLapsedJobs } from "../../lib/lookups";
 import { queueWebhook } from "../alerts/queue";
 import { openReview } from "../operations/reviews";
-import { findBudget, findLapsedJobs } from "../../lib/lookups";
-import { SettlementWrites } from "./settlementWrites";
+import type { UnitOfWork } from "./unitOfWork";
 
-/** How a job ends: the one writer of ended jobs, of returned holds and of ledger entries for tokens. */
+/** Every job ends here, whatever its outcome. */
 
-/** A job could not be ended because its rows contradict each other. A fault of ours, so it is thrown to callers. */
-export class BrokenJobError extends Error {
+/** A job cannot be ended because its stored rows contradict each other. */
+class BrokenJobError extends Error {
   override readonly name = "BrokenJobError";
 }
 
-/**
- * Ends a running job and returns it as it is then stored. `charged` are fields that a charge of the same transaction
- * changed and nobody has written yet. With `shared`, the caller saves the budget and the ledger entry.
- */
+/** Ends a running job and returns it as stored. `changes` are other fields to write with the end. */
 export async function endJob(
-  ctx: MutationCtx,
+  unit: UnitOfWork,
   job: Doc<"jobs">,
-  end: { status: Exclude<EndedStatus, "expired">; reportedUnits: number; nowMs: number },
-  charged: Partial<Doc<"jobs">> = {},
-  shared?: SettlementWrites,
+  status: EndedStatus,
+  reportedUnits: number,
+  changes: Partial<Doc<"jobs">> = {},
 ): Promise<Doc<"jobs">> {
-  const writes = shared ?? new SettlementWrites(ctx, end.nowMs);
-  const budget = await writes.budget(job);
-  const current = { ...job, ...charged };
-  const decision = decideSettle(current, budget, end);
-  if (decision.kind === "broken") throw new BrokenJobError(`job ${job._id}: ${decision.reason}`);
-  const ended = await writeEnd(
-    ctx,
-    writes,
-    job,
-    must(budget, "a settled job has a budget"),
-    decision,
-    charged,
+  const { _id: jobId, feature, cycle, includedLimitUnits, startedAtMs: sinceMs } = job;
+  const damage = await unit.damageOf({ ...job, ...changes });
+  if (damage !== null) throw new BrokenJobError(`job ${jobId}: ${damage}`);
+  const end = decideEnd({ ...job, ...changes }, status, reportedUnits, unit.nowMs);
+  const patch = { ...changes, ...end, runnerStepId: null };
+  await unit.ctx.db.patch(jobId, patch);
+
+  const { usedUnits } = end;
+  const entry = { key: jobId, atMs: unit.nowMs, sinceMs, origin: { kind: "job" as const, jobId } };
+  await unit.spend(
+    { feature, cycle, usedUnits, includedLimitUnits, slices: slicesOf(job) },
+    usedUnits > 0 ? entry : null,
   );
-  if (shared === undefined) await writes.save();
-  return ended;
+  unit.addUnbilled(await unit.budget(feature, cycle), "overCapUnits", end.overCapUnits);
+  return { ...job, ...patch };
 }
 
-/** Ends a job whose lease is over. Null when it is not, "broken" when its rows contradict each other. */
-export async function expireJob(
-  ctx: MutationCtx,
-  job: Doc<"jobs">,
-  nowMs: number,
-): Promise<Doc<"jobs"> | "broken" | null> {
-  const writes = new SettlementWrites(ctx, nowMs);
-  const budget = await writes.budget(job);
-  const decision = decideExpire(job, budget, nowMs);
-  if (decision === null) return null;
-  if (decision.kind === "broken" || budget === null) {
-    const reason = decision.kind === "broken" ? decision.reason : "no budget row";
-    await openReview(ctx, {
-      kind: "broken_job",
-      subject: job._id,
-      accountId: job.accountId,
-      detail: reason,
-      nowMs,
-    });
-    return "broken";
-  }
-  const ended = await writeEnd(ctx, writes, job, budget, decision);
-  await writes.save();
-  const account = must(await ctx.db.get(job.accountId), `account of job ${job._id} is missing`);
+/** Ends a job whose lease has expired, at the usage that it was charged. Throws if its rows are damaged. */
+export async function expireNow(unit: UnitOfWork, job: Doc<"jobs">): Promise<Doc<"jobs">> {
+  const { ctx, account, nowMs } = unit;
+  const ended = await endJob(unit, job, "expired", 0);
   await queueWebhook(ctx, { type: "job.expired", account, data: { job: viewJob(job._id, ended) }, nowMs });
   return ended;
 }
 
-/** Settles ended leases of an account, so that they do not count as held. Returns how many gave their hold back. */
-export async function expireLapsedJobs(
-  ctx: MutationCtx,
-  accountId: Id<"accounts">,
-  nowMs: number,
-): Promise<number> {
+/** The same for callers that must go on: a damaged job opens a review instead. Returns whether the job ended. */
+export async function expireOrReport(unit: UnitOfWork, job: Doc<"jobs">): Promise<boolean> {
+  const { ctx, nowMs } = unit;
+  const detail = await unit.damageOf(job);
+  if (detail === null) await expireNow(unit, job);
+  else
+    await openReview(ctx, { kind: "broken_job", subject: job._id, accountId: job.accountId, detail, nowMs });
+  return detail === null;
+}
+
+/** Releases the holds of the account's expired jobs without waiting for the sweeper. Returns how many ended. */
+export async function expireLapsedJobs(unit: UnitOfWork): Promise<number> {
   let expired = 0;
-  for (const job of await findLapsedJobs(ctx, accountId, nowMs, EXPIRE_BATCH_MAX)) {
-    const ended = await expireJob(ctx, job, nowMs);
-    if (ended !== null && ended !== "broken") expired += 1;
+  for (const job of await findLapsedJobs(unit.ctx, unit.account._id, unit.nowMs, EXPIRE_BATCH_MAX)) {
+    if (await expireOrReport(unit, job)) expired += 1;
   }
   return expired;
 }
 
-async function writeEnd(
-  ctx: MutationCtx,
-  writes: SettlementWrites,
-  job: Doc<"jobs">,
-  budget: Doc<"budgets">,
-  decision: Extract<SettleDecision, { kind: "ended" }>,
-  charged: Partial<Doc<"jobs">> = {},
-): Promise<Doc<"jobs">> {
-  const patch = { ...charged, ...decision.end, runnerStepId: null };
-  await ctx.db.patch(job._id, patch);
-  const { overCapUnits, endedAtMs } = decision.end;
-  const after =
-    overCapUnits === 0
-      ? decision.budget
-      : { ...decision.budget, overCapUnits: tally(budget.overCapUnits, overCapUnits) };
-  const entry = {
-    key: job._id,
-    units: decision.entryUnits,
-    atMs: endedAtMs,
-    sinceMs: job.startedAtMs,
-    origin: { kind: "job" as const, jobId: job._id },
-    budgetCycle: job.cycle,
-  };
-  writes.add(budget, after, decision.entryUnits > 0 ? entry : null);
-  return { ...job, ...patch };
-}
-
-/** Keeps usage that was reported after the job had ended. It is not billed, because the hold was already returned. */
-export async function addLateUnits(ctx: MutationCtx, job: Doc<"jobs">, units: number): Promise<Doc<"jobs">> {
-  const lateUnits = tally(job.lateUnits, units);
-  await ctx.db.patch(job._id, { lateUnits });
-  const budget = await findBudget(ctx, job.accountId, job.feature, job.cycle);
-  if (budget !== null) await ctx.db.patch(budget._id, { lateUnits: tally(budget.lateUnits, units) });
+/** Keeps usage that was reported after the job had ended. It is not billed, because the hold was already released. */
+export async function addLateUnits(unit: UnitOfWork, job: Doc<"jobs">, units: number): Promise<Doc<"jobs">> {
+  const lateUnits = Math.min(UNITS_MAX, (job.lateUnits ?? 0) + units);
+  await unit.ctx.db.patch(job._id, { lateUnits });
+  unit.addUnbilled(await unit.budget(job.feature, job.cycle), "lateUnits", units);
   return { ...job, lateUnits };
-}
-
-/** Unbilled units are informational, so their sum saturates instead of failing a settlement. */
-function tally(before: number | undefined, units: number): number {
-  return Math.min(UNITS_MAX, (before ?? 0) + units);
 }

@@ -1,3 +1,4 @@
+import type { Infer } from "convex/values";
 import { type ChargeRequest, decideCharge } from "../../../lib/gate/charge";
 import { decideHeartbeat } from "../../../lib/gate/heartbeat";
 import { phaseOf, reactionTo } from "../../../lib/gate/job-state";
@@ -5,43 +6,25 @@ import { type JobView, viewJob } from "../../../lib/gate/job-view";
 import { newLateUnits } from "../../../lib/gate/settle";
 import type { SettleOutcome } from "../../../lib/gate/types";
 import type { Doc } from "../../_generated/dataModel";
-import type { MutationCtx } from "../../_generated/server";
-import { addLateUnits, BrokenJobError, endJob, expireJob } from "./jobEnds";
-import type { SettlementWrites } from "./settlementWrites";
+import { addLateUnits, endJob, expireNow } from "./jobEnds";
+import type { chargeReturns, heartbeatReturns, settleReturns } from "./results";
+import type { UnitOfWork } from "./unitOfWork";
 
-/** What happens to an admitted job between its start and its end. Callers have found the job and checked the numbers. */
+/** Charges, heartbeats and settlements. Callers have found the job and checked the amounts. */
 
-export type ChargeAnswer =
-  | { kind: "charged"; job: JobView; chargedUnits: number; capped: boolean; replayed: boolean }
-  | {
-      kind: "step_conflict";
-      job: JobView;
-      expectedStep: number;
-      recordedUnits?: number;
-      requestedUnits?: number;
-    }
-  | { kind: "lease_lost"; job: JobView }
-  | { kind: "not_running"; job: JobView };
-
-export type HeartbeatAnswer =
-  | { kind: "renewed"; job: JobView }
-  | { kind: "lease_lost"; job: JobView }
-  | { kind: "not_running"; job: JobView };
-
-export type SettleAnswer =
-  | { kind: "settled"; job: JobView; replayed: boolean }
-  | { kind: "lease_lost"; job: JobView };
+export type ChargeAnswer = Infer<typeof chargeReturns>;
+export type HeartbeatAnswer = Infer<typeof heartbeatReturns>;
+export type SettleAnswer = Infer<typeof settleReturns>;
 
 export async function chargeJob(
-  ctx: MutationCtx,
+  unit: UnitOfWork,
   job: Doc<"jobs">,
   request: ChargeRequest,
-  nowMs: number,
 ): Promise<ChargeAnswer> {
-  const decision = decideCharge(job, request, nowMs);
+  const decision = decideCharge(job, request, unit.nowMs);
   switch (decision.kind) {
     case "expire":
-      return { kind: "lease_lost", job: view(await expireNow(ctx, job, nowMs)) };
+      return { kind: "lease_lost", job: view(await expireNow(unit, job)) };
     case "lease_lost":
     case "not_running":
       return { kind: decision.kind, job: view(job) };
@@ -49,73 +32,59 @@ export async function chargeJob(
       return { ...decision, job: view(job) };
     case "replay": {
       const { chargedUnits, capped, leaseExpiresAtMs } = decision;
-      const patch = leaseExpiresAtMs === null ? {} : { leaseExpiresAtMs };
-      if (leaseExpiresAtMs !== null) await ctx.db.patch(job._id, patch);
-      return { kind: "charged", job: view({ ...job, ...patch }), chargedUnits, capped, replayed: true };
+      const renewed = leaseExpiresAtMs === null ? job : await update(unit, job, { leaseExpiresAtMs });
+      return { kind: "charged", job: view(renewed), chargedUnits, capped, replayed: true };
     }
     case "charge": {
       const { chargedUnits, cappedUnits, patch } = decision;
-      if (cappedUnits === 0) {
-        await ctx.db.patch(job._id, patch);
-        return {
-          kind: "charged",
-          job: view({ ...job, ...patch }),
-          chargedUnits,
-          capped: false,
-          replayed: false,
-        };
-      }
-      // The excess goes on its own: the sum of both may be more than can be counted.
-      const end = { status: "capped", reportedUnits: patch.usedUnits, nowMs } as const;
-      const ended = await endJob(ctx, job, end, { ...patch, overCapUnits: cappedUnits });
-      return { kind: "charged", job: view(ended), chargedUnits, capped: true, replayed: false };
+      const capped = cappedUnits > 0;
+      // The excess is passed separately, because its sum with the usage may not be a safe integer.
+      const charged = capped
+        ? await endJob(unit, job, "capped", patch.usedUnits, { ...patch, overCapUnits: cappedUnits })
+        : await update(unit, job, patch);
+      return { kind: "charged", job: view(charged), chargedUnits, capped, replayed: false };
     }
   }
 }
 
 export async function heartbeatJob(
-  ctx: MutationCtx,
+  unit: UnitOfWork,
   job: Doc<"jobs">,
   request: { fence: number; takeOver: boolean },
-  nowMs: number,
 ): Promise<HeartbeatAnswer> {
-  const decision = decideHeartbeat(job, request, nowMs);
-  if (decision.kind === "expire") return { kind: "lease_lost", job: view(await expireNow(ctx, job, nowMs)) };
+  const decision = decideHeartbeat(job, request, unit.nowMs);
+  if (decision.kind === "expire") return { kind: "lease_lost", job: view(await expireNow(unit, job)) };
   if (decision.kind !== "renew") return { kind: decision.kind, job: view(job) };
-  await ctx.db.patch(job._id, decision.patch);
-  return { kind: "renewed", job: view({ ...job, ...decision.patch }) };
+  return { kind: "renewed", job: view(await update(unit, job, decision.patch)) };
 }
 
-/** Without a fence the owner settles whoever works on the job; with one, only the worker that still has it may. */
+/** With a fence, only the current worker can settle. Without one, the job's owner can. */
 export async function settleJob(
-  ctx: MutationCtx,
+  unit: UnitOfWork,
   job: Doc<"jobs">,
   request: { outcome: SettleOutcome; usedUnits: number; fence: number | null; estimated?: boolean },
-  nowMs: number,
-  shared?: SettlementWrites,
 ): Promise<SettleAnswer> {
-  const reaction = reactionTo(phaseOf(job, nowMs), "settle");
+  const reaction = reactionTo(phaseOf(job, unit.nowMs), "settle");
   if (reaction !== "apply") {
-    await shared?.save();
-    const ended = reaction === "expire" ? await expireNow(ctx, job, nowMs) : job;
+    const ended = reaction === "expire" ? await expireNow(unit, job) : job;
     const lateUnits = newLateUnits(ended, request.usedUnits);
     if (lateUnits === 0) return { kind: "settled", job: view(ended), replayed: true };
-    return { kind: "settled", job: view(await addLateUnits(ctx, ended, lateUnits)), replayed: false };
+    return { kind: "settled", job: view(await addLateUnits(unit, ended, lateUnits)), replayed: false };
   }
   if (request.fence !== null && request.fence !== job.fence) return { kind: "lease_lost", job: view(job) };
-  const end = { status: request.outcome, reportedUnits: request.usedUnits, nowMs };
-  return {
-    kind: "settled",
-    job: view(await endJob(ctx, job, end, request.estimated ? { estimated: true } : {}, shared)),
-    replayed: false,
-  };
+  const ended = await endJob(
+    unit,
+    job,
+    request.outcome,
+    request.usedUnits,
+    request.estimated ? { estimated: true } : {},
+  );
+  return { kind: "settled", job: view(ended), replayed: false };
 }
 
-/** Ends a job whose lease is over because somebody asked for it. The caller has judged the lease. */
-export async function expireNow(ctx: MutationCtx, job: Doc<"jobs">, nowMs: number): Promise<Doc<"jobs">> {
-  const ended = await expireJob(ctx, job, nowMs);
-  if (ended === null || ended === "broken") throw new BrokenJobError(`job ${job._id} cannot be ended`);
-  return ended;
+async function update(unit: UnitOfWork, job: Doc<"jobs">, patch: Partial<Doc<"jobs">>): Promise<Doc<"jobs">> {
+  await unit.ctx.db.patch(job._id, patch);
+  return { ...job, ...patch };
 }
 
 function view(job: Doc<"jobs">): JobView {

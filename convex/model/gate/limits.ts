@@ -7,10 +7,10 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { findFixedLimit, findLimit } from "../../lib/lookups";
 import { gatedFeatures } from "../catalog/features";
-import { findLocalPlan } from "../catalog/plans";
+import { findPlanOf } from "../catalog/plans";
 
 /**
- * The limit that the gate checks: the customer's own, else the local plan's, else the cached one from the provider.
+ * The limit that the gate checks: the customer's own, else the cached one from the provider, else the local plan's.
  * Local limits are read in the caller's transaction, so they are never stale.
  */
 export async function currentLimit(
@@ -18,21 +18,28 @@ export async function currentLimit(
   account: Doc<"accounts">,
   feature: string,
   nowMs: number,
+  readPlan = (): Promise<Doc<"plans"> | null> => findPlanOf(ctx, account),
 ): Promise<LimitRow | null> {
   // The token limit of an operator-created account is cached too: the API promises that it outlives its removal.
   const isCached = account.externalId === undefined && (isAtProvider(account) || feature === FEATURE_TOKENS);
-  if (isCached) return await findLimit(ctx, account._id, feature);
+  const own = isCached ? null : await findFixedLimit(ctx, account._id, feature);
+  if (own !== null) return localLimit(own.limitUnits, null, nowMs);
+  if (isCached || isAtProvider(account)) return await findLimit(ctx, account._id, feature);
+  return planLimit(await readPlan(), feature, nowMs);
+}
 
-  const empty = emptyLimitRow("fixed");
-  const own = await findFixedLimit(ctx, account._id, feature);
-  if (own !== null) return { ...empty, limitUnits: own.limitUnits, readAtMs: nowMs };
-  if (isAtProvider(account)) return await findLimit(ctx, account._id, feature);
-
-  const plan = account.localPlanKey === undefined ? null : await findLocalPlan(ctx, account.localPlanKey);
-  if (plan === null) return { ...empty, refreshFailedAtMs: nowMs, refreshFailure: NO_PLAN };
+function planLimit(plan: Doc<"plans"> | null, feature: string, nowMs: number): LimitRow {
+  if (plan === null) return { ...emptyLimitRow("fixed"), refreshFailedAtMs: nowMs, refreshFailure: NO_PLAN };
   // As with Kinde, a plan that omits a feature does not include it.
-  const limitUnits = Object.hasOwn(plan.limits, feature) ? (plan.limits[feature] ?? null) : 0;
-  return { ...empty, limitUnits, planKey: plan.key, readAtMs: nowMs };
+  return localLimit(
+    Object.hasOwn(plan.limits, feature) ? (plan.limits[feature] ?? null) : 0,
+    plan.key,
+    nowMs,
+  );
+}
+
+function localLimit(limitUnits: number | null, planKey: string | null, nowMs: number): LimitRow {
+  return { ...emptyLimitRow("fixed"), limitUnits, planKey, readAtMs: nowMs };
 }
 
 /** After a plan change, every cached limit of the account must be read again. */
@@ -48,7 +55,7 @@ export async function invalidateLimits(
   for (const row of rows) await ctx.db.patch(row._id, { refreshRequiredAtMs: nowMs });
 }
 
-/** One response from the provider has the limits of all features, so one refresh updates them all. */
+/** One response from the provider has the limits and prices of all features, so one refresh updates them all. */
 export async function storeOtherLimits(
   ctx: MutationCtx,
   account: Doc<"accounts">,
@@ -56,9 +63,15 @@ export async function storeOtherLimits(
   nowMs: number,
 ): Promise<void> {
   for (const feature of await gatedFeatures(ctx)) {
-    if (feature === read.feature) continue;
-    const limit = limitOf(read.entitlements, feature);
+    const isPriced = read.entitlements.some(
+      ({ featureKey, unitCents = 0 }) => featureKey === feature && unitCents > 0,
+    );
     const stored = await findLimit(ctx, account._id, feature);
+    if (feature === read.feature) {
+      if (stored !== null && stored.isPriced !== isPriced) await ctx.db.patch(stored._id, { isPriced });
+      continue;
+    }
+    const limit = limitOf(read.entitlements, feature);
     const row = stored ?? emptyLimitRow(account.provider);
     // No lease has fence -1, so a refresh of this feature that is in progress keeps its lease.
     const change = applyRead(
@@ -67,8 +80,8 @@ export async function storeOtherLimits(
       nowMs,
     );
     if (stored === null)
-      await ctx.db.insert("limits", { accountId: account._id, feature, ...row, ...change });
-    else await ctx.db.patch(stored._id, change);
+      await ctx.db.insert("limits", { accountId: account._id, feature, ...row, ...change, isPriced });
+    else await ctx.db.patch(stored._id, { ...change, isPriced });
   }
 }
 

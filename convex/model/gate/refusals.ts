@@ -1,79 +1,90 @@
 import { EXPIRE_BATCH_MAX } from "../../../lib/gate/expire";
-import type { HeldRefusal } from "../../../lib/gate/admit";
+import type { QuotaRefusal } from "../../../lib/gate/quota";
 import { decideRefusalRow } from "../../../lib/gate/refusal-rows";
-import type { AdmissionRequest } from "../../../lib/gate/request";
 import type { Refusal } from "../../../lib/gate/types";
 import type { Doc, Id } from "../../_generated/dataModel";
-import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import type { MutationCtx } from "../../_generated/server";
+import { findBilling } from "../../lib/lookups";
+import type { GateState } from "./state";
 
-/** What a refusal reads and leaves behind. */
-
-/**
- * Only a refusal for held room names the earliest lease end, so only it pays for the read. A job that asks for more does
- * not wait for itself.
- */
-export async function withEarliestLease(
-  ctx: QueryCtx,
-  accountId: Id<"accounts">,
-  budget: { feature: string; cycle: string },
-  nowMs: number,
-  refusal: Refusal | HeldRefusal,
-  askingJobId: Id<"jobs"> | null = null,
-): Promise<Refusal> {
-  if (refusal.code !== "held_by_running_jobs") return refusal;
-  return {
-    ...refusal,
-    earliestLeaseExpiresAtMs: await earliestLeaseEndMs(ctx, accountId, budget, nowMs, askingJobId),
-  };
+/** A refused job, extension or event. Extensions cause webhooks but are not listed. */
+export interface RefusedRequest extends Pick<Doc<"refusals">, "key" | "kind" | "requestedUnits" | "refusal"> {
+  readonly feature: string;
+  readonly source: "job" | "extension" | "event";
 }
 
+/** Adds the feature and, if running jobs hold the quota, when the first of their leases ends. */
+export async function completeRefusal(
+  state: GateState,
+  feature: string,
+  refusal: Refusal | QuotaRefusal,
+  readLeaseEnd = (): Promise<number> => earliestLeaseEndMs(state, feature),
+): Promise<Refusal> {
+  if (refusal.code === "out_of_range" || refusal.code === "key_conflict") return refusal;
+  if (refusal.code !== "held_by_running_jobs") return { ...refusal, feature };
+  return { ...refusal, feature, earliestLeaseExpiresAtMs: await readLeaseEnd() };
+}
+
+/** A job that asks for more does not wait for itself. */
 export async function earliestLeaseEndMs(
-  ctx: QueryCtx,
-  accountId: Id<"accounts">,
-  { feature, cycle }: { feature: string; cycle: string },
-  nowMs: number,
-  askingJobId: Id<"jobs"> | null = null,
+  { ctx, account, cycle, nowMs }: GateState,
+  feature: string,
+  askingJobId?: Id<"jobs">,
 ): Promise<number> {
-  const running = ctx.db
+  const running = await ctx.db
     .query("jobs")
     .withIndex("by_account_status_lease", (q) =>
-      q.eq("accountId", accountId).eq("status", "running").gt("leaseExpiresAtMs", nowMs),
-    );
-  // Jobs of the cycle before may come first; they hold nothing of this one. Past fifty of them the bound is taken.
-  const first = (await running.take(EXPIRE_BATCH_MAX)).filter(({ _id: id }) => id !== askingJobId);
-  const earliest = first.find((job) => job.cycle === cycle && job.feature === feature) ?? first[0];
+      q.eq("accountId", account._id).eq("status", "running").gt("leaseExpiresAtMs", nowMs),
+    )
+    .take(EXPIRE_BATCH_MAX);
+  // Jobs of other features and cycles can come first. If none of these matches, the first is a lower bound.
+  const others = running.filter(({ _id }) => _id !== askingJobId);
+  const earliest = others.find((job) => job.cycle === cycle.name && job.feature === feature) ?? others[0];
   return earliest?.leaseExpiresAtMs ?? nowMs;
 }
 
 /**
- * Keeps the numbers of a refusal. A flood cannot fill the disk: past a number of rows a minute the rest is counted in
- * one, rate refusals are kept once a window, and a number or key that no state of the account could accept not at all.
- * Where an operator has stopped all new jobs no window ever begins.
+ * Stores refusals for support. A flood cannot fill the disk: one rate refusal is kept per window, and beyond a number of
+ * rows per minute the last row counts the rest.
  */
-export async function recordRefusal(
+export async function storeRefusals(
   ctx: MutationCtx,
   accountId: Id<"accounts">,
-  billing: Doc<"billing"> | null,
-  request: AdmissionRequest,
-  refusal: Refusal,
+  refusals: readonly RefusedRequest[],
   nowMs: number,
 ): Promise<void> {
-  if (refusal.code === "out_of_range" || refusal.code === "key_conflict") return;
-  if (refusal.code === "rate_limited" && refusal.limitPerMinute > 0 && billing !== null) {
-    if (billing.refusedWindowStartMs === billing.windowStartMs) return;
-    await ctx.db.patch(billing._id, { refusedWindowStartMs: billing.windowStartMs });
+  let newest: Pick<Doc<"refusals">, "_id" | "atMs" | "ordinal" | "times"> | null | undefined;
+  let gathered: Partial<Doc<"refusals">> | null = null;
+  for (const { source, feature: _feature, ...refused } of refusals) {
+    if (source === "extension" || (await repeatsRateRefusal(ctx, accountId, refused.refusal))) continue;
+    newest ??= await ctx.db
+      .query("refusals")
+      .withIndex("by_account", (q) => q.eq("accountId", accountId))
+      .order("desc")
+      .first();
+    const fields = { ...refused, isEvent: source === "event" ? (true as const) : undefined, atMs: nowMs };
+    const row = decideRefusalRow(newest, nowMs);
+    if (row.kind === "own") {
+      const own = { accountId, ...fields, ordinal: row.ordinal, times: 1 };
+      newest = { _id: await ctx.db.insert("refusals", own), ...own };
+    } else if (newest !== null) {
+      newest = { ...newest, times: row.times };
+      gathered = { ...fields, times: row.times };
+    }
   }
-  const { key, kind, units: requestedUnits } = request;
-  const newest = await ctx.db
-    .query("refusals")
-    .withIndex("by_account", (q) => q.eq("accountId", accountId))
-    .order("desc")
-    .first();
-  const last = { key, kind, requestedUnits, refusal, atMs: nowMs };
-  const row = decideRefusalRow(newest, nowMs);
-  if (row.kind === "gathered" && newest !== null) {
-    await ctx.db.patch(newest._id, { ...last, times: row.times });
-  } else if (row.kind === "own") {
-    await ctx.db.insert("refusals", { accountId, ...last, ordinal: row.ordinal, times: 1 });
-  }
+  if (newest && gathered !== null) await ctx.db.patch(newest._id, gathered);
+}
+
+/** A paused account has no rate window, so its refusals are all kept. */
+async function repeatsRateRefusal(
+  ctx: MutationCtx,
+  accountId: Id<"accounts">,
+  refusal: Refusal,
+): Promise<boolean> {
+  if (refusal.code !== "rate_limited" || refusal.limitPerMinute === 0) return false;
+  const billing = await findBilling(ctx, accountId);
+  if (billing === null) return false;
+  if (billing.refusedWindowStartMs === billing.windowStartMs) return true;
+  await ctx.db.patch(billing._id, { refusedWindowStartMs: billing.windowStartMs });
+  return false;
 }

@@ -3,40 +3,39 @@ import { type AdmissionRequest, parseRequest } from "../../../lib/gate/request";
 import type { RequestInput } from "../../../lib/gate/types";
 import type { OutOfRange } from "../../../lib/shared/units";
 import { metadataError } from "../../../lib/usage/metadata";
-import type { Doc, Id } from "../../_generated/dataModel";
+import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { type Principal, refuse } from "../../lib/functions";
 import { findJobsThatTellCost, findOwnJob } from "../../lib/lookups";
 import { featureError } from "../catalog/features";
+import type { GateState } from "./state";
 
 /** An admission reads far fewer jobs than the estimates endpoint, because it runs on every request. */
 const AUTO_JOBS_MAX = 200;
 
-export type RequestReader = (input: RequestInput) => Promise<AdmissionRequest | OutOfRange>;
+/** Validates a job request and resolves `units: "auto"`. */
+export async function readRequest(
+  state: GateState,
+  input: RequestInput,
+): Promise<AdmissionRequest | OutOfRange> {
+  const { ctx, account, nowMs } = state;
+  const request = parseRequest(input);
+  if ("code" in request) return request;
+  const error = metadataError(request.metadata) ?? (await readFeatureError(state, request.feature));
+  if (error !== null) refuse("invalid", error);
+  if (!request.isAuto) return request;
 
-/** Validates job requests and resolves `units: "auto"`. Requests of one transaction share the history that it reads. */
-export function requestReader(
-  ctx: Pick<QueryCtx, "db">,
-  accountId: Id<"accounts">,
-  nowMs: number,
-): RequestReader {
-  let history: Doc<"jobs">[] | undefined;
-  return async (input) => {
-    const request = parseRequest(input);
-    if ("code" in request) return request;
-    const error = metadataError(request.metadata) ?? (await featureError(ctx, request.feature));
-    if (error !== null) refuse("invalid", error);
-    if (!request.isAuto) return request;
+  const history = await state.once("history", () =>
+    findJobsThatTellCost(ctx, account._id, nowMs - ESTIMATE_SPAN_MS, AUTO_JOBS_MAX),
+  );
+  const [estimate] = estimateKinds(
+    history.filter(({ kind, feature }) => kind === request.kind && feature === request.feature),
+  );
+  return { ...request, units: Math.max(estimate?.suggestedUnits ?? request.units, request.acceptUnits ?? 1) };
+}
 
-    history ??= await findJobsThatTellCost(ctx, accountId, nowMs - ESTIMATE_SPAN_MS, AUTO_JOBS_MAX);
-    const [estimate] = estimateKinds(
-      history.filter(({ kind, feature }) => kind === request.kind && feature === request.feature),
-    );
-    return {
-      ...request,
-      units: Math.max(estimate?.suggestedUnits ?? request.units, request.acceptUnits ?? 1),
-    };
-  };
+export function readFeatureError(state: GateState, feature: string): Promise<string | null> {
+  return state.once(`feature ${feature}`, () => featureError(state.ctx, feature));
 }
 
 /** A job that the caller may change. A customer could otherwise settle the service's job at zero. */

@@ -1,8 +1,8 @@
 import { isLostConflict } from "../../../lib/gate/conflict-retry";
-import { lastLeaseEndMs, renewedLeaseEndMs } from "../../../lib/gate/lease";
+import { lastLeaseEndMs } from "../../../lib/gate/lease";
 import { internal } from "../../_generated/api";
-import type { Doc, Id } from "../../_generated/dataModel";
-import type { ActionCtx, MutationCtx, QueryCtx } from "../../_generated/server";
+import type { Id } from "../../_generated/dataModel";
+import type { ActionCtx, QueryCtx } from "../../_generated/server";
 import { withRun } from "../../lib/runs";
 
 /** Ten thousand jobs a sweep. More than that waits fifteen seconds for the next one. */
@@ -92,11 +92,4 @@ export function jobsLeasedTooLong(ctx: Pick<QueryCtx, "db">, nowMs: number) {
     .withIndex("by_status_lease", (q) =>
       q.eq("status", "running").gt("leaseExpiresAtMs", lastLeaseEndMs(nowMs)),
     );
-}
-
-/** A lease that is longer than any begins anew: a live worker renews it in time, and a dead one's hold comes back. */
-export async function shortenLease(ctx: MutationCtx, job: Doc<"jobs">, nowMs: number): Promise<boolean> {
-  if (job.status !== "running" || job.leaseExpiresAtMs <= lastLeaseEndMs(nowMs)) return false;
-  await ctx.db.patch(job._id, { leaseExpiresAtMs: renewedLeaseEndMs(job, nowMs) });
-  return true;
 }

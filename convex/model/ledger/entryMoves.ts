@@ -22,20 +22,21 @@ export async function moveFamilies(
   const rows: EntryRow[] = [];
   for (const first of await firstsOf(ctx, account._id, entries)) {
     const corrections = await correctionsOf(ctx, first._id);
-    for (const { _id: id, meterId, units, atMs, sinceMs, correctsEntryId } of [first, ...corrections]) {
+    for (const entry of [first, ...corrections]) {
+      const { meterId } = entry;
       const meter = meters.get(meterId) ?? must(await ctx.db.get(meterId), "an entry without meter");
       meters.set(meterId, meter);
-      rows.push({ id, meter, units, atMs, sinceMs, correctsEntryId });
+      rows.push({ ...entry, id: entry._id, meter });
     }
   }
   const nowMs = Date.now();
   for (const pair of pairsThatMove(rows, meterOf)) {
-    for (const { key, meter, units, atMs, correctsEntryId: corrected } of [pair.out, pair.in]) {
+    for (const { meter, correctsEntryId: corrected, ...moved } of [pair.out, pair.in]) {
       const correctsEntryId = corrected as Id<"entries">;
       const isOwn = meter.accountId === owner._id;
       const holder = isOwn ? owner : await accountOf(ctx, meter.accountId as Id<"accounts">);
       const place = await openMeter(ctx, holder, meter);
-      const input = { key, units, atMs, origin: { kind: "move" as const }, correctsEntryId };
+      const input = { ...moved, origin: { kind: "move" as const }, correctsEntryId };
       await recordInMeter(ctx, place, input, nowMs);
     }
   }

@@ -1,14 +1,15 @@
 import { type Infer, v } from "convex/values";
 
 import { FEATURE_TOKENS } from "../../../lib/billing/features";
-import { sumUnits } from "../../../lib/gate/audit";
+import { balanceIdValidator } from "../../../lib/gate/validators";
+import { makeParts, type Parts, sumParts } from "../../../lib/ledger/parts";
 import { MINUTE_MS } from "../../../lib/shared/durations";
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import { type ActionCtx, internalMutation, type QueryCtx } from "../../_generated/server";
 
 /**
- * Adds up the entries of a counter or a budget, of which there may be more than one function, or one run, can read.
+ * Adds up the entries of a counter or a budget, or the draws of a grant or cap window, of which there may be more than one function, or one run, can read.
  *
  * Entries are never changed, and those that are a minute old are followed by none that is older. So the sum up to such
  * an entry stays right however busy counter and budget are. It is kept: the next one goes on behind it, whatever became
@@ -19,6 +20,8 @@ import { type ActionCtx, internalMutation, type QueryCtx } from "../../_generate
 export const SETTLED_AGE_MS = MINUTE_MS;
 /** Of at most 4 KB each: below the 16 MiB that a function may read, and added up well within its second. */
 export const ENTRIES_MAX = 2_000;
+/** For a repair: below the 32,000 documents that a function may read, for new entries and for running jobs each. */
+export const TAIL_MAX = 12_000;
 
 /** Whose entries. */
 export const partValidator = v.union(
@@ -29,6 +32,7 @@ export const partValidator = v.union(
     feature: v.string(),
     cycle: v.string(),
   }),
+  v.object({ kind: v.literal("balance"), balanceId: balanceIdValidator }),
 );
 export type Part = Infer<typeof partValidator>;
 
@@ -57,21 +61,27 @@ export const addUp = internalMutation({
   returns: v.number(),
   handler: async (ctx, { part }) => {
     const sum = await findSum(ctx, part);
-    const rows = await entriesBehind(ctx, part, sum).take(ENTRIES_MAX + 1);
+    const rows: Summed[] = await entriesBehind(ctx, part, sum).take(ENTRIES_MAX + 1);
     if (rows.length <= ENTRIES_MAX) return 0;
     // There may be more rows of the last creation time.
     const beforeMs = Math.min(rows.at(-1)!._creationTime, Date.now() - SETTLED_AGE_MS);
     const settled = rows.filter((row) => row._creationTime < beforeMs);
     const last = settled.at(-1);
     if (last === undefined) return 0;
-    const units = (sum?.units ?? 0) + sumUnits(settled);
-    const next = { untilCreationTime: last._creationTime, units };
-    if (sum !== null) await ctx.db.patch(sum._id, next);
-    else await ctx.db.insert("entrySums", { accountId: last.accountId, part: nameOf(part), ...next });
+    const { units, includedUnits, prepaidUnits } = sumParts([sum ?? { units: 0 }, ...settled]);
+    const next = {
+      accountId: last.accountId,
+      part: nameOf(part),
+      untilCreationTime: last._creationTime,
+      ...makeParts(units, includedUnits, prepaidUnits),
+    };
+    if (sum !== null) await ctx.db.replace(sum._id, next);
+    else await ctx.db.insert("entrySums", next);
     return settled.length;
   },
 });
 
+type Summed = Doc<"entries"> | Doc<"draws">;
 type Reader = Pick<QueryCtx, "db">;
 
 /** All units of a part, and how many rows were read for them; null when there are more than may be. */
@@ -79,11 +89,11 @@ export async function unitsOf(
   ctx: Reader,
   part: Part,
   rowsMax = ENTRIES_MAX,
-): Promise<{ units: number; rows: number } | null> {
+): Promise<(Parts & { rows: number }) | null> {
   const sum = await findSum(ctx, part);
   const rows = await entriesBehind(ctx, part, sum).take(rowsMax + 1);
   if (rows.length > rowsMax) return null;
-  return { units: (sum?.units ?? 0) + sumUnits(rows), rows: rows.length };
+  return { ...sumParts([sum ?? { units: 0 }, ...rows]), rows: rows.length };
 }
 
 function findSum(ctx: Reader, part: Part): Promise<Doc<"entrySums"> | null> {
@@ -94,6 +104,7 @@ function findSum(ctx: Reader, part: Part): Promise<Doc<"entrySums"> | null> {
 }
 
 function nameOf(part: Part): string {
+  if (part.kind === "balance") return part.balanceId;
   if (part.kind === "counter") return `${part.meterId}/${part.shard}`;
   // Stored sums of the default feature do not name it.
   return `${part.accountId}/${part.cycle}${part.feature === FEATURE_TOKENS ? "" : `/${part.feature}`}`;
@@ -102,6 +113,11 @@ function nameOf(part: Part): string {
 function entriesBehind(ctx: Reader, part: Part, sum: Doc<"entrySums"> | null) {
   const entries = ctx.db.query("entries");
   const afterTime = sum?.untilCreationTime ?? 0;
+  if (part.kind === "balance") {
+    return ctx.db
+      .query("draws")
+      .withIndex("by_balance", (q) => q.eq("balanceId", part.balanceId).gt("_creationTime", afterTime));
+  }
   if (part.kind === "counter") {
     return entries.withIndex("by_meter_shard", (q) =>
       q.eq("meterId", part.meterId).eq("shard", part.shard).gt("_creationTime", afterTime),

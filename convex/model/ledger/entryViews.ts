@@ -1,14 +1,15 @@
 import { type Infer, v } from "convex/values";
 
+import { makeParts } from "../../../lib/ledger/parts";
 import { AssertionError, must } from "../../../lib/shared/assert";
 import { eventKeyOf } from "../../../lib/usage/event";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
-import { correctionsOf } from "./ledger";
+import { findLastMove } from "./ledger";
 import { findAgreement, ledgerSumOf, reportStateOf } from "./meterState";
 import { meterProofValidator, proofOf } from "./meterStatus";
 import { endedStatusValidator, metadataValidator } from "../../../lib/gate/validators";
-import { clickClassValidator } from "../../tables/validators";
+import { unbilledFields, clickClassValidator } from "../../tables/validators";
 
 /** Entries with the names of what they point at, as their account is shown them. */
 
@@ -50,6 +51,7 @@ export const entryViewValidator = v.object({
   cycle: v.string(),
   key: v.string(),
   units: v.number(),
+  ...unbilledFields,
   /** When it happened; a correction has the instant of the entry it corrects, and was booked later. */
   atMs: v.number(),
   bookedAtMs: v.number(),
@@ -92,9 +94,10 @@ export function entryReader(ctx: Reader): (entry: Doc<"entries">) => Promise<Ent
   const linkOf = keep((id: Id<"links">) => ctx.db.get(id));
   return async (entry) => {
     const meter = must(await meterOf(entry.meterId), `the meter of entry ${entry._id} is gone`);
-    const { _id: id, _creationTime: bookedAtMs, feature, cycle, key, units, atMs } = entry;
+    const { _id: id, _creationTime: bookedAtMs, feature, cycle, key, atMs } = entry;
+    const parts = makeParts(entry.units, entry.includedUnits, entry.prepaidUnits);
     const origin = await viewOrigin(ctx, linkOf, entry);
-    return { id, agreementId: meter.agreementId, feature, cycle, key, units, atMs, bookedAtMs, origin };
+    return { id, agreementId: meter.agreementId, feature, cycle, key, ...parts, atMs, bookedAtMs, origin };
   };
 }
 
@@ -131,7 +134,7 @@ export async function whyFactsOf(
   entry: Doc<"entries">,
 ): Promise<Infer<typeof whyFactsValidator>> {
   const meter = must(await ctx.db.get(entry.meterId), `the meter of entry ${entry._id} is gone`);
-  const mover = await moverOf(ctx, entry);
+  const mover = await findLastMove(ctx, entry._id);
   const billed =
     mover === null ? meter : must(await ctx.db.get(mover.meterId), `the meter of entry ${mover._id} is gone`);
   // Counters that are wrong are a reason to look at an entry, not one to show nothing.
@@ -146,13 +149,6 @@ export async function whyFactsOf(
     confirmed: (await reportStateOf(ctx, billed._id)).confirmed,
     proof: await proofOf(ctx, billed, ledgerUnits),
   };
-}
-
-/** The last row that brought the units of an entry to another meter; null when they are where they were booked. */
-async function moverOf(ctx: Reader, { _id, units }: Doc<"entries">): Promise<Doc<"entries"> | null> {
-  const corrections = await correctionsOf(ctx, _id);
-  // Of each pair the one with the sign of the entry is where the units went.
-  return corrections.findLast((row) => row.origin.kind === "move" && row.units > 0 === units > 0) ?? null;
 }
 
 async function movedTo(

@@ -1,6 +1,7 @@
 import { cycleByName } from "../../../lib/billing/cycle";
 import { correctionKeyPrefix } from "../../../lib/ledger/corrections";
 import { type Meter, meterFinder, type MeteredAccount } from "../../../lib/ledger/meter";
+import { isEmpty, makeParts, type Parts, sumParts } from "../../../lib/ledger/parts";
 import { addToShard, chooseShard } from "../../../lib/ledger/shard";
 import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
@@ -16,9 +17,8 @@ import { metersOfAccount } from "./meterState";
 /** Agreements of one account: a plan change makes one. */
 const AGREEMENTS_MAX = 1_000;
 
-export interface EntryInput {
+export interface EntryInput extends Parts {
   readonly key: string;
-  readonly units: number;
   readonly atMs: number;
   readonly sinceMs?: number;
   readonly origin: Doc<"entries">["origin"];
@@ -86,7 +86,7 @@ export async function recordNewEntries(
   inputs: readonly EntryInput[],
   nowMs: number,
 ): Promise<void> {
-  const meters = new Map<string, { meter: Doc<"meters">; units: number; shard: number }>();
+  const meters = new Map<string, { meter: Doc<"meters">; parts: Parts[]; shard: number }>();
   const meterOf = meterFinder(metered, feature);
   for (const input of inputs) {
     const wanted = meterOf(input.atMs, input.sinceMs);
@@ -94,14 +94,14 @@ export async function recordNewEntries(
     let place = meters.get(name);
     if (place === undefined) {
       const meter = await openMeter(ctx, account, wanted);
-      place = { meter, units: 0, shard: chooseShard(Math.random()) };
+      place = { meter, parts: [], shard: chooseShard(Math.random()) };
       meters.set(name, place);
     }
     await insertEntry(ctx, place.meter, place.shard, input);
-    place.units += input.units;
+    place.parts.push(input);
   }
-  for (const { meter, units, shard } of meters.values()) {
-    await addUnits(ctx, meter._id, shard, units);
+  for (const { meter, parts, shard } of meters.values()) {
+    await addUnits(ctx, meter._id, shard, sumParts(parts));
     await markMeter(ctx, meter._id, nowMs);
   }
 }
@@ -116,7 +116,7 @@ export async function recordInMeter(
   if (await isBooked(ctx, input.key)) return false;
   const shard = chooseShard(Math.random());
   await insertEntry(ctx, meter, shard, input);
-  await addUnits(ctx, meter._id, shard, input.units);
+  await addUnits(ctx, meter._id, shard, input);
   await markMeter(ctx, meter._id, nowMs);
   return true;
 }
@@ -196,11 +196,29 @@ export async function correctionsOf(
   return rows.toSorted((a, b) => a._creationTime - b._creationTime);
 }
 
+/** The row that last moved an entry into another meter. Null if it is still where it was recorded. */
+export async function findLastMove(
+  ctx: Pick<QueryCtx, "db">,
+  entryId: Id<"entries">,
+): Promise<Doc<"entries"> | null> {
+  return (await correctionsOf(ctx, entryId)).findLast(({ key }) => key.endsWith(":in")) ?? null;
+}
+
 async function insertEntry(
   ctx: MutationCtx,
   meter: Doc<"meters">,
   shard: number,
-  { key, units, atMs, sinceMs, origin, budgetCycle, correctsEntryId }: EntryInput,
+  {
+    key,
+    units,
+    includedUnits,
+    prepaidUnits,
+    atMs,
+    sinceMs,
+    origin,
+    budgetCycle,
+    correctsEntryId,
+  }: EntryInput,
 ): Promise<void> {
   const { accountId, feature, cycle } = meter;
   await ctx.db.insert("entries", {
@@ -210,7 +228,7 @@ async function insertEntry(
     feature,
     cycle,
     key,
-    units,
+    ...makeParts(units, includedUnits, prepaidUnits),
     atMs,
     ...(sinceMs === undefined ? {} : { sinceMs }),
     origin,
@@ -219,17 +237,18 @@ async function insertEntry(
   });
 }
 
-async function addUnits(
-  ctx: MutationCtx,
-  meterId: Id<"meters">,
-  shard: number,
-  units: number,
-): Promise<void> {
-  if (units === 0) return;
+async function addUnits(ctx: MutationCtx, meterId: Id<"meters">, shard: number, added: Parts): Promise<void> {
+  if (isEmpty(added)) return;
   const counter = await ctx.db
     .query("shards")
     .withIndex("by_meter_shard", (q) => q.eq("meterId", meterId).eq("shard", shard))
     .unique();
-  if (counter === null) await ctx.db.insert("shards", { meterId, shard, units: addToShard(0, units) });
-  else await ctx.db.patch(counter._id, { units: addToShard(counter.units, units) });
+  const { includedUnits, prepaidUnits } = sumParts([counter ?? { units: 0 }, added]);
+  const sums = {
+    units: addToShard(counter?.units ?? 0, added.units),
+    includedUnits: includedUnits || undefined,
+    prepaidUnits: prepaidUnits || undefined,
+  };
+  if (counter === null) await ctx.db.insert("shards", { meterId, shard, ...sums });
+  else await ctx.db.patch(counter._id, sums);
 }

@@ -1,3 +1,4 @@
+import { type Parts, sumParts } from "../../../lib/ledger/parts";
 import { closesAtMs } from "../../../lib/ledger/report";
 import { NEVER_REPORTED, type ReportState } from "../../../lib/ledger/report-state";
 import { SHARDS, sumOfShards, totalOfShards } from "../../../lib/ledger/shard";
@@ -10,20 +11,25 @@ type Reader = Pick<QueryCtx, "db">;
 
 /** The total of a meter, which may be below zero: its counters, read in this snapshot through one range of one index. */
 export async function ledgerUnitsOf(ctx: Reader, meterId: Id<"meters">): Promise<number> {
-  return totalOfShards(await countersOf(ctx, meterId));
+  return totalOfShards((await countersOf(ctx, meterId)).map(({ units }) => units));
 }
 
 /** The same for whoever may not fail on counters that are wrong. */
 export async function ledgerSumOf(ctx: Reader, meterId: Id<"meters">): Promise<bigint> {
-  return sumOfShards(await countersOf(ctx, meterId));
+  return sumOfShards((await countersOf(ctx, meterId)).map(({ units }) => units));
 }
 
-async function countersOf(ctx: Reader, meterId: Id<"meters">): Promise<number[]> {
-  const counters = await ctx.db
+/** A meter's total, with the included and prepaid units that were recorded beside it. */
+export async function ledgerPartsOf(ctx: Reader, meterId: Id<"meters">): Promise<Required<Parts>> {
+  const counters = await countersOf(ctx, meterId);
+  return { ...sumParts(counters), units: totalOfShards(counters.map(({ units }) => units)) };
+}
+
+function countersOf(ctx: Reader, meterId: Id<"meters">): Promise<Doc<"shards">[]> {
+  return ctx.db
     .query("shards")
     .withIndex("by_meter_shard", (q) => q.eq("meterId", meterId))
     .take(SHARDS + 1);
-  return counters.map(({ units }) => units);
 }
 
 /** Twenty years of monthly meters for every feature. */

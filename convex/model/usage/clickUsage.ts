@@ -34,5 +34,10 @@ export async function clickUsage(
     freeUnits: null,
     lateUnits: 0,
     overCapUnits: 0,
+    included: null,
+    prepaidUnits: 0,
+    prepaidUsedUnits: 0,
+    grants: [],
+    caps: [],
   };
 }

@@ -1,35 +1,32 @@
 import { type Infer, v } from "convex/values";
-import { type Cycle, cycleAt } from "../../../lib/billing/cycle";
+import { cycleAt } from "../../../lib/billing/cycle";
 import { isAtProvider } from "../../../lib/billing/provider";
-import { emptyLimitRow, grantRefresh, judgeLimit, usableLimit } from "../../../lib/gate/limit-cache";
-import { type Budget, NOTHING_YET, type Refusal } from "../../../lib/gate/types";
-import { assert, must } from "../../../lib/shared/assert";
+import { decideHold } from "../../../lib/gate/admit";
+import { allocateUnenforced, decideQuota, type Portion, type QuotaRefusal } from "../../../lib/gate/quota";
+import { sumUnits } from "../../../lib/gate/audit";
+import type { Refusal } from "../../../lib/gate/types";
+import { metadataValidator, refusalValidator } from "../../../lib/gate/validators";
+import { usageOf } from "../../../lib/ledger/parts";
+import { assert } from "../../../lib/shared/assert";
 import { SECOND_MS } from "../../../lib/shared/durations";
-import { addUnits } from "../../../lib/shared/units";
 import {
   eventDifferences,
   eventEntryKey,
   eventError,
   EVENTS_MAX,
   eventTimeMs,
-  spendRefusal,
   type UsageEvent,
 } from "../../../lib/usage/event";
-import type { Doc } from "../../_generated/dataModel";
-import type { MutationCtx } from "../../_generated/server";
 import { type Principal, refuse } from "../../lib/functions";
-import { findBudget } from "../../lib/lookups";
-import { metadataValidator, refusalValidator } from "../../../lib/gate/validators";
-import { featureError } from "../catalog/features";
-import { spend } from "../gate/budgets";
 import { expireLapsedJobs } from "../gate/jobEnds";
-import { currentLimit } from "../gate/limits";
-import { grantRefreshLease, type RefreshAnswer } from "../gate/refreshLease";
-import { earliestLeaseEndMs } from "../gate/refusals";
-import { type EntryInput, findEntryByKey } from "../ledger/ledger";
+import type { RefreshAnswer } from "../gate/refreshLease";
+import { completeRefusal, earliestLeaseEndMs } from "../gate/refusals";
+import { readFeatureError } from "../gate/requests";
+import type { UnitOfWork } from "../gate/unitOfWork";
+import { findEntryByKey } from "../ledger/ledger";
 import { findBlock } from "../operations/settings";
 
-/** Records one account's usage events in one transaction. Each budget is read once and written once. */
+/** Usage without a job. An event is a hold that is spent at once. */
 
 export const usageEventValidator = v.object({
   key: v.string(),
@@ -46,117 +43,72 @@ export const eventResultValidator = v.union(
   v.object({ status: v.literal("refused"), refusal: refusalValidator }),
 );
 type EventResult = Infer<typeof eventResultValidator>;
-
-/** What the events of one feature are checked against. */
-type FeatureState =
-  | { readonly kind: "invalid"; readonly reason: string }
-  | { readonly kind: "limit"; readonly limitUnits: number | null }
-  /** Enforced events are refused; the others are recorded. */
-  | { readonly kind: "blocked"; readonly refusal: Refusal };
-
-interface OpenBudget {
-  readonly feature: string;
-  readonly cycle: string;
-  readonly stored: Doc<"budgets"> | null;
-  readonly entries: EntryInput[];
-  after: Budget;
-  earliestLeaseMs?: number;
-}
-
-interface Batch {
-  readonly ctx: MutationCtx;
-  readonly principal: Principal;
-  readonly nowMs: number;
-  readonly cycle: Cycle;
-  readonly budgets: Map<string, OpenBudget>;
-  /** Accepted in this batch and not yet written, by key. */
-  readonly accepted: Map<string, UsageEvent>;
-}
+type Payment =
+  | { readonly kind: "granted"; readonly portions: Portion[] }
+  | { readonly kind: "refused"; readonly refusal: Refusal | QuotaRefusal };
 
 /**
  * If a limit must be read first, nothing is recorded and the caller refreshes it, as for an admission. A caller that has
  * run out of time passes `skipRefresh`.
  */
 export async function recordEvents(
-  ctx: MutationCtx,
-  principal: Principal,
+  unit: UnitOfWork,
+  { isService }: Principal,
   { events, skipRefresh = false }: { events: readonly UsageEvent[]; skipRefresh?: boolean },
-  nowMs: number,
 ): Promise<{ kind: "processed"; results: EventResult[] } | RefreshAnswer> {
   if (events.length > EVENTS_MAX) refuse("invalid", `A batch can have at most ${EVENTS_MAX} events`);
+  const entryKeyOf = ({ key }: UsageEvent): string => eventEntryKey(unit.account._id, isService, key);
+  // The keys are read together, and before the budgets: the longer a transaction takes, the more it conflicts.
+  const recorded = new Map(
+    await Promise.all(
+      events.map(entryKeyOf).map(async (key) => [key, await findRecorded(unit, key)] as const),
+    ),
+  );
   const enforced = new Set(events.filter(({ enforce }) => enforce).map(({ feature }) => feature));
-  const features = new Map<string, FeatureState>();
-  for (const feature of new Set(events.map((event) => event.feature))) {
-    const state = await featureState(
-      ctx,
-      principal.account,
-      feature,
-      { isEnforced: enforced.has(feature), skipRefresh },
-      nowMs,
-    );
-    if (state.kind === "refresh_needed" || state.kind === "refresh_pending") return state;
-    features.set(feature, state);
+  for (const feature of skipRefresh ? [] : new Set(events.map((event) => event.feature))) {
+    const refresh = await refreshIfNeeded(unit, feature, enforced.has(feature));
+    if (refresh !== null) return refresh;
   }
-  if (enforced.size > 0) await expireLapsedJobs(ctx, principal.accountId, nowMs);
+  if (enforced.size > 0) await expireLapsedJobs(unit);
 
-  const cycle = cycleAt(principal.account.cycleAnchorMs, nowMs);
-  const batch: Batch = { ctx, principal, nowMs, cycle, budgets: new Map(), accepted: new Map() };
   const results: EventResult[] = [];
-  for (const event of events)
-    results.push(
-      await decideEvent(batch, event, must(features.get(event.feature), "every feature was read")),
-    );
-
-  for (const budget of batch.budgets.values()) {
-    if (budget.entries.length > 0) await spend(ctx, principal.account, budget, nowMs);
+  for (const event of events) {
+    const key = entryKeyOf(event);
+    const result = await recordEvent(unit, key, event, recorded.get(key) ?? null);
+    if (result.status === "recorded") recorded.set(key, event);
+    results.push(result);
   }
   return { kind: "processed", results };
 }
 
-async function featureState(
-  ctx: MutationCtx,
-  account: Doc<"accounts">,
+async function refreshIfNeeded(
+  unit: UnitOfWork,
   feature: string,
-  { isEnforced, skipRefresh }: { isEnforced: boolean; skipRefresh: boolean },
-  nowMs: number,
-): Promise<FeatureState | RefreshAnswer> {
-  const reason = await featureError(ctx, feature);
-  if (reason !== null) return { kind: "invalid", reason };
-  const row = await currentLimit(ctx, account, feature, nowMs);
-  const judged = judgeLimit(row, nowMs);
-  // Events that are not enforced need the limit only for thresholds, where an old one will do until the plan changes.
+  isEnforced: boolean,
+): Promise<RefreshAnswer | null> {
+  if ((await readFeatureError(unit, feature)) !== null) return null;
+  const row = await unit.limitRow(feature);
+  // For an unenforced event, an old limit will do until the plan changes.
   const isOutdated = row === null || row.readAtMs === null || row.refreshRequiredAtMs !== null;
-  if (!skipRefresh && (isEnforced || (isOutdated && isAtProvider(account)))) {
-    if (judged.kind === "pending") return { kind: "refresh_pending", retryAfterMs: judged.retryAfterMs };
-    if (judged.kind === "refresh")
-      return await grantRefreshLease(
-        ctx,
-        account._id,
-        feature,
-        grantRefresh(row ?? emptyLimitRow(account.provider), nowMs),
-      );
-  }
-  const refusal =
-    (await findBlock(ctx, account, nowMs)) ?? (judged.kind === "unknown" ? judged.refusal : null);
-  const limit = row === null ? null : usableLimit(row, nowMs);
-  if (refusal === null && limit !== null) return { kind: "limit", limitUnits: limit.limitUnits };
-  return { kind: "blocked", refusal: refusal ?? { code: "limit_unknown", retryAfterMs: SECOND_MS } };
+  if (!isEnforced && !(isOutdated && isAtProvider(unit.account))) return null;
+  const limit = await unit.limit(feature);
+  if (limit.kind === "pending") return { kind: "refresh_pending", retryAfterMs: limit.retryAfterMs };
+  return limit.kind === "refresh" ? await unit.requestRefresh(feature) : null;
 }
 
-async function decideEvent(batch: Batch, event: UsageEvent, state: FeatureState): Promise<EventResult> {
-  const {
-    ctx,
-    nowMs,
-    principal: { account, isService },
-  } = batch;
-  if (state.kind === "invalid") return { status: "invalid", reason: state.reason };
-  const { feature, units, metadata, enforce = false } = event;
-  const key = eventEntryKey(account._id, isService, event.key);
-
+async function recordEvent(
+  unit: UnitOfWork,
+  key: string,
+  event: UsageEvent,
+  earlier: UsageEvent | null,
+): Promise<EventResult> {
+  const { account, nowMs } = unit;
+  const { feature, units, metadata } = event;
+  const unknownFeature = await readFeatureError(unit, feature);
+  if (unknownFeature !== null) return { status: "invalid", reason: unknownFeature };
   // Checked before the event's age, so that a very late retry is still a duplicate.
-  const recorded = batch.accepted.get(key) ?? (await findRecorded(ctx, key));
-  if (recorded !== null) {
-    const differences = eventDifferences(recorded, event);
+  if (earlier !== null) {
+    const differences = eventDifferences(earlier, event);
     if (differences.length === 0) return { status: "duplicate" };
     return {
       status: "conflict",
@@ -167,55 +119,65 @@ async function decideEvent(batch: Batch, event: UsageEvent, state: FeatureState)
   if (reason !== null) return { status: "invalid", reason };
 
   const atMs = eventTimeMs(event, account.createdAtMs, nowMs);
-  const cycle = atMs >= batch.cycle.startMs ? batch.cycle : cycleAt(account.cycleAnchorMs, atMs);
-  if (enforce && state.kind === "blocked") return { status: "refused", refusal: state.refusal };
-  if (enforce && cycle !== batch.cycle)
-    return { status: "refused", refusal: { code: "cycle_ended", cycle: cycle.name } };
-
-  const budget = await openBudget(batch, feature, cycle.name);
-  const refusal = spendRefusal(
-    units,
-    enforce && state.kind === "limit" ? state.limitUnits : null,
-    budget.after,
-    cycle,
-  );
-  if (refusal?.code === "held_by_running_jobs") {
-    budget.earliestLeaseMs ??= await earliestLeaseEndMs(ctx, account._id, budget, nowMs);
-    return { status: "refused", refusal: { ...refusal, earliestLeaseExpiresAtMs: budget.earliestLeaseMs } };
+  const cycle = (atMs >= unit.cycle.startMs ? unit.cycle : cycleAt(account.cycleAnchorMs, atMs)).name;
+  const payment = await (event.enforce ? payEnforced : payUnenforced)(unit, event, cycle);
+  if (payment.kind === "refused") {
+    // Events change no lease, so one read serves the whole batch.
+    const readLeaseEnd = () => unit.once(`lease end ${feature}`, () => earliestLeaseEndMs(unit, feature));
+    const refusal = await completeRefusal(unit, feature, payment.refusal, readLeaseEnd);
+    if (event.enforce)
+      unit.addRefusal({
+        source: "event",
+        key: event.key,
+        kind: "event",
+        feature,
+        requestedUnits: units,
+        refusal,
+      });
+    return { status: "refused", refusal };
   }
-  if (refusal !== null) return { status: "refused", refusal };
-
-  budget.after = { ...budget.after, usedUnits: addUnits(budget.after.usedUnits, units) };
-  budget.entries.push({
-    key,
-    units,
-    atMs,
-    budgetCycle: cycle.name,
-    origin: { kind: "event", metadata, reportedAtMs: event.atMs },
-  });
-  batch.accepted.set(key, event);
+  const slices = await unit.hold(feature, cycle, payment.portions, metadata);
+  const includedLimitUnits = (await unit.includedUnits(feature)) ?? undefined;
+  const origin = { kind: "event" as const, metadata, reportedAtMs: event.atMs };
+  await unit.spend({ feature, cycle, slices, usedUnits: units, includedLimitUnits }, { key, atMs, origin });
   return { status: "recorded" };
 }
 
-async function findRecorded(ctx: MutationCtx, key: string): Promise<UsageEvent | null> {
-  const entry = await findEntryByKey(ctx, key);
-  if (entry === null) return null;
-  const { feature, units, origin } = entry;
-  assert(origin.kind === "event", `entry ${entry._id} has the key of an event`);
-  return { key, feature, units, atMs: origin.reportedAtMs, metadata: origin.metadata };
+async function payEnforced(
+  unit: UnitOfWork,
+  { feature, units, metadata }: UsageEvent,
+  cycle: string,
+): Promise<Payment> {
+  const block = await unit.once("block", () => findBlock(unit.ctx, unit.account, unit.nowMs));
+  if (block !== null) return { kind: "refused", refusal: block };
+  if (cycle !== unit.cycle.name) return { kind: "refused", refusal: { code: "cycle_ended", cycle } };
+  const decision = decideHold({ units }, await unit.holdStateWithoutRefresh(feature, metadata));
+  if (decision.kind === "hold") return { kind: "granted", portions: decision.portions };
+  return decision.kind === "refused"
+    ? decision
+    : { kind: "refused", refusal: { code: "limit_unknown", retryAfterMs: SECOND_MS } };
 }
 
-async function openBudget(
-  { ctx, principal, budgets }: Batch,
-  feature: string,
+/** Refuses only units that the budget could not count. */
+async function payUnenforced(
+  unit: UnitOfWork,
+  { feature, units, metadata }: UsageEvent,
   cycle: string,
-): Promise<OpenBudget> {
-  const name = `${feature} ${cycle}`;
-  const open = budgets.get(name);
-  if (open !== undefined) return open;
-  const stored = await findBudget(ctx, principal.accountId, feature, cycle);
-  const { usedUnits, heldUnits } = stored ?? NOTHING_YET;
-  const budget: OpenBudget = { feature, cycle, stored, entries: [], after: { usedUnits, heldUnits } };
-  budgets.set(name, budget);
-  return budget;
+): Promise<Payment> {
+  const sources = await unit.sources(feature, metadata, cycle);
+  // A limit that was never read is null, like no limit. Grants then pay first.
+  const limitUnits = (await unit.limitRow(feature))?.limitUnits ?? null;
+  const portions = allocateUnenforced({ ...sources, limitUnits }, units);
+  const budgetUnits = sumUnits(portions.filter(({ grantId }) => grantId === undefined));
+  const unlimited = { ...sources, limitUnits: null, grants: [], windows: [] };
+  const counted = decideQuota(unlimited, { units: budgetUnits }, unit.cycle.endMs);
+  return counted.kind === "refused" ? counted : { kind: "granted", portions };
+}
+
+async function findRecorded({ ctx }: UnitOfWork, key: string): Promise<UsageEvent | null> {
+  const entry = await findEntryByKey(ctx, key);
+  if (entry === null) return null;
+  const { feature, origin } = entry;
+  assert(origin.kind === "event", `entry ${entry._id} has the key of an event`);
+  return { key, feature, units: usageOf(entry), atMs: origin.reportedAtMs, metadata: origin.metadata };
 }

@@ -1,16 +1,25 @@
 import { type Infer, v } from "convex/values";
-import { cycleAt } from "../../../lib/billing/cycle";
-import { usableLimit } from "../../../lib/gate/limit-cache";
+import { capIdentity, hoursOf } from "../../../lib/gate/caps";
 import { limitStateOf } from "../../../lib/gate/limit-state";
-import { freeUnitsOf } from "../../../lib/gate/room";
+import {
+  type CapWindow,
+  freeUnitsOf,
+  prepaidUnitsOf,
+  remainingUnits,
+  viewCap,
+} from "../../../lib/gate/quota";
+import { capViewValidator, limitViewValidator } from "../../../lib/gate/validators";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
-import { findBudget } from "../../lib/lookups";
-import { limitViewValidator } from "../../../lib/gate/validators";
 import { cycleValidator, limitStateValidator } from "../../tables/validators";
 import { gatedFeatures } from "../catalog/features";
-import { currentLimit } from "../gate/limits";
-import { budgetOnPaper } from "../gate/preview";
+import { grantValidator, viewGrant } from "../gate/grants";
+import { GateState } from "../gate/state";
+
+const nullableNumber = v.union(v.number(), v.null());
+
+/** Windows listed per cap with `by`. A preview returns the free units of any one value. */
+const CAP_VALUES_LISTED_MAX = 100;
 
 export const featureUsageValidator = v.object({
   feature: v.string(),
@@ -19,37 +28,59 @@ export const featureUsageValidator = v.object({
   heldUnits: v.number(),
   limitState: limitStateValidator,
   limit: v.union(limitViewValidator, v.null()),
-  limitAgeMs: v.union(v.number(), v.null()),
-  freeUnits: v.union(v.number(), v.null()),
+  limitAgeMs: nullableNumber,
+  freeUnits: nullableNumber,
   /** Unbilled work: reported after a job had ended, and reported beyond a job's hold. */
   lateUnits: v.number(),
   overCapUnits: v.number(),
+  included: v.union(v.object({ units: v.number(), usedUnits: v.number() }), v.null()),
+  /** Free units in open grants. */
+  prepaidUnits: v.number(),
+  /** Usage of this cycle that grants paid for. It is not part of `usedUnits`. */
+  prepaidUsedUnits: v.number(),
+  grants: v.array(grantValidator),
+  caps: v.array(v.object({ ...capViewValidator.fields, freeUnits: v.number(), resetsAtMs: nullableNumber })),
 });
 type FeatureUsage = Infer<typeof featureUsageValidator>;
 
-/** The current cycle of one feature. */
-export async function featureUsage(
-  ctx: QueryCtx,
-  account: Doc<"accounts">,
-  feature: string,
-  nowMs: number,
-): Promise<FeatureUsage> {
-  const { name, startMs, endMs } = cycleAt(account.cycleAnchorMs, nowMs);
-  const row = await currentLimit(ctx, account, feature, nowMs);
-  const limit = row === null ? null : usableLimit(row, nowMs);
-  const stored = await findBudget(ctx, account._id, feature, name);
-  const budget = await budgetOnPaper(ctx, stored, nowMs);
+/** The current cycle of one feature. `freeUnits` is the account's, so caps with `by` do not lower it. */
+export async function featureUsage(state: GateState, feature: string): Promise<FeatureUsage> {
+  const { nowMs, cycle } = state;
+  await state.assumeExpiries();
+  const { limit: judged, sources } = await state.holdStateWithoutRefresh(feature);
+  const limit = judged.kind === "use" ? judged.limit : null;
+  const hasNoPlan = judged.kind === "unknown" && judged.refusal.code === "no_plan";
+  const budget = await state.budget(feature);
+  const shared = sources.windows.filter(({ cap }) => cap.by === undefined);
+  const windows = await Promise.all(sources.windows.map((window) => windowsOfCap(state, window)));
   return {
     feature,
-    cycle: { name, startMs, endMs },
+    cycle: { name: cycle.name, startMs: cycle.startMs, endMs: cycle.endMs },
     usedUnits: budget.usedUnits,
     heldUnits: budget.heldUnits,
     limitState: limitStateOf(limit),
     limit,
     limitAgeMs: limit === null ? null : Math.max(0, nowMs - limit.readAtMs),
-    freeUnits: limit === null ? null : freeUnitsOf(limit.limitUnits, budget),
-    lateUnits: stored?.lateUnits ?? 0,
-    overCapUnits: stored?.overCapUnits ?? 0,
+    freeUnits:
+      limit === null
+        ? hasNoPlan
+          ? 0
+          : null
+        : freeUnitsOf({ ...sources, windows: shared, limitUnits: limit.limitUnits }),
+    lateUnits: budget.lateUnits ?? 0,
+    overCapUnits: budget.overCapUnits ?? 0,
+    included:
+      sources.includedUnits === null
+        ? null
+        : { units: sources.includedUnits, usedUnits: budget.includedUnits ?? 0 },
+    prepaidUnits: prepaidUnitsOf(sources.grants),
+    prepaidUsedUnits: budget.prepaidUnits ?? 0,
+    grants: (await state.grants(feature)).map((grant) => viewGrant(grant, nowMs)),
+    caps: windows.flat().map((window) => ({
+      ...viewCap(window),
+      freeUnits: remainingUnits(window.units, window),
+      resetsAtMs: resetOf(window),
+    })),
   };
 }
 
@@ -58,6 +89,29 @@ export async function usageOfAllFeatures(
   account: Doc<"accounts">,
   nowMs: number,
 ): Promise<FeatureUsage[]> {
-  const features = await gatedFeatures(ctx);
-  return await Promise.all(features.map((feature) => featureUsage(ctx, account, feature, nowMs)));
+  const state = new GateState(ctx, account, nowMs);
+  return await Promise.all((await gatedFeatures(ctx)).map((feature) => featureUsage(state, feature)));
+}
+
+/** The window of requests without a value, then the open windows of named values. */
+async function windowsOfCap(state: GateState, unnamed: CapWindow): Promise<CapWindow[]> {
+  const { cap } = unnamed;
+  if (cap.by === undefined) return [unnamed];
+  const rows = await state.ctx.db
+    .query("capWindows")
+    .withIndex("by_end", (q) =>
+      q
+        .eq("accountId", state.account._id)
+        .eq("feature", cap.feature)
+        .eq("cap", capIdentity(cap))
+        .gt("endMs", state.nowMs),
+    )
+    .take(CAP_VALUES_LISTED_MAX);
+  const named = rows.filter(({ value }) => value !== null);
+  return [unnamed, ...(await Promise.all(named.map((row) => state.window(cap, row.value, row))))];
+}
+
+/** A window that runs from first use has no end until it opens. */
+function resetOf({ id, cap, endMs }: CapWindow): number | null {
+  return id === null && hoursOf(cap.per) !== null ? null : endMs;
 }

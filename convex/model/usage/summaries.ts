@@ -1,6 +1,7 @@
 import { type Infer, v } from "convex/values";
 import { cycleAt, cycleByName } from "../../../lib/billing/cycle";
 import { sumUnits } from "../../../lib/gate/audit";
+import { usageOf } from "../../../lib/ledger/parts";
 import { assert } from "../../../lib/shared/assert";
 import { SECOND_MS } from "../../../lib/shared/durations";
 import {
@@ -18,7 +19,6 @@ import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { cycleValidator, groupValidator } from "../../tables/validators";
 import { requireFeature } from "../catalog/features";
-import type { BudgetId } from "../gate/budgets";
 import { SETTLED_AGE_MS } from "../ledger/entrySums";
 
 /**
@@ -26,7 +26,7 @@ import { SETTLED_AGE_MS } from "../ledger/entrySums";
  * for no extra write and a query never reads more than one page.
  */
 
-/** Each entry may need a read for its job, and a function has 4,096 reads. */
+/** An entry may need a read for its job, a refund another for its entry, and a function has 4,096 reads. */
 const PAGE = 2_000;
 /** Convex allows a function 1,000 concurrent operations. */
 const READS_AT_ONCE = 500;
@@ -37,9 +37,12 @@ const DIMENSIONS_MAX = 32;
 const RECOUNT_ENTRIES_MAX = 5 * PAGE;
 
 type Reader = Pick<QueryCtx, "db">;
+type BudgetId = Pick<Doc<"budgets">, "accountId" | "feature" | "cycle">;
 
 interface LabelledUnits {
   readonly units: number;
+  /** -1 for a refund. */
+  readonly count: number;
   readonly labels: ReadonlyMap<string, string>;
 }
 
@@ -178,10 +181,17 @@ async function readEntries(
   const page = entries.filter(({ _creationTime }) => _creationTime !== next);
   const rows: LabelledUnits[] = [];
   for (let start = 0; start < page.length; start += READS_AT_ONCE) {
-    const labelled = page.slice(start, start + READS_AT_ONCE).map(async ({ origin, units, atMs }) => {
+    const labelled = page.slice(start, start + READS_AT_ONCE).map(async (entry) => {
+      // A refund has the labels of the entry that it reverses.
+      const refunded = entry.correctsEntryId === null ? null : await ctx.db.get(entry.correctsEntryId);
+      const { origin, atMs } = refunded ?? entry;
       const job = origin.kind === "job" ? await ctx.db.get(origin.jobId) : null;
       const metadata = origin.kind === "event" ? origin.metadata : job?.metadata;
-      return { units, labels: labelsOf(atMs, job?.kind, metadata) };
+      return {
+        units: usageOf(entry),
+        count: refunded === null ? 1 : -1,
+        labels: labelsOf(atMs, job?.kind, metadata),
+      };
     });
     rows.push(...(await Promise.all(labelled)));
   }
@@ -189,9 +199,9 @@ async function readEntries(
 }
 
 function groupsOf(rows: readonly LabelledUnits[], dimension: string): Group[] {
-  return rows.flatMap(({ units, labels }) => {
+  return rows.flatMap(({ units, count, labels }) => {
     const key = labels.get(dimension);
-    return key === undefined ? [] : [{ key, units, count: 1 }];
+    return key === undefined ? [] : [{ key, units, count }];
   });
 }
 

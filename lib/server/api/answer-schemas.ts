@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { GRANT_STATUSES } from "../../gate/grants.ts";
 import { LIMIT_STATES } from "../../gate/limit-state.ts";
 import { STANDINGS } from "../../ledger/standing.ts";
 
@@ -76,13 +77,54 @@ export const limit = z
   })
   .describe("The limit that the request was checked against");
 
+export const grant = z
+  .object({
+    key: z.string(),
+    feature: z.string(),
+    status: z.enum(GRANT_STATUSES),
+    units: z.number().int(),
+    usedUnits: z.number().int(),
+    heldUnits: z.number().int(),
+    freeUnits: z
+      .number()
+      .int()
+      .describe("Neither used nor held. Can be spent only while the grant is active"),
+    expiresAtMs: z.number().nullable(),
+    revokedAtMs: z.number().nullable(),
+    createdAtMs: z.number(),
+  })
+  .describe("Prepaid units of one feature");
+
+export const capWindow = z
+  .object({
+    key: z.string(),
+    per: z.string(),
+    counts: z.enum(["all", "plan"]),
+    by: z.string().optional(),
+    value: z
+      .string()
+      .nullable()
+      .optional()
+      .describe("The value of the metadata key `by`; null for requests without it"),
+    units: z.number().int(),
+    usedUnits: z.number().int(),
+    heldUnits: z.number().int(),
+  })
+  .describe("The current window of a cap");
+
+const feature = z.string().optional();
+
 const roomNumbers = {
+  feature,
   requestedUnits: z.number().int(),
   usedUnits: z.number().int(),
   heldUnits: z.number().int(),
   limitUnits: z.number().int(),
-  freeUnits: z.number().int(),
+  freeUnits: z.number().int().describe("The most that could be held now, including grants and caps"),
   nextCycleStartMs: z.number(),
+  prepaidUnits: z.number().int().optional().describe("Free units in active grants, if there are any"),
+  cap: capWindow.optional(),
+  resetsAtMs: ms("With `cap`: when its window ends").optional(),
 };
 
 export const refusal = z
@@ -93,11 +135,21 @@ export const refusal = z
       ...roomNumbers,
       earliestLeaseExpiresAtMs: z.number(),
     }),
-    z.object({ code: z.literal("limit_unknown"), retryAfterMs: z.number() }),
-    z.object({ code: z.literal("rate_limited"), limitPerMinute: z.number(), retryAfterMs: z.number() }),
-    z.object({ code: z.literal("no_plan") }),
-    z.object({ code: z.literal("cycle_ended"), cycle: z.string() }),
-    z.object({ code: z.literal("payment_overdue"), overdueSinceMs: z.number(), blockedSinceMs: z.number() }),
+    z.object({ code: z.literal("limit_unknown"), feature, retryAfterMs: z.number() }),
+    z.object({
+      code: z.literal("rate_limited"),
+      feature,
+      limitPerMinute: z.number(),
+      retryAfterMs: z.number(),
+    }),
+    z.object({ code: z.literal("no_plan"), feature }),
+    z.object({ code: z.literal("cycle_ended"), feature, cycle: z.string() }),
+    z.object({
+      code: z.literal("payment_overdue"),
+      feature,
+      overdueSinceMs: z.number(),
+      blockedSinceMs: z.number(),
+    }),
     z.object({
       code: z.literal("out_of_range"),
       field: z.string(),
@@ -150,7 +202,9 @@ export const entry = z
     feature: z.string(),
     cycle: z.string().describe("The entry's billing cycle, such as 2026-10"),
     key: z.string().describe("Deduplication key. Random for a click, and derived from the job for a job"),
-    units: z.number().int().describe("0 if not billed. Negative values are corrections"),
+    units: z.number().int().describe("Billable units. Negative values are corrections"),
+    includedUnits: z.number().int().optional().describe("Further units that the plan includes. Omitted if 0"),
+    prepaidUnits: z.number().int().optional().describe("Further units that grants paid for. Omitted if 0"),
     atMs: ms("When the usage occurred. A correction has the time of the original entry"),
     bookedAtMs: ms("When the entry was recorded"),
     origin: entryOrigin,
@@ -229,7 +283,7 @@ export const usage = z.object({
   accountId: z.string(),
   feature: z.string(),
   cycle: cycleSpan,
-  usedUnits: z.number().int().describe("Usage of ended jobs and of events"),
+  usedUnits: z.number().int().describe("Usage of ended jobs and of events, except what grants paid for"),
   lateUnits: z.number().int().describe("Unbilled: reported after a job had ended"),
   overCapUnits: z.number().int().describe("Unbilled: reported beyond a job's hold"),
   heldUnits: z
@@ -248,7 +302,28 @@ export const usage = z.object({
     .int()
     .nullable()
     .describe("Time since the limit was requested from the provider; null when limitState is unknown"),
-  freeUnits: z.number().int().nullable().describe("Remaining quota; null unless limitState is known"),
+  freeUnits: z
+    .number()
+    .int()
+    .nullable()
+    .describe(
+      "The most that could be held now, including grants and caps without `by`. 0 without a plan; null if unlimited or unknown",
+    ),
+  included: z
+    .object({ units: z.number().int(), usedUnits: z.number().int() })
+    .nullable()
+    .describe("Units per cycle that are not billed"),
+  prepaidUnits: z.number().int().describe("Free units in active grants"),
+  prepaidUsedUnits: z.number().int().describe("Usage of this cycle that grants paid for"),
+  grants: z.array(grant).describe("Active grants, in the order that they pay"),
+  caps: z
+    .array(
+      capWindow.extend({
+        freeUnits: z.number().int(),
+        resetsAtMs: z.number().nullable().describe("null until a window of hours opens"),
+      }),
+    )
+    .describe("One window per cap. A cap with `by` also lists up to 100 values that have an open window"),
   running: z
     .array(job)
     .describe("Up to 100 running jobs, earliest lease expiry first. GET /jobs?status=running lists all"),

@@ -2,9 +2,10 @@ import { z } from "zod";
 import { createServiceKey } from "../auth/api-keys.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import { apiKey } from "./answer-schemas.ts";
-import { jsonResponse } from "./answers.ts";
+import { invalidResponse, jsonResponse, problemResponse } from "./answers.ts";
 import { catalogKey, limitsByFeature, NAME_LENGTH_MAX, text } from "./request-schemas.ts";
 import { type Route, route } from "./route.ts";
+import { pricingBody, pricingFields, withCapOverrides } from "./pricing-schemas.ts";
 import { PRICE_RULE } from "../../billing/money.ts";
 
 const { catalog, apiKeys } = convexApi;
@@ -20,7 +21,7 @@ const pricing = {
       'Price of one unit by feature, in the main unit of the currency: "0.002". Use "0" for free; an omitted price is unknown',
     ),
 };
-const plan = feature.extend({ limits: limitsByFeature, ...pricing });
+const plan = feature.extend({ limits: limitsByFeature, ...pricing, ...pricingFields });
 const serviceKey = apiKey.omit({ scopes: true }).describe("A service key without its secret");
 const newServiceKey = z.object({
   serviceKey,
@@ -61,15 +62,56 @@ export const catalogRoutes: readonly Route[] = [
     tag: "Features and plans",
     auth: "operator",
     body: z.strictObject({
+      key: z.string().optional().describe("If sent, it must match the path"),
       name,
       limits: limitsByFeature.describe(
         "Units per cycle by feature. null is unlimited; an omitted feature has a limit of 0",
       ),
       ...pricing,
+      ...pricingBody,
     }),
     answers: { 200: { description: "The plan", schema: z.object({ plan }) } },
-    handle: async ({ params, body, backend }) =>
-      jsonResponse(await backend.mutation(catalog.putPlan, { key: params.key ?? "", ...body })),
+    async handle({ params: { key = "" }, body, backend }) {
+      if ((body.key ?? key) !== key)
+        return invalidResponse([{ path: "key", message: "key must match the key in the path" }]);
+      const saved = await backend.mutation(catalog.putPlan, { ...body, key });
+      return jsonResponse({ plan: withCapOverrides(saved.plan) });
+    },
+  }),
+  route({
+    method: "GET",
+    path: "/plans/{key}",
+    operationId: "getPlan",
+    summary: "Retrieve a local plan",
+    tag: "Features and plans",
+    auth: "operator",
+    answers: { 200: { description: "The plan", schema: z.object({ plan }) } },
+    problems: ["not_found"],
+    async handle({ params, backend }) {
+      const found = (await backend.query(catalog.plans, {})).plans.find(({ key }) => key === params.key);
+      return found === undefined
+        ? problemResponse("not_found", `No such plan: ${JSON.stringify(params.key)}.`)
+        : jsonResponse({ plan: withCapOverrides(found) });
+    },
+  }),
+  route({
+    method: "DELETE",
+    path: "/plans/{key}",
+    operationId: "deletePlan",
+    summary: "Delete a local plan that has no customers",
+    tag: "Features and plans",
+    auth: "operator",
+    answers: {
+      200: {
+        description: "The plan was deleted",
+        schema: z.object({ key: z.string(), removed: z.literal(true) }),
+      },
+    },
+    problems: ["not_found", "plan_in_use"],
+    async handle({ params: { key = "" }, backend }) {
+      await backend.mutation(catalog.removePlan, { key });
+      return jsonResponse({ key, removed: true });
+    },
   }),
   route({
     method: "GET",
@@ -79,7 +121,8 @@ export const catalogRoutes: readonly Route[] = [
     tag: "Features and plans",
     auth: "operator",
     answers: { 200: { description: "The plans", schema: z.object({ plans: z.array(plan) }) } },
-    handle: async ({ backend }) => jsonResponse(await backend.query(catalog.plans, {})),
+    handle: async ({ backend }) =>
+      jsonResponse({ plans: (await backend.query(catalog.plans, {})).plans.map(withCapOverrides) }),
   }),
   route({
     method: "POST",

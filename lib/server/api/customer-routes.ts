@@ -14,6 +14,7 @@ import {
   pageQuery,
   text,
 } from "./request-schemas.ts";
+import { pricingBody, pricingFields, withCapOverrides } from "./pricing-schemas.ts";
 import { type Route, route } from "./route.ts";
 import { validate } from "./validate.ts";
 import { emulatorControl } from "../backend/emulator-control.ts";
@@ -29,6 +30,7 @@ export const customerSchema = z
     email: z.string().nullable(),
     plan: z.string().nullable().describe("The key of the local plan, or of the plan in Kinde"),
     limits: limitsByFeature.describe("The customer's own limits, which override the plan's"),
+    ...pricingFields,
     kindeUserId: z.string().nullable(),
     kindeOrgCode: z.string().nullable(),
     provider: account.shape.provider,
@@ -44,6 +46,7 @@ const customerBody = z
     limits: limitsByFeature
       .optional()
       .describe("Replaces all of the customer's own limits. null is unlimited"),
+    ...pricingBody,
     kindeUserId: text(NAME_LENGTH_MAX)
       .refine((id) => !isOrgCode(id), "Send an organization code as kindeOrgCode")
       .optional(),
@@ -78,7 +81,10 @@ export const customerRoutes: readonly Route[] = [
       const result = await (ownerId === undefined
         ? backend.mutation(customers.put, change)
         : backend.action(customers.putLinked, { ...change, ownerId }));
-      return jsonResponse(result, result.created ? 201 : 200);
+      return jsonResponse(
+        { ...result, customer: withCapOverrides(result.customer) },
+        result.created ? 201 : 200,
+      );
     },
   }),
   route({
@@ -105,15 +111,14 @@ export const customerRoutes: readonly Route[] = [
         isAtProvider(result.customer)
           ? result.usage.find(({ limit }) => limit === null || limit.stale)?.feature
           : undefined;
-      return jsonResponse(
-        await askWithLimit(
-          read,
-          (result) => staleFeature(result) !== undefined,
-          (result) =>
-            backend.forCustomer(externalId).action(limits.refreshForUsage, { feature: staleFeature(result) }),
-          deps,
-        ),
+      const found = await askWithLimit(
+        read,
+        (result) => staleFeature(result) !== undefined,
+        (result) =>
+          backend.forCustomer(externalId).action(limits.refreshForUsage, { feature: staleFeature(result) }),
+        deps,
       );
+      return jsonResponse({ ...found, customer: withCapOverrides(found.customer) });
     },
   }),
   route({
@@ -130,8 +135,10 @@ export const customerRoutes: readonly Route[] = [
         schema: z.object({ customers: z.array(customerSchema), cursor: z.string().nullable() }),
       },
     },
-    handle: async ({ query, backend }) =>
-      jsonResponse(await backend.query(customers.list, { ...query, cursor: query.cursor ?? null })),
+    async handle({ query, backend }) {
+      const page = await backend.query(customers.list, { ...query, cursor: query.cursor ?? null });
+      return jsonResponse({ ...page, customers: page.customers.map(withCapOverrides) });
+    },
   }),
   route({
     method: "DELETE",

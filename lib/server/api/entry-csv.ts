@@ -22,6 +22,8 @@ const COLUMNS: readonly (readonly [name: string, cell: (entry: Entry) => string 
   ["corrects", ({ origin }) => ("correctsEntryId" in origin ? origin.correctsEntryId : "")],
   ["review", ({ origin }) => ("reviewId" in origin ? origin.reviewId : "")],
   ["key", ({ key, origin }) => (origin.kind === "event" ? origin.eventKey : key)],
+  ["includedUnits", ({ includedUnits = 0 }) => includedUnits],
+  ["prepaidUnits", ({ prepaidUnits = 0 }) => prepaidUnits],
 ];
 
 export const CSV_HEADER = csvRow(COLUMNS.map(([name]) => name));

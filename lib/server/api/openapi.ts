@@ -14,6 +14,8 @@ const API_VERSION = "1.0.0";
 /** Schemas that the document names once; every other schema is written where it is used. */
 const NAMED_SCHEMAS: Readonly<Record<string, z.ZodType>> = {
   Job: answers.job,
+  Grant: answers.grant,
+  CapWindow: answers.capWindow,
   Limit: answers.limit,
   Refusal: answers.refusal,
   Account: answers.account,

@@ -24,6 +24,8 @@ export function refusalResponse(refused: Refusal): PlainResponse {
 }
 
 export function refusalDetail(refused: Refusal): string {
+  if ("freeUnits" in refused && (refused.cap !== undefined || refused.prepaidUnits !== undefined))
+    return refusalText(refused, String).detail;
   switch (refused.code) {
     case "limit_reached":
       return (

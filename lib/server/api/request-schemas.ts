@@ -214,6 +214,10 @@ export const accountBody = z.strictObject({
     .nullable()
     .optional(),
   jobsPerMinute: z.number().int().min(0).max(JOBS_PER_MINUTE_MAX).optional(),
+  muteWebhooks: z
+    .boolean()
+    .optional()
+    .describe("Send none of the account's events to webhook endpoints. For test accounts"),
   cycleAnchor: z
     .string()
     .regex(ISO_INSTANT, "Must be an ISO date, or a date-time with a UTC offset")

@@ -9,6 +9,7 @@ import { BODY_BYTES_MAX, readJsonBody } from "./body.ts";
 import { explainToSession, readCaller, UNAUTHORIZED_HEADERS } from "./caller.ts";
 import { catalogRoutes } from "./catalog-routes.ts";
 import { customerRoutes } from "./customer-routes.ts";
+import { grantRoutes } from "./grant-routes.ts";
 import { jobRoutes } from "./job-routes.ts";
 import { entryRoutes } from "./entry-routes.ts";
 import { eventRoutes } from "./event-routes.ts";
@@ -52,6 +53,7 @@ export const routes: readonly Route[] = [
   ...jobRoutes,
   ...usageRoutes,
   ...customerRoutes,
+  ...grantRoutes,
   ...catalogRoutes,
   ...webhookRoutes,
   ...linkRoutes,
@@ -289,6 +291,9 @@ function refusedCallResponse(error: BackendError, deps: ServerDeps): PlainRespon
     case "not_found":
     case "customer_conflict":
     case "limit_of_plan":
+    case "key_conflict":
+    case "job_running":
+    case "plan_in_use":
       return problemResponse(error.refusedCode, sentence(error.message, "The request was refused"));
     case "unavailable":
       return problemResponse("unavailable", sentence(error.message, "Try again later"), {

@@ -21,7 +21,9 @@ const line = z.object({
   name: z.string(),
   plan: z.string().nullable(),
   agreementId: z.string().nullable(),
-  units: z.number().int().describe("The ledger's total, including corrections"),
+  units: z.number().int().describe("Billable units: the meter's total, including corrections"),
+  includedUnits: z.number().int().describe("Further usage that the plan included"),
+  prepaidUnits: z.number().int().describe("Further usage that grants paid for"),
   correctionUnits: z.number().int().describe("Written off or carried over by an operator"),
   projectedUnits: z.number().int().describe("Expected at the end of the cycle"),
   unitPrice: money,
@@ -57,6 +59,8 @@ const COLUMNS: Readonly<Record<string, (row: z.output<typeof line>) => Cell>> = 
   projectedAmount: (row) => decimal(row.projectedAmount),
   reconciliation: (row) => row.reconciliation,
   providerUnits: (row) => row.providerUnits,
+  includedUnits: (row) => row.includedUnits,
+  prepaidUnits: (row) => row.prepaidUnits,
 };
 
 export const statementRoute: Route = route({

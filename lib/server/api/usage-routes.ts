@@ -1,11 +1,12 @@
 import { z } from "zod";
+import { KEY_LENGTH_MAX } from "../../gate/request.ts";
 import { EVENTS_MAX } from "../../usage/event.ts";
 import { GROUP_BY_PATTERN, GROUPS_MAX, readSummary } from "../../usage/summary.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import { usage } from "./answer-schemas.ts";
 import { jsonResponse } from "./answers.ts";
 import { readCustomer } from "./caller.ts";
-import { entriesQuery, featureField } from "./request-schemas.ts";
+import { entriesQuery, featureField, text } from "./request-schemas.ts";
 import { type Route, route } from "./route.ts";
 import { processEvents, usageEvent, usageEventResult } from "./usage-events.ts";
 import { statementRoute } from "./statement-route.ts";
@@ -37,6 +38,15 @@ const summary = z.object({
   isComplete: z.boolean().describe("Whether every value is listed, with exact figures"),
 });
 
+const refund = z.object({
+  feature: z.string(),
+  cycle: z.string().describe("The cycle whose budget had paid"),
+  refundedUnits: z.number().int().describe("The sum of the three parts below"),
+  units: z.number().int().describe("Billable units, which leave the meter"),
+  includedUnits: z.number().int(),
+  prepaidUnits: z.number().int(),
+});
+
 export const usageRoutes: readonly Route[] = [
   route({
     method: "POST",
@@ -58,6 +68,28 @@ export const usageRoutes: readonly Route[] = [
     repeatAdvice: "Retry the whole batch: each key counts once.",
     handle: async ({ body, headers, backend, deps }) =>
       jsonResponse({ results: await processEvents(body.events, readCustomer(headers), backend, deps) }),
+  }),
+  route({
+    method: "POST",
+    path: "/usage/refunds",
+    operationId: "refundUsage",
+    summary: "Refund a job or a usage event",
+    tag: "Usage",
+    auth: "account",
+    scope: "jobs:write",
+    body: z.strictObject({
+      jobId: text(KEY_LENGTH_MAX).optional(),
+      eventKey: text(KEY_LENGTH_MAX).optional().describe("Send either jobId or eventKey"),
+    }),
+    answers: {
+      200: {
+        description: "The units were returned to whatever paid for them. Needs a service key",
+        schema: z.object({ refund, replayed: z.boolean().describe("It had already been refunded") }),
+      },
+    },
+    problems: ["not_found", "job_running"],
+    repeatAdvice: "It is safe to retry: usage is refunded once.",
+    handle: async ({ body, backend }) => jsonResponse(await backend.mutation(convexApi.usage.refund, body)),
   }),
   route({
     method: "GET",

@@ -210,7 +210,12 @@ describe("rate", () => {
     expect(countKinds(answers)).toEqual({ admitted: 120, refused: 120 });
     expect(answers.at(-1)).toEqual({
       kind: "refused",
-      refusal: { code: "rate_limited", limitPerMinute: 120, retryAfterMs: expect.closeTo(60_000, -2) },
+      refusal: {
+        code: "rate_limited",
+        feature: "tokens",
+        limitPerMinute: 120,
+        retryAfterMs: expect.closeTo(60_000, -2),
+      },
     });
     expect(await backend.readAll("refusals")).toHaveLength(1);
     expect(await tenant.admit({ key: "k0", units: 1 })).toMatchObject({ kind: "admitted", replayed: true });

@@ -116,9 +116,9 @@ describe("a batch", () => {
     expect(await backend.readAll("entries")).toMatchObject([
       { key: a, units: 10 },
       { key: b, units: 10 },
-      { key: old, units: 7 },
       { key: c, units: 4 },
       { key: lapsed, units: 2 },
+      { key: old, units: 7 },
     ]);
     expect(await operatorOf(backend).audit()).toMatchObject({ repaired: 0 });
   });

@@ -24,7 +24,7 @@ const preview = () => tenant.query<{ kind: string; refusal?: object }>("gate:pre
 const invalid = expect.objectContaining({ data: expect.objectContaining({ code: "invalid" }) });
 
 const overdueSinceMs = START_MS - DAYS * DAY_MS;
-const refusal = { code: "payment_overdue", overdueSinceMs, blockedSinceMs: START_MS };
+const refusal = { code: "payment_overdue", feature: "tokens", overdueSinceMs, blockedSinceMs: START_MS };
 
 describe("an overdue invoice", () => {
   test("blocks nothing until an operator says so", async () => {
@@ -85,7 +85,7 @@ describe("an overdue invoice", () => {
     await deliver(backend, customerEvent("invoice_overdue", "event_1", at(-1_000)));
     await settle(backend);
     expect(await tenant.admit({ key: "a", units: 10 })).toMatchObject({
-      refusal: { code: "payment_overdue", overdueSinceMs: START_MS - 1_000 },
+      refusal: { code: "payment_overdue", feature: "tokens", overdueSinceMs: START_MS - 1_000 },
     });
     await deliver(backend, customerEvent("payment_succeeded", "event_2", at(0)));
     await settle(backend);

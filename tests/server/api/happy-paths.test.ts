@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { catalogRoutes } from "../../../lib/server/api/catalog-routes.ts";
+import { grantRoutes } from "../../../lib/server/api/grant-routes.ts";
 import { customerRoutes } from "../../../lib/server/api/customer-routes.ts";
 import { usageRoutes } from "../../../lib/server/api/usage-routes.ts";
 import { webhookRoutes } from "../../../lib/server/api/webhook-routes.ts";
@@ -457,6 +458,7 @@ describe("a good request makes one Convex call and its answer has the documented
             ...usageRoutes,
             ...linkDataRoutes,
             ...customerRoutes,
+            ...grantRoutes,
             ...catalogRoutes,
             ...webhookRoutes,
             ...runRoutes,

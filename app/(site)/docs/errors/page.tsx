@@ -31,6 +31,8 @@ const NEXT: Record<ProblemCode, string> = {
     "Stop the work: the job ended or another worker took over. To rerun an ended job, use a new key.",
   not_running:
     "Check `job.status`. The job has ended, or it runs on your own worker, which Holdfast cannot kill.",
+  job_running: "Settle the job, then refund it.",
+  plan_in_use: "Move the plan's customers to another plan, then delete it.",
   step_conflict: "Charge the step that follows the last acknowledged step.",
   too_late: "The reminder is already due or delivered and cannot be changed.",
   event_running: "Retry shortly.",

@@ -1,0 +1,149 @@
+import { type Infer, v } from "convex/values";
+import { capIdentity } from "../../../lib/gate/caps";
+import { slicesOf, sumSlices } from "../../../lib/gate/slices";
+import type { Balance, BalanceId } from "../../../lib/gate/types";
+import { balanceIdValidator } from "../../../lib/gate/validators";
+import { internal } from "../../_generated/api";
+import type { Doc, Id } from "../../_generated/dataModel";
+import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "../../_generated/server";
+import { findRunningJobs, nextCursor } from "../../lib/lookups";
+import { findPlanOf } from "../catalog/plans";
+import { ENTRIES_MAX, shorten, TAIL_MAX, unitsOf } from "../ledger/entrySums";
+import { recordAct } from "../operations/auditLog";
+import { openReview } from "../operations/reviews";
+
+/** Audits grants and open cap windows: held units against running jobs, and used units against draws. */
+
+/** Rows that one query compares. Each reads up to `DRAWS_MAX` draws, or is left to `repair`. */
+const PAGE = 20;
+const DRAWS_MAX = ENTRIES_MAX / 2;
+
+/** The windows of one cap, or the grants if null. */
+export const balanceGroupValidator = v.union(v.object({ feature: v.string(), cap: v.string() }), v.null());
+export type BalanceGroup = Infer<typeof balanceGroupValidator>;
+
+type Reader = Pick<QueryCtx, "db">;
+
+export async function balanceGroupsOf(ctx: Reader, account: Doc<"accounts">): Promise<BalanceGroup[]> {
+  const caps = [...((await findPlanOf(ctx, account))?.caps ?? []), ...(account.caps ?? [])];
+  const groups = caps.map((cap) => ({ feature: cap.feature, cap: capIdentity(cap) }));
+  return account.grantCounts === undefined ? groups : [null, ...groups];
+}
+
+export async function checkBalances(
+  ctx: ActionCtx,
+  accountId: Id<"accounts">,
+  groups: readonly BalanceGroup[],
+  isTimeUp: () => boolean,
+): Promise<{ repaired: number; isWhole: boolean }> {
+  const { compare, repair } = internal.model.gate.balanceCheck;
+  const watch = { isTimeUp, onRows: () => Promise.resolve() };
+  const nowMs = Date.now();
+  let repaired = 0;
+  for (const group of groups) {
+    let cursor: string | null = null;
+    do {
+      const page: ComparedPage = await ctx.runQuery(compare, { accountId, group, nowMs, cursor });
+      for (const balanceId of page.suspects) {
+        if (!(await shorten(ctx, { kind: "balance", balanceId }, watch))) return { repaired, isWhole: false };
+        if (await ctx.runMutation(repair, { balanceId })) repaired += 1;
+      }
+      ({ cursor } = page);
+    } while (cursor !== null);
+  }
+  return { repaired, isWhole: true };
+}
+
+const comparedPageValidator = v.object({
+  /** Rows that differ, or that have too many draws to tell in this query. */
+  suspects: v.array(balanceIdValidator),
+  cursor: v.union(v.string(), v.null()),
+});
+type ComparedPage = Infer<typeof comparedPageValidator>;
+
+export const compare = internalQuery({
+  args: {
+    accountId: v.id("accounts"),
+    group: balanceGroupValidator,
+    nowMs: v.number(),
+    cursor: v.union(v.string(), v.null()),
+  },
+  returns: comparedPageValidator,
+  handler: async (ctx, { accountId, group, nowMs, cursor }): Promise<ComparedPage> => {
+    const rows =
+      group === null
+        ? ctx.db.query("grants").withIndex("by_account", (q) => q.eq("accountId", accountId))
+        : ctx.db
+            .query("capWindows")
+            .withIndex("by_end", (q) =>
+              q
+                .eq("accountId", accountId)
+                .eq("feature", group.feature)
+                .eq("cap", group.cap)
+                .gt("endMs", nowMs),
+            );
+    const page = await rows.paginate({ numItems: PAGE, cursor });
+    const running = await findRunningJobs(ctx, accountId, TAIL_MAX);
+    const suspects: BalanceId[] = [];
+    for (const row of page.page) {
+      const expected = await recompute(ctx, row._id, running, DRAWS_MAX);
+      if (expected === null || differs(row, expected)) suspects.push(row._id);
+    }
+    return { suspects, cursor: nextCursor(page) };
+  },
+});
+
+/** Compares again in its own snapshot. Returns whether it changed the row. */
+export const repair = internalMutation({
+  args: { balanceId: balanceIdValidator },
+  returns: v.boolean(),
+  handler: async (ctx, { balanceId }): Promise<boolean> => {
+    const row = await ctx.db.get(balanceId);
+    if (row === null) return false;
+    const { accountId, feature } = row;
+    const nowMs = Date.now();
+    const expected = await recompute(
+      ctx,
+      balanceId,
+      await findRunningJobs(ctx, accountId, TAIL_MAX),
+      TAIL_MAX,
+    );
+    if (expected === null) {
+      const detail = `check skipped: more than ${TAIL_MAX} running jobs or new entries`;
+      await openReview(ctx, { kind: "audit_too_large", subject: balanceId, accountId, detail, nowMs });
+      return false;
+    }
+    if (!differs(row, expected)) return false;
+    await ctx.db.patch(balanceId, {
+      ...expected,
+      ...("key" in row && { isUsedUp: expected.usedUnits >= row.units }),
+    });
+    const details = {
+      feature,
+      ...("key" in row ? { grant: row.key } : { cap: row.cap.trim() }),
+      usedBefore: row.usedUnits,
+      usedAfter: expected.usedUnits,
+      heldBefore: row.heldUnits,
+      heldAfter: expected.heldUnits,
+    };
+    await recordAct(ctx, { actor: "audit", action: "budget_repaired", accountId, details, nowMs });
+    return true;
+  },
+});
+
+/** Null if there are too many rows to read. */
+async function recompute(
+  ctx: Reader,
+  balanceId: BalanceId,
+  running: readonly Doc<"jobs">[],
+  drawsMax: number,
+): Promise<Balance | null> {
+  const drawn = await unitsOf(ctx, { kind: "balance", balanceId }, drawsMax);
+  if (drawn === null || running.length === TAIL_MAX) return null;
+  const heldUnits = sumSlices(running.flatMap(slicesOf)).balances.get(balanceId)?.heldUnits ?? 0;
+  return { usedUnits: drawn.units, heldUnits };
+}
+
+function differs(stored: Balance, expected: Balance): boolean {
+  return stored.usedUnits !== expected.usedUnits || stored.heldUnits !== expected.heldUnits;
+}

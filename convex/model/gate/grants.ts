@@ -1,0 +1,155 @@
+import { type Infer, type ObjectType, v } from "convex/values";
+import { GRANT_STATUSES, grantStatus, NEVER_MS, OPEN_GRANTS_MAX } from "../../../lib/gate/grants";
+import { remainingUnits } from "../../../lib/gate/quota";
+import { checkUnits } from "../../../lib/shared/units";
+import type { Doc, Id } from "../../_generated/dataModel";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { refuse } from "../../lib/functions";
+import { nextCursor } from "../../lib/lookups";
+import { requireFeature } from "../catalog/features";
+import { recordAct } from "../operations/auditLog";
+import { GateState } from "./state";
+import { grantCountOf } from "./terms";
+
+/** Prepaid units. The gate spends them; this module creates, shows and revokes them. */
+
+const nullableNumber = v.union(v.number(), v.null());
+
+export const grantValidator = v.object({
+  key: v.string(),
+  feature: v.string(),
+  status: v.union(...GRANT_STATUSES.map((status) => v.literal(status))),
+  units: v.number(),
+  usedUnits: v.number(),
+  heldUnits: v.number(),
+  /** Neither used nor held. They can be spent only while the grant is active. */
+  freeUnits: v.number(),
+  expiresAtMs: nullableNumber,
+  revokedAtMs: nullableNumber,
+  createdAtMs: v.number(),
+});
+type GrantView = Infer<typeof grantValidator>;
+
+export const grantArgs = {
+  key: v.string(),
+  feature: v.optional(v.string()),
+  units: v.number(),
+  expiresAtMs: v.optional(nullableNumber),
+};
+
+export const savedGrantValidator = v.object({ grant: grantValidator, created: v.boolean() });
+
+export function viewGrant(grant: Doc<"grants">, nowMs: number): GrantView {
+  const { key, feature, units, usedUnits, heldUnits, expiresAtMs, revokedAtMs, createdAtMs } = grant;
+  const amounts = { units, usedUnits, heldUnits, freeUnits: remainingUnits(units, grant) };
+  return {
+    key,
+    feature,
+    status: grantStatus(grant, nowMs),
+    ...amounts,
+    expiresAtMs,
+    revokedAtMs,
+    createdAtMs,
+  };
+}
+
+/** Creates a grant once per key. A repeat returns it unchanged, even after it has expired or been revoked. */
+export async function saveGrant(
+  ctx: MutationCtx,
+  account: Doc<"accounts">,
+  input: ObjectType<typeof grantArgs>,
+  actor: string,
+  nowMs: number,
+): Promise<Infer<typeof savedGrantValidator>> {
+  const { key, units, expiresAtMs = null } = input;
+  const accountId = account._id;
+  const feature = await requireFeature(ctx, input.feature);
+  const wanted = { feature, units, expiresAtMs };
+  const existing = await findGrant(ctx, accountId, key);
+  if (existing !== null) {
+    const differences = (["feature", "units", "expiresAtMs"] as const)
+      .filter((field) => existing[field] !== wanted[field])
+      .map((field) => `${field} was ${existing[field]} and is ${wanted[field]}`);
+    if (differences.length > 0)
+      refuse("key_conflict", `This key was used for a different grant: ${differences.join(", ")}`);
+    return { grant: viewGrant(existing, nowMs), created: false };
+  }
+
+  const error = checkUnits("units", units, { minimum: 1 });
+  if (error !== null) refuse("invalid", error.message);
+  if (expiresAtMs !== null && !(expiresAtMs > nowMs))
+    refuse("invalid", "expiresAtMs must be in the future, as a Unix time in milliseconds");
+  if ((await new GateState(ctx, account, nowMs).grants(feature)).length >= OPEN_GRANTS_MAX)
+    refuse("customer_conflict", `A customer can have at most ${OPEN_GRANTS_MAX} active grants per feature`);
+
+  const unused = { usedUnits: 0, heldUnits: 0, isUsedUp: false, revokedAtMs: null };
+  const fields = {
+    accountId,
+    key,
+    ...wanted,
+    ...unused,
+    endsAtMs: expiresAtMs ?? NEVER_MS,
+    createdAtMs: nowMs,
+  };
+  const _id = await ctx.db.insert("grants", fields);
+  await ctx.db.patch(accountId, {
+    grantCounts: { ...account.grantCounts, [feature]: grantCountOf(account, feature) + 1 },
+  });
+  await recordAct(ctx, { actor, action: "grant_created", accountId, details: { key, ...wanted }, nowMs });
+  return { grant: viewGrant({ _id, _creationTime: nowMs, ...fields }, nowMs), created: true };
+}
+
+/** Ends a grant now. Running jobs can still spend what they hold of it. */
+export async function revokeGrant(
+  ctx: MutationCtx,
+  accountId: Id<"accounts">,
+  key: string,
+  actor: string,
+  nowMs: number,
+): Promise<GrantView> {
+  const grant = await requireGrant(ctx, accountId, key);
+  if (grant.endsAtMs <= nowMs) return viewGrant(grant, nowMs);
+  // 0, not the current time: a clock that is set back must not reopen it.
+  const patch = { revokedAtMs: nowMs, endsAtMs: 0 };
+  await ctx.db.patch(grant._id, patch);
+  const view = viewGrant({ ...grant, ...patch }, nowMs);
+  const details = { key, feature: view.feature, freeUnits: view.freeUnits, heldUnits: view.heldUnits };
+  await recordAct(ctx, { actor, action: "grant_revoked", accountId, details, nowMs });
+  return view;
+}
+
+export async function requireGrant(
+  ctx: Pick<QueryCtx, "db">,
+  accountId: Id<"accounts">,
+  key: string,
+): Promise<Doc<"grants">> {
+  return (
+    (await findGrant(ctx, accountId, key)) ?? refuse("not_found", `No such grant: ${JSON.stringify(key)}`)
+  );
+}
+
+/** A page of an account's grants in any status, newest first. */
+export async function listGrants(
+  ctx: Pick<QueryCtx, "db">,
+  accountId: Id<"accounts">,
+  { cursor, limit }: { cursor: string | null; limit: number },
+  nowMs: number,
+): Promise<{ grants: GrantView[]; cursor: string | null }> {
+  const page = await ctx.db
+    .query("grants")
+    .withIndex("by_account", (q) => q.eq("accountId", accountId))
+    .order("desc")
+    .paginate({ numItems: limit, cursor });
+  return { grants: page.page.map((grant) => viewGrant(grant, nowMs)), cursor: nextCursor(page) };
+}
+
+function findGrant(
+  ctx: Pick<QueryCtx, "db">,
+  accountId: Id<"accounts">,
+  key: string,
+): Promise<Doc<"grants"> | null> {
+  return ctx.db
+    .query("grants")
+    .withIndex("by_account_key", (q) => q.eq("accountId", accountId).eq("key", key))
+    .first();
+}

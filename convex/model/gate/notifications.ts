@@ -1,0 +1,110 @@
+import { hoursOf } from "../../../lib/gate/caps";
+import { hasReached, type WebhookEvent } from "../../../lib/usage/webhook-events";
+import type { Doc } from "../../_generated/dataModel";
+import { endpointsOf, queueWebhook } from "../alerts/queue";
+import type { RefusedRequest } from "./refusals";
+import type { BudgetRow } from "./state";
+import { capsOf, grantCountOf } from "./terms";
+import type { UnitOfWork } from "./unitOfWork";
+
+/** The webhooks that follow from usage and refusals. Each row remembers which of its events were queued. */
+
+type Row = BudgetRow | Doc<"grants"> | Doc<"capWindows">;
+
+/** Bounds a row whose limit changes again and again. */
+const NOTIFIED_MAX = 200;
+
+/** Queues `usage.threshold_reached` once per limit and percentage. */
+export async function notifyBudget(unit: UnitOfWork, budget: BudgetRow): Promise<void> {
+  const { feature, cycle, usedUnits } = budget;
+  const type = "usage.threshold_reached";
+  // Today's limit says nothing about a cycle that has ended.
+  if (cycle !== unit.cycle.name || (await subscribers(unit, type)).length === 0) return;
+  const limitUnits = (await unit.limitRow(feature))?.limitUnits ?? null;
+  if (limitUnits !== null)
+    await notifyThresholds(unit, budget, type, limitUnits, { feature, cycle, usedUnits, limitUnits });
+}
+
+/** Queues `grant.threshold_reached` once per grant and percentage. */
+export async function notifyGrant(unit: UnitOfWork, grant: Doc<"grants">): Promise<void> {
+  const { feature, key, units, usedUnits, expiresAtMs, endsAtMs } = grant;
+  if (usedUnits === 0 || endsAtMs <= unit.nowMs) return;
+  await notifyThresholds(unit, grant, "grant.threshold_reached", units, {
+    feature,
+    key,
+    units,
+    usedUnits,
+    expiresAtMs,
+  });
+}
+
+/**
+ * Queues `usage.limit_reached` once per cap window, or else once per cycle and limit. A new grant allows another, so
+ * that a backend hears when each top-up runs out.
+ */
+export async function notifyLimitReached(
+  unit: UnitOfWork,
+  { feature, refusal }: RefusedRequest,
+): Promise<void> {
+  if (refusal.code !== "limit_reached" && refusal.code !== "held_by_running_jobs") return;
+  const budget = await unit.budget(feature);
+  // A lowered limit can put the usage past a threshold without any new usage.
+  await notifyBudget(unit, budget);
+  const type = "usage.limit_reached";
+  const endpoints = await subscribers(unit, type);
+  if (refusal.code !== "limit_reached" || endpoints.length === 0) return;
+
+  const {
+    usedUnits,
+    heldUnits,
+    limitUnits,
+    requestedUnits,
+    cap,
+    resetsAtMs = refusal.nextCycleStartMs,
+  } = refusal;
+  const numbers = { usedUnits, heldUnits, limitUnits, requestedUnits, resetsAtMs };
+  const data = { feature, cycle: budget.cycle, ...numbers, cap };
+  const definition = capsOf(unit.account, await unit.plan(), feature).find(({ key }) => key === cap?.key);
+  if (definition === undefined) {
+    const name = `limit of ${limitUnits} with ${grantCountOf(unit.account, feature)} grants`;
+    return await notifyOnce(unit, budget, name, type, data, endpoints);
+  }
+  const window = await unit.window(definition, cap?.value ?? null);
+  // A refusal must not start a window that runs from first use.
+  const row = window.id === null && hoursOf(definition.per) !== null ? budget : await unit.openWindow(window);
+  await notifyOnce(unit, row, `cap ${definition.key} of ${window.units}`, type, data, endpoints);
+}
+
+async function notifyThresholds(
+  unit: UnitOfWork,
+  row: Row,
+  type: WebhookEvent,
+  sizeUnits: number,
+  data: object,
+): Promise<void> {
+  const endpoints = await subscribers(unit, type);
+  for (const threshold of endpoints.flatMap(({ thresholds }) => thresholds).toSorted((a, b) => a - b)) {
+    if (!hasReached(row.usedUnits, sizeUnits, threshold)) return;
+    const receivers = endpoints.filter(({ thresholds }) => thresholds.includes(threshold));
+    await notifyOnce(unit, row, `${threshold}% of ${sizeUnits}`, type, { ...data, threshold }, receivers);
+  }
+}
+
+async function notifyOnce(
+  unit: UnitOfWork,
+  row: Row,
+  name: string,
+  type: WebhookEvent,
+  data: object,
+  endpoints: readonly Doc<"webhookEndpoints">[],
+): Promise<void> {
+  const { notified = [] } = row;
+  if (notified.includes(name)) return;
+  unit.markNotified(row, [...notified, name].slice(-NOTIFIED_MAX));
+  await queueWebhook(unit.ctx, { type, account: unit.account, data, nowMs: unit.nowMs }, endpoints);
+}
+
+async function subscribers(unit: UnitOfWork, type: WebhookEvent): Promise<Doc<"webhookEndpoints">[]> {
+  const endpoints = await unit.once("endpoints", () => endpointsOf(unit.ctx, unit.account));
+  return endpoints.filter(({ events }) => events.includes(type));
+}

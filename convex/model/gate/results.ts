@@ -1,0 +1,64 @@
+import { v } from "convex/values";
+import { jobViewValidator, limitViewValidator, refusalValidator } from "../../../lib/gate/validators";
+import {
+  leaseLostValidator,
+  notFoundValidator,
+  notRunningValidator,
+  refreshNeededValidator,
+  refreshPendingValidator,
+  refusedValidator,
+} from "../../tables/validators";
+
+/** The results of the gate's calls. */
+
+const job = jobViewValidator;
+const noHold = [refusedValidator, refreshNeededValidator, refreshPendingValidator] as const;
+const noJob = [leaseLostValidator, notRunningValidator, notFoundValidator] as const;
+
+export const admitReturns = v.union(
+  v.object({ kind: v.literal("admitted"), job, replayed: v.boolean(), limit: limitViewValidator }),
+  ...noHold,
+);
+
+export const chargeReturns = v.union(
+  v.object({
+    kind: v.literal("charged"),
+    job,
+    chargedUnits: v.number(),
+    capped: v.boolean(),
+    replayed: v.boolean(),
+  }),
+  v.object({
+    kind: v.literal("step_conflict"),
+    job,
+    expectedStep: v.number(),
+    recordedUnits: v.optional(v.number()),
+    requestedUnits: v.optional(v.number()),
+  }),
+  ...noJob,
+  refusedValidator,
+);
+
+export const heartbeatReturns = v.union(v.object({ kind: v.literal("renewed"), job }), ...noJob);
+
+export const extendReturns = v.union(v.object({ kind: v.literal("extended"), job }), ...noHold, ...noJob);
+
+export const settleReturns = v.union(
+  v.object({ kind: v.literal("settled"), job, replayed: v.boolean() }),
+  leaseLostValidator,
+  notFoundValidator,
+  refusedValidator,
+);
+
+export const previewReturns = v.union(
+  v.object({
+    kind: v.literal("would_admit"),
+    requestedUnits: v.number(),
+    heldUnits: v.number(),
+    usedUnits: v.number(),
+    freeUnits: v.union(v.number(), v.null()),
+    limit: limitViewValidator,
+  }),
+  v.object({ kind: v.literal("would_refuse"), refusal: refusalValidator }),
+  v.object({ kind: v.literal("refresh_needed") }),
+);

@@ -1,0 +1,51 @@
+import type { Balance, BalanceId, Job, Slice } from "./types.ts";
+
+/** A hold is a list of slices. Each names its payer and the cap windows that it counts against. */
+
+/** Bounds the job's row. It is above the most that one admission can take: every open grant, and the budget twice. */
+export const SLICES_MAX = 256;
+
+/** A job stores no slices while the budget pays for its whole hold and no cap applies. */
+export function slicesOf({ slices, heldUnits }: Pick<Job, "slices" | "heldUnits">): readonly Slice[] {
+  return slices ?? [{ units: heldUnits }];
+}
+
+/** The slices as a job stores them, with equal neighbours merged. */
+export function packSlices(slices: readonly Slice[]): Slice[] | undefined {
+  const packed: Slice[] = [];
+  for (const slice of slices) {
+    const last = packed.at(-1);
+    if (last !== undefined && String(balanceIdsOf(last)) === String(balanceIdsOf(slice)))
+      packed[packed.length - 1] = { ...last, units: last.units + slice.units };
+    else packed.push(slice);
+  }
+  return packed.every((slice) => balanceIdsOf(slice).length === 0) ? undefined : packed;
+}
+
+export interface SliceTotals {
+  readonly budget: Balance;
+  /** By grant and cap window. */
+  readonly balances: ReadonlyMap<BalanceId, Balance>;
+}
+
+/** What the slices hold in each row, and what each row pays when `usedUnits` consume them in order. */
+export function sumSlices(slices: readonly Slice[], usedUnits = 0): SliceTotals {
+  let budget: Balance = { usedUnits: 0, heldUnits: 0 };
+  const balances = new Map<BalanceId, Balance>();
+  let unpaidUnits = usedUnits;
+  for (const slice of slices) {
+    const paidUnits = Math.min(unpaidUnits, slice.units);
+    unpaidUnits -= paidUnits;
+    const add = (sum?: Balance): Balance => ({
+      usedUnits: (sum?.usedUnits ?? 0) + paidUnits,
+      heldUnits: (sum?.heldUnits ?? 0) + slice.units,
+    });
+    if (slice.grantId === undefined) budget = add(budget);
+    for (const id of balanceIdsOf(slice)) balances.set(id, add(balances.get(id)));
+  }
+  return { budget, balances };
+}
+
+function balanceIdsOf({ grantId, windowIds = [] }: Slice): BalanceId[] {
+  return grantId === undefined ? windowIds : [grantId, ...windowIds];
+}

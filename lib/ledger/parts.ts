@@ -1,0 +1,44 @@
+/** Usage that reaches no meter. Stored rows omit a part that is zero. */
+export interface UnbilledParts {
+  /** Covered by the plan's included units. */
+  readonly includedUnits?: number;
+  /** Paid by grants. */
+  readonly prepaidUnits?: number;
+}
+
+/** Usage by who pays for it. `units` is the billable part, which is the only one that a meter counts. */
+export interface Parts extends UnbilledParts {
+  readonly units: number;
+}
+
+export function makeParts(units: number, includedUnits = 0, prepaidUnits = 0): Parts {
+  return {
+    units,
+    ...(includedUnits !== 0 && { includedUnits }),
+    ...(prepaidUnits !== 0 && { prepaidUnits }),
+  };
+}
+
+export function sumParts(rows: readonly Parts[]): Required<Parts> {
+  const sum = { units: 0, includedUnits: 0, prepaidUnits: 0 };
+  for (const { units, includedUnits = 0, prepaidUnits = 0 } of rows) {
+    sum.units += units;
+    sum.includedUnits += includedUnits;
+    sum.prepaidUnits += prepaidUnits;
+  }
+  return sum;
+}
+
+/** Subtracts from zero, because negating 0 would store -0. */
+export function negateParts({ units, includedUnits = 0, prepaidUnits = 0 }: Parts): Parts {
+  return makeParts(0 - units, 0 - includedUnits, 0 - prepaidUnits);
+}
+
+/** All the usage, whoever pays. */
+export function usageOf({ units, includedUnits = 0, prepaidUnits = 0 }: Parts): number {
+  return units + includedUnits + prepaidUnits;
+}
+
+export function isEmpty({ units, includedUnits = 0, prepaidUnits = 0 }: Parts): boolean {
+  return units === 0 && includedUnits === 0 && prepaidUnits === 0;
+}

@@ -1,0 +1,74 @@
+import { z } from "zod";
+import { FEATURE_TOKENS } from "../../billing/features.ts";
+import { CAP_OVERRIDES_MAX, CAP_PERIOD_RULE, CAPS_PER_FEATURE_MAX } from "../../gate/caps.ts";
+import { JOBS_PER_MINUTE_MAX } from "../../gate/rate.ts";
+import type { Cap } from "../../gate/types.ts";
+import { METADATA_VALUE_LENGTH_MAX } from "../../usage/metadata.ts";
+import { catalogKey, text, units } from "./request-schemas.ts";
+
+/** The settings that plans and customers share. */
+
+const overrides = z
+  .record(text(METADATA_VALUE_LENGTH_MAX), units(0, "Units per window"))
+  .describe(`Other sizes for named values of \`by\`. At most ${CAP_OVERRIDES_MAX} across all caps`);
+
+const cap = z.object({
+  key: catalogKey.describe("Unique per feature. A customer's cap replaces the plan's cap with the same key"),
+  feature: catalogKey,
+  units: units(0, "Units per window"),
+  per: z
+    .string()
+    .describe(`The window. It ${CAP_PERIOD_RULE}. Days and weeks are in UTC; hours run from first use`),
+  by: catalogKey.optional().describe("A metadata key, such as member. Each value has its own window"),
+  counts: z
+    .enum(["all", "plan"])
+    .optional()
+    .describe("With plan, grants continue past the cap. Defaults to all"),
+  overrides: overrides.optional(),
+});
+
+const capInput = z.strictObject({
+  ...cap.shape,
+  feature: catalogKey.default(FEATURE_TOKENS),
+  overrides: overrides
+    .transform((sizes) => Object.entries(sizes).map(([value, size]) => ({ value, units: size })))
+    .optional(),
+});
+
+const included = z.record(catalogKey, units(0, "Units per cycle that are not billed"));
+const jobsPerMinute = z.number().int().min(0).max(JOBS_PER_MINUTE_MAX);
+const KEPT = "If omitted, it is unchanged; null clears it";
+
+export const pricingFields = {
+  included: included.optional(),
+  caps: z.array(cap).optional(),
+  jobsPerMinute: jobsPerMinute.optional(),
+};
+
+export const pricingBody = {
+  included: included
+    .nullable()
+    .optional()
+    .describe(`Units per cycle that are not billed, by feature. ${KEPT}`),
+  caps: z
+    .array(capInput)
+    .nullable()
+    .optional()
+    .describe(`Limits per window, at most ${CAPS_PER_FEATURE_MAX} per feature. ${KEPT}`),
+  jobsPerMinute: jobsPerMinute.nullable().optional().describe(`New jobs per minute. ${KEPT}`),
+};
+
+/** Shows stored caps as the API accepts them, with `overrides` as an object. */
+export function withCapOverrides<Owner extends { caps?: Cap[] }>({
+  caps,
+  ...owner
+}: Owner): Omit<Owner, "caps"> & { caps?: z.output<typeof cap>[] } {
+  return {
+    ...owner,
+    caps: caps?.map((each) => ({
+      ...each,
+      overrides:
+        each.overrides && Object.fromEntries(each.overrides.map(({ value, units: size }) => [value, size])),
+    })),
+  };
+}

@@ -1,0 +1,51 @@
+import { expect, onTestFinished } from "vitest";
+import { openProduct, openReceiver } from "./product.ts";
+
+/** One customer, `acme`, on a local plan. The clock starts at noon UTC. The audit must find nothing when the test ends. */
+export async function openPriced(plan: object | null, customerFields: object = {}) {
+  const product = await openProduct();
+  const { operator, service, backend } = product;
+  if (plan !== null)
+    expect(await operator("PUT /plans/pro", { name: "Pro", ...plan })).toMatchObject({ status: 200 });
+  const acme = await product.customer("acme", { plan: plan && "pro", ...customerFields });
+  onTestFinished(async () => {
+    expect(await operator("POST /ops/audit")).toMatchObject({ repaired: 0 });
+  });
+  let count = 0;
+  const hold = (units: number, fields: object = {}) =>
+    acme("POST /jobs", { key: `job ${count++}`, units, ...fields });
+  const settle = ({ job }: { job: { id: string } }, usedUnits: number) =>
+    acme(`POST /jobs/${job.id}/settle`, { outcome: "completed", usedUnits });
+  return {
+    ...product,
+    acme,
+    hold,
+    settle,
+    use: async (units: number, fields: object = {}) => await settle(await hold(units, fields), units),
+    extend: ({ job }: { job: { id: string } }, units: number) =>
+      acme(`POST /jobs/${job.id}/extend`, { units, fence: 1 }),
+    event: async (units: number, fields: object = {}) =>
+      (await acme("POST /usage/events", { events: [{ key: `event ${count++}`, units, ...fields }] }))
+        .results[0],
+    grant: (key: string, units: number, fields: object = {}) =>
+      service(`PUT /customers/acme/grants/${key}`, { feature: "tokens", units, ...fields }),
+    grantOf: async (key: string) => (await service(`GET /customers/acme/grants/${key}`)).grant,
+    usage: () => acme("GET /usage"),
+    /** The statement's only line. Its `units` is the meter. */
+    line: async (query = "") => (await acme(`GET /usage/statement${query}`)).lines[0],
+    /** Moves the clock without running every cron on the way. */
+    jumpTo: async (instant: string) => {
+      backend.clock.set(Date.parse(instant));
+      await backend.advanceMs(0);
+    },
+    /** Returns a function that lists the data of the events delivered so far. */
+    async listen(type: string) {
+      const receiver = await openReceiver();
+      const { secret } = await operator("POST /webhook-endpoints", { url: receiver.url, events: [type] });
+      return async () => {
+        await backend.advanceMs(0);
+        return receiver.events(secret).map(({ data }) => data);
+      };
+    },
+  };
+}
