@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { sumUnits } from "../../lib/gate/audit.ts";
 import { capsError, windowAt } from "../../lib/gate/caps.ts";
@@ -89,7 +89,7 @@ test.each<[string, Cap[]]>([
     [{ ...cap, per }],
   ]),
   ["twice", [cap, { ...cap, per: "week" }]],
-  ["at most 4", [..."abcde"].map((key) => ({ ...cap, key }))],
+  ["at most 4", ["a", "b", "c", "d", "e"].map((key) => ({ ...cap, key }))],
   ["requires by", [{ ...cap, overrides: [{ value: "ann", units: 1 }] }]],
   ["overrides.ann", [{ ...cap, by: "member", overrides: [{ value: "ann", units: -1 }] }]],
 ])("invalid caps name the cause: %s", (cause, caps) => {

@@ -1,7 +1,7 @@
 import { expect, onTestFinished } from "vitest";
 import { openProduct, openReceiver } from "./product.ts";
 
-/** One customer, `acme`, on a local plan. The clock starts at noon UTC. The audit must find nothing when the test ends. */
+/** One customer, `acme`, on a local plan. The clock starts on 2026-10-10 at noon UTC. The audit must find nothing when the test ends. */
 export async function openPriced(plan: object | null, customerFields: object = {}) {
   const product = await openProduct();
   const { operator, service, backend } = product;
@@ -35,8 +35,8 @@ export async function openPriced(plan: object | null, customerFields: object = {
     line: async (query = "") => (await acme(`GET /usage/statement${query}`)).lines[0],
     /** Moves the clock without running every cron on the way. */
     jumpTo: async (instant: string) => {
-      backend.clock.set(Date.parse(instant));
-      await backend.advanceMs(0);
+      backend.clock.setMs(Date.parse(instant));
+      await backend.engine.settled();
     },
     /** Returns a function that lists the data of the events delivered so far. */
     async listen(type: string) {
