@@ -40,6 +40,7 @@ const IDEMPOTENT_POSTS: readonly (keyof Operations)[] = [
   "renewLease",
   "settleJob",
   "recordUsageEvents",
+  "refundUsage",
 ];
 
 export function createCall(options: ApiOptions): Call {

@@ -35,10 +35,24 @@ export class Holdfast {
       this.call("deleteCustomer", { ...params, externalId }),
   };
 
+  readonly grants = {
+    /** Adds prepaid units once per `key`. Use the id of the payment. */
+    create: (externalId: string, params: Params<"putGrant">) =>
+      this.call("putGrant", { ...params, externalId }),
+    get: (externalId: string, key: string, params?: RequestOptions) =>
+      this.call("getGrant", { ...params, externalId, key }),
+    list: (externalId: string, params?: Params<"listGrants">) =>
+      this.call("listGrants", { ...params, externalId }),
+    revoke: (externalId: string, key: string, params?: RequestOptions) =>
+      this.call("revokeGrant", { ...params, externalId, key }),
+  };
+
   readonly usage = {
     get: (params: Params<"getUsage"> = {}) => this.call("getUsage", params),
     summary: (params: Params<"getUsageSummary"> = {}) => this.call("getUsageSummary", params),
     entries: (params: Omit<Params<"listEntries">, "format"> = {}) => this.call("listEntries", params),
+    /** Returns the units of one job or event to whatever paid for them. */
+    refund: (params: Input<"refundUsage"> & RequestOptions) => this.call("refundUsage", params),
   };
 
   readonly events = {

@@ -1,4 +1,4 @@
-import type { Job, Reminder } from "./api.generated.ts";
+import type { CapWindow, Job, Reminder } from "./api.generated.ts";
 
 /** Any event, including types that a newer server adds. */
 export interface WebhookEvent {
@@ -29,7 +29,7 @@ export interface WebhookEventData {
     requestedUnits: number;
     resetsAtMs: number;
     /** Present when a cap refused the request. */
-    cap?: { key: string; per: string; by?: string; value?: string | null };
+    cap?: CapWindow;
   };
   "grant.threshold_reached": {
     feature: string;

@@ -21,6 +21,23 @@ test.each(["auth0|42", "a+b@example.com", "Köln/東京 50%"])(
   },
 );
 
+test("grants units, works within a cap, and refunds a job after a lost response", async () => {
+  const { client, customer } = await holdfast.createCustomer(0);
+  await client.customers.upsert(customer, { caps: [{ key: "daily", units: 30, per: "day" }] });
+  await client.grants.create(customer, { key: "pi_1/a", units: 100 });
+  const job = await client.start({ customer, units: 10 });
+  expect(await job.charge(50)).toEqual({ chargedUnits: 30, capped: true });
+  holdfast.responsesToDrop.add("refunds");
+  expect(await client.usage.refund({ customer, jobId: job.id! })).toMatchObject({
+    refund: { prepaidUnits: 30 },
+    replayed: true,
+  });
+  expect(await client.grants.revoke(customer, "pi_1/a")).toMatchObject({ grant: { freeUnits: 100 } });
+  expect((await client.grants.list(customer)).grants).toEqual([
+    (await client.grants.get(customer, "pi_1/a")).grant,
+  ]);
+});
+
 test("records events for any feature", async () => {
   const { client, customer } = await holdfast.createCustomer(0);
   await holdfast.operator("PUT", "/features/images", { name: "Images" });
