@@ -11,11 +11,12 @@ import { processDeps } from "../../lib/server/process-deps.ts";
 import { BACKEND_ENV, SERVER_SECRET } from "../helpers/backend.ts";
 import { localBackend } from "../helpers/local-backend.ts";
 
-const OPERATOR_KEY = "hf_op_sdk-tests";
+export const OPERATOR_KEY = "hf_op_sdk-tests";
 
 /** The real API handlers and Convex functions on a loopback port. Only the test moves the server's clock. */
-export async function startHoldfast() {
+export async function startHoldfast(startMs?: number) {
   const backend = await localBackend({
+    startMs,
     functionsDir: join(import.meta.dirname, "../../convex"),
     env: { ...BACKEND_ENV, HOLDFAST_OPERATOR_KEY_HASH: hashApiKey(OPERATOR_KEY) },
   });

@@ -13,6 +13,7 @@ const ORDER = [
   "concepts",
   "sdk",
   "usage-and-customers",
+  "pricing",
   "statements",
   "links",
   "webhooks",
