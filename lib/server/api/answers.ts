@@ -8,7 +8,12 @@ const PROBLEM_HEADERS = { "content-type": "application/problem+json", "cache-con
 /** Shortest wait that is worth naming in a Retry-After header, which counts whole seconds. */
 const RETRY_AFTER_MIN_SECONDS = 1;
 
-export function jsonResponse(body: unknown, status = 200): PlainResponse {
+/** A response whose type remembers its body, so that `route` can check it against the schema. `json` is never set. */
+export interface JsonResponse<Body> extends PlainResponse {
+  readonly json?: Body;
+}
+
+export function jsonResponse<const Body>(body: Body, status = 200): JsonResponse<Body> {
   return { status, headers: JSON_HEADERS, text: JSON.stringify(body) };
 }
 

@@ -5,6 +5,7 @@ import type { Answered, PublicFunction, Sent } from "../backend/convex-functions
 import type { ServerDeps } from "../deps.ts";
 import type { Answer, PlainRequest } from "../http/messages.ts";
 import type { scope as scopeSchema } from "./answer-schemas.ts";
+import type { JsonResponse } from "./answers.ts";
 import { noBody, noQuery } from "./request-schemas.ts";
 
 export type HttpMethod = "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
@@ -64,7 +65,7 @@ export interface Route {
   /** Overrides `BODY_BYTES_MAX`. Only for paths without parameters. */
   readonly bodyBytesMax?: number;
   readonly query: z.ZodObject;
-  readonly answers: Readonly<Record<number, AnswerDoc>>;
+  readonly answers: Answers;
   /** Codes of this route beside those that every route of its kind can answer. */
   readonly problems: readonly ProblemCode[];
   /** Of a write that may be sent again although no key or step says so: what to do when its answer was lost. */
@@ -74,7 +75,16 @@ export interface Route {
   ) => Promise<Answer>;
 }
 
-interface RouteDefinition<B extends z.ZodObject, Q extends z.ZodObject> {
+type Answers = Readonly<Record<number, AnswerDoc>>;
+
+type DeepReadonly<Value> = Value extends object
+  ? { readonly [Key in keyof Value]: DeepReadonly<Value[Key]> }
+  : Value;
+
+/** The JSON bodies that a route documents. A response without a schema can have any. */
+type BodyOf<Doc> = Doc extends { readonly schema: infer Schema } ? DeepReadonly<z.output<Schema>> : unknown;
+
+interface RouteDefinition<B extends z.ZodObject, Q extends z.ZodObject, A extends Answers> {
   readonly method: HttpMethod;
   readonly path: string;
   readonly operationId: string;
@@ -87,19 +97,23 @@ interface RouteDefinition<B extends z.ZodObject, Q extends z.ZodObject> {
   readonly fileType?: string;
   readonly bodyBytesMax?: number;
   readonly query?: Q;
-  readonly answers: Readonly<Record<number, AnswerDoc>>;
+  readonly answers: A;
   readonly problems?: readonly ProblemCode[];
   readonly repeatAdvice?: string;
-  readonly handle: (context: RouteContext<z.output<B>, z.output<Q>>) => Promise<Answer>;
+  readonly handle: (
+    context: RouteContext<z.output<B>, z.output<Q>>,
+  ) => Promise<JsonResponse<BodyOf<NoInfer<A>[keyof A]>> | Response>;
 }
 
 /**
- * Makes a line of the table. The handler sees the checked types of its schemas. A POST, PUT or PATCH without a body
+ * Makes a line of the table. Its schemas type the handler's input and its JSON responses. A POST, PUT or PATCH without a body
  * schema, and one whose fields are all optional, takes an empty body as `{}`.
  */
-export function route<B extends z.ZodObject = typeof noBody, Q extends z.ZodObject = typeof noQuery>(
-  definition: RouteDefinition<B, Q>,
-): Route {
+export function route<
+  B extends z.ZodObject = typeof noBody,
+  Q extends z.ZodObject = typeof noQuery,
+  A extends Answers = Answers,
+>(definition: RouteDefinition<B, Q, A>): Route {
   const { method, acceptsSession = false } = definition;
   assert(
     !acceptsSession || method === "GET",
