@@ -20,8 +20,9 @@ const ESCAPE = /%[0-9A-Fa-f]{2}/g;
 /** What means the same with and without an escape (RFC 3986, section 2.3). */
 const UNRESERVED = /[\w.~-]/;
 
-/** The last segment is the developer's own id, which may need escapes. The API's router decodes it. */
-const OWN_ID = /^\/api\/v1\/(?:customers|features|plans)\/(?!(?:\.|%2[eE]){1,2}$)[^/\\#\s]+$/;
+/** A segment with the developer's own id, which may need escapes. The API's router decodes it. */
+const ID = String.raw`(?!(?:\.|%2[eE]){1,2}(?:/|$))[^/\\#\s]+`;
+const OWN_ID = new RegExp(`^/api/v1/(?:(?:features|plans)/${ID}|customers/${ID}(?:/grants(?:/${ID})?)?)$`);
 
 const NEXT_OWN = "/_next/";
 const NEXT_FILES = "/_next/static/";

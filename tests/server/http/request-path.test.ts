@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { API_PREFIX, routes } from "../../../lib/server/api/router.ts";
 import { readPath } from "../../../lib/server/http/request-path.ts";
 
 describe("a path that is spelt as clients of ours spell it stays as it is", () => {
@@ -33,6 +34,8 @@ describe("another spelling of such a path leads to it", () => {
     ["/api/v1/usage/", "/api/v1/usage"],
     ["/\\api\\v1/usage", "/api/v1/usage"],
     ["/api/./auth/login", "/api/auth/login"],
+    ["/api/v1/customers/%2e%2E/grants/k", "/api/v1/grants/k"],
+    ["/api/v1/customers/a%40b/grants/..", "/api/v1/customers/a%40b"],
     ["/%7aCODE", "/zCODE"],
     ["/CODE/", "/CODE"],
     ["/a%5fb%2Dc", "/a_b-c"],
@@ -62,6 +65,7 @@ describe("what is no path here is none", () => {
     "/api%2Fv1%2Fusage",
     "/api%5cv1/usage",
     "/%2575sage",
+    "/api/v1/customers/a%40b/other",
     "/abc%20",
     "/abc%00",
     "/abc%",
@@ -82,4 +86,14 @@ describe("what is no path here is none", () => {
     expect(moved).toEqual({ kind: "moved", to: "/_next/data/build/abc.json" });
     expect(readPath("/_next/data/build/abc.json").kind).toBe("none");
   });
+});
+
+const OWN_IDS = /\{(?:key|externalId)\}/g;
+const pathsWithOwnIds = new Set(routes.map(({ path }) => path).filter((path) => path.match(OWN_IDS)));
+
+test.each([...pathsWithOwnIds])("%s accepts percent-encoded ids", (path) => {
+  for (const id of ["ada@example.com", "auth0|42", "gid://shop/Order/1", "100%", "März 東京", "..."]) {
+    const pathname = API_PREFIX + path.replaceAll(OWN_IDS, encodeURIComponent(id));
+    expect(readPath(pathname)).toEqual({ kind: "plain", pathname, search: "" });
+  }
 });
