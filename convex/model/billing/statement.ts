@@ -2,6 +2,7 @@ import { type Infer, v } from "convex/values";
 import { cycleAt, cycleByName } from "../../../lib/billing/cycle";
 import { FEATURE_CLICKS } from "../../../lib/billing/features";
 import { times } from "../../../lib/billing/money";
+import { NO_PLAN } from "../../../lib/billing/provider";
 import { expectedUnits, totalOf } from "../../../lib/billing/statement";
 import { prepaidUnitsOf } from "../../../lib/gate/quota";
 import { carriedKey, closingKey } from "../../../lib/ledger/late-usage";
@@ -74,9 +75,9 @@ export async function readStatement(
       .collect();
     if (meters.length === 0) continue;
     const unbilled = await unbilledUnitsLeft(state, feature);
-    // The gate stops usage at the limit, so the projection stops there too.
+    // The gate stops usage at the limit, so the projection stops there too. Without a plan, only grants pay.
     const limit = feature === FEATURE_CLICKS ? null : await state.limitRow(feature);
-    let freeUnits = limit?.limitUnits ?? Infinity;
+    let freeUnits = limit?.limitUnits ?? (limit?.refreshFailure === NO_PLAN ? 0 : Infinity);
     for (const meter of meters.toSorted((a, b) => a._creationTime - b._creationTime)) {
       const { agreementId } = meter;
       const parts = await ledgerPartsOf(ctx, meter._id);

@@ -233,3 +233,10 @@ test("the audit repairs grants, cap windows and included units", async () => {
   expect(await operator("POST /ops/audit")).toMatchObject({ repaired: 3 });
   expect(await usage()).toEqual(before);
 });
+
+test("a prepaid customer without a plan is projected no billable usage", async () => {
+  const { grant, use, line } = await openPriced(null);
+  await grant("pay_1", 100);
+  await use(85);
+  expect(await line()).toMatchObject({ units: 0, prepaidUnits: 85, projectedUnits: 0 });
+});
