@@ -116,9 +116,15 @@ function capText(
       detail,
       next: "Wait for a job to end.",
     };
-  if (requestedUnits > cap.units)
-    return { title: "The request exceeds a usage cap", detail, next: `Request at most ${count(cap.units)}.` };
-  return { title: "Usage cap reached", detail, next: `Wait for the reset on ${formatTime(resetsAtMs)}.` };
+  const reset = `the reset on ${formatTime(resetsAtMs)}`;
+  const less = `Request at most ${count(freeUnits)}`;
+  if (requestedUnits > cap.units) {
+    const later =
+      cap.units > 0 ? `Request at most ${count(cap.units)} after ${reset}` : "Ask for a higher cap";
+    return { title: "The request exceeds a usage cap", detail, next: `${freeUnits > 0 ? less : later}.` };
+  }
+  const next = freeUnits > 0 ? `${less}, or wait for ${reset}.` : `Wait for ${reset}.`;
+  return { title: "Usage cap reached", detail, next };
 }
 
 function prepaidText(numbers: QuotaNumbers, formatTime: (instantMs: number) => string): RefusalText {

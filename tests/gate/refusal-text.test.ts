@@ -227,3 +227,15 @@ test("whoever has the largest plan is told of no larger one", () => {
     expect(next(numbers, numbers.limitUnits ?? 100_000)).toBe(hasNot);
   }
 });
+
+test.each([
+  [4000, 250, 183, "Request at most 67."],
+  [4000, 250, 250, "Request at most 250 after the reset on <7>."],
+  [100, 250, 183, "Request at most 67, or wait for the reset on <7>."],
+  [100, 250, 250, "Wait for the reset on <7>."],
+  [1, 0, 0, "Ask for a higher cap."],
+])("a request for %i under a cap of %i with %i used suggests what fits", (asked, units, usedUnits, next) => {
+  const cap = { key: "daily", per: "day", counts: "all", units, usedUnits, heldUnits: 0 } as const;
+  const numbers = { ...room, requestedUnits: asked, freeUnits: units - usedUnits, resetsAtMs: 7 };
+  expect(text({ code: "limit_reached", ...numbers, cap }).next).toBe(next);
+});
