@@ -314,7 +314,9 @@ function refusedCallResponse(error: BackendError, deps: ServerDeps): PlainRespon
 
 function sentence(message: string, fallback: string): string {
   const text = message || fallback;
-  return `${text.charAt(0).toUpperCase()}${text.slice(1)}${text.endsWith(".") ? "" : "."}`;
+  // A field name, such as `expiresAtMs` or `caps.0.per`, keeps its case.
+  const first = /^[a-z]+(?:[A-Z]|\.\w)/.test(text) ? text.charAt(0) : text.charAt(0).toUpperCase();
+  return `${first}${text.slice(1)}${text.endsWith(".") ? "" : "."}`;
 }
 
 /** The id is what a caller may quote and what finds the line in the log; the cause stays on this side. */

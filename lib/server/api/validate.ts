@@ -12,7 +12,7 @@ const ERRORS_MAX = 20;
 export function validate<S extends z.ZodObject>(schema: S, input: unknown): z.output<S> {
   const result = schema.safeParse(input);
   if (result.success) {
-    refuseHalfCharacters(result.data, []);
+    refuseUnstorableText(input, [], schema);
     return withoutNegativeZero(result.data);
   }
   const faults = result.error.issues.flatMap((issue) => toFaults(issue, schema, input));
@@ -29,23 +29,28 @@ export function validate<S extends z.ZodObject>(schema: S, input: unknown): z.ou
 }
 
 /**
- * Half of a surrogate pair is no text: JSON can carry one, no database takes it, and that would be found out long after
- * this request looked fine. `JSON_DEPTH_MAX` bounds the recursion. Throws `ApiProblem`.
+ * Refuses what JSON can carry but would be lost: half of a surrogate pair, which no database accepts, and the name
+ * `__proto__`, which zod drops from records. A `z.unknown()` value is left to its own validation. `JSON_DEPTH_MAX` bounds
+ * the recursion. Throws `ApiProblem`.
  */
-function refuseHalfCharacters(value: unknown, path: string[]): void {
-  if (typeof value === "string") {
-    if (!/\p{Surrogate}/u.test(value)) return;
-    const message = "Must be well-formed Unicode.";
-    throw new ApiProblem("invalid", `${path.join(".")}: ${message}`, {
-      errors: [{ path: path.join("."), message }],
-    });
-  }
+function refuseUnstorableText(value: unknown, path: string[], schema: z.ZodType | undefined): void {
+  if (schema?.type === "unknown") return;
+  if (typeof value === "string" && /\p{Surrogate}/u.test(value))
+    throw invalidField(path.join("."), "Must be well-formed Unicode.");
   if (typeof value !== "object" || value === null) return;
   for (const [name, inner] of Object.entries(value)) {
+    refuseUnstorableText(name, path, undefined);
     path.push(name);
-    refuseHalfCharacters(inner, path);
+    if (name === "__proto__") throw invalidField(path.join("."), "This name is reserved.");
+    refuseUnstorableText(inner, path, schema && memberOf(schema, name));
     path.pop();
   }
+}
+
+function memberOf(schema: z.ZodType, name: string): z.ZodType | undefined {
+  if (schema.type === "array") return unwrap((schema as z.ZodArray).element);
+  const field = schema.type === "object" ? (schema as z.ZodObject).shape[name] : undefined;
+  return field && unwrap(field);
 }
 
 interface Range {
@@ -65,6 +70,8 @@ function toFaults(issue: z.core.$ZodIssue, schema: z.ZodType, input: unknown): F
       message: "Unknown field.",
     }));
   }
+  if (issue.code === "invalid_key")
+    return issue.issues.map(({ message }) => ({ path: path.join("."), message: `${message}.` }));
   const range = numericRange(schema, issue.path);
   if (range && typeof valueAt(input, issue.path) === "number") {
     return [

@@ -194,7 +194,7 @@ describe("a cycle anchor", () => {
     api.convex.on("accounts:create", { errorData: { code: "invalid", message } });
     const answer = await create("2026-01-31T25:00Z");
     expect(answer.status).toBe(400);
-    expect(answer.json).toMatchObject({ code: "invalid", detail: `C${message.slice(1)}.` });
+    expect(answer.json).toMatchObject({ code: "invalid", detail: `${message}.` });
   });
 });
 
