@@ -39,7 +39,7 @@ export async function openPriced(plan: object | null, customerFields: object = {
       await backend.engine.settled();
     },
     /** Returns a function that lists the data of the events delivered so far. */
-    async listen(type: string) {
+    listen: async (type: string) => {
       const receiver = await openReceiver();
       const { secret } = await operator("POST /webhook-endpoints", { url: receiver.url, events: [type] });
       return async () => {
