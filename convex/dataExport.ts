@@ -3,6 +3,7 @@ import { v } from "convex/values";
 import { FEATURE_TOKENS } from "../lib/billing/features";
 import { limitStateOf } from "../lib/gate/limit-state";
 import type { Doc } from "./_generated/dataModel";
+import { grantValidator, listGrants } from "./model/gate/grants";
 import { currentLimit } from "./model/gate/limits";
 import { entryReader, entryViewValidator } from "./model/ledger/entryViews";
 import { accountQuery } from "./lib/functions";
@@ -11,7 +12,7 @@ import { creditReasonValidator, planFactKindValidator } from "./tables/inboxVali
 import { linkValidator, view as viewLink } from "./model/links/links";
 import { nextCursor } from "./lib/lookups";
 import { refusalValidator } from "../lib/gate/validators";
-import { limitStateValidator, limitUnitsValidator } from "./tables/validators";
+import { limitStateValidator, limitUnitsValidator, unbilledFields } from "./tables/validators";
 
 /**
  * What the data export of a customer reads beside the lists of the API (jobs, reminders, keys): everything the account
@@ -41,7 +42,13 @@ export const usage = accountQuery({
   args: {},
   returns: v.object({
     cycles: v.array(
-      v.object({ feature: v.string(), cycle: v.string(), usedUnits: v.number(), heldUnits: v.number() }),
+      v.object({
+        feature: v.string(),
+        cycle: v.string(),
+        usedUnits: v.number(),
+        heldUnits: v.number(),
+        ...unbilledFields,
+      }),
     ),
     limitState: limitStateValidator,
     limit: v.union(
@@ -67,12 +74,54 @@ export const usage = accountQuery({
         ? null
         : { limitUnits: row.limitUnits, planKey: row.planKey, readAtMs: row.readAtMs };
     return {
-      cycles: budgets.map(({ feature, cycle, usedUnits, heldUnits }) => {
-        return { feature, cycle, usedUnits, heldUnits };
+      cycles: budgets.map(({ feature, cycle, usedUnits, heldUnits, includedUnits, prepaidUnits }) => {
+        return { feature, cycle, usedUnits, heldUnits, includedUnits, prepaidUnits };
       }),
       limitState: limitStateOf(limit),
       limit,
     };
+  },
+});
+
+/** Grants in any status. */
+export const grants = accountQuery({
+  scope: null,
+  args: cursorArgs,
+  returns: v.object({ rows: v.array(grantValidator), cursor: cursorValidator }),
+  handler: async (ctx, { cursor }) => {
+    const page = await listGrants(ctx, ctx.principal.accountId, { cursor, limit: LINES_PAGE }, Date.now());
+    return { rows: page.grants, cursor: page.cursor };
+  },
+});
+
+/** Open and ended windows, newest first within each cap. `cap` is the cap's key, period and metadata key. */
+export const capWindows = accountQuery({
+  scope: null,
+  args: cursorArgs,
+  returns: v.object({
+    rows: v.array(
+      v.object({
+        feature: v.string(),
+        cap: v.string(),
+        value: v.union(v.string(), v.null()),
+        startMs: v.number(),
+        endMs: v.number(),
+        usedUnits: v.number(),
+        heldUnits: v.number(),
+      }),
+    ),
+    cursor: cursorValidator,
+  }),
+  handler: async (ctx, { cursor }) => {
+    const page = await ctx.db
+      .query("capWindows")
+      .withIndex("by_end", (q) => q.eq("accountId", ctx.principal.accountId))
+      .order("desc")
+      .paginate({ numItems: LINES_PAGE, cursor });
+    const rows = page.page.map(({ feature, cap, value, startMs, endMs, usedUnits, heldUnits }) => {
+      return { feature, cap: cap.trimEnd(), value, startMs, endMs, usedUnits, heldUnits };
+    });
+    return { rows, cursor: nextCursor(page) };
   },
 });
 
@@ -211,6 +260,7 @@ export const refusals = accountQuery({
       v.object({
         key: v.string(),
         kind: v.string(),
+        isEvent: v.optional(v.boolean()),
         requestedUnits: v.number(),
         refusal: refusalValidator,
         atMs: v.number(),
@@ -225,8 +275,8 @@ export const refusals = accountQuery({
       .withIndex("by_account", (q) => q.eq("accountId", ctx.principal.accountId))
       .order("desc")
       .paginate({ numItems: LINES_PAGE, cursor });
-    const rows = page.page.map(({ key, kind, requestedUnits, refusal, atMs, times }) => {
-      return { key, kind, requestedUnits, refusal, atMs, times };
+    const rows = page.page.map(({ key, kind, isEvent, requestedUnits, refusal, atMs, times }) => {
+      return { key, kind, isEvent, requestedUnits, refusal, atMs, times };
     });
     return { rows, cursor: nextCursor(page) };
   },

@@ -28,6 +28,8 @@ export function exportParts(client: ConvexReactClient, features: readonly Featur
       },
     },
     { name: "refusals", read: (cursor) => client.query(dataExport.refusals, { cursor }) },
+    { name: "grants", read: (cursor) => client.query(dataExport.grants, { cursor }) },
+    { name: "capWindows", read: (cursor) => client.query(dataExport.capWindows, { cursor }) },
     { name: "entries", read: (cursor) => entries("tokens", cursor) },
     { name: "clicks", read: (cursor) => entries("clicks", cursor) },
     ...features

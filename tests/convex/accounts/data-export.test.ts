@@ -14,7 +14,17 @@ interface Page {
   readonly cursor: string | null;
 }
 
-const PAGED = ["links", "events", "credits", "refusals", "planChanges", "payments", "agreements"] as const;
+const PAGED = [
+  "links",
+  "events",
+  "credits",
+  "refusals",
+  "planChanges",
+  "payments",
+  "agreements",
+  "grants",
+  "capWindows",
+] as const;
 const UPGRADE = customerEvent("plan_changed", "event_1", new Date(START_MS).toISOString(), {
   plan: { key: PRO },
   agreement_id: "agreement_1",
@@ -92,6 +102,25 @@ test("pages give each row once: deleted links, clicks of all pages, bodies as si
   expect(await readAll("planChanges")).toMatchObject([{ eventId: "event_1", planKey: PRO }]);
   expect(await readAll("agreements")).toMatchObject([{ agreementId: "agreement_1" }]);
   expect(await readAll("payments")).toEqual([]);
+});
+
+test("ended grants and cap windows are exported, and only to their customer", async () => {
+  const used = { accountId, feature: "tokens", usedUnits: 3, heldUnits: 0 };
+  const ends = { expiresAtMs: 2, endsAtMs: 2, revokedAtMs: null, isUsedUp: false };
+  const rows = {
+    grants: { ...used, ...ends, key: "trial", units: 5, createdAtMs: 1 },
+    capWindows: { ...used, cap: "daily day member", value: "ann", startMs: 1, endMs: 2 },
+  };
+  await backend.mutation("signIn:link", { kindeUserId: "kp_b", customerId: null, email: null });
+  const names = exportParts(browser(me), BUILT_IN_FEATURES).map(({ name }) => name);
+  for (const [table, row] of Object.entries(rows)) {
+    await backend.mutation("testRows:insert", { table, row, times: 501 });
+    expect(names).toContain(table);
+    expect(await readAll(table)).toHaveLength(501);
+    expect(await readAll(table, {}, backend.as({ subject: "kp_b" }))).toEqual([]);
+  }
+  expect((await readAll("grants"))[0]).toMatchObject({ key: "trial", status: "expired", freeUnits: 2 });
+  expect((await readAll("capWindows"))[0]).toMatchObject({ value: "ann", usedUnits: 3 });
 });
 
 test("each fact of a long history is exported once", async () => {
