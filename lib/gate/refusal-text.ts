@@ -1,3 +1,4 @@
+import { FEATURE_TOKENS } from "../billing/features.ts";
 import { UNITS_MAX } from "../shared/units.ts";
 import { hoursOf } from "./caps.ts";
 import type { CapView, LimitUnknown, Refusal, QuotaNumbers } from "./types.ts";
@@ -143,14 +144,14 @@ function limitReachedText(
   formatTime: (instantMs: number) => string,
   largestUnits: number,
 ): RefusalText {
-  const { requestedUnits, limitUnits, usedUnits, heldUnits, freeUnits } = numbers;
+  const { requestedUnits, limitUnits, usedUnits, heldUnits, freeUnits, feature = FEATURE_TOKENS } = numbers;
   const detail =
     `You requested ${count(requestedUnits)}; ${count(freeUnits)} of ${count(limitUnits)} ` +
     `are available (${count(usedUnits)} used, ${count(heldUnits)} held).`;
   const hasLarger = limitUnits < largestUnits;
   if (limitUnits === 0) {
-    const next = hasLarger ? "Choose a larger plan." : "No other plan includes tokens.";
-    return { title: "The plan has no tokens", detail, next };
+    const next = hasLarger ? "Choose a larger plan." : `No other plan includes ${feature}.`;
+    return { title: `The plan has no ${feature}`, detail, next };
   }
   const reset = formatTime(numbers.nextCycleStartMs);
   const leftUnits = limitUnits - usedUnits;

@@ -22,6 +22,14 @@ interface Room {
   readonly held: number;
 }
 
+test("a plan without a feature is refused with that feature's name", () => {
+  const refusal = { ...room, code: "limit_reached", feature: "images", limitUnits: 0 } as const;
+  expect(refusalText(refusal, String, 0)).toMatchObject({
+    title: "The plan has no images",
+    next: "No other plan includes images.",
+  });
+});
+
 const COUNTABLE = "9,007,199,254,740,991";
 test("A23: an account without a limit is told what cannot be counted, and of no larger plan", () => {
   const unlimited = { ...room, limitUnits: 2 ** 53 - 1, requestedUnits: 1, freeUnits: 0 };

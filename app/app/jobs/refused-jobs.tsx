@@ -4,6 +4,7 @@ import type { FunctionReturnType } from "convex/server";
 import { SearchX } from "lucide-react";
 import { api } from "../../../convex/_generated/api";
 import type { RefusedView } from "../../../convex/screensRefusals.ts";
+import { Badge } from "../../components/badge.tsx";
 import { formatUnits } from "../../components/format.ts";
 import { ListBody } from "../../components/list-body.tsx";
 import { Panel } from "../../components/panel.tsx";
@@ -18,23 +19,33 @@ export const FIRST_REFUSED = { cursor: null };
 
 const COLUMNS: readonly Column<RefusedView>[] = [
   {
-    name: "Job",
-    cell: ({ kind, key }) => (
+    name: "Request",
+    cell: ({ kind, key, isEvent }) => (
       <span className="block max-w-60 truncate" title={key}>
-        <span className="font-medium">{kind}</span>{" "}
+        {isEvent === true ? <Badge>Event</Badge> : <span className="font-medium">{kind}</span>}{" "}
         <span className="font-mono text-xs text-muted">{key}</span>
       </span>
     ),
   },
   { name: "Time", cell: ({ atMs }) => <Instant ms={atMs} /> },
-  { name: "Requested", isNumber: true, cell: ({ requestedUnits }) => formatUnits(requestedUnits) },
+  {
+    name: "Requested",
+    isNumber: true,
+    cell: ({ requestedUnits, refusal }) =>
+      `${formatUnits(requestedUnits)} ${("feature" in refusal && refusal.feature) || ""}`,
+  },
   { name: "Reason", isWide: true, cell: ({ refusal, times }) => <Why refusal={refusal} times={times} /> },
 ];
 
 /** Jobs that did not start, newest first, live. Not there for who was never refused one. */
 export function RefusedJobs() {
   const list = useList(api.screensRefusals.recent, {});
-  return <RefusedPanel list={list} about="Jobs refused in the last 30 days. Nothing was held or billed." />;
+  return (
+    <RefusedPanel
+      list={list}
+      about="Jobs and events refused in the last 30 days. Nothing was held or billed."
+    />
+  );
 }
 
 type RefusedPage = FunctionReturnType<typeof api.screensRefusals.recent>;
@@ -45,12 +56,12 @@ export function RefusedPanel({ list, about }: { list: List<RefusedPage>; about: 
   if (page === undefined) return null;
   if (page.refused.length === 0 && pages.number === 1 && !isArriving) return null;
   return (
-    <Panel id="refused" title="Refused jobs" about={about}>
+    <Panel id="refused" title="Refused requests" about={about}>
       <ListBody
         list={list}
         rows={page.refused}
         what="refusals"
-        loading="the refused jobs"
+        loading="the refused requests"
         loadingRows={5}
         noneFits={
           <Empty icon={SearchX} title="No refusals on this page">

@@ -21,7 +21,10 @@ export function ToldPanels({ accountId, cycle }: { accountId: string; cycle: str
   return (
     <>
       <HoldsPanel running={running} />
-      <RefusedPanel list={refused} about="Jobs refused in the last 30 days, as shown to the customer." />
+      <RefusedPanel
+        list={refused}
+        about="Jobs and events refused in the last 30 days, as shown to the customer."
+      />
       <EntriesPanel accountId={accountId} cycle={cycle} />
     </>
   );
