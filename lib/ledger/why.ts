@@ -95,6 +95,7 @@ function titleOf({ entry, meter: { feature } }: WhyFacts): string {
   const { origin } = entry;
   const units = usageOf(entry);
   if (units === 0) return "Not counted";
+  if (origin.kind === "take_back") return `Refund: ${amount(-units, feature)}`;
   if (origin.kind === "click" || origin.kind === "job" || origin.kind === "event")
     return `Counted: ${amount(units, feature)}`;
   return units > 0

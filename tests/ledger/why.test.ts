@@ -110,7 +110,7 @@ test("the entry of a job needs the facts of that job", () => {
 test.each([
   [{ kind: "move", correctsEntryId: "e1" }, -1, "Correction: 1 click less", "sums to zero"],
   [{ kind: "move", correctsEntryId: "e1" }, 1, "Correction: 1 click more", "recorded on 2026-11-19T12:05"],
-  [{ kind: "take_back", correctsEntryId: "e1" }, -2, "Correction: 2 clicks less", "Entry e1"],
+  [{ kind: "take_back", correctsEntryId: "e1" }, -2, "Refund: 2 clicks", "Entry e1"],
   [{ kind: "carry_over", reviewId: "r1" }, 5, "Correction: 5 clicks more", "Review r1 carried"],
   [{ kind: "write_off", reviewId: "r1" }, -5, "Correction: 5 clicks less", "Review r1 wrote"],
 ] as const)("%j of %i units", (origin, units, title, text) => {

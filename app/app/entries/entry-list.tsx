@@ -2,12 +2,14 @@
 
 import type { FunctionArgs } from "convex/server";
 import { ReceiptText } from "lucide-react";
-import { useState } from "react";
+import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import type { EntryView } from "../../../convex/model/ledger/entryViews.ts";
+import { usageOf } from "../../../lib/ledger/parts.ts";
 import { amount } from "../../../lib/ledger/proof.ts";
 import { Badge } from "../../components/badge.tsx";
 import { Button } from "../../components/button.tsx";
+import { formatUnits } from "../../components/format.ts";
 import { ListBody } from "../../components/list-body.tsx";
 import { Empty } from "../../components/states.tsx";
 import { type Column, Table } from "../../components/table.tsx";
@@ -26,7 +28,7 @@ const columnsOf = (onWhy: (entry: EntryView) => void): readonly Column<EntryView
   {
     name: "Units",
     isNumber: true,
-    cell: ({ units, feature }) => amount(units, feature),
+    cell: (entry) => <Units entry={entry} />,
   },
   {
     name: "Reason",
@@ -133,7 +135,7 @@ function What({ entry: { origin, units } }: { entry: EntryView }) {
     case "move":
       return "Moved to another agreement's meter";
     case "take_back":
-      return "Reversed";
+      return "Refunded usage";
     case "carry_over":
       return units < 0 ? "Carried over to the current meter" : "Carried over from a closed meter";
     case "write_off":
@@ -141,11 +143,44 @@ function What({ entry: { origin, units } }: { entry: EntryView }) {
   }
 }
 
-function ClassBadge({ entry: { origin, units } }: { entry: EntryView }) {
+/** The parts of an entry that are not zero, in the order of payment. */
+function partsOf({ units, includedUnits = 0, prepaidUnits = 0 }: EntryView): [name: string, units: number][] {
+  return Object.entries({ Included: includedUnits, Prepaid: prepaidUnits, Billable: units }).filter(
+    ([, part]) => part !== 0,
+  );
+}
+
+function Units({ entry }: { entry: EntryView }): ReactNode {
+  const parts = partsOf(entry);
+  return (
+    <>
+      {amount(usageOf(entry), entry.feature)}
+      {parts.length > 1 &&
+        parts.map(([name, units]) => (
+          <span key={name} className="block text-xs text-muted">
+            {formatUnits(units)} {name.toLowerCase()}
+          </span>
+        ))}
+    </>
+  );
+}
+
+function ClassBadge({ entry }: { entry: EntryView }) {
+  const { origin } = entry;
+  if (origin.kind === "take_back") return <Badge tone="accent">Refund</Badge>;
   if (origin.kind === "click") {
     const { name, tone } = CLICK_CLASSES[origin.class];
     return <Badge tone={tone}>{name}</Badge>;
   }
   if (origin.kind !== "job" && origin.kind !== "event") return <Badge tone="accent">Correction</Badge>;
-  return units > 0 ? <Badge tone="good">Billable</Badge> : <Badge>No usage</Badge>;
+  if (usageOf(entry) === 0) return <Badge>No usage</Badge>;
+  return (
+    <span className="inline-flex flex-wrap gap-1">
+      {partsOf(entry).map(([name]) => (
+        <Badge key={name} tone="good">
+          {name}
+        </Badge>
+      ))}
+    </span>
+  );
 }

@@ -4,6 +4,7 @@ import { useQuery } from "convex/react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import type { EntryView } from "../../../convex/model/ledger/entryViews.ts";
+import { isEmpty } from "../../../lib/ledger/parts.ts";
 import { whyText } from "../../../lib/ledger/why.ts";
 import { Button, ButtonLink } from "../../components/button.tsx";
 import { CopyButton } from "../../components/copy-button.tsx";
@@ -23,12 +24,7 @@ export function WhyDialog(props: {
   onClose: () => void;
 }) {
   return (
-    <Dialog
-      isForReading
-      isOpen={props.isOpen}
-      onClose={props.onClose}
-      title={props.entry?.units === 0 ? "Why was this not counted?" : "Why was this counted?"}
-    >
+    <Dialog isForReading isOpen={props.isOpen} onClose={props.onClose} title={titleOf(props.entry)}>
       {props.entry !== null && (
         <WhyOf
           key={props.entry.id}
@@ -39,6 +35,11 @@ export function WhyDialog(props: {
       )}
     </Dialog>
   );
+}
+
+function titleOf(entry: EntryView | null): string {
+  if (entry?.origin.kind === "take_back") return "What was refunded?";
+  return entry !== null && isEmpty(entry) ? "Why was this not counted?" : "Why was this counted?";
 }
 
 /** An entry, and from there to the one it corrects or that moved it. */

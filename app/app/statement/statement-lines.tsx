@@ -48,7 +48,13 @@ const PROJECTED: Column<Line> = {
     withNote(moneyText(line.projectedAmount, line.currency), countOf(line.projectedUnits, "unit")),
 };
 
-function columnsOf({ cycle, isOpen }: Statement): Column<Line>[] {
+const UNBILLED: readonly Column<Line>[] = [
+  { name: "Included", isNumber: true, cell: (line) => formatUnits(line.includedUnits) },
+  { name: "Prepaid", isNumber: true, cell: (line) => formatUnits(line.prepaidUnits) },
+];
+
+function columnsOf({ cycle, isOpen, lines }: Statement): Column<Line>[] {
+  const hasUnbilled = lines.some((line) => line.includedUnits !== 0 || line.prepaidUnits !== 0);
   return [
     {
       name: "Feature",
@@ -64,7 +70,12 @@ function columnsOf({ cycle, isOpen }: Statement): Column<Line>[] {
           plan !== null && `${planName(plan)} plan`,
         ),
     },
-    { name: "Units used", isNumber: true, cell: (line) => formatUnits(line.units - line.correctionUnits) },
+    ...(hasUnbilled ? UNBILLED : []),
+    {
+      name: hasUnbilled ? "Billable" : "Units used",
+      isNumber: true,
+      cell: (line) => formatUnits(line.units - line.correctionUnits),
+    },
     {
       name: "Corrections",
       isNumber: true,

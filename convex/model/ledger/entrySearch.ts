@@ -1,3 +1,4 @@
+import { isEmpty } from "../../../lib/ledger/parts";
 import { mergedStream, stream } from "convex-helpers/server/stream";
 import { type ObjectType, v } from "convex/values";
 import { cycleAt, cycleByName } from "../../../lib/billing/cycle";
@@ -61,7 +62,7 @@ export async function readPage(
     ),
     ["atMs", "_creationTime"],
   ).filterWith(async (row) => {
-    if (!(all || row.units !== 0) || !isOfLink(row, linkId)) return false;
+    if (!(all || !isEmpty(row)) || !isOfLink(row, linkId)) return false;
     return text === undefined || hasPart([nameOf(await view(row))], text);
   });
   const page = await livePage(rows, { cursor, numItems: PAGE, maximumRowsRead: ROWS_READ_MAX });
