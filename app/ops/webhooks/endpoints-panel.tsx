@@ -5,7 +5,12 @@ import type { FunctionReturnType } from "convex/server";
 import { BellRing } from "lucide-react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api.js";
-import { THRESHOLDS_DEFAULT, WEBHOOK_EVENTS, webhookSecret } from "../../../lib/usage/webhook-events.ts";
+import {
+  THRESHOLDS_DEFAULT,
+  WEBHOOK_EVENTS,
+  type WebhookEvent,
+  webhookSecret,
+} from "../../../lib/usage/webhook-events.ts";
 import { type MadeKey, SecretDialog } from "../../app/keys/secret-dialog.tsx";
 import { Button } from "../../components/button.tsx";
 import { ConfirmDialog } from "../../components/dialog.tsx";
@@ -18,6 +23,16 @@ import { useTextFilter } from "../../components/use-filter.ts";
 import { DeliveriesPanel } from "./deliveries-panel.tsx";
 
 type Endpoint = FunctionReturnType<typeof api.webhooks.listEndpoints>["endpoints"][number];
+
+const EVENT_LABELS: Readonly<Record<WebhookEvent, string>> = {
+  "usage.threshold_reached": "Usage reached a threshold",
+  "usage.limit_reached": "A limit or cap refused a request",
+  "grant.threshold_reached": "A prepaid grant is running low",
+  "job.expired": "A job's lease expired",
+  "plan.changed": "A customer's plan changed",
+  "reminder.due": "A reminder is due",
+  "review.opened": "A review was opened",
+};
 
 const columnsOf = (
   select: (id: string) => void,
@@ -111,14 +126,23 @@ export function EndpointsPanel(): ReactNode {
         <fieldset className="flex flex-col gap-2">
           <legend className="mb-2 text-sm font-medium">Events</legend>
           {WEBHOOK_EVENTS.map((type) => (
-            <CheckField key={type} name={type} label={type} defaultChecked />
+            <CheckField
+              key={type}
+              name={type}
+              label={
+                <span>
+                  {EVENT_LABELS[type]} <span className="block font-mono text-xs text-muted">{type}</span>
+                </span>
+              }
+              defaultChecked
+            />
           ))}
         </fieldset>
         <TextField
           label="Usage thresholds"
           name="thresholds"
           defaultValue={THRESHOLDS_DEFAULT.join(", ")}
-          hint="Whole percentages of the limit, separated by commas."
+          hint="Whole percentages of a limit or grant, separated by commas."
         />
       </FormDialog>
       <SecretDialog made={created} onClose={() => setCreated(null)} />
