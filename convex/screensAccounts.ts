@@ -1,7 +1,9 @@
 import { stream } from "convex-helpers/server/stream";
 import { v } from "convex/values";
 import { FEATURE_TOKENS } from "../lib/billing/features";
-import { remainingUnits } from "../lib/gate/quota";
+import { freeUnitsOf } from "../lib/gate/quota";
+import { GateState } from "./model/gate/state";
+import { featureUsage, featureUsageValidator } from "./model/usage/featureUsage";
 import { readRate } from "./model/gate/terms";
 import { cycleAt } from "../lib/billing/cycle";
 import { internal } from "./_generated/api";
@@ -88,6 +90,8 @@ export const get = operatorQuery({
     v.object({
       ...summaryFields,
       freeUnits: v.union(v.number(), v.null()),
+      /** The gate's view of tokens, with grants and caps. */
+      usage: featureUsageValidator,
       kindeUserId: v.union(v.string(), v.null()),
       customerId: v.union(v.string(), v.null()),
       jobsPerMinute: v.number(),
@@ -114,7 +118,8 @@ export const get = operatorQuery({
     const nowMs = Date.now();
     const cached = await currentLimit(ctx, account, FEATURE_TOKENS, nowMs);
     const summary = await summaryOf(ctx, account, cached, nowMs);
-    const { usedUnits, heldUnits, limit } = summary;
+    const state = new GateState(ctx, account, nowMs);
+    const usage = await featureUsage(state, FEATURE_TOKENS);
     const agreements = await ctx.db
       .query("agreements")
       .withIndex("by_account", (q) => q.eq("accountId", account._id))
@@ -125,10 +130,8 @@ export const get = operatorQuery({
     const { refreshFailure: reason = null, refreshFailedAtMs: atMs = null } = cached ?? {};
     return {
       ...summary,
-      freeUnits:
-        limit === null || limit.limitUnits === null
-          ? null
-          : remainingUnits(limit.limitUnits, { usedUnits, heldUnits }),
+      freeUnits: usage.freeUnits ?? (await freeUnitsUnder(state, summary.limit)),
+      usage,
       kindeUserId,
       customerId,
       jobsPerMinute: await readRate(ctx, account),
@@ -143,6 +146,17 @@ export const get = operatorQuery({
     };
   },
 });
+
+/** The free tokens under a limit that is too old for the gate, which would refresh it first. */
+async function freeUnitsUnder(
+  state: GateState,
+  limit: { limitUnits: number | null } | null,
+): Promise<number | null> {
+  if (limit === null) return null;
+  const sources = await state.sources(FEATURE_TOKENS);
+  const windows = sources.windows.filter(({ cap }) => cap.by === undefined);
+  return freeUnitsOf({ ...sources, windows, limitUnits: limit.limitUnits });
+}
 
 /** The running jobs behind what an account holds: the 100 whose lease ends first. */
 export const holds = operatorQuery({

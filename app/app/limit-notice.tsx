@@ -3,12 +3,13 @@
 import { ButtonLink } from "../components/button.tsx";
 import { formatInstant } from "../components/format.ts";
 import { Notice } from "../components/notice.tsx";
-import { limitWords, type Usage } from "./limit-words.ts";
+import type { Usage } from "./limit-words.ts";
 import { hasLargerPlan } from "./plan/plans.ts";
+import { quotaWords } from "./quota-words.ts";
 
-/** At 80% and 100% of the limit. What is held comes back, so a limit full of holds is no reason to buy more. */
+/** At 80% and 100% of the limit or a cap. What is held comes back, so a limit full of holds is no reason to buy more. */
 export function LimitNotice({ usage }: { usage: Usage }) {
-  const words = limitWords(usage, formatInstant, hasLargerPlan(usage.limit?.limitUnits ?? 0));
+  const words = quotaWords(usage, formatInstant, hasLargerPlan(usage.limit?.limitUnits ?? 0));
   if (words === null) return null;
   return (
     <Notice

@@ -21,7 +21,7 @@ export interface LimitWords {
   readonly offersPlans: boolean;
 }
 
-const NEARLY = 0.8;
+export const NEARLY = 0.8;
 
 /**
  * What is said at 80% and at 100% of the limit; null below that, and without a limit.
@@ -125,7 +125,7 @@ export function spentWords({ running, cycle }: Pick<Usage, "running" | "cycle">)
 }
 
 /** Rounded down: 100% is said when there is nothing left, and not before. */
-function usedPercent(usedUnits: number, limitUnits: number): string {
+export function usedPercent(usedUnits: number, limitUnits: number): string {
   return `${Math.floor((usedUnits / limitUnits) * 100)}%`;
 }
 

@@ -1,14 +1,14 @@
 import { formatUnits } from "../components/format.ts";
 import { ofLimit, wholeOf } from "../components/limit-text.ts";
 import { MeterBar } from "../components/meter-bar.tsx";
-import type { Usage } from "./limit-words.ts";
+import type { UsageTotals } from "../components/usage-totals.ts";
 
 /** Used and held tokens of the limit; a limit that is not known is drawn as that, and not as used up. */
 export function UsageBar({
   usage: { usedUnits, heldUnits, limit, feature },
   isSmall,
 }: {
-  usage: Pick<Usage, "usedUnits" | "heldUnits" | "limit" | "feature">;
+  usage: UsageTotals & { readonly feature: string };
   isSmall?: boolean;
 }) {
   return (

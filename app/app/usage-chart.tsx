@@ -81,8 +81,16 @@ function sumsOf(days: CycleDays, today: number, spans: readonly (Parts<Part> | u
 }
 
 /** Usage over the cycle: what each day added, and the sum against the limit. Nothing before the first day that did. */
-export function UsageChart({ byDay, limitUnits }: { byDay: UsageByDay; limitUnits: number | null }) {
-  const data = useMemo(() => chartOf(byDay, limitUnits), [byDay, limitUnits]);
+export function UsageChart({
+  byDay,
+  limitUnits,
+  limitName,
+}: {
+  byDay: UsageByDay;
+  limitUnits: number | null;
+  limitName: string;
+}) {
+  const data = useMemo(() => chartOf(byDay, limitUnits, limitName), [byDay, limitUnits, limitName]);
   if (byDay.unitsOf.size === 0) return null;
   const { shifted } = byDay.days;
   return (
@@ -100,7 +108,11 @@ export function UsageChart({ byDay, limitUnits }: { byDay: UsageByDay; limitUnit
   );
 }
 
-function chartOf({ days, unitsOf, today }: UsageByDay, limitUnits: number | null): ChartData {
+function chartOf(
+  { days, unitsOf, today }: UsageByDay,
+  limitUnits: number | null,
+  limitName: string,
+): ChartData {
   let sum = 0;
   const all = days.labels.map((label, day) => {
     const units = unitsOf.get(day) ?? 0;
@@ -115,6 +127,6 @@ function chartOf({ days, unitsOf, today }: UsageByDay, limitUnits: number | null
       { name: "Cumulative", values: all.map((day) => day.sum), color: 3, kind: "line" },
       { name: "Daily", values: all.map(({ units }) => units), color: 1 },
     ],
-    ...(limitUnits === null ? {} : { mark: { name: "Limit", value: limitUnits } }),
+    ...(limitUnits === null ? {} : { mark: { name: limitName, value: limitUnits } }),
   };
 }

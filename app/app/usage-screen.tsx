@@ -6,15 +6,15 @@ import { type ReactNode, useState } from "react";
 import { api } from "../../convex/_generated/api";
 import { FEATURE_CLICKS, FEATURE_TOKENS } from "../../lib/billing/features.ts";
 import { isAtProvider } from "../../lib/billing/provider.ts";
+import { Balances } from "../components/balances.tsx";
 import { ButtonLink, Button } from "../components/button.tsx";
-import { formatUnits } from "../components/format.ts";
-import { freeFigure, limitFigure } from "../components/limit-text.ts";
 import { FilterField } from "../components/list-controls.tsx";
-import { MeterMark } from "../components/meter-bar.tsx";
-import { Figure, Figures, Panel, ScreenHead } from "../components/panel.tsx";
+import { Panel, ScreenHead } from "../components/panel.tsx";
 import { Loading } from "../components/states.tsx";
 import { Ago, Countdown, Instant, ZoneName } from "../components/time.tsx";
 import { toast } from "../components/toast.tsx";
+import { UsageFigures } from "../components/usage-figures.tsx";
+import { hasBalances, totalsOf } from "../components/usage-totals.ts";
 import { useFeatures } from "../components/use-features.ts";
 import { useTextFilter } from "../components/use-filter.ts";
 import { BreakdownPanel } from "./breakdown-panel.tsx";
@@ -37,7 +37,8 @@ export function UsageScreen() {
   const usage = useUsage(feature);
   const byDay = useUsageByDay(usage?.cycle ?? null, feature);
   const me = useQuery(api.signIn.me, {});
-  const limitUnits = usage?.limit?.limitUnits ?? null;
+  const totals = usage && totalsOf(usage);
+  const limitUnits = totals?.limit?.limitUnits ?? null;
   return (
     <>
       <ScreenHead
@@ -60,7 +61,7 @@ export function UsageScreen() {
           onChange={choose}
         />
       )}
-      {usage === undefined || byDay === undefined ? (
+      {usage === undefined || totals === undefined || byDay === undefined ? (
         <Loading what="your usage" rows={8} />
       ) : (
         <>
@@ -77,24 +78,9 @@ export function UsageScreen() {
               )
             }
           >
-            <UsageBar usage={usage} />
-            <Figures>
-              <Figure name="Used" mark={<MeterMark look="used" />}>
-                {formatUnits(usage.usedUnits)}
-              </Figure>
-              <Figure
-                name="Held"
-                mark={<MeterMark look="held" />}
-                {...(usage.heldUnits > 0 ? { note: spentWords(usage) } : {})}
-              >
-                {formatUnits(usage.heldUnits)}
-              </Figure>
-              <Figure name="Available" mark={<MeterMark look="free" />}>
-                {freeFigure(usage.limit, usage.freeUnits)}
-              </Figure>
-              <Figure name="Limit">{limitFigure(usage.limit)}</Figure>
-            </Figures>
-            {usage.heldUnits > 0 && (
+            <UsageBar usage={{ ...totals, feature }} />
+            <UsageFigures usage={usage} heldNote={spentWords(usage)} />
+            {totals.heldUnits > 0 && (
               <p className="text-sm text-pretty text-muted">
                 A running job&apos;s usage counts as held until the job ends.
               </p>
@@ -117,6 +103,11 @@ export function UsageScreen() {
               </Fact>
             </dl>
           </Panel>
+          {hasBalances(usage) && (
+            <Panel id="balances" title="Balances and caps">
+              <Balances usage={usage} />
+            </Panel>
+          )}
           {usage.running.length > 0 && <HoldList running={usage.running} />}
           <MetersPanel />
           {byDay === null ? (
@@ -124,14 +115,18 @@ export function UsageScreen() {
               <Loading what="usage history" rows={6} />
             </Panel>
           ) : (
-            <UsageChart byDay={byDay} limitUnits={limitUnits} />
+            <UsageChart
+              byDay={byDay}
+              limitUnits={limitUnits}
+              limitName={limitUnits === usage.limit?.limitUnits ? "Limit" : "Limit + prepaid"}
+            />
           )}
-          {usage.usedUnits > 0 && (
+          {totals.usedUnits > 0 && (
             <BreakdownPanel
               key={feature}
               feature={feature}
               cycle={usage.cycle.name}
-              usedUnits={usage.usedUnits}
+              usedUnits={totals.usedUnits}
             />
           )}
           <FirstSteps />

@@ -6,6 +6,7 @@ import { api } from "../../convex/_generated/api";
 import { LIMIT_FRESH_MS } from "../../lib/gate/limit-cache.ts";
 import { correctNow } from "../components/use-now.ts";
 import { useUntilEnd } from "../components/use-until-end.ts";
+import { nextChangeMs } from "../components/usage-totals.ts";
 import { ClockLead } from "./clock-lead.ts";
 import { LimitAsks } from "./limit-asks.ts";
 import type { Usage } from "./limit-words.ts";
@@ -15,15 +16,11 @@ const asks = new LimitAsks();
 const clockLead = new ClockLead();
 
 /**
- * Usage of the current cycle, live, also over the end of that cycle. A limit is read when a job needs it, so whoever
+ * Usage of the current cycle, live, also across resets and expiries. A limit is read when a job needs it, so whoever
  * comes back after a while would see none, and whoever changes the plan the old one: it is read then.
  */
 export function useUsage(feature?: string): Usage | undefined {
-  const usage = useUntilEnd(
-    api.gate.usage,
-    feature === undefined ? {} : { feature },
-    ({ cycle }) => cycle.endMs,
-  );
+  const usage = useUntilEnd(api.gate.usage, feature === undefined ? {} : { feature }, nextChangeMs);
   // The gate of the screens asks for the same, so this is no question more.
   const planKey = useQuery(api.signIn.me, {})?.planKey;
   const refresh = useAction(api.limits.refreshNow);

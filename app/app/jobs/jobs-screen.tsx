@@ -8,6 +8,7 @@ import { limitName } from "../../components/limit-text.ts";
 import { MeterMark } from "../../components/meter-bar.tsx";
 import { ScreenHead } from "../../components/panel.tsx";
 import { Loading } from "../../components/states.tsx";
+import { totalsOf } from "../../components/usage-totals.ts";
 import { spentWords } from "../limit-words.ts";
 import { UsageBar } from "../usage-bar.tsx";
 import { useUsage } from "../use-usage.ts";
@@ -56,20 +57,25 @@ export function JobsScreen({ model }: { model: string | null }) {
 /** What a job can still hold, where jobs are started: the whole picture is on the screen of the usage. */
 function Room() {
   const usage = useUsage();
+  const totals = usage && { ...usage, ...totalsOf(usage) };
   return (
     <section aria-label="Quota" className="flex flex-col gap-2">
-      {usage === undefined ? <div className="h-2" /> : <UsageBar isSmall usage={usage} />}
+      {totals === undefined ? <div className="h-2" /> : <UsageBar isSmall usage={totals} />}
       <p className="flex min-h-11 flex-wrap gap-x-4 gap-y-1 text-sm text-muted tabular-nums sm:min-h-5">
-        {usage !== undefined && (
+        {usage !== undefined && totals !== undefined && (
           <>
-            <Part look="used" name="used" units={usage.usedUnits} />
+            <Part look="used" name="used" units={totals.usedUnits} />
             <Part
               look="held"
-              name={usage.heldUnits > 0 ? `held, ${spentWords(usage)}` : "held"}
-              units={usage.heldUnits}
+              name={totals.heldUnits > 0 ? `held, ${spentWords(usage)}` : "held"}
+              units={totals.heldUnits}
             />
             {usage.freeUnits !== null && <Part look="free" name="available" units={usage.freeUnits} />}
-            <span className="ml-auto first-letter:uppercase">{limitName(usage.limit)}</span>
+            <span className="ml-auto first-letter:uppercase">
+              {limitName(usage.limit)}
+              {usage.prepaidUnits > 0 && `, ${formatUnits(usage.prepaidUnits)} prepaid left`}
+              {usage.caps.length > 0 && ", caps apply"}
+            </span>
           </>
         )}
       </p>

@@ -12,13 +12,19 @@ import { refusalWords } from "../refusal-words.ts";
 import { askAgainAtMs } from "./ask-again.ts";
 import type { AdmissionArgs } from "./use-admission.ts";
 
-/** What one such job would be told now. It asks and changes nothing. */
-export function Preview({ asked }: { asked: Omit<AdmissionArgs, "key"> }) {
+/** What one such job would be told now. It asks and changes nothing, and asks again when `validUntilMs` changes. */
+export function Preview({
+  asked,
+  validUntilMs,
+}: {
+  asked: Omit<AdmissionArgs, "key">;
+  validUntilMs: number | undefined;
+}) {
   const isWhole = checkUnits("units", asked.units, { minimum: 1 }) === null;
   const { units, kind, leaseMs } = asked;
   const [askedAtMs, setAskedAtMs] = useState<number | null>(null);
   // A preview uses no key up: another one makes it another question.
-  const again = askedAtMs === null ? {} : { key: `preview-${askedAtMs}` };
+  const again = { key: `preview-${askedAtMs}-${validUntilMs}` };
   const answer = useKept(useQuery(api.gate.preview, isWhole ? { units, kind, leaseMs, ...again } : "skip"));
   const againAtMs = useNowAs((nowMs) =>
     answer?.kind === "would_refuse" ? askAgainAtMs(answer.refusal, nowMs) : null,

@@ -9,6 +9,7 @@ import { Button } from "../../components/button.tsx";
 import { SelectField, TextField } from "../../components/field.tsx";
 import { faultsOf } from "../../components/field-words.ts";
 import { Panel } from "../../components/panel.tsx";
+import { nextChangeMs } from "../../components/usage-totals.ts";
 import { useUsage } from "../use-usage.ts";
 import { JobKeys } from "./job-keys.ts";
 import { Preview } from "./preview.tsx";
@@ -175,7 +176,7 @@ export function StartJobs({ hasModel }: { hasModel: boolean }) {
             estimates !== undefined && "A suggested hold appears after a job of this kind finishes."
           )}
         </p>
-        <Preview asked={asked} />
+        <Preview asked={asked} validUntilMs={usage && nextChangeMs(usage)} />
         <div className="flex flex-wrap gap-2">
           <Button type="submit" look="primary" isBusy={starting === 1} disabled={starting > 0}>
             {starting !== 1 && <Play aria-hidden className="size-4" />}Start job

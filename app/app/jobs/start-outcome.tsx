@@ -37,11 +37,13 @@ export function StartOutcome({ outcomes }: { outcomes: readonly Outcome[] }) {
             next={
               <div className="flex flex-col items-start gap-2">
                 <span>{refusal.code === "held_by_running_jobs" ? <HeldNext next={next} /> : next}</span>
-                {refusal.code === "limit_reached" && hasLargerPlan(refusal.limitUnits) && (
-                  <ButtonLink href="/app/plan" size="sm">
-                    View plans
-                  </ButtonLink>
-                )}
+                {refusal.code === "limit_reached" &&
+                  refusal.cap === undefined &&
+                  hasLargerPlan(refusal.limitUnits) && (
+                    <ButtonLink href="/app/plan" size="sm">
+                      View plans
+                    </ButtonLink>
+                  )}
               </div>
             }
           >

@@ -6,15 +6,16 @@ import type { ReactNode } from "react";
 import { api } from "../../../../convex/_generated/api";
 import { isOrgCode } from "../../../../lib/kinde/owner.ts";
 import { planName } from "../../../app/plan/plans.ts";
+import { UsageBar } from "../../../app/usage-bar.tsx";
 import { BackLink } from "../../../components/back-link.tsx";
 import { ButtonLink } from "../../../components/button.tsx";
 import { formatUnits } from "../../../components/format.ts";
-import { freeFigure, limitFigure, ofLimit, wholeOf } from "../../../components/limit-text.ts";
 import { Notice } from "../../../components/notice.tsx";
-import { Figure, Figures, Panel, ScreenHead } from "../../../components/panel.tsx";
-import { MeterBar, MeterMark } from "../../../components/meter-bar.tsx";
+import { Panel, ScreenHead } from "../../../components/panel.tsx";
 import { Empty, Loading } from "../../../components/states.tsx";
 import { Ago, Instant, ZoneName } from "../../../components/time.tsx";
+import { UsageFigures } from "../../../components/usage-figures.tsx";
+import { nextChangeMs, totalsOf } from "../../../components/usage-totals.ts";
 import { useUntilEnd } from "../../../components/use-until-end.ts";
 import { AccountState } from "../accounts-screen.tsx";
 import { ActsPanel } from "./acts-panel.tsx";
@@ -27,7 +28,7 @@ export type AccountView = NonNullable<FunctionReturnType<typeof api.screensAccou
 
 /** One account: plan, limit, usage, what stands in its way, and what an operator can do about it. */
 export function DetailScreen({ accountId }: { accountId: string }) {
-  const account = useUntilEnd(api.screensAccounts.get, { accountId }, ({ cycle }) => cycle.endMs);
+  const account = useUntilEnd(api.screensAccounts.get, { accountId }, ({ usage }) => nextChangeMs(usage));
   if (account === undefined) return <Loading what="the account" rows={6} />;
   if (account === null) {
     return (
@@ -92,7 +93,8 @@ function Standing({ account: { overdueSinceMs, deletedAtMs, limitFailure } }: { 
 }
 
 function UsagePanel({ account }: { account: AccountView }) {
-  const { usedUnits, heldUnits, freeUnits, limit, cycle } = account;
+  const { freeUnits, limit, cycle } = account;
+  const usage = { ...account.usage, limit: account.usage.limit ?? limit, freeUnits };
   return (
     <Panel
       id="usage"
@@ -109,26 +111,8 @@ function UsagePanel({ account }: { account: AccountView }) {
       }
       aside={<AccountState account={account} />}
     >
-      <MeterBar
-        label={`${formatUnits(usedUnits)} used, ${formatUnits(heldUnits)} held ${ofLimit(limit)}`}
-        whole={wholeOf(limit)}
-        parts={[
-          { name: "used", units: usedUnits, look: "used" },
-          { name: "held", units: heldUnits, look: "held" },
-        ]}
-      />
-      <Figures>
-        <Figure name="Used" mark={<MeterMark look="used" />}>
-          {formatUnits(usedUnits)}
-        </Figure>
-        <Figure name="Held" mark={<MeterMark look="held" />}>
-          {formatUnits(heldUnits)}
-        </Figure>
-        <Figure name="Available" mark={<MeterMark look="free" />}>
-          {freeFigure(limit, freeUnits)}
-        </Figure>
-        <Figure name="Limit">{limitFigure(limit)}</Figure>
-      </Figures>
+      <UsageBar usage={{ ...usage, ...totalsOf(usage) }} />
+      <UsageFigures usage={usage} />
     </Panel>
   );
 }

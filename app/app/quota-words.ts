@@ -1,0 +1,72 @@
+import { describeCap } from "../../lib/gate/refusal-text.ts";
+import { formatUnits } from "../components/format.ts";
+import { totalsOf } from "../components/usage-totals.ts";
+import { type LimitWords, limitWords, NEARLY, type Usage, usedPercent } from "./limit-words.ts";
+
+type FormatTime = (instantMs: number) => string;
+
+const WAIT = "Wait for a job to end.";
+
+/** The most urgent alert about the limit, the grants and the caps, or null. */
+export function quotaWords(usage: Usage, formatTime: FormatTime, offersPlans: boolean): LimitWords | null {
+  const ofPayers =
+    usage.grants.length > 0
+      ? prepaidWords(usage, formatTime)
+      : usage.limit?.limitUnits === 0 && usage.prepaidUsedUnits > 0
+        ? usedUpWords(usage, offersPlans)
+        : limitWords(usage, formatTime, offersPlans);
+  const alerts = [ofPayers, ...capWords(usage, formatTime)].filter((words) => words !== null);
+  return alerts.find(({ tone }) => tone === "bad") ?? alerts[0] ?? null;
+}
+
+/** While a grant is open, jobs can start, so no upgrade is suggested. */
+function prepaidWords(usage: Usage, formatTime: FormatTime): LimitWords | null {
+  const { usedUnits, heldUnits, limit } = totalsOf(usage);
+  const totalUnits = limit?.limitUnits ?? null;
+  if (totalUnits === null) return null;
+  const limitUnits = usage.limit?.limitUnits ?? 0;
+  const warn = (title: string, next: string): LimitWords => ({
+    tone: "warn",
+    title,
+    detail: `${formatUnits(usedUnits)} used and ${formatUnits(heldUnits)} held of ${formatUnits(totalUnits)} ${usage.feature}, including prepaid units.`,
+    next,
+    offersPlans: false,
+  });
+  if (usedUnits + heldUnits >= totalUnits) return warn("Running jobs hold the remaining quota", WAIT);
+  const left = `${formatUnits(usage.prepaidUnits)} prepaid units are left.`;
+  const next = limitUnits === 0 ? left : `${left} The limit resets on ${formatTime(usage.cycle.endMs)}.`;
+  if (limitUnits > 0 && usage.usedUnits >= limitUnits) return warn("You are using prepaid units", next);
+  if (usedUnits < totalUnits * NEARLY) return null;
+  return warn(`${usedPercent(usedUnits, totalUnits)} of your quota is used`, next);
+}
+
+function usedUpWords({ feature, prepaidUsedUnits }: Usage, offersPlans: boolean): LimitWords {
+  return {
+    tone: "bad",
+    title: `You have no prepaid ${feature} left`,
+    detail: `${formatUnits(prepaidUsedUnits)} used in this cycle.`,
+    next: `Add prepaid units${offersPlans ? " or upgrade your plan" : ""} to start jobs.`,
+    offersPlans,
+  };
+}
+
+/** Full and nearly full windows that restrict the whole account. The one that resets last comes first. */
+function capWords({ caps, prepaidUnits, feature }: Usage, formatTime: FormatTime): LimitWords[] {
+  return caps
+    .filter(({ by, counts }) => by === undefined && (counts === "all" || prepaidUnits === 0))
+    .filter(({ units, usedUnits, freeUnits }) => freeUnits === 0 || usedUnits >= units * NEARLY)
+    .toSorted((a, b) => (b.resetsAtMs ?? 0) - (a.resetsAtMs ?? 0))
+    .map((cap): LimitWords => {
+      const { units, usedUnits, heldUnits, freeUnits, resetsAtMs } = cap;
+      const detail = `${formatUnits(usedUnits)} ${feature} used and ${formatUnits(heldUnits)} held under the cap of ${describeCap(cap)}.`;
+      const next =
+        units === 0 || resetsAtMs === null
+          ? "Ask the operator to raise the cap."
+          : `The cap resets on ${formatTime(resetsAtMs)}.`;
+      const words = { detail, next, offersPlans: false };
+      if (usedUnits >= units) return { ...words, tone: "bad", title: "Usage cap reached" };
+      return freeUnits === 0
+        ? { ...words, tone: "warn", title: "Running jobs hold the rest of a usage cap", next: WAIT }
+        : { ...words, tone: "warn", title: `${usedPercent(usedUnits, units)} of a usage cap is used` };
+    });
+}

@@ -1,0 +1,107 @@
+import type { ReactNode } from "react";
+import { describeCap } from "../../lib/gate/refusal-text.ts";
+import type { CapView } from "../../lib/gate/types.ts";
+import { formatUnits } from "./format.ts";
+import { MeterBar } from "./meter-bar.tsx";
+import { Instant } from "./time.tsx";
+
+interface Amounts {
+  readonly units: number;
+  readonly usedUnits: number;
+  readonly heldUnits: number;
+  readonly freeUnits: number;
+}
+
+/** The fields of one feature's usage that `Balances` shows. */
+export interface BalancesData {
+  readonly cycle: { readonly endMs: number };
+  readonly included: { readonly units: number; readonly usedUnits: number } | null;
+  readonly grants: readonly (Amounts & { readonly key: string; readonly expiresAtMs: number | null })[];
+  readonly caps: readonly (CapView & Amounts & { readonly resetsAtMs: number | null })[];
+}
+
+/** Included units and grants in the order of payment, then cap windows. It makes no queries. */
+export function Balances({ usage: { cycle, included, grants, caps } }: { usage: BalancesData }): ReactNode {
+  return (
+    <ul className="flex flex-col gap-5 text-sm">
+      {included !== null && (
+        <Balance
+          name="Included"
+          amounts={{ ...included, heldUnits: 0, freeUnits: Math.max(0, included.units - included.usedUnits) }}
+        >
+          Resets <Instant ms={cycle.endMs} />
+        </Balance>
+      )}
+      {grants.map((grant) => (
+        <Balance key={`grant ${grant.key}`} name="Prepaid" id={grant.key} amounts={grant}>
+          {grant.expiresAtMs === null ? (
+            "Does not expire"
+          ) : (
+            <>
+              Expires <Instant ms={grant.expiresAtMs} />
+            </>
+          )}
+        </Balance>
+      ))}
+      {caps.map((cap) => (
+        <Balance
+          key={JSON.stringify([cap.key, cap.value])}
+          name={`Cap of ${describeCap(cap)}`}
+          amounts={cap}
+          note={cap.counts === "plan" ? "prepaid units not counted" : undefined}
+        >
+          {cap.resetsAtMs === null ? (
+            "Starts with the next use"
+          ) : (
+            <>
+              Resets <Instant ms={cap.resetsAtMs} />
+            </>
+          )}
+        </Balance>
+      ))}
+    </ul>
+  );
+}
+
+function Balance(props: {
+  name: string;
+  id?: string;
+  amounts: Amounts;
+  note?: string;
+  /** When the balance resets or expires. */
+  children: ReactNode;
+}): ReactNode {
+  const { units, usedUnits, heldUnits, freeUnits } = props.amounts;
+  const taken = `${formatUnits(usedUnits)} used${heldUnits > 0 ? `, ${formatUnits(heldUnits)} held` : ""}`;
+  return (
+    <li className="flex flex-col gap-1.5">
+      <p className="flex items-baseline justify-between gap-4">
+        <span className="min-w-0 font-medium wrap-anywhere">
+          {props.name}{" "}
+          {props.id !== undefined && (
+            <span className="font-mono text-xs font-normal text-muted">{props.id}</span>
+          )}
+        </span>
+        <span className="shrink-0 tabular-nums">
+          {formatUnits(freeUnits)} <span className="text-muted">of {formatUnits(units)} left</span>
+        </span>
+      </p>
+      <MeterBar
+        isSmall
+        label={`${taken} of ${formatUnits(units)}`}
+        whole={units}
+        parts={[
+          { name: "used", units: usedUnits, look: "used" },
+          { name: "held", units: heldUnits, look: "held" },
+        ]}
+      />
+      <p className="flex flex-wrap justify-between gap-x-4 text-xs text-muted tabular-nums">
+        <span>
+          {taken}
+          {props.note !== undefined && ` (${props.note})`}
+        </span>
+        <span>{props.children}</span>
+      </p>
+    </li>
+  );
+}

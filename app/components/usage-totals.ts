@@ -1,0 +1,36 @@
+import type { BalancesData } from "./balances.tsx";
+
+/** A feature's usage as the gate returns it. `usedUnits`, `heldUnits` and `limit` leave out grants. */
+export interface FeatureUsage extends BalancesData {
+  readonly usedUnits: number;
+  readonly heldUnits: number;
+  readonly freeUnits: number | null;
+  readonly prepaidUnits: number;
+  readonly prepaidUsedUnits: number;
+  readonly limit: { readonly limitUnits: number | null } | null;
+}
+
+export type UsageTotals = Pick<FeatureUsage, "usedUnits" | "heldUnits" | "limit">;
+
+/** The cycle's usage with grants added: to what is used and held, and to the limit. */
+export function totalsOf(usage: FeatureUsage): UsageTotals {
+  const { limit, prepaidUnits, prepaidUsedUnits } = usage;
+  const grantHeldUnits = usage.grants.reduce((sum, grant) => sum + grant.heldUnits, 0);
+  const usedUnits = usage.usedUnits + prepaidUsedUnits;
+  const heldUnits = usage.heldUnits + grantHeldUnits;
+  const grantUnits = prepaidUsedUnits + grantHeldUnits + prepaidUnits;
+  if (grantUnits === 0 || limit === null || limit.limitUnits === null) return { usedUnits, heldUnits, limit };
+  // An overdrawn limit takes nothing from the grants.
+  const planUnits = Math.max(limit.limitUnits, usage.usedUnits + usage.heldUnits);
+  return { usedUnits, heldUnits, limit: { limitUnits: planUnits + grantUnits } };
+}
+
+export function hasBalances({ included, grants, caps }: BalancesData): boolean {
+  return included !== null || grants.length > 0 || caps.length > 0;
+}
+
+/** When time alone next changes the usage: the cycle ends, a window turns or a grant expires. */
+export function nextChangeMs({ cycle, grants, caps }: BalancesData): number {
+  const ends = [...grants.map((grant) => grant.expiresAtMs), ...caps.map((cap) => cap.resetsAtMs)];
+  return Math.min(cycle.endMs, ...ends.filter((endMs) => endMs !== null));
+}

@@ -1,0 +1,83 @@
+import { bearer } from "../kinde-emulator/calls.ts";
+import { expectAccessible } from "./screen-checks.ts";
+import { expect, figure, open, rowsOf, signIn, signUp, test } from "./stack.ts";
+
+test("balances and caps follow usage, expiry and refunds", async ({ page, stack, browser }) => {
+  const operator = bearer(`${stack.url}/api/v1`, stack.operatorKey);
+  const { secret } = (await operator("/service-keys", {})).json;
+  const service = bearer(`${stack.url}/api/v1`, secret);
+  const kinde = bearer(stack.kindeUrl, stack.kindeControlKey);
+  const { code } = (await kinde("/control/organizations", { name: "Prepaid" })).json.organization;
+  const person = { name: "Test Member", email: "prepaid@example.org" };
+  const { user } = (
+    await kinde("/control/users", { givenName: "Test", familyName: "Member", email: person.email })
+  ).json;
+  await kinde(`/control/organizations/${code}/members`, { userId: user.id, managesBilling: true });
+  const pricing = {
+    included: { tokens: 100 },
+    caps: [{ key: "session", feature: "tokens", units: 1000, per: "5h" }],
+    jobsPerMinute: 30,
+  };
+  const fields = { kindeOrgCode: code, limits: { tokens: 100 }, ...pricing };
+  const { customer } = (await service("/customers/prepaid", fields, "PUT")).json;
+  const grant = (key: string, body: object) => service(`/customers/prepaid/grants/${key}`, body, "PUT");
+  const use = (key: string, units: number) =>
+    service("/usage/events", { events: [{ key, units, customer: "prepaid", enforce: true }] });
+  await grant("top-up", { feature: "tokens", units: 500 });
+  await use("first", 150);
+
+  await signIn(page, stack, person);
+  const balances = page.getByRole("region", { name: "Balances and caps" }).getByRole("listitem");
+  const expected = [
+    /^Included 0 of 100 left.*Resets/,
+    /^Prepaid top-up450 of 500 left.*Does not expire/,
+    /^Cap of 1,000 per 5 hours 850 of 1,000 left.*Resets/,
+  ];
+  await expect(balances).toHaveText(expected);
+  await expect(figure(page, "Used")).toHaveText("150");
+  await expect(figure(page, "Available")).toHaveText("450");
+  await expect(page.getByText("You are using prepaid units")).toBeVisible();
+  await expectAccessible(page, "balances");
+
+  // No row changes when a grant expires.
+  await grant("trial", { feature: "tokens", units: 900, expiresAtMs: Date.now() + 6_000 });
+  await expect(figure(page, "Available")).toHaveText("850");
+  await expect(figure(page, "Available")).toHaveText("450");
+  await expect(balances).toHaveText(expected);
+
+  await use("second", 40);
+  await fetch(`${stack.url}/api/v1/usage/refunds`, {
+    method: "POST",
+    headers: {
+      authorization: `Bearer ${secret}`,
+      "content-type": "application/json",
+      "holdfast-customer": "prepaid",
+    },
+    body: JSON.stringify({ eventKey: "second" }),
+  });
+  await use("too-large", 5000);
+  await open(page, "Entries");
+  await expect(rowsOf(page, "Entries")).toContainText([
+    /Refund.*40 tokens/,
+    /Prepaid.*40 tokens/,
+    /150 tokens/,
+  ]);
+  await open(page, "Jobs");
+  await expect(page.getByRole("region", { name: "Quota" })).toContainText("450 available");
+  await expect(rowsOf(page, "Refusals")).toContainText(/Event too-large.*5,000 tokens/);
+
+  const ops = await (await browser.newContext()).newPage();
+  await operator("/plans/capped", { name: "Capped", limits: { tokens: 100 }, ...pricing }, "PUT");
+  await signUp(ops, stack, { isOperator: true, target: "/ops/product" });
+  await rowsOf(ops, "Local plans").filter({ hasText: "Capped" }).getByRole("button").click();
+  await ops.getByRole("dialog").getByLabel("Name", { exact: true }).fill("Renamed");
+  await ops.getByRole("button", { name: "Save" }).click();
+  await expect
+    .poll(async () => (await operator("/plans")).json.plans)
+    .toMatchObject([{ name: "Renamed", ...pricing }]);
+  await ops.goto(`${stack.siteUrl}/ops/accounts/${customer.accountId}`);
+  await expect(figure(ops, "Available")).toHaveText("450");
+  await expect(ops.getByRole("region", { name: "Balances and caps" }).getByRole("listitem")).toHaveText(
+    expected,
+  );
+});
