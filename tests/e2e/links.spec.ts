@@ -59,7 +59,7 @@ test("a link is made and clicked, and the click arrives with the reason why it w
   await expect(why.getByText("Counted: 1 click")).toBeVisible();
   await expect(why.getByText("The link's cap is 1 click; 1 is counted.")).toBeVisible();
   await page.keyboard.press("Escape");
-  await page.getByLabel("Include unbilled").check();
+  await page.getByLabel("Include uncounted").check();
   await expect(rowsOf(page, "Entries")).toHaveCount(2);
   await page.getByLabel("Search entries").fill("other-code");
   await expect(page.getByText("No entries", { exact: true })).toBeVisible();

@@ -83,7 +83,7 @@ export function EntryFilters(props: {
       />
       <div className="flex h-9 items-center">
         <CheckField
-          label="Include unbilled"
+          label="Include uncounted"
           checked={filter.all}
           onChange={({ target }) => choose.all(target.checked)}
         />
