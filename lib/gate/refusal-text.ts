@@ -130,7 +130,8 @@ function capText(
 
 function prepaidText(numbers: QuotaNumbers, formatTime: (instantMs: number) => string): RefusalText {
   const { requestedUnits, freeUnits, prepaidUnits = 0, limitUnits, nextCycleStartMs } = numbers;
-  const reset = limitUnits === 0 ? "" : `, or wait for the reset on ${formatTime(nextCycleStartMs)}`;
+  const fitsAfterReset = limitUnits > 0 && requestedUnits <= limitUnits + prepaidUnits;
+  const reset = fitsAfterReset ? `, or wait for the reset on ${formatTime(nextCycleStartMs)}` : "";
   return {
     title: "Not enough quota remaining",
     detail: `You requested ${count(requestedUnits)}; ${count(freeUnits)} are available, including ${count(prepaidUnits)} prepaid.`,

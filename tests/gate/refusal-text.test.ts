@@ -30,6 +30,14 @@ test("a plan without a feature is refused with that feature's name", () => {
   });
 });
 
+test.each([
+  [100_050, true],
+  [100_051, false],
+])("with prepaid units, a request of %i fits after the reset: %s", (requestedUnits, fits) => {
+  const { next } = text({ ...room, code: "limit_reached", requestedUnits, prepaidUnits: 50 });
+  expect(next.includes("<5>")).toBe(fits);
+});
+
 const COUNTABLE = "9,007,199,254,740,991";
 test("A23: an account without a limit is told what cannot be counted, and of no larger plan", () => {
   const unlimited = { ...room, limitUnits: 2 ** 53 - 1, requestedUnits: 1, freeUnits: 0 };
