@@ -81,11 +81,14 @@ function isShortOfQuota(decision: AdmissionDecision): boolean {
   return decision.refusal.code === "limit_reached" || decision.refusal.code === "held_by_running_jobs";
 }
 
-/** A customer can run on its own limit or on grants before it subscribes. Its cycles must still follow the provider's. */
+/**
+ * A customer can run on its own limit or on grants before it subscribes. Its cycles must still follow the provider's.
+ * For a billing customer without a plan, the provider's response is a limit of 0.
+ */
 async function awaitsProvider(unit: UnitOfWork, feature: string): Promise<boolean> {
   if (!isAnchorOpen(unit.account)) return false;
   const row = await unit.limitRow(feature);
-  return row !== null && (!isAtProvider(row) || row.refreshFailure === NO_PLAN);
+  return row !== null && (!isAtProvider(row) || row.refreshFailure === NO_PLAN || row.limitUnits === 0);
 }
 
 /** A replay shows the limit as it is known now, however old. */

@@ -124,12 +124,16 @@ export const claim = internalMutation({
     const { meter, account } = await meterAndAccount(ctx, meterId);
     const stored = await reportStateOf(ctx, meterId);
     const place = await placeOf(ctx, meter, account);
-    const step = nextStep(stored, place, await ledgerUnitsOf(ctx, meterId), nowMs);
+    const ledgerUnits = await ledgerUnitsOf(ctx, meterId);
+    const step = nextStep(stored, place, ledgerUnits, nowMs);
+    // Reading the agreements can freeze the anchor. Usage that bills nothing is no reason to do that.
+    const needsAgreement = ledgerUnits !== 0 || !isAnchorOpen(account);
     // The provider knows no customer of the labs, and none of an account that was merged into another one.
     const hasCustomer = account.source !== "lab" && account.mergedIntoAccountId === null;
     if (
       step.kind === "unmetered" &&
       hasCustomer &&
+      needsAgreement &&
       (learnt !== "learnt" || (await isListedLate(ctx, account)))
     ) {
       if (learnt === null) return { kind: "learn", accountId: account._id };
