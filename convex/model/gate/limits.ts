@@ -68,7 +68,9 @@ export async function storeOtherLimits(
     );
     const stored = await findLimit(ctx, account._id, feature);
     if (feature === read.feature) {
-      if (stored !== null && stored.isPriced !== isPriced) await ctx.db.patch(stored._id, { isPriced });
+      // The caller has stored this read, unless a newer one was there.
+      if (stored?.readAtMs === read.sentAtMs && stored.isPriced !== isPriced)
+        await ctx.db.patch(stored._id, { isPriced });
       continue;
     }
     const limit = limitOf(read.entitlements, feature);
@@ -81,7 +83,7 @@ export async function storeOtherLimits(
     );
     if (stored === null)
       await ctx.db.insert("limits", { accountId: account._id, feature, ...row, ...change, isPriced });
-    else await ctx.db.patch(stored._id, { ...change, isPriced });
+    else if (change.readAtMs !== undefined) await ctx.db.patch(stored._id, { ...change, isPriced });
   }
 }
 
