@@ -2,8 +2,12 @@ import { expect, onTestFinished } from "vitest";
 import { openProduct, openReceiver } from "./product.ts";
 
 /** One customer, `acme`, on a local plan. The clock starts on 2026-10-10 at noon UTC. The audit must find nothing when the test ends. */
-export async function openPriced(plan: object | null, customerFields: object = {}) {
-  const product = await openProduct();
+export async function openPriced(
+  plan: object | null,
+  customerFields: object = {},
+  options: Parameters<typeof openProduct>[0] = {},
+) {
+  const product = await openProduct(options);
   const { operator, service, backend } = product;
   if (plan !== null)
     expect(await operator("PUT /plans/pro", { name: "Pro", ...plan })).toMatchObject({ status: 200 });
