@@ -22,6 +22,12 @@ export function callerOf({ userId }: Customer): Caller {
   return { ...SYSTEM_CALLER, admin: false, identity };
 }
 
+function pickSubscriber(scene: Scene, chance: Chance): Customer {
+  return chance.pick(
+    customersOf(scene).filter((customer) => scene.world.provider.current(customer) !== null),
+  );
+}
+
 export async function changePlan(scene: Scene, chance: Chance): Promise<void> {
   const { world } = scene;
   const { provider } = world;
@@ -33,7 +39,7 @@ export async function changePlan(scene: Scene, chance: Chance): Promise<void> {
 }
 
 export async function pay(scene: Scene, chance: Chance): Promise<void> {
-  scene.world.provider.pay(chance.pick(customersOf(scene)));
+  scene.world.provider.pay(pickSubscriber(scene, chance));
 }
 
 /** Back from the plan page, or a fresh sign-in. */
@@ -48,7 +54,7 @@ export async function comeBack(scene: Scene, chance: Chance): Promise<void> {
 /** Somebody else writes to the meter. */
 export async function writeBesideUs(scene: Scene, chance: Chance): Promise<void> {
   const { provider, trace } = scene.world;
-  const customer = chance.pick(customersOf(scene));
+  const customer = pickSubscriber(scene, chance);
   const agreement = provider.current(customer)!;
   const feature = chance.pick(["clicks", ...FEATURES]);
   const refusal = provider.write(agreement, feature, { units: chance.between(1, DELTA_MAX), type: "delta" });

@@ -5,7 +5,7 @@ import type { Catalogue } from "../kinde-emulator/catalogue.ts";
 export const ADDED_LIMITS: Readonly<Record<string, number>> = { images: 2_000, gpu_seconds: 5_000 };
 export const FEATURES: readonly string[] = [FEATURE_TOKENS, ...Object.keys(ADDED_LIMITS)];
 
-/** Each plan includes more of the added features than the one before it. */
+/** Each plan includes more of the added features than the one before it. Paid plans charge for `gpu_seconds`. */
 export function withAddedFeatures(catalogue: Catalogue): Catalogue {
   const plans = catalogue.plans.map((plan, index) => {
     const added = Object.entries(ADDED_LIMITS).map(([key, limit]) => ({
@@ -13,7 +13,7 @@ export function withAddedFeatures(catalogue: Catalogue): Catalogue {
       name: key,
       limit: limit * (index + 1),
       metered: true,
-      unitAmountCents: 0,
+      unitAmountCents: key === "gpu_seconds" ? index : 0,
     }));
     return { ...plan, features: [...plan.features, ...added] };
   });

@@ -29,8 +29,12 @@ export function checkRest(scene: Scene): void {
     check(found.length === 0, rule, () => JSON.stringify(found[0]));
   world.checks.keepPromises();
   none(
-    rows("budgets").filter(({ heldUnits }) => heldUnits !== 0),
+    ["budgets", "grants", "capWindows"].flatMap(rows).filter(({ heldUnits }) => heldUnits !== 0),
     "all holds are eventually released",
+  );
+  none(
+    rows("audit").filter(({ action }) => action === "budget_repaired" || action === "counter_rebuilt"),
+    "the audit repairs nothing",
   );
   none(
     rows("jobs").filter(({ status }) => status === "running"),
@@ -151,7 +155,13 @@ function checkActor(world: World, actor: Actor): void {
   if (customer === null) return;
   const { mirror } = world.checks;
   const account = mirror.rows("accounts").get(accountId)!;
-  const current = world.provider.current(customer)!;
+  const current = world.provider.current(customer);
+  if (current === null) {
+    const isOpen = account["cycleAnchorFrozenAtMs"] === null;
+    return check(isOpen, "a customer without a plan keeps its cycle anchor open", () =>
+      JSON.stringify(account),
+    );
+  }
   const tell = (what: unknown) => () =>
     `${name}: ${JSON.stringify(what)}, at the provider ${JSON.stringify(current)}`;
   check(account["planKey"] === current.planKey, "the final plan matches the provider", tell(account));
@@ -202,5 +212,7 @@ function bestAllowance({ provider }: World, customerId: string, period: string):
       one.startedAtMs < endMs &&
       (one.endedAtMs === null || one.endedAtMs > startMs),
   );
-  return Math.max(...plans.map(({ planKey }) => DEFAULT_ALLOWANCES.unitsByPlan[planKey]!));
+  // A customer without a plan gets the credits of the free one.
+  const planKeys = [provider.catalogue.signUpPlan, ...plans.map(({ planKey }) => planKey)];
+  return Math.max(...planKeys.map((planKey) => DEFAULT_ALLOWANCES.unitsByPlan[planKey]!));
 }

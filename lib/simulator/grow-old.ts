@@ -5,7 +5,19 @@ import { SECOND_MS } from "../shared/durations.ts";
 import type { World } from "./world.ts";
 import { check } from "./violation.ts";
 
-const BOOKS = ["jobs", "entries", "planChanges", "payments", "agreements", "reviews", "links", "reminders"];
+const BOOKS = [
+  "jobs",
+  "entries",
+  "planChanges",
+  "payments",
+  "agreements",
+  "reviews",
+  "links",
+  "reminders",
+  "grants",
+  "capWindows",
+  "draws",
+];
 const LOOKED_BACK_AT = ["refusals", "receipts", "inboxEvents", "inboxPayloads"];
 /** Copies that come at once at most. */
 const COPIES_MAX = 20;

@@ -15,6 +15,7 @@ export interface JobRequest {
   readonly feature: string;
   readonly acceptUnits?: number;
   readonly leaseMs: number;
+  readonly metadata: { readonly member?: string };
 }
 
 interface JobView {

@@ -1,15 +1,9 @@
 import type { ReportState } from "../ledger/report-state.ts";
+import { type EntryRow, PARTS } from "./gate-rows.ts";
 import { mayGo } from "./kept.ts";
 import type { Change, Mirror, Row } from "./mirror.ts";
 import { named, Sums, Unique } from "./sums.ts";
 import { check } from "./violation.ts";
-
-interface EntryRow extends Row {
-  readonly meterId: string;
-  readonly shard: number;
-  readonly units: number;
-  readonly origin: { readonly kind: string; readonly linkId?: string };
-}
 
 const shardName = named("meterId", "shard");
 
@@ -22,11 +16,14 @@ export interface OutsideMeters {
 }
 
 /** Rows of these tables are written once. */
-const APPEND_ONLY = new Set(["entries", "receipts", "credits", "driftEvidence", "audit"]);
+const APPEND_ONLY = new Set(["entries", "draws", "receipts", "credits", "driftEvidence", "audit"]);
 
 /** What is never true of entries, counters and what is said about the meter outside. */
 export class LedgerChecks {
   private readonly counted = new Sums();
+  /** By corrected entry: each part in each meter, summed over the entry and its corrections. */
+  private readonly families = new Map<string, Sums>();
+  private readonly refunded = new Set<string>();
   private readonly clicks = new Sums();
   private readonly shards = new Unique("shards", shardName);
   private readonly totals = new Sums();
@@ -69,6 +66,9 @@ export class LedgerChecks {
       else if (table === "evidence" && after !== null) this.evidence(after);
     }
     for (const name of shards) this.counter(name);
+    for (const { table, after } of changes) {
+      if (table === "entries" && after!["correctsEntryId"] !== null) this.family(after as EntryRow);
+    }
     for (const link of links) {
       check(
         this.totals.of(link) === this.clicks.of(link),
@@ -80,12 +80,38 @@ export class LedgerChecks {
 
   private entry(entry: EntryRow, shards: Set<string>, links: Set<string>): void {
     const name = shardName(entry);
-    this.counted.add(name, entry.units);
+    for (const part of PARTS) this.counted.add(`${name} ${part}`, entry[part] ?? 0);
     shards.add(name);
+    if (entry.correctsEntryId !== null) this.correction(entry, entry.correctsEntryId);
     const { kind, linkId } = entry.origin;
     if (kind !== "click" || linkId === undefined) return;
     this.clicks.add(linkId, entry.units);
     links.add(linkId);
+  }
+
+  private correction(row: EntryRow, entryId: string): void {
+    const known = this.families.get(entryId);
+    const sums = known ?? new Sums();
+    this.families.set(entryId, sums);
+    const rows = known ? [row] : [this.mirror.rows("entries").get(entryId) as EntryRow, row];
+    for (const each of rows) for (const part of PARTS) sums.add(`${each.meterId} ${part}`, each[part] ?? 0);
+    // Of all corrections, only a refund changes a budget.
+    if (row.budgetCycle !== null) this.refunded.add(entryId);
+  }
+
+  private family({ correctsEntryId }: EntryRow): void {
+    const entry = this.mirror.rows("entries").get(correctsEntryId!) as EntryRow;
+    const sums = this.families.get(entry._id)!;
+    const left = [...sums.names()].filter((name) => sums.of(name) !== 0);
+    const describe = (): string =>
+      `${JSON.stringify(entry)}: ${left.map((name) => `${name} ${sums.of(name)}`).join()}`;
+    if (this.refunded.has(entry._id))
+      return check(left.length === 0, "a refund leaves nothing of its entry in any meter", describe);
+    const meterId = left[0]?.split(" ")[0];
+    const parts = PARTS.filter((part) => entry[part]);
+    const isWhole =
+      left.length === parts.length && parts.every((part) => sums.of(`${meterId} ${part}`) === entry[part]);
+    check(isWhole, "a moved entry is in one meter, with all its parts", describe);
   }
 
   private linkTotal({ before, after }: Change, links: Set<string>): void {
@@ -98,12 +124,14 @@ export class LedgerChecks {
 
   private counter(name: string): void {
     const row = this.mirror.rows("shards").get(this.shards.idOf(name) ?? "");
-    const units = (row?.["units"] ?? 0) as number;
-    check(
-      units === this.counted.of(name),
-      "a counter is the sum of its entries",
-      () => `${name} has ${units}, its entries total ${this.counted.of(name)}`,
-    );
+    for (const part of PARTS) {
+      const [units, total] = [(row?.[part] ?? 0) as number, this.counted.of(`${name} ${part}`)];
+      check(
+        units === total,
+        "a counter is the sum of its entries",
+        () => `${name} has ${units} ${part}, its entries total ${total}`,
+      );
+    }
   }
 
   private report({ before, after }: Change): void {

@@ -23,7 +23,9 @@ export async function reconcile({ world, actors }: Scene, chance: Chance): Promi
 }
 
 export async function changeLimit({ world, actors }: Scene, chance: Chance): Promise<void> {
-  const { accountId, name } = chance.pick(actors.filter(({ customer }) => customer === null));
+  const { accountId, name } = chance.pick(
+    actors.filter(({ customer, externalId }) => customer === null && externalId === null),
+  );
   const limitUnits = chance.pick([null, 0, 3_000, 10_000, 25_000]);
   await world.server.as(OPERATOR_KEY_HASH).mutation("accounts:setLimit", { accountId, limitUnits });
   world.trace.note(`limit of ${name} is ${limitUnits}`);
@@ -55,13 +57,13 @@ export async function replayEvent(world: World, chance: Chance): Promise<void> {
   world.trace.note(`event replayed: ${answer?.kind ?? "unanswered"}`);
 }
 
-/** The time of day is set: forward by a little or over an hour's sleep of the machine, or back by a moment. */
+/** The time of day is set: forward by a little or over up to two hours' sleep of the machine, or back by a moment. */
 export async function stepClock(world: World, chance: Chance): Promise<void> {
   const way = chance.weighted({ little: 6, hour: 2, back: 2 });
   const ms =
     way === "back"
       ? -chance.between(1, CLOCK_BACK_MS_MAX)
-      : chance.below(way === "hour" ? HOUR_MS : CLOCK_STEP_MS_MAX);
+      : chance.below(way === "hour" ? 2 * HOUR_MS : CLOCK_STEP_MS_MAX);
   world.trace.note(`clock steps ${ms}`);
   world.clock.step(ms);
 }

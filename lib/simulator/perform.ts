@@ -14,6 +14,7 @@ import {
 } from "./operate.ts";
 import { comeBack, changePlan, pay, writeBesideUs } from "./customer-acts.ts";
 import { changeLink, remind } from "./tenant-acts.ts";
+import { changePricing, grant, pickCustomer, pickMember, refund, revokeGrant } from "./pricing-acts.ts";
 import type { Step } from "./steps.ts";
 import type { Customer } from "./provider.ts";
 import { sendUsageEvents } from "./usage-events.ts";
@@ -23,8 +24,10 @@ import type { World } from "./world.ts";
 /** An account as the steps know it. */
 export interface Actor extends Tenant {
   readonly links: readonly Link[];
-  /** Null for an account whose limit an operator sets. */
+  /** Null for an account that is not billed by the provider. */
   readonly customer: Customer | null;
+  /** Null for a plain account, which has no grants, included units, caps or refunds. */
+  readonly externalId: string | null;
 }
 
 /** What a step finds when its time comes. */
@@ -49,8 +52,21 @@ export async function perform(scene: Scene, step: Step): Promise<void> {
       return jobAgain(scene, chance);
     case "usage_events":
       return sendUsageEvents(world, chance.pick(scene.actors), step.number, chance);
+    case "grant":
+      return grant(world, pickCustomer(scene, chance), `payment-${step.number}`, chance);
+    case "grant_revocation":
+      return revokeGrant(scene, chance);
+    case "refund":
+      return refund(scene, chance);
+    case "pricing_change":
+      return changePricing(scene, chance);
     case "clicks":
-      return recordClicks(world, chance.pick(chance.pick(scene.actors).links), step.number, chance);
+      return recordClicks(
+        world,
+        chance.pick(scene.actors.flatMap(({ links }) => links)),
+        step.number,
+        chance,
+      );
     case "link_change":
       return changeLink(scene, chance);
     case "reminder":
@@ -91,6 +107,7 @@ async function job(scene: Scene, tenant: Tenant, key: string, chance: Chance): P
     key,
     units,
     feature: chance.strikes(0.3) ? chance.pick(FEATURES) : FEATURE_TOKENS,
+    metadata: pickMember(chance),
     leaseMs: chance.between(10, 120) * 1_000,
     ...(chance.strikes(0.3) ? { acceptUnits: Math.ceil(units / 3) } : {}),
   };

@@ -64,8 +64,8 @@ export class Provider {
     return `${prefix}_${time}${hex()}${hex()}${hex().slice(0, 4)}`;
   }
 
-  /** A customer who signed up then, on the free plan since. */
-  signUp(name: string, signedUpAtMs: number): Customer {
+  /** A customer who signed up then, on the free plan since, or without a plan. */
+  signUp(name: string, signedUpAtMs: number, hasPlan: boolean): Customer {
     const customer: Customer = {
       userId: this.id("kp"),
       customerId: this.id("customer"),
@@ -76,7 +76,7 @@ export class Provider {
       signedUpAtMs,
     };
     this.customers.push(customer);
-    this.startAgreement(customer, this.catalogue.signUpPlan);
+    if (hasPlan) this.startAgreement(customer, this.catalogue.signUpPlan);
     return customer;
   }
 

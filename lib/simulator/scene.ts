@@ -2,8 +2,9 @@ import { callerOf } from "./customer-acts.ts";
 import type { Link } from "./clicks.ts";
 import { ADDED_LIMITS } from "./features.ts";
 import type { Actor, Scene } from "./perform.ts";
+import { grant, LOCAL_PLAN, pickPricing, putLocalPlan } from "./pricing-acts.ts";
 import type { Customer } from "./provider.ts";
-import { OPERATOR_KEY_HASH } from "./server.ts";
+import { OPERATOR_KEY_HASH, SERVICE_KEY_HASH } from "./server.ts";
 import { scope } from "../server/api/answer-schemas.ts";
 import { must } from "../shared/assert.ts";
 import type { World } from "./world.ts";
@@ -14,6 +15,8 @@ const SIGNED_UP_MS = [
   Date.UTC(2026, 8, 1, 0, 0, 40),
   Date.UTC(2026, 0, 1, 0, 2, 30),
 ];
+const SIGNED_UP_WITHOUT_PLAN_MS = Date.UTC(2026, 9, 15);
+const FIRST_GRANTS = 2;
 const FIXED_ACCOUNTS = 2;
 const LINKS = 2;
 
@@ -43,7 +46,7 @@ export async function setScene(world: World): Promise<Scene> {
   }
   for (const [index, signedUpAtMs] of SIGNED_UP_MS.entries()) {
     const name = `customer-${index + 1}`;
-    const customer = world.provider.signUp(name, signedUpAtMs);
+    const customer = world.provider.signUp(name, signedUpAtMs, true);
     const made = await world.server.call<{ accountId: string }>(
       "action",
       "signIn:enter",
@@ -52,7 +55,47 @@ export async function setScene(world: World): Promise<Scene> {
     );
     actors.push(await equip(world, name, answered(made).accountId, customer, actors.length + 1));
   }
+  actors.push(...(await addPricedCustomers(world, actors.length + 1)));
   return { world, actors, requests: [], reminders: [] };
+}
+
+/** The customers with grants, included units and caps: local and at the provider, each with and without a plan. */
+async function addPricedCustomers(world: World, firstNumber: number): Promise<Actor[]> {
+  const { server, provider } = world;
+  const chance = world.chance.fork("pricing");
+  const key = { keyHashNew: SERVICE_KEY_HASH, prefix: "hf_svc_test", name: "simulated" };
+  await server.as(OPERATOR_KEY_HASH).mutation("apiKeys:createService", key);
+  await putLocalPlan(world, chance);
+  const service = server.as(SERVICE_KEY_HASH);
+  const kinds = [
+    { externalId: "team", hasPlan: true, signedUpAtMs: null },
+    { externalId: "prepaid", hasPlan: false, signedUpAtMs: null },
+    { externalId: "subscriber", hasPlan: true, signedUpAtMs: SIGNED_UP_MS[0]! },
+    { externalId: "trial", hasPlan: false, signedUpAtMs: SIGNED_UP_WITHOUT_PLAN_MS },
+  ];
+  const actors: Actor[] = [];
+  for (const { externalId, hasPlan, signedUpAtMs } of kinds) {
+    const customer = signedUpAtMs === null ? null : provider.signUp(externalId, signedUpAtMs, hasPlan);
+    const terms = customer === null && hasPlan ? { plan: LOCAL_PLAN } : pickPricing(chance);
+    const args = { externalId, ...terms };
+    const saved = await (customer === null
+      ? service.mutation<Saved>("customers:put", args)
+      : service.action<Saved>("customers:putLinked", { ...args, ownerId: customer.userId }));
+    const { accountId } = answered(saved).customer;
+    // Clicks are never prepaid, so these customers have no links.
+    const actor = {
+      ...(await equip(world, externalId, accountId, customer, firstNumber + actors.length, 0)),
+      externalId,
+    };
+    for (let count = 0; count < FIRST_GRANTS; count += 1)
+      await grant(world, actor, `${externalId}-${count}`, chance);
+    actors.push(actor);
+  }
+  return actors;
+}
+
+interface Saved {
+  readonly customer: { readonly accountId: string };
 }
 
 async function equip(
@@ -61,6 +104,7 @@ async function equip(
   accountId: string,
   customer: Customer | null,
   number: number,
+  linkCount: number = LINKS,
 ): Promise<Actor> {
   const keyHash = number.toString(16).padStart(64, "0");
   await server.as(OPERATOR_KEY_HASH).mutation("apiKeys:create", {
@@ -71,13 +115,13 @@ async function equip(
     scopes: scope.options,
   });
   const links: Link[] = [];
-  for (let count = 0; count < LINKS; count += 1) {
+  for (let count = 0; count < linkCount; count += 1) {
     const made = await server
       .as(keyHash)
       .mutation<{ link: { id: string } }>("links:create", { target: "https://example.com/" });
     links.push({ linkId: answered(made).link.id, accountId, sinceMs: Math.ceil(clock.nowMs()) });
   }
-  return { name, accountId, keyHash, customer, links };
+  return { name, accountId, keyHash, customer, links, externalId: null };
 }
 
 function answered<Answer>(answer: Answer | null): Answer {

@@ -12,6 +12,7 @@ import type { Machine } from "./turns.ts";
 
 export const SERVER_SECRET = "a".repeat(64);
 export const OPERATOR_KEY_HASH = "0f".repeat(32);
+export const SERVICE_KEY_HASH = "5e".repeat(32);
 
 const WIRE_MS_MAX = 4;
 /** A caller whose answer was lost asks again this often, which outlasts a crash of the engine. */

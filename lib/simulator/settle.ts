@@ -45,6 +45,7 @@ export async function settleDown(scene: Scene): Promise<void> {
   await operate(world, "ops:reconcile");
   await machine.sleep(2 * MINUTE_MS);
   await operate(world, "ops:reconcile");
+  await operate(world, "ops:audit");
   await machine.sleep(10 * SECOND_MS);
   await awaitRuns(world);
 }

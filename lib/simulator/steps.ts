@@ -14,12 +14,16 @@ export interface Step {
 
 const WEIGHTS = {
   /** A worker's whole life: admission, charges, extensions, an end; or it dies on the way. */
-  job: 30,
+  job: 36,
   /** Several at once with one key, which the server gathers. */
   job_burst: 5,
   /** A key that was used before, with the same request or another one. */
   job_again: 5,
-  usage_events: 8,
+  usage_events: 10,
+  grant: 6,
+  grant_revocation: 1,
+  refund: 6,
+  pricing_change: 2,
   clicks: 22,
   link_change: 3,
   reminder: 5,

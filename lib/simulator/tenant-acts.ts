@@ -6,7 +6,7 @@ import type { Step } from "./steps.ts";
 const REMINDER_DUE_MS_MAX = 120_000;
 
 export async function changeLink({ world, actors }: Scene, chance: Chance): Promise<void> {
-  const actor = chance.pick(actors);
+  const actor = chance.pick(actors.filter(({ links }) => links.length > 0));
   const { linkId } = chance.pick(actor.links);
   const change = chance.pick([{ isActive: false }, { isActive: true }, { capUnits: 40 }, { capUnits: null }]);
   await world.server.as(actor.keyHash).mutation("links:update", { linkId, ...change });

@@ -3,7 +3,8 @@ import type { ProviderAgreement } from "./provider.ts";
 import type { World } from "./world.ts";
 
 /**
- * Whether all that a meter has is from times of agreements that our server could not know. Nobody can bill under those.
+ * Whether all that a meter has is from times of agreements that our server could not know, or from before the first
+ * one. Nobody can bill under those.
  */
 export function isUnheardOf(world: World, meterId: string, customerId: string): boolean {
   const unitsAt = new Map<number, number>();
@@ -15,7 +16,7 @@ export function isUnheardOf(world: World, meterId: string, customerId: string): 
   const counted = [...unitsAt].filter(([, units]) => units !== 0);
   return counted.every(([atMs]) => {
     const agreement = world.provider.inForceAt(customerId, atMs);
-    return agreement !== null && isUnheard(world, agreement);
+    return agreement === null || isUnheard(world, agreement);
   });
 }
 

@@ -2,6 +2,7 @@ import { eventEntryKey } from "../usage/event.ts";
 import { Chance } from "./chance.ts";
 import { FEATURES } from "./features.ts";
 import { callWithRefresh, type Tenant } from "./job-life.ts";
+import { pickMember } from "./pricing-acts.ts";
 import { check } from "./violation.ts";
 import { World } from "./world.ts";
 
@@ -18,9 +19,12 @@ export async function sendUsageEvents(
     units: chance.between(1, 400),
     enforce: chance.strikes(0.7),
   }));
-  // The metadata tells the checks at each commit which entries had to fit the limit.
+  // The metadata tells the checks at each commit which entries had to fit, and how much was used.
   const args = {
-    events: events.map((event) => ({ ...event, metadata: { enforced: String(event.enforce) } })),
+    events: events.map((event) => ({
+      ...event,
+      metadata: { enforced: String(event.enforce), units: String(event.units), ...pickMember(chance) },
+    })),
   };
   const responses = await Promise.all([1, 2].map(() => callWithRefresh(world, tenant, "usage:record", args)));
   for (const [index, { key, enforce }] of events.entries()) {

@@ -18,10 +18,12 @@ afterEach(() => void vi.restoreAllMocks());
 const LIMIT = "used + held is within the limit it was checked against";
 
 /** Holds do not count against the limit. */
-const gateless = () => {
-  const blind = sabotaged(functions, "limitUnits - budget.usedUnits - budget.heldUnits", "limitUnits");
-  return sabotaged(blind, "limitUnits === null || total <= limitUnits,", "true,");
-};
+const gateless = () =>
+  sabotaged(
+    functions,
+    "remainingUnits(quota.limitUnits ?? UNITS_MAX, quota.budget)",
+    "remainingUnits(quota.limitUnits ?? UNITS_MAX, { ...quota.budget, heldUnits: 0 })",
+  );
 
 test("a gate that overlooks holds", async () => {
   const { violation } = await run(1, 120, gateless());

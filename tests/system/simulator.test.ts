@@ -25,6 +25,10 @@ const TROUBLE = {
   "a job lost its lease": /lease_lost/,
   "a key conflict": /again with \d+: refused/,
   "credits were taken back": /reminder of .* cancelled: cancelled/,
+  "a grant was revoked": /revoke: .*"status":"revoked"/,
+  "prepaid units were refunded": /refund of .*"prepaidUnits":[1-9]/,
+  "included units were refunded": /refund of .*"includedUnits":[1-9]/,
+  "a moved entry was refunded": /refund of moved .*"replayed":false/,
   "the clock went back": /clock steps -/,
 } as const;
 

@@ -96,7 +96,9 @@ test("a Kinde customer without a plan runs on a grant, and its cycles follow a l
   await advance(MINUTE_MS);
   const { accountId } = await link();
   const account = async () =>
-    (await backend.readAll<{ _id: string }>("accounts")).find(({ _id }) => _id === accountId);
+    (await backend.readAll<{ _id: string; _creationTime: number }>("accounts")).find(
+      ({ _id }) => _id === accountId,
+    );
   await grant("trial", 500);
   expect(await use(400)).toMatchObject({ job: { usedUnits: 400 } });
   expect(await hold(101)).toMatchObject({ code: "limit_reached" });

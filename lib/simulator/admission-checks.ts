@@ -1,0 +1,106 @@
+import { FEATURE_TOKENS } from "../billing/features.ts";
+import { capIdentity } from "../gate/caps.ts";
+import type { Cap } from "../gate/types.ts";
+import type { Metadata } from "../usage/metadata.ts";
+import type { BalanceRow } from "./gate-rows.ts";
+import type { Mirror, Row } from "./mirror.ts";
+import type { Sums } from "./sums.ts";
+import { check } from "./violation.ts";
+
+/*
+ * An admission reads its limit, caps and grants in the transaction that stores its hold, so the rows after that commit
+ * are the ones that it read. The rules are restated here, so that a bug in the gate's own does not hide itself.
+ */
+
+/** What a new job, an extension or an event took. */
+export interface Admission {
+  readonly id: string;
+  readonly accountId: string;
+  readonly feature: string;
+  readonly metadata: Metadata | undefined;
+  /** Null for an extension, which does not store its time. */
+  readonly atMs: number | null;
+  readonly isEnforced: boolean;
+  readonly units: number;
+  readonly budget: BalanceRow;
+  /** By id of budget, grant and cap window. */
+  readonly taken: Sums;
+}
+
+interface Pricing {
+  readonly included?: Record<string, number>;
+  readonly caps?: readonly Cap[];
+  readonly limits?: Record<string, number | null>;
+}
+
+/** `later` is what the commit added to each row after this admission. */
+export function checkAdmission(mirror: Mirror, admission: Admission, later: Sums): void {
+  const { id, accountId, feature, metadata, atMs, isEnforced, units, budget, taken } = admission;
+  const fits = (row: BalanceRow, size: number | null, rule: string): void => {
+    const sum = row.usedUnits + row.heldUnits - later.of(row._id);
+    check(size === null || sum <= size, rule, () => `${sum} of ${size} with ${id}: ${JSON.stringify(row)}`);
+  };
+  const rowsOf = (table: string): BalanceRow[] =>
+    [...taken.names()].flatMap(
+      (name) => (taken.of(name) > 0 && mirror.rows(table).get(name)) || [],
+    ) as BalanceRow[];
+  const isOpen = (row: Row, endMs: unknown): boolean =>
+    row["accountId"] === accountId &&
+    row["feature"] === feature &&
+    (atMs === null || endMs === null || atMs < (endMs as number));
+
+  const budgetUnits = taken.of(budget._id);
+  if (isEnforced && budgetUnits > 0) {
+    const limitUnits = limitOf(mirror, accountId, feature);
+    check(limitUnits !== undefined, "a hold requires a known limit", () => id);
+    fits(budget, limitUnits ?? null, "used + held is within the limit it was checked against");
+  }
+  for (const grant of rowsOf("grants")) {
+    const isUsable = grant["revokedAtMs"] === null && isOpen(grant, grant["expiresAtMs"]);
+    check(isUsable, "only open grants pay", () => `${id} at ${atMs}: ${JSON.stringify(grant)}`);
+    fits(grant, grant["units"] as number, "used + held is within the grant");
+  }
+  for (const cap of pricingOf(mirror, accountId, feature).caps) {
+    const value = metadata?.[cap.by ?? ""] ?? null;
+    const window = rowsOf("capWindows").find(
+      (row) => row["cap"] === capIdentity(cap) && row["value"] === value && isOpen(row, row["endMs"]),
+    );
+    check(
+      taken.of(window?._id ?? "") === (cap.counts === "plan" ? budgetUnits : units),
+      "usage counts against the open window of every cap",
+      () => `${id} took ${units} at ${atMs} under ${JSON.stringify(cap)}: ${JSON.stringify(window)}`,
+    );
+    const size = cap.overrides?.find((override) => override.value === value)?.units ?? cap.units;
+    if (isEnforced && window !== undefined) fits(window, size, "used + held is within the cap");
+  }
+}
+
+/** The customer's own settings, else its local plan's. */
+export function pricingOf(
+  mirror: Mirror,
+  accountId: string,
+  feature: string,
+): { includedUnits: number; caps: Cap[] } {
+  const own = mirror.rows("accounts").get(accountId) as Pricing;
+  const plan = planOf(mirror, accountId);
+  const caps = [...(plan?.caps ?? []), ...(own.caps ?? [])].filter((cap) => cap.feature === feature);
+  return {
+    includedUnits: own.included?.[feature] ?? plan?.included?.[feature] ?? 0,
+    caps: [...new Map(caps.map((cap) => [cap.key, cap])).values()],
+  };
+}
+
+/** Null means unlimited, and undefined that no limit is known. */
+function limitOf(mirror: Mirror, accountId: string, feature: string): number | null | undefined {
+  const find = (table: string): Row | undefined =>
+    [...mirror.rows(table).values()].find(
+      (row) => row["accountId"] === accountId && row["feature"] === feature && row["readAtMs"] !== null,
+    );
+  const row = (feature === FEATURE_TOKENS ? undefined : find("fixedLimits")) ?? find("limits");
+  return row ? (row["limitUnits"] as number | null) : planOf(mirror, accountId)?.limits?.[feature];
+}
+
+function planOf(mirror: Mirror, accountId: string): Pricing | undefined {
+  const planKey = mirror.rows("accounts").get(accountId)?.["localPlanKey"];
+  return [...mirror.rows("plans").values()].find(({ key }) => key === planKey) as Pricing | undefined;
+}

@@ -1,0 +1,43 @@
+/** The fields of stored rows that the checks read. */
+import type { Slice } from "../gate/types.ts";
+import type { Parts } from "../ledger/parts.ts";
+import type { Metadata } from "../usage/metadata.ts";
+import type { Row } from "./mirror.ts";
+
+export const PARTS = ["units", "includedUnits", "prepaidUnits"] as const;
+
+export interface JobRow extends Row {
+  readonly accountId: string;
+  readonly feature: string;
+  readonly cycle: string;
+  readonly status: string;
+  readonly heldUnits: number;
+  readonly usedUnits: number;
+  readonly startedAtMs: number;
+  readonly slices?: readonly Slice[];
+  readonly includedLimitUnits?: number;
+  readonly metadata?: Metadata;
+}
+
+export interface EntryRow extends Row, Parts {
+  readonly accountId: string;
+  readonly feature: string;
+  readonly key: string;
+  readonly meterId: string;
+  readonly atMs: number;
+  readonly budgetCycle: string | null;
+  readonly correctsEntryId: string | null;
+  readonly origin: { readonly kind: string; readonly linkId?: string; readonly metadata?: Metadata };
+}
+
+/** A budget, grant or cap window. */
+export interface BalanceRow extends Row {
+  readonly usedUnits: number;
+  readonly heldUnits: number;
+}
+
+export interface DrawRow extends Row {
+  readonly entryKey: string;
+  readonly balanceId: string;
+  readonly units: number;
+}
