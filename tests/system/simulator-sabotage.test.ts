@@ -17,12 +17,12 @@ afterEach(() => void vi.restoreAllMocks());
 
 const LIMIT = "used + held is within the limit it was checked against";
 
-/** Holds do not count against the limit. */
+/** Holds and usage do not count against the limit. */
 const gateless = () =>
   sabotaged(
     functions,
     "remainingUnits(quota.limitUnits ?? UNITS_MAX, quota.budget)",
-    "remainingUnits(quota.limitUnits ?? UNITS_MAX, { ...quota.budget, heldUnits: 0 })",
+    "quota.limitUnits ?? UNITS_MAX",
   );
 
 test("a gate that overlooks holds", async () => {
@@ -36,12 +36,14 @@ test("a ledger that does not know a key again", async () => {
     "async function isBooked(ctx, key) {",
     "async function isBooked() {\n  return false;",
   );
-  const { violation } = await run(1, 200, blind);
+  // A repeated refund would fail an assertion of the gate first.
+  const steps = makeSteps(1, 200).filter(({ what }) => what !== "refund");
+  const { violation } = await simulate(1, steps, blind);
   expect(violation).toMatchObject({ rule: "rows of entries are unique" });
 });
 
 test("a step that is charged again when it comes again", async () => {
-  const blind = sabotaged(functions, "request.step === job.step", "false");
+  const blind = sabotaged(functions, "request.step === job", "false && job");
   const { violation } = await run(1, 200, blind);
   expect(violation).toMatchObject({ rule: "steps sent in order do not conflict" });
 });
