@@ -25,8 +25,13 @@ const gateless = () =>
     "quota.limitUnits ?? UNITS_MAX",
   );
 
+/** Every other step is a burst of jobs, so that some account reaches its limit. */
+const busySteps = makeSteps(1, 120).map((step): Step =>
+  step.number % 2 === 0 ? { ...step, what: "job_burst" } : step,
+);
+
 test("a gate that overlooks holds", async () => {
-  const { violation } = await run(1, 120, gateless());
+  const { violation } = await simulate(1, busySteps, gateless());
   expect(violation).toMatchObject({ rule: LIMIT });
 });
 
@@ -119,10 +124,9 @@ test("a failure is shrunk to the steps that matter", async () => {
     const { violation } = await simulate(1, tried, blind);
     return violation !== null && ruleOf(violation) === LIMIT;
   };
-  const steps = makeSteps(1, 120);
-  const { begun } = await run(1, 120, blind);
+  const { begun } = await simulate(1, busySteps, blind);
   let triesLeft = 12;
-  const kept = await shrink(steps.slice(0, begun), fails, () => triesLeft-- > 0);
+  const kept = await shrink(busySteps.slice(0, begun), fails, () => triesLeft-- > 0);
   expect(kept.length).toBeLessThan(begun);
   expect(await fails(kept)).toBe(true);
 }, 120_000);
