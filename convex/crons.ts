@@ -7,7 +7,9 @@ const crons = cronJobs();
 // Workers that have nothing to do nearly always: one call looks for all of them (wake.ts).
 const often = { workers: ["sweeper" as const, "inbox" as const] };
 crons.interval("sweep ended leases, apply billing events", { seconds: 15 }, internal.wake.run, often);
-const eachMinute = { workers: ["reporter" as const, "reminders" as const, "alerts" as const] };
+const eachMinute = {
+  workers: ["reporter" as const, "reminders" as const, "alerts" as const, "statements" as const],
+};
 crons.interval(
   "report totals, deliver reminders, send alerts",
   { minutes: 1 },

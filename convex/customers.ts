@@ -60,9 +60,10 @@ export const list = serviceQuery({
 
 export const remove = serviceMutation({
   args: { externalId: v.string() },
-  returns: v.null(),
+  returns: v.object({ accountId: v.string() }),
   handler: async (ctx, { externalId }) => {
-    await deleteCustomer(ctx, await requireCustomer(ctx, externalId), ctx.actor, Date.now());
-    return null;
+    const account = await requireCustomer(ctx, externalId);
+    await deleteCustomer(ctx, account, ctx.actor, Date.now());
+    return { accountId: account._id };
   },
 });

@@ -5,6 +5,7 @@ import { internal } from "./_generated/api";
 import type { Doc } from "./_generated/dataModel";
 import { internalMutation, type MutationCtx } from "./_generated/server";
 import { waitingAlerts } from "./model/alerts/queue";
+import { metersToAnnounce } from "./model/billing/closing";
 import { eventsDue } from "./model/inbox/worker";
 import { remindersDue } from "./model/accounts/reminders";
 import { isClosingSoon } from "./model/ledger/flushes";
@@ -42,6 +43,10 @@ const WORKERS = {
     run: internal.reminders.run,
     isWanted: async (ctx: MutationCtx) => (await remindersDue(ctx, Date.now()).first()) !== null,
   },
+  statements: {
+    run: internal.statements.run,
+    isWanted: async (ctx: MutationCtx) => (await metersToAnnounce(ctx, Date.now()).first()) !== null,
+  },
   alerts: {
     run: internal.alerts.run,
     // One that the address turned down, and that waits for its next try, makes a run a failed one.
@@ -55,6 +60,7 @@ const workerValidator = v.union(
   v.literal("reporter"),
   v.literal("reminders"),
   v.literal("alerts"),
+  v.literal("statements"),
 );
 
 export const run = internalMutation({

@@ -5,6 +5,7 @@ import { type ReactNode, useEffect, useRef, useState } from "react";
 import { api } from "../../convex/_generated/api.js";
 import { sumUnits } from "../../lib/gate/audit.ts";
 import { type Group, readSummary, type UsageSummary } from "../../lib/usage/summary.ts";
+import { CycleDifference } from "../components/cycle-difference.tsx";
 import { FormError } from "../components/field.tsx";
 import { formatUnits } from "../components/format.ts";
 import { FilterField } from "../components/list-controls.tsx";
@@ -48,7 +49,10 @@ export function BreakdownPanel({
       {summary === undefined ? (
         !hasFailed && <Loading what="the breakdown" rows={1} />
       ) : (
-        <Bars summary={summary} />
+        <>
+          <Bars summary={summary} />
+          <CycleDifference {...summary} />
+        </>
       )}
     </Panel>
   );

@@ -27,6 +27,10 @@ export const WORKER_WORDS: Record<WorkerName, { does: string; late: string; href
     late: "review alerts may be delayed",
     href: "/ops/settings",
   },
+  statements: {
+    does: "Announces closed and corrected statements",
+    late: "statement webhooks may be delayed",
+  },
   audit: {
     does: "Recomputes used and held units",
     late: "incorrect balances are not detected",

@@ -315,6 +315,17 @@ export const serviceQuery = customQuery(query, {
   }),
 });
 
+/** For reads that an operator and the developer's backend both make. */
+export const operatorOrServiceQuery = customQuery(query, {
+  args: vouchedArgs,
+  input: async (ctx, args) => {
+    const keyHash = vouchedKey(args);
+    if (keyHash === null || isOperatorKey(keyHash)) await checkOperator(ctx, args);
+    else await requireServiceKey(ctx, args);
+    return { ctx: {}, args: {} };
+  },
+});
+
 export const serviceMutation = customMutation(mutation, {
   args: vouchedArgs,
   input: async (ctx, args) => {

@@ -1,7 +1,14 @@
 import { defineTable } from "convex/server";
 import { v } from "convex/values";
 
-import { limitsValidator, priceFields, pricingFields, webhookEventValidator } from "./validators";
+import {
+  billedLineFields,
+  planShareValidator,
+  limitsValidator,
+  priceFields,
+  pricingFields,
+  webhookEventValidator,
+} from "./validators";
 
 /** What operators configure for their product. */
 export const catalogTables = {
@@ -25,6 +32,25 @@ export const catalogTables = {
     planKey: v.union(v.string(), v.null()),
     ...priceFields,
   }).index("by_subject", ["subject", "fromMs"]),
+
+  /** A customer's time on a local plan that it has left, with the usage of that cycle. Written by model/billing/planPeriods.ts. */
+  planPeriods: defineTable({
+    accountId: v.id("accounts"),
+    planKey: v.union(v.string(), v.null()),
+    nextPlanKey: v.union(v.string(), v.null()),
+    untilMs: v.number(),
+    shares: v.array(planShareValidator),
+  }).index("by_account", ["accountId", "untilMs"]),
+
+  /** The last announced version of a statement, for computing corrections. Written by model/billing/closing.ts. */
+  closedStatements: defineTable({
+    accountId: v.id("accounts"),
+    cycle: v.string(),
+    revision: v.number(),
+    currency: billedLineFields.currency,
+    amount: billedLineFields.amount,
+    lines: v.array(v.object(billedLineFields)),
+  }).index("by_account", ["accountId", "cycle"]),
 
   /** Receivers of outgoing webhooks. Their deliveries are rows of `alerts`. */
   webhookEndpoints: defineTable({

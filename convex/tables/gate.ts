@@ -54,6 +54,8 @@ export const gateTables = {
     /** Unbilled work of the cycle's jobs. */
     lateUnits: v.optional(v.number()),
     overCapUnits: v.optional(v.number()),
+    /** Usage of jobs that ended after this cycle, and so were billed in the next one. */
+    nextCycleUnits: v.optional(v.number()),
     /** Paces the checkpoints of usage summaries. Not a total: older entries are not counted. */
     entryCount: v.optional(v.number()),
     /** The thresholds for which a webhook was queued. */

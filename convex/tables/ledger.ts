@@ -40,7 +40,10 @@ export const ledgerTables = {
     cycle: v.string(),
     cycleStartMs: v.number(),
     cycleEndMs: v.number(),
+    /** Its entries are all in an announced statement. Written by model/billing/closing.ts, cleared by a late entry. */
+    isAnnounced: v.optional(v.literal(true)),
   })
+    .index("by_announced", ["isAnnounced", "cycleEndMs"])
     .index("by_account_feature_cycle", ["accountId", "feature", "cycle", "agreementId"])
     .index("by_cycle_end", ["cycleEndMs"]),
 

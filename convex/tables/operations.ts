@@ -42,6 +42,8 @@ export const operationTables = {
     externalId: v.optional(v.string()),
     /** The key of a row of `plans`. */
     localPlanKey: v.optional(v.string()),
+    /** The end of its newest row in `planPeriods`. */
+    planChangedAtMs: v.optional(v.number()),
     /** The customer's own settings, which override the plan's. */
     ...pricingFields,
     /** Grants ever created, by feature. The gate looks for grants only where there are some. */

@@ -31,6 +31,26 @@ export const pricingFields = {
 };
 /** `UnbilledParts` of lib/ledger/parts.ts. */
 export const unbilledFields = { includedUnits: v.optional(v.number()), prepaidUnits: v.optional(v.number()) };
+const nullableString = v.union(v.string(), v.null());
+const partsFields = { units: v.number(), includedUnits: v.number(), prepaidUnits: v.number() };
+/** `BilledLine` of lib/billing/statement-changes.ts. */
+export const billedLineFields = {
+  feature: v.string(),
+  plan: nullableString,
+  agreementId: nullableString,
+  ...partsFields,
+  currency: nullableString,
+  unitPrice: nullableString,
+  amount: nullableString,
+};
+/** The part of a meter that belongs to one plan period. */
+export const planShareValidator = v.object({
+  meterId: v.id("meters"),
+  ...partsFields,
+  /** Billable units that arrived after the meter closed and still await a decision. */
+  lateUnits: v.number(),
+  correctionUnits: v.number(),
+});
 export const cycleValidator = v.object({ name: v.string(), startMs: v.number(), endMs: v.number() });
 export const groupValidator = v.object({
   key: v.string(),

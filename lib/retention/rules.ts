@@ -87,6 +87,8 @@ export const RETENTION = {
   alerts: removed(90, "sent and permanently failed alerts", "the related review is kept"),
   features: bounded("32"),
   priceTerms: forEver("earlier statements keep their prices"),
+  planPeriods: forEver("earlier statements keep their plans"),
+  closedStatements: forEver("a correction is the difference from them"),
   plans: bounded("200"),
   webhookEndpoints: bounded("10"),
   settings: bounded("one"),

@@ -550,6 +550,14 @@ export interface Operations {
       metadataKeys: string[];
       totalUnits: number;
       /**
+       * Jobs that started in the previous cycle: on this statement, not in this summary
+       */
+      fromPreviousCycleUnits: number;
+      /**
+       * Jobs that ended in the next cycle: in this summary, not on this statement
+       */
+      toNextCycleUnits: number;
+      /**
        * UTC days in order; other groups by units, largest first
        */
       groups: {
@@ -607,7 +615,7 @@ export interface Operations {
        */
       projectedAmount: string | null;
       /**
-       * One per feature and agreement
+       * One per feature, agreement and plan
        */
       lines: {
         feature: string;
@@ -669,6 +677,55 @@ export interface Operations {
          */
         providerUnits: number | null;
       }[];
+      /**
+       * Features whose usage here differs from the usage summary, because jobs ran across a cycle's end
+       */
+      cycleDifferences: {
+        feature: string;
+        /**
+         * Jobs that started in the previous cycle: on this statement, not in this summary
+         */
+        fromPreviousCycleUnits: number;
+        /**
+         * Jobs that ended in the next cycle: in this summary, not on this statement
+         */
+        toNextCycleUnits: number;
+      }[];
+    };
+  };
+  getAccountStatement: {
+    input: {
+      accountId: string;
+      /**
+       * The UTC month in which the cycle starts. Defaults to the current cycle
+       */
+      cycle?: string;
+      /**
+       * Defaults to the Accept header, else JSON
+       */
+      format?: "json" | "csv";
+    };
+    output: CustomerStatement;
+  };
+  listStatements: {
+    input: {
+      /**
+       * The UTC month in which the cycle starts. Defaults to the current cycle
+       */
+      cycle?: string;
+      /**
+       * Defaults to the Accept header, else JSON
+       */
+      format?: "json" | "csv";
+      /**
+       * The cursor from the previous page
+       */
+      cursor?: string;
+      limit?: number;
+    };
+    output: {
+      statements: CustomerStatement[];
+      cursor: string | null;
     };
   };
   putCustomer: {
@@ -736,6 +793,10 @@ export interface Operations {
        * New jobs per minute. If omitted, it is unchanged; null clears it
        */
       jobsPerMinute?: number | null;
+      /**
+       * The instant at which cycles start, such as 2026-03-01T00:00Z. Months are counted in UTC: 2026-03-01T00:00+09:00 is February 28 at 15:00 UTC, so cycles reset on the 28th at 15:00 UTC, the 29th in Tokyo
+       */
+      cycleAnchor?: string;
       kindeUserId?: string;
       kindeOrgCode?: string;
     };
@@ -838,6 +899,7 @@ export interface Operations {
     };
     output: {
       externalId: string;
+      accountId: string;
       removed: true;
     };
   };
@@ -1445,6 +1507,110 @@ export interface Grant {
   revokedAtMs: number | null;
   createdAtMs: number;
 }
+export interface CustomerStatement {
+  cycle: {
+    name: string;
+    startMs: number;
+    endMs: number;
+  };
+  isOpen: boolean;
+  /**
+   * Excludes subscription fees, discounts, taxes and the provider's rounding
+   */
+  isEstimate: true;
+  currency: string | null;
+  /**
+   * An exact decimal in the main unit of the currency; null if unknown
+   */
+  amount: string | null;
+  /**
+   * An exact decimal in the main unit of the currency; null if unknown
+   */
+  projectedAmount: string | null;
+  /**
+   * One per feature, agreement and plan
+   */
+  lines: {
+    feature: string;
+    name: string;
+    plan: string | null;
+    agreementId: string | null;
+    /**
+     * Billable units: the meter's total, including corrections
+     */
+    units: number;
+    /**
+     * Further usage that the plan included
+     */
+    includedUnits: number;
+    /**
+     * Further usage that grants paid for
+     */
+    prepaidUnits: number;
+    /**
+     * Written off or carried over by an operator
+     */
+    correctionUnits: number;
+    /**
+     * Expected at the end of the cycle
+     */
+    projectedUnits: number;
+    /**
+     * An exact decimal in the main unit of the currency; null if unknown
+     */
+    unitPrice: string | null;
+    /**
+     * An exact decimal in the main unit of the currency; null if unknown
+     */
+    correctionAmount: string | null;
+    currency: string | null;
+    /**
+     * An exact decimal in the main unit of the currency; null if unknown
+     */
+    amount: string | null;
+    /**
+     * An exact decimal in the main unit of the currency; null if unknown
+     */
+    projectedAmount: string | null;
+    reconciliation:
+      | "proven"
+      | "repaired"
+      | "confirmed"
+      | "on_its_way"
+      | "failing"
+      | "unreadable"
+      | "error"
+      | "needs_review"
+      | "accepted"
+      | "empty"
+      | "kept_here"
+      | "unmetered";
+    /**
+     * The provider's meter at its last check
+     */
+    providerUnits: number | null;
+  }[];
+  /**
+   * Features whose usage here differs from the usage summary, because jobs ran across a cycle's end
+   */
+  cycleDifferences: {
+    feature: string;
+    /**
+     * Jobs that started in the previous cycle: on this statement, not in this summary
+     */
+    fromPreviousCycleUnits: number;
+    /**
+     * Jobs that ended in the next cycle: in this summary, not on this statement
+     */
+    toNextCycleUnits: number;
+  }[];
+  accountId: string;
+  /**
+   * Your id for the customer. null after deletion
+   */
+  externalId: string | null;
+  deletedAtMs: number | null;
+}
 /**
  * One of your customers
  */
@@ -1511,6 +1677,10 @@ export interface Customer {
   kindeUserId: string | null;
   kindeOrgCode: string | null;
   provider: "fixed" | "kinde";
+  /**
+   * Cycles start on this day and time of each month, in UTC
+   */
+  cycleAnchorMs: number;
   createdAtMs: number;
 }
 /**
@@ -2031,6 +2201,8 @@ export const ROUTES = {
   refundUsage: ["POST", "/usage/refunds"],
   getUsageSummary: ["GET", "/usage/summary"],
   getStatement: ["GET", "/usage/statement"],
+  getAccountStatement: ["GET", "/accounts/{accountId}/statement"],
+  listStatements: ["GET", "/statements"],
   putCustomer: ["PUT", "/customers/{externalId}"],
   getCustomer: ["GET", "/customers/{externalId}"],
   deleteCustomer: ["DELETE", "/customers/{externalId}"],

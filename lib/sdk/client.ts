@@ -55,6 +55,12 @@ export class Holdfast {
     refund: (params: Input<"refundUsage"> & RequestOptions) => this.call("refundUsage", params),
   };
 
+  readonly statements = {
+    list: (params: Omit<Params<"listStatements">, "format"> = {}) => this.call("listStatements", params),
+    get: (accountId: string, params?: Omit<Params<"getAccountStatement">, "accountId" | "format">) =>
+      this.call("getAccountStatement", { ...params, accountId }),
+  };
+
   readonly events = {
     /** Records up to 500 usage events. Check the status of each result: one bad event does not fail the batch. */
     record: (events: UsageEvent[], params?: RequestOptions) =>

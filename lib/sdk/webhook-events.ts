@@ -10,6 +10,31 @@ export interface WebhookEvent {
   readonly data: Record<string, unknown>;
 }
 
+/** Amounts are exact decimals in the main unit of the currency, or null if a price is unknown. */
+interface Bill {
+  currency: string | null;
+  amount: string | null;
+  lines: {
+    feature: string;
+    plan: string | null;
+    agreementId: string | null;
+    units: number;
+    includedUnits: number;
+    prepaidUnits: number;
+    currency: string | null;
+    unitPrice: string | null;
+    amount: string | null;
+  }[];
+}
+
+interface AnnouncedStatement extends Bill {
+  cycle: string;
+  cycleStartMs: number;
+  cycleEndMs: number;
+  /** 1 when the cycle closes, and one more with each correction. */
+  revision: number;
+}
+
 /** The fields of `data` for each event type, besides `customer` and `accountId`. */
 export interface WebhookEventData {
   "usage.threshold_reached": {
@@ -39,6 +64,9 @@ export interface WebhookEventData {
     usedUnits: number;
     expiresAtMs: number | null;
   };
+  "statement.closed": AnnouncedStatement;
+  /** The whole statement as it is now, and what changed since the previous revision. */
+  "statement.corrected": AnnouncedStatement & { difference: Bill };
   "job.expired": { job: Job };
   "plan.changed": { plan: string | null; previousPlan: string | null };
   "reminder.due": { reminder: Reminder };

@@ -68,6 +68,8 @@ interface SummaryFields extends Breakdown {
   readonly feature: string;
   readonly cycle: { name: string; startMs: number; endMs: number };
   readonly totalUnits: number;
+  readonly fromPreviousCycleUnits: number;
+  readonly toNextCycleUnits: number;
   readonly metadataKeys: string[];
 }
 
@@ -102,6 +104,8 @@ export async function readSummary(
     cycle: page.cycle,
     groupBy,
     totalUnits,
+    fromPreviousCycleUnits: page.fromPreviousCycleUnits,
+    toNextCycleUnits: page.toNextCycleUnits,
     groups,
     ungroupedUnits: totalUnits - sumUnits(groups) - otherUnits,
     otherUnits,

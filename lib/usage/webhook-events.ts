@@ -3,6 +3,8 @@ export const WEBHOOK_EVENTS = [
   "usage.threshold_reached",
   "usage.limit_reached",
   "grant.threshold_reached",
+  "statement.closed",
+  "statement.corrected",
   "job.expired",
   "plan.changed",
   "reminder.due",

@@ -41,19 +41,20 @@ function withNote(value: ReactNode, note: ReactNode): ReactNode {
   );
 }
 
-const PROJECTED: Column<Line> = {
-  name: "Projected",
-  isNumber: true,
-  cell: (line) =>
-    withNote(moneyText(line.projectedAmount, line.currency), countOf(line.projectedUnits, "unit")),
-};
-
 const UNBILLED: readonly Column<Line>[] = [
   { name: "Included", isNumber: true, cell: (line) => formatUnits(line.includedUnits) },
   { name: "Prepaid", isNumber: true, cell: (line) => formatUnits(line.prepaidUnits) },
 ];
 
-function columnsOf({ cycle, isOpen, lines }: Statement): Column<Line>[] {
+function columnsOf({ cycle, isOpen, lines, amount }: Statement): Column<Line>[] {
+  // If the statement has a total, a line without a price adds nothing to it.
+  const money = (value: string | null, { currency }: Line): string =>
+    value === null && amount !== null ? "No charge" : moneyText(value, currency);
+  const projected: Column<Line> = {
+    name: "Projected",
+    isNumber: true,
+    cell: (line) => withNote(money(line.projectedAmount, line), countOf(line.projectedUnits, "unit")),
+  };
   const hasUnbilled = lines.some((line) => line.includedUnits !== 0 || line.prepaidUnits !== 0);
   return [
     {
@@ -82,15 +83,15 @@ function columnsOf({ cycle, isOpen, lines }: Statement): Column<Line>[] {
       cell: (line) =>
         line.correctionUnits === 0
           ? "None"
-          : withNote(formatUnits(line.correctionUnits), moneyText(line.correctionAmount, line.currency)),
+          : withNote(formatUnits(line.correctionUnits), money(line.correctionAmount, line)),
     },
-    { name: "Unit price", isNumber: true, cell: (line) => moneyText(line.unitPrice, line.currency) },
+    { name: "Unit price", isNumber: true, cell: (line) => money(line.unitPrice, line) },
     {
       name: "Amount",
       isNumber: true,
-      cell: (line) => <span className="font-semibold">{moneyText(line.amount, line.currency)}</span>,
+      cell: (line) => <span className="font-semibold">{money(line.amount, line)}</span>,
     },
-    ...(isOpen ? [PROJECTED] : []),
+    ...(isOpen ? [projected] : []),
     {
       name: "Provider's meter",
       cell: ({ reconciliation, providerUnits }) => {
@@ -110,7 +111,7 @@ export function StatementLines({ statement }: { statement: Statement }): ReactNo
       label="Usage charges"
       columns={columnsOf(statement)}
       rows={statement.lines}
-      keyOf={(line) => `${line.feature} ${line.agreementId}`}
+      keyOf={(line) => `${line.feature} ${line.agreementId} ${line.plan}`}
     />
   );
 }

@@ -6,6 +6,7 @@ import type { ReactNode } from "react";
 import { api } from "../../../convex/_generated/api";
 import { isAtProvider } from "../../../lib/billing/provider.ts";
 import { Button, buttonClass } from "../../components/button.tsx";
+import { CycleDifference } from "../../components/cycle-difference.tsx";
 import { formatInstant } from "../../components/format.ts";
 import { FilterField } from "../../components/list-controls.tsx";
 import { Figure, Figures, Panel, ScreenHead } from "../../components/panel.tsx";
@@ -95,6 +96,9 @@ export function StatementScreen(): ReactNode {
               </p>
             </>
           )}
+          {statement.cycleDifferences.map((difference) => (
+            <CycleDifference key={difference.feature} {...difference} />
+          ))}
         </Panel>
       )}
     </>

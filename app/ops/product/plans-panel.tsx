@@ -107,6 +107,10 @@ export function PlansPanel(): ReactNode {
               defaultValue={shownPrices.get(key)}
             />
           ))}
+          <p className="col-span-2 text-xs text-muted">
+            A new price applies to all usage on this plan in each customer&apos;s open cycle. Closed cycles
+            keep their prices.
+          </p>
         </div>
       </FormDialog>
     </Panel>

@@ -28,6 +28,8 @@ const EVENT_LABELS: Readonly<Record<WebhookEvent, string>> = {
   "usage.threshold_reached": "Usage reached a threshold",
   "usage.limit_reached": "A limit or cap refused a request",
   "grant.threshold_reached": "A prepaid grant is running low",
+  "statement.closed": "A cycle ended and its statement is ready",
+  "statement.corrected": "A closed statement changed",
   "job.expired": "A job's lease expired",
   "plan.changed": "A customer's plan changed",
   "reminder.due": "A reminder is due",

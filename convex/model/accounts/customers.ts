@@ -17,7 +17,9 @@ import { ownLimits } from "../gate/limits";
 import { ownRateOf } from "../gate/terms";
 import { agreementsOf } from "../ledger/ledger";
 import { recordAct } from "../operations/auditLog";
-import { insertAccount } from "./accounts";
+import { endPlanPeriod } from "../billing/planPeriods";
+import { setAnchor } from "../ledger/cycleAnchor";
+import { anchorFrom, insertAccount } from "./accounts";
 import { obstaclesOf } from "./deletion";
 import { type KindeOwner, linkOwner } from "./linkOwner";
 import { hasUsage, mergeAccounts } from "./merge";
@@ -40,6 +42,7 @@ export const customerValidator = v.object({
   kindeUserId: nullableString,
   kindeOrgCode: nullableString,
   provider: providerValidator,
+  cycleAnchorMs: v.number(),
   createdAtMs: v.number(),
 });
 
@@ -51,6 +54,7 @@ export const customerArgs = {
   plan: v.optional(nullableString),
   limits: v.optional(limitsValidator),
   ...pricingArgs,
+  cycleAnchor: v.optional(v.string()),
 };
 export type CustomerChange = ObjectType<typeof customerArgs>;
 
@@ -74,6 +78,7 @@ export async function viewCustomer(
     jobsPerMinute: ownRateOf(await findBilling(ctx, accountId)),
     ...viewOwner(account.kindeUserId),
     provider,
+    cycleAnchorMs: account.cycleAnchorMs,
     createdAtMs,
   };
 }
@@ -110,7 +115,8 @@ export async function saveCustomer(
           limitUnits: undefined,
           nowMs,
         })));
-  const stored = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
+  const found = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
+  const stored = change.cycleAnchor === undefined ? found : await moveAnchor(ctx, found, change.cycleAnchor);
 
   if (typeof plan === "string") {
     if (isAtProvider(stored))
@@ -139,10 +145,29 @@ export async function saveCustomer(
     await recordAct(ctx, { actor, action: "customer_saved", accountId, details, nowMs });
   }
   if (known !== null && localPlanKey !== stored.localPlanKey) {
+    await endPlanPeriod(ctx, stored, localPlanKey ?? null, nowMs);
     const data = { plan: localPlanKey ?? null, previousPlan: stored.localPlanKey ?? null };
     await queueWebhook(ctx, { type: "plan.changed", account, data, nowMs });
   }
   return { customer, created: known === null };
+}
+
+/** Budgets and meters are named after their cycles, so the anchor cannot move once there is usage. */
+async function moveAnchor(
+  ctx: MutationCtx,
+  account: Doc<"accounts">,
+  cycleAnchor: string,
+): Promise<Doc<"accounts">> {
+  const cycleAnchorMs = anchorFrom(cycleAnchor);
+  if (cycleAnchorMs === account.cycleAnchorMs) return account;
+  if (account.cycleAnchorFrozenAtMs !== null || (await hasUsage(ctx, account._id))) {
+    const current = new Date(account.cycleAnchorMs).toISOString();
+    refuse(
+      "customer_conflict",
+      `cycleAnchor cannot change after the first usage. This customer's is ${current}`,
+    );
+  }
+  return await setAnchor(ctx, account, { cycleAnchorMs, cycleAnchorSource: "operator" });
 }
 
 /** Ignores the order of fields, and those that are undefined. */

@@ -59,24 +59,44 @@ export async function recordProviderPrices(
   );
 }
 
-/** The plan and price of a meter: the last ones recorded before it closed. */
-export async function pricingOf(
+/** The last plan of a meter. */
+export async function lastPlanOf(
+  ctx: Reader,
+  account: Doc<"accounts">,
+  agreement: Doc<"agreements"> | null,
+  meter: Doc<"meters">,
+): Promise<string | null> {
+  const terms = isAtProvider(account)
+    ? agreement
+    : await termsBefore(ctx, accountSubject(account._id), meter.cycleEndMs);
+  return terms?.planKey ?? null;
+}
+
+/**
+ * A plan's last price before the meter's cycle ended, or before the provider's agreement did. `isFree`: there was no
+ * local plan, or one without any prices.
+ */
+export async function priceOf(
   ctx: Reader,
   account: Doc<"accounts">,
   agreement: Doc<"agreements"> | null,
   { feature, cycleEndMs }: Doc<"meters">,
-): Promise<{ planKey: string | null; price: Price | null }> {
-  const endMs = Math.min(cycleEndMs, agreement?.untilMs ?? Infinity);
+  planKey: string | null,
+): Promise<{ price: Price | null; isFree: boolean }> {
   const isLocal = !isAtProvider(account);
-  const planKey =
-    (isLocal ? await termsBefore(ctx, accountSubject(account._id), endMs) : agreement)?.planKey ?? null;
-  if (planKey === null) return { planKey, price: null };
-  const subject = isLocal ? planSubject(planKey) : providerSubject(account, planKey);
-  const { currency, prices = {} } = (await termsBefore(ctx, subject, endMs)) ?? {};
+  if (planKey === null) return { price: null, isFree: isLocal };
+  const terms = isLocal
+    ? await termsBefore(ctx, planSubject(planKey), cycleEndMs)
+    : await termsBefore(
+        ctx,
+        providerSubject(account, planKey),
+        Math.min(cycleEndMs, agreement?.untilMs ?? Infinity),
+      );
+  const { currency, prices = {} } = terms ?? {};
   const unitPrice = Object.hasOwn(prices, feature) ? prices[feature] : undefined;
   return {
-    planKey,
     price: unitPrice === undefined || currency === undefined ? null : { unitPrice, currency },
+    isFree: isLocal && Object.keys(prices).length === 0,
   };
 }
 

@@ -38,7 +38,9 @@ export async function endJob(
     { feature, cycle, usedUnits, includedLimitUnits, slices: slicesOf(job) },
     usedUnits > 0 ? entry : null,
   );
-  unit.addUnbilled(await unit.budget(feature, cycle), "overCapUnits", end.overCapUnits);
+  const budget = await unit.budget(feature, cycle);
+  unit.tally(budget, "overCapUnits", end.overCapUnits);
+  if (cycle !== unit.cycle.name) unit.tally(budget, "nextCycleUnits", usedUnits);
   return { ...job, ...patch };
 }
 
@@ -73,6 +75,6 @@ export async function expireLapsedJobs(unit: UnitOfWork): Promise<number> {
 export async function addLateUnits(unit: UnitOfWork, job: Doc<"jobs">, units: number): Promise<Doc<"jobs">> {
   const lateUnits = Math.min(UNITS_MAX, (job.lateUnits ?? 0) + units);
   await unit.ctx.db.patch(job._id, { lateUnits });
-  unit.addUnbilled(await unit.budget(job.feature, job.cycle), "lateUnits", units);
+  unit.tally(await unit.budget(job.feature, job.cycle), "lateUnits", units);
   return { ...job, lateUnits };
 }

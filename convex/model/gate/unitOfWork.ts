@@ -93,10 +93,10 @@ export class UnitOfWork extends GateState<MutationCtx> {
     await this.insertDraws(entryKey, draws);
   }
 
-  /** Unbilled units are informational, so their sum saturates instead of failing a settlement. */
-  addUnbilled(budget: BudgetRow, field: "lateUnits" | "overCapUnits", units: number): void {
+  /** These counters are informational, so they saturate instead of failing a settlement. */
+  tally(budget: BudgetRow, field: "lateUnits" | "overCapUnits" | "nextCycleUnits", units: number): void {
     if (units === 0) return;
-    budget[field] = Math.min(UNITS_MAX, (budget[field] ?? 0) + units);
+    budget[field] = Math.max(0, Math.min(UNITS_MAX, (budget[field] ?? 0) + units));
     this.changedBudgets.add(budget);
   }
 

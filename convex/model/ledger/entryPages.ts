@@ -6,6 +6,7 @@ import {
   inEntryOrder,
   parseEntryCursor,
 } from "../../../lib/ledger/entry-order";
+import { isEmpty } from "../../../lib/ledger/parts";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { meteredFeatures } from "../catalog/features";
@@ -58,7 +59,7 @@ export async function readPage(ctx: QueryCtx, account: Doc<"accounts">, args: Pa
   let cursor: string | null = null;
   for await (const row of rows) {
     read += 1;
-    if (row.units !== 0 || args.all === true) entries.push(await view(row));
+    if (!isEmpty(row) || args.all === true) entries.push(await view(row));
     if (entries.length === countMax || read === ROWS_READ_MAX) {
       cursor = entryCursorText(positionOf(row));
       break;

@@ -6,6 +6,7 @@ import { addToShard, chooseShard } from "../../../lib/ledger/shard";
 import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { addToPeriods } from "../billing/planPeriods";
 import { freezeAnchor, isAnchorOpen } from "./cycleAnchor";
 import { metersOfAccount } from "./meterState";
 
@@ -86,7 +87,7 @@ export async function recordNewEntries(
   inputs: readonly EntryInput[],
   nowMs: number,
 ): Promise<void> {
-  const meters = new Map<string, { meter: Doc<"meters">; parts: Parts[]; shard: number }>();
+  const meters = new Map<string, { meter: Doc<"meters">; added: EntryInput[]; shard: number }>();
   const meterOf = meterFinder(metered, feature);
   for (const input of inputs) {
     const wanted = meterOf(input.atMs, input.sinceMs);
@@ -94,15 +95,15 @@ export async function recordNewEntries(
     let place = meters.get(name);
     if (place === undefined) {
       const meter = await openMeter(ctx, account, wanted);
-      place = { meter, parts: [], shard: chooseShard(Math.random()) };
+      place = { meter, added: [], shard: chooseShard(Math.random()) };
       meters.set(name, place);
     }
     await insertEntry(ctx, place.meter, place.shard, input);
-    place.parts.push(input);
+    place.added.push(input);
   }
-  for (const { meter, parts, shard } of meters.values()) {
-    await addUnits(ctx, meter._id, shard, sumParts(parts));
-    await markMeter(ctx, meter._id, nowMs);
+  for (const { meter, added, shard } of meters.values()) {
+    await addToMeter(ctx, meter, shard, sumParts(added), nowMs);
+    await addToPeriods(ctx, account, meter, added, nowMs);
   }
 }
 
@@ -116,9 +117,21 @@ export async function recordInMeter(
   if (await isBooked(ctx, input.key)) return false;
   const shard = chooseShard(Math.random());
   await insertEntry(ctx, meter, shard, input);
-  await addUnits(ctx, meter._id, shard, input);
-  await markMeter(ctx, meter._id, nowMs);
+  await addToMeter(ctx, meter, shard, input, nowMs);
   return true;
+}
+
+/** Counts new entries, and flags the meter for the reporter and, after its cycle, for a corrected statement. */
+async function addToMeter(
+  ctx: MutationCtx,
+  meter: Doc<"meters">,
+  shard: number,
+  parts: Parts,
+  nowMs: number,
+): Promise<void> {
+  await addUnits(ctx, meter._id, shard, parts);
+  await markMeter(ctx, meter._id, nowMs);
+  if (meter.isAnnounced) await ctx.db.patch(meter._id, { isAnnounced: undefined });
 }
 
 /** The row of a meter, made when it is the first time that something is booked in it. */

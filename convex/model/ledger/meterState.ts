@@ -42,6 +42,21 @@ export function metersOfAccount(ctx: Reader, accountId: Id<"accounts">): Promise
     .take(METERS_MAX);
 }
 
+/** One per agreement. */
+export function metersOfCycle(
+  ctx: Reader,
+  accountId: Id<"accounts">,
+  feature: string,
+  cycle: string,
+): Promise<Doc<"meters">[]> {
+  return ctx.db
+    .query("meters")
+    .withIndex("by_account_feature_cycle", (q) =>
+      q.eq("accountId", accountId).eq("feature", feature).eq("cycle", cycle),
+    )
+    .collect();
+}
+
 /** When a meter takes no more writes. */
 export async function closingOf(ctx: Reader, meter: Doc<"meters">): Promise<number> {
   const { agreementId } = meter;

@@ -9,7 +9,7 @@ import { meteredFeatures } from "../catalog/features";
 import { findAgreement, ledgerUnitsOf, reportStateOf } from "./meterState";
 import { evidenceStatusValidator, verdictValidator } from "../../tables/validators";
 import { isAtProvider } from "../../../lib/billing/provider";
-import { pricingOf } from "../billing/prices";
+import { lastPlanOf, priceOf } from "../billing/prices";
 
 /** A meter with its three numbers and what can be said of it now (lib/ledger/standing.ts), for operators. */
 
@@ -119,7 +119,13 @@ async function view(ctx: Reader, meter: Doc<"meters">, account: Doc<"accounts">)
   const agreement = agreementId === null ? null : await findAgreement(ctx, agreementId);
   const planKey = agreement?.planKey ?? null;
   const identity = { id, feature, cycle, cycleEndMs, agreementId, planKey, isAtProvider: isThere };
-  const { price } = await pricingOf(ctx, account, agreement, meter);
+  const { price } = await priceOf(
+    ctx,
+    account,
+    agreement,
+    meter,
+    await lastPlanOf(ctx, account, agreement, meter),
+  );
   return { ...identity, price, ledgerUnits, sent, sendError, reading: shown, standing };
 }
 

@@ -6,6 +6,7 @@ import { must } from "../../../lib/shared/assert";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
+import { settleLateShares } from "../billing/planPeriods";
 import { meteredAccount, openMeter, recordInMeter } from "./ledger";
 import { closingOf, ledgerUnitsOf, reportStateOf, saveReportState } from "./meterState";
 
@@ -74,6 +75,7 @@ export async function decideLate(
       nowMs,
     );
   }
+  await settleLateShares(ctx, meter, outcome.entries.length > 0);
   await saveReportState(ctx, meterId, billedAs(await reportStateOf(ctx, meterId), billedUnits, nowMs));
   return outcome;
 }

@@ -4,7 +4,7 @@ import { FEATURE_CLICKS } from "../../../lib/billing/features";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { correctionsByMeter } from "../billing/statement";
-import { ledgerUnitsOf } from "../ledger/meterState";
+import { ledgerUnitsOf, metersOfCycle } from "../ledger/meterState";
 import type { featureUsageValidator } from "./featureUsage";
 
 /** Billable clicks of the current cycle, without usage carried over into it. Clicks have meters, but no budget or limit. */
@@ -14,12 +14,7 @@ export async function clickUsage(
   nowMs: number,
 ): Promise<Infer<typeof featureUsageValidator>> {
   const { name, startMs, endMs } = cycleAt(account.cycleAnchorMs, nowMs);
-  const meters = await ctx.db
-    .query("meters")
-    .withIndex("by_account_feature_cycle", (q) =>
-      q.eq("accountId", account._id).eq("feature", FEATURE_CLICKS).eq("cycle", name),
-    )
-    .collect();
+  const meters = await metersOfCycle(ctx, account._id, FEATURE_CLICKS, name);
   const corrections = meters.length === 0 ? null : await correctionsByMeter(ctx, account._id);
   let usedUnits = 0;
   for (const { _id } of meters) usedUnits += (await ledgerUnitsOf(ctx, _id)) - (corrections?.get(_id) ?? 0);

@@ -6,6 +6,7 @@ import { eventEntryKey } from "../../../lib/usage/event";
 import type { Doc } from "../../_generated/dataModel";
 import { type Principal, refuse } from "../../lib/functions";
 import { findOwnJob } from "../../lib/lookups";
+import { addToPeriods } from "../billing/planPeriods";
 import type { UnitOfWork } from "../gate/unitOfWork";
 import { findEntryByKey, findLastMove, recordInMeter } from "../ledger/ledger";
 import { recordAct } from "../operations/auditLog";
@@ -61,12 +62,21 @@ async function reverseEntry(unit: UnitOfWork, entry: Doc<"entries">, actor: stri
   const input = { key, ...parts, atMs, origin: { kind: "take_back" as const }, budgetCycle, correctsEntryId };
   if (!(await recordInMeter(ctx, meter, input, nowMs))) return { refund, replayed: true };
 
+  await addToPeriods(
+    ctx,
+    unit.account,
+    meter,
+    [{ ...parts, atMs, sinceMs: entry.sinceMs, recordedAtMs: entry._creationTime }],
+    nowMs,
+  );
   const draws = await ctx.db
     .query("draws")
     .withIndex("by_entry", (q) => q.eq("entryKey", entry.key))
     .collect();
   const returned = draws.map(({ balanceId, units }) => ({ balanceId, units: -units }));
-  await unit.reverse(await unit.budget(feature, budgetCycle), key, parts, returned);
+  const budget = await unit.budget(feature, budgetCycle);
+  await unit.reverse(budget, key, parts, returned);
+  if (entry.cycle !== budgetCycle) unit.tally(budget, "nextCycleUnits", -refund.refundedUnits);
   const details = { entryId: correctsEntryId, ...refund };
   await recordAct(ctx, { actor, action: "usage_refunded", accountId, details, nowMs });
   return { refund, replayed: false };

@@ -1,5 +1,4 @@
 import { type Infer, v } from "convex/values";
-import { cycleAt, cycleByName } from "../../../lib/billing/cycle";
 import { sumUnits } from "../../../lib/gate/audit";
 import { usageOf } from "../../../lib/ledger/parts";
 import { assert } from "../../../lib/shared/assert";
@@ -18,6 +17,7 @@ import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { cycleValidator, groupValidator } from "../../tables/validators";
+import { cycleDifferenceFields, cycleDifferenceOf, requireCycle } from "./cycles";
 import { requireFeature } from "../catalog/features";
 import { SETTLED_AGE_MS } from "../ledger/entrySums";
 
@@ -54,6 +54,7 @@ export const summaryPageValidator = v.object({
   otherUnits: v.number(),
   unlistedUnitsMax: v.optional(v.number()),
   metadataKeys: v.array(v.string()),
+  ...cycleDifferenceFields,
   /** Pass it as `after` and add the next page to this one. Null on the last page. */
   next: v.union(v.number(), v.null()),
 });
@@ -66,11 +67,7 @@ export async function readSummaryPage(
 ): Promise<Infer<typeof summaryPageValidator>> {
   if (!GROUP_BY_PATTERN.test(args.groupBy)) refuse("invalid", "groupBy must be day, kind or metadata.<key>");
   const feature = await requireFeature(ctx, args.feature);
-  const { name, startMs, endMs } =
-    args.cycle === undefined
-      ? cycleAt(account.cycleAnchorMs, nowMs)
-      : (cycleByName(account.cycleAnchorMs, args.cycle) ??
-        refuse("invalid", "cycle must be a month, such as 2026-10"));
+  const { name, startMs, endMs } = requireCycle(account, args.cycle, nowMs);
   const id = { accountId: account._id, feature, cycle: name };
 
   const stored = args.after === undefined ? await checkpointsOf(ctx, id) : [];
@@ -83,6 +80,7 @@ export async function readSummaryPage(
     feature,
     totalUnits: (position?.totalUnits ?? 0) + sumUnits(rows),
     ...breakdown,
+    ...(await cycleDifferenceOf(ctx, account, feature, { name, startMs })),
     metadataKeys: dimensionsOf(stored, rows)
       .slice(2)
       .map((dimension) => dimension.slice("metadata.".length)),

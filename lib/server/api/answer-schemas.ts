@@ -452,3 +452,15 @@ export const linkStatsAnswer = z.object({
     .nullable()
     .describe("If the range did not fit in one response, the fromMs for the next request"),
 });
+
+/** A job counts toward the limit of the cycle in which it starts, and is billed in the cycle in which it ends. */
+export const cycleDifference = {
+  fromPreviousCycleUnits: z
+    .number()
+    .int()
+    .describe("Jobs that started in the previous cycle: on this statement, not in this summary"),
+  toNextCycleUnits: z
+    .number()
+    .int()
+    .describe("Jobs that ended in the next cycle: in this summary, not on this statement"),
+};

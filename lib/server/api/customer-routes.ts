@@ -7,6 +7,7 @@ import { type Answered, convexApi } from "../backend/convex-functions.ts";
 import { account, usage } from "./answer-schemas.ts";
 import { jsonResponse, problemResponse } from "./answers.ts";
 import {
+  accountBody,
   catalogKey,
   externalIdSchema,
   limitsByFeature,
@@ -34,6 +35,7 @@ export const customerSchema = z
     kindeUserId: z.string().nullable(),
     kindeOrgCode: z.string().nullable(),
     provider: account.shape.provider,
+    cycleAnchorMs: account.shape.cycleAnchorMs,
     createdAtMs: z.number(),
   })
   .describe("One of your customers");
@@ -47,6 +49,7 @@ const customerBody = z
       .optional()
       .describe("Replaces all of the customer's own limits. null is unlimited"),
     ...pricingBody,
+    cycleAnchor: accountBody.shape.cycleAnchor,
     kindeUserId: text(NAME_LENGTH_MAX)
       .refine((id) => !isOrgCode(id), "Send an organization code as kindeOrgCode")
       .optional(),
@@ -149,15 +152,15 @@ export const customerRoutes: readonly Route[] = [
     auth: "service",
     answers: {
       200: {
-        description: "The customer was deleted. Its ledger entries are kept",
-        schema: z.object({ externalId: z.string(), removed: z.literal(true) }),
+        description: "The customer was deleted. Its statements remain available by accountId",
+        schema: z.object({ externalId: z.string(), accountId: z.string(), removed: z.literal(true) }),
       },
     },
     problems: ["customer_conflict"],
     async handle({ params, backend }) {
       const { externalId } = validate(pathParams, params);
-      await backend.mutation(customers.remove, { externalId });
-      return jsonResponse({ externalId, removed: true });
+      const { accountId } = await backend.mutation(customers.remove, { externalId });
+      return jsonResponse({ externalId, accountId, removed: true });
     },
   }),
   route({

@@ -6,6 +6,7 @@ import { PROBLEM_FIELDS, PROBLEM_SCHEMAS, problemSchemaName } from "./problem-sc
 import type { Route } from "./route.ts";
 import * as answers from "./answer-schemas.ts";
 import { billingEvent } from "./event-schemas.ts";
+import { customerStatement } from "./statement-routes.ts";
 import { reminder } from "./reminder-schemas.ts";
 
 const OPENAPI_VERSION = "3.1.0";
@@ -25,6 +26,7 @@ const NAMED_SCHEMAS: Readonly<Record<string, z.ZodType>> = {
   Reminder: reminder,
   BillingEvent: billingEvent,
   Customer: customerSchema,
+  CustomerStatement: customerStatement,
   ...PROBLEM_SCHEMAS,
 };
 
@@ -182,6 +184,7 @@ function plainSchema(contentType: string): Json {
 function security(route: Route): Json[] {
   if (route.auth === "none") return [];
   if (route.auth === "operator") return [{ operatorKey: [] }];
+  if (route.auth === "operator or service") return [{ operatorKey: [] }, { serviceKey: [] }];
   if (route.auth === "service") return [{ serviceKey: [] }];
   return [{ accountKey: [] }, { serviceKey: [] }, ...(route.acceptsSession ? [{ session: [] }] : [])];
 }

@@ -3,13 +3,13 @@ import { KEY_LENGTH_MAX } from "../../gate/request.ts";
 import { EVENTS_MAX } from "../../usage/event.ts";
 import { GROUP_BY_PATTERN, GROUPS_MAX, readSummary } from "../../usage/summary.ts";
 import { convexApi } from "../backend/convex-functions.ts";
-import { usage } from "./answer-schemas.ts";
+import { cycleDifference, usage } from "./answer-schemas.ts";
 import { jsonResponse } from "./answers.ts";
 import { readCustomer } from "./caller.ts";
 import { entriesQuery, featureField, text } from "./request-schemas.ts";
 import { type Route, route } from "./route.ts";
 import { processEvents, usageEvent, usageEventResult } from "./usage-events.ts";
-import { statementRoute } from "./statement-route.ts";
+import { statementRoutes } from "./statement-routes.ts";
 
 const { $schema: _dialect, ...eventJsonSchema } = z.toJSONSchema(usageEvent, { io: "input" });
 
@@ -19,6 +19,7 @@ const summary = z.object({
   groupBy: z.string(),
   metadataKeys: z.array(z.string()).describe("Metadata keys seen in this cycle"),
   totalUnits: z.number().int(),
+  ...cycleDifference,
   groups: z
     .array(
       z.object({
@@ -115,5 +116,5 @@ export const usageRoutes: readonly Route[] = [
       );
     },
   }),
-  statementRoute,
+  ...statementRoutes,
 ];

@@ -112,11 +112,13 @@ test("every route but the description asks for a key, operator routes for the op
     const expected =
       path === "/openapi.json"
         ? []
-        : isOperators
-          ? ["operatorKey"]
-          : path.startsWith("/customers")
-            ? ["serviceKey"]
-            : ["accountKey", "serviceKey"];
+        : /^\/(?:statements|accounts\/.*\/statement)$/.test(path)
+          ? ["operatorKey", "serviceKey"]
+          : isOperators
+            ? ["operatorKey"]
+            : path.startsWith("/customers")
+              ? ["serviceKey"]
+              : ["accountKey", "serviceKey"];
     if (routes.some((route) => route.path === path && route.acceptsSession)) expected.push("session");
     expect([path, scheme]).toEqual([path, expected]);
   }

@@ -1,0 +1,23 @@
+import type { ReactNode } from "react";
+import { countOf } from "./format.ts";
+
+/** Explains why a cycle's usage and its statement differ. Renders nothing if they do not. */
+export function CycleDifference({
+  feature,
+  fromPreviousCycleUnits,
+  toNextCycleUnits,
+}: {
+  feature: string;
+  fromPreviousCycleUnits: number;
+  toNextCycleUnits: number;
+}): ReactNode {
+  if (fromPreviousCycleUnits === 0 && toNextCycleUnits === 0) return null;
+  return (
+    <p className="text-xs text-muted">
+      {fromPreviousCycleUnits > 0 &&
+        `This cycle's statement includes ${countOf(fromPreviousCycleUnits, "unit")} of ${feature} from jobs that started in the previous cycle and counted toward its limit. `}
+      {toNextCycleUnits > 0 &&
+        `Jobs that ended after this cycle used ${countOf(toNextCycleUnits, "unit")} of ${feature}, billed on the next statement.`}
+    </p>
+  );
+}

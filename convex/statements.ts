@@ -1,0 +1,92 @@
+import { v } from "convex/values";
+import { internal } from "./_generated/api";
+import type { Id } from "./_generated/dataModel";
+import { internalMutation, internalQuery } from "./_generated/server";
+import { internalAction } from "./lib/conflictRetry";
+import { operatorOrServiceQuery, refuse } from "./lib/functions";
+import { findAccount, nextCursor } from "./lib/lookups";
+import { checkPageSize } from "./lib/pagination";
+import { withRun } from "./lib/runs";
+import { announceStatement, metersToAnnounce } from "./model/billing/closing";
+import {
+  customerStatementValidator,
+  listStatements,
+  readCustomerStatement,
+} from "./model/billing/customerStatements";
+import { afterArgs } from "./tables/validators";
+
+/** Statements of any customer, and the worker that announces those of ended cycles. */
+
+const cursorValidator = v.union(v.string(), v.null());
+const cycleArgs = { cycle: v.optional(v.string()), ...afterArgs };
+
+/** One run takes up to 5,000 meters. The next starts within a minute. */
+const PAGE = 100;
+const PAGES_MAX = 50;
+
+export const list = operatorOrServiceQuery({
+  args: { ...cycleArgs, cursor: cursorValidator, limit: v.number() },
+  returns: v.object({ statements: v.array(customerStatementValidator), cursor: cursorValidator }),
+  handler: (ctx, args) => {
+    checkPageSize(args.limit);
+    return listStatements(ctx, args, Date.now());
+  },
+});
+
+export const ofAccount = operatorOrServiceQuery({
+  args: { ...cycleArgs, accountId: v.string() },
+  returns: customerStatementValidator,
+  handler: async (ctx, { accountId, cycle }) => {
+    const account = (await findAccount(ctx, accountId)) ?? refuse("not_found", "Account not found");
+    return await readCustomerStatement(ctx, account, cycle, Date.now());
+  },
+});
+
+/** A statement that fails does not stop the others. The run then fails, and the next one tries it again. */
+export const run = internalAction({
+  args: {},
+  returns: v.null(),
+  handler: async (ctx): Promise<null> => {
+    await withRun(ctx, "statements", async () => {
+      const nowMs = Date.now();
+      const errors: unknown[] = [];
+      let announced = 0;
+      let cursor: string | null = null;
+      for (let pages = 0; pages === 0 || (cursor !== null && pages < PAGES_MAX); pages += 1) {
+        const page: { meterIds: Id<"meters">[]; cursor: string | null } = await ctx.runQuery(
+          internal.statements.listDue,
+          { nowMs, cursor },
+        );
+        for (const meterId of page.meterIds) {
+          try {
+            if (await ctx.runMutation(internal.statements.announce, { meterId })) announced += 1;
+          } catch (error) {
+            errors.push(error);
+          }
+        }
+        ({ cursor } = page);
+      }
+      if (errors.length > 0) throw errors[0];
+      return { announced };
+    });
+    return null;
+  },
+});
+
+export const listDue = internalQuery({
+  args: { nowMs: v.number(), cursor: cursorValidator },
+  returns: v.object({ meterIds: v.array(v.id("meters")), cursor: cursorValidator }),
+  handler: async (ctx, { nowMs, cursor }) => {
+    const page = await metersToAnnounce(ctx, nowMs).paginate({ numItems: PAGE, cursor });
+    return { meterIds: page.page.map(({ _id }) => _id), cursor: nextCursor(page) };
+  },
+});
+
+export const announce = internalMutation({
+  args: { meterId: v.id("meters") },
+  returns: v.boolean(),
+  handler: async (ctx, { meterId }) => {
+    const meter = await ctx.db.get(meterId);
+    return meter !== null && (await announceStatement(ctx, meter, Date.now()));
+  },
+});

@@ -1,0 +1,188 @@
+import { z } from "zod";
+import { STANDINGS } from "../../ledger/standing.ts";
+import { type Cell, csvRow } from "../../shared/csv.ts";
+import { askWithLimit } from "../backend/admission.ts";
+import { convexApi } from "../backend/convex-functions.ts";
+import type { PlainRequest } from "../http/messages.ts";
+import { cycleDifference, usage } from "./answer-schemas.ts";
+import { jsonResponse } from "./answers.ts";
+import { CSV_TYPE, downloadHeaders, streamPages } from "./download.ts";
+import { wantedFormat } from "./entry-export.ts";
+import { entriesQuery, pageQuery } from "./request-schemas.ts";
+import { type Route, route } from "./route.ts";
+
+const money = z
+  .string()
+  .nullable()
+  .describe("An exact decimal in the main unit of the currency; null if unknown");
+const amounts = { currency: z.string().nullable(), amount: money, projectedAmount: money };
+
+const line = z.object({
+  feature: z.string(),
+  name: z.string(),
+  plan: z.string().nullable(),
+  agreementId: z.string().nullable(),
+  units: z.number().int().describe("Billable units: the meter's total, including corrections"),
+  includedUnits: z.number().int().describe("Further usage that the plan included"),
+  prepaidUnits: z.number().int().describe("Further usage that grants paid for"),
+  correctionUnits: z.number().int().describe("Written off or carried over by an operator"),
+  projectedUnits: z.number().int().describe("Expected at the end of the cycle"),
+  unitPrice: money,
+  correctionAmount: money,
+  ...amounts,
+  reconciliation: z.enum(STANDINGS),
+  providerUnits: z.number().int().nullable().describe("The provider's meter at its last check"),
+});
+
+const statement = z.object({
+  cycle: usage.shape.cycle,
+  isOpen: z.boolean(),
+  isEstimate: z
+    .literal(true)
+    .describe("Excludes subscription fees, discounts, taxes and the provider's rounding"),
+  ...amounts,
+  lines: z.array(line).describe("One per feature, agreement and plan"),
+  cycleDifferences: z
+    .array(z.object({ feature: z.string(), ...cycleDifference }))
+    .describe(
+      "Features whose usage here differs from the usage summary, because jobs ran across a cycle's end",
+    ),
+});
+
+export const customerStatement = statement.extend({
+  accountId: z.string(),
+  externalId: z.string().nullable().describe("Your id for the customer. null after deletion"),
+  deletedAtMs: z.number().nullable(),
+});
+
+const decimal = (amount: string | null): Cell => (amount === null ? null : { decimal: amount });
+
+/** The names and order of the columns are part of the API. */
+const COLUMNS: Readonly<Record<string, (row: z.output<typeof line>) => Cell>> = {
+  feature: (row) => row.feature,
+  plan: (row) => row.plan,
+  units: (row) => row.units,
+  correctionUnits: (row) => row.correctionUnits,
+  currency: (row) => row.currency,
+  unitPrice: (row) => decimal(row.unitPrice),
+  estimatedAmount: (row) => decimal(row.amount),
+  correctionAmount: (row) => decimal(row.correctionAmount),
+  projectedUnits: (row) => row.projectedUnits,
+  projectedAmount: (row) => decimal(row.projectedAmount),
+  reconciliation: (row) => row.reconciliation,
+  providerUnits: (row) => row.providerUnits,
+  includedUnits: (row) => row.includedUnits,
+  prepaidUnits: (row) => row.prepaidUnits,
+};
+
+const CUSTOMER_COLUMNS: Readonly<Record<string, (row: z.output<typeof customerStatement>) => Cell>> = {
+  accountId: (row) => row.accountId,
+  externalId: (row) => row.externalId,
+  cycle: (row) => row.cycle.name,
+  cycleStart: (row) => new Date(row.cycle.startMs).toISOString(),
+  cycleEnd: (row) => new Date(row.cycle.endMs).toISOString(),
+  isOpen: (row) => String(row.isOpen),
+};
+const CUSTOMER_HEADER = csvRow([...Object.keys(CUSTOMER_COLUMNS), ...Object.keys(COLUMNS)]);
+/** The most that a page can have. */
+const EXPORT_PAGE = 100;
+
+const cellsOf = <Row>(columns: Readonly<Record<string, (row: Row) => Cell>>, row: Row): Cell[] =>
+  Object.values(columns).map((cellOf) => cellOf(row));
+
+function customerRows(each: z.output<typeof customerStatement>): string {
+  return each.lines
+    .map((row) => csvRow([...cellsOf(CUSTOMER_COLUMNS, each), ...cellsOf(COLUMNS, row)]))
+    .join("");
+}
+
+const statementQuery = entriesQuery.pick({ cycle: true }).extend({
+  format: z.enum(["json", "csv"]).optional().describe("Defaults to the Accept header, else JSON"),
+});
+const texts = { "text/csv": "One row per line" };
+
+function wantsCsv({ format }: z.output<typeof statementQuery>, headers: PlainRequest["headers"]): boolean {
+  return (format ?? wantedFormat(headers.get("accept"))) === "csv";
+}
+
+const ownStatement = route({
+  method: "GET",
+  path: "/usage/statement",
+  operationId: "getStatement",
+  summary: "Estimate the usage charges of a cycle",
+  tag: "Usage",
+  auth: "account",
+  acceptsSession: true,
+  scope: "usage:read",
+  query: statementQuery,
+  answers: { 200: { description: "The statement", schema: statement, texts } },
+  async handle({ query, headers, backend, deps }) {
+    const read = () =>
+      backend.query(convexApi.usage.statement, { cycle: query.cycle, afterMs: deps.nowMs() });
+    // The provider's prices arrive with its limits, which may not have been read since a plan change.
+    const found = await askWithLimit(
+      read,
+      ({ isOpen, lines }) =>
+        isOpen && lines.some((row) => row.unitPrice === null && row.reconciliation !== "kept_here"),
+      () => backend.action(convexApi.limits.refreshForUsage, {}),
+      deps,
+    );
+    if (!wantsCsv(query, headers)) return jsonResponse(found);
+    const rows = found.lines.map((row) => [found.cycle.name, ...cellsOf(COLUMNS, row)]);
+    const text = [["cycle", ...Object.keys(COLUMNS)], ...rows].map(csvRow).join("");
+    return { status: 200, headers: downloadHeaders(CSV_TYPE, `statement-${found.cycle.name}.csv`), text };
+  },
+});
+
+const accountStatement = route({
+  method: "GET",
+  path: "/accounts/{accountId}/statement",
+  operationId: "getAccountStatement",
+  summary: "Retrieve any account's statement, also after deletion",
+  tag: "Usage",
+  auth: "operator or service",
+  query: statementQuery,
+  answers: { 200: { description: "The statement", schema: customerStatement, texts } },
+  async handle({ params: { accountId = "" }, query, headers, backend, deps }) {
+    const found = await backend.query(convexApi.statements.ofAccount, {
+      accountId,
+      cycle: query.cycle,
+      afterMs: deps.nowMs(),
+    });
+    if (!wantsCsv(query, headers)) return jsonResponse(found);
+    const text = CUSTOMER_HEADER + customerRows(found);
+    return { status: 200, headers: downloadHeaders(CSV_TYPE, `statement-${found.cycle.name}.csv`), text };
+  },
+});
+
+const allStatements = route({
+  method: "GET",
+  path: "/statements",
+  operationId: "listStatements",
+  summary: "List every customer's statement for a cycle",
+  tag: "Usage",
+  auth: "operator or service",
+  query: statementQuery.extend(pageQuery.shape),
+  answers: {
+    200: {
+      description: "A page of statements, which can be short and still have a cursor. CSV streams all pages",
+      schema: z.object({ statements: z.array(customerStatement), cursor: z.string().nullable() }),
+      texts,
+    },
+  },
+  async handle({ query, headers, backend, deps }) {
+    const { cycle } = query;
+    const read = (cursor: string | null, limit: number) =>
+      backend.query(convexApi.statements.list, { cycle, cursor, limit, afterMs: deps.nowMs() });
+    if (!wantsCsv(query, headers)) return jsonResponse(await read(query.cursor ?? null, query.limit));
+    const readText = async (after: string | null) => {
+      const { statements, cursor } = await read(after, EXPORT_PAGE);
+      return { text: statements.map(customerRows).join(""), cursor };
+    };
+    const first = await readText(query.cursor ?? null);
+    const body = streamPages({ ...first, text: CUSTOMER_HEADER + first.text }, readText, deps);
+    return new Response(body, { headers: downloadHeaders(CSV_TYPE, `statements-${cycle ?? "current"}.csv`) });
+  },
+});
+
+export const statementRoutes: readonly Route[] = [ownStatement, accountStatement, allStatements];
