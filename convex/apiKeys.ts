@@ -1,4 +1,5 @@
 import { v } from "convex/values";
+import { metadataValidator } from "../lib/gate/validators";
 import { internalQuery } from "./_generated/server";
 import {
   accountArgs,
@@ -7,9 +8,12 @@ import {
   operatorMutation,
   operatorQuery,
   refuse,
+  requireCustomer,
   requireServiceKey,
   resolvePrincipal,
   serviceActor,
+  serviceMutation,
+  serviceQuery,
   vouchedArgs,
 } from "./lib/functions";
 import { findSurvivor, nextCursor } from "./lib/lookups";
@@ -36,6 +40,7 @@ const apiKeyValidator = v.object({
   prefix: v.string(),
   name: v.string(),
   scopes: v.array(scopeValidator),
+  metadata: v.optional(metadataValidator),
   createdAtMs: v.number(),
   revokedAtMs: v.union(v.number(), v.null()),
   lastUsedAtMs: v.union(v.number(), v.null()),
@@ -135,6 +140,37 @@ export const rotateOwn = accountMutation({
   returns: v.union(rotatedValidator, notFoundValidator),
   handler: async (ctx, { apiKeyId, ...secret }) =>
     await rotateKey(ctx, ctx.principal.accountId, apiKeyId, secret, ctx.principal.actor),
+});
+
+const customerKeyArgs = { externalId: v.string(), apiKeyId: v.string() };
+
+export const createForCustomer = serviceMutation({
+  args: { externalId: v.string(), ...makeArgs, metadata: v.optional(metadataValidator) },
+  returns: createdValidator,
+  handler: async (ctx, { externalId, ...args }) =>
+    await createKey(ctx, (await requireCustomer(ctx, externalId))._id, args, ctx.actor),
+});
+
+export const listOfCustomer = serviceQuery({
+  args: { externalId: v.string() },
+  returns: v.object({ apiKeys: v.array(apiKeyValidator) }),
+  handler: async (ctx, { externalId }) => ({
+    apiKeys: await listKeys(ctx, (await requireCustomer(ctx, externalId))._id),
+  }),
+});
+
+export const revokeOfCustomer = serviceMutation({
+  args: customerKeyArgs,
+  returns: v.union(revokedValidator, notFoundValidator),
+  handler: async (ctx, { externalId, apiKeyId }) =>
+    await revokeKey(ctx, (await requireCustomer(ctx, externalId))._id, apiKeyId, ctx.actor),
+});
+
+export const rotateOfCustomer = serviceMutation({
+  args: { ...customerKeyArgs, ...secretArgs },
+  returns: v.union(rotatedValidator, notFoundValidator),
+  handler: async (ctx, { externalId, apiKeyId, ...secret }) =>
+    await rotateKey(ctx, (await requireCustomer(ctx, externalId))._id, apiKeyId, secret, ctx.actor),
 });
 
 const serviceKeyValidator = apiKeyValidator.omit("scopes");

@@ -6,7 +6,7 @@ import { viewJob } from "../lib/gate/job-view";
 import { leaseHasEnded } from "../lib/gate/lease";
 import { requireFeature } from "./model/catalog/features";
 import { previewJob } from "./model/gate/preview";
-import { accountMutation, accountQuery } from "./lib/functions";
+import { accountMutation, accountQuery, withKeyMetadata } from "./lib/functions";
 import type { Doc } from "./_generated/dataModel";
 import { checkPageSize, livePage } from "./lib/pagination";
 import * as results from "./model/gate/results";
@@ -38,7 +38,10 @@ export const preview = accountQuery({
   returns: results.previewReturns,
   // A preview consumes no key, so any valid one gives the same result.
   handler: (ctx, { nowMs = Date.now(), key = "preview", ...args }) =>
-    previewJob(new GateState(ctx, ctx.principal.account, nowMs), { ...args, key }),
+    previewJob(
+      new GateState(ctx, ctx.principal.account, nowMs),
+      withKeyMetadata(ctx.principal, { ...args, key }),
+    ),
 });
 
 export const charge = accountMutation({

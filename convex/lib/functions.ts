@@ -11,6 +11,7 @@ import {
 } from "../../lib/kinde/permissions";
 import { MINUTE_MS } from "../../lib/shared/durations";
 import { equalInConstantTime } from "../../lib/shared/secrets";
+import type { Metadata } from "../../lib/usage/metadata";
 
 import { internal } from "../_generated/api";
 import type { Doc, Id } from "../_generated/dataModel";
@@ -42,6 +43,16 @@ export interface Principal {
   readonly isService: boolean;
   /** For the audit log: "customer", or the team member or service key that acted. */
   readonly actor: string;
+  /** The fixed metadata of the API key. */
+  readonly keyMetadata?: Metadata;
+}
+
+/** A request with the key's fixed metadata in place of its own values. */
+export function withKeyMetadata<Input extends { readonly metadata?: Metadata }>(
+  { keyMetadata }: Principal,
+  input: Input,
+): Input {
+  return keyMetadata === undefined ? input : { ...input, metadata: { ...input.metadata, ...keyMetadata } };
 }
 
 /** What the sign-in provider vouches for in a token. */
@@ -215,7 +226,8 @@ export async function resolvePrincipal(
     };
   }
   if (!apiKey.scopes.includes(scope)) refuse("forbidden", `The API key is missing the scope ${scope}`);
-  return { principal: principalOf(await ctx.db.get(apiKey.accountId), false, "customer"), apiKey };
+  const principal = principalOf(await ctx.db.get(apiKey.accountId), false, "customer");
+  return { principal: { ...principal, keyMetadata: apiKey.metadata }, apiKey };
 }
 
 async function sessionPrincipal(

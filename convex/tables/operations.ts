@@ -2,7 +2,7 @@ import { defineTable } from "convex/server";
 import { v } from "convex/values";
 
 import { accountSourceValidator, anchorSourceValidator } from "./inboxValidators";
-import { providerValidator } from "../../lib/gate/validators";
+import { metadataValidator, providerValidator } from "../../lib/gate/validators";
 import {
   lateUsageValidator,
   pricingFields,
@@ -97,6 +97,8 @@ export const operationTables = {
     prefix: v.string(),
     name: v.string(),
     scopes: v.array(scopeValidator),
+    /** Overrides the metadata of every request, so that the key cannot leave a member's cap. */
+    metadata: v.optional(metadataValidator),
     createdAtMs: v.number(),
     revokedAtMs: v.union(v.number(), v.null()),
     lastUsedAtMs: v.union(v.number(), v.null()),

@@ -17,6 +17,7 @@ export const scopeValidator = v.union(
   v.literal("links:write"),
   v.literal("events:replay"),
   v.literal("reminders:write"),
+  v.literal("models:use"),
 );
 export type Scope = Infer<typeof scopeValidator>;
 

@@ -916,6 +916,69 @@ export interface Operations {
       cursor: string | null;
     };
   };
+  createCustomerKey: {
+    input: {
+      externalId: string;
+      name?: string;
+      /**
+       * @minItems 1
+       * @maxItems 8
+       */
+      scopes?: (
+        | "jobs:read"
+        | "jobs:write"
+        | "usage:read"
+        | "links:read"
+        | "links:write"
+        | "events:replay"
+        | "reminders:write"
+        | "models:use"
+      )[];
+      /**
+       * Labels that override those of every request, such as the member
+       */
+      metadata?: {
+        [k: string]: string | number | boolean | null;
+      } | null;
+    };
+    output: {
+      apiKey: ApiKey;
+      /**
+       * The key. It is returned only once
+       */
+      secret: string;
+    };
+  };
+  listCustomerKeys: {
+    input: {
+      externalId: string;
+    };
+    output: {
+      apiKeys: ApiKey[];
+    };
+  };
+  revokeCustomerKey: {
+    input: {
+      externalId: string;
+      keyId: string;
+    };
+    output: {
+      apiKey: ApiKey;
+    };
+  };
+  rotateCustomerKey: {
+    input: {
+      externalId: string;
+      keyId: string;
+    };
+    output: {
+      apiKey: ApiKey;
+      /**
+       * The key. It is returned only once
+       */
+      secret: string;
+    };
+  };
   putGrant: {
     input: {
       externalId: string;
@@ -1684,6 +1747,36 @@ export interface Customer {
   createdAtMs: number;
 }
 /**
+ * An API key without its secret
+ */
+export interface ApiKey {
+  id: string;
+  /**
+   * The first characters of the key, for identification
+   */
+  prefix: string;
+  name: string;
+  scopes: (
+    | "jobs:read"
+    | "jobs:write"
+    | "usage:read"
+    | "links:read"
+    | "links:write"
+    | "events:replay"
+    | "reminders:write"
+    | "models:use"
+  )[];
+  /**
+   * Labels that override those of every request
+   */
+  metadata?: {
+    [k: string]: string;
+  };
+  createdAtMs: number;
+  revokedAtMs: number | null;
+  lastUsedAtMs: number | null;
+}
+/**
  * A short link
  */
 export interface Link {
@@ -2207,6 +2300,10 @@ export const ROUTES = {
   getCustomer: ["GET", "/customers/{externalId}"],
   deleteCustomer: ["DELETE", "/customers/{externalId}"],
   listCustomers: ["GET", "/customers"],
+  createCustomerKey: ["POST", "/customers/{externalId}/keys"],
+  listCustomerKeys: ["GET", "/customers/{externalId}/keys"],
+  revokeCustomerKey: ["DELETE", "/customers/{externalId}/keys/{keyId}"],
+  rotateCustomerKey: ["POST", "/customers/{externalId}/keys/{keyId}/rotate"],
   putGrant: ["PUT", "/customers/{externalId}/grants/{key}"],
   getGrant: ["GET", "/customers/{externalId}/grants/{key}"],
   revokeGrant: ["DELETE", "/customers/{externalId}/grants/{key}"],

@@ -35,6 +35,18 @@ export class Holdfast {
       this.call("deleteCustomer", { ...params, externalId }),
   };
 
+  /** API keys for your customers. By default a key can only call models through the gateway. */
+  readonly keys = {
+    create: (externalId: string, params?: Params<"createCustomerKey">) =>
+      this.call("createCustomerKey", { ...params, externalId }),
+    list: (externalId: string, params?: RequestOptions) =>
+      this.call("listCustomerKeys", { ...params, externalId }),
+    rotate: (externalId: string, keyId: string, params?: RequestOptions) =>
+      this.call("rotateCustomerKey", { ...params, externalId, keyId }),
+    revoke: (externalId: string, keyId: string, params?: RequestOptions) =>
+      this.call("revokeCustomerKey", { ...params, externalId, keyId }),
+  };
+
   readonly grants = {
     /** Adds prepaid units once per `key`. Use the id of the payment. */
     create: (externalId: string, params: Params<"putGrant">) =>

@@ -11,7 +11,7 @@ import { ConfirmDialog } from "../../components/dialog.tsx";
 import { type Column, Table } from "../../components/table.tsx";
 import { Ago, Instant } from "../../components/time.tsx";
 import { toast } from "../../components/toast.tsx";
-import { SCOPES } from "./scopes.ts";
+import { describeScopes } from "./scopes.ts";
 import type { MadeKey } from "./secret-dialog.tsx";
 
 /** Service keys have no scopes. */
@@ -37,11 +37,7 @@ const columnsOf = (ask: (act: Asked["act"], key: KeyView) => void): readonly Col
   },
   {
     name: "Permissions",
-    cell: ({ scopes }) => (
-      <span className="text-muted">
-        {scopes === undefined || scopes.length === SCOPES.length ? "Full access" : scopes.join(", ")}
-      </span>
-    ),
+    cell: ({ scopes }) => <span className="text-muted">{describeScopes(scopes)}</span>,
   },
   { name: "Created", cell: ({ createdAtMs }) => <Instant ms={createdAtMs} /> },
   {

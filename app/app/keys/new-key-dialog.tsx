@@ -76,7 +76,7 @@ function Form(props: {
           <CheckField
             key={scope}
             name={scope}
-            defaultChecked
+            defaultChecked={scope !== "models:use"}
             label={
               <span>
                 {about} <code className="font-mono text-xs text-muted">{scope}</code>

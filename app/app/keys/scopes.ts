@@ -9,4 +9,13 @@ export const SCOPES: readonly { readonly scope: Scope; readonly about: string }[
   { scope: "links:read", about: "Read links and their clicks" },
   { scope: "events:replay", about: "Replay billing events" },
   { scope: "reminders:write", about: "Create and cancel reminders" },
+  { scope: "models:use", about: "Call models through the gateway" },
 ];
+
+/** A service key has no list, because it has every scope. */
+export function describeScopes(scopes: readonly string[] | undefined): string {
+  if (scopes === undefined) return "Full access";
+  const isFull = SCOPES.every(({ scope }) => scope === "models:use" || scopes.includes(scope));
+  if (!isFull) return scopes.join(", ");
+  return scopes.includes("models:use") ? "Full access and models" : "Full access";
+}

@@ -1,3 +1,4 @@
+import { type Metadata, metadataError } from "../../../lib/usage/metadata";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { recordAct } from "../operations/auditLog";
@@ -26,11 +27,13 @@ interface Secret {
 export async function createKey(
   ctx: MutationCtx,
   accountId: KeyOwner,
-  args: Secret & { name: string; scopes: Scope[] },
+  args: Secret & { name: string; scopes: Scope[]; metadata?: Metadata },
   actor: string,
 ) {
   await checkSecret(ctx, args);
-  const { keyHashNew: keyHash, prefix, name, scopes } = args;
+  const { keyHashNew: keyHash, prefix, name, scopes, metadata } = args;
+  const error = metadataError(metadata);
+  if (error !== null) refuse("invalid", error);
   if (name.length < 1 || name.length > NAME_LENGTH_MAX) {
     refuse("invalid", `name must have 1 to ${NAME_LENGTH_MAX} characters`);
   }
@@ -40,13 +43,13 @@ export async function createKey(
     refuse("invalid", `An account can have at most ${KEYS_LIVE_MAX} active API keys. Revoke one first`);
   }
   const nowMs = Date.now();
-  const fields = { accountId, keyHash, prefix, name, scopes, createdAtMs: nowMs };
+  const fields = { accountId, keyHash, prefix, name, scopes, metadata, createdAtMs: nowMs };
   const id = await ctx.db.insert("apiKeys", { ...fields, revokedAtMs: null, lastUsedAtMs: null });
   const details = { apiKeyId: id, prefix };
   await recordAct(ctx, { actor, action: "api_key_created", accountId, details, nowMs });
   return {
     kind: "created" as const,
-    apiKey: { id, prefix, name, scopes, createdAtMs: nowMs, revokedAtMs: null, lastUsedAtMs: null },
+    apiKey: { id, prefix, name, scopes, metadata, createdAtMs: nowMs, revokedAtMs: null, lastUsedAtMs: null },
   };
 }
 
@@ -118,8 +121,8 @@ async function checkSecret(ctx: Pick<QueryCtx, "db">, { keyHashNew, prefix }: Se
 }
 
 export function viewKey(key: Doc<"apiKeys">) {
-  const { _id: id, prefix, name, scopes, createdAtMs, revokedAtMs, lastUsedAtMs } = key;
-  return { id, prefix, name, scopes, createdAtMs, revokedAtMs, lastUsedAtMs };
+  const { _id: id, prefix, name, scopes, metadata, createdAtMs, revokedAtMs, lastUsedAtMs } = key;
+  return { id, prefix, name, scopes, metadata, createdAtMs, revokedAtMs, lastUsedAtMs };
 }
 
 type KeyView = ReturnType<typeof viewKey>;

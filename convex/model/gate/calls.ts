@@ -2,7 +2,7 @@ import { type ObjectType, v } from "convex/values";
 import { requestArgs, settleOutcomeValidator } from "../../../lib/gate/validators";
 import { checkUnits } from "../../../lib/shared/units";
 import type { MutationCtx } from "../../_generated/server";
-import { type Principal, refuse } from "../../lib/functions";
+import { type Principal, refuse, withKeyMetadata } from "../../lib/functions";
 import { type AdmitAnswer, admitJob } from "./admission";
 import { type ExtendAnswer, extendJob } from "./extension";
 import {
@@ -33,7 +33,7 @@ export async function admit(
   principal: Principal,
   args: ObjectType<typeof admitArgs>,
 ): Promise<AdmitAnswer> {
-  const request = await readRequest(unit, args);
+  const request = await readRequest(unit, withKeyMetadata(principal, args));
   return "code" in request
     ? { kind: "refused", refusal: request }
     : await admitJob(unit, request, principal.isService);

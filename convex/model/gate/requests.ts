@@ -41,11 +41,14 @@ export function readFeatureError(state: GateState, feature: string): Promise<str
 /** A job that the caller may change. A customer could otherwise settle the service's job at zero. */
 export async function findWritableJob(
   ctx: Pick<QueryCtx, "db">,
-  { accountId, isService }: Principal,
+  { accountId, isService, keyMetadata = {} }: Principal,
   jobId: string,
 ): Promise<Doc<"jobs"> | null> {
   const job = await findOwnJob(ctx, accountId, jobId);
   if (job?.startedByService && !isService)
     refuse("forbidden", "The service started this job, so changing it needs a service key");
+  // Extending another member's job would spend that member's cap.
+  if (job !== null && Object.entries(keyMetadata).some(([name, value]) => job.metadata?.[name] !== value))
+    refuse("forbidden", "This key can change only jobs that have its fixed metadata");
   return job;
 }

@@ -17,7 +17,7 @@ import {
   eventTimeMs,
   type UsageEvent,
 } from "../../../lib/usage/event";
-import { type Principal, refuse } from "../../lib/functions";
+import { type Principal, refuse, withKeyMetadata } from "../../lib/functions";
 import { expireLapsedJobs } from "../gate/jobEnds";
 import type { RefreshAnswer } from "../gate/refreshLease";
 import { completeRefusal, earliestLeaseEndMs } from "../gate/refusals";
@@ -53,11 +53,12 @@ type Payment =
  */
 export async function recordEvents(
   unit: UnitOfWork,
-  { isService }: Principal,
+  principal: Principal,
   { events, skipRefresh = false }: { events: readonly UsageEvent[]; skipRefresh?: boolean },
 ): Promise<{ kind: "processed"; results: EventResult[] } | RefreshAnswer> {
   if (events.length > EVENTS_MAX) refuse("invalid", `A batch can have at most ${EVENTS_MAX} events`);
-  const entryKeyOf = ({ key }: UsageEvent): string => eventEntryKey(unit.account._id, isService, key);
+  const entryKeyOf = ({ key }: UsageEvent): string =>
+    eventEntryKey(unit.account._id, principal.isService, key);
   // The keys are read together, and before the budgets: the longer a transaction takes, the more it conflicts.
   const recorded = new Map(
     await Promise.all(
@@ -72,7 +73,7 @@ export async function recordEvents(
   if (enforced.size > 0) await expireLapsedJobs(unit);
 
   const results: EventResult[] = [];
-  for (const event of events) {
+  for (const event of events.map((sent) => withKeyMetadata(principal, sent))) {
     const key = entryKeyOf(event);
     const result = await recordEvent(unit, key, event, recorded.get(key) ?? null);
     if (result.status === "recorded") recorded.set(key, event);

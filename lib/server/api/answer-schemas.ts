@@ -18,6 +18,7 @@ export const scope = z.enum([
   "links:write",
   "events:replay",
   "reminders:write",
+  "models:use",
 ]);
 export const jobStatus = z.enum(["running", "completed", "failed", "cancelled", "capped", "expired"]);
 export const outcome = z.enum(["completed", "failed", "cancelled"]);
@@ -230,6 +231,10 @@ export const apiKey = z
     prefix: z.string().describe("The first characters of the key, for identification"),
     name: z.string(),
     scopes: z.array(scope),
+    metadata: z
+      .record(z.string(), z.string())
+      .optional()
+      .describe("Labels that override those of every request"),
     createdAtMs: z.number(),
     revokedAtMs: z.number().nullable(),
     lastUsedAtMs: z.number().nullable(),

@@ -22,7 +22,7 @@ const pricing = {
     ),
 };
 const plan = feature.extend({ limits: limitsByFeature, ...pricing, ...pricingFields });
-const serviceKey = apiKey.omit({ scopes: true }).describe("A service key without its secret");
+const serviceKey = apiKey.omit({ scopes: true, metadata: true }).describe("A service key without its secret");
 const newServiceKey = z.object({
   serviceKey,
   secret: z.string().describe("The key. It is returned only once"),

@@ -15,6 +15,7 @@ import {
   pageQuery,
   text,
 } from "./request-schemas.ts";
+import { customerKeyRoutes } from "./customer-key-routes.ts";
 import { pricingBody, pricingFields, withCapOverrides } from "./pricing-schemas.ts";
 import { type Route, route } from "./route.ts";
 import { validate } from "./validate.ts";
@@ -163,6 +164,7 @@ export const customerRoutes: readonly Route[] = [
       return jsonResponse({ externalId, accountId, removed: true });
     },
   }),
+  ...customerKeyRoutes,
   route({
     method: "POST",
     path: "/ops/emulator/users",

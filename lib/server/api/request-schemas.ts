@@ -235,7 +235,7 @@ export const apiKeyBody = z.strictObject({
     .array(scope)
     .min(1)
     .max(scope.options.length)
-    .default([...scope.options]),
+    .default(scope.options.filter((each) => each !== "models:use")),
 });
 export const limitBody = z.strictObject({
   feature: featureField,
