@@ -72,9 +72,9 @@ export const totals = internalMutation({
 
 /** Customers at the provider, each with one empty meter. Without a customer id, the hourly drift check skips them. */
 export const customers = internalMutation({
-  args: { count: v.number() },
+  args: { count: v.number(), units: v.number() },
   returns: v.null(),
-  handler: async (ctx, { count }) => {
+  handler: async (ctx, { count, units }) => {
     const nowMs = Date.now();
     const fields = {
       name: "bench",
@@ -90,12 +90,13 @@ export const customers = internalMutation({
       const agreementId = `agreement_${accountId}`;
       await ctx.db.insert("agreements", { accountId, agreementId, planKey: null, fromMs: 0, untilMs: null });
       const account = must(await ctx.db.get(accountId), `account ${accountId} not found`);
-      await openMeter(ctx, account, {
+      const meter = await openMeter(ctx, account, {
         accountId,
         agreementId,
         feature: "tokens",
         cycle: cycleAt(nowMs, nowMs).name,
       });
+      if (units > 0) await ctx.db.insert("shards", { meterId: meter._id, shard: 0, units });
     }
     return null;
   },
