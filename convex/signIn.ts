@@ -7,7 +7,7 @@ import { internalMutation } from "./_generated/server";
 import { refuse, sessionOwner, signedInAction, signedInQuery } from "./lib/functions";
 import { kindeOwnerValidator, linkOwner } from "./model/accounts/linkOwner";
 import { checkOrganization } from "./model/accounts/organizations";
-import { kindeClient } from "./model/providers/kinde";
+import { kindeClient } from "./model/providers/kinde/client";
 import { refreshLimit } from "./model/gate/limitRefresh";
 import { providerValidator } from "../lib/gate/validators";
 

@@ -1,17 +1,10 @@
+import type { Entitlement } from "../billing/entitlements.ts";
 import type { ManagementApi } from "./api.ts";
 import type { Failure } from "./failure.ts";
 import { readPages, tooLong } from "./paging.ts";
 import { entitlementsAnswer } from "./schemas.ts";
 
 const PATH = "/api/v1/billing/entitlements";
-
-export interface Entitlement {
-  readonly featureKey: string;
-  /** The most units of a cycle; null means unlimited. A whole number from 0 to 2^53 - 1. */
-  readonly limitUnits: number | null;
-  /** The price of one unit, if Kinde states it. May be a fraction. */
-  readonly unitCents?: number;
-}
 
 export interface EntitlementsRead {
   readonly kind: "read";

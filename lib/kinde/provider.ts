@@ -10,7 +10,7 @@ import {
 import type { KindeClient } from "./client.ts";
 import { type CycleTotal, liveTotalOf, totalOfCycle } from "./cycle-total.ts";
 import { type EntitlementsRead, firstSubscribedMs } from "./entitlements.ts";
-import { limitOf } from "./feature-limit.ts";
+import { limitOf } from "../billing/entitlements.ts";
 import type { Failure } from "./failure.ts";
 import type { MeterAddress } from "./meters.ts";
 import { CYCLES_APART_MS_MAX } from "../ledger/report-state.ts";

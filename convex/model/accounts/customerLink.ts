@@ -6,7 +6,7 @@ import { type ActionCtx, internalMutation, internalQuery } from "../../_generate
 import { refuse } from "../../lib/functions";
 import { findCustomerAccount } from "../../lib/lookups";
 import { refreshLimit } from "../gate/limitRefresh";
-import { kindeClient } from "../providers/kinde";
+import { kindeClient } from "../providers/kinde/client";
 import {
   customerArgs,
   type CustomerChange,

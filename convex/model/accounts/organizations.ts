@@ -5,7 +5,7 @@ import { type ActionCtx, internalMutation } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { findAccountOfUser, findOrganization } from "../../lib/lookups";
 import { openReview } from "../operations/reviews";
-import { kindeClient } from "../providers/kinde";
+import { kindeClient } from "../providers/kinde/client";
 
 /** Asks Kinde whether an organization is the default one, and stores the result. Throws `unavailable` without one. */
 export async function checkOrganization(ctx: ActionCtx, code: string): Promise<CustomerLookup> {

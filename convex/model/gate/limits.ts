@@ -1,8 +1,7 @@
 import { FEATURE_TOKENS, FEATURES_MAX } from "../../../lib/billing/features";
 import { isAtProvider, NO_PLAN } from "../../../lib/billing/provider";
 import { applyRead, emptyLimitRow, type LimitRow } from "../../../lib/gate/limit-cache";
-import type { Entitlement } from "../../../lib/kinde/entitlements";
-import { limitOf } from "../../../lib/kinde/feature-limit";
+import { type Entitlement, limitOf } from "../../../lib/billing/entitlements";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { findFixedLimit, findLimit } from "../../lib/lookups";

@@ -10,9 +10,9 @@ import type { Id } from "../../_generated/dataModel";
 import type { ActionCtx } from "../../_generated/server";
 import { learnAgreements } from "../providers/learnAgreements";
 import { ACCOUNTS_PAGE, type AccountsPage, type CheckedAccount, type Judged } from "./driftFindings";
-import { kindeClient, learnCustomer } from "../providers/kinde";
+import { kindeClient, learnCustomer } from "../providers/kinde/client";
 import { finishRun, lastStartedAtMs, noteProgress } from "../../lib/runs";
-import type { Entitlement } from "../../../lib/kinde/entitlements";
+import type { Entitlement } from "../../../lib/billing/entitlements";
 
 export const NAME = "drift";
 const ACCOUNTS_AT_ONCE = 5;
@@ -265,7 +265,7 @@ class Run {
     const reason = failure.message;
     if (!isNotFound(failure)) return { kind: "failed", reason };
     const { kindeUserId: userId, customerId: before } = await this.ctx.runQuery(
-      internal.model.providers.kinde.providerIds,
+      internal.model.providers.kinde.client.providerIds,
       {
         accountId,
       },

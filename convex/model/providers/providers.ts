@@ -15,7 +15,7 @@ import { must } from "../../../lib/shared/assert";
 import { internal } from "../../_generated/api";
 import type { Id } from "../../_generated/dataModel";
 import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "../../_generated/server";
-import { customerIdOf, kindeClient, readKindeAgreements } from "./kinde";
+import { customerIdOf, kindeClient, readKindeAgreements } from "./kinde/client";
 import type { MeterTarget } from "../ledger/meterTarget";
 import { providerValidator } from "../../../lib/gate/validators";
 import { limitUnitsValidator } from "../../tables/validators";

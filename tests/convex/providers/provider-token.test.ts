@@ -18,8 +18,8 @@ test.each([
   const nowMs = backend.nowMs();
   const issuerUrl = KINDE_ISSUER_URL;
   const token = { accessToken: "t", expiresAtMs: nowMs + lifeHours * HOUR_MS };
-  await backend.mutation("model/providers/kinde:writeToken", { issuerUrl, ...token });
-  expect(await backend.query("model/providers/kinde:readToken", { issuerUrl })).toEqual({
+  await backend.mutation("model/providers/kinde/client:writeToken", { issuerUrl, ...token });
+  expect(await backend.query("model/providers/kinde/client:readToken", { issuerUrl })).toEqual({
     accessToken: "t",
     expiresAtMs: nowMs + keptHours * HOUR_MS,
   });

@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from "vitest";
-import { limitOf } from "../../../lib/kinde/feature-limit.ts";
+import { limitOf } from "../../../lib/billing/entitlements.ts";
 import { PAGES_MAX } from "../../../lib/kinde/paging.ts";
 import { ENTITLEMENTS_PATH, OK, START_MS, emptyEntitlements, failed, row, useBench } from "./fixtures.ts";
 import { json } from "./scripted-server.ts";

@@ -1,5 +1,10 @@
-// Kept apart from entitlements.ts so that the gate's bundles do not include zod.
-import type { Entitlement } from "./entitlements.ts";
+export interface Entitlement {
+  readonly featureKey: string;
+  /** The most units of a cycle; null means unlimited. A whole number from 0 to 2^53 - 1. */
+  readonly limitUnits: number | null;
+  /** The price of one unit, if the provider states it. May be a fraction. */
+  readonly unitCents?: number;
+}
 
 export type FeatureLimit =
   | { readonly kind: "limit"; readonly limitUnits: number | null }

@@ -1,17 +1,17 @@
 import { v } from "convex/values";
 
-import { createKindeClient, type KindeClient } from "../../../lib/kinde/client";
-import type { CustomerLookup } from "../../../lib/kinde/customers";
-import { must } from "../../../lib/shared/assert";
-import { HOUR_MS } from "../../../lib/shared/durations";
-import { internal } from "../../_generated/api";
-import type { Id } from "../../_generated/dataModel";
-import { type ActionCtx, internalMutation, internalQuery } from "../../_generated/server";
-import { newestPeriodStartMs } from "../../../lib/kinde/agreements";
-import { firstSubscribedMs } from "../../../lib/kinde/entitlements";
-import { anchorOfPeriod } from "../../../lib/billing/cycle";
-import type { AgreementsRead } from "../../../lib/billing/provider";
-import { prefetchedAccount, storedToken, storedTokenValidator, takePrefetchedToken } from "./prefetch";
+import { createKindeClient, type KindeClient } from "../../../../lib/kinde/client";
+import type { CustomerLookup } from "../../../../lib/kinde/customers";
+import { must } from "../../../../lib/shared/assert";
+import { HOUR_MS } from "../../../../lib/shared/durations";
+import { internal } from "../../../_generated/api";
+import type { Id } from "../../../_generated/dataModel";
+import { type ActionCtx, internalMutation, internalQuery } from "../../../_generated/server";
+import { newestPeriodStartMs } from "../../../../lib/kinde/agreements";
+import { firstSubscribedMs } from "../../../../lib/kinde/entitlements";
+import { anchorOfPeriod } from "../../../../lib/billing/cycle";
+import type { AgreementsRead } from "../../../../lib/billing/provider";
+import { prefetchedAccount, storedToken, storedTokenValidator, takePrefetchedToken } from "../prefetch";
 
 /** The provider as the actions here reach it: where it is, who we are to it, and the token between calls. */
 
@@ -45,9 +45,9 @@ function newClient(ctx: ActionCtx): KindeClient {
     tokenStore: {
       read: async () =>
         takePrefetchedToken(ctx) ??
-        (await ctx.runQuery(internal.model.providers.kinde.readToken, { issuerUrl })),
+        (await ctx.runQuery(internal.model.providers.kinde.client.readToken, { issuerUrl })),
       write: async (token) => {
-        await ctx.runMutation(internal.model.providers.kinde.writeToken, { issuerUrl, ...token });
+        await ctx.runMutation(internal.model.providers.kinde.client.writeToken, { issuerUrl, ...token });
       },
     },
     nowMs: () => Date.now(),
@@ -68,7 +68,7 @@ export async function customerIdOf(
 ): Promise<string | null> {
   const known = prefetchedAccount(ctx, accountId)?.customerId ?? null;
   if (known !== null) return known;
-  const ids = await ctx.runQuery(internal.model.providers.kinde.providerIds, { accountId });
+  const ids = await ctx.runQuery(internal.model.providers.kinde.client.providerIds, { accountId });
   if (ids.customerId !== null || ids.kindeUserId === null) return ids.customerId;
   const found = await client.findCustomer({ userId: ids.kindeUserId });
   // An outage must not look like a customer without a plan.
@@ -93,7 +93,7 @@ export async function learnCustomer(
     email: found.email,
     name: found.name,
   });
-  return (await ctx.runQuery(internal.model.providers.kinde.providerIds, { accountId })).customerId;
+  return (await ctx.runQuery(internal.model.providers.kinde.client.providerIds, { accountId })).customerId;
 }
 
 export const providerIds = internalQuery({
