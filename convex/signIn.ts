@@ -7,7 +7,7 @@ import { internalMutation } from "./_generated/server";
 import { refuse, sessionOwner, signedInAction, signedInQuery } from "./lib/functions";
 import { kindeOwnerValidator, linkOwner } from "./model/accounts/linkOwner";
 import { checkOrganization } from "./model/accounts/organizations";
-import { kindeClient } from "./model/providers/kinde/client";
+import { ownerDirectory } from "./model/providers/providers";
 import { refreshLimit } from "./model/gate/limitRefresh";
 import { providerValidator } from "../lib/gate/validators";
 
@@ -96,7 +96,7 @@ export const enter = signedInAction({
     const found =
       organization !== null && known.ownerId === orgCode
         ? organization
-        : await kindeClient(ctx).findCustomer({ userId: known.ownerId });
+        : await ownerDirectory().findCustomer(ctx, known.ownerId);
     const customer = found.kind === "found" ? found : { customerId: null, email: null, name: null };
     const accountId: Id<"accounts"> = await ctx.runMutation(internal.signIn.link, {
       kindeUserId: known.ownerId,

@@ -150,7 +150,10 @@ import type * as model_operations_operationSteps from "../model/operations/opera
 import type * as model_operations_retention from "../model/operations/retention.js";
 import type * as model_operations_reviews from "../model/operations/reviews.js";
 import type * as model_operations_settings from "../model/operations/settings.js";
+import type * as model_providers_directory from "../model/providers/directory.js";
+import type * as model_providers_kinde_billing from "../model/providers/kinde/billing.js";
 import type * as model_providers_kinde_client from "../model/providers/kinde/client.js";
+import type * as model_providers_kinde_directory from "../model/providers/kinde/directory.js";
 import type * as model_providers_learnAgreements from "../model/providers/learnAgreements.js";
 import type * as model_providers_prefetch from "../model/providers/prefetch.js";
 import type * as model_providers_providers from "../model/providers/providers.js";
@@ -344,7 +347,10 @@ declare const fullApi: ApiFromModules<{
   "model/operations/retention": typeof model_operations_retention;
   "model/operations/reviews": typeof model_operations_reviews;
   "model/operations/settings": typeof model_operations_settings;
+  "model/providers/directory": typeof model_providers_directory;
+  "model/providers/kinde/billing": typeof model_providers_kinde_billing;
   "model/providers/kinde/client": typeof model_providers_kinde_client;
+  "model/providers/kinde/directory": typeof model_providers_kinde_directory;
   "model/providers/learnAgreements": typeof model_providers_learnAgreements;
   "model/providers/prefetch": typeof model_providers_prefetch;
   "model/providers/providers": typeof model_providers_providers;

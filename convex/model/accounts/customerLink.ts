@@ -6,7 +6,7 @@ import { type ActionCtx, internalMutation, internalQuery } from "../../_generate
 import { refuse } from "../../lib/functions";
 import { findCustomerAccount } from "../../lib/lookups";
 import { refreshLimit } from "../gate/limitRefresh";
-import { kindeClient } from "../providers/kinde/client";
+import { ownerDirectory } from "../providers/providers";
 import {
   customerArgs,
   type CustomerChange,
@@ -30,8 +30,9 @@ export async function saveLinkedCustomer(
   if ((await ctx.runQuery(findLinked, link)) !== null)
     return await ctx.runMutation(save, { change, owner: null, actor });
 
-  if ((process.env.KINDE_M2M_CLIENT_ID ?? "") === "") refuse("invalid", "No Kinde tenant is configured");
-  const found = await kindeClient(ctx).findCustomer({ userId: ownerId });
+  const directory = ownerDirectory();
+  if (!directory.isConfigured()) refuse("invalid", "No Kinde tenant is configured");
+  const found = await directory.findCustomer(ctx, ownerId);
   if (found.kind === "failed") refuse("unavailable", `The Kinde request failed: ${found.message}`);
   if (found.kind === "not_found")
     refuse("invalid", `Kinde has no ${isOrgCode(ownerId) ? "organization" : "user"} ${ownerId}`);

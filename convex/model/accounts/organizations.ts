@@ -1,15 +1,15 @@
 import { v } from "convex/values";
-import type { CustomerLookup } from "../../../lib/kinde/customers";
 import { internal } from "../../_generated/api";
 import { type ActionCtx, internalMutation } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { findAccountOfUser, findOrganization } from "../../lib/lookups";
 import { openReview } from "../operations/reviews";
-import { kindeClient } from "../providers/kinde/client";
+import type { CustomerSearch } from "../providers/directory";
+import { ownerDirectory } from "../providers/providers";
 
 /** Asks Kinde whether an organization is the default one, and stores the result. Throws `unavailable` without one. */
-export async function checkOrganization(ctx: ActionCtx, code: string): Promise<CustomerLookup> {
-  const found = await kindeClient(ctx).findCustomer({ userId: code });
+export async function checkOrganization(ctx: ActionCtx, code: string): Promise<CustomerSearch> {
+  const found = await ownerDirectory().findCustomer(ctx, code);
   if (found.kind === "failed")
     refuse("unavailable", `The organization could not be checked with Kinde: ${found.message}`);
   const isDefault = found.kind === "found" && found.isDefaultOrganization === true;

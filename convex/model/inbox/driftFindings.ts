@@ -1,4 +1,5 @@
 import { type Infer, v } from "convex/values";
+import { providerValidator } from "../../../lib/gate/validators";
 import type { DriftDecision, Sighting } from "../../../lib/inbox/drift";
 import { RETENTION } from "../../../lib/retention/rules";
 import type { Doc, Id } from "../../_generated/dataModel";
@@ -13,7 +14,11 @@ export const ACCOUNTS_PAGE = 50;
 /** Deliveries of the labs may be among the newest; past so many of them in a row they are taken for real ones. */
 const ARRIVALS_LOOKED_AT = 50;
 
-export const checkedAccountValidator = v.object({ accountId: v.id("accounts"), customerId: v.string() });
+export const checkedAccountValidator = v.object({
+  accountId: v.id("accounts"),
+  provider: providerValidator,
+  customerId: v.string(),
+});
 export type CheckedAccount = Infer<typeof checkedAccountValidator>;
 
 export const accountsPageValidator = v.object({
@@ -26,8 +31,8 @@ export type AccountsPage = Infer<typeof accountsPageValidator>;
 export function checked(account: Doc<"accounts"> | null): CheckedAccount | null {
   if (account === null || !PROVIDERS[account.provider].hasDriftCheck || account.deletedAtMs !== null)
     return null;
-  const { _id: accountId, customerId } = account;
-  return customerId === null ? null : { accountId, customerId };
+  const { _id: accountId, provider, customerId } = account;
+  return customerId === null ? null : { accountId, provider, customerId };
 }
 
 export const judgedValidator = v.object({

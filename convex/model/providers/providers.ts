@@ -10,12 +10,13 @@ import {
   type ProviderName,
 } from "../../../lib/billing/provider";
 import type { Reading } from "../../../lib/ledger/report-outcome";
-import { kindeProvider } from "../../../lib/kinde/provider";
 import { must } from "../../../lib/shared/assert";
 import { internal } from "../../_generated/api";
 import type { Id } from "../../_generated/dataModel";
 import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "../../_generated/server";
-import { customerIdOf, kindeClient, readKindeAgreements } from "./kinde/client";
+import type { CustomerDirectory } from "./directory";
+import { kindeOf, readKindeAgreements } from "./kinde/billing";
+import { kindeDirectory } from "./kinde/directory";
 import type { MeterTarget } from "../ledger/meterTarget";
 import { providerValidator } from "../../../lib/gate/validators";
 import { limitUnitsValidator } from "../../tables/validators";
@@ -32,11 +33,13 @@ interface ProviderAdapter {
     accountId: Id<"accounts">,
     needsAnchor: boolean,
   ): Promise<AgreementsRead | null>;
+  /** Absent when Holdfast manages the customers and plans itself. */
+  readonly directory?: CustomerDirectory;
 }
 
 /** The only dispatch on the provider. A new provider does not compile until it has an entry. */
 export const ADAPTERS: Readonly<Record<ProviderName, ProviderAdapter>> = {
-  kinde: { connect: kindeOf, readAgreements: readKindeAgreements },
+  kinde: { connect: kindeOf, readAgreements: readKindeAgreements, directory: kindeDirectory },
   fixed: {
     connect: fixedOf,
     readAgreements: async (_ctx, accountId) => ({
@@ -46,6 +49,15 @@ export const ADAPTERS: Readonly<Record<ProviderName, ProviderAdapter>> = {
     }),
   },
 };
+
+export function directoryOf(provider: ProviderName): CustomerDirectory {
+  return must(ADAPTERS[provider].directory, `the ${provider} provider has no customer directory`);
+}
+
+/** The directory of the provider that signs users and organizations in. */
+export function ownerDirectory(): CustomerDirectory {
+  return directoryOf("kinde");
+}
 
 /** The limits of an account. */
 export async function limitProvider(ctx: ActionCtx, accountId: Id<"accounts">): Promise<LimitProvider> {
@@ -69,11 +81,6 @@ function fixedOf(ctx: ActionCtx, accountId: Id<"accounts">, meterId: Id<"meters"
       await ctx.runMutation(internal.model.providers.providers.writeFixedTotal, { meterId, totalUnits });
     },
   });
-}
-
-function kindeOf(ctx: ActionCtx, accountId: Id<"accounts">): LimitProvider {
-  const client = kindeClient(ctx);
-  return kindeProvider(client, { customerIdOf: () => customerIdOf(ctx, client, accountId) });
 }
 
 /**

@@ -7,10 +7,6 @@ import { HOUR_MS } from "../../../../lib/shared/durations";
 import { internal } from "../../../_generated/api";
 import type { Id } from "../../../_generated/dataModel";
 import { type ActionCtx, internalMutation, internalQuery } from "../../../_generated/server";
-import { newestPeriodStartMs } from "../../../../lib/kinde/agreements";
-import { firstSubscribedMs } from "../../../../lib/kinde/entitlements";
-import { anchorOfPeriod } from "../../../../lib/billing/cycle";
-import type { AgreementsRead } from "../../../../lib/billing/provider";
 import { prefetchedAccount, storedToken, storedTokenValidator, takePrefetchedToken } from "../prefetch";
 
 /** The provider as the actions here reach it: where it is, who we are to it, and the token between calls. */
@@ -128,27 +124,3 @@ export const writeToken = internalMutation({
     return null;
   },
 });
-
-/** Null when Kinde could not be read. */
-export async function readKindeAgreements(
-  ctx: ActionCtx,
-  accountId: Id<"accounts">,
-  asksForAnchor: boolean,
-): Promise<AgreementsRead | null> {
-  const client = kindeClient(ctx);
-  const customerId = await customerIdOf(ctx, client, accountId);
-  // Without a customer there is nothing to meter under, which is an answer, unless it could not be looked up.
-  if (customerId === null) return null;
-  const read = await client.readAgreements({ customerId });
-  if (read.kind === "failed") return null;
-  const listed = read.agreements.map(({ id, planKey, expiresAtMs }) => {
-    return { agreementId: id, planKey, untilMs: expiresAtMs };
-  });
-  const periodStartMs = newestPeriodStartMs(read.agreements);
-  const anchorMs = periodStartMs === null ? null : anchorOfPeriod(periodStartMs);
-  const answer = { sentAtMs: read.sentAtMs, listed };
-  if (anchorMs !== null || listed.length === 0 || !asksForAnchor) return { ...answer, anchorMs };
-  // The last day of a short month does not tell on which day the cycles begin. The subscription does.
-  const told = await client.readEntitlements({ customerId });
-  return told.kind === "failed" ? null : { ...answer, anchorMs: firstSubscribedMs(told.plans) };
-}

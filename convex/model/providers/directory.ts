@@ -1,0 +1,46 @@
+import type { Entitlement } from "../../../lib/billing/entitlements";
+import type { DriftReading } from "../../../lib/inbox/drift";
+import type { Id } from "../../_generated/dataModel";
+import type { ActionCtx } from "../../_generated/server";
+
+export type CustomerSearch =
+  | {
+      readonly kind: "found";
+      /** Null while the owner has no billing customer. */
+      readonly customerId: string | null;
+      readonly email: string | null;
+      readonly name: string | null;
+      /** Set for an organization that the provider fills with unrelated users. */
+      readonly isDefaultOrganization?: true;
+    }
+  | { readonly kind: "not_found" }
+  | { readonly kind: "failed"; readonly message: string };
+
+export type PlanRead =
+  | {
+      readonly kind: "read";
+      readonly reading: DriftReading;
+      /** The start of the provider's current cycle, if it reports one. */
+      readonly periodStartMs: number | null;
+      readonly entitlements: Entitlement[];
+    }
+  /** The provider returned the plan, but its responses contradict each other, as they can during a plan change. */
+  | { readonly kind: "inconsistent"; readonly reason: string }
+  /** The customer was not found, but its owner exists and has no other customer that this account can use. */
+  | { readonly kind: "unclear"; readonly reason: string }
+  /** The owner has a new customer, which is now linked to the account. */
+  | { readonly kind: "moved"; readonly reason: string }
+  /** Neither the customer nor its owner exists. */
+  | { readonly kind: "gone"; readonly reason: string }
+  | { readonly kind: "failed"; readonly reason: string };
+
+/** The part of an adapter for a provider that manages customers and their plans. */
+export interface CustomerDirectory {
+  /** Whether the deployment has credentials. The other methods throw without them. */
+  isConfigured(): boolean;
+  /** Finds the billing customer of a user or an organization. */
+  findCustomer(ctx: ActionCtx, ownerId: string): Promise<CustomerSearch>;
+  readPlan(ctx: ActionCtx, accountId: Id<"accounts">, customerId: string): Promise<PlanRead>;
+  /** Whether the provider has disabled all of Holdfast's webhook endpoints. False if that cannot be read. */
+  areWebhooksDisabled(ctx: ActionCtx): Promise<boolean>;
+}

@@ -1,0 +1,38 @@
+import { anchorOfPeriod } from "../../../../lib/billing/cycle";
+import type { AgreementsRead, LimitProvider } from "../../../../lib/billing/provider";
+import { newestPeriodStartMs } from "../../../../lib/kinde/agreements";
+import { firstSubscribedMs } from "../../../../lib/kinde/entitlements";
+import { kindeProvider } from "../../../../lib/kinde/provider";
+import type { Id } from "../../../_generated/dataModel";
+import type { ActionCtx } from "../../../_generated/server";
+import { customerIdOf, kindeClient } from "./client";
+
+/** An account's limits and meters at Kinde. */
+export function kindeOf(ctx: ActionCtx, accountId: Id<"accounts">): LimitProvider {
+  const client = kindeClient(ctx);
+  return kindeProvider(client, { customerIdOf: () => customerIdOf(ctx, client, accountId) });
+}
+
+/** Null when Kinde could not be read. */
+export async function readKindeAgreements(
+  ctx: ActionCtx,
+  accountId: Id<"accounts">,
+  asksForAnchor: boolean,
+): Promise<AgreementsRead | null> {
+  const client = kindeClient(ctx);
+  const customerId = await customerIdOf(ctx, client, accountId);
+  // Without a customer there is nothing to meter under, which is an answer, unless it could not be looked up.
+  if (customerId === null) return null;
+  const read = await client.readAgreements({ customerId });
+  if (read.kind === "failed") return null;
+  const listed = read.agreements.map(({ id, planKey, expiresAtMs }) => {
+    return { agreementId: id, planKey, untilMs: expiresAtMs };
+  });
+  const periodStartMs = newestPeriodStartMs(read.agreements);
+  const anchorMs = periodStartMs === null ? null : anchorOfPeriod(periodStartMs);
+  const answer = { sentAtMs: read.sentAtMs, listed };
+  if (anchorMs !== null || listed.length === 0 || !asksForAnchor) return { ...answer, anchorMs };
+  // The last day of a short month does not tell on which day the cycles begin. The subscription does.
+  const told = await client.readEntitlements({ customerId });
+  return told.kind === "failed" ? null : { ...answer, anchorMs: firstSubscribedMs(told.plans) };
+}

@@ -1,0 +1,58 @@
+import { readingOf } from "../../../../lib/inbox/drift";
+import { newestPeriodStartMs } from "../../../../lib/kinde/agreements";
+import { isNotFound } from "../../../../lib/kinde/customers";
+import { internal } from "../../../_generated/api";
+import type { Id } from "../../../_generated/dataModel";
+import type { ActionCtx } from "../../../_generated/server";
+import type { CustomerDirectory, PlanRead } from "../directory";
+import { kindeClient, learnCustomer } from "./client";
+
+const WEBHOOK_PATH = "/api/webhooks/kinde";
+
+export const kindeDirectory: CustomerDirectory = {
+  isConfigured: () => (process.env.KINDE_M2M_CLIENT_ID ?? "") !== "",
+  findCustomer: (ctx, ownerId) => kindeClient(ctx).findCustomer({ userId: ownerId }),
+  readPlan,
+  async areWebhooksDisabled(ctx) {
+    const read = await kindeClient(ctx).readWebhooks();
+    const webhooks = read.kind === "read" ? read.webhooks : [];
+    const ours = webhooks.filter(({ url }) => URL.canParse(url) && new URL(url).pathname === WEBHOOK_PATH);
+    return ours.length > 0 && ours.every(({ isDisabled }) => isDisabled === true);
+  },
+};
+
+async function readPlan(ctx: ActionCtx, accountId: Id<"accounts">, customerId: string): Promise<PlanRead> {
+  const client = kindeClient(ctx);
+  const entitled = await client.readEntitlements({ customerId });
+  if (entitled.kind === "failed") {
+    const reason = entitled.message;
+    return isNotFound(entitled) ? await traceCustomer(ctx, accountId, reason) : { kind: "failed", reason };
+  }
+  const listed = await client.readAgreements({ customerId });
+  if (listed.kind === "failed") return { kind: "failed", reason: listed.message };
+  const read = readingOf(entitled, listed);
+  if (read.kind !== "read") return { kind: "inconsistent", reason: read.reason };
+  const active = listed.agreements.filter(({ expiresAtMs }) => (expiresAtMs ?? Infinity) > listed.sentAtMs);
+  return { ...read, periodStartMs: newestPeriodStartMs(active), entitlements: [...entitled.entitlements] };
+}
+
+/**
+ * A missing customer counts as deleted only if its owner is missing too. If the owner has a new customer, the account is
+ * linked to it, because limits can no longer be read under the old one.
+ */
+async function traceCustomer(ctx: ActionCtx, accountId: Id<"accounts">, reason: string): Promise<PlanRead> {
+  const ids = await ctx.runQuery(internal.model.providers.kinde.client.providerIds, { accountId });
+  if (ids.kindeUserId === null) return { kind: "gone", reason };
+  const owner = await kindeDirectory.findCustomer(ctx, ids.kindeUserId);
+  if (owner.kind === "failed") return { kind: "failed", reason: owner.message };
+  if (owner.kind === "not_found") return { kind: "gone", reason };
+  const { customerId } = owner;
+  if (customerId === null || customerId === ids.customerId)
+    return { kind: "unclear", reason: `${reason}, but the user still exists` };
+  if ((await learnCustomer(ctx, accountId, ids.kindeUserId, owner)) === customerId)
+    return { kind: "moved", reason: `the user's customer changed from ${ids.customerId} to ${customerId}` };
+  return {
+    kind: "unclear",
+    reason: `${reason}, and the user's customer ${customerId} is linked to another account`,
+  };
+}
