@@ -1,83 +1,74 @@
 import { v } from "convex/values";
 import { internal } from "./_generated/api";
 import type { Id } from "./_generated/dataModel";
-import { noteRun } from "./model/operations/auditLog";
-import { operatorAction } from "./lib/functions";
+import { retryRun, runAll, runOne } from "./lib/accountRunner";
 import { internalAction } from "./lib/conflictRetry";
-import { beginRun, lastStartedAtMs } from "./lib/runs";
-import { notFoundValidator } from "./tables/validators";
+import { operatorAction } from "./lib/functions";
 import {
-  NAME,
-  ranValidator,
-  type Ran,
-  placeValidator,
-  BEGINNING,
-  checkAccount,
-  drive,
+  checkpointValidator,
+  driftCheck,
+  type DriftResult,
+  driftResultValidator,
+  viewDriftResult,
 } from "./model/inbox/driftRun";
+import { noteRun } from "./model/operations/auditLog";
+import { notFoundValidator } from "./tables/validators";
 
-/**
- * Compares what events have told of each customer with what the provider says, for events that never came. Nothing is
- * believed that was read once (lib/inbox/drift.ts); what is, goes through the facts and effects that events go through.
- */
+/* Finds missed webhooks by comparing each customer's plan with the provider's. A repair needs two matching reads. */
 
+/** The hourly run. */
 export const run = internalAction({
   args: {},
   returns: v.null(),
-  handler: async (ctx) => {
-    await beginRun(ctx, NAME);
-    await drive(ctx, BEGINNING);
+  handler: async (ctx): Promise<null> => {
+    await runAll(ctx, driftCheck);
     return null;
   },
 });
 
-/** What is left of a run that failed, unless another one has begun since: that one has its own. */
-export const retry = internalAction({
-  args: { place: placeValidator, failedRunStartedAtMs: v.number() },
-  returns: v.null(),
-  handler: async (ctx, { place, failedRunStartedAtMs }) => {
-    if ((await lastStartedAtMs(ctx, NAME)) !== failedRunStartedAtMs) return null;
-    await beginRun(ctx, NAME);
-    await drive(ctx, place);
-    return null;
-  },
-});
-
-/** The same run, in another action. */
+/** Continues a run whose action ran out of time. */
 export const goOn = internalAction({
-  args: { place: placeValidator },
+  args: { place: checkpointValidator },
   returns: v.null(),
-  handler: async (ctx, { place }) => {
-    await drive(ctx, place);
+  handler: async (ctx, { place }): Promise<null> => {
+    await runAll(ctx, driftCheck, place);
     return null;
   },
 });
 
-/** One account, when there is a reason to: a difference that was seen five minutes ago, or a first sign-in. */
+export const retry = internalAction({
+  args: { place: checkpointValidator, failedRunStartedAtMs: v.number() },
+  returns: v.null(),
+  handler: async (ctx, args): Promise<null> => {
+    await retryRun(ctx, driftCheck, args);
+    return null;
+  },
+});
+
+/** Checks one account after its first sign-in, or five minutes after a difference was seen. */
 export const checkOne = internalAction({
   args: { accountId: v.id("accounts") },
   returns: v.null(),
-  handler: async (ctx, { accountId }) => {
-    await checkAccount(ctx, accountId);
+  handler: async (ctx, { accountId }): Promise<null> => {
+    await runOne(ctx, driftCheck, accountId);
     return null;
   },
 });
 
-/** On demand: all accounts as the cron does, or one, which is no run of its own. */
+/** Checks one account or all of them, on demand. */
 export const check = operatorAction({
   args: { accountId: v.optional(v.string()) },
-  returns: v.union(ranValidator, notFoundValidator),
-  handler: async (ctx, args): Promise<Ran | { kind: "not_found" }> => {
+  returns: v.union(driftResultValidator, notFoundValidator),
+  handler: async (ctx, args): Promise<DriftResult | { kind: "not_found" }> => {
     if (args.accountId === undefined) {
       await noteRun(ctx, "drift_checked", null);
-      await beginRun(ctx, NAME);
-      return await drive(ctx, BEGINNING);
+      return viewDriftResult(await runAll(ctx, driftCheck));
     }
     const accountId: Id<"accounts"> | null = await ctx.runQuery(internal.accounts.idOf, {
       accountId: args.accountId,
     });
     if (accountId === null) return { kind: "not_found" };
     await noteRun(ctx, "drift_checked", accountId);
-    return await checkAccount(ctx, accountId);
+    return viewDriftResult(await runOne(ctx, driftCheck, accountId));
   },
 });

@@ -7,14 +7,15 @@ import { auditBudgets, type Audited, auditedValidator } from "./model/gate/budge
 import { noteRun } from "./model/operations/auditLog";
 import { operatorAction, operatorMutation, operatorQuery } from "./lib/functions";
 import {
-  reconcile as reconcileMeters,
-  reconcileOne,
   type Reconciled,
   reconciledValidator,
+  reconciler,
+  viewReconciled,
 } from "./model/ledger/reconcileRun";
 import { report as reportTotals, type ReportCounts, reportOne } from "./model/ledger/reportRun";
 import { sweep as sweepLeases, type SweepCounts } from "./model/gate/sweep";
 import { notFoundValidator } from "./tables/validators";
+import { runAll, runOne } from "./lib/accountRunner";
 import { internalAction } from "./lib/conflictRetry";
 import { findAccount } from "./lib/lookups";
 import {
@@ -69,7 +70,9 @@ export const reconcile = operatorAction({
     const accountId = await accountOf(ctx, args);
     if (accountId === undefined) return NOT_FOUND;
     await noteRun(ctx, "meters_reconciled", accountId);
-    return accountId === null ? await reconcileMeters(ctx) : await reconcileOne(ctx, accountId);
+    return viewReconciled(
+      await (accountId === null ? runAll(ctx, reconciler) : runOne(ctx, reconciler, accountId)),
+    );
   },
 });
 

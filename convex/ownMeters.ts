@@ -3,8 +3,9 @@ import { type Infer, v } from "convex/values";
 import { SECOND_MS } from "../lib/shared/durations";
 import { internal } from "./_generated/api";
 import { internalQuery } from "./_generated/server";
+import { runOne } from "./lib/accountRunner";
 import { accountAction } from "./lib/functions";
-import { reconcileOne } from "./model/ledger/reconcileRun";
+import { reconciler } from "./model/ledger/reconcileRun";
 import { reportOne } from "./model/ledger/reportRun";
 
 /** For customers who want to see for themselves that the meters they are billed by are right. */
@@ -41,7 +42,7 @@ export const check = accountAction({
     if (!mayAsk) return { kind: "too_soon", readAtMs: readAtMs ?? Date.now() };
     // What is due anyway is no difference that somebody has to hear of.
     await reportOne(ctx, accountId);
-    const { counts, meters } = await reconcileOne(ctx, accountId);
+    const { counts, findings: meters } = await runOne(ctx, reconciler, accountId);
     const { repaired = 0, unread = 0, errors = 0 } = counts;
     const atProvider = meters.filter(({ isAtProvider }) => isAtProvider);
     return { kind: "checked", meters: atProvider.length, repaired, unread, errors };

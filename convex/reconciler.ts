@@ -1,46 +1,32 @@
 import { v } from "convex/values";
+import { retryRun, runAll, type RunResult } from "./lib/accountRunner";
 import { internalAction } from "./lib/conflictRetry";
-import { beginRun, lastStartedAtMs } from "./lib/runs";
-import { NAME, placeValidator, BEGINNING, insist, drive } from "./model/ledger/reconcileRun";
+import { checkpointValidator, reconciler } from "./model/ledger/reconcileRun";
 
-/**
- * Proves that the provider's meters show what the ledger says: counters against rows, ledger against meter, and where
- * they differ a repair that is read back. The ledger is the fact; nothing a meter says changes it.
- *
- * Every account that is no throw-away one is gone through, in pages; a run that has taken long hands on to a scheduled
- * continuation, because an action may not run for more than ten minutes. It does so wherever it is, also in the middle
- * of a counter, so one large meter keeps no run from its end.
- */
+/* Checks counters against ledger entries and the ledger against the provider's meters. A reading never changes the ledger. */
 
-/** Every night. A run with errors, or with meters that could not be read, ends with an error. */
+/** The nightly run. */
 export const run = internalAction({
   args: {},
   returns: v.null(),
-  handler: async (ctx) => {
-    await beginRun(ctx, NAME);
-    insist(await drive(ctx, BEGINNING));
-    return null;
-  },
+  handler: async (ctx): Promise<null> => throwIfFailed(await runAll(ctx, reconciler)),
 });
 
-/** What is left of a run that failed, unless another one has begun since: that one has its own. */
-export const retry = internalAction({
-  args: { place: placeValidator, failedRunStartedAtMs: v.number() },
-  returns: v.null(),
-  handler: async (ctx, { place, failedRunStartedAtMs }) => {
-    if ((await lastStartedAtMs(ctx, NAME)) !== failedRunStartedAtMs) return null;
-    await beginRun(ctx, NAME);
-    insist(await drive(ctx, place));
-    return null;
-  },
-});
-
-/** The same run, in another action. */
+/** Continues a run whose action ran out of time. */
 export const goOn = internalAction({
-  args: { place: placeValidator },
+  args: { place: checkpointValidator },
   returns: v.null(),
-  handler: async (ctx, { place }) => {
-    insist(await drive(ctx, place));
-    return null;
-  },
+  handler: async (ctx, { place }): Promise<null> => throwIfFailed(await runAll(ctx, reconciler, place)),
 });
+
+export const retry = internalAction({
+  args: { place: checkpointValidator, failedRunStartedAtMs: v.number() },
+  returns: v.null(),
+  handler: async (ctx, args): Promise<null> => throwIfFailed(await retryRun(ctx, reconciler, args)),
+});
+
+function throwIfFailed(result: RunResult<unknown> | null): null {
+  if (result?.status !== "failed") return null;
+  const { errors, unread } = result.counts;
+  throw new Error(`meters without a confirmed repair: ${errors}; unreadable meters: ${unread}`);
+}

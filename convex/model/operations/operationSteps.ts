@@ -2,25 +2,22 @@ import { type Infer, v } from "convex/values";
 
 import { RUN_MS } from "../../../lib/ledger/report-state";
 import type { AuditAction } from "../../../lib/shared/audit-actions";
-import { MINUTE_MS } from "../../../lib/shared/durations";
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import { type ActionCtx, internalQuery } from "../../_generated/server";
-import { beginRun, noteProgress } from "../../lib/runs";
+import { type Checkpoint, runAll, runOne, type RunResult, type Worker } from "../../lib/accountRunner";
+import { noteProgress } from "../../lib/runs";
 import { audit } from "../gate/budgetAudit";
-import * as drift from "../inbox/driftRun";
-import * as reconciler from "../ledger/reconcileRun";
+import { checkpointValidator as driftCheckpoint, driftCheck } from "../inbox/driftRun";
+import { checkpointValidator as reconcileCheckpoint, reconciler } from "../ledger/reconcileRun";
 import { report, reportOne } from "../ledger/reportRun";
 
 /** One step of each operation: as much work as fits into one action. */
 
-/** Below the ten minutes of an action. */
-const AUDIT_STEP_MS = 5 * MINUTE_MS;
-
 /** Where a step starts. Empty for the first step. */
 export const resumeValidator = v.object({
-  reconcile: v.optional(reconciler.placeValidator),
-  drift: v.optional(drift.placeValidator),
+  reconcile: v.optional(reconcileCheckpoint),
+  drift: v.optional(driftCheckpoint),
   audit: v.optional(v.number()),
 });
 type Resume = Infer<typeof resumeValidator>;
@@ -49,14 +46,21 @@ export const OPERATIONS: Readonly<Record<Run["operation"], Operation>> = {
     step: reportStep,
   },
   reconcile: {
-    worker: "reconciler",
+    worker: reconciler.name,
     action: "meters_reconciled",
-    findingsMax: 500,
+    findingsMax: reconciler.findingsMax,
     carriesCounts: true,
-    step: reconcileStep,
+    step: (ctx, step) =>
+      workerStep(ctx, reconciler, step, step.resume.reconcile, (reconcile) => ({ reconcile })),
   },
   audit: { worker: "audit", action: null, findingsMax: 0, carriesCounts: false, step: auditStep },
-  drift: { worker: "drift", action: "drift_checked", findingsMax: 200, carriesCounts: true, step: driftStep },
+  drift: {
+    worker: driftCheck.name,
+    action: "drift_checked",
+    findingsMax: driftCheck.findingsMax,
+    carriesCounts: true,
+    step: (ctx, step) => workerStep(ctx, driftCheck, step, step.resume.drift, (drift) => ({ drift })),
+  },
 };
 
 export async function performStep(ctx: ActionCtx, operation: Run["operation"], step: Step): Promise<Outcome> {
@@ -85,31 +89,22 @@ export const hasMarksDue = internalQuery({
   },
 });
 
-async function auditStep(ctx: ActionCtx, step: Step): Promise<Outcome> {
-  const cursor = { after: step.resume.audit ?? 0 };
-  const { isWhole, ...counts } = await audit(ctx, {
-    which: "all",
-    timeMs: AUDIT_STEP_MS,
-    place: null,
-    cursor,
-  });
-  return { counts, findings: [], hasErrors: false, resume: isWhole ? null : { audit: cursor.after } };
+async function auditStep(ctx: ActionCtx, { resume }: Step): Promise<Outcome> {
+  const { counts, next } = await audit(ctx, { after: resume.audit ?? 0 });
+  return { counts, findings: [], hasErrors: false, resume: next === null ? null : { audit: next } };
 }
 
-async function reconcileStep(ctx: ActionCtx, { accountId, resume: from }: Step): Promise<Outcome> {
+/** The operation schedules its own next step, so the runner returns the checkpoint instead of scheduling it. */
+async function workerStep<State extends Checkpoint, Account, Finding>(
+  ctx: ActionCtx,
+  worker: Worker<State, Account, Finding>,
+  { accountId }: Step,
+  from: State | undefined,
+  toResume: (checkpoint: State) => Resume,
+): Promise<Omit<Outcome, "findings"> & Pick<RunResult<Finding>, "findings">> {
   let resume: Resume | null = null;
-  if (accountId === null && from.reconcile === undefined) await beginRun(ctx, reconciler.NAME);
-  const { status, counts, meters } = await (accountId === null
-    ? reconciler.drive(ctx, from.reconcile ?? reconciler.BEGINNING, (next) => (resume = { reconcile: next }))
-    : reconciler.reconcileOne(ctx, accountId));
-  return { counts, findings: meters, hasErrors: status === "failed", resume };
-}
-
-async function driftStep(ctx: ActionCtx, { accountId, resume: from }: Step): Promise<Outcome> {
-  let resume: Resume | null = null;
-  if (accountId === null && from.drift === undefined) await beginRun(ctx, drift.NAME);
-  const { status, counts, accounts } = await (accountId === null
-    ? drift.drive(ctx, from.drift ?? drift.BEGINNING, (next) => (resume = { drift: next }))
-    : drift.checkAccount(ctx, accountId));
-  return { counts, findings: accounts, hasErrors: status === "failed", resume };
+  const { status, counts, findings } = await (accountId === null
+    ? runAll(ctx, worker, from, (checkpoint) => (resume = toResume(checkpoint)))
+    : runOne(ctx, worker, accountId));
+  return { counts, findings, hasErrors: status === "failed", resume };
 }
