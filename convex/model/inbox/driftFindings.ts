@@ -25,7 +25,6 @@ export const accountsPageValidator = v.object({
   accounts: v.array(checkedAccountValidator),
   cursor: v.union(v.string(), v.null()),
 });
-export type AccountsPage = Infer<typeof accountsPageValidator>;
 
 /** A merged account has no customer id any more. */
 export function checked(account: Doc<"accounts"> | null): CheckedAccount | null {
@@ -49,7 +48,6 @@ export const judgedValidator = v.object({
   /** The provider has agreements that are to be learnt. */
   hasMoreToTell: v.boolean(),
 });
-export type Judged = Infer<typeof judgedValidator>;
 
 export async function tellOfRepair(
   ctx: MutationCtx,
