@@ -115,7 +115,7 @@ describe("a stored audit checkpoint", () => {
   test.each([
     {
       caller: "the hourly run",
-      async resume(goOnAfter: number): Promise<unknown> {
+      resume: async (goOnAfter: number): Promise<unknown> => {
         await storeRun("audit", { status: "good", goOnAfter });
         return await backend.action("audit:run", {});
       },
