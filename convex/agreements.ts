@@ -39,7 +39,9 @@ export const learn = internalMutation({
     if (stored.mergedIntoAccountId !== null) return null;
     // Before anything is moved into a meter of an agreement, which goes by it.
     let account = await learnAnchor(ctx, stored, anchorMs);
-    const known = account.source === "lab" ? [] : await agreementsOf(ctx, accountId);
+    const all = account.source === "lab" ? [] : await agreementsOf(ctx, accountId);
+    // The listing says nothing about agreements with another provider.
+    const known = all.filter(({ provider }) => provider === undefined);
     // The provider tells no start of the cycles, or lists no more what has ended: what an event told has to do.
     const haveEnded =
       known.length > 0 && known.every(({ untilMs }) => untilMs !== null && untilMs <= sentAtMs);

@@ -1,25 +1,46 @@
-import { v } from "convex/values";
-import { operatorMutation, operatorQuery, signedInQuery } from "./lib/functions";
+import { type Infer, v } from "convex/values";
+import { operatorMutation, operatorQuery, refuse, signedInQuery } from "./lib/functions";
 import { listFeatures, saveFeature } from "./model/catalog/features";
 import { deletePlan, listPlans, planArgs, planValidator, savePlan } from "./model/catalog/plans";
+import { listSentFeatures, setEventName } from "./model/stripe/eventNames";
+import type { QueryCtx } from "./_generated/server";
 
 /** Features and local plans. */
 
 const featureValidator = v.object({ key: v.string(), name: v.string() });
 
+const configuredValidator = v.object({ ...featureValidator.fields, stripeEventName: v.optional(v.string()) });
+
+async function configuredFeatures(ctx: Pick<QueryCtx, "db">): Promise<Infer<typeof configuredValidator>[]> {
+  const sent = await listSentFeatures(ctx);
+  return (await listFeatures(ctx)).map((feature) => ({
+    ...feature,
+    ...sent.find(({ key }) => key === feature.key),
+  }));
+}
+
+/** An omitted field stays as it is. */
 export const putFeature = operatorMutation({
-  args: featureValidator.fields,
-  returns: v.object({ feature: featureValidator }),
-  handler: async (ctx, feature) => {
-    await saveFeature(ctx, feature, ctx.actor, Date.now());
-    return { feature };
+  args: {
+    key: v.string(),
+    name: v.optional(v.string()),
+    stripeEventName: v.optional(v.union(v.string(), v.null())),
+  },
+  returns: v.object({ feature: configuredValidator }),
+  handler: async (ctx, { key, stripeEventName, ...change }) => {
+    const known = (await configuredFeatures(ctx)).find((feature) => feature.key === key);
+    const name = change.name ?? known?.name ?? refuse("invalid", "name is required for a new feature");
+    await saveFeature(ctx, { key, name }, ctx.actor, Date.now());
+    if (stripeEventName === undefined) return { feature: { ...known, key, name } };
+    await setEventName(ctx, key, stripeEventName, ctx.actor, Date.now());
+    return { feature: { key, name, stripeEventName: stripeEventName ?? undefined } };
   },
 });
 
 export const features = operatorQuery({
   args: {},
-  returns: v.object({ features: v.array(featureValidator) }),
-  handler: async (ctx) => ({ features: await listFeatures(ctx) }),
+  returns: v.object({ features: v.array(configuredValidator) }),
+  handler: async (ctx) => ({ features: await configuredFeatures(ctx) }),
 });
 
 /** For labels and filters on any screen. */

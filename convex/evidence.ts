@@ -7,6 +7,7 @@ import { livePage } from "./lib/pagination";
 import schema from "./schema";
 import { evidenceStatusValidator, verdictValidator } from "./tables/validators";
 import { isAtProvider } from "../lib/billing/provider";
+import { providerOfMeter } from "./model/stripe/destination";
 
 /** What the reconciler found, as it is kept: one row for each result that said something new about its meter. */
 
@@ -50,7 +51,6 @@ export const list = operatorQuery({
       .order("desc");
     const page = await livePage(all, { numItems: limit, cursor });
     const account = await ctx.db.get(id);
-    const place = { isAtProvider: account !== null && isAtProvider(account) };
     const evidence = [];
     for (const row of page.rows) {
       const {
@@ -63,6 +63,9 @@ export const list = operatorQuery({
       } = row;
       const seenAtMs = row.seenAtMs ?? row.atMs;
       const meter = (await ctx.db.get(row.meterId))!;
+      const place = {
+        isAtProvider: account !== null && isAtProvider(await providerOfMeter(ctx, meter, account)),
+      };
       const { feature, cycle, agreementId } = meter;
       evidence.push({ id: _id, feature, cycle, agreementId, ...place, meterUnits, ...fields, seenAtMs });
     }

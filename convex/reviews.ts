@@ -6,6 +6,7 @@ import { nextCursor } from "./lib/lookups";
 import { notFoundValidator, reviewStatusValidator } from "./tables/validators";
 import { reviewValidator, viewReview } from "./model/operations/reviews";
 import { decisionValidator, decideOther, decideLate } from "./model/ledger/reviewDecisions";
+import { applyStripeDecision, isStripeReview } from "./model/stripe/decisions";
 
 /** What a person must look at, and what the person decides. */
 
@@ -41,7 +42,7 @@ export const decide = operatorMutation({
   args: {
     reviewId: v.string(),
     decision: decisionValidator,
-    /** For late usage: what the closed meter is billed as. Left out where there is only one such number. */
+    /** For late usage: what the closed meter is billed as. Left out where there is only one such number. For a Stripe review: Stripe's total. */
     billedUnits: v.optional(v.number()),
     /** For late usage: the ledger's units as the person saw them. Refused when there are others by now. */
     ledgerUnits: v.optional(v.number()),
@@ -65,10 +66,12 @@ export const decide = operatorMutation({
       refuse("invalid", `note must have at most ${NOTE_LENGTH_MAX} characters`);
     }
     const nowMs = Date.now();
-    const decided =
+    let decided =
       review.late === null
         ? decideOther(review, args.decision, note)
         : await decideLate(ctx, review, review.late, args, nowMs);
+    if (decided.kind === "decided" && isStripeReview(review))
+      decided = await applyStripeDecision(ctx, review, args.billedUnits, nowMs);
     if (decided.kind === "refused") return decided;
     if (decided.kind === "decided") {
       const { decision } = args;

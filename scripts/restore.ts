@@ -1,5 +1,5 @@
 // `npm run restore -- --from FOLDER`: puts a backup in the place of a data directory. The next start audits it.
-import { chmod, copyFile, mkdir } from "node:fs/promises";
+import { chmod, copyFile, mkdir, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { type Lock, lockOwner, takeLock } from "../lib/shared/file-lock.ts";
 import { PRIVATE_FILE_MODE, PRIVATE_FOLDER_MODE } from "../lib/shared/private-files.ts";
@@ -8,6 +8,7 @@ import { CliError, runCommand, usageError } from "./support/cli.mjs";
 import { beingCopied, errorCode, folderFault, isStack, openDataDir } from "./stack/data-dir.ts";
 import { contentsOf, draftIn, dropDraft, exchange } from "./backup/replace-data.ts";
 import { removedAfter } from "./support/interrupts.ts";
+import { RESTORED_AT_FILE } from "./backup/restored-at.ts";
 
 const OPTIONS = {
   from: { type: "string", help: "backup directory to restore" },
@@ -82,6 +83,10 @@ async function putIn(dataDir: string, { from, manifest, aside, replaces }: Resto
   return await removedAfter(draft, async () => {
     try {
       for (const { path } of manifest.files) await copyClosed(join(from, path), join(draft, path));
+      await writeFile(join(draft, RESTORED_AT_FILE), `${new Date().toISOString()}\n`, {
+        mode: PRIVATE_FILE_MODE,
+        flush: true,
+      });
       // Copying took its time, and not everybody asks for the lock.
       const wasEmpty = isEmpty();
       exchange(dataDir, aside);

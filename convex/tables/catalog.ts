@@ -13,7 +13,12 @@ import {
 /** What operators configure for their product. */
 export const catalogTables = {
   /** Added features, and renamed built-in ones. Never deleted, because ledger entries refer to them. */
-  features: defineTable({ key: v.string(), name: v.string() }).index("by_key", ["key"]),
+  features: defineTable({
+    key: v.string(),
+    name: v.string(),
+    /** The event name of its Stripe meter, and since when it has had one. */
+    stripe: v.optional(v.object({ eventName: v.string(), sinceMs: v.number() })),
+  }).index("by_key", ["key"]),
 
   /** Plans for customers that have no billing provider. */
   plans: defineTable({

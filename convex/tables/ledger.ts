@@ -1,6 +1,7 @@
 import { defineTable } from "convex/server";
 import { v } from "convex/values";
 
+import { outboxValidator } from "../../lib/stripe/validators";
 import {
   clickClassValidator,
   entryOriginValidator,
@@ -26,6 +27,9 @@ export const ledgerTables = {
     untilMs: v.union(v.number(), v.null()),
     /** Set where `fromMs` follows from the last read that found no agreement in force (lib/ledger/meter.ts). */
     isStartRead: v.optional(v.literal(true)),
+    /** Omitted where it is the account's provider. Written by model/stripe/links.ts. */
+    provider: v.optional(v.literal("stripe")),
+    stripeCustomerId: v.optional(v.string()),
   })
     .index("by_account", ["accountId", "fromMs"])
     .index("by_agreement", ["agreementId"])
@@ -127,6 +131,14 @@ export const ledgerTables = {
   })
     .index("by_meter", ["meterId"])
     .index("by_lease", ["leaseExpiresAtMs"]),
+
+  /** What a meter has sent to Stripe, and its one unconfirmed delta. Written by model/stripe. */
+  stripeOutboxes: defineTable({
+    meterId: v.id("meters"),
+    state: outboxValidator,
+    /** Stripe's id for the meter of the event name, once it has been looked up. */
+    stripeMeterId: v.optional(v.string()),
+  }).index("by_meter", ["meterId"]),
 
   /** The meters of the fixed provider. Kept apart from the ledger, so that the two can be compared. */
   fixedTotals: defineTable({

@@ -40,6 +40,8 @@ export const operationTables = {
     provider: providerValidator,
     /** The developer's own id for the customer. Unique, and erased on deletion. */
     externalId: v.optional(v.string()),
+    /** The Stripe customer of the current agreement. Unique. */
+    stripeCustomerId: v.optional(v.string()),
     /** The key of a row of `plans`. */
     localPlanKey: v.optional(v.string()),
     /** The end of its newest row in `planPeriods`. */
@@ -84,6 +86,7 @@ export const operationTables = {
     .index("by_kinde_user", ["kindeUserId"])
     .index("by_customer", ["customerId"])
     .index("by_external_id", ["externalId"])
+    .index("by_stripe_customer", ["stripeCustomerId"])
     .index("by_local_plan", ["localPlanKey", "deletedAtMs"])
     .index("by_email", ["email"])
     .index("by_throw_away", ["isThrowAway"])
@@ -156,6 +159,8 @@ export const operationTables = {
       v.literal("customer_taken"),
       v.literal("cycle_differs"),
       v.literal("default_organization"),
+      v.literal("stripe_paused"),
+      v.literal("stripe_mismatch"),
     ),
     /** What it is about, by id or by name; with the kind it is unique among the open ones. */
     subject: v.string(),

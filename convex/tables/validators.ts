@@ -163,6 +163,7 @@ export const evidenceStatusValidator = v.union(
   v.literal("repaired_and_confirmed"),
   v.literal("error"),
   v.literal("needs_review"),
+  v.literal("waiting"),
   v.literal("unreadable"),
 );
 

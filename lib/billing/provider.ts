@@ -1,4 +1,6 @@
 export type ProviderName = "fixed" | "kinde";
+/** Stripe only counts usage, so it is the provider of an agreement and never of an account. */
+export type MeterProviderName = ProviderName | "stripe";
 
 interface ProviderTraits {
   /** Plans and meters live in another system. Reading back our own rows proves nothing. */
@@ -8,13 +10,14 @@ interface ProviderTraits {
 }
 
 /** Code branches on these traits, never on the name. The I/O of each provider is in convex/model/providers. */
-export const PROVIDERS: Readonly<Record<ProviderName, ProviderTraits>> = {
+export const PROVIDERS: Readonly<Record<MeterProviderName, ProviderTraits>> = {
   fixed: { isExternal: false, hasDriftCheck: false },
   kinde: { isExternal: true, hasDriftCheck: true },
+  stripe: { isExternal: true, hasDriftCheck: false },
 };
 
-/** Whether an external provider sets the account's limits and keeps its meters. */
-export function isAtProvider({ provider }: { readonly provider: ProviderName }): boolean {
+/** For an account, whether an external provider sets its limits. For a meter, whether one counts it. */
+export function isAtProvider({ provider }: { readonly provider: MeterProviderName }): boolean {
   return PROVIDERS[provider].isExternal;
 }
 

@@ -35,7 +35,10 @@ export type FaultCode =
   | "short_url_differs"
   | "auth_audience_differs"
   | "issuer_unreachable_for_convex"
-  | "site_down";
+  | "site_down"
+  | "stripe_key_refused"
+  | "stripe_meter_missing"
+  | "stripe_meter_unsuitable";
 
 export type Finding =
   | { readonly kind: "ok"; readonly detail: string }

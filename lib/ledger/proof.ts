@@ -75,15 +75,17 @@ function foundText(reading: ProvenReading, standing: Standing, time: string): st
     case "needs_review":
       if (standing === "proven") {
         return (
-          `The meter is closed and ${differed}. An operator adjusted the ` +
+          `The meter ${differed}. An operator adjusted the ` +
           `ledger, so both now show ${count(meterUnits)}.`
         );
       }
       return standing === "accepted"
-        ? `The meter is closed and ${differed}. An operator reviewed and accepted the difference.`
-        : `The meter is closed and ${differed}. An operator will review the difference.`;
+        ? `The meter ${differed}. An operator reviewed and accepted the difference.`
+        : `The meter ${differed}. An operator will review the difference.`;
     case "unreadable":
       return `The meter could not be read on ${time}, so it is not verified. The check is retried automatically.`;
+    case "waiting":
+      return `The meter ${differed}. The provider can lag behind recent usage, so it will be checked again.`;
     case "kept_here":
       return "There is no meter at the provider to verify.";
     default:

@@ -103,6 +103,8 @@ export type EvidenceStatus =
   | "proven"
   | "kept_here"
   | "repaired_and_confirmed"
+  /** A Stripe meter differs for a reason that time may resolve. */
+  | "waiting"
   | "error"
   | "needs_review"
   | "unreadable";

@@ -46,6 +46,7 @@ export const RETENTION = {
   usageSummaries: bounded("32 per budget with thousands of entries"),
   marks: bounded("one per meter"),
   reports: bounded("one per meter"),
+  stripeOutboxes: bounded("one per meter"),
   fixedTotals: bounded("one per meter"),
   evidence: removed(
     90,

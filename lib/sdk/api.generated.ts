@@ -797,6 +797,10 @@ export interface Operations {
        * The instant at which cycles start, such as 2026-03-01T00:00Z. Months are counted in UTC: 2026-03-01T00:00+09:00 is February 28 at 15:00 UTC, so cycles reset on the 28th at 15:00 UTC, the 29th in Tokyo
        */
       cycleAnchor?: string;
+      /**
+       * Billable usage from now on is sent to this Stripe customer. null unlinks it
+       */
+      stripeCustomerId?: string | null;
       kindeUserId?: string;
       kindeOrgCode?: string;
     };
@@ -1374,7 +1378,8 @@ export interface Operations {
           /**
            * kept_here: the meter exists only locally, and its total matched or was rewritten. No provider was queried
            */
-          status: "proven" | "kept_here" | "repaired_and_confirmed" | "error" | "needs_review" | "unreadable";
+          status:
+            "proven" | "kept_here" | "repaired_and_confirmed" | "error" | "needs_review" | "unreadable" | "waiting";
           /**
            * When this result was last observed
            */
@@ -1739,6 +1744,10 @@ export interface Customer {
   jobsPerMinute?: number;
   kindeUserId: string | null;
   kindeOrgCode: string | null;
+  /**
+   * Present while the customer is linked to Stripe
+   */
+  stripeCustomerId?: string;
   provider: "fixed" | "kinde";
   /**
    * Cycles start on this day and time of each month, in UTC

@@ -14,6 +14,7 @@ import { shortLinksFrom } from "../../lib/links/short-links.ts";
 import { CliError } from "../support/cli.mjs";
 import type { Secrets } from "./secrets.ts";
 import { localUrl } from "./processes.ts";
+import { stripeFaults } from "../../lib/stripe/settings.ts";
 
 /** Where the emulator listens and how its applications are called; the secrets are of the installation. */
 const EMULATOR_CLIENT_ID = "holdfast-web";
@@ -195,7 +196,7 @@ function planEmulator(options: KindeStackOptions): KindeStack {
 
 /** Throws CliError, so that a setting which is first needed late, or on a bad day, is not found wrong then. */
 export function requireOwnSettings(env: KindeStackOptions["env"]): void {
-  const faults = [...inboxFaults(env), ...proxyFaults(env)];
+  const faults = [...inboxFaults(env), ...proxyFaults(env), ...stripeFaults(env)];
   if (faults.length > 0) throw new CliError(faults.map(({ message }) => message).join("; "));
 }
 

@@ -19,6 +19,7 @@ import { EMULATOR, emulatorSpec, ENGINE, engineSpec, localUrl, webSpec } from ".
 import { prepareClock } from "./test-clock.ts";
 import { waitHealthy } from "./wait-healthy.ts";
 import { warmUp } from "./warm-up.ts";
+import { restoredAtEnv } from "../backup/restored-at.ts";
 
 export interface SupervisorOptions {
   readonly root: string;
@@ -217,7 +218,7 @@ async function startConvex(
       port: options.convexPort,
       clockFile,
       secrets,
-      kindeEnv: kinde.functionsEnv,
+      kindeEnv: { ...kinde.functionsEnv, ...restoredAtEnv(options.dataDir, process.env) },
       shortUrl: kinde.shortUrl,
       watch: options.dev,
     }),

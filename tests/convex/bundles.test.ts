@@ -1,9 +1,9 @@
 import { build } from "esbuild";
 import { expect, test } from "vitest";
 
-// Convex loads a function's bundle for each call, and zod would be most of it.
+// Convex loads a function's bundle for each call, and zod or stripe would be most of it.
 test.each(["gate", "gateBatch", "clicks", "usage", "links", "runner", "wake"])(
-  "%s does not load zod",
+  "%s does not load zod or stripe",
   async (name) => {
     const { metafile } = await build({
       entryPoints: [`convex/${name}.ts`],
@@ -11,6 +11,8 @@ test.each(["gate", "gateBatch", "clicks", "usage", "links", "runner", "wake"])(
       write: false,
       metafile: true,
     });
-    expect(Object.keys(metafile.inputs).filter((path) => path.includes("node_modules/zod/"))).toEqual([]);
+    expect(
+      Object.keys(metafile.inputs).filter((path) => /node_modules\/(?:zod|stripe)\//.test(path)),
+    ).toEqual([]);
   },
 );

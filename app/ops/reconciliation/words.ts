@@ -39,10 +39,10 @@ export const STANDING_REASONS: Record<Standing, string> = {
   unreadable: "The meter could not be read. The next run will retry.",
   error: "The repair failed or could not be verified. The next run will retry.",
   needs_review:
-    "The cycle closed with a difference. Closed meters cannot be changed, so an operator must review it.",
-  accepted: "The cycle closed with a difference, which an operator accepted.",
+    "The meter has a difference that cannot be corrected automatically, so an operator must review it.",
+  accepted: "The meter has a difference, which an operator accepted.",
   empty: "There is no usage to report.",
-  kept_here: "This account has no billing provider. Its total is stored locally.",
+  kept_here: "This usage is not sent to a billing provider. Its total is stored locally.",
   unmetered: "This usage was recorded without an active agreement and is not reported.",
 };
 
@@ -52,6 +52,7 @@ export const STATUS_TITLES: Record<EvidenceStatus, { title: string; tone: Tone }
   repaired_and_confirmed: { title: "Repaired and verified", tone: "good" },
   error: { title: "Repair failed", tone: "bad" },
   needs_review: { title: "Sent for review", tone: "warn" },
+  waiting: { title: "Waiting for Stripe to match the ledger", tone: "accent" },
   unreadable: { title: "The meter could not be read", tone: "warn" },
 };
 

@@ -11,6 +11,12 @@ import { toast } from "../../components/toast.tsx";
 import { useSending } from "../../components/use-sending.ts";
 import { consequenceOf, type Decision, DECISIONS, kindOf, notSignedText, type ReviewView } from "./words.ts";
 
+const STRIPE_HINTS: Readonly<Record<string, string>> = {
+  stripe_paused:
+    "Reporting resumes from this total. Leave it empty to use the summary shown above, once there is one.",
+  stripe_mismatch:
+    "Enter the total shown above to send a shortfall again or offset an excess. Leave it empty to keep the difference.",
+};
 const LATE: readonly Decision[] = ["carry_over", "write_off", "accept"];
 
 /** Asks for a decision, says what it will do, and does it. */
@@ -32,6 +38,9 @@ export function DecideDialog(props: {
   // The review changes while it is looked at, and then a choice may not be one any more.
   const billed = possible.some((units) => String(units) === chosen) ? chosen : "";
   const [note, setNote] = useState("");
+  const [stripeText, setStripeText] = useState("");
+  const stripeHint = STRIPE_HINTS[review.kind];
+  const stripeTotal = stripeText.trim();
   const sending = useSending<string>(onClose);
 
   const mustSayBilled = late !== null && late.maybeSentUnits !== null;
@@ -47,6 +56,7 @@ export function DecideDialog(props: {
 
   async function sign(): Promise<string | null> {
     if (missing !== null || decision === null) return missing;
+    if (!/^\d{0,15}$/.test(stripeTotal)) return "Enter Stripe's total as a whole number, without separators.";
     const said = note.trim() === "" ? null : note.trim();
     const amount = mustSayBilled && billedUnits !== null ? { billedUnits } : {};
     const shown = late === null ? {} : { ledgerUnits: late.ledgerUnits };
@@ -55,6 +65,7 @@ export function DecideDialog(props: {
       decision,
       ...(said === null ? {} : { note: said }),
       ...amount,
+      ...(stripeTotal === "" ? {} : { billedUnits: Number(stripeTotal) }),
       ...shown,
     });
     if (answer.kind === "refused") return `Could not resolve the review: ${answer.message}`;
@@ -114,7 +125,16 @@ export function DecideDialog(props: {
           />
         </>
       )}
-      {late === null && (
+      {stripeHint !== undefined && (
+        <TextField
+          label="Total at Stripe (optional)"
+          hint={stripeHint}
+          inputMode="numeric"
+          value={stripeText}
+          onChange={(event) => setStripeText(event.target.value)}
+        />
+      )}
+      {late === null && stripeHint === undefined && (
         <p className="text-sm">Resolving saves your note without changing the ledger or the provider.</p>
       )}
       <TextField

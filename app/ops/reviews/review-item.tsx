@@ -14,6 +14,8 @@ const METER_KINDS: readonly string[] = [
   "closed_cycle_drift",
   "repeated_failure",
   "zero_rejected",
+  "stripe_paused",
+  "stripe_mismatch",
 ];
 
 /** One review: what it is, the evidence, and the decision or the way to it. */

@@ -28,6 +28,16 @@ export const KINDS: Record<Known, { name: string; about: string }> = {
     about:
       "The ledger has no usage for this meter, but the provider rejects a total of 0 and may bill the old total. Correct the meter or the invoice at the provider. Retries continue.",
   },
+  stripe_paused: {
+    name: "Stripe reporting paused",
+    about:
+      "Holdfast does not know how much of this usage Stripe has. Resolve this review with Stripe's total to resume reporting.",
+  },
+  stripe_mismatch: {
+    name: "Stripe summary mismatch",
+    about:
+      "Stripe's summary differs from the usage that it accepted. Check for invalid meter events or another sender in Stripe.",
+  },
   dead_event: {
     name: "Billing event failed",
     about: "The event ran out of attempts or cannot be applied. Inspect and replay it in the inbox.",

@@ -25,6 +25,7 @@ import { type KindeOwner, linkOwner } from "./linkOwner";
 import { hasUsage, mergeAccounts } from "./merge";
 import { buryAccount } from "./softDelete";
 import { accountSubject, recordTerms } from "../billing/prices";
+import { linkStripeCustomer } from "../stripe/links";
 
 /** Accounts that the developer's backend addresses by its own ids. */
 
@@ -41,6 +42,7 @@ export const customerValidator = v.object({
   jobsPerMinute: v.optional(v.number()),
   kindeUserId: nullableString,
   kindeOrgCode: nullableString,
+  stripeCustomerId: v.optional(v.string()),
   provider: providerValidator,
   cycleAnchorMs: v.number(),
   createdAtMs: v.number(),
@@ -55,6 +57,7 @@ export const customerArgs = {
   limits: v.optional(limitsValidator),
   ...pricingArgs,
   cycleAnchor: v.optional(v.string()),
+  stripeCustomerId: v.optional(nullableString),
 };
 export type CustomerChange = ObjectType<typeof customerArgs>;
 
@@ -77,6 +80,7 @@ export async function viewCustomer(
     caps: account.caps,
     jobsPerMinute: ownRateOf(await findBilling(ctx, accountId)),
     ...viewOwner(account.kindeUserId),
+    stripeCustomerId: account.stripeCustomerId,
     provider,
     cycleAnchorMs: account.cycleAnchorMs,
     createdAtMs,
@@ -135,12 +139,14 @@ export async function saveCustomer(
     await recordTerms(ctx, accountSubject(accountId), { planKey: localPlanKey ?? null }, nowMs);
   if (limits !== undefined) await replaceLimits(ctx, accountId, limits, nowMs);
 
-  const customer = await viewCustomer(ctx, account);
+  const stripeCustomerId = await linkStripeCustomer(ctx, stored, change.stripeCustomerId, nowMs);
+  const customer = await viewCustomer(ctx, { ...account, stripeCustomerId });
   if (!isSameValue(customer, before)) {
     const details = {
       plan: customer.plan,
       limits: JSON.stringify(customer.limits),
       ...pricingDetails(customer),
+      ...(stripeCustomerId === undefined ? {} : { stripeCustomerId }),
     };
     await recordAct(ctx, { actor, action: "customer_saved", accountId, details, nowMs });
   }
@@ -200,6 +206,8 @@ async function linkCustomer(
   if (known !== null && known.kindeUserId !== null && known.kindeUserId !== ownerId) {
     refuse("customer_conflict", `This customer is already linked to ${known.kindeUserId}`);
   }
+  if (known?.stripeCustomerId !== undefined)
+    refuse("customer_conflict", "This customer is linked to Stripe. Set stripeCustomerId to null first");
   const accountId = await linkOwner(ctx, owner, nowMs);
   const account = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
   if (account.deletedAtMs !== null) refuse("customer_conflict", `The account of ${ownerId} was deleted`);

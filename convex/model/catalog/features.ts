@@ -73,7 +73,7 @@ export function checkKeyAndName({ key, name }: Feature): void {
     refuse("invalid", `name must have 1 to ${NAME_LENGTH_MAX} characters`);
 }
 
-function findFeature(ctx: Pick<QueryCtx, "db">, key: string): Promise<Doc<"features"> | null> {
+export function findFeature(ctx: Pick<QueryCtx, "db">, key: string): Promise<Doc<"features"> | null> {
   return ctx.db
     .query("features")
     .withIndex("by_key", (q) => q.eq("key", key))

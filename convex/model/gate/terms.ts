@@ -6,6 +6,7 @@ import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { findBilling, findLimit } from "../../lib/lookups";
 import { findPlanOf } from "../catalog/plans";
+import { findFeature } from "../catalog/features";
 
 /** How a customer's own settings combine with its local plan. The customer's take precedence. */
 
@@ -40,7 +41,8 @@ export async function isPriced(
   feature: string,
 ): Promise<boolean> {
   if (isAtProvider(account)) return (await findLimit(ctx, account._id, feature))?.isPriced ?? true;
-  return Number(valueFor(plan?.prices, feature) ?? 0) > 0;
+  if (Number(valueFor(plan?.prices, feature) ?? 0) > 0) return true;
+  return account.stripeCustomerId !== undefined && (await findFeature(ctx, feature))?.stripe !== undefined;
 }
 
 /** The rate that was set for the account itself. Older rows show it only by differing from the default. */

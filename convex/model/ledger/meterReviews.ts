@@ -16,6 +16,9 @@ export const WITHDRAWN = {
   agrees: "a new reading of the closed meter matches the ledger",
   sent: "the meter's total has since been reported",
   over: "the meter has no usage left to report",
+  replaced: "another review of this meter replaces it",
+  delivered: "Stripe's summary includes the unconfirmed usage",
+  summary: "Stripe's summary no longer shows this difference",
 } as const;
 
 export async function reviewLate(
@@ -51,13 +54,13 @@ export async function reviewLate(
 export async function withdraw(
   ctx: MutationCtx,
   meter: Doc<"meters">,
-  kind: "late_usage" | "closed_cycle_drift" | "repeated_failure" | "zero_rejected",
+  kind: Doc<"reviews">["kind"],
   why: keyof typeof WITHDRAWN,
   nowMs: number,
 ): Promise<void> {
   const open = await newestReview(ctx, meter, kind, "open");
   if (open === null) return;
-  const isReconciled = kind === "closed_cycle_drift" || why === "agrees";
+  const isReconciled = kind === "closed_cycle_drift" || ["agrees", "delivered", "summary"].includes(why);
   const actor = isReconciled ? "reconciler" : "reporter";
   const note = WITHDRAWN[why];
   await ctx.db.patch(open._id, { status: "withdrawn", decidedBy: actor, decidedAtMs: nowMs, note });

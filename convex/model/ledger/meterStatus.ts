@@ -10,6 +10,7 @@ import { findAgreement, ledgerUnitsOf, reportStateOf } from "./meterState";
 import { evidenceStatusValidator, verdictValidator } from "../../tables/validators";
 import { isAtProvider } from "../../../lib/billing/provider";
 import { lastPlanOf, priceOf } from "../billing/prices";
+import { providerOfMeter } from "../stripe/destination";
 
 /** A meter with its three numbers and what can be said of it now (lib/ledger/standing.ts), for operators. */
 
@@ -81,7 +82,7 @@ export async function proofOf(
   ledgerUnits: number,
 ): Promise<Infer<typeof meterProofValidator>> {
   const account = await ctx.db.get(meter.accountId);
-  const isThere = account !== null && isAtProvider(account);
+  const isThere = account !== null && isAtProvider(await providerOfMeter(ctx, meter, account));
   const place = { isAtProvider: isThere };
   const { standing, found, reading } = await stand(ctx, meter, isThere, ledgerUnits);
   // A copy of ours is no reading of the provider.
@@ -111,7 +112,7 @@ export async function metersOf(
 }
 
 async function view(ctx: Reader, meter: Doc<"meters">, account: Doc<"accounts">): Promise<MeterStanding> {
-  const isThere = isAtProvider(account);
+  const isThere = isAtProvider(await providerOfMeter(ctx, meter, account));
   const { _id: id, feature, cycle, cycleEndMs, agreementId } = meter;
   const ledgerUnits = await ledgerUnitsOf(ctx, id);
   const { standing, found, reading, sent, sendError } = await stand(ctx, meter, isThere, ledgerUnits);
@@ -172,7 +173,7 @@ function shownReading({ verdict, error }: Doc<"evidence">, reading: LastReading)
 /** Whether a person has decided on what differs, and nothing new has been put before one. */
 async function isDecided(ctx: Reader, subject: string): Promise<boolean> {
   let isSigned = false;
-  for (const kind of ["late_usage", "closed_cycle_drift"] as const) {
+  for (const kind of ["late_usage", "closed_cycle_drift", "stripe_paused", "stripe_mismatch"] as const) {
     const open = await ctx.db
       .query("reviews")
       .withIndex("by_kind_subject_status", (q) =>

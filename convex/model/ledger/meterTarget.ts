@@ -6,12 +6,13 @@ import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { providerValidator } from "../../../lib/gate/validators";
 import { closingOf, findAgreement, reportStateOf } from "./meterState";
+import { providerOfMeter } from "../stripe/destination";
 
 /** Where the totals of a meter go. */
 export const meterTargetValidator = v.object({
   meterId: v.id("meters"),
   accountId: v.id("accounts"),
-  provider: providerValidator,
+  provider: v.union(...providerValidator.members, v.literal("stripe")),
   agreementId: v.union(v.string(), v.null()),
   feature: v.string(),
   cycle: v.string(),
@@ -29,7 +30,7 @@ export async function meterTarget(
 ): Promise<MeterTarget> {
   const { _id: meterId, accountId, agreementId, feature, cycle, cycleStartMs, cycleEndMs } = meter;
   const closesAtMs = await closingOf(ctx, meter);
-  const { provider } = account;
+  const { provider } = await providerOfMeter(ctx, meter, account);
   const hasBegun = (await reportStateOf(ctx, meterId)).confirmed !== null;
   const span = { cycle, cycleStartMs, cycleEndMs, closesAtMs, hasBegun };
   return { meterId, accountId, provider, agreementId, feature, ...span };

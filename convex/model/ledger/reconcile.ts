@@ -40,6 +40,9 @@ import { isToldGone, openReview } from "../operations/reviews";
 import { nextCursor } from "../../lib/lookups";
 import { evidenceStatusValidator, verdictValidator } from "../../tables/validators";
 import { isAtProvider } from "../../../lib/billing/provider";
+import { providerOfMeter } from "../stripe/destination";
+import { findStripeMeter } from "../stripe/outbox";
+import { stripeFinding } from "../stripe/reconcile";
 
 /**
  * The transactions of the reconciler for one meter: what it is, the judgement of what the provider showed, and what
@@ -162,6 +165,15 @@ export const judge = internalMutation({
   handler: async (ctx, { meterId, version, wasClosed, rebuiltUnits, reading }): Promise<Judged> => {
     const nowMs = Date.now();
     const { meter, account } = await meterAndAccount(ctx, meterId);
+    const stripe = await findStripeMeter(ctx, meter);
+    if (stripe !== null) {
+      const finding = await stripeFinding(ctx, stripe, reading, rebuiltUnits, nowMs);
+      const { status, readBackUnits, error, atMs, ...found } = finding;
+      return {
+        kind: "judged",
+        result: await keep(ctx, meter, account, found, { status, readBackUnits, error }, atMs),
+      };
+    }
     const stored = await reportStateOf(ctx, meterId);
     const state = confirmedBy(lapsed(stored, nowMs), reading, nowMs);
     const place = await placeOf(ctx, meter, account);
@@ -297,7 +309,7 @@ async function keep(
   closedAtMs: number | null = null,
 ): Promise<Result> {
   const previous = await lastEvidence(ctx, meter._id);
-  const place = { isAtProvider: isAtProvider(account) };
+  const place = { isAtProvider: isAtProvider(await providerOfMeter(ctx, meter, account)) };
   const next: Evidence = { ...facts, status: end.status, ...place };
   const last = previous === null ? null : { ...previous, ...place };
   const isSeenClosed = last !== null && closedAtMs !== null && (last.seenAtMs ?? last.atMs) >= closedAtMs;
@@ -309,7 +321,7 @@ async function keep(
     const { _id: meterId, accountId } = meter;
     await ctx.db.insert("evidence", { accountId, meterId, ...facts, ...end, atMs: nowMs });
   }
-  if (end.status === "needs_review") await reviewDrift(ctx, meter, facts, isNew, nowMs);
+  if (facts.verdict === "closed_cycle_drift") await reviewDrift(ctx, meter, facts, isNew, nowMs);
   return { ...facts, ...end, isNew };
 }
 

@@ -127,6 +127,8 @@ class Sender {
     switch (claimed.kind) {
       case "send":
         return await this.send(claimed);
+      case "send_delta":
+        return await this.sendDelta(claimed);
       case "read_back":
         return await this.readBack(claimed);
       case "wait":
@@ -156,6 +158,12 @@ class Sender {
     // What the provider will not have may be under an agreement that has ended: learnt now, it is moved or put before
     // a person; not learnt, it would be refused for ever.
     if (isRefused) await this.learnOnce(target.accountId);
+  }
+
+  private async sendDelta({ meterId, event }: Extract<Claimed, { kind: "send_delta" }>): Promise<void> {
+    const delivery = await this.ctx.runAction(internal.stripe.send, { meterId, event });
+    this.count(({ accepted: "sent", rejected: "failed", unknown: "unknown" } as const)[delivery.kind]);
+    if (delivery.kind === "rejected" && delivery.isInvalid) this.count("refused");
   }
 
   private async readBack({ target, version }: Extract<Claimed, { kind: "read_back" }>): Promise<void> {

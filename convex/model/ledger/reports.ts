@@ -33,6 +33,8 @@ import { meterTarget, meterTargetValidator, placeOf } from "./meterTarget";
 import { openReview } from "../operations/reviews";
 import { isAtProvider } from "../../../lib/billing/provider";
 import { refreshUnbilledReview } from "./unbilledUsage";
+import { meterEventValidator } from "../../../lib/stripe/validators";
+import { claimDelta, findStripeMeter } from "../stripe/outbox";
 
 /**
  * The transactions of the reporter: what is due, the claim of a meter with its counters, and what an answer changes.
@@ -99,6 +101,7 @@ const claimedValidator = v.union(
     startBeforeMs: v.number(),
     token: storedTokenValidator,
   }),
+  v.object({ kind: v.literal("send_delta"), meterId: v.id("meters"), event: meterEventValidator }),
   v.object({ kind: v.literal("read_back"), target: meterTargetValidator, version: v.number() }),
   /** Counted under no agreement; the provider may know one by now. */
   v.object({ kind: v.literal("learn"), accountId: v.id("accounts") }),
@@ -122,6 +125,8 @@ export const claim = internalMutation({
   handler: async (ctx, { meterId, learnt }): Promise<Claimed> => {
     const nowMs = Date.now();
     const { meter, account } = await meterAndAccount(ctx, meterId);
+    const stripe = await findStripeMeter(ctx, meter);
+    if (stripe !== null) return await claimDelta(ctx, stripe, nowMs);
     const stored = await reportStateOf(ctx, meterId);
     const place = await placeOf(ctx, meter, account);
     const ledgerUnits = await ledgerUnitsOf(ctx, meterId);

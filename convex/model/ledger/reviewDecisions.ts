@@ -9,6 +9,7 @@ import { refuse } from "../../lib/functions";
 import { settleLateShares } from "../billing/planPeriods";
 import { meteredAccount, openMeter, recordInMeter } from "./ledger";
 import { closingOf, ledgerUnitsOf, reportStateOf, saveReportState } from "./meterState";
+import { destinationOf } from "../stripe/destination";
 
 export const decisionValidator = v.union(
   v.literal("carry_over"),
@@ -45,6 +46,15 @@ export async function decideLate(
   const current = meterAt(await meteredAccount(ctx, account), meter.feature, nowMs);
   const isCarried = args.decision === "carry_over" && current.agreementId !== null;
   const currentRow = isCarried ? await openMeter(ctx, account, current) : null;
+  const leavesStripe =
+    currentRow !== null &&
+    (await destinationOf(ctx, meter)) !== null &&
+    (await destinationOf(ctx, currentRow)) === null;
+  if (leavesStripe && review.status === "open")
+    refuse(
+      "invalid",
+      "This usage is no longer sent to Stripe, so it cannot be carried over. Write it off or accept the review",
+    );
   const currentUnits = currentRow === null ? 0 : await ledgerUnitsOf(ctx, currentRow._id);
   const outcome = decideLateUsage(
     {

@@ -22,6 +22,7 @@ import { providerValidator } from "../../../lib/gate/validators";
 import { limitUnitsValidator } from "../../tables/validators";
 import { findFixedLimit } from "../../lib/lookups";
 import { prefetchedAccount } from "./prefetch";
+import { stripeMeter } from "../stripe/adapter";
 
 /** Which provider an account is on, and the rows of ours that stand in for one. */
 
@@ -67,7 +68,11 @@ export async function limitProvider(ctx: ActionCtx, accountId: Id<"accounts">): 
   return ADAPTERS[name].connect(ctx, accountId, null);
 }
 
-function meterProvider(ctx: ActionCtx, { provider, accountId, meterId }: MeterTarget): LimitProvider {
+function meterProvider(
+  ctx: ActionCtx,
+  { provider, accountId, meterId }: MeterTarget,
+): Omit<LimitProvider, "readLimit"> {
+  if (provider === "stripe") return stripeMeter(ctx, meterId);
   return ADAPTERS[provider].connect(ctx, accountId, meterId);
 }
 

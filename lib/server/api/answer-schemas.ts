@@ -25,7 +25,7 @@ export const outcome = z.enum(["completed", "failed", "cancelled"]);
 
 /** How a reconciliation of one meter ended. */
 export const evidenceStatus = z
-  .enum(["proven", "kept_here", "repaired_and_confirmed", "error", "needs_review", "unreadable"])
+  .enum(["proven", "kept_here", "repaired_and_confirmed", "error", "needs_review", "unreadable", "waiting"])
   .describe(
     "kept_here: the meter exists only locally, and its total matched or was rewritten. No provider was queried",
   );

@@ -11,7 +11,24 @@ import { PRICE_RULE } from "../../billing/money.ts";
 const { catalog, apiKeys } = convexApi;
 
 const name = text(NAME_LENGTH_MAX);
-const feature = z.object({ key: z.string(), name: z.string() });
+const named = z.object({ key: z.string(), name: z.string() });
+const feature = named.extend({ stripeEventName: z.string().optional() });
+const featureBody = z
+  .strictObject({
+    name: name.optional().describe("Required unless the request only changes stripeEventName"),
+    stripeEventName: z
+      .string()
+      .regex(/^[!-~]{1,100}$/, "Must have 1 to 100 ASCII characters and no spaces")
+      .nullable()
+      .optional()
+      .describe(
+        "The event name of the Stripe meter that receives billable usage. null removes it; omit it to keep it",
+      ),
+  })
+  .refine((body) => body.name !== undefined || body.stripeEventName !== undefined, {
+    path: ["name"],
+    message: "name is required",
+  });
 const pricing = {
   currency: z.string().toUpperCase().optional().describe("ISO 4217 code, such as USD. Required with prices"),
   prices: z
@@ -21,8 +38,8 @@ const pricing = {
       'Price of one unit by feature, in the main unit of the currency: "0.002". Use "0" for free; an omitted price is unknown',
     ),
 };
-const plan = feature.extend({ limits: limitsByFeature, ...pricing, ...pricingFields });
 const serviceKey = apiKey.omit({ scopes: true, metadata: true }).describe("A service key without its secret");
+const plan = named.extend({ limits: limitsByFeature, ...pricing, ...pricingFields });
 const newServiceKey = z.object({
   serviceKey,
   secret: z.string().describe("The key. It is returned only once"),
@@ -34,10 +51,10 @@ export const catalogRoutes: readonly Route[] = [
     method: "PUT",
     path: "/features/{key}",
     operationId: "putFeature",
-    summary: "Create or rename a feature",
+    summary: "Create or update a feature",
     tag: "Features and plans",
     auth: "operator",
-    body: z.strictObject({ name }),
+    body: featureBody,
     answers: { 200: { description: "The feature", schema: z.object({ feature }) } },
     handle: async ({ params, body, backend }) =>
       jsonResponse(await backend.mutation(catalog.putFeature, { key: params.key ?? "", ...body })),

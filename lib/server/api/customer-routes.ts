@@ -35,6 +35,7 @@ export const customerSchema = z
     ...pricingFields,
     kindeUserId: z.string().nullable(),
     kindeOrgCode: z.string().nullable(),
+    stripeCustomerId: z.string().optional().describe("Present while the customer is linked to Stripe"),
     provider: account.shape.provider,
     cycleAnchorMs: account.shape.cycleAnchorMs,
     createdAtMs: z.number(),
@@ -51,6 +52,12 @@ const customerBody = z
       .describe("Replaces all of the customer's own limits. null is unlimited"),
     ...pricingBody,
     cycleAnchor: accountBody.shape.cycleAnchor,
+    stripeCustomerId: z
+      .string()
+      .regex(/^cus_\w{1,251}$/, "Must be a Stripe customer id, which starts with cus_")
+      .nullable()
+      .optional()
+      .describe("Billable usage from now on is sent to this Stripe customer. null unlinks it"),
     kindeUserId: text(NAME_LENGTH_MAX)
       .refine((id) => !isOrgCode(id), "Send an organization code as kindeOrgCode")
       .optional(),

@@ -25,7 +25,9 @@ export const decideBody = z.strictObject({
     .min(0)
     .max(UNITS_MAX)
     .optional()
-    .describe("The total billed for the closed meter. Required if the last report was not confirmed"),
+    .describe(
+      "The total billed for the closed meter. Required if the last report was not confirmed. In a Stripe review, the total at Stripe",
+    ),
   ledgerUnits: z
     .number()
     .int()

@@ -73,6 +73,8 @@ function Item({ evidence, meters }: { evidence: Evidence; meters: readonly Meter
   const { title, tone } = titleOf(evidence);
   const meter = meters.find(({ id }) => id === evidence.meterId);
   const mark = meter === undefined ? null : agreementMark(meter, meters);
+  // Stripe's meters are never overwritten, so the cause alone says what happens next.
+  const isLeftAsIs = status === "waiting" || (status === "needs_review" && verdict !== "closed_cycle_drift");
   const isCopyWritten = !isAtProvider && status !== "error" && readBackUnits !== null;
   return (
     <li className="relative flex gap-4 pb-8 last:pb-0">
@@ -102,8 +104,10 @@ function Item({ evidence, meters }: { evidence: Evidence; meters: readonly Meter
             <Readings evidence={evidence} price={meter?.price ?? null} />
           </Step>
           <Step name="Decision">
-            {(isAtProvider ? VERDICTS : COPY_VERDICTS)[verdict]}
-            {isAtProvider && cause !== null && <span className="block text-muted">{cause}</span>}
+            {isLeftAsIs ? cause : (isAtProvider ? VERDICTS : COPY_VERDICTS)[verdict]}
+            {isAtProvider && !isLeftAsIs && cause !== null && (
+              <span className="block text-muted">{cause}</span>
+            )}
           </Step>
           <Repair evidence={evidence} />
         </dl>

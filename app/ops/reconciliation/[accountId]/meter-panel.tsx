@@ -89,6 +89,7 @@ export function MeterPanel({ meter }: { meter: MeterView }) {
 function aboutOf({ agreementId, planKey, isAtProvider }: MeterView): string {
   if (agreementId === null) return "No agreement";
   if (!isAtProvider) return "No agreement at the provider";
+  if (agreementId.startsWith("stripe:")) return "Reported to Stripe";
   return `${planKey === null ? "Agreement" : `${planName(planKey)} plan, agreement`} ${agreementId}`;
 }
 

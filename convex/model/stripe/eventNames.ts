@@ -1,0 +1,75 @@
+import { v } from "convex/values";
+import { FEATURES_MAX } from "../../../lib/billing/features";
+import { must } from "../../../lib/shared/assert";
+import { internal } from "../../_generated/api";
+import { internalMutation, internalQuery, type MutationCtx, type QueryCtx } from "../../_generated/server";
+import { refuse } from "../../lib/functions";
+import { findFeature } from "../catalog/features";
+import { markMeter } from "../ledger/ledger";
+import { recordAct } from "../operations/auditLog";
+import { destinationOf } from "./destination";
+import { requireStripe } from "./links";
+
+/** A meter takes up to five reads. */
+const METERS_PER_PAGE = 200;
+
+export async function listSentFeatures(
+  ctx: Pick<QueryCtx, "db">,
+): Promise<{ key: string; stripeEventName: string }[]> {
+  const rows = await ctx.db.query("features").take(FEATURES_MAX);
+  return rows.flatMap(({ key, stripe }) =>
+    stripe === undefined ? [] : [{ key, stripeEventName: stripe.eventName }],
+  );
+}
+
+export const list = internalQuery({
+  args: {},
+  returns: v.array(v.object({ key: v.string(), stripeEventName: v.string() })),
+  handler: (ctx) => listSentFeatures(ctx),
+});
+
+/** Sets or, for null, removes the event name of a stored feature. */
+export async function setEventName(
+  ctx: MutationCtx,
+  key: string,
+  eventName: string | null,
+  actor: string,
+  nowMs: number,
+): Promise<void> {
+  const feature = must(await findFeature(ctx, key), `feature ${key} is missing`);
+  if ((feature.stripe?.eventName ?? null) === eventName) return;
+  if (eventName !== null) {
+    requireStripe("stripeEventName");
+    const other = (await listSentFeatures(ctx)).find((each) => each.stripeEventName === eventName);
+    if (other !== undefined)
+      refuse("invalid", `The feature "${other.key}" already uses the event name ${eventName}`);
+    await ctx.scheduler.runAfter(0, internal.model.stripe.eventNames.markOpenMeters, {
+      key,
+      nowMs,
+      cursor: null,
+    });
+  }
+  const sinceMs = feature.stripe?.sinceMs ?? nowMs;
+  await ctx.db.patch(feature._id, { stripe: eventName === null ? undefined : { eventName, sinceMs } });
+  const details = { key, name: feature.name, stripeEventName: eventName };
+  await recordAct(ctx, { actor, action: "feature_saved", accountId: null, details, nowMs });
+}
+
+/** Linked customers may already have usage of the feature in this cycle, and no more to prompt a report. */
+export const markOpenMeters = internalMutation({
+  args: { key: v.string(), nowMs: v.number(), cursor: v.union(v.string(), v.null()) },
+  returns: v.null(),
+  handler: async (ctx, { key, nowMs, cursor }): Promise<null> => {
+    const { page, isDone, continueCursor } = await ctx.db
+      .query("meters")
+      .withIndex("by_cycle_end", (q) => q.gt("cycleEndMs", nowMs))
+      .paginate({ numItems: METERS_PER_PAGE, cursor });
+    for (const meter of page) {
+      if (meter.feature === key && (await destinationOf(ctx, meter)) !== null)
+        await markMeter(ctx, meter._id, nowMs);
+    }
+    const next = { key, nowMs, cursor: continueCursor };
+    if (!isDone) await ctx.scheduler.runAfter(0, internal.model.stripe.eventNames.markOpenMeters, next);
+    return null;
+  },
+});

@@ -1,0 +1,78 @@
+import { v } from "convex/values";
+import type { TotalRead } from "../lib/billing/provider";
+import type { Step } from "../lib/doctor/report";
+import { connectStripe, deliver, failureOf, findMeterId, readSummary } from "../lib/stripe/client";
+import { checkStripe } from "../lib/stripe/doctor";
+import { stripeSettings } from "../lib/stripe/settings";
+import { type Delivery, deliveryValidator, meterEventValidator } from "../lib/stripe/validators";
+import { internal } from "./_generated/api";
+import { internalAction } from "./lib/conflictRetry";
+import { operatorAction } from "./lib/functions";
+
+/** Every call to Stripe. They are separate actions so that no other function loads the `stripe` package. */
+
+export const send = internalAction({
+  args: { meterId: v.id("meters"), event: meterEventValidator },
+  returns: deliveryValidator,
+  handler: async (ctx, { meterId, event }): Promise<Delivery> => {
+    const delivery = await deliver(() => connectStripe(process.env), event);
+    await ctx.runMutation(internal.model.stripe.outbox.settle, {
+      meterId,
+      identifier: event.identifier,
+      delivery,
+    });
+    return delivery;
+  },
+});
+
+/** Reads and stores a meter's summary, within its read allowance. */
+export const read = internalAction({
+  args: { meterId: v.id("meters") },
+  returns: v.union(
+    v.object({ kind: v.literal("read"), totalUnits: v.number() }),
+    v.object({
+      kind: v.literal("failed"),
+      reason: v.string(),
+      retryAfterMs: v.union(v.number(), v.null()),
+      committed: v.literal("no"),
+      isRefused: v.boolean(),
+    }),
+  ),
+  handler: async (
+    ctx,
+    { meterId },
+  ): Promise<
+    Extract<TotalRead, { kind: "read" }> | (Extract<TotalRead, { kind: "failed" }> & { committed: "no" })
+  > => {
+    const { startRead, finishRead } = internal.model.stripe.reconcile;
+    const plan = await ctx.runMutation(startRead, { meterId });
+    if (plan.kind === "stored") return { kind: "read", totalUnits: plan.totalUnits };
+    const { comparison } = plan;
+    let summary: { stripeMeterId: string; totalUnits: number };
+    try {
+      const stripe = connectStripe(process.env);
+      const stripeMeterId = plan.stripeMeterId ?? (await findMeterId(stripe, plan.eventName));
+      summary = {
+        stripeMeterId,
+        totalUnits: await readSummary(stripe, stripeMeterId, plan.customerId, comparison),
+      };
+    } catch (thrown) {
+      const { kind, error: reason, retryAfterMs } = failureOf(thrown);
+      return { kind: "failed", reason, retryAfterMs, committed: "no", isRefused: kind === "rejected" };
+    }
+    await ctx.runMutation(finishRead, { meterId, comparison, ...summary });
+    return { kind: "read", totalUnits: summary.totalUnits };
+  },
+});
+
+/** For `npm run doctor`. Returns no steps if Stripe is not in use. */
+export const check = operatorAction({
+  args: {},
+  returns: v.array(v.record(v.string(), v.string())),
+  handler: async (ctx): Promise<Record<string, string>[]> => {
+    const features = await ctx.runQuery(internal.model.stripe.eventNames.list, {});
+    if (features.length === 0 && stripeSettings(process.env) === null) return [];
+    const steps: Step[] = await checkStripe(process.env, features);
+    return steps.map((step) => ({ ...step }));
+  },
+});

@@ -1,0 +1,52 @@
+import { parseAnchor } from "../billing/cycle.ts";
+import { isLoopback } from "../kinde/settings.ts";
+
+type Environment = Readonly<Record<string, string | undefined>>;
+
+export interface StripeSettings {
+  readonly key: string;
+  readonly url: string;
+}
+
+const STRIPE_URL = "https://api.stripe.com";
+const SECRET_KEY = /^[sr]k_\w+$/;
+
+/** Null while Stripe is turned off. */
+export function stripeSettings(env: Environment): StripeSettings | null {
+  const key = env["HOLDFAST_STRIPE_KEY"]?.trim() ?? "";
+  return key === "" ? null : { key, url: env["HOLDFAST_STRIPE_URL"] || STRIPE_URL };
+}
+
+/** When the database was last restored, or 0 if it never was. Throws for an invalid value, so that nothing is sent. */
+export function restoredAtMs(env: Environment): number {
+  const text = env["HOLDFAST_RESTORED_AT"] ?? "";
+  if (text === "") return 0;
+  const parsed = parseAnchor(text);
+  if (!parsed.ok) throw new Error(`HOLDFAST_RESTORED_AT ${parsed.message}`);
+  return parsed.anchorMs;
+}
+
+/** One entry per invalid variable. Messages never contain the key. */
+export function stripeFaults(env: Environment): { variable: string; message: string }[] {
+  const settings = stripeSettings(env);
+  const restoredAt = parseAnchor(env["HOLDFAST_RESTORED_AT"] || "1970-01-01");
+  const problems = {
+    HOLDFAST_STRIPE_KEY:
+      settings === null || SECRET_KEY.test(settings.key)
+        ? null
+        : "must be a secret key (sk_…) or a restricted key (rk_…)",
+    HOLDFAST_STRIPE_URL: isSafeOrigin(env["HOLDFAST_STRIPE_URL"] || STRIPE_URL)
+      ? null
+      : "must be an https:// address without a path or credentials, or http:// on loopback",
+    HOLDFAST_RESTORED_AT: restoredAt.ok ? null : restoredAt.message,
+  };
+  return Object.entries(problems).flatMap(([variable, problem]) =>
+    problem === null ? [] : [{ variable, message: `${variable} ${problem}` }],
+  );
+}
+
+function isSafeOrigin(text: string): boolean {
+  if (!URL.canParse(text)) return false;
+  const { protocol, hostname, origin, href } = new URL(text);
+  return href === `${origin}/` && (protocol === "https:" || (protocol === "http:" && isLoopback(hostname)));
+}

@@ -1,0 +1,72 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished } from "vitest";
+import { systemHost } from "../../lib/local-convex/host.ts";
+import { openProduct } from "./product.ts";
+import { STRIPE_KEY, StripeDouble } from "./stripe-double.ts";
+
+export const STRIPE_ENV = { HOLDFAST_STRIPE_KEY: STRIPE_KEY, HOLDFAST_STRIPE_URL: "http://127.0.0.1:9" };
+
+/** The product, with `tokens` sent to a Stripe double. The clock starts on 2026-10-10 at noon UTC. */
+export async function openStripe() {
+  const folder = mkdtempSync(join(tmpdir(), "stripe-"));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const stripe = new StripeDouble(() => product.backend.nowMs());
+  stripe.addMeter("api_tokens");
+  const dataFile = join(folder, "data.sqlite");
+  const options = { dataFile, env: STRIPE_ENV, host: { ...systemHost, fetch: stripe.fetch } };
+  let product = await openProduct(options);
+  const operator: typeof product.operator = (...args) => product.operator(...args);
+  const service: typeof product.service = (...args) => product.service(...args);
+  const as = (id: string) => product.client(product.secret, id);
+  await operator("PUT /plans/pro", {
+    name: "Pro",
+    limits: { tokens: null, images: null },
+    currency: "USD",
+    prices: { tokens: "0.01" },
+  });
+  expect(await operator("PUT /features/tokens", { stripeEventName: "api_tokens" })).toMatchObject({
+    status: 200,
+  });
+  let count = 0;
+  const report = async (): Promise<void> => void (await product.backend.action("reporter:flush"));
+  return {
+    stripe,
+    dataFile,
+    operator,
+    service,
+    as,
+    report,
+    backend: () => product.backend,
+    link: (id: string, fields: object = {}) =>
+      service(`PUT /customers/${id}`, { plan: "pro", stripeCustomerId: `cus_${id}`, ...fields }),
+    /** Records an event and returns its key. */
+    async use(id: string, units: number, fields: object = {}): Promise<string> {
+      const key = `event-${count++}`;
+      const { results } = await as(id)("POST /usage/events", { events: [{ key, units, ...fields }] });
+      expect(results).toMatchObject([{ status: "recorded" }]);
+      return key;
+    },
+    async refund(id: string, eventKey: string): Promise<void> {
+      expect(await as(id)("POST /usage/refunds", { eventKey })).toMatchObject({ replayed: false });
+    },
+    /** Moves the clock in one step, and reports what is due. */
+    async pass(ms: number): Promise<void> {
+      product.backend.clock.setMs(product.backend.nowMs() + ms);
+      await product.backend.engine.settled();
+      await report();
+    },
+    reviews: async () => (await operator("GET /ops/reviews?status=open")).reviews,
+    /** Stops the engine and starts another on the same file. */
+    async restart(
+      env: Record<string, string> = {},
+      whileStopped: () => void = () => undefined,
+    ): Promise<void> {
+      const startMs = product.backend.nowMs();
+      await product.backend.close();
+      whileStopped();
+      product = await openProduct({ ...options, startMs, env: { ...STRIPE_ENV, ...env } });
+    },
+  };
+}

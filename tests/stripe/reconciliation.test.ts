@@ -1,0 +1,141 @@
+import { copyFileSync } from "node:fs";
+import { expect, test } from "vitest";
+import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
+import { openStripe } from "../helpers/stripe.ts";
+
+/** `acme` has sent 100 units. */
+async function openReported() {
+  const world = await openStripe();
+  const { operator } = world;
+  const { accountId } = (await world.link("acme")).customer;
+  await world.use("acme", 100);
+  await world.report();
+  return {
+    ...world,
+    /** Reconciles, and returns the newest evidence. */
+    async reconcile() {
+      await operator("POST /ops/reconcile", { accountId });
+      return (await operator(`GET /ops/evidence?accountId=${accountId}`)).evidence[0];
+    },
+    async decide(fields: object = {}) {
+      const [{ id }] = await world.reviews();
+      return await operator(`POST /ops/reviews/${id}/decide`, {
+        decision: "accept",
+        note: "Checked",
+        ...fields,
+      });
+    },
+  };
+}
+
+test("a lagging summary causes no write, and a busy meter is compared up to a settled hour", async () => {
+  const { stripe, reconcile, use, pass, report, reviews } = await openReported();
+  stripe.lagMs = 30 * MINUTE_MS;
+  expect(await reconcile()).toMatchObject({
+    status: "waiting",
+    isAtProvider: true,
+    sentUnits: 100,
+    meterUnits: 0,
+  });
+  await pass(3 * HOUR_MS);
+  await use("acme", 30);
+  await report();
+  expect(await reconcile()).toMatchObject({ status: "proven", sentUnits: 100, meterUnits: 100 });
+  await pass(2 * HOUR_MS);
+  expect(await reconcile()).toMatchObject({ status: "proven", ledgerUnits: 130, meterUnits: 130 });
+  expect([stripe.counts.writes, await reviews()]).toEqual([2, []]);
+});
+
+test.each([
+  { decision: { billedUnits: 0 }, totalUnits: 100, status: "proven" },
+  { decision: {}, totalUnits: 0, status: "needs_review" },
+])("a lasting shortfall opens a review, and $decision leaves $totalUnits at Stripe", async (row) => {
+  const { stripe, reconcile, decide, pass, reviews } = await openReported();
+  stripe.events = [];
+  await pass(2 * HOUR_MS);
+  expect(await reconcile()).toMatchObject({ status: "waiting", verdict: "under_billed" });
+  expect(await reviews()).toEqual([]);
+  await pass(DAY_MS);
+  expect(await reconcile()).toMatchObject({ status: "needs_review", ledgerUnits: 100, meterUnits: 0 });
+  expect(await reviews()).toMatchObject([
+    { kind: "stripe_mismatch", detail: expect.stringContaining("100 fewer") },
+  ]);
+  expect(stripe.counts.writes).toBe(1);
+
+  expect(await decide({ billedUnits: 40 })).toMatchObject({ status: 409 });
+  expect(await decide(row.decision)).toMatchObject({ status: 200 });
+  for (let day = 0; day < 3; day += 1) await pass(DAY_MS);
+  expect(await reconcile()).toMatchObject({ status: row.status });
+  expect([stripe.total("cus_acme"), await reviews()]).toEqual([row.totalUnits, []]);
+});
+
+test("repeated reconciliation stays within the read allowance", async () => {
+  const { stripe, reconcile, pass } = await openReported();
+  for (let run = 0; run < 15; run += 1) await reconcile();
+  // Ten summaries and one list of meters.
+  expect(stripe.counts.reads).toBe(11);
+  await pass(DAY_MS);
+  await reconcile();
+  expect(stripe.counts.reads).toBe(12);
+});
+
+test.each(["503", "bare_503", "lost"] as const)(
+  "a summary that fails with %s is not read as 0",
+  async (fault) => {
+    const { stripe, reconcile } = await openReported();
+    stripe.fault = () => fault;
+    expect(await reconcile()).toMatchObject({ status: "unreadable", meterUnits: null });
+  },
+);
+
+test.each([
+  { fault: "lost", needsOperator: false },
+  { fault: "unreachable", needsOperator: true },
+] as const)("a delta that is $fault for a day is not repeated blindly", async ({ fault, needsOperator }) => {
+  const { stripe, reconcile, decide, use, pass, report, reviews } = await openReported();
+  stripe.fault = () => fault;
+  await use("acme", 30);
+  await report();
+  stripe.fault = () => null;
+  await pass(DAY_MS + HOUR_MS);
+  await use("acme", 5);
+  await pass(2 * HOUR_MS);
+  expect(stripe.events.filter(({ units }) => units === 30)).toHaveLength(needsOperator ? 0 : 1);
+  await reconcile();
+  expect(await reviews()).toMatchObject(needsOperator ? [{ kind: "stripe_paused" }] : []);
+  if (needsOperator) await decide();
+  await report();
+  expect(stripe.total("cus_acme")).toBe(135);
+});
+
+test("after a restore nothing is sent until a review sets the total, and identifiers are new", async () => {
+  const world = await openReported();
+  const { stripe, dataFile, link, use, pass, report, restart, reviews, reconcile, decide } = world;
+  await link("idle");
+  await restart({}, () => copyFileSync(dataFile, `${dataFile}.backup`));
+  for (const id of ["acme", "idle"]) await use(id, 50);
+  await pass(MINUTE_MS);
+  const restored = { HOLDFAST_RESTORED_AT: new Date(world.backend().nowMs()).toISOString() };
+  await restart(restored, () => copyFileSync(`${dataFile}.backup`, dataFile));
+
+  // The developer replays the lost usage. The backup has no meter for `idle`.
+  await use("idle", 50);
+  await report();
+  await use("acme", 50);
+  await use("acme", 20);
+  await link("fresh");
+  await use("fresh", 1);
+  await pass(MINUTE_MS);
+  const totals = (): number[] => ["acme", "idle", "fresh"].map((id) => stripe.total(`cus_${id}`));
+  expect(totals()).toEqual([150, 50, 1]);
+  expect(await reviews()).toMatchObject([{ kind: "stripe_paused" }, { kind: "stripe_paused" }]);
+  await reconcile();
+  expect(await decide()).toMatchObject({ status: 400 });
+
+  await pass(HOUR_MS);
+  expect(await reconcile()).toMatchObject({ status: "needs_review", meterUnits: 150 });
+  expect(await decide()).toMatchObject({ status: 200 });
+  expect(await decide({ billedUnits: 50 })).toMatchObject({ status: 200 });
+  await pass(MINUTE_MS);
+  expect([totals(), stripe.counts.duplicates, await reviews()]).toEqual([[170, 50, 1], 0, []]);
+});
