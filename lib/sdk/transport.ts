@@ -1,6 +1,9 @@
 import { HoldfastConnectionError } from "./errors.ts";
 
-export type Fetch = (url: string, init: RequestInit & { signal: AbortSignal }) => Promise<Response>;
+export type Fetch = (
+  url: string,
+  init: RequestInit & { signal: AbortSignal },
+) => Promise<Pick<Response, "status" | "text"> & { readonly headers: Pick<Headers, "get"> }>;
 
 /** Sends a request once and rejects when no response arrives within its timeout. */
 export type Transport = (request: HttpRequest) => Promise<HttpResponse>;

@@ -2,7 +2,7 @@ import type { LanguageModelMiddleware } from "ai";
 import { requireInteger } from "../errors.ts";
 import type { Outcome } from "../job.ts";
 import { estimateInput, type InputEstimate } from "../metering/estimate.ts";
-import { holdModelCall, type ModelCall } from "../metering/model-call.ts";
+import { holdModelCall, type ModelCall, SETTLE_WAIT_MS } from "../metering/model-call.ts";
 import type { ReportedUsage } from "../metering/usage.ts";
 import { sleep } from "../transport.ts";
 import { planOutput } from "./output-cap.ts";
@@ -10,11 +10,6 @@ import { promptContent } from "./prompt.ts";
 import type { CallParams, FinishPart, MiddlewareOptions, Model, StreamPart } from "./types.ts";
 
 const CHARGE_EVERY_MS = 1_000;
-/**
- * A result waits for its settlement, so that the next tool step or retry finds the unused hold released. During an
- * outage the result is delivered after this long and the settlement continues in the background.
- */
-const SETTLE_WAIT_MS = 5_000;
 
 /** AI SDK middleware that runs every model call, retry and tool step under its own hold. */
 export function holdfastMiddleware(options: MiddlewareOptions): LanguageModelMiddleware {
@@ -118,12 +113,7 @@ async function drain(
   source: ReadableStream<StreamPart>,
   emit: (part: StreamPart) => void,
 ): Promise<void> {
-  let isCharging = false;
-  const timer = setInterval(() => {
-    if (isCharging || call.job.signal.aborted) return;
-    isCharging = true;
-    options.client.defer(call.chargeProgress().then(() => (isCharging = false)));
-  }, options.chargeEveryMs ?? CHARGE_EVERY_MS);
+  const stopCharging = call.chargeEvery(options.chargeEveryMs ?? CHARGE_EVERY_MS);
 
   let finish: FinishPart | undefined;
   let outcome: Outcome = "completed";
@@ -140,7 +130,7 @@ async function drain(
     outcome = call.interruption();
     throw error;
   } finally {
-    clearInterval(timer);
+    stopCharging();
     await call.end(call.settle(outcome, reported(finish?.usage)));
   }
   if (finish) emit(finish);

@@ -7,14 +7,12 @@ import {
   requestedChoices,
   withCapFields,
 } from "../metering/cap-fields.ts";
-import type { OutputRange } from "../metering/model-call.ts";
+import { MIN_OUTPUT_TOKENS, type OutputRange } from "../metering/model-call.ts";
 import { fieldsOf, merged, type Namespaces, ownNamespaces } from "./provider-options.ts";
 import { thinkingBudget } from "./thinking.ts";
 import type { CallParams, MiddlewareOptions, Model } from "./types.ts";
 
 const DEFAULT_MAX_OUTPUT_TOKENS = 4_096;
-/** OpenAI's Responses API rejects a smaller cap. */
-const MIN_OUTPUT_TOKENS = 16;
 
 /** Everything that lets a call produce output, and how to fit it into the tokens that were held. */
 export interface OutputPlan extends OutputRange {

@@ -4,7 +4,7 @@ import { requireInteger } from "../errors.ts";
 export type Fields = Readonly<Record<string, unknown>>;
 
 /** The names under which servers take an output cap. Which one wins differs, so each must fit the hold. */
-const CAP_FIELDS = [
+export const CAP_FIELDS = [
   "max_tokens",
   "max_completion_tokens",
   "max_output_tokens",
@@ -14,7 +14,7 @@ const CAP_FIELDS = [
   "num_predict",
 ];
 /** Each of these multiplies the output. */
-const CHOICE_FIELDS = ["n", "n_cmpl", "best_of"];
+export const CHOICE_FIELDS = ["n", "n_cmpl", "best_of"];
 
 /** The largest cap that the fields ask for. Values such as null and -1 mean "no cap". */
 export function requestedCap(fields: Fields): number | undefined {

@@ -8,6 +8,13 @@ import { billableUsage, type ReportedUsage } from "./usage.ts";
 
 /** The API's limit. Model ids can be long file paths or ARNs. */
 const METADATA_VALUE_LENGTH_MAX = 128;
+/** OpenAI's Responses API rejects a smaller cap. */
+export const MIN_OUTPUT_TOKENS = 16;
+/**
+ * A result waits for its settlement, so that the next tool step or retry finds the unused hold released. During an
+ * outage the result is delivered after this long and the settlement continues in the background.
+ */
+export const SETTLE_WAIT_MS = 5_000;
 
 export interface MeteringOptions extends Pick<
   JobOptions,
@@ -44,8 +51,10 @@ export interface ModelCall {
   readonly output: OutputEstimate;
   /** The outcome of a call that ends early. */
   interruption(): Outcome;
-  /** Charges a low estimate of the usage so far. */
-  chargeProgress(): Promise<void>;
+  /** Charges a low estimate of the usage so far at this interval, until the returned function is called. */
+  readonly chargeEvery: (intervalMs: number) => () => void;
+  /** What the settlement reports, also if it fails. */
+  bill(): { readonly usedUnits: number; readonly estimated: boolean };
   /** Settles with the provider's usage, estimating any count that is missing or implausible. */
   settle(outcome: Outcome, usage?: ReportedUsage): Promise<void>;
   /** A request that the provider never accepted is free; one that was interrupted pays for its input. */
@@ -85,6 +94,11 @@ export async function holdModelCall(options: MeteringOptions, request: ModelRequ
 
   const output = new OutputEstimate();
   const interruption = (): Outcome => (signal?.aborted ? "cancelled" : "failed");
+  let bill = { usedUnits: 0, estimated: false };
+  const chargeProgress = async (): Promise<void> => {
+    const units = Math.min(...possiblePrices(price, input.low, output.low)) - job.usedUnits;
+    if (units > 0) await job.charge(units);
+  };
   const settle: ModelCall["settle"] = async (outcome, usage = {}) => {
     try {
       const { counts, estimated } = billableUsage(usage, {
@@ -95,7 +109,8 @@ export async function holdModelCall(options: MeteringOptions, request: ModelRequ
       });
       const units = price(counts);
       // If interim charges exceeded the reported usage, the bill is an estimate as well.
-      job.report(units, { estimated: estimated || units < job.usedUnits });
+      bill = { usedUnits: units, estimated: estimated || units < job.usedUnits };
+      job.report(units, bill);
     } finally {
       await job.settle(outcome);
     }
@@ -108,9 +123,15 @@ export async function holdModelCall(options: MeteringOptions, request: ModelRequ
     settle,
     settleFailedRequest: (error) =>
       job.signal.aborted || wasAccepted(error) ? settle(interruption()) : job.settle("failed"),
-    async chargeProgress() {
-      const units = Math.min(...possiblePrices(price, input.low, output.low)) - job.usedUnits;
-      if (units > 0) await job.charge(units);
+    bill: () => bill,
+    chargeEvery(intervalMs) {
+      let isCharging = false;
+      const timer = setInterval(() => {
+        if (isCharging || job.signal.aborted) return;
+        isCharging = true;
+        client.defer(chargeProgress().then(() => (isCharging = false)));
+      }, intervalMs);
+      return () => clearInterval(timer);
     },
   };
 }

@@ -29,6 +29,7 @@ export function possiblePrices(price: Price, inputTokens: number, outputTokens: 
 
 /** The largest cap from `low` to `high` that fits. `low` is known to fit. */
 export function largestCap(low: number, high: number, fits: (cap: number) => boolean): number {
+  if (fits(high)) return high;
   while (low < high) {
     const middle = low + Math.ceil((high - low) / 2);
     if (fits(middle)) low = middle;
