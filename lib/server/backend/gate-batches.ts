@@ -55,7 +55,7 @@ export function gatherGateCalls(
   nowMs: () => number,
   defer: (deliver: () => void) => void = queueMicrotask,
 ): ConvexGateway {
-  /** By key hash and customer; an entry is here while one of its calls is on its way. */
+  /** By key hash and customer, or by account; an entry is here while one of its calls is on its way. */
   const waitingByKey = new Map<string, Waiting[]>();
 
   const run = async (queue: string, caller: Caller, first: () => Promise<unknown>): Promise<void> => {
@@ -72,8 +72,8 @@ export function gatherGateCalls(
     mutation<F extends PublicFunction<"mutation">>(ref: F, args: Sent<F>, caller?: Caller) {
       const name = GATE_CALLS[getFunctionName(ref)];
       const send = () => gateway.mutation(ref, args, caller);
-      if (name === undefined || caller?.kind !== "key") return send();
-      const queue = caller.keyHash + (caller.customer ?? "");
+      if (name === undefined || (caller?.kind !== "key" && caller?.kind !== "account")) return send();
+      const queue = caller.kind === "key" ? caller.keyHash + (caller.customer ?? "") : caller.accountId;
       const waiting = waitingByKey.get(queue);
       if (waiting === undefined) {
         const answer = send();
