@@ -4,6 +4,7 @@
 import { createServer } from "node:http";
 import { parseTrustedProxies, proxyFaults } from "../lib/server/rate-limit/client-address.ts";
 import { apiOnlyRoutes, createFrontDoor, fastRoutes } from "../lib/server/http/fast-path.ts";
+import { flushGateway } from "../lib/server/gateway/route.ts";
 import { guardedPaths } from "../lib/server/rate-limit/guarded-paths.ts";
 import { createWebServer } from "../lib/server/http/node-http.ts";
 import { logLine } from "../lib/server/process-deps.ts";
@@ -68,7 +69,7 @@ await runMain("serve", async (argv) => {
     answersWaitMs: ANSWERS_WAIT_MS,
     log: logLine,
   });
-  await redirects.close(FLUSH_WAIT_MS);
+  await Promise.all([redirects.close(FLUSH_WAIT_MS), flushGateway(FLUSH_WAIT_MS)]);
   await app?.close();
   return 0;
 });

@@ -34,6 +34,7 @@ import type * as entries from "../entries.js";
 import type * as evidence from "../evidence.js";
 import type * as gate from "../gate.js";
 import type * as gateBatch from "../gateBatch.js";
+import type * as gateway from "../gateway.js";
 import type * as grants from "../grants.js";
 import type * as health from "../health.js";
 import type * as inbox from "../inbox.js";
@@ -72,6 +73,7 @@ import type * as model_billing_planPeriods from "../model/billing/planPeriods.js
 import type * as model_billing_prices from "../model/billing/prices.js";
 import type * as model_billing_statement from "../model/billing/statement.js";
 import type * as model_catalog_features from "../model/catalog/features.js";
+import type * as model_catalog_models from "../model/catalog/models.js";
 import type * as model_catalog_plans from "../model/catalog/plans.js";
 import type * as model_catalog_pricing from "../model/catalog/pricing.js";
 import type * as model_gate_admission from "../model/gate/admission.js";
@@ -171,6 +173,7 @@ import type * as model_usage_clickUsage from "../model/usage/clickUsage.js";
 import type * as model_usage_cycles from "../model/usage/cycles.js";
 import type * as model_usage_events from "../model/usage/events.js";
 import type * as model_usage_featureUsage from "../model/usage/featureUsage.js";
+import type * as model_usage_lateUsage from "../model/usage/lateUsage.js";
 import type * as model_usage_refunds from "../model/usage/refunds.js";
 import type * as model_usage_summaries from "../model/usage/summaries.js";
 import type * as ops from "../ops.js";
@@ -241,6 +244,7 @@ declare const fullApi: ApiFromModules<{
   evidence: typeof evidence;
   gate: typeof gate;
   gateBatch: typeof gateBatch;
+  gateway: typeof gateway;
   grants: typeof grants;
   health: typeof health;
   inbox: typeof inbox;
@@ -279,6 +283,7 @@ declare const fullApi: ApiFromModules<{
   "model/billing/prices": typeof model_billing_prices;
   "model/billing/statement": typeof model_billing_statement;
   "model/catalog/features": typeof model_catalog_features;
+  "model/catalog/models": typeof model_catalog_models;
   "model/catalog/plans": typeof model_catalog_plans;
   "model/catalog/pricing": typeof model_catalog_pricing;
   "model/gate/admission": typeof model_gate_admission;
@@ -378,6 +383,7 @@ declare const fullApi: ApiFromModules<{
   "model/usage/cycles": typeof model_usage_cycles;
   "model/usage/events": typeof model_usage_events;
   "model/usage/featureUsage": typeof model_usage_featureUsage;
+  "model/usage/lateUsage": typeof model_usage_lateUsage;
   "model/usage/refunds": typeof model_usage_refunds;
   "model/usage/summaries": typeof model_usage_summaries;
   ops: typeof ops;

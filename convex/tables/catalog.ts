@@ -1,6 +1,7 @@
 import { defineTable } from "convex/server";
 import { v } from "convex/values";
 
+import { modelValidator } from "../../lib/gateway/model";
 import {
   billedLineFields,
   planShareValidator,
@@ -56,6 +57,9 @@ export const catalogTables = {
     amount: billedLineFields.amount,
     lines: v.array(v.object(billedLineFields)),
   }).index("by_account", ["accountId", "cycle"]),
+
+  /** Models that the gateway offers. Written by operators. Upstream keys are never stored. */
+  models: defineTable(modelValidator).index("by_name", ["name"]),
 
   /** Receivers of outgoing webhooks. Their deliveries are rows of `alerts`. */
   webhookEndpoints: defineTable({

@@ -2,6 +2,8 @@
 
 /** Twelve decimal places of a cent. */
 const DECIMALS = 14;
+/** The value of 1 after `toScaled`. */
+export const SCALE = 10n ** BigInt(DECIMALS);
 export const PRICE_PATTERN = /^\d{1,12}(?:\.\d{1,14})?$/;
 export const PRICE_RULE = `must be a decimal such as "0.002", with at most ${DECIMALS} decimal places`;
 export const CURRENCY_PATTERN = /^[A-Z]{3}$/;
@@ -43,7 +45,7 @@ export function hasCents(currency: string): boolean {
   return CURRENCY_PATTERN.test(currency) && formatMoney("1", currency).endsWith(".00");
 }
 
-function toScaled(amount: string): bigint {
+export function toScaled(amount: string): bigint {
   const [whole = "", fraction = ""] = amount.split(".");
   return BigInt(whole + fraction.padEnd(DECIMALS, "0"));
 }

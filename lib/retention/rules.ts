@@ -91,6 +91,7 @@ export const RETENTION = {
   planPeriods: forEver("earlier statements keep their plans"),
   closedStatements: forEver("a correction is the difference from them"),
   plans: bounded("200"),
+  models: bounded("500"),
   webhookEndpoints: bounded("10"),
   settings: bounded("one"),
   audit: forEver("the record of changes and their authors"),

@@ -1,5 +1,6 @@
 import type { SettingsFault } from "../kinde/environment.ts";
 import { shortLinksFrom } from "../links/short-links.ts";
+import { gatewaySettingsOf } from "./gateway/settings.ts";
 import { modelProblems } from "./model-jobs/settings.ts";
 import { readThrottleSettings } from "./redirect/throttle-settings.ts";
 
@@ -14,6 +15,7 @@ export function serverFaults(env: Environment): SettingsFault[] {
     HOLDFAST_SERVER_SECRET: env["HOLDFAST_SERVER_SECRET"]?.trim() ? null : "is not set",
     HOLDFAST_SHORT_URL: judgeShortUrl(env["HOLDFAST_SHORT_URL"] ?? ""),
     ...modelProblems(env),
+    ...gatewaySettingsOf(env).problems,
   };
   return Object.entries(problems)
     .flatMap(([variable, problem]) =>

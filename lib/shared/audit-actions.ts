@@ -26,6 +26,8 @@ export const AUDIT_ACTIONS = [
   "feature_saved",
   "plan_saved",
   "plan_deleted",
+  "model_saved",
+  "model_deleted",
   "grant_created",
   "grant_revoked",
   "usage_refunded",

@@ -52,6 +52,7 @@ const BOUNDS: Readonly<Record<string, { readonly by: string; readonly each: numb
   linkBreakdowns: { by: "links", each: 16 },
   features: 32,
   plans: 200,
+  models: 500,
   webhookEndpoints: 10,
   // Kept for two days; this allows one a minute.
   operationRuns: 2 * 24 * 60,

@@ -11,8 +11,9 @@ const SPACE = String.raw`[^\S\n]*`;
 const VALUE = String.raw`(?<quote>["'\x60])(?<quoted>(?:(?!\k<quote>)[^])*)\k<quote>|(?<bare>[^\s"'\x60“”‘’#][^\n#]*(?<!\s))?(?!#)`;
 const STATEMENT = `${SPACE}(?:(?:export[ \t]+)?(?<name>[A-Za-z_][\\w.-]*)${SPACE}=${SPACE}(?:${VALUE}))?${SPACE}(?:#[^\n]*)?(?:\n|$)`;
 
-/** Read or set by our own scripts and tests, so .env.example does not have to list them. */
-const OTHER_NAMES = /^HOLDFAST_(?:TEST_\w+|URL|API_KEY|OPERATOR_KEY_HASH|SPOOL_FSYNC|WATCHES_PARENT)$/;
+/** Named by the operator, or used by our own scripts and tests, so .env.example does not have to list them. */
+const OTHER_NAMES =
+  /^HOLDFAST_(?:TEST_\w+|UPSTREAM_\w+_(?:URL|KEY)|URL|API_KEY|OPERATOR_KEY_HASH|SPOOL_FSYNC|WATCHES_PARENT)$/;
 
 /** Reads a file like .env.example. Empty values are omitted, so they override nothing. Throws CliError. */
 export function readEnvFile(file: string): Record<string, string> {

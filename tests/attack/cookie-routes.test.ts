@@ -21,6 +21,7 @@ const GUARDS: Readonly<Record<string, RegExp | null>> = {
   "[code]/route.ts": null,
   // Signing in has the provider's state; signing out is refused to other sites.
   "api/auth/[kindeAuth]/route.ts": /name === "logout" && !isOwnRequest\(request\)/,
+  "api/gateway/v1/[[...path]]/route.ts": null,
   "api/health/route.ts": null,
   "api/metrics/route.ts": null,
   // lib/server/model-jobs/handler.ts rejects requests from other sites.

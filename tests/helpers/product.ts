@@ -89,6 +89,7 @@ export async function openProduct(
   await operator("PUT /features/images", { name: "Images" });
   return {
     backend,
+    convex,
     client,
     operator,
     service,

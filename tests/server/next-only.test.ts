@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { GET } from "../../app/api/v1/[[...path]]/route.ts";
+import { POST as postToGateway } from "../../app/api/gateway/v1/[[...path]]/route.ts";
+import { GET, POST } from "../../app/api/v1/[[...path]]/route.ts";
 import { processRedirects } from "../../lib/server/redirect/deps.ts";
 import { apiHarness, SERVER_SECRET } from "./helpers/api.ts";
 
@@ -28,6 +29,26 @@ test("a client that repeats a wrong key gets 429 without further calls to Convex
   expect(statuses).toEqual([...Array(60).fill(401), ...Array(90).fill(429)]);
   expect(api.convex.calls).toHaveLength(60);
   expect((await request("192.0.2.2")).status).toBe(401);
+});
+
+test.each([
+  ["/api/v1/jobs", POST, "gate:admit", { key: "k", units: 1 }, { code: "forbidden" }],
+  [
+    "/api/gateway/v1/responses",
+    postToGateway,
+    "gateway:resolve",
+    { model: "m" },
+    { error: { code: "forbidden" } },
+  ],
+])("the first POST of a key to %s reaches Convex with its body", async (path, post, name, body, refusal) => {
+  api.convex.on(name, { errorData: { code: "forbidden", message: "missing scope" } });
+  const headers = { authorization: `Bearer hf_live_${"n".repeat(43)}`, "content-type": "application/json" };
+  const request = new Request(`http://localhost${path}`, {
+    method: "POST",
+    headers,
+    body: JSON.stringify(body),
+  });
+  expect(await (await post(request)).json()).toMatchObject(refusal);
 });
 
 test.each([

@@ -29,6 +29,8 @@ export const ACTIONS: Readonly<Record<AuditAction, string>> = {
   feature_saved: "Feature saved",
   plan_saved: "Plan saved",
   plan_deleted: "Plan deleted",
+  model_saved: "Model saved",
+  model_deleted: "Model deleted",
   grant_created: "Grant created",
   grant_revoked: "Grant revoked",
   usage_refunded: "Usage refunded",

@@ -21,19 +21,24 @@ export async function readJsonBody(
   optional: boolean,
   bytesMax: number = BODY_BYTES_MAX,
 ): Promise<unknown> {
-  const text = decode(await readBytes(request, bytesMax));
+  const text = await readBodyText(request, bytesMax);
   if (text === "" && optional) return {};
   if (text === "") throw invalidBody("The request body must be a JSON object.");
   const type = request.headers.get("content-type") ?? "";
   if (!JSON_TYPE.test(type.trim())) {
     throw invalidBody("Send the body with the header Content-Type: application/json.");
   }
+  const value = parseBody(text);
+  const exact = spoilRoundedNumbers(text);
+  return exact === text ? value : JSON.parse(exact);
+}
+
+/** Parses JSON within the nesting limit. Throws `ApiProblem` (`invalid`). */
+export function parseBody(text: string): unknown {
   if (isTooDeep(text))
     throw invalidBody(`The body must not be nested more than ${JSON_DEPTH_MAX} levels deep.`);
   try {
-    const value: unknown = JSON.parse(text);
-    const exact = spoilRoundedNumbers(text);
-    return exact === text ? value : JSON.parse(exact);
+    return JSON.parse(text);
   } catch {
     // The parser's own message quotes the body, which may hold what must not be repeated.
     throw invalidBody(`The body is not well-formed JSON: syntax error at ${jsonErrorPosition(text)}.`);
@@ -48,7 +53,9 @@ export async function readBytes(request: PlainRequest, bytesMax: number): Promis
   return raw.bytes;
 }
 
-function decode(bytes: Uint8Array): string {
+/** Throws `ApiProblem` (`too_large`, `invalid`). */
+export async function readBodyText(request: PlainRequest, bytesMax: number): Promise<string> {
+  const bytes = await readBytes(request, bytesMax);
   try {
     return UTF8.decode(bytes);
   } catch {

@@ -66,10 +66,10 @@ function unauthorized(detail: string): ApiProblem {
 export const CUSTOMER_HEADER = "Holdfast-Customer";
 
 /** The external id that a service key acts for. It may be percent-encoded, as in a path. */
-export function readCustomer(headers: PlainRequest["headers"]): string | undefined {
-  const header = headers.get("holdfast-customer");
+export function readCustomer(headers: PlainRequest["headers"], name = CUSTOMER_HEADER): string | undefined {
+  const header = headers.get(name.toLowerCase());
   if (header === null) return undefined;
-  const parsed = externalIdSchema.safeParse(percentDecoded(CUSTOMER_HEADER, header));
-  if (!parsed.success) throw invalidField(CUSTOMER_HEADER, `${parsed.error.issues[0]?.message}.`);
+  const parsed = externalIdSchema.safeParse(percentDecoded(name, header));
+  if (!parsed.success) throw invalidField(name, `${parsed.error.issues[0]?.message}.`);
   return parsed.data;
 }

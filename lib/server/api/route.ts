@@ -44,7 +44,7 @@ interface AnswerDoc {
 /** One line of the route table: what dispatches a request and what the OpenAPI document says about it. */
 export interface Route {
   readonly method: HttpMethod;
-  /** Below `/api/v1`, with parameters in braces: `/jobs/{jobId}`. All but `key` and `externalId` are document ids. */
+  /** Below `/api/v1`, with parameters in braces: `/jobs/{jobId}`. All but `key`, `name` and `externalId` are document ids. */
   readonly path: string;
   readonly operationId: string;
   readonly summary: string;

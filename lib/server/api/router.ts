@@ -18,6 +18,7 @@ import { inboxOpsRoutes } from "./inbox-ops-routes.ts";
 import { linkDataRoutes } from "./link-data-routes.ts";
 import { linkRoutes } from "./link-routes.ts";
 import { ledgerOpsRoutes } from "./ledger-ops-routes.ts";
+import { modelRoutes } from "./model-routes.ts";
 import { operatorRoutes } from "./operator-routes.ts";
 import { reminderRoutes } from "./reminder-routes.ts";
 import { route, type CallerBackend, type Route } from "./route.ts";
@@ -34,7 +35,7 @@ const UNAVAILABLE_RETRY_AFTER_MS = 2000;
 const DOCUMENT_ID = /^[0-9a-z]{31,37}$/;
 
 /** Path parameters that the caller chooses. Their handlers validate them. */
-const OWN_IDS = new Set(["{key}", "{externalId}"]);
+const OWN_IDS = new Set(["{key}", "{name}", "{externalId}"]);
 
 const openApiRoute = route({
   method: "GET",
@@ -55,6 +56,7 @@ export const routes: readonly Route[] = [
   ...customerRoutes,
   ...grantRoutes,
   ...catalogRoutes,
+  ...modelRoutes,
   ...webhookRoutes,
   ...linkRoutes,
   ...linkDataRoutes,

@@ -7,6 +7,8 @@ import { API_PREFIX, bodyBytesMaxOf, handleApi, openPaths } from "../api/router.
 import { BodyRoom } from "../rate-limit/buffer-budget.ts";
 import { answerBrowserToken } from "../auth/browser-token.ts";
 import { clientOf, clientReader, parseTrustedProxies } from "../rate-limit/client-address.ts";
+import { GATEWAY_BODY_BYTES_MAX } from "../gateway/handler.ts";
+import { gatewayRoute, isGatewayPath } from "../gateway/route.ts";
 import { guarded } from "../with-deps.ts";
 import type { GuardedPaths } from "../rate-limit/guarded-paths.ts";
 import {
@@ -22,7 +24,7 @@ import {
 import { healthResponse } from "../observability/health-response.ts";
 import { type Answer, type PlainRequest, type PlainResponse, toResponse } from "./messages.ts";
 import { metricsResponse } from "../observability/metrics.ts";
-import { commonHeaders, sendAnswer, toRequest } from "./node-http.ts";
+import { commonHeaders, keepOpen, sendAnswer, toRequest } from "./node-http.ts";
 import { NO_STORE, noticePage } from "./notice-page.ts";
 import { logLine } from "../process-deps.ts";
 import { processRedirects } from "../redirect/deps.ts";
@@ -36,16 +38,23 @@ import { handleWebhook } from "../webhooks/process.ts";
 export interface FastRoute {
   /** `pathname` is plain (`readPath`), without the query. */
   readonly matches: (pathname: string, method: string) => boolean;
-  readonly handle: (request: PlainRequest, visit: Visit) => Promise<Answer>;
+  /** A slow handler calls `release` once the key has proved good, so that the guard can admit the client's next request. */
+  readonly handle: (request: PlainRequest, visit: Visit, release?: () => void) => Promise<Answer>;
   /** What holds back a client that fails too often. */
   readonly guard?: Guard;
+  /** A memory budget for bodies, instead of the shared one. */
+  readonly bodyRoom?: BodyRoom;
+  /** Rewrites every answer, including refusals of the guard. */
+  readonly format?: (answer: Answer) => Answer;
 }
 
 /** The methods of `app/api/v1`; any other is refused by Next. */
 const API_METHODS = new Set(["DELETE", "GET", "HEAD", "OPTIONS", "PATCH", "POST", "PUT"]);
 
 /** One for the API and the metrics: a key that is guessed may be tried at either. */
-const keys = keyGuard(bodyBytesMaxOf);
+const keys = keyGuard((pathname) =>
+  isGatewayPath(pathname) ? GATEWAY_BODY_BYTES_MAX : bodyBytesMaxOf(pathname),
+);
 
 const answerApi = guarded(handleApi);
 
@@ -107,6 +116,7 @@ const webhookRoute: FastRoute = {
 export const fastRoutes: readonly FastRoute[] = [
   openApiRoute,
   apiRoute,
+  gatewayRoute(keys),
   healthRoute,
   metricsRoute,
   browserTokenRoute,
@@ -139,12 +149,13 @@ export function createFrontDoor(options: FrontDoorOptions): RequestListener {
   const { elapsedMs = () => performance.now(), bodyRoom = new BodyRoom() } = options;
   const common = commonHeaders(headers);
   const readClient = clientReader(trustedProxies, logLine);
-  const visitOf = (request: PlainRequest, pathname: string, { socket }: IncomingMessage): Visit => ({
+  const visitOf = (request: PlainRequest, pathname: string, outgoing: ServerResponse): Visit => ({
     request,
     pathname,
-    client: () => readClient(socket.remoteAddress, request.headers.get("x-forwarded-for")),
+    client: () => readClient(outgoing.req.socket.remoteAddress, request.headers.get("x-forwarded-for")),
     nowMs: elapsedMs,
-    hasLeft: () => socket.destroyed,
+    hasLeft: () => outgoing.req.socket.destroyed,
+    keepOpen: (silenceMs) => keepOpen(outgoing, silenceMs),
   });
   return (incoming, outgoing) => {
     // A connection that breaks is no news here; the body stream and the answer see it themselves.
@@ -162,11 +173,8 @@ export function createFrontDoor(options: FrontDoorOptions): RequestListener {
     const { pathname, search } = path;
     const route = routes.find((candidate) => candidate.matches(pathname, method));
     if (route !== undefined) {
-      const visit = visitOf(request, pathname, incoming);
-      void answer(
-        () => bodyRoom.during(visit, (held) => respond(route, held), bodyBytesMaxOf(pathname)),
-        requestId,
-      ).then(send);
+      const visit = visitOf(request, pathname, outgoing);
+      void answer(route, visit, route.bodyRoom ?? bodyRoom, requestId).then(send);
       return;
     }
     if (rest === undefined) return send(problemResponse("not_found", "No route matches this path."));
@@ -176,7 +184,7 @@ export function createFrontDoor(options: FrontDoorOptions): RequestListener {
       return;
     }
     const guarded = guardedRest.find(({ matches }) => matches(pathname));
-    const held = guarded?.hold(visitOf(request, pathname, incoming)) ?? null;
+    const held = guarded?.hold(visitOf(request, pathname, outgoing)) ?? null;
     if (held !== null) return send(held);
     void pass(rest, incoming, outgoing);
   };
@@ -186,21 +194,22 @@ export function createFrontDoor(options: FrontDoorOptions): RequestListener {
  * Wraps a Next.js route in the guard of its fast route, for hosts that run without the front door. Next.js does not
  * expose the peer's address, so all callers count as one client unless HOLDFAST_TRUSTED_PROXIES is set.
  */
-export function throttled(
-  handle: (request: PlainRequest) => Promise<Answer>,
-): (request: Request) => Promise<Response> {
+export function throttled(handle: FastRoute["handle"]): (request: Request) => Promise<Response> {
   return async (request) => {
     const { pathname } = new URL(request.url);
     const route = fastRoutes.find(({ matches }) => matches(pathname, request.method));
     const trustedProxies = parseTrustedProxies(process.env.HOLDFAST_TRUSTED_PROXIES) ?? 0;
+    const { method, url, headers, body } = request;
     const visit: Visit = {
-      request,
+      // Guards copy the request, and a copy of a fetch `Request` has none of its fields.
+      request: { method, url, headers, body },
       pathname,
       client: () => clientOf(undefined, request.headers.get("x-forwarded-for"), trustedProxies),
       nowMs: () => performance.now(),
       hasLeft: () => request.signal.aborted,
+      keepOpen: () => request.signal,
     };
-    const response = toResponse(await answer(() => respond({ ...route, handle }, visit), undefined));
+    const response = toResponse(await answer({ ...route, handle }, visit, route?.bodyRoom, undefined));
     if (OF_API.test(pathname) && !response.headers.has(REQUEST_ID_HEADER)) {
       response.headers.set(REQUEST_ID_HEADER, requestIdOf(request.headers, randomUUID));
     }
@@ -232,12 +241,20 @@ function nothingAt(target: string): PlainResponse {
 }
 
 /** Never rejects. */
-async function answer(ask: () => Promise<Answer>, requestId: string | undefined): Promise<Answer> {
+async function answer(
+  route: Omit<FastRoute, "matches">,
+  visit: Visit,
+  bodyRoom: BodyRoom | undefined,
+  requestId: string | undefined,
+): Promise<Answer> {
+  let answered: Answer;
   try {
-    return await ask();
+    const ask = (held: Visit): Promise<Answer> => respond(route, held);
+    answered = await (bodyRoom?.during(visit, ask, bodyBytesMaxOf(visit.pathname)) ?? ask(visit));
   } catch (error) {
-    return error instanceof ApiProblem ? error.toResponse() : faultResponse(error, requestId);
+    answered = error instanceof ApiProblem ? error.toResponse() : faultResponse(error, requestId);
   }
+  return route.format?.(answered) ?? answered;
 }
 
 function faultResponse(error: unknown, requestId: string | undefined): PlainResponse {
@@ -259,11 +276,16 @@ async function answerUnder(pass: Pass, { handle }: Pick<FastRoute, "handle">, vi
   let status = 500;
   let instead: PlainResponse | null = null;
   let response: Answer;
+  let isReleased = false;
+  const release = (): void => {
+    isReleased = true;
+    pass.answered(200);
+  };
   try {
-    response = await handle(pass.request, visit);
+    response = await handle(pass.request, visit, release);
     ({ status } = response);
   } finally {
-    instead = pass.answered(status);
+    if (!isReleased) instead = pass.answered(status);
   }
   if (instead === null) return response;
   if (response instanceof Response) await response.body?.cancel();

@@ -136,6 +136,16 @@ function bodyFollows({ headers }: IncomingMessage): boolean {
   return headers["transfer-encoding"] !== undefined || Number(headers["content-length"] ?? 0) > 0;
 }
 
+/** Replaces the idle timeout for one request. The signal aborts if the connection closes before the response ends. */
+export function keepOpen(outgoing: ServerResponse, silenceMs: number): AbortSignal {
+  const left = new AbortController();
+  const { socket } = outgoing.req;
+  socket.setTimeout(silenceMs);
+  if (socket.destroyed) left.abort();
+  outgoing.once("close", () => outgoing.writableFinished || left.abort());
+  return left.signal;
+}
+
 /** Headers that every answer carries unless it has its own of that name. */
 export interface CommonHeaders {
   /** Names and values in turn. */

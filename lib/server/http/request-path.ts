@@ -22,7 +22,9 @@ const UNRESERVED = /[\w.~-]/;
 
 /** A segment with the developer's own id, which may need escapes. The API's router decodes it. */
 const ID = String.raw`(?!(?:\.|%2[eE]){1,2}(?:/|$))[^/\\#\s]+`;
-const OWN_ID = new RegExp(`^/api/v1/(?:(?:features|plans)/${ID}|customers/${ID}(?:/grants(?:/${ID})?)?)$`);
+const OWN_ID = new RegExp(
+  `^/api/v1/(?:(?:features|plans|models)/${ID}|customers/${ID}(?:/grants(?:/${ID})?)?)$`,
+);
 
 const NEXT_OWN = "/_next/";
 const NEXT_FILES = "/_next/static/";

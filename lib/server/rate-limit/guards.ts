@@ -27,6 +27,8 @@ export interface Visit {
   readonly nowMs: () => number;
   /** Whether the client has closed the connection. */
   readonly hasLeft: () => boolean;
+  /** Lets the connection stay silent for this long. The signal aborts if the client leaves before the response ends. */
+  readonly keepOpen?: (silenceMs: number) => AbortSignal;
 }
 
 /** The right to be looked at. */

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { catalogRoutes } from "../../../lib/server/api/catalog-routes.ts";
+import { modelRoutes } from "../../../lib/server/api/model-routes.ts";
 import { grantRoutes } from "../../../lib/server/api/grant-routes.ts";
 import { customerRoutes } from "../../../lib/server/api/customer-routes.ts";
 import { usageRoutes } from "../../../lib/server/api/usage-routes.ts";
@@ -456,6 +457,7 @@ describe("a good request makes one Convex call and its answer has the documented
         (route) =>
           ![
             ...usageRoutes,
+            ...modelRoutes,
             ...linkDataRoutes,
             ...customerRoutes,
             ...grantRoutes,

@@ -1,0 +1,94 @@
+import { type Infer, v } from "convex/values";
+import { metadataValidator } from "../lib/gate/validators";
+import { modelValidator } from "../lib/gateway/model";
+import type { QueryCtx } from "./_generated/server";
+import {
+  accountMutation,
+  accountQuery,
+  operatorMutation,
+  operatorQuery,
+  refuse,
+  serviceMutation,
+  serviceQuery,
+} from "./lib/functions";
+import { findCustomerAccount } from "./lib/lookups";
+import { saveCustomer } from "./model/accounts/customers";
+import { allModels, deleteModel, findModel, saveModel, viewModel } from "./model/catalog/models";
+import { settleArgs, transaction } from "./model/gate/calls";
+import { settleOrRecord } from "./model/usage/lateUsage";
+
+/** The model gateway: its catalog and its callers. Holds and settlements go through gate.ts. */
+
+export const putModel = operatorMutation({
+  args: modelValidator.fields,
+  returns: v.null(),
+  handler: async (ctx, model) => {
+    await saveModel(ctx, model, ctx.actor, Date.now());
+    return null;
+  },
+});
+
+export const removeModel = operatorMutation({
+  args: { name: v.string() },
+  returns: v.null(),
+  handler: async (ctx, { name }) => {
+    await deleteModel(ctx, name, ctx.actor, Date.now());
+    return null;
+  },
+});
+
+export const models = operatorQuery({
+  args: {},
+  returns: v.array(modelValidator),
+  handler: async (ctx) => (await allModels(ctx)).map(viewModel),
+});
+
+const namesValidator = v.array(v.object({ name: v.string(), createdAtMs: v.number() }));
+
+async function listNames(ctx: Pick<QueryCtx, "db">): Promise<Infer<typeof namesValidator>> {
+  return (await allModels(ctx)).map(({ name, _creationTime }) => ({ name, createdAtMs: _creationTime }));
+}
+
+export const names = accountQuery({
+  scope: "models:use",
+  args: {},
+  returns: namesValidator,
+  handler: listNames,
+});
+
+export const namesForService = serviceQuery({ args: {}, returns: namesValidator, handler: listNames });
+
+/** A mutation, so that the key's last use is recorded. Sessions are refused, because the result has the upstream's URL. */
+export const resolve = accountMutation({
+  scope: "models:use",
+  args: { name: v.string() },
+  returns: v.object({
+    accountId: v.string(),
+    keyMetadata: v.optional(metadataValidator),
+    model: v.union(modelValidator, v.null()),
+  }),
+  handler: async (ctx, { name }) => {
+    if ((await ctx.auth.getUserIdentity()) !== null) refuse("forbidden", "The gateway requires an API key");
+    const { accountId, keyMetadata } = ctx.principal;
+    const model = await findModel(ctx, name);
+    return { accountId, keyMetadata, model: model && viewModel(model) };
+  },
+});
+
+/** Creates a customer on its first call. One that exists by now keeps its plan. */
+export const enroll = serviceMutation({
+  args: { externalId: v.string(), plan: v.string() },
+  returns: v.null(),
+  handler: async (ctx, customer) => {
+    if ((await findCustomerAccount(ctx, customer.externalId)) === null)
+      await saveCustomer(ctx, customer, null, ctx.actor, Date.now());
+    return null;
+  },
+});
+
+export const settleLate = accountMutation({
+  scope: "jobs:write",
+  args: settleArgs,
+  returns: v.null(),
+  handler: transaction(settleOrRecord),
+});

@@ -1,0 +1,56 @@
+import { PRICE_PATTERN, PRICE_RULE } from "../../../lib/billing/money";
+import { type Model, MODELS_MAX } from "../../../lib/gateway/model";
+import { METADATA_VALUE_LENGTH_MAX } from "../../../lib/usage/metadata";
+import type { Doc } from "../../_generated/dataModel";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { refuse } from "../../lib/functions";
+import { recordAct } from "../operations/auditLog";
+import { requireFeature } from "./features";
+
+/** The models that the gateway offers. */
+
+type Reader = Pick<QueryCtx, "db">;
+
+export function findModel(ctx: Reader, name: string): Promise<Doc<"models"> | null> {
+  return ctx.db
+    .query("models")
+    .withIndex("by_name", (q) => q.eq("name", name))
+    .unique();
+}
+
+export function allModels(ctx: Reader): Promise<Doc<"models">[]> {
+  return ctx.db.query("models").withIndex("by_name").take(MODELS_MAX);
+}
+
+export function viewModel({ _id, _creationTime, ...model }: Doc<"models">): Model {
+  return model;
+}
+
+export async function saveModel(ctx: MutationCtx, model: Model, actor: string, nowMs: number): Promise<void> {
+  // The name becomes a metadata value of each call.
+  if (!/^[!-~]+$/.test(model.name) || model.name.length > METADATA_VALUE_LENGTH_MAX)
+    refuse(
+      "invalid",
+      `A model name must have 1 to ${METADATA_VALUE_LENGTH_MAX} ASCII characters and no spaces`,
+    );
+  if (!Object.values(model.weights).every((weight) => PRICE_PATTERN.test(weight)))
+    refuse("invalid", `A weight ${PRICE_RULE}`);
+  await requireFeature(ctx, model.feature);
+  const row = await findModel(ctx, model.name);
+  if (row !== null) await ctx.db.replace(row._id, model);
+  else if ((await allModels(ctx)).length < MODELS_MAX) await ctx.db.insert("models", model);
+  else refuse("invalid", `An installation can have at most ${MODELS_MAX} models`);
+  const details = { ...model, weights: JSON.stringify(model.weights) };
+  await recordAct(ctx, { actor, action: "model_saved", accountId: null, details, nowMs });
+}
+
+export async function deleteModel(
+  ctx: MutationCtx,
+  name: string,
+  actor: string,
+  nowMs: number,
+): Promise<void> {
+  const row = (await findModel(ctx, name)) ?? refuse("not_found", `No such model: ${JSON.stringify(name)}`);
+  await ctx.db.delete(row._id);
+  await recordAct(ctx, { actor, action: "model_deleted", accountId: null, details: { name }, nowMs });
+}

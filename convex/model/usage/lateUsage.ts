@@ -1,0 +1,31 @@
+import type { ObjectType } from "convex/values";
+import { must } from "../../../lib/shared/assert";
+import { type Principal, refuse } from "../../lib/functions";
+import { findOwnJob } from "../../lib/lookups";
+import { settle, type settleArgs } from "../gate/calls";
+import { addLateUnits } from "../gate/jobEnds";
+import type { UnitOfWork } from "../gate/unitOfWork";
+import { recordEvents } from "./events";
+
+/**
+ * Settles a job. If it has already ended, the usage that it did not bill is recorded as an event, instead of staying on the
+ * job as unbilled. The event's key makes a retry harmless.
+ */
+export async function settleOrRecord(
+  unit: UnitOfWork,
+  principal: Principal,
+  args: ObjectType<typeof settleArgs>,
+): Promise<null> {
+  if (!principal.isService) refuse("forbidden", "Only the service can record late usage");
+  const answer = await settle(unit, principal, args);
+  if (answer.kind !== "settled") refuse("invalid", `The job cannot be settled: ${answer.kind}`);
+  const job = must(await findOwnJob(unit.ctx, principal.accountId, args.jobId), "a settled job exists");
+  const { feature, metadata, lateUnits: units = 0 } = job;
+  if (units === 0) return null;
+  const events = [{ key: `job:${job._id}`, feature, units, metadata }];
+  const recorded = await recordEvents(unit, principal, { events, skipRefresh: true });
+  const status = recorded.kind === "processed" ? recorded.results[0]?.status : recorded.kind;
+  if (status !== "recorded" && status !== "duplicate") refuse("invalid", `The usage event is ${status}`);
+  await addLateUnits(unit, job, -units);
+  return null;
+}

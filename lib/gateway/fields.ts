@@ -1,0 +1,53 @@
+import type { Fields } from "../sdk/metering/cap-fields.ts";
+
+/** Readers for JSON from clients and model servers, where any field can have any type. */
+
+export function isObject(value: unknown): value is Fields {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+export function objectOf(value: unknown): Fields {
+  return isObject(value) ? value : {};
+}
+
+export function objectsOf(value: unknown): Fields[] {
+  return Array.isArray(value) ? value.filter(isObject) : [];
+}
+
+export function textOf(...values: unknown[]): string {
+  return values.filter((value) => typeof value === "string").join("");
+}
+
+/**
+ * Serializes `changed`, a modified copy of the object `parsed` from `text`. Unchanged fields keep their source text, because
+ * parsing rounds 64-bit seeds and reorders numeric keys. A repeated field is written once, with the value that was checked.
+ */
+export function serializeChanges(text: string, parsed: Fields, changed: Fields): string {
+  const sources = sourcesOf(text);
+  const members = Object.entries(changed).flatMap(([name, value]) => {
+    if (value === undefined) return [];
+    return `${JSON.stringify(name)}:${value === parsed[name] ? sources.get(name) : JSON.stringify(value)}`;
+  });
+  return `{${members.join(",")}}`;
+}
+
+/** The source text of each top-level value of a well-formed JSON object. */
+function sourcesOf(text: string): Map<string, string> {
+  const sources = new Map<string, string>();
+  let depth = 0;
+  let nameAt = text.indexOf("{") + 1;
+  let colonAt = -1;
+  for (let at = 0; at < text.length; at++) {
+    const character = text[at];
+    if (character === '"') {
+      for (at++; text[at] !== '"'; at++) if (text[at] === "\\") at++;
+    } else if (character === "{" || character === "[") depth++;
+    else if (depth > 1) depth -= Number(character === "}" || character === "]");
+    else if (character === ":") colonAt = at;
+    else if ((character === "," || character === "}") && colonAt > nameAt) {
+      sources.set(JSON.parse(text.slice(nameAt, colonAt)) as string, text.slice(colonAt + 1, at));
+      nameAt = at + 1;
+    }
+  }
+  return sources;
+}

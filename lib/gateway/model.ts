@@ -1,0 +1,49 @@
+import { type Infer, v } from "convex/values";
+import { SCALE, toScaled } from "../billing/money.ts";
+import type { TokenCounts } from "../sdk/metering/usage.ts";
+
+/** Units per token, as exact decimals. */
+const weightsValidator = v.object({
+  input: v.string(),
+  output: v.string(),
+  cacheRead: v.string(),
+  cacheWrite: v.string(),
+});
+export type Weights = Infer<typeof weightsValidator>;
+
+/** A model that an operator offers through the gateway. */
+export const modelValidator = v.object({
+  name: v.string(),
+  protocol: v.union(v.literal("openai"), v.literal("anthropic")),
+  baseUrl: v.string(),
+  maxOutputTokens: v.number(),
+  upstreamModel: v.string(),
+  capField: v.union(v.literal("max_tokens"), v.literal("max_completion_tokens")),
+  feature: v.string(),
+  weights: weightsValidator,
+});
+export type Model = Infer<typeof modelValidator>;
+
+export const MODELS_MAX = 500;
+
+/** OpenAI's reasoning models reject `max_tokens`, and several other servers silently ignore the newer field. */
+export function defaultCapField(baseUrl: string): Model["capField"] {
+  const isOpenAi = /(?:^|\.)(?:api\.openai\.com|openai\.azure\.com)$/.test(new URL(baseUrl).hostname);
+  return isOpenAi ? "max_completion_tokens" : "max_tokens";
+}
+
+/** The exact weighted sum of a call's tokens, rounded up once. */
+export function weightedCost(weights: Weights): (counts: TokenCounts) => number {
+  const input = toScaled(weights.input);
+  const output = toScaled(weights.output);
+  const cacheRead = toScaled(weights.cacheRead);
+  const cacheWrite = toScaled(weights.cacheWrite);
+  return ({ inputTokens, outputTokens, cacheReadTokens, cacheWriteTokens }) => {
+    const scaled =
+      input * BigInt(inputTokens - cacheReadTokens - cacheWriteTokens) +
+      output * BigInt(outputTokens) +
+      cacheRead * BigInt(cacheReadTokens) +
+      cacheWrite * BigInt(cacheWriteTokens);
+    return Number((scaled + SCALE - 1n) / SCALE);
+  };
+}

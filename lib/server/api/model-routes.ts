@@ -1,0 +1,119 @@
+import { z } from "zod";
+import { FEATURE_TOKENS } from "../../billing/features.ts";
+import { PRICE_PATTERN, PRICE_RULE, priceFromNumber } from "../../billing/money.ts";
+import { defaultCapField } from "../../gateway/model.ts";
+import { convexApi } from "../backend/convex-functions.ts";
+import { jsonResponse } from "./answers.ts";
+import { featureField, text } from "./request-schemas.ts";
+import { type Route, route } from "./route.ts";
+import { invalidField } from "./validate.ts";
+
+const TAG = "Gateway models";
+const { gateway } = convexApi;
+
+const protocol = z.enum(["openai", "anthropic"]).describe("The API that the model server speaks");
+const capField = z.enum(["max_tokens", "max_completion_tokens"]);
+const model = z.object({
+  name: z.string(),
+  protocol,
+  baseUrl: z.string(),
+  maxOutputTokens: z.number(),
+  upstreamModel: z.string(),
+  capField,
+  feature: z.string(),
+  weights: z.object({ input: z.string(), output: z.string(), cacheRead: z.string(), cacheWrite: z.string() }),
+});
+
+const WEIGHT_RULE = `A weight ${PRICE_RULE}`;
+const weight = z
+  .union([z.string(), z.number()], WEIGHT_RULE)
+  .transform((value) => (typeof value === "string" ? value : (priceFromNumber(value) ?? "")))
+  .refine((value) => PRICE_PATTERN.test(value), WEIGHT_RULE)
+  .optional();
+
+const modelBody = z.strictObject({
+  name: z.string().optional().describe("If sent, it must match the path"),
+  protocol,
+  baseUrl: text(2_000).describe("The model server's base URL, including /v1"),
+  maxOutputTokens: z.number().int().min(1).max(10_000_000).describe("The largest and the default output cap"),
+  upstreamModel: text(1_000).optional().describe("The model's name at the server. Defaults to its name here"),
+  capField: capField
+    .optional()
+    .describe(
+      "The Chat Completions field that the server obeys. Defaults to max_completion_tokens for OpenAI and Azure OpenAI, otherwise max_tokens",
+    ),
+  feature: featureField,
+  weights: z
+    .strictObject({ input: weight, output: weight, cacheRead: weight, cacheWrite: weight })
+    .optional()
+    .describe("Units per token. input and output default to 1, and the cache weights to input"),
+});
+
+function readBaseUrl(text: string): string {
+  const url = URL.canParse(text) ? new URL(text) : null;
+  if (url === null || !/^https?:$/.test(url.protocol) || url.username + url.password + url.search + url.hash)
+    throw invalidField("baseUrl", "Must be an http or https URL without credentials or a query.");
+  const path = url.pathname.replace(/\/+$/, "");
+  if (path === "" || /\/(?:chat\/completions|responses|embeddings|messages)$/.test(path))
+    throw invalidField("baseUrl", "Must end in the API's base path, such as http://localhost:11434/v1.");
+  return url.origin + path;
+}
+
+export const modelRoutes: readonly Route[] = [
+  route({
+    method: "PUT",
+    path: "/models/{name}",
+    operationId: "putModel",
+    summary: "Create or replace a gateway model",
+    tag: TAG,
+    auth: "operator",
+    body: modelBody,
+    answers: { 200: { description: "The model, with its defaults", schema: z.object({ model }) } },
+    async handle({ params: { name = "" }, body, backend }) {
+      if ((body.name ?? name) !== name) throw invalidField("name", "Must match the name in the path.");
+      const baseUrl = readBaseUrl(body.baseUrl);
+      const { input = "1", output = "1", cacheRead = input, cacheWrite = input } = body.weights ?? {};
+      const saved = {
+        name,
+        protocol: body.protocol,
+        baseUrl,
+        maxOutputTokens: body.maxOutputTokens,
+        upstreamModel: body.upstreamModel ?? name,
+        capField: body.capField ?? defaultCapField(baseUrl),
+        feature: body.feature ?? FEATURE_TOKENS,
+        weights: { input, output, cacheRead, cacheWrite },
+      };
+      await backend.mutation(gateway.putModel, saved);
+      return jsonResponse({ model: saved });
+    },
+  }),
+  route({
+    method: "GET",
+    path: "/models",
+    operationId: "listModels",
+    summary: "List gateway models",
+    tag: TAG,
+    auth: "operator",
+    answers: { 200: { description: "All models, by name", schema: z.object({ models: z.array(model) }) } },
+    handle: async ({ backend }) => jsonResponse({ models: await backend.query(gateway.models, {}) }),
+  }),
+  route({
+    method: "DELETE",
+    path: "/models/{name}",
+    operationId: "deleteModel",
+    summary: "Delete a gateway model",
+    tag: TAG,
+    auth: "operator",
+    answers: {
+      200: {
+        description: "The model was deleted. Its running calls finish",
+        schema: z.object({ name: z.string(), removed: z.literal(true) }),
+      },
+    },
+    problems: ["not_found"],
+    async handle({ params: { name = "" }, backend }) {
+      await backend.mutation(gateway.removeModel, { name });
+      return jsonResponse({ name, removed: true });
+    },
+  }),
+];

@@ -1,0 +1,117 @@
+import { type Model, weightedCost } from "../../gateway/model.ts";
+import { HoldfastError, isOutage } from "../../sdk/errors.ts";
+import type { Outcome } from "../../sdk/job.ts";
+import {
+  holdModelCall,
+  type ModelCall,
+  type ModelRequest,
+  SETTLE_WAIT_MS,
+} from "../../sdk/metering/model-call.ts";
+import type { ReportedUsage } from "../../sdk/metering/usage.ts";
+import { backoffMs } from "../../shared/backoff.ts";
+import { HOUR_MS, SECOND_MS } from "../../shared/durations.ts";
+import type { Metadata } from "../../usage/metadata.ts";
+import { convexApi } from "../backend/convex-functions.ts";
+import { BackendError } from "../backend/convex.ts";
+import { serviceClient } from "../backend/service-client.ts";
+import type { ServerDeps } from "../deps.ts";
+
+/** How long the usage of a call waits in memory for the database to return. */
+const RECOVER_FOR_MS = HOUR_MS;
+
+export interface Payer {
+  readonly accountId: string;
+  readonly model: Model;
+  readonly metadata: Metadata;
+}
+
+export interface BilledCall extends Pick<ModelCall, "job" | "allowedTokens" | "output" | "chargeEvery"> {
+  /** Resolves when the usage is stored, or after a short wait while the settlement continues. Only the first call counts. */
+  end(outcome: Outcome, usage?: ReportedUsage): Promise<void>;
+  /** Ends a call that got no response. */
+  endUnanswered(error: unknown): Promise<void>;
+  /** Ends a call that the model server rejected, which is free. */
+  endRejected(): Promise<void>;
+  /** Calls `stop` if the job is capped or cancelled. An outage does not stop an answer that its hold already bounds. */
+  onStopped(stop: (reason: HoldfastError) => void): void;
+}
+
+/** Holds units for a call as the service, under the SDK's billing rules. Throws `HoldfastApiError` for a refusal. */
+export async function holdCall(
+  { accountId, model, metadata }: Payer,
+  request: Pick<ModelRequest, "input" | "output">,
+  deps: ServerDeps,
+  waitUntil: (work: Promise<unknown>) => void,
+): Promise<BilledCall> {
+  const logFailure = (error: unknown): void =>
+    deps.log({ event: "gateway_billing_failed", accountId, message: String(error) });
+  const client = serviceClient(deps, accountId, logFailure);
+  const call = await holdModelCall(
+    { client, feature: model.feature, metadata, cost: weightedCost(model.weights) },
+    { input: request.input, output: request.output, modelId: model.name },
+  );
+  return billed(call, accountId, deps, waitUntil);
+}
+
+function billed(
+  call: ModelCall,
+  accountId: string,
+  deps: ServerDeps,
+  waitUntil: (work: Promise<unknown>) => void,
+): BilledCall {
+  const { job, allowedTokens, output, chargeEvery } = call;
+  let markSettled: () => void;
+  // Registered now, while a serverless host still accepts it.
+  waitUntil(new Promise<void>((resolve) => (markSettled = resolve)));
+  let ended: Promise<void> | undefined;
+  const endWith = (outcome: Outcome, settle: () => Promise<void>): Promise<void> =>
+    (ended ??= new Promise((resolve) => {
+      const timer = setTimeout(resolve, SETTLE_WAIT_MS);
+      void settle()
+        .catch(() => recover(call, outcome, accountId, deps))
+        .finally(() => {
+          clearTimeout(timer);
+          resolve();
+          markSettled();
+        });
+    }));
+  return {
+    job,
+    allowedTokens,
+    output,
+    chargeEvery,
+    end: (outcome, usage) => endWith(outcome, () => call.settle(outcome, usage)),
+    endUnanswered: (error) => endWith("failed", () => call.settleFailedRequest(error)),
+    endRejected: () => endWith("failed", () => job.settle("failed")),
+    onStopped(stop) {
+      job.signal.addEventListener("abort", () => {
+        const reason: unknown = job.signal.reason;
+        if (reason instanceof HoldfastError && reason.code !== "lease_lost" && !isOutage(reason))
+          stop(reason);
+      });
+    },
+  };
+}
+
+/** Stores the usage of a call whose settlement failed or came after its job had ended. Never rejects. */
+async function recover(
+  call: ModelCall,
+  outcome: Outcome,
+  accountId: string,
+  deps: ServerDeps,
+): Promise<void> {
+  const usage = { jobId: call.job.id ?? "", outcome, ...call.bill() };
+  const deadlineMs = deps.elapsedMs() + RECOVER_FOR_MS;
+  for (let failures = 1; ; failures++) {
+    try {
+      await deps.convex.mutation(convexApi.gateway.settleLate, usage, { kind: "account", accountId });
+      return;
+    } catch (error) {
+      const isFinal =
+        !(error instanceof BackendError) || error.fault === "refused" || error.fault === "contract";
+      if (isFinal || deps.elapsedMs() > deadlineMs)
+        return deps.log({ event: "gateway_usage_not_recorded", accountId, ...usage, message: String(error) });
+      await deps.sleep(backoffMs(failures, SECOND_MS, 30 * SECOND_MS, deps.random()));
+    }
+  }
+}

@@ -1,0 +1,84 @@
+import { z } from "zod";
+import { parseJson } from "../../shared/json.ts";
+import type { Metadata } from "../../usage/metadata.ts";
+import { ApiProblem } from "../api/answers.ts";
+import { readCustomer, readKeyCaller } from "../api/caller.ts";
+import { spoilRoundedNumbers } from "../api/exact-numbers.ts";
+import { metadataSchema } from "../api/request-schemas.ts";
+import { invalidField, validate } from "../api/validate.ts";
+import { retryForCaller } from "../backend/conflict-retry.ts";
+import { convexApi } from "../backend/convex-functions.ts";
+import { BackendError, type Caller } from "../backend/convex.ts";
+import type { ServerDeps } from "../deps.ts";
+import type { PlainRequest } from "../http/messages.ts";
+import type { Payer } from "./billing.ts";
+import type { GatewaySettings } from "./settings.ts";
+
+const METADATA_HEADER = "Holdfast-Metadata";
+const metadataHeader = z.object({ [METADATA_HEADER]: metadataSchema });
+
+export interface GatewayCaller {
+  readonly key: Extract<Caller, { kind: "key" }>;
+  readonly isService: boolean;
+  readonly metadata: Metadata;
+}
+
+/** Anthropic's clients send the key in `x-api-key`. An Authorization header takes precedence. */
+export function withBearerKey(request: PlainRequest): PlainRequest {
+  const { headers } = request;
+  const key = headers.get("x-api-key");
+  if (key === null || headers.get("authorization")) return request;
+  const get = (name: string): string | null =>
+    name === "authorization" ? `Bearer ${key}` : headers.get(name);
+  return { ...request, headers: { get } };
+}
+
+/** What the headers claim. Throws `ApiProblem`. */
+export function readGatewayCaller(
+  headers: PlainRequest["headers"],
+  { customerHeader }: GatewaySettings,
+): GatewayCaller {
+  const key = readKeyCaller(headers, " or x-api-key");
+  const isService = /\shf_svc_/.test(headers.get("authorization") ?? "");
+  // A chat interface sends its user header with any key, so that header is ignored with an account key.
+  const customer =
+    readCustomer(headers) ??
+    (isService && customerHeader ? readCustomer(headers, customerHeader) : undefined);
+  return { key: { ...key, customer }, isService, metadata: readMetadata(headers.get(METADATA_HEADER)) };
+}
+
+function readMetadata(header: string | null): Metadata {
+  if (header === null) return {};
+  if (!/^[ -~]*$/.test(header) || parseJson(header) === undefined)
+    throw invalidField(
+      METADATA_HEADER,
+      String.raw`Must be a JSON object in ASCII, such as {"member":"zo\u00eb"}.`,
+    );
+  return validate(metadataHeader, { [METADATA_HEADER]: parseJson(spoilRoundedNumbers(header)) })[
+    METADATA_HEADER
+  ];
+}
+
+/** Authenticates the caller and finds the model, in one transaction. Throws `BackendError` or `ApiProblem`. */
+export async function resolvePayer(
+  { key, metadata }: GatewayCaller,
+  name: string,
+  { defaultPlan }: GatewaySettings,
+  deps: ServerDeps,
+): Promise<Payer> {
+  const { resolve, enroll } = convexApi.gateway;
+  const ask = () => retryForCaller(() => deps.convex.mutation(resolve, { name }, key), deps);
+  const { accountId, model, keyMetadata } = await ask().catch(async (error: unknown) => {
+    const isUnknown = error instanceof BackendError && error.refusedCode === "not_found";
+    if (!isUnknown || defaultPlan === undefined || key.customer === undefined) throw error;
+    const customer = { externalId: key.customer, plan: defaultPlan };
+    await retryForCaller(() => deps.convex.mutation(enroll, customer, { ...key, customer: undefined }), deps);
+    return await ask();
+  });
+  if (model === null) {
+    const message = `No such model: ${JSON.stringify(name)}. GET /api/gateway/v1/models lists the available models.`;
+    throw new ApiProblem("not_found", message, { errors: [{ path: "model", message }] });
+  }
+  // Caps count by these labels, so a caller can replace neither the model nor those of its key.
+  return { accountId, model, metadata: { ...metadata, model: name, ...keyMetadata } };
+}

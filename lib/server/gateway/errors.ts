@@ -1,0 +1,54 @@
+import type { Problem } from "../../shared/problem.ts";
+import type { Answer, PlainResponse } from "../http/messages.ts";
+
+/** One error body that the official OpenAI and Anthropic clients both display. */
+
+const ERROR_TYPES: Readonly<Record<number, string>> = {
+  401: "authentication_error",
+  402: "billing_error",
+  403: "permission_error",
+  404: "not_found_error",
+  413: "request_too_large",
+  429: "rate_limit_error",
+};
+
+export interface GatewayError {
+  readonly status: number;
+  readonly code: string;
+  readonly message: string;
+  readonly [detail: string]: unknown;
+}
+
+export function errorBody({ status, ...error }: GatewayError): string {
+  const type = ERROR_TYPES[status] ?? (status < 500 ? "invalid_request_error" : "api_error");
+  return JSON.stringify({ type: "error", error: { type, ...error } });
+}
+
+export function gatewayError(error: GatewayError, headers: PlainResponse["headers"] = {}): PlainResponse {
+  return {
+    status: error.status,
+    headers: { ...headers, "content-type": "application/json", "cache-control": "no-store" },
+    text: errorBody(error),
+  };
+}
+
+export function problemError(problem: Problem, headers: PlainResponse["headers"] = {}): PlainResponse {
+  const { type: _type, title: _title, detail: message, errors, retryAfterMs, ...details } = problem;
+  const error = { ...details, message, param: errors?.[0]?.path || null };
+  // Clients do not retry a 402. Calls usually end long before their leases do, so the wait is short.
+  if (problem.code === "held_by_running_jobs")
+    return gatewayError({ ...error, status: 429 }, { "retry-after": "1", "x-should-retry": "true" });
+  if (problem.status === 402) return gatewayError(error, { "x-should-retry": "false" });
+  if (typeof retryAfterMs !== "number") return gatewayError(error, headers);
+  return gatewayError(error, {
+    ...headers,
+    "retry-after": String(Math.max(1, Math.ceil(retryAfterMs / 1000))),
+  });
+}
+
+/** Converts the problem documents of the guards and the shared handlers. Other answers pass unchanged. */
+export function inClientFormat(answer: Answer): Answer {
+  if (answer instanceof Response || answer.headers["content-type"] !== "application/problem+json")
+    return answer;
+  return problemError(JSON.parse(answer.text ?? "") as Problem, answer.headers);
+}

@@ -1,0 +1,200 @@
+import { isObject, serializeChanges } from "../../gateway/fields.ts";
+import {
+  type Api,
+  checkRequest,
+  estimateRequest,
+  planRequest,
+  UnsupportedRequest,
+} from "../../gateway/request.ts";
+import { HoldfastApiError } from "../../sdk/errors.ts";
+import type { Fields } from "../../sdk/metering/cap-fields.ts";
+import { METADATA_VALUE_LENGTH_MAX } from "../../usage/metadata.ts";
+import { ApiProblem, jsonResponse, problemResponse } from "../api/answers.ts";
+import { invalidBody, parseBody, readBodyText } from "../api/body.ts";
+import { errorResponse } from "../api/router.ts";
+import { convexApi } from "../backend/convex-functions.ts";
+import type { LogEvent, ServerDeps } from "../deps.ts";
+import type { Answer, PlainRequest, PlainResponse } from "../http/messages.ts";
+import { requestIdOf } from "../observability/request-id.ts";
+import { holdCall } from "./billing.ts";
+import { type GatewayCaller, readGatewayCaller, resolvePayer } from "./caller.ts";
+import { problemError } from "./errors.ts";
+import { relayCall, relayFreeCall } from "./relay.ts";
+import type { GatewaySettings } from "./settings.ts";
+import { callUpstream } from "./upstream.ts";
+
+export const GATEWAY_PREFIX = "/api/gateway/v1";
+/** Anthropic's limit. */
+export const GATEWAY_BODY_BYTES_MAX = 32 * 1024 * 1024;
+
+interface Endpoint {
+  /** Its label in the request metrics. */
+  readonly operation: string;
+  /** Absent for the list of models. */
+  readonly api?: Api;
+  readonly isFree?: true;
+}
+
+const ENDPOINTS = new Map<string, Endpoint>([
+  ["POST /chat/completions", { operation: "gatewayChat", api: "chat" }],
+  ["POST /responses", { operation: "gatewayResponses", api: "responses" }],
+  ["POST /embeddings", { operation: "gatewayEmbeddings", api: "embeddings" }],
+  ["POST /messages", { operation: "gatewayMessages", api: "messages" }],
+  ["POST /messages/count_tokens", { operation: "gatewayCountTokens", api: "messages", isFree: true }],
+  ["GET /models", { operation: "gatewayModels" }],
+]);
+
+export interface GatewayContext {
+  readonly settings: GatewaySettings;
+  /** How long a model server may send nothing. */
+  readonly silenceMs: number;
+  readonly chargeEveryMs: number;
+  /** Called once the caller is authenticated. The signal aborts when it disconnects. */
+  readonly accept: () => AbortSignal;
+  /** Receives the settlement, which can outlive the response. */
+  readonly waitUntil: (work: Promise<unknown>) => void;
+}
+
+/** Answers a request below `GATEWAY_PREFIX`. Never throws. `inClientFormat` converts its problem documents. */
+export async function handleGateway(
+  request: PlainRequest,
+  deps: ServerDeps,
+  context: GatewayContext,
+): Promise<Answer> {
+  const startedAtMs = deps.elapsedMs();
+  const requestId = requestIdOf(request.headers, deps.newId);
+  const own = withRequestLog(deps, requestId);
+  const path = new URL(request.url).pathname.slice(GATEWAY_PREFIX.length);
+  const endpoint = ENDPOINTS.get(`${request.method} ${path}`);
+  let answer: Answer;
+  try {
+    if (endpoint === undefined) throw unknownRoute(path);
+    const caller = readGatewayCaller(request.headers, context.settings);
+    const { api, isFree } = endpoint;
+    answer = await (api === undefined
+      ? listModels(caller, own)
+      : callModel({ api, isFree, path, caller, request }, own, context));
+  } catch (error) {
+    answer = refusalOf(error, own);
+  }
+  const operation = endpoint?.operation ?? "none";
+  deps.answered({ requestId, operation, status: answer.status, elapsedMs: deps.elapsedMs() - startedAtMs });
+  return answer;
+}
+
+/** A function of its own, so that the logger of a long stream does not keep the request in memory. */
+function withRequestLog(deps: ServerDeps, requestId: string): ServerDeps {
+  return { ...deps, log: (event: LogEvent) => deps.log({ ...event, requestId }) };
+}
+
+interface ModelCallRequest {
+  readonly api: Api;
+  readonly isFree: boolean | undefined;
+  readonly path: string;
+  readonly caller: GatewayCaller;
+  readonly request: PlainRequest;
+}
+
+async function callModel(
+  { api, isFree, path, caller, request }: ModelCallRequest,
+  deps: ServerDeps,
+  { settings, silenceMs, chargeEveryMs, accept, waitUntil }: GatewayContext,
+): Promise<Answer> {
+  const { text, body, name } = await readRequest(request);
+  const payer = await resolvePayer(caller, name, settings, deps);
+  const signal = accept();
+  const { model } = payer;
+  if ((model.protocol === "anthropic") !== (api === "messages")) {
+    const route = model.protocol === "anthropic" ? "/messages" : "/chat/completions";
+    throw new UnsupportedRequest("model", `${name} uses the ${model.protocol} protocol. Call it at ${route}`);
+  }
+  checkRequest(body);
+  const input = estimateRequest(api, body);
+  const send = (changed: Fields) =>
+    callUpstream({
+      model,
+      path,
+      client: request,
+      body: serializeChanges(text, body, changed),
+      keys: settings.upstreamKeys,
+      silenceMs,
+    });
+  if (isFree) return await relayFreeCall(send({ ...body, model: model.upstreamModel }), signal, deps.log);
+
+  const plan = planRequest(api, body, model);
+  const call = await holdCall(payer, { input, output: plan }, deps, waitUntil);
+  const { allowedTokens } = call;
+  let upstream;
+  try {
+    if (signal.aborted) throw invalidBody("The client disconnected before the model was called.");
+    upstream = send(plan.bodyWithin(allowedTokens));
+  } catch (error) {
+    await call.endRejected();
+    throw error;
+  }
+  return await relayCall({
+    api,
+    call,
+    upstream,
+    isStreamed: body.stream === true,
+    hidesUsageChunk: plan.hidesUsageChunk,
+    headers: {
+      "holdfast-job-id": call.job.id ?? "",
+      ...(allowedTokens < plan.expectedTokens && { "holdfast-max-output-tokens": String(allowedTokens) }),
+    },
+    signal,
+    chargeEveryMs,
+    log: deps.log,
+  });
+}
+
+async function readRequest(request: PlainRequest): Promise<{ text: string; body: Fields; name: string }> {
+  if ((request.headers.get("content-encoding") ?? "identity") !== "identity")
+    throw new ApiProblem("unsupported_encoding", "Send the request body without compression.");
+  const text = await readBodyText(request, GATEWAY_BODY_BYTES_MAX);
+  const body = parseBody(text);
+  if (!isObject(body)) throw invalidBody("The request body must be a JSON object.");
+  const name = body.model;
+  if (typeof name !== "string" || name.length > METADATA_VALUE_LENGTH_MAX || !/^[!-~]+$/.test(name))
+    throw new UnsupportedRequest("model", "must be the name of a model");
+  return { text, body, name };
+}
+
+/** One body with the fields of both protocols, because their clients use the same path. */
+async function listModels({ key, isService }: GatewayCaller, deps: ServerDeps): Promise<PlainResponse> {
+  const { namesForService, names } = convexApi.gateway;
+  const models = await (isService
+    ? deps.convex.query(namesForService, {}, { ...key, customer: undefined })
+    : deps.convex.query(names, {}, key));
+  const data = models.map(({ name, createdAtMs }) => ({
+    id: name,
+    object: "model",
+    created: Math.floor(createdAtMs / 1000),
+    owned_by: "holdfast",
+    type: "model",
+    display_name: name,
+    created_at: new Date(createdAtMs).toISOString(),
+  }));
+  const [first_id, last_id] = [data[0]?.id ?? null, data.at(-1)?.id ?? null];
+  return jsonResponse({ object: "list", data, has_more: false, first_id, last_id });
+}
+
+function unknownRoute(path: string): ApiProblem {
+  const hint = path.startsWith("/v1/")
+    ? " Anthropic clients add /v1, so their base URL ends in /api/gateway."
+    : "";
+  return new ApiProblem("not_found", `The gateway serves only ${[...ENDPOINTS.keys()].join(", ")}.${hint}`);
+}
+
+function refusalOf(error: unknown, deps: ServerDeps): PlainResponse {
+  if (error instanceof HoldfastApiError) return problemError({ ...(error as HoldfastApiError).problem });
+  if (error instanceof UnsupportedRequest) {
+    const { field: path, message } = error;
+    return problemResponse("invalid", message, { errors: [{ path, message }] });
+  }
+  return errorResponse(error, deps, {
+    method: "POST",
+    body: undefined,
+    repeatAdvice: "It is safe to retry.",
+  });
+}

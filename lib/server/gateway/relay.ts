@@ -1,0 +1,179 @@
+import { dataOf, EventSplitter } from "../../gateway/events.ts";
+import type { Api } from "../../gateway/request.ts";
+import { ResponseReader } from "../../gateway/response.ts";
+import { HoldfastError } from "../../sdk/errors.ts";
+import type { Outcome } from "../../sdk/job.ts";
+import { parseJson } from "../../shared/json.ts";
+import type { ServerDeps } from "../deps.ts";
+import type { Answer, PlainResponse } from "../http/messages.ts";
+import type { BilledCall } from "./billing.ts";
+import { errorBody, type GatewayError, gatewayError } from "./errors.ts";
+import { readText, type UpstreamCall, upstreamFailure, type UpstreamResponse } from "./upstream.ts";
+
+/** Relays a model server's response and bills it, however it ends. */
+
+/** What a stream buffers for a slow reader before it stops reading from the model server. */
+const BUFFER_BYTES = 16 * 1024;
+
+export interface Relay {
+  readonly api: Api;
+  readonly call: BilledCall;
+  readonly upstream: UpstreamCall;
+  readonly isStreamed: boolean;
+  readonly hidesUsageChunk: boolean;
+  /** Added to the response. */
+  readonly headers: Readonly<Record<string, string>>;
+  /** Aborts when the client disconnects. */
+  readonly signal: AbortSignal;
+  readonly chargeEveryMs: number;
+  readonly log: ServerDeps["log"];
+}
+
+class ClientLeft extends Error {
+  override readonly name = "ClientLeft";
+}
+
+export async function relayCall(relay: Relay): Promise<Answer> {
+  const { api, call, upstream, signal, log } = relay;
+  signal.addEventListener("abort", () => upstream.cancel(new ClientLeft()));
+  call.onStopped(upstream.cancel);
+  const reader = new ResponseReader(api, call.output);
+  let response: UpstreamResponse | undefined;
+  try {
+    response = await upstream.response;
+    const headers = { ...response.headers, ...relay.headers };
+    if (response.status >= 300) {
+      const [rejection] = await Promise.all([rejectionOf(response, log), call.endRejected()]);
+      return { ...rejection, headers: { ...rejection.headers, ...relay.headers } };
+    }
+    const type = response.headers["content-type"] ?? "";
+    if (type.startsWith("text/event-stream") || (relay.isStreamed && type !== "application/json")) {
+      const stream = relayStream(relay, response, reader);
+      return new Response(stream, { headers: { ...headers, "x-accel-buffering": "no" } });
+    }
+    const text = await readText(response.body);
+    reader.readBody(parseJson(text));
+    await call.end(reader.hasFailed ? "failed" : "completed", reader.usage);
+    return { status: response.status, headers, text: reader.hasFailed ? response.redact(text) : text };
+  } catch (error) {
+    if (error instanceof ClientLeft) await call.end("cancelled");
+    else await (response === undefined ? call.endUnanswered(error) : call.end("failed"));
+    return gatewayError(failureOf(error, log), relay.headers);
+  }
+}
+
+/** Relays a call that costs nothing. */
+export async function relayFreeCall(
+  upstream: UpstreamCall,
+  signal: AbortSignal,
+  log: ServerDeps["log"],
+): Promise<PlainResponse> {
+  signal.addEventListener("abort", () => upstream.cancel(new ClientLeft()));
+  try {
+    const response = await upstream.response;
+    if (response.status >= 300) return await rejectionOf(response, log);
+    return { status: response.status, headers: response.headers, text: await readText(response.body) };
+  } catch (error) {
+    return gatewayError(failureOf(error, log));
+  }
+}
+
+/** Clients recover from some errors by their wording, so only those about the operator's setup are replaced. */
+async function rejectionOf(
+  { status, headers, body, redact }: UpstreamResponse,
+  log: ServerDeps["log"],
+): Promise<PlainResponse> {
+  if (status >= 400 && status !== 401) return { status, headers, text: redact(await readText(body)) };
+  body.destroy();
+  const [code, message] =
+    status === 401
+      ? [
+          "upstream_unauthorized",
+          "The model server rejected the gateway's key. Your API key is valid. Contact the operator.",
+        ]
+      : [
+          "upstream_failed",
+          "The model server sent a redirect, which is not followed. The operator must correct its baseUrl.",
+        ];
+  log({ event: "gateway_upstream_failed", code, status });
+  return gatewayError({ status: 502, code, message }, { "x-should-retry": "false" });
+}
+
+function failureOf(error: unknown, log: ServerDeps["log"]): GatewayError {
+  // nginx's status for a client that left. Only the metrics see it.
+  if (error instanceof ClientLeft)
+    return { status: 499, code: "cancelled", message: "The client disconnected." };
+  if (error instanceof HoldfastError) return { status: 402, code: error.code, message: error.message };
+  const failure = upstreamFailure(error);
+  log({ event: "gateway_upstream_failed", code: failure.code, message: failure.message });
+  return failure;
+}
+
+function relayStream(
+  { call, upstream, hidesUsageChunk, chargeEveryMs, log }: Relay,
+  { body, redact }: UpstreamResponse,
+  reader: ResponseReader,
+): ReadableStream<Uint8Array> {
+  let isCancelled = false;
+  let isEnded = false;
+  let resume = (): void => undefined;
+  body.on("close", () => resume());
+  const stopCharging = call.chargeEvery(chargeEveryMs);
+  const end = (outcome: Outcome): Promise<void> => {
+    isEnded = true;
+    stopCharging();
+    return call.end(reader.hasFailed ? "failed" : outcome, reader.usage);
+  };
+
+  const pump = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
+    const send = (text: string): void => {
+      if (text !== "" && !isCancelled) controller.enqueue(Buffer.from(text));
+    };
+    const forward = async (events: string[]): Promise<void> => {
+      let text = "";
+      for (const event of events) {
+        const kind = reader.readEvent(dataOf(event));
+        if (kind === "last") {
+          // The usage is stored before the client can tell that the answer is complete.
+          send(text);
+          text = "";
+          await end("completed");
+        }
+        if (kind !== "usage" || !hidesUsageChunk) text += reader.hasFailed ? redact(event) : event;
+      }
+      send(text);
+    };
+    try {
+      const splitter = new EventSplitter();
+      for await (const text of body as AsyncIterable<string>) {
+        await forward(splitter.push(text));
+        if ((controller.desiredSize ?? 0) <= 0 && !body.destroyed)
+          await new Promise<void>((resolve) => (resume = resolve));
+      }
+      // A last event may lack its blank line. One that was cut off is dropped, so that the error below can be read.
+      const data = dataOf(splitter.rest);
+      if (data === "[DONE]" || parseJson(data) !== undefined) await forward([`${splitter.rest}\n\n`]);
+      if (!isEnded && !reader.isFinished) throw new Error("the stream ended early");
+      await end("completed");
+    } catch (error) {
+      if (!isEnded) {
+        await end(error instanceof ClientLeft ? "cancelled" : "failed");
+        // Without an error event, clients would take the partial answer for a whole one.
+        send(`event: error\ndata: ${errorBody(failureOf(error, log))}\n\n`);
+      }
+    }
+    if (!isCancelled) controller.close();
+  };
+
+  return new ReadableStream<Uint8Array>(
+    {
+      start: (controller) => void pump(controller),
+      pull: () => resume(),
+      cancel() {
+        isCancelled = true;
+        upstream.cancel(new ClientLeft());
+      },
+    },
+    { highWaterMark: BUFFER_BYTES, size: (chunk) => chunk.byteLength },
+  );
+}

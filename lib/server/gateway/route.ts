@@ -1,0 +1,68 @@
+import { MINUTE_MS, SECOND_MS } from "../../shared/durations.ts";
+import { sleep } from "../../sdk/transport.ts";
+import type { FastRoute } from "../http/fast-path.ts";
+import { BodyRoom } from "../rate-limit/buffer-budget.ts";
+import type { Guard } from "../rate-limit/guards.ts";
+import { guarded } from "../with-deps.ts";
+import { withBearerKey } from "./caller.ts";
+import { inClientFormat } from "./errors.ts";
+import { GATEWAY_BODY_BYTES_MAX, GATEWAY_PREFIX, type GatewayContext, handleGateway } from "./handler.ts";
+import { type GatewaySettings, gatewaySettingsOf } from "./settings.ts";
+
+/** As long as the official clients wait. */
+const SILENCE_MS_MAX = 10 * MINUTE_MS;
+/** Each charge is a transaction, so 500 open streams cost 100 a second. */
+const CHARGE_EVERY_MS = 5 * SECOND_MS;
+
+let settings: GatewaySettings | undefined;
+const settlements = new Set<Promise<unknown>>();
+
+function track(settlement: Promise<unknown>): void {
+  settlements.add(settlement);
+  void settlement.finally(() => settlements.delete(settlement));
+}
+
+/** Waits for the calls of this process to be billed, before it exits. */
+export async function flushGateway(waitMs: number): Promise<void> {
+  const done = new AbortController();
+  await Promise.race([Promise.all(settlements), sleep(waitMs, done.signal)]);
+  done.abort();
+}
+
+/** The handler with the dependencies of this process. A serverless host passes its `waitUntil`. */
+export function gatewayHandler(waitUntil: GatewayContext["waitUntil"] = track): FastRoute["handle"] {
+  return (request, visit, release) => {
+    const context: GatewayContext = {
+      settings: (settings ??= gatewaySettingsOf(process.env)),
+      silenceMs: SILENCE_MS_MAX,
+      chargeEveryMs: CHARGE_EVERY_MS,
+      waitUntil,
+      accept() {
+        release?.();
+        // The model server's timeout comes first, so that the client gets an error instead of a closed connection.
+        return visit.keepOpen?.(SILENCE_MS_MAX + MINUTE_MS) ?? new AbortController().signal;
+      },
+    };
+    return guarded((plain, deps) => handleGateway(plain, deps, context))(request);
+  };
+}
+
+export function isGatewayPath(pathname: string): boolean {
+  return pathname === GATEWAY_PREFIX || pathname.startsWith(`${GATEWAY_PREFIX}/`);
+}
+
+/** `keys` is the API's guard, so that wrong keys count once across both. */
+export function gatewayRoute(keys: Guard): FastRoute {
+  return {
+    matches: isGatewayPath,
+    handle: gatewayHandler(),
+    guard: { admit: (visit) => keys.admit({ ...visit, request: withBearerKey(visit.request) }) },
+    // A prompt stays in memory until its model responds, so prompts must not use up the room of the API and webhooks.
+    bodyRoom: new BodyRoom({
+      allBytesMax: 4 * GATEWAY_BODY_BYTES_MAX,
+      clientBytesMax: 3 * GATEWAY_BODY_BYTES_MAX,
+      freeBytes: 16 * 1024,
+    }),
+    format: inClientFormat,
+  };
+}

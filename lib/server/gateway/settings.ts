@@ -1,0 +1,52 @@
+import { KEY_PATTERN, KEY_RULE } from "../../billing/features.ts";
+import { isLoopback } from "../../kinde/settings.ts";
+
+type Environment = Readonly<Record<string, string | undefined>>;
+
+export interface GatewaySettings {
+  /** Upstream API keys by the one origin that each may be sent to. */
+  readonly upstreamKeys: ReadonlyMap<string, string>;
+  /** Names the customer of a service key when Holdfast-Customer is absent. */
+  readonly customerHeader: string | undefined;
+  /** The plan of customers that the gateway creates on their first call. */
+  readonly defaultPlan: string | undefined;
+  /** What is wrong, by variable. Such a variable is not used. Values are never included. */
+  readonly problems: Readonly<Record<string, string>>;
+}
+
+export function gatewaySettingsOf(env: Environment): GatewaySettings {
+  const problems: Record<string, string> = {};
+  const read = (variable: string, pattern: RegExp, rule: string): string | undefined => {
+    const value = env[variable]?.trim() || undefined;
+    if (value === undefined || pattern.test(value)) return value;
+    problems[variable] = rule;
+    return undefined;
+  };
+
+  const upstreamKeys = new Map<string, string>();
+  for (const variable of Object.keys(env).filter((name) => /^HOLDFAST_UPSTREAM_\w+_KEY$/.test(name))) {
+    const key = read(variable, /^[!-~]+$/, "must contain only visible ASCII characters");
+    if (key === undefined) continue;
+    const urlVariable = variable.replace(/KEY$/, "URL");
+    const text = env[urlVariable]?.trim() ?? "";
+    const url = URL.canParse(text) ? new URL(text) : null;
+    if (
+      url === null ||
+      !(url.protocol === "https:" || (url.protocol === "http:" && isLoopback(url.hostname)))
+    )
+      problems[urlVariable] = `must be the https or loopback URL that ${variable} belongs to`;
+    else if (upstreamKeys.has(url.origin))
+      problems[urlVariable] = "has the same origin as another upstream; each origin can have one key";
+    else upstreamKeys.set(url.origin, key);
+  }
+  return {
+    upstreamKeys,
+    customerHeader: read(
+      "HOLDFAST_GATEWAY_CUSTOMER_HEADER",
+      /^(?!(?:authorization|x-api-key|cookie)$)[\w-]+$/i,
+      "must be the name of a header that holds no credential, such as X-OpenWebUI-User-Id",
+    ),
+    defaultPlan: read("HOLDFAST_GATEWAY_DEFAULT_PLAN", KEY_PATTERN, KEY_RULE),
+    problems,
+  };
+}

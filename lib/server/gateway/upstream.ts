@@ -1,0 +1,131 @@
+import http from "node:http";
+import https from "node:https";
+import { pipeline, type Readable } from "node:stream";
+import { createBrotliDecompress, createUnzip } from "node:zlib";
+import type { Model } from "../../gateway/model.ts";
+import type { PlainRequest } from "../http/messages.ts";
+import type { GatewayError } from "./errors.ts";
+
+/** Requests to model servers. They use node:http, because `fetch` gives up after five silent minutes. */
+
+/** A batch of embeddings is the largest response. */
+const RESPONSE_LENGTH_MAX = 128 * 1024 * 1024;
+/** Many servers close an idle connection after five seconds, and a request sent at that moment would be lost. */
+const KEEP_ALIVE = { keepAlive: true, timeout: 4_000 };
+const AGENTS = { http: new http.Agent(KEEP_ALIVE), https: new https.Agent(KEEP_ALIVE) };
+/** Rate limit and account headers describe the operator's key, so they are not among these. */
+const RESPONSE_HEADERS = ["x-request-id", "request-id", "retry-after", "retry-after-ms", "x-should-retry"];
+/** Local servers take placeholders such as "none", which can also be part of an ordinary message. */
+const SECRET_LENGTH_MIN = 8;
+
+export interface UpstreamRequest {
+  readonly model: Model;
+  readonly path: string;
+  readonly client: Pick<PlainRequest, "headers" | "url">;
+  readonly body: string;
+  readonly keys: ReadonlyMap<string, string>;
+  readonly silenceMs: number;
+}
+
+export interface UpstreamResponse {
+  readonly status: number;
+  /** The headers that the client may see. */
+  readonly headers: Record<string, string>;
+  /** Yields strings. */
+  readonly body: Readable;
+  /** Removes the upstream key from an error that quotes it. */
+  readonly redact: (text: string) => string;
+}
+
+export interface UpstreamCall {
+  readonly response: Promise<UpstreamResponse>;
+  /** Closes the connection. The response or its body fails with `reason`. */
+  readonly cancel: (reason: Error) => void;
+}
+
+export function callUpstream({ model, path, client, body, keys, silenceMs }: UpstreamRequest): UpstreamCall {
+  const url = new URL(model.baseUrl + path);
+  const key = keys.get(url.origin);
+  const headers: Record<string, string> = {
+    "content-type": "application/json",
+    "accept-encoding": "identity",
+  };
+  if (model.protocol === "anthropic") {
+    const beta = client.headers.get("anthropic-beta");
+    if (beta !== null) headers["anthropic-beta"] = beta;
+    headers["anthropic-version"] = client.headers.get("anthropic-version") ?? "2023-06-01";
+    if (client.url.endsWith("?beta=true")) url.search = "beta=true";
+    if (key !== undefined) headers["x-api-key"] = key;
+  } else if (key !== undefined) headers.authorization = `Bearer ${key}`;
+
+  const request =
+    url.protocol === "https:"
+      ? https.request(url, { method: "POST", headers, agent: AGENTS.https, timeout: silenceMs })
+      : http.request(url, { method: "POST", headers, agent: AGENTS.http, timeout: silenceMs });
+  request.end(body);
+  return follow(request, key);
+}
+
+/** Apart from `callUpstream`, so that the listeners of a long stream do not keep its request body in memory. */
+function follow(request: http.ClientRequest, key = ""): UpstreamCall {
+  let incoming: http.IncomingMessage | undefined;
+  const cancel = (reason: Error): void => void (incoming ?? request).destroy(reason);
+  const redact = (text: string): string =>
+    key.length < SECRET_LENGTH_MIN ? text : text.replaceAll(key, "[upstream key]");
+  const response = new Promise<UpstreamResponse>((resolve, reject) => {
+    request.on("error", reject);
+    request.on("timeout", () => cancel(new DOMException("The model server was silent.", "TimeoutError")));
+    request.on("response", (message) => {
+      incoming = message;
+      const isJson = /json/i.test(message.headers["content-type"] ?? "json");
+      const headers: Record<string, string> = {
+        "content-type": isJson ? "application/json" : (message.headers["content-type"] ?? ""),
+        "cache-control": "no-store",
+      };
+      for (const name of RESPONSE_HEADERS) {
+        const value = message.headers[name];
+        if (typeof value === "string") headers[name] = redact(value);
+      }
+      resolve({
+        status: message.statusCode ?? 502,
+        headers,
+        body: decoded(message).setEncoding("utf8"),
+        redact,
+      });
+    });
+  });
+  return { response, cancel };
+}
+
+/** Some servers compress although they were asked not to. */
+function decoded(message: http.IncomingMessage): Readable {
+  const encoding = message.headers["content-encoding"] ?? "";
+  if (!/^(?:gzip|deflate|br)$/i.test(encoding)) return message;
+  // An error destroys the last stream, so it reaches the reader.
+  return pipeline(message, /br/i.test(encoding) ? createBrotliDecompress() : createUnzip(), () => undefined);
+}
+
+export function readText(body: Readable): Promise<string> {
+  return new Promise((resolve, reject) => {
+    let text = "";
+    body.on("data", (chunk: string) => {
+      text += chunk;
+      if (text.length > RESPONSE_LENGTH_MAX)
+        body.destroy(new RangeError(`the response is longer than ${RESPONSE_LENGTH_MAX} characters`));
+    });
+    body.on("end", () => resolve(text)).on("error", reject);
+  });
+}
+
+/** The error for a call that got no complete response. It names no address. */
+export function upstreamFailure(error: unknown): GatewayError {
+  const { name, code, message } = error as NodeJS.ErrnoException;
+  if (name === "TimeoutError")
+    return { status: 504, code: "upstream_timeout", message: "The model server stopped responding." };
+  const cause = typeof code === "string" ? code : message;
+  return {
+    status: 502,
+    code: "upstream_failed",
+    message: `The model server's response is missing or incomplete (${cause}).`,
+  };
+}

@@ -1,0 +1,298 @@
+import { once } from "node:events";
+import { gzipSync } from "node:zlib";
+import { expect, test } from "vitest";
+import {
+  collect,
+  type Gateway,
+  HI,
+  json,
+  openGateway,
+  type Script,
+  sse,
+  stream,
+  UPSTREAM_KEY,
+} from "./harness.ts";
+
+const CHAT_USAGE = {
+  prompt_tokens: 60,
+  completion_tokens: 7,
+  total_tokens: 67,
+  prompt_tokens_details: { cached_tokens: 59 },
+};
+const CHAT = { choices: [{ message: { content: "Hello" }, finish_reason: "stop" }], usage: CHAT_USAGE };
+/** Forty characters, estimated as ten tokens. The prompt is estimated as five. */
+const TEXT = "word ".repeat(8);
+const CHUNK = { choices: [{ delta: { content: TEXT } }] };
+const STOP = { choices: [{ delta: {}, finish_reason: "stop" }] };
+const USAGE_CHUNK = { choices: [], usage: CHAT_USAGE };
+const RESPONSE = { output: [], usage: { input_tokens: 30, output_tokens: 12, total_tokens: 42 } };
+const DELTA = { type: "response.output_text.delta", delta: TEXT };
+const START = { type: "message_start", message: { usage: { input_tokens: 25, output_tokens: 1 } } };
+const BLOCK = { type: "content_block_delta", index: 0, delta: { type: "text_delta", text: TEXT } };
+const messageEnd = (usage: object) => [{ type: "message_delta", delta: {}, usage }, { type: "message_stop" }];
+const CACHED = {
+  input_tokens: 1,
+  cache_read_input_tokens: 59,
+  cache_creation_input_tokens: 10,
+  output_tokens: 5,
+};
+
+const CALLS = {
+  chat: ({ openai }: Gateway) => openai.chat.completions.create({ model: "gpt", messages: HI }),
+  chatStream: ({ openai }: Gateway) =>
+    collect(openai.chat.completions.create({ model: "gpt", messages: HI, stream: true })),
+  chatStreamWithUsage: ({ openai }: Gateway) =>
+    collect(
+      openai.chat.completions.create({
+        model: "gpt",
+        messages: HI,
+        stream: true,
+        stream_options: { include_usage: true },
+      }),
+    ),
+  responses: ({ openai }: Gateway) => openai.responses.create({ model: "gpt", input: HI }),
+  responsesStream: ({ openai }: Gateway) =>
+    collect(openai.responses.create({ model: "gpt", input: HI, stream: true })),
+  embeddings: ({ openai }: Gateway) =>
+    openai.embeddings.create({ model: "gpt", input: [[1, 2, 3]], encoding_format: "float" }),
+  messages: ({ anthropic }: Gateway) =>
+    anthropic.messages.create({ model: "claude", messages: HI, max_tokens: 100 }),
+  messagesStream: ({ anthropic }: Gateway) =>
+    collect(anthropic.messages.create({ model: "claude", messages: HI, max_tokens: 100, stream: true })),
+};
+type CallName = keyof typeof CALLS;
+
+const gzipped: Script = (response) =>
+  response
+    .writeHead(200, { "content-type": "application/json", "content-encoding": "gzip" })
+    .end(gzipSync(JSON.stringify(CHAT)));
+const VECTORS = { data: [{ embedding: [0.5] }], usage: { prompt_tokens: 3, total_tokens: 3 } };
+const COMPACTED = {
+  input_tokens: 10,
+  output_tokens: 5,
+  iterations: [
+    { input_tokens: 900, output_tokens: 50 },
+    { input_tokens: 10, output_tokens: 5 },
+  ],
+};
+
+test.each<[CallName, string, Script, received: unknown, units: number, estimated?: true]>([
+  ["chat", "cached tokens inside the input", json(CHAT), CHAT, 67],
+  ["chat", "a compressed response", gzipped, CHAT, 67],
+  ["chat", "no usage", json({ choices: [{ message: { content: TEXT } }] }), {}, 15, true],
+  ["chatStream", "the usage chunk removed", stream([CHUNK, STOP, USAGE_CHUNK, "[DONE]"]), [CHUNK, STOP], 67],
+  ["chatStream", "usage beside a choice", stream([CHUNK, { ...STOP, usage: CHAT_USAGE }]), [CHUNK, STOP], 67],
+  ["chatStream", "no usage", stream([CHUNK, STOP, "[DONE]"]), [CHUNK, STOP], 15, true],
+  [
+    "chatStreamWithUsage",
+    "the usage chunk kept",
+    stream([CHUNK, USAGE_CHUNK, "[DONE]"]),
+    [CHUNK, USAGE_CHUNK],
+    67,
+  ],
+  ["responses", "usage", json(RESPONSE), RESPONSE, 42],
+  [
+    "responsesStream",
+    "usage",
+    stream([DELTA, { type: "response.completed", response: RESPONSE }]),
+    [DELTA, {}],
+    42,
+  ],
+  [
+    "responsesStream",
+    "the cap reached",
+    stream([DELTA, { type: "response.incomplete", response: RESPONSE }]),
+    [DELTA, {}],
+    42,
+  ],
+  ["embeddings", "input only", json(VECTORS), VECTORS, 3],
+  ["embeddings", "token ids and no usage", json({ data: [] }), { data: [] }, 3, true],
+  ["messages", "cache counts on top of the input", json({ usage: CACHED }), { usage: CACHED }, 75],
+  ["messages", "compaction", json({ usage: COMPACTED }), { usage: COMPACTED }, 965],
+  [
+    "messagesStream",
+    "a replaced output count",
+    stream([START, BLOCK, ...messageEnd({ input_tokens: null, output_tokens: 15 })]),
+    [START, BLOCK, {}, {}],
+    40,
+  ],
+  [
+    "messagesStream",
+    "input above the hold",
+    stream([START, BLOCK, ...messageEnd({ input_tokens: 10_682, output_tokens: 15 })]),
+    [START, BLOCK, {}, {}],
+    10_697,
+  ],
+])("%s completes with %s", async (call, _name, script, received, usedUnits, estimated) => {
+  const gateway = await openGateway();
+  gateway.upstream.script = script;
+  expect(await CALLS[call](gateway)).toMatchObject(received as object);
+  // Read without waiting for the settlement: it precedes the last byte.
+  const { jobs } = await gateway.acme("GET /jobs");
+  expect(jobs).toMatchObject([{ status: "completed", usedUnits, kind: "model" }]);
+  expect(jobs[0].estimated || undefined).toBe(estimated);
+});
+
+const OVERLOADED = { type: "error", error: { type: "overloaded_error", message: "Overloaded" } };
+const drop: Script = (response) => response.destroy();
+
+test.each<[CallName, string, Script, shown: RegExp, units: number]>([
+  [
+    "chat",
+    "a rejection",
+    json({ error: { message: "prompt is too long" } }, 400),
+    /^400 prompt is too long/,
+    0,
+  ],
+  [
+    "chat",
+    "a rejection that quotes the key",
+    json({ error: { message: `No ${UPSTREAM_KEY}` } }, 403),
+    /^403 No \[upstream key\]/,
+    0,
+  ],
+  [
+    "chat",
+    "a wrong upstream key",
+    json({ error: { message: UPSTREAM_KEY } }, 401),
+    /^502 .*Your API key is valid/,
+    0,
+  ],
+  ["chat", "a redirect", json({}, 307, { location: "/v1/elsewhere" }), /^502 .*redirect/, 0],
+  ["chat", "a dropped connection", drop, /^502 .*ECONNRESET/, 5],
+  ["chatStream", "a cut connection", stream([CHUNK], "cut"), /incomplete/, 15],
+  ["chatStream", "an early end", stream([CHUNK]), /ended early/, 15],
+  ["chatStream", "an error chunk", stream([CHUNK, { error: { message: "Overloaded" } }]), /Overloaded/, 15],
+  ["responsesStream", "an early end", stream([DELTA]), /ended early/, 15],
+  ["messages", "a rejection", json(OVERLOADED, 529), /^529 .*Overloaded/, 0],
+  ["messagesStream", "an error event", stream([START, BLOCK, OVERLOADED]), /Overloaded/, 35],
+  ["messagesStream", "a cut connection", stream([START, BLOCK], "cut"), /incomplete/, 35],
+])("%s fails with %s", async (call, _name, script, shown, usedUnits) => {
+  const gateway = await openGateway();
+  gateway.upstream.script = script;
+  await expect(CALLS[call](gateway)).rejects.toThrow(shown);
+  expect(await gateway.billed()).toMatchObject({ status: "failed", usedUnits });
+  expect(gateway.upstream.requests).toHaveLength(1);
+  expect(JSON.stringify(gateway.logged)).not.toMatch(/word|secret/);
+});
+
+test("a failed response is billed by the usage that follows its error event", async () => {
+  const gateway = await openGateway();
+  gateway.upstream.script = stream([
+    DELTA,
+    { type: "error", message: "x" },
+    { type: "response.failed", response: RESPONSE },
+  ]);
+  await (await gateway.post("/responses", { model: "gpt", input: "Hi", stream: true })).text();
+  expect(await gateway.billed()).toMatchObject({ status: "failed", usedUnits: 42 });
+});
+
+test.each<[CallName, Script, number]>([
+  ["chat", () => undefined, 5],
+  ["chatStream", stream([CHUNK], "hang"), 15],
+])("%s times out when the model is silent", async (call, script, usedUnits) => {
+  const gateway = await openGateway({ silenceMs: 1_000 });
+  gateway.upstream.script = script;
+  await expect(CALLS[call](gateway)).rejects.toMatchObject({ code: "upstream_timeout" });
+  expect(await gateway.billed()).toMatchObject({ status: "failed", usedUnits });
+});
+
+test("a call outlasts the server's idle timeout", async () => {
+  const gateway = await openGateway({ stillMsMax: 1_000 });
+  gateway.upstream.script = (response) => setTimeout(() => json(CHAT)(response), 1_500);
+  expect(await CALLS.chat(gateway)).toEqual(CHAT);
+});
+
+test.each<[string, Script, number]>([
+  ["before the response", () => undefined, 5],
+  ["during the stream", stream([CHUNK], "hang"), 15],
+])(
+  "a client that leaves %s cancels the upstream call and pays an estimate",
+  async (_name, script, usedUnits) => {
+    const { openai, upstream, billed } = await openGateway();
+    upstream.script = script;
+    const leave = new AbortController();
+    const read = async () => {
+      const body = { model: "gpt", messages: HI, stream: true } as const;
+      for await (const _ of await openai.chat.completions.create(body, { signal: leave.signal })) break;
+    };
+    const reading = read().catch((error: Error) => error.message);
+    await expect.poll(() => upstream.requests.length).toBe(1);
+    if (usedUnits === 5) leave.abort();
+    await reading;
+    await expect.poll(() => upstream.requests[0]?.response.destroyed).toBe(true);
+    expect(await billed()).toMatchObject({ status: "cancelled", usedUnits, estimated: true });
+  },
+);
+
+test("a stream is charged while it runs, and its customer cannot settle it", async () => {
+  const gateway = await openGateway({ chargeEveryMs: 20 });
+  gateway.upstream.script = stream([CHUNK, CHUNK, CHUNK], "hang");
+  const reading = CALLS.chatStream(gateway);
+  await expect.poll(async () => (await gateway.acme("GET /jobs")).jobs[0]?.usedUnits).toBe(3);
+  const [job] = (await gateway.acme("GET /jobs")).jobs;
+  const own = await gateway.ownKey(gateway.acme);
+  expect(await own(`POST /jobs/${job.id}/settle`, { outcome: "completed" })).toMatchObject({ status: 403 });
+  gateway.upstream.requests[0]!.response.end(sse(USAGE_CHUNK) + sse("[DONE]"));
+  await reading;
+  expect(await gateway.billed()).toMatchObject({ status: "completed", usedUnits: 67 });
+});
+
+test("usage that misses its lease is recorded as an event, less what was charged", async () => {
+  const gateway = await openGateway({ chargeEveryMs: 20 });
+  gateway.upstream.script = stream([CHUNK, CHUNK, CHUNK], "hang");
+  const reading = CALLS.chatStream(gateway);
+  await expect.poll(async () => (await gateway.acme("GET /jobs")).jobs[0]?.usedUnits).toBe(3);
+  await gateway.backend.advanceMs(121_000);
+  gateway.upstream.requests[0]!.response.end(sse(USAGE_CHUNK) + sse("[DONE]"));
+  expect(await reading).toHaveLength(3);
+  const job = await gateway.billed();
+  expect(job).toMatchObject({ status: "expired", usedUnits: 3 });
+  expect(job.lateUnits ?? 0).toBe(0);
+  expect(await gateway.acme("GET /usage")).toMatchObject({ usedUnits: 67 });
+  const events = [{ key: `job:${job.id}`, units: 64, metadata: { model: "gpt" } }];
+  expect(await gateway.acme("POST /usage/events", { events })).toMatchObject({
+    results: [{ status: "duplicate" }],
+  });
+});
+
+test("an answer is delivered while the database is down, and billed when it returns", async () => {
+  const gateway = await openGateway();
+  gateway.upstream.script = (response) => {
+    gateway.database.isDown = true;
+    json(CHAT)(response);
+  };
+  expect(await CALLS.chat(gateway)).toEqual(CHAT);
+  await expect(CALLS.chat(gateway)).rejects.toMatchObject({ status: 503, code: "unavailable" });
+  gateway.database.isDown = false;
+  expect(await gateway.billed()).toMatchObject({ status: "completed", usedUnits: 67 });
+});
+
+test("events are relayed byte for byte, however they are split", async () => {
+  const { post, upstream, billed } = await openGateway();
+  const text = `: ping\r\n\r\ndata:{"choices":[{"delta":{"content":"灯台"}}]}\r\n\r\n${sse(USAGE_CHUNK)}${sse("[DONE]")}`;
+  upstream.script = async (response) => {
+    response.writeHead(200, { "content-type": "text/event-stream" });
+    for (const byte of Buffer.from(text))
+      await new Promise((resolve) => response.write(Buffer.of(byte), resolve));
+    response.end();
+  };
+  const response = await post("/chat/completions", { model: "gpt", messages: HI, stream: true });
+  expect(await response.text()).toBe(text.replace(sse(USAGE_CHUNK), ""));
+  expect(await billed()).toMatchObject({ usedUnits: 67 });
+});
+
+test("a client that does not read stops the model's stream instead of filling memory", async () => {
+  const { post, upstream, billed } = await openGateway({ silenceMs: 1_000 });
+  const comment = `: ${"x".repeat(65_536)}\n\n`;
+  let written = 0;
+  upstream.script = async (response) => {
+    response.writeHead(200, { "content-type": "text/event-stream" });
+    for (; written < 2_000; written++) if (!response.write(comment)) await once(response, "drain");
+    response.end();
+  };
+  const response = await post("/chat/completions", { model: "gpt", messages: HI, stream: true });
+  expect(await billed()).toMatchObject({ status: "failed" });
+  expect(written).toBeLessThan(1_000);
+  await response.body?.cancel();
+});

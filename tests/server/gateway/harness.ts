@@ -1,0 +1,164 @@
+import { once } from "node:events";
+import { createServer, type IncomingHttpHeaders, type Server, type ServerResponse } from "node:http";
+import type { AddressInfo } from "node:net";
+import { text } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
+import Anthropic from "@anthropic-ai/sdk";
+import OpenAI from "openai";
+import { expect, onTestFinished } from "vitest";
+import { BackendError, type ConvexGateway } from "../../../lib/server/backend/convex.ts";
+import type { LogEvent, ServerDeps } from "../../../lib/server/deps.ts";
+import { GATEWAY_BODY_BYTES_MAX, handleGateway } from "../../../lib/server/gateway/handler.ts";
+import { gatewayRoute } from "../../../lib/server/gateway/route.ts";
+import { gatewaySettingsOf } from "../../../lib/server/gateway/settings.ts";
+import { createFrontDoor, type FastRoute } from "../../../lib/server/http/fast-path.ts";
+import { createWebServer } from "../../../lib/server/http/node-http.ts";
+import { keyGuard } from "../../../lib/server/rate-limit/guards.ts";
+import { openProduct } from "../../helpers/product.ts";
+
+export const UPSTREAM_KEY = "sk-upstream-secret";
+export const HI = [{ role: "user" as const, content: "Hi" }];
+
+export type Script = (response: ServerResponse) => unknown;
+
+export const json =
+  (body: unknown, status = 200, headers = {}): Script =>
+  (response) =>
+    response.writeHead(status, { "content-type": "application/json", ...headers }).end(JSON.stringify(body));
+
+export function sse(event: string | object): string {
+  if (typeof event === "string") return `data: ${event}\n\n`;
+  return `${"type" in event ? `event: ${String(event.type)}\n` : ""}data: ${JSON.stringify(event)}\n\n`;
+}
+
+/** Sends the events, and then ends the stream, cuts the connection or stays silent. */
+export const stream =
+  (events: readonly (string | object)[], then: "end" | "cut" | "hang" = "end"): Script =>
+  (response) => {
+    response.writeHead(200, { "content-type": "text/event-stream" });
+    response.write(events.map(sse).join(""), () => {
+      if (then === "end") response.end();
+      if (then === "cut") response.socket?.end();
+    });
+  };
+
+export async function collect<Item>(items: PromiseLike<AsyncIterable<Item>>): Promise<Item[]> {
+  const collected: Item[] = [];
+  for await (const item of await items) collected.push(item);
+  return collected;
+}
+
+async function listen(server: Server): Promise<string> {
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => server.close().closeAllConnections());
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+interface Options {
+  readonly limit?: number;
+  readonly env?: Record<string, string>;
+  readonly silenceMs?: number;
+  readonly chargeEveryMs?: number;
+  readonly stillMsMax?: number;
+}
+
+/** The gateway behind the real HTTP server and functions, with a scripted model server and the customer `acme`. */
+export async function openGateway(options: Options = {}) {
+  const { limit = 100_000, env, silenceMs = 20_000, chargeEveryMs = 60_000, stillMsMax } = options;
+  const product = await openProduct();
+  const upstream = {
+    script: json({}),
+    requests: [] as { url?: string; headers: IncomingHttpHeaders; text: string; response: ServerResponse }[],
+    lastBody: () => JSON.parse(upstream.requests.at(-1)?.text ?? "null"),
+  };
+  const upstreamUrl = await listen(
+    createServer((request, response) => {
+      void text(request).then((body) => {
+        upstream.requests.push({ url: request.url, headers: request.headers, text: body, response });
+        return upstream.script(response);
+      });
+    }),
+  );
+
+  const database = { isDown: false };
+  const convex: ConvexGateway = {
+    ...product.convex,
+    mutation: (...call) =>
+      database.isDown
+        ? Promise.reject(new BackendError("unreachable", "down"))
+        : product.convex.mutation(...call),
+  };
+  const logged: LogEvent[] = [];
+  const deps: ServerDeps = {
+    convex,
+    readSessionToken: () => null,
+    nowMs: () => product.backend.nowMs(),
+    sleep: () => sleep(10),
+    random: () => 0.5,
+    elapsedMs: () => 0,
+    newId: () => "id",
+    log: (event) => void logged.push(event),
+    answered: () => undefined,
+  };
+  const settlements: Promise<unknown>[] = [];
+  const settings = gatewaySettingsOf({
+    HOLDFAST_UPSTREAM_TEST_URL: upstreamUrl,
+    HOLDFAST_UPSTREAM_TEST_KEY: UPSTREAM_KEY,
+    ...env,
+  });
+  const route: FastRoute = {
+    ...gatewayRoute(keyGuard(() => GATEWAY_BODY_BYTES_MAX)),
+    handle: (request, visit, release) =>
+      handleGateway(request, deps, {
+        settings,
+        silenceMs,
+        chargeEveryMs,
+        waitUntil: (work) => void settlements.push(work),
+        accept() {
+          release?.();
+          return visit.keepOpen!(silenceMs * 2);
+        },
+      }),
+  };
+  const door = createFrontDoor({ routes: [route], siteUrl: undefined, headers: {} });
+  const url = `${await listen(createWebServer(door, { stillMsMax }))}/api/gateway`;
+
+  const putModel = (name: string, fields: object = {}) =>
+    product.operator(`PUT /models/${encodeURIComponent(name)}`, {
+      protocol: "openai",
+      baseUrl: `${upstreamUrl}/v1`,
+      maxOutputTokens: 4_000,
+      ...fields,
+    });
+  await putModel("gpt", { upstreamModel: "gpt-real" });
+  await putModel("claude", { protocol: "anthropic" });
+  const acme = await product.customer("acme", { limits: { tokens: limit }, jobsPerMinute: 10_000 });
+  const key: string = (await product.service("POST /customers/acme/keys", {})).secret;
+  return {
+    ...product,
+    url,
+    upstream,
+    upstreamUrl,
+    database,
+    logged,
+    putModel,
+    acme,
+    key,
+    openai: new OpenAI({ baseURL: `${url}/v1`, apiKey: key, maxRetries: 0 }),
+    anthropic: new Anthropic({ baseURL: url, apiKey: key, authToken: null, maxRetries: 0 }),
+    post: (path: string, body: object | string, headers: object = {}) =>
+      fetch(`${url}/v1${path}`, {
+        method: "POST",
+        headers: { authorization: `Bearer ${key}`, ...headers },
+        body: typeof body === "string" ? body : JSON.stringify(body),
+      }),
+    /** The newest job, once every call is billed and nothing is held. */
+    async billed() {
+      await Promise.all(settlements);
+      expect((await acme("GET /usage")).heldUnits).toBe(0);
+      return (await acme("GET /jobs")).jobs[0];
+    },
+  };
+}
+
+export type Gateway = Awaited<ReturnType<typeof openGateway>>;
