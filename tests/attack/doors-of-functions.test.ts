@@ -100,6 +100,17 @@ describe("functions of the service", () => {
   });
 });
 
+test.each(through("operatorOrService"))("%s accepts only an operator or a service key", async (_path, fn) => {
+  expect(await refusalOf(fn, {})).toBe("unauthorized");
+  expect([await refusalOf(fn, {}, customer.token), await refusalOf(fn, customer.keys)]).toEqual([
+    "forbidden",
+    "forbidden",
+  ]);
+  expect(await refusalOf(fn, { ...serviceKeys, serverSecret: "wrong" })).toBe("server_refused");
+  for (const keys of [serviceKeys, OPERATOR_KEYS])
+    expect(await refusalOf(fn, keys)).toMatch(/^let in|^not_found$/);
+});
+
 describe("functions of operators", () => {
   const notQuite: [claims: string, permissions: unknown][] = [
     ["none", undefined],

@@ -75,7 +75,7 @@ const VALUES: Record<string, unknown> = {
 };
 
 /** Fields that a rule across fields asks for, by operation. */
-const ALSO: Readonly<Record<string, readonly string[]>> = { renewLease: ["fence"] };
+const ALSO: Readonly<Record<string, readonly string[]>> = { renewLease: ["fence"], putFeature: ["name"] };
 
 /** The required fields of a schema. A field that nothing is known for is an error: a new one gets its line above. */
 function required(
@@ -210,7 +210,7 @@ test.each(named(({ auth }) => auth === "service"))("%s accepts only a service ke
 });
 
 describe("an operator who names one account and a thing of another moves neither", () => {
-  const cases = named(({ path }) => (path.match(/\{/g)?.length ?? 0) > 1);
+  const cases = named(({ auth, path }) => auth === "operator" && (path.match(/\{/g)?.length ?? 0) > 1);
   test("there are such routes", () => expect(cases.length).toBeGreaterThan(1));
 
   test.each(cases)("%s", async (_name, route) => {

@@ -76,8 +76,19 @@ test("there are functions that take an id, a cursor or a text, of every kind", (
   expect(publicOnes.length).toBeGreaterThan(100);
 });
 
+/** They act for a customer, but only the service may call them. */
+const SERVICE_ONLY = ["usage:refund", "gateway:settleLate"];
+
+test.each(SERVICE_ONLY)("%s refuses even the owner", async (path) => {
+  const fn = ofAccounts.find((each) => each.path === path)!;
+  for (const by of ["token", "key"] as const)
+    expect((await callAs(mallory, fn, pointedAt(fn, mallory), by)).body.errorData?.code).toBe("forbidden");
+});
+
 describe("another customer's id opens nothing and moves nothing; the owner's call is answered", () => {
-  const cases = ofAccounts.filter(takesId).map((fn) => [fn.path, fn] as const);
+  const cases = ofAccounts
+    .filter((fn) => takesId(fn) && !SERVICE_ONLY.includes(fn.path))
+    .map((fn) => [fn.path, fn] as const);
   test.each(cases)("%s", async (_path, fn) => {
     const owner = await createCustomer(world);
     const args = pointedAt(fn, owner);

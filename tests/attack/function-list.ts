@@ -6,7 +6,7 @@ import type { ValidatorJson } from "../../lib/local-convex/values/validator.ts";
 import type { Kind } from "./world.ts";
 
 /** The builders of convex/lib/functions.ts, by whom they let in. */
-export type Door = "account" | "operator" | "server" | "service" | "signedIn";
+export type Door = "account" | "operator" | "operatorOrService" | "server" | "service" | "signedIn";
 
 export interface PublicFunction {
   /** As clients call it: `gate:admit`. */
@@ -31,7 +31,7 @@ interface Registered {
 
 const modules = import.meta.glob<Record<string, unknown>>(["../../convex/**/*.ts", "!**/_generated/**"]);
 const MADE_BY =
-  /^export const (\w+) = (account|operator|server|service|signedIn)(?:Query|Mutation|Action)\(/gm;
+  /^export const (\w+) = (account|operator|operatorOrService|server|service|signedIn)(?:Query|Mutation|Action)\(/gm;
 
 /** Every function of `convex/`, read from what is deployed. @throws Error for a public one of an unknown builder */
 export async function listFunctions(): Promise<FunctionList> {

@@ -171,7 +171,11 @@ describe("invalid input", () => {
       [await link("other", { stripeCustomerId: "cus_acme" }), 409, "already linked"],
       [await operator("PUT /features/images", { stripeEventName: "api_tokens" }), 400, "already uses"],
       [await operator("PUT /features/images", { stripeEventName: "a b" }), 400, "no spaces"],
-      [await operator("PUT /features/videos", { stripeEventName: "videos" }), 400, "required for a new feature"],
+      [
+        await operator("PUT /features/videos", { stripeEventName: "videos" }),
+        400,
+        "required for a new feature",
+      ],
     ] as const;
     for (const [response, status, cause] of refusals)
       expect([response.status, JSON.stringify(response)]).toEqual([status, expect.stringContaining(cause)]);

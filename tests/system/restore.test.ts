@@ -59,7 +59,12 @@ describe("a restore", () => {
       // As on a volume of its own.
       mkdirSync(join(dataDir, "lost+found"), { recursive: true });
       expect(await script("restore", `--from=${copy}`)).toMatchObject({ status: 0, stderr: "" });
-      expect(readdirSync(dataDir).toSorted()).toEqual(["lost+found", "restored-at", "server-secret", "spool"]);
+      expect(readdirSync(dataDir).toSorted()).toEqual([
+        "lost+found",
+        "restored-at",
+        "server-secret",
+        "spool",
+      ]);
       for (const [name, text] of Object.entries(clicks)) {
         expect(readFileSync(join(dataDir, name), "utf8")).toBe(text);
       }

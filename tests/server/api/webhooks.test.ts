@@ -51,6 +51,7 @@ test("expired jobs, plan changes, reminders and reviews are sent", async () => {
     { type: "plan.changed", data: { plan: "pro", previousPlan: null } },
     { type: "reminder.due", data: { reminder: { text: "Renew" } } },
     { type: "review.opened", data: { kind: "late_usage" } },
+    { type: "statement.closed", data: { cycle: "2026-09", lines: [{ units: 99 }] } },
   ]);
   expect(await operator("GET /ops/alerts")).toMatchObject({ alerts: [] });
 });
