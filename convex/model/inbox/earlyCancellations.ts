@@ -1,6 +1,7 @@
 import { parseJson } from "../../../lib/shared/json";
 import { decideEvent } from "../../../lib/inbox/handlers";
-import { readEvent, type ReadEvent } from "../../../lib/inbox/read-event";
+import type { ReadEvent } from "../../../lib/inbox/read-event";
+import { readEvent } from "../../../lib/kinde/events";
 import { withOutcome } from "../../../lib/inbox/worker";
 import type { Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";

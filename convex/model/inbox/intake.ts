@@ -1,6 +1,6 @@
 import { parseJson } from "../../../lib/shared/json";
 import { decideIntake, eventKeyOf, type StoredIdentity } from "../../../lib/inbox/intake";
-import { readEvent } from "../../../lib/inbox/read-event";
+import { readEvent } from "../../../lib/kinde/events";
 import { newProgress, withCopy } from "../../../lib/inbox/worker";
 import { must } from "../../../lib/shared/assert";
 import { SECOND_MS } from "../../../lib/shared/durations";

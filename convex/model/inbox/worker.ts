@@ -1,7 +1,7 @@
 import { type Infer, v } from "convex/values";
 import { parseJson } from "../../../lib/shared/json";
 import { type Decision, decideEvent } from "../../../lib/inbox/handlers";
-import { readEvent } from "../../../lib/inbox/read-event";
+import { readEvent } from "../../../lib/kinde/events";
 import { claim as claimEvent, finish, LEASE_MS } from "../../../lib/inbox/worker";
 import { lastDueMs } from "../../../lib/shared/due";
 import { SECOND_MS } from "../../../lib/shared/durations";
