@@ -155,6 +155,7 @@ import type * as model_operations_retention from "../model/operations/retention.
 import type * as model_operations_reviews from "../model/operations/reviews.js";
 import type * as model_operations_settings from "../model/operations/settings.js";
 import type * as model_providers_directory from "../model/providers/directory.js";
+import type * as model_providers_events from "../model/providers/events.js";
 import type * as model_providers_kinde_billing from "../model/providers/kinde/billing.js";
 import type * as model_providers_kinde_client from "../model/providers/kinde/client.js";
 import type * as model_providers_kinde_directory from "../model/providers/kinde/directory.js";
@@ -365,6 +366,7 @@ declare const fullApi: ApiFromModules<{
   "model/operations/reviews": typeof model_operations_reviews;
   "model/operations/settings": typeof model_operations_settings;
   "model/providers/directory": typeof model_providers_directory;
+  "model/providers/events": typeof model_providers_events;
   "model/providers/kinde/billing": typeof model_providers_kinde_billing;
   "model/providers/kinde/client": typeof model_providers_kinde_client;
   "model/providers/kinde/directory": typeof model_providers_kinde_directory;

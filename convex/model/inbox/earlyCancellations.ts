@@ -1,7 +1,6 @@
-import { parseJson } from "../../../lib/shared/json";
 import { decideEvent } from "../../../lib/inbox/handlers";
 import type { ReadEvent } from "../../../lib/inbox/read-event";
-import { readEvent } from "../../../lib/kinde/events";
+import { parseEvent } from "../providers/events";
 import { withOutcome } from "../../../lib/inbox/worker";
 import type { Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
@@ -39,7 +38,7 @@ export async function applyEarlyCancellations(
     .withIndex("by_awaited_customer", (q) => q.eq("awaitedCustomerId", customerId))
     .take(CANCELLATIONS_MAX);
   for (const row of rows) {
-    const event = readEvent(parseJson(await loadPayload(ctx, row._id)));
+    const event = parseEvent(await loadPayload(ctx, row._id));
     const { effects, outcome } = decideEvent(event, await stateFor(ctx, event, account), allowances());
     account = await writeEffects(ctx, account, effects, nowMs);
     await ctx.db.patch(row._id, {

@@ -1,6 +1,5 @@
-import { parseJson } from "../../../lib/shared/json";
 import { decideIntake, eventKeyOf, type StoredIdentity } from "../../../lib/inbox/intake";
-import { readEvent } from "../../../lib/kinde/events";
+import { parseEvent } from "../providers/events";
 import { newProgress, withCopy } from "../../../lib/inbox/worker";
 import { must } from "../../../lib/shared/assert";
 import { SECOND_MS } from "../../../lib/shared/durations";
@@ -81,7 +80,7 @@ export async function store(
 
 /** Whose an event is, if its customer is known already: they see it, and may replay it, before it was ever applied. */
 async function ownerOf(ctx: MutationCtx, payload: string): Promise<Id<"accounts"> | null> {
-  const event = readEvent(parseJson(payload));
+  const event = parseEvent(payload);
   return event.kind === "read" ? ((await knownAccount(ctx, event.subject))?._id ?? null) : null;
 }
 

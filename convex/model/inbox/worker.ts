@@ -1,7 +1,6 @@
 import { type Infer, v } from "convex/values";
-import { parseJson } from "../../../lib/shared/json";
 import { type Decision, decideEvent } from "../../../lib/inbox/handlers";
-import { readEvent } from "../../../lib/kinde/events";
+import { parseEvent } from "../providers/events";
 import { claim as claimEvent, finish, LEASE_MS } from "../../../lib/inbox/worker";
 import { lastDueMs } from "../../../lib/shared/due";
 import { SECOND_MS } from "../../../lib/shared/durations";
@@ -115,7 +114,7 @@ export async function decide(
   row: Doc<"inboxEvents">,
   nowMs: number,
 ): Promise<{ account: Doc<"accounts"> | null; decision: Decision; awaitedCustomerId?: string }> {
-  const event = readEvent(parseJson(await loadPayload(ctx, row._id)));
+  const event = parseEvent(await loadPayload(ctx, row._id));
   const found =
     event.kind === "read"
       ? await findSubject(ctx, event.subject, "inbox", nowMs)
