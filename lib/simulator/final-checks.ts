@@ -10,6 +10,8 @@ import { Sums } from "./sums.ts";
 import { isUnheardOf } from "./unheard.ts";
 import { check } from "./violation.ts";
 import type { World } from "./world.ts";
+import { outboxOf, stripeUnitsOf } from "./stripe.ts";
+import { MINUTE_MS } from "../shared/durations.ts";
 
 interface MeterRow extends Row {
   readonly accountId: string;
@@ -20,6 +22,8 @@ interface MeterRow extends Row {
   readonly cycleEndMs: number;
 }
 
+/** A closed cycle is still reported to Stripe for this long. */
+const STRIPE_GRACE_MS = 10 * MINUTE_MS;
 const SETTLED_EVENTS = new Set(["applied", "ignored"]);
 
 export function checkRest(scene: Scene): void {
@@ -40,7 +44,14 @@ export function checkRest(scene: Scene): void {
     rows("jobs").filter(({ status }) => status === "running"),
     "all jobs eventually end",
   );
-  none(rows("marks"), "all meters are eventually reported");
+  const sums = ledgerSums(world);
+  // A refund that Stripe has not absorbed keeps its mark until the cycle closes.
+  const isAhead = (meterId: string): boolean =>
+    sums.entries.of(meterId) < (outboxOf(world, meterId)?.acceptedUnits ?? -Infinity);
+  none(
+    rows("marks").filter(({ meterId }) => !isAhead(meterId as string)),
+    "all meters are eventually reported",
+  );
   none(
     rows("reports").filter(({ leaseExpiresAtMs }) => leaseExpiresAtMs !== null),
     "all meter reports eventually finish",
@@ -53,7 +64,6 @@ export function checkRest(scene: Scene): void {
     rows("runs").filter(({ status }) => status !== "good"),
     "every worker's final run succeeds",
   );
-  const sums = ledgerSums(world);
   for (const meter of rows("meters") as MeterRow[]) {
     checkMeter(scene, meter, sums);
     const units = meter.agreementId === null ? sums.entries.of(meter._id) : 0;
@@ -101,7 +111,8 @@ function checkMeter(
     | ReportState
     | undefined;
   const sentUnits = state?.confirmed?.totalUnits ?? 0;
-  const meterUnits = outsideUnits(world, meter);
+  const stripeUnits = stripeUnitsOf(world, meter);
+  const meterUnits = stripeUnits ?? outsideUnits(world, meter);
   const numbers = { ledgerUnits, counterUnits: counters.of(id), sentUnits, meterUnits };
   const actor = actors.find(({ accountId }) => accountId === meter.accountId);
   const name = `${actor?.name} ${feature} ${cycle} ${agreementId}`;
@@ -113,9 +124,24 @@ function checkMeter(
     check(isRight, "all usage is eventually assigned to an agreement", tell);
     return;
   }
+  if (stripeUnits !== null && outboxOf(world, id)?.pause === null) {
+    check(stripeUnits === sentUnits, "Stripe has exactly what it accepted", tell);
+    const isOpen = world.clock.nowMs() < meter.cycleEndMs + STRIPE_GRACE_MS;
+    if (isOpen && stripeUnits > ledgerUnits)
+      return check(
+        stripeUnits - ledgerUnits <= refundedUnits(world, id),
+        "only a refund leaves Stripe ahead",
+        tell,
+      );
+  }
   const isEqual = sentUnits === ledgerUnits && meterUnits === ledgerUnits;
   if (isEqual || (isClosed(world, meter) && isReviewed(world, id, ledgerUnits))) return;
   check(false, "final ledger, reported and meter totals match", tell);
+}
+
+function refundedUnits({ checks }: World, meterId: string): number {
+  const entries = [...checks.mirror.rows("entries").values()].filter((row) => row["meterId"] === meterId);
+  return entries.reduce((sum, { units }) => sum - Math.min(0, units as number), 0);
 }
 
 /** What the meter outside shows for the cycle of this one. */

@@ -5,6 +5,7 @@ import type { Row } from "./mirror.ts";
 import type { Scene } from "./perform.ts";
 import { OPERATOR_KEY_HASH } from "./server.ts";
 import type { World } from "./world.ts";
+import { stripeUnitsOf } from "./stripe.ts";
 
 const RESTART_MS_MAX = 4_000;
 const CLOCK_STEP_MS_MAX = 40_000;
@@ -39,9 +40,13 @@ interface ReviewRow extends Row {
 export async function decideReview(world: World, chance: Chance): Promise<void> {
   const open = [...world.checks.mirror.rows("reviews").values()].filter(({ status }) => status === "open");
   if (open.length === 0) return;
-  const { _id: reviewId, late, kind } = chance.pick(open) as ReviewRow;
+  const { _id: reviewId, late, kind, subject } = chance.pick(open) as ReviewRow;
   const decision = late === null ? "accept" : chance.pick(["carry_over", "write_off", "accept"]);
-  const billed = late === null ? {} : { billedUnits: late.sentUnits };
+  // The operator looks up the total of a paused meter in Stripe.
+  const paused =
+    kind === "stripe_paused" ? world.checks.mirror.rows("meters").get(subject as string) : undefined;
+  const billedUnits = paused === undefined ? late?.sentUnits : stripeUnitsOf(world, paused);
+  const billed = billedUnits === undefined ? {} : { billedUnits };
   const args = { reviewId, decision, note: "seen", ...billed };
   const answer = await world.server.as(OPERATOR_KEY_HASH).mutation<{ kind: string }>("reviews:decide", args);
   world.trace.note(`review ${kind} ${decision} ${answer?.kind ?? "unanswered"}`);

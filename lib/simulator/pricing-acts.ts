@@ -57,6 +57,11 @@ export async function putLocalPlan({ server }: World, chance: Chance): Promise<v
 export async function changePricing(scene: Scene, chance: Chance): Promise<void> {
   const { world } = scene;
   if (chance.strikes(0.3)) return await putLocalPlan(world, chance);
+  if (chance.strikes(0.2)) {
+    const link = { externalId: "team", stripeCustomerId: `cus_${chance.uint32()}` };
+    await world.server.as(SERVICE_KEY_HASH).mutation("customers:put", link);
+    return world.trace.note(`Stripe link: ${JSON.stringify(link)}`);
+  }
   const { externalId } = pickCustomer(scene, chance);
   const pricing = chance.strikes(0.2) ? { included: null, caps: null } : pickPricing(chance);
   await world.server.as(SERVICE_KEY_HASH).mutation("customers:put", { externalId, ...pricing });

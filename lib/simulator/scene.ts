@@ -8,6 +8,7 @@ import { OPERATOR_KEY_HASH, SERVICE_KEY_HASH } from "./server.ts";
 import { scope } from "../server/api/answer-schemas.ts";
 import { must } from "../shared/assert.ts";
 import type { World } from "./world.ts";
+import { STRIPE_FEATURES } from "./stripe.ts";
 
 /** When the customers signed up: their cycles end within the run, one after the other. */
 const SIGNED_UP_MS = [
@@ -16,6 +17,8 @@ const SIGNED_UP_MS = [
   Date.UTC(2026, 0, 1, 0, 2, 30),
 ];
 const SIGNED_UP_WITHOUT_PLAN_MS = Date.UTC(2026, 9, 15);
+/** Its cycle ends within the run, in the middle of a minute. */
+const STRIPE_LINK = { stripeCustomerId: "cus_team", cycleAnchor: "2026-01-01T00:01:10Z" };
 const FIRST_GRANTS = 2;
 const FIXED_ACCOUNTS = 2;
 const LINKS = 2;
@@ -27,6 +30,8 @@ export async function setScene(world: World): Promise<Scene> {
   const operator = world.server.as(OPERATOR_KEY_HASH);
   for (const key of Object.keys(ADDED_LIMITS))
     await operator.mutation("catalog:putFeature", { key, name: key });
+  for (const key of STRIPE_FEATURES)
+    await operator.mutation("catalog:putFeature", { key, stripeEventName: key });
   for (let number = 1; number <= FIXED_ACCOUNTS; number += 1) {
     const name = `tenant ${number}`;
     const made = await operator.mutation<{ account: { id: string } }>("accounts:create", {
@@ -76,7 +81,7 @@ async function addPricedCustomers(world: World, firstNumber: number): Promise<Ac
   const actors: Actor[] = [];
   for (const { externalId, hasPlan, signedUpAtMs } of kinds) {
     const customer = signedUpAtMs === null ? null : provider.signUp(externalId, signedUpAtMs, hasPlan);
-    const terms = customer === null && hasPlan ? { plan: LOCAL_PLAN } : pickPricing(chance);
+    const terms = customer === null && hasPlan ? { plan: LOCAL_PLAN, ...STRIPE_LINK } : pickPricing(chance);
     const args = { externalId, ...terms };
     const saved = await (customer === null
       ? service.mutation<Saved>("customers:put", args)

@@ -6,6 +6,7 @@ import { answer, type ApiAnswer, type ApiRequest } from "./provider-api.ts";
 import type { Provider } from "./provider.ts";
 import type { Trace } from "./trace.ts";
 import type { Machine } from "./turns.ts";
+import type { StripeMeters } from "./stripe.ts";
 
 const WAY_MS_MAX = 40;
 /** The client gives up after 5 s; a slow answer comes just before that or just after. */
@@ -34,6 +35,7 @@ const TROUBLES = {
 
 export interface WireOptions {
   readonly provider: Provider;
+  readonly stripe: StripeMeters;
   /** The provider's own machine: what is under way there goes on when the engine dies. */
   readonly machine: Machine;
   readonly faults: Faults;
@@ -43,13 +45,15 @@ export interface WireOptions {
 
 /** A fetch that ends at the model of the provider. */
 export function wireTo(options: WireOptions): typeof fetch {
-  const { machine, faults, chance, trace, provider } = options;
+  const { machine, faults, chance, trace, provider, stripe } = options;
   return async (input, init) => {
     const request = requestOf(input as string, init);
     const name = `${request.method} ${request.path}`;
     const listAgeMs = chance.strikes(faults.oldList) ? chance.below(LIST_AGE_MS_MAX) : 0;
     const done = (): ApiAnswer => {
-      const given = answer(provider, request, listAgeMs);
+      const given = request.path.startsWith("/v1/billing/")
+        ? stripe.answer(request)
+        : answer(provider, request, listAgeMs);
       if (request.method === "POST" && request.path !== "/oauth2/token") {
         trace.note(`provider ${name} ${request.body} -> ${given.status}`);
       }
@@ -87,9 +91,9 @@ export function wireTo(options: WireOptions): typeof fetch {
         throw brokenBy("ECONNRESET");
       case "hang_and_late":
         void land(lateMs);
-        return new Promise<never>(() => undefined);
+        return untilAborted(init?.signal);
       case "hang":
-        return new Promise<never>(() => undefined);
+        return untilAborted(init?.signal);
       case "slow":
         await machine.sleep(chance.share() * SLOW_MS_MAX);
         return responseOf(done());
@@ -97,6 +101,10 @@ export function wireTo(options: WireOptions): typeof fetch {
         return new Response('{"code":"O', { status: done().status });
     }
   };
+}
+
+function untilAborted(signal: AbortSignal | null | undefined): Promise<never> {
+  return new Promise((_, reject) => signal?.addEventListener("abort", () => reject(signal.reason as Error)));
 }
 
 function requestOf(address: string, init: RequestInit | undefined): ApiRequest {

@@ -16,6 +16,7 @@ import { SimClock } from "./sim-clock.ts";
 import { Trace } from "./trace.ts";
 import { Turns } from "./turns.ts";
 import { wireTo } from "./wire.ts";
+import { StripeMeters } from "./stripe.ts";
 
 /** Some minutes before a month ends, so that cycles and periods roll over while things happen. */
 const START_MS = Date.UTC(2026, 9, 31, 23, 57);
@@ -40,6 +41,7 @@ export class World {
   readonly deployment: Deployment;
   readonly server: Server;
   readonly provider: Provider;
+  readonly stripe: StripeMeters = new StripeMeters((violation) => this.fail(violation));
   readonly courier: Courier;
   /** The first thing that was never to be. */
   violation: Error | null = null;
@@ -80,12 +82,15 @@ export class World {
         HOLDFAST_OPERATOR_KEY_HASH: OPERATOR_KEY_HASH,
         HOLDFAST_SHORT_URL: "https://hold.example",
         KINDE_ISSUER_URL: "https://provider.simulated",
+        HOLDFAST_STRIPE_KEY: "sk_test_simulated",
+        HOLDFAST_STRIPE_URL: "https://stripe.simulated",
         KINDE_M2M_CLIENT_ID: "machine",
         KINDE_M2M_CLIENT_SECRET: "s".repeat(40),
       },
       concurrency: CONCURRENCY,
       fetch: wireTo({
         provider: this.provider,
+        stripe: this.stripe,
         machine: this.turns.machine(),
         faults: this.faults,
         chance: this.chance.fork("way to the provider"),
