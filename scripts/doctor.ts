@@ -9,6 +9,7 @@ import { isLocalOnly } from "../lib/doctor/variables.ts";
 import { type Parsed, runCommand } from "./support/cli.mjs";
 import { readEnvFile, unknownVariableWarnings } from "./stack/env-file.ts";
 import { GIVEN_SECRET_PLACE } from "./stack/secrets.ts";
+import { stripeSteps } from "./support/stripe-doctor.ts";
 
 const OPTIONS = {
   "env-file": { type: "string", help: "load variables from this file; they override the environment" },
@@ -22,10 +23,10 @@ const OPTIONS = {
   json: { type: "boolean", help: "print the results as JSON only" },
 } as const;
 
-const USAGE = `npm run doctor -- [options]: checks your Kinde tenant and Convex deployment.
+const USAGE = `npm run doctor -- [options]: checks your Kinde tenant, Convex deployment and Stripe meters.
 Reads the same KINDE_* variables, CONVEX_URL and --env-file as npm start, but KINDE_SITE_URL has no default.
 The "site" check needs a running server. Exits with 1 if any check fails.
-If none of the variables is set, the installation uses the local Kinde emulator and needs no checks.`;
+If none of the variables is set, the installation uses the local Kinde emulator and only Stripe is checked.`;
 
 const LOCAL =
   "neither KINDE_* nor CONVEX_URL is set, and a local installation with the Kinde emulator needs no checks";
@@ -35,29 +36,32 @@ async function main(options: Parsed<typeof OPTIONS>): Promise<number> {
   const file = options["env-file"];
   const env = file === undefined ? process.env : { ...process.env, ...readEnvFile(file) };
   for (const warning of unknownVariableWarnings(env)) console.error(`doctor: ${warning}`);
-  if (file === undefined && isLocalOnly(env)) {
-    const reason = options["api-only"] ? NO_SITE : LOCAL;
-    const steps: Step[] = [{ name: "tenant and deployment", ...skipped(reason) }];
-    console.log(options.json ? JSON.stringify({ ...summarize(steps), steps }, null, 2) : sentence(reason));
-    return 0;
-  }
   const dataDir = resolve(options["data-dir"]);
-  const onStep = (step: Step) => {
-    if (!options.json) console.log(stepText(step));
-  };
-  const steps = await runDoctor({
-    env,
+  const secrets = {
     serverSecret: env["HOLDFAST_SERVER_SECRET"] || secretIn(dataDir, "server-secret"),
     operatorKey: secretIn(dataDir, "operator-key"),
     places: {
       serverSecretPlace: env["HOLDFAST_SERVER_SECRET"] ? GIVEN_SECRET_PLACE : join(dataDir, "server-secret"),
       operatorKeyFile: join(dataDir, "operator-key"),
     },
-    probe: createProbe(fetch, options.timeout),
-    nowMs: Date.now(),
-    apiOnly: options["api-only"],
-    onStep,
-  });
+  };
+  const onStep = (step: Step) => {
+    if (!options.json) console.log(stepText(step));
+  };
+  const isLocal = file === undefined && isLocalOnly(env);
+  const probe = createProbe(fetch, options.timeout);
+  const steps = isLocal
+    ? []
+    : await runDoctor({ env, ...secrets, probe, nowMs: Date.now(), apiOnly: options["api-only"], onStep });
+  const stripe = await stripeSteps({ env, dataDir, ...secrets, timeoutMs: options.timeout });
+  if (isLocal && stripe.length === 0) {
+    const reason = options["api-only"] ? NO_SITE : LOCAL;
+    steps.push({ name: "tenant and deployment", ...skipped(reason) });
+    console.log(options.json ? JSON.stringify({ ...summarize(steps), steps }, null, 2) : sentence(reason));
+    return 0;
+  }
+  for (const step of stripe) onStep(step);
+  steps.push(...stripe);
   const summary = summarize(steps);
   if (options.json) console.log(JSON.stringify({ ...summary, steps }, null, 2));
   else console.log(`\n${summary.ok} ok, ${summary.failed} failed, ${summary.skipped} skipped`);

@@ -6,7 +6,7 @@ import { join } from "node:path";
 
 const COMMANDS = [
   { name: "start", script: "./start.ts", help: "run Holdfast with its data in ./.holdfast" },
-  { name: "doctor", script: "./doctor.ts", help: "check the configuration, Kinde and Convex" },
+  { name: "doctor", script: "./doctor.ts", help: "check the configuration, Kinde, Convex and Stripe" },
   { name: "backup", script: "./backup.ts", help: "back up the data, even while Holdfast is running" },
   { name: "restore", script: "./restore.ts", help: "restore a backup" },
   { name: "export", script: "./export.ts", help: "write a snapshot for npx convex import" },
@@ -16,11 +16,16 @@ const COMMANDS = [
     help: "send jobs or clicks to a running server and verify the totals",
   },
   { name: "lab", script: "./lab.ts", help: "compare a plain limit check with holds" },
+  {
+    name: "stripe-sandbox",
+    script: "./stripe-sandbox.ts",
+    help: "test assumptions about Stripe in your sandbox",
+  },
 ];
 
 const HELP = `Usage: holdfast <command> [options]
 
-${COMMANDS.map(({ name, help }) => `  ${name.padEnd(9)}${help}`).join("\n")}
+${COMMANDS.map(({ name, help }) => `  ${name.padEnd(16)}${help}`).join("\n")}
 
 holdfast <command> --help lists its options. holdfast --version prints the version.`;
 

@@ -42,17 +42,17 @@ export async function openStripe() {
     link: (id: string, fields: object = {}) =>
       service(`PUT /customers/${id}`, { plan: "pro", stripeCustomerId: `cus_${id}`, ...fields }),
     /** Records an event and returns its key. */
-    async use(id: string, units: number, fields: object = {}): Promise<string> {
+    async use(this: void, id: string, units: number, fields: object = {}): Promise<string> {
       const key = `event-${count++}`;
       const { results } = await as(id)("POST /usage/events", { events: [{ key, units, ...fields }] });
       expect(results).toMatchObject([{ status: "recorded" }]);
       return key;
     },
-    async refund(id: string, eventKey: string): Promise<void> {
+    async refund(this: void, id: string, eventKey: string): Promise<void> {
       expect(await as(id)("POST /usage/refunds", { eventKey })).toMatchObject({ replayed: false });
     },
     /** Moves the clock in one step, and reports what is due. */
-    async pass(ms: number): Promise<void> {
+    async pass(this: void, ms: number): Promise<void> {
       product.backend.clock.setMs(product.backend.nowMs() + ms);
       await product.backend.engine.settled();
       await report();
@@ -60,6 +60,7 @@ export async function openStripe() {
     reviews: async () => (await operator("GET /ops/reviews?status=open")).reviews,
     /** Stops the engine and starts another on the same file. */
     async restart(
+      this: void,
       env: Record<string, string> = {},
       whileStopped: () => void = () => undefined,
     ): Promise<void> {

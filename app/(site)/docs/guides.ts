@@ -15,6 +15,7 @@ const ORDER = [
   "usage-and-customers",
   "pricing",
   "statements",
+  "stripe",
   "links",
   "webhooks",
   "configuration",

@@ -153,7 +153,7 @@ export async function openGateway(options: Options = {}) {
         body: typeof body === "string" ? body : JSON.stringify(body),
       }),
     /** The newest job, once every call is billed and nothing is held. */
-    async billed() {
+    async billed(this: void) {
       await Promise.all(settlements);
       expect((await acme("GET /usage")).heldUnits).toBe(0);
       return (await acme("GET /jobs")).jobs[0];

@@ -1,0 +1,44 @@
+// `npm run stripe-sandbox`: tests Holdfast's assumptions about Stripe in the user's own sandbox.
+import { randomBytes } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+import { stepText } from "../lib/doctor/report.ts";
+import { connectStripe, failureOf } from "../lib/stripe/client.ts";
+import { checkSandbox, isSandboxKey } from "../lib/stripe/sandbox.ts";
+import { stripeSettings } from "../lib/stripe/settings.ts";
+import { readEnvFile } from "./stack/env-file.ts";
+import { CliError, runCommand } from "./support/cli.mjs";
+
+const OPTIONS = {
+  "env-file": { type: "string", help: "load variables from this file; they override the environment" },
+  wait: { type: "duration", default: 600_000, help: "how long to wait for each summary or test clock" },
+} as const;
+
+const USAGE = `npm run stripe-sandbox -- [options]: tests Holdfast's assumptions about Stripe in your sandbox.
+HOLDFAST_STRIPE_KEY must be a test key. The command creates a meter, customers, prices and a test clock named
+holdfast_check_…, and leaves only the deactivated meter and the prices with their products. Exits with 1 if a check fails.`;
+
+await runCommand("stripe-sandbox", USAGE, OPTIONS, async (options) => {
+  const file = options["env-file"];
+  const env = file === undefined ? process.env : { ...process.env, ...readEnvFile(file) };
+  if (!isSandboxKey(stripeSettings(env)?.key ?? ""))
+    throw new CliError(
+      "HOLDFAST_STRIPE_KEY must be a test key (sk_test_… or rk_test_…); live keys are refused",
+    );
+  let hasFailed = false;
+  try {
+    await checkSandbox({
+      stripe: connectStripe(env),
+      name: `holdfast_check_${randomBytes(4).toString("hex")}`,
+      waitMs: options.wait,
+      nowMs: Date.now,
+      sleep,
+      onStep: (step) => {
+        hasFailed ||= step.kind === "failed";
+        console.log(stepText(step));
+      },
+    });
+  } catch (error) {
+    throw new CliError(failureOf(error).error);
+  }
+  return hasFailed ? 1 : 0;
+});

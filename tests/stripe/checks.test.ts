@@ -1,0 +1,112 @@
+import { spawnSync } from "node:child_process";
+import type { Stripe } from "stripe";
+import { afterEach, expect, test, vi } from "vitest";
+import type { Step } from "../../lib/doctor/report.ts";
+import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
+import { DAY_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
+import { connectStripe } from "../../lib/stripe/client.ts";
+import { checkStripe } from "../../lib/stripe/doctor.ts";
+import { checkSandbox } from "../../lib/stripe/sandbox.ts";
+import { stripeFaults } from "../../lib/stripe/settings.ts";
+import { SERVER_SECRET } from "../helpers/backend.ts";
+import { OPERATOR } from "../helpers/product.ts";
+import { StripeDouble } from "../helpers/stripe-double.ts";
+import { openStripe, STRIPE_ENV } from "../helpers/stripe.ts";
+
+afterEach(() => void vi.restoreAllMocks());
+
+test.each<[Partial<Stripe.Billing.Meter>, string | undefined]>([
+  [{}, undefined],
+  [{ status: "inactive" }, "stripe_meter_missing"],
+  [{ default_aggregation: { formula: "last" } }, "stripe_meter_unsuitable"],
+  [{ event_time_window: "hour" }, "stripe_meter_unsuitable"],
+  [{ value_settings: { event_payload_key: "tokens" } }, "stripe_meter_unsuitable"],
+  [{ customer_mapping: { type: "by_id", event_payload_key: "user" } }, "stripe_meter_unsuitable"],
+])("the doctor judges the meter %j as %s", async (fields, fault) => {
+  const stripe = new StripeDouble(Date.now);
+  stripe.addMeter("api_tokens", fields);
+  vi.spyOn(globalThis, "fetch").mockImplementation(stripe.fetch);
+  const steps = await checkStripe(STRIPE_ENV, [{ key: "tokens", stripeEventName: "api_tokens" }]);
+  expect(steps).toMatchObject([{ kind: "ok" }, fault === undefined ? { kind: "ok" } : { fault }]);
+});
+
+test("the deployment checks its own key and features, and never shows the key", async () => {
+  const { backend, restart } = await openStripe();
+  const check = () =>
+    backend().action("stripe:check", { serverSecret: SERVER_SECRET, keyHash: hashApiKey(OPERATOR) });
+  expect(await check()).toMatchObject([{ kind: "ok" }, { kind: "ok", name: "Stripe meter: tokens" }]);
+  await restart({ HOLDFAST_STRIPE_KEY: "sk_test_revoked" });
+  expect(await check()).toMatchObject([
+    { fault: "stripe_key_refused", detail: expect.not.stringContaining("revoked") },
+  ]);
+});
+
+test.each([
+  ["HOLDFAST_STRIPE_KEY", "rk_live_abc", true],
+  ["HOLDFAST_STRIPE_KEY", "pk_test_abc", false],
+  ["HOLDFAST_STRIPE_URL", "https://stripe.example/", true],
+  ["HOLDFAST_STRIPE_URL", "http://localhost:12111", true],
+  ["HOLDFAST_STRIPE_URL", "http://stripe.example", false],
+  ["HOLDFAST_STRIPE_URL", "https://stripe.example/v1", false],
+  ["HOLDFAST_STRIPE_URL", "https://user:secret@stripe.example", false],
+  ["HOLDFAST_RESTORED_AT", "2026-10-10T12:00Z", true],
+  ["HOLDFAST_RESTORED_AT", "yesterday", false],
+])("%s=%s is valid: %s", (variable, value, isValid) => {
+  expect(stripeFaults({ [variable]: value })).toMatchObject(isValid ? [] : [{ variable }]);
+});
+
+test("the sandbox command refuses a live key", () => {
+  const env = { ...process.env, ...STRIPE_ENV, HOLDFAST_STRIPE_KEY: "sk_live_abc" };
+  const run = spawnSync(process.execPath, ["--import", "tsx", "scripts/stripe-sandbox.ts"], {
+    env,
+    encoding: "utf8",
+  });
+  expect([run.status, run.stderr]).toEqual([1, expect.stringContaining("live keys are refused")]);
+}, 60_000);
+
+test.each([
+  {
+    lines: [
+      [1, 1],
+      [110, 220],
+    ],
+    failures: [],
+  },
+  {
+    lines: [
+      [1, 1],
+      [10, 20],
+    ],
+    failures: ["late events"],
+  },
+  { lines: [[111, 222]], failures: ["price change"] },
+])("the sandbox checks of an invoice with $lines fail $failures", async ({ lines, failures }) => {
+  let nowMs = Date.UTC(2026, 9, 10, 12, 0, 30);
+  const stripe = new StripeDouble(() => nowMs);
+  stripe.addMeter("check");
+  stripe.lagMs = 12_000;
+  const item = { id: "si_1", current_period_end: (nowMs - 2 * DAY_MS) / 1000 };
+  const invoice = { lines: { data: lines.map(([quantity, amount]) => ({ quantity, amount })) } };
+  const deleted: string[] = [];
+  let count = 0;
+  // The double has meter events and summaries. One canned object stands in for every other resource.
+  vi.spyOn(globalThis, "fetch").mockImplementation(async (input, init) => {
+    const { pathname } = new URL(new Request(input).url);
+    if (/meter_events|event_summaries/.test(pathname)) return await stripe.fetch(input, init);
+    if (init?.method === "DELETE" || pathname.endsWith("deactivate")) deleted.push(pathname);
+    const id = pathname === "/v1/billing/meters" ? "mtr_0" : `id_${count++}`;
+    return Response.json({ id, status: "ready", items: { data: [item] }, data: [invoice] });
+  });
+  const steps: Step[] = [];
+  await checkSandbox({
+    stripe: connectStripe(STRIPE_ENV),
+    name: "check",
+    waitMs: MINUTE_MS,
+    nowMs: () => nowMs,
+    sleep: async (ms) => void (nowMs += ms),
+    onStep: (step) => steps.push(step),
+  });
+  expect(steps.filter(({ kind }) => kind === "failed").map(({ name }) => name)).toEqual(failures);
+  expect(steps.find(({ name }) => name === "summary lag")?.detail).toContain("15 s");
+  expect([steps.length, deleted.length]).toEqual([6, 4]);
+});
