@@ -1,23 +1,20 @@
 // `npm run test:model -- --model FILE.gguf`: sends parallel streams to a real llama.cpp server at a limit with room for
-// about half of them, and compares the bill with the usage that the server reported. Needs llama-server on the PATH.
+// about half of them, through the SDK and the gateway, and compares the bill with the usage that the server reported.
+// Needs llama-server on the PATH.
 import { spawn, spawnSync } from "node:child_process";
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { createOpenAICompatible } from "@ai-sdk/openai-compatible";
-import { streamText, wrapLanguageModel } from "ai";
-import { holdfastMiddleware, refusalResponse } from "../lib/sdk/ai/index.ts";
 import { Holdfast } from "../lib/sdk/index.ts";
 import { freePort } from "./stack/ports.ts";
 import { createApiClient, mustCall } from "./support/api-client.mjs";
 import { CliError, helpText, parseOptions, runMain, usageError } from "./support/cli.mjs";
 import { removedAfter, undoneAtSignal } from "./support/interrupts.ts";
 import { startTempStack, type TempStack } from "./support/temp/stack.ts";
+import { CLIENTS } from "./test-model/clients.ts";
 
 const OPTIONS = { model: { type: "string", help: "path of a GGUF model file" } } as const;
-const STREAMS = 20;
-const REQUEST = { prompt: "Describe a lighthouse.", maxOutputTokens: 200 };
 /** Ten full holds and a partial one. */
 const LIMIT = 3_000;
 const LOAD_SECONDS_MAX = 300;
@@ -29,12 +26,13 @@ await runMain("test:model", async (argv) => {
     return 0;
   }
   if (model === undefined) throw usageError("--model is required: the path of a GGUF file");
+  const python = spawnSync("python3", ["-c", "import openai"]).status === 0 ? "python3" : undefined;
   return await withLlama(model, (modelUrl) => {
     const folder = mkdtempSync(join(tmpdir(), "holdfast-model-"));
     return removedAfter(folder, async () => {
-      const stack = await startTempStack(join(folder, "data"));
+      const stack = await startTempStack(join(folder, "data"), { more: ["--api-only"] });
       try {
-        return await compare(stack, modelUrl);
+        return await compare(stack, modelUrl, python);
       } finally {
         await stack.stop();
       }
@@ -65,7 +63,8 @@ async function withLlama(file: string, use: (url: string) => Promise<number>): P
   }
 }
 
-async function compare({ url, operatorKey: token }: TempStack, baseURL: string): Promise<number> {
+async function compare(stack: TempStack, modelUrl: string, python: string | undefined): Promise<number> {
+  const { url, operatorKey: token } = stack;
   const operator = createApiClient({ url, connections: 1, timeoutMs: 30_000 });
   const { secret } = await mustCall(operator, {
     method: "POST",
@@ -73,34 +72,41 @@ async function compare({ url, operatorKey: token }: TempStack, baseURL: string):
     token,
     body: { name: "test" },
   });
+  for (const protocol of ["openai", "anthropic"]) {
+    const body = { protocol, baseUrl: modelUrl, maxOutputTokens: 1_000 };
+    await mustCall(operator, { method: "PUT", path: `/models/${protocol}`, token, body });
+  }
   operator.close();
   const client = new Holdfast({ baseUrl: url, apiKey: secret });
-  const customer = "team_42";
-  await client.customers.upsert(customer, { limits: { tokens: LIMIT } });
-  const model = wrapLanguageModel({
-    model: createOpenAICompatible({ name: "llama", baseURL, includeUsage: true })("local"),
-    middleware: holdfastMiddleware({ client, customer, chargeEveryMs: 50 }),
-  });
 
-  let refused = 0;
-  let reported = 0;
-  const stream = async (): Promise<void> => {
-    // Refusals are expected. Any other error rejects `usage`.
-    const result = streamText({ ...REQUEST, model, onError: () => undefined });
-    if ((await refusalResponse(result))?.status === 402) return void refused++;
-    const { raw } = await result.usage;
-    reported += Number(raw?.["total_tokens"]);
-  };
-  await Promise.all(Array.from({ length: STREAMS }, stream));
-  await client.flush();
-
-  const { usedUnits, heldUnits } = await client.usage.get({ customer });
-  console.log(`${STREAMS - refused} streams ran, ${refused} were refused`);
-  console.log(
-    `limit ${LIMIT}, reported by the server ${reported}, billed ${usedUnits}, still held ${heldUnits}`,
-  );
-  const hasPassed =
-    refused > 0 && refused < STREAMS && reported <= LIMIT && usedUnits === reported && heldUnits === 0;
+  let hasPassed = true;
+  for (const [customer, run] of Object.entries(CLIENTS)) {
+    if (customer.endsWith("Python") && python === undefined) {
+      console.log(`${customer}: skipped, because no python3 with the openai package was found`);
+      continue;
+    }
+    await client.customers.upsert(customer, { limits: { tokens: LIMIT } });
+    const { secret: apiKey } = await client.call("createCustomerKey", { externalId: customer });
+    const results = await run({
+      client,
+      customer,
+      apiKey,
+      modelUrl,
+      gatewayUrl: `${url}/api/gateway`,
+      python: python ?? "",
+    });
+    await client.flush();
+    const ran = results.filter((tokens) => tokens !== null);
+    const refused = results.length - ran.length;
+    const reported = ran.reduce((sum, tokens) => sum + tokens, 0);
+    const { usedUnits, heldUnits } = await client.usage.get({ customer });
+    console.log(
+      `${customer}: ${ran.length} ran, ${refused} refused; ` +
+        `limit ${LIMIT}, reported by the server ${reported}, billed ${usedUnits}, still held ${heldUnits}`,
+    );
+    hasPassed &&=
+      refused > 0 && ran.length > 0 && reported <= LIMIT && usedUnits === reported && heldUnits === 0;
+  }
   console.log(hasPassed ? "passed" : "FAILED");
   return hasPassed ? 0 : 1;
 }

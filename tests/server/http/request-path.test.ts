@@ -88,7 +88,7 @@ describe("what is no path here is none", () => {
   });
 });
 
-const OWN_IDS = /\{(?:key|externalId)\}/g;
+const OWN_IDS = /\{(?:key|name|externalId)\}/g;
 const pathsWithOwnIds = new Set(routes.map(({ path }) => path).filter((path) => path.match(OWN_IDS)));
 
 test.each([...pathsWithOwnIds])("%s accepts percent-encoded ids", (path) => {
