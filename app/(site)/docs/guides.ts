@@ -11,6 +11,7 @@ export interface Guide {
 const ORDER = [
   "quickstart",
   "concepts",
+  "gateway",
   "sdk",
   "usage-and-customers",
   "pricing",
