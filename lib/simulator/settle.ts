@@ -46,7 +46,8 @@ export async function settleDown(scene: Scene): Promise<void> {
   await machine.sleep(2 * MINUTE_MS);
   await operate(world, "ops:reconcile");
   await operate(world, "ops:audit");
-  await machine.sleep(10 * SECOND_MS);
+  // The reconciler hands a Stripe meter that differs to the next run of the reporter.
+  await machine.sleep(MINUTE_MS + 10 * SECOND_MS);
   await awaitRuns(world);
 }
 
