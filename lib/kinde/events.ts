@@ -1,9 +1,9 @@
 import { personName } from "./person-name.ts";
 import { isRecord } from "../inbox/event.ts";
 import { parseEventNs } from "../inbox/event-time.ts";
-import type { PaymentFact, PlanFact } from "../inbox/facts.ts";
+import type { PaymentFact } from "../inbox/facts.ts";
 import { EventFieldError, object, optionalObject, optionalText, text } from "../inbox/fields.ts";
-import { type EventContent, ORGANIZATION_REASON, type ReadEvent, type Subject } from "../inbox/read-event.ts";
+import { type EventContent, type ReadEvent, type Subject } from "../inbox/read-event.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 type Identity = { readonly eventId: string; readonly atNs: bigint };

@@ -189,7 +189,7 @@ async function memoryWithStreams(stack: TempStack, { port, requestOf }: Target):
 
 /** Creates the model and the customers, each with a key of its own. */
 async function setUp({ url, operatorKey }: TempStack, modelUrl: string) {
-  const call = async (method: string, path: string, token: string, body?: object) => {
+  const call = async (method: "GET" | "POST" | "PUT", path: string, token: string, body?: object) => {
     const client = createApiClient({ url, connections: 1, timeoutMs: 60_000 });
     return await mustCall(client, { method, path, token, body }).finally(() => client.close());
   };

@@ -3,9 +3,9 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { createOpenAICompatible } from "@ai-sdk/openai-compatible";
-import Anthropic from "@anthropic-ai/sdk";
+import Anthropic, { APIError as AnthropicError } from "@anthropic-ai/sdk";
 import { streamText, wrapLanguageModel } from "ai";
-import OpenAI from "openai";
+import OpenAI, { APIError as OpenAIError } from "openai";
 import { holdfastMiddleware, refusalResponse } from "../../lib/sdk/ai/index.ts";
 import type { Holdfast } from "../../lib/sdk/index.ts";
 
@@ -83,7 +83,7 @@ function openai({ gatewayUrl, apiKey }: Setup): OpenAI {
 
 function inParallel(call: () => Promise<number | null>): Promise<Reported> {
   const orRefused = (error: unknown): null => {
-    const isApiError = error instanceof OpenAI.APIError || error instanceof Anthropic.APIError;
+    const isApiError = error instanceof OpenAIError || error instanceof AnthropicError;
     if (isApiError && (error.status === 402 || error.status === 429)) return null;
     throw error;
   };

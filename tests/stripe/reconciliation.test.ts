@@ -13,11 +13,11 @@ async function openReported() {
   return {
     ...world,
     /** Reconciles, and returns the newest evidence. */
-    async reconcile() {
+    async reconcile(this: void) {
       await operator("POST /ops/reconcile", { accountId });
       return (await operator(`GET /ops/evidence?accountId=${accountId}`)).evidence[0];
     },
-    async decide(fields: object = {}) {
+    async decide(this: void, fields: object = {}) {
       const [{ id }] = await world.reviews();
       return await operator(`POST /ops/reviews/${id}/decide`, {
         decision: "accept",
