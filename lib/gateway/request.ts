@@ -127,7 +127,11 @@ export function estimateRequest(api: Api, body: Fields): InputEstimate {
       if (others !== "{}") content.structured += others;
     }
   };
-  for (const name of PROSE_FIELDS) add(body[name]);
+  for (const name of PROSE_FIELDS) {
+    add(body[name]);
+    // A plain string, such as `input` or `system`, becomes a message with its own template tokens.
+    if (api !== "embeddings" && typeof body[name] === "string") content.messages++;
+  }
   for (const name of SCHEMA_FIELDS) if (body[name]) content.structured += JSON.stringify(body[name]);
   const { low, likely, high } = estimateInput(content);
   const exact = api === "embeddings" ? tokenIds : 0;

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { estimateRequest } from "../../../lib/gateway/request.ts";
 import { gatewaySettingsOf } from "../../../lib/server/gateway/settings.ts";
 import { HI, json, openGateway, UPSTREAM_KEY } from "./harness.ts";
 
@@ -8,6 +9,14 @@ const USED = json({ usage: { prompt_tokens: 10, completion_tokens: 5 } });
 /** The hold for the input of `HI`. */
 const INPUT = 67;
 const thinking = (budget_tokens: number) => ({ thinking: { type: "enabled", budget_tokens } });
+
+test.each([
+  ["responses", { input: "Hi" }, { input: [{ role: "user", content: "Hi" }] }],
+  ["responses", { instructions: "Hi" }, { input: [{ role: "system", content: "Hi" }] }],
+  ["messages", { system: "Hi" }, { messages: [{ role: "user", content: "Hi" }] }],
+] as const)("%s: %j is estimated as a message", (api, short, long) => {
+  expect(estimateRequest(api, short)).toEqual(estimateRequest(api, long));
+});
 
 describe("the hold bounds the call", () => {
   test.each<[string, path: string, body: object, room: number, sent: object, header: string | null]>([
