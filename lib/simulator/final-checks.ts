@@ -152,8 +152,13 @@ function outsideUnits({ provider, checks }: World, meter: MeterRow): number {
   return (fixed?.["totalUnits"] ?? 0) as number;
 }
 
-function isClosed({ provider, clock }: World, meter: MeterRow): boolean {
-  const endedAtMs = provider.find(meter.agreementId!)?.endedAtMs ?? null;
+function isClosed({ provider, clock, checks }: World, meter: MeterRow): boolean {
+  // A link to Stripe ends in Holdfast, so only its own row has the time.
+  const link = [...checks.mirror.rows("agreements").values()].find(
+    (row) => row["provider"] === "stripe" && row["agreementId"] === meter.agreementId,
+  );
+  const endedAtMs =
+    provider.find(meter.agreementId!)?.endedAtMs ?? (link?.["untilMs"] as number | null | undefined) ?? null;
   return meter.cycleEndMs <= clock.nowMs() || (endedAtMs !== null && endedAtMs <= clock.nowMs());
 }
 
