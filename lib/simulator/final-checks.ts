@@ -68,7 +68,7 @@ export function checkRest(scene: Scene): void {
     checkMeter(scene, meter, sums);
     const units = meter.agreementId === null ? sums.entries.of(meter._id) : 0;
     check(
-      units === 0 || isReviewed(world, meter._id, units),
+      units === 0 || isReviewed(world, meter._id, units) || isCoveredByDecision(world, meter),
       "usage without an agreement eventually has a review",
       () => `${units} units: ${JSON.stringify(meter)}`,
     );
@@ -179,6 +179,19 @@ function isReviewed({ checks }: World, meterId: string, ledgerUnits: number): bo
         late?.ledgerUnits === ledgerUnits ||
         (late === null && detail.endsWith(`the ledger ${ledgerUnits}`)),
     );
+}
+
+/** While a customer has no agreement, one decision covers its further usage until the cycle ends. */
+function isCoveredByDecision({ checks, clock }: World, meter: MeterRow): boolean {
+  const nowMs = clock.nowMs();
+  const rows = (table: string): Row[] => [...checks.mirror.rows(table).values()];
+  const hasAgreement = rows("agreements").some(
+    (row) => row["accountId"] === meter.accountId && ((row["untilMs"] as number | null) ?? Infinity) > nowMs,
+  );
+  const isDecided = rows("reviews").some(
+    (row) => row["subject"] === meter._id && row["kind"] === "late_usage" && row["status"] === "decided",
+  );
+  return nowMs < meter.cycleEndMs && !hasAgreement && isDecided;
 }
 
 function checkActor(world: World, actor: Actor): void {
