@@ -34,7 +34,7 @@ export function negateParts({ units, includedUnits = 0, prepaidUnits = 0 }: Part
   return makeParts(0 - units, 0 - includedUnits, 0 - prepaidUnits);
 }
 
-/** All the usage, whoever pays. */
+/** The sum of billable, included and prepaid units. */
 export function usageOf({ units, includedUnits = 0, prepaidUnits = 0 }: Parts): number {
   return units + includedUnits + prepaidUnits;
 }

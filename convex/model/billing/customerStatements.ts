@@ -5,7 +5,7 @@ import { nextCursor } from "../../lib/lookups";
 import { listFeatures } from "../catalog/features";
 import { readStatement, statementValidator } from "./statement";
 
-/** Statements with their customers, for whoever sends the bills. */
+/** Statements with their customers, for billing systems. */
 
 /** A function has 4,096 reads. A statement needs a few, and more for each feature that was used. */
 const READS_MAX = 3_600;
