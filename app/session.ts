@@ -1,6 +1,11 @@
 import "../lib/server/auth/sign-in-environment.ts";
-import { getKindeServerSession } from "@kinde-oss/kinde-auth-nextjs/server";
+import { headers } from "next/headers";
 import { grantsOperator } from "../lib/kinde/permissions.ts";
+import { signedOperatorToken } from "../lib/server/auth/operator-session.ts";
+import { readSessionToken } from "../lib/server/auth/session-token.ts";
+import { processDeps } from "../lib/server/process-deps.ts";
+import { isStandalone } from "../lib/server/site.ts";
+import { OPERATOR_KEY_ACTOR } from "../lib/shared/operator-token.ts";
 
 /** Who is signed in, for pages behind proxy.ts, which has renewed and checked the tokens of this request. */
 export interface Session {
@@ -14,6 +19,17 @@ export interface Session {
 
 /** Null when the request carries no valid tokens, which behind proxy.ts means that it was asked for by a mistake. */
 export async function readSession(): Promise<Session | null> {
+  // Read first: it tells the build that the page depends on the request.
+  const token = readSessionToken({ headers: await headers() });
+  if (!isStandalone(process.env)) return await readKindeSession();
+  const accessToken = await signedOperatorToken(token, processDeps());
+  if (accessToken === null) return null;
+  return { userId: OPERATOR_KEY_ACTOR, name: "Operator", email: null, isOperator: true, accessToken };
+}
+
+async function readKindeSession(): Promise<Session | null> {
+  // The sign-in library cannot load without a tenant.
+  const { getKindeServerSession } = await import("@kinde-oss/kinde-auth-nextjs/server");
   const kinde = getKindeServerSession();
   const [user, accessToken, claims] = await Promise.all([
     kinde.getUser(),

@@ -1,10 +1,31 @@
 import type { AuthConfig } from "convex/server";
 import { normalizeOrigin } from "../lib/kinde/settings";
+import { OPERATOR_AUDIENCE, OPERATOR_ISSUER } from "../lib/shared/operator-token";
 
-/** Empty when there is no sign-in provider (`--api-only`). */
-const domain = normalizeOrigin(process.env.KINDE_ISSUER_URL ?? "");
+/** During a push, Convex throws when this file reads an unset variable. Both providers are optional. */
+function optional(name: string): string {
+  try {
+    return process.env[name] ?? "";
+  } catch {
+    return "";
+  }
+}
 
-/** Who may sign in: users of the Kinde tenant (or the emulator), by access tokens for the audience `convex`. */
-export default {
-  providers: domain === "" ? [] : [{ domain, applicationID: "convex" }],
-} satisfies AuthConfig;
+const domain = normalizeOrigin(optional("KINDE_ISSUER_URL"));
+const jwks = optional("HOLDFAST_OPERATOR_JWKS");
+
+const providers: AuthConfig["providers"] = [];
+// Users of the Kinde tenant or the emulator.
+if (domain !== "") providers.push({ domain, applicationID: "convex" });
+// Operators who signed in with the operator key (`--standalone`).
+if (jwks !== "") {
+  providers.push({
+    type: "customJwt",
+    issuer: OPERATOR_ISSUER,
+    applicationID: OPERATOR_AUDIENCE,
+    algorithm: "ES256",
+    jwks,
+  });
+}
+
+export default { providers } satisfies AuthConfig;

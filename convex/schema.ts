@@ -5,6 +5,7 @@ import { gateTables } from "./tables/gate";
 import { inboxTables } from "./tables/inbox";
 import { ledgerTables } from "./tables/ledger";
 import { operationTables } from "./tables/operations";
+import { sessionTables } from "./tables/sessions";
 
 export default defineSchema({
   ...catalogTables,
@@ -12,4 +13,5 @@ export default defineSchema({
   ...ledgerTables,
   ...inboxTables,
   ...operationTables,
+  ...sessionTables,
 });

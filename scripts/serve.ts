@@ -13,6 +13,8 @@ import { createSyncRelay } from "../lib/server/http/sync-relay.ts";
 import { runServer } from "../lib/server/http/run-server.ts";
 import { answerPolicy } from "../lib/server/http/content-security.ts";
 import { securityHeaders } from "../lib/server/http/security-headers.ts";
+import { standaloneRoutes } from "../lib/server/http/standalone-routes.ts";
+import { isStandalone } from "../lib/server/site.ts";
 import { CliError, parseOptions, runMain } from "./support/cli.mjs";
 import { ROOT } from "./support/root.ts";
 
@@ -49,9 +51,10 @@ await runMain("serve", async (argv) => {
       ? createSyncRelay({ engineUrl, siteUrl, trustedProxies, stop: stop.signal })
       : undefined;
   const headers = { ...securityHeaders, "Content-Security-Policy": answerPolicy({ isDevelopment: false }) };
+  const pageRoutes = isStandalone(process.env) ? standaloneRoutes : fastRoutes;
   const server = createWebServer(
     createFrontDoor({
-      routes: isApiOnly ? apiOnlyRoutes : fastRoutes,
+      routes: isApiOnly ? apiOnlyRoutes : pageRoutes,
       siteUrl,
       headers,
       rest: app?.getRequestHandler(),

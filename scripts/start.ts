@@ -31,6 +31,10 @@ const OPTIONS = {
   host: { type: "string", default: "127.0.0.1", help: "address to listen on" },
   "site-url": { type: "url", help: "public URL of the app; overrides KINDE_SITE_URL" },
   "api-only": { type: "boolean", help: "serve only the API and redirects, without pages or sign-in" },
+  standalone: {
+    type: "boolean",
+    help: "run without a sign-in provider; operators sign in with the operator key",
+  },
   "data-dir": { type: "string", default: ".holdfast", help: "directory for data and secrets" },
   "env-file": { type: "string", help: "load variables from this file; they override the environment" },
   "test-clock": { type: "boolean", help: "use a clock that `npm run clock` can advance; for test data only" },
@@ -75,11 +79,14 @@ function followStdin(onGone: () => void): void {
 
 function supervisorOptions(options: Parsed<typeof OPTIONS>): SupervisorOptions {
   if (options.dev && options["api-only"]) throw usageError("--api-only cannot be combined with --dev");
+  if (options.standalone && (options.dev || options["api-only"]))
+    throw usageError(`--standalone cannot be combined with ${options.dev ? "--dev" : "--api-only"}`);
+  const hasEmulator = !options["api-only"] && !options.standalone && !hasTenant(process.env);
   const convexUrl = convexUrlFrom(process.env.CONVEX_URL);
   checkPortsDiffer({
     "--port": options.port,
     ...(convexUrl === null ? { "--convex-port": options["convex-port"] } : {}),
-    ...(options["api-only"] || hasTenant(process.env) ? {} : { "--kinde-port": options["kinde-port"] }),
+    ...(hasEmulator ? { "--kinde-port": options["kinde-port"] } : {}),
   });
   if (convexUrl !== null && options["test-clock"]) {
     throw usageError("--test-clock requires the embedded engine; unset CONVEX_URL");
@@ -95,6 +102,7 @@ function supervisorOptions(options: Parsed<typeof OPTIONS>): SupervisorOptions {
     spoolFsync: options["spool-fsync"],
     dev: options.dev,
     apiOnly: options["api-only"],
+    standalone: options.standalone,
     convexUrl,
   };
 }

@@ -30,7 +30,7 @@ export default async function CustomerLayout({ children }: { children: ReactNode
   const { name, email, isOperator } = session;
   return (
     <Live convexUrl={browserConvexUrl(process.env) ?? ""}>
-      <AppShell name={name} email={email} isOperator={isOperator} current="app" sections={SECTIONS}>
+      <AppShell name={name} email={email} hasBothAreas={isOperator} current="app" sections={SECTIONS}>
         <AccountGate home="/app">
           <Arrivals />
           {children}

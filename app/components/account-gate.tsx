@@ -1,6 +1,6 @@
 "use client";
 
-import { useAction, useConvexAuth, useQuery } from "convex/react";
+import { useAction, useConvexAuth, useQueries, useQuery } from "convex/react";
 import { usePathname } from "next/navigation";
 import { type ReactNode, useEffect, useRef, useState } from "react";
 import { api } from "../../convex/_generated/api";
@@ -56,6 +56,17 @@ export function AccountGate({ home, children }: { home: "/app" | "/ops"; childre
     );
   }
   return <Loading what={isMissing ? "your new account" : "your account"} rows={6} />;
+}
+
+const VERIFY_SESSION = { session: { query: api.operatorSessions.verify, args: {} } };
+const NO_QUERIES = {};
+
+/** Shows the dashboard while the session of the operator key is open. */
+export function OperatorGate({ children }: { children: ReactNode }): ReactNode {
+  const { isLoading, isAuthenticated } = useConvexAuth();
+  const { session }: { session?: unknown } = useQueries(isAuthenticated ? VERIFY_SESSION : NO_QUERIES);
+  if ((!isLoading && !isAuthenticated) || session instanceof Error) return <SessionOver />;
+  return session === undefined ? <Loading what="the dashboard" rows={6} /> : children;
 }
 
 /** On every screen of the customer, before a refused job has to tell it. */

@@ -12,7 +12,8 @@ import { Toasts } from "./toast.tsx";
 export function AppShell(props: {
   name: string;
   email: string | null;
-  isOperator: boolean;
+  /** Whether the user has both an account and the dashboard. */
+  hasBothAreas: boolean;
   current: "app" | "ops";
   sections: readonly NavSection[];
   children: ReactNode;
@@ -71,8 +72,8 @@ export function AppShell(props: {
   );
 }
 
-function Areas({ isOperator, current }: { isOperator: boolean; current: "app" | "ops" }) {
-  if (!isOperator) return null;
+function Areas({ hasBothAreas, current }: { hasBothAreas: boolean; current: "app" | "ops" }) {
+  if (!hasBothAreas) return null;
   const [href, text] = current === "app" ? ["/ops", "Operations"] : ["/app", "Account"];
   return (
     <a href={href} className={buttonClass("secondary", "sm")}>

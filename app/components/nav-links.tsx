@@ -53,6 +53,8 @@ export interface NavSection {
   readonly href: string;
   readonly name: string;
   readonly icon: keyof typeof ICONS;
+  /** The heading above this section and the following ones of the same group. */
+  readonly group?: string;
 }
 
 export function NavLinks({ sections }: { sections: readonly NavSection[] }) {
@@ -72,16 +74,23 @@ export function NavLinks({ sections }: { sections: readonly NavSection[] }) {
     strip.scrollLeft += inner.left + inner.width / 2 - (outer.left + outer.width / 2);
   }, [current]);
   return (
-    <ul ref={list} className="flex gap-1 overflow-x-auto px-3 pb-2 lg:flex-col lg:pb-0">
-      {sections.map(({ href, name, icon }) => {
+    <ul ref={list} className="flex gap-1 overflow-x-auto px-3 pb-2 lg:flex-col lg:gap-0.5">
+      {sections.map(({ href, name, icon, group }, index) => {
         const Icon = ICONS[icon];
         return (
           <li key={href} className="shrink-0">
+            {group !== sections[index - 1]?.group && (
+              <p
+                className={`hidden px-2.5 pb-1 text-xs font-medium text-muted lg:block ${index > 0 ? "pt-3" : ""}`}
+              >
+                {group}
+              </p>
+            )}
             <Link
               href={href}
               prefetch={false}
               aria-current={href === current ? "page" : undefined}
-              className="flex h-9 items-center gap-2.5 rounded-md px-2.5 text-sm text-muted hover:bg-sunken hover:text-ink aria-[current=page]:bg-accent-soft aria-[current=page]:font-medium aria-[current=page]:text-accent"
+              className="flex h-9 items-center gap-2.5 rounded-md px-2.5 text-sm text-ink/80 lg:h-8 hover:bg-sunken hover:text-ink aria-[current=page]:bg-accent-soft aria-[current=page]:font-medium aria-[current=page]:text-accent"
             >
               <Icon aria-hidden className="size-4" />
               {name}

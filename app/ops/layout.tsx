@@ -1,40 +1,50 @@
 import type { Metadata } from "next";
 import { notFound, redirect } from "next/navigation";
 import type { ReactNode } from "react";
+import { browserConvexUrl, isStandalone } from "../../lib/server/site.ts";
+import { AccountGate, OperatorGate } from "../components/account-gate.tsx";
 import { AppShell } from "../components/app-shell.tsx";
-import { AccountGate } from "../components/account-gate.tsx";
 import { Live } from "../components/live.tsx";
 import type { NavSection } from "../components/nav-links.tsx";
 import { readSession } from "../session.ts";
-import { browserConvexUrl } from "../../lib/server/site.ts";
 
-export const metadata: Metadata = { title: "Operations" };
+export const metadata: Metadata = { title: "Dashboard" };
 
-const SECTIONS: readonly NavSection[] = [
-  { href: "/ops", name: "Overview", icon: "activity" },
-  { href: "/ops/lab", name: "Concurrency Lab", icon: "lab" },
-  { href: "/ops/engine-room", name: "Engine Room", icon: "shuffle" },
-  { href: "/ops/reconciliation", name: "Reconciliation", icon: "scale" },
-  { href: "/ops/reviews", name: "Reviews", icon: "review" },
-  { href: "/ops/inbox", name: "Inbox", icon: "inbox" },
-  { href: "/ops/drift", name: "Plan drift", icon: "events" },
-  { href: "/ops/accounts", name: "Accounts", icon: "users" },
-  { href: "/ops/product", name: "Product", icon: "card" },
-  { href: "/ops/webhooks", name: "Webhooks", icon: "bell" },
-  { href: "/ops/audit", name: "Audit", icon: "log" },
-  { href: "/ops/faults", name: "Faults", icon: "faults" },
-  { href: "/ops/settings", name: "Settings", icon: "settings" },
+const SECTIONS: readonly (NavSection & { readonly needsKinde?: true })[] = [
+  { group: "Business", href: "/ops", name: "Overview", icon: "gauge" },
+  { group: "Business", href: "/ops/accounts", name: "Customers", icon: "users" },
+  { group: "Business", href: "/ops/product", name: "Plans", icon: "card" },
+  { group: "Developers", href: "/ops/start", name: "Get started", icon: "play" },
+  { group: "Developers", href: "/ops/webhooks", name: "Webhooks", icon: "bell" },
+  { group: "Developers", href: "/ops/settings", name: "Settings", icon: "settings" },
+  { group: "Operations", href: "/ops/health", name: "Health", icon: "activity" },
+  { group: "Operations", href: "/ops/reconciliation", name: "Reconciliation", icon: "scale" },
+  { group: "Operations", href: "/ops/reviews", name: "Reviews", icon: "review" },
+  { group: "Operations", href: "/ops/inbox", name: "Inbox", icon: "inbox", needsKinde: true },
+  { group: "Operations", href: "/ops/drift", name: "Plan drift", icon: "events", needsKinde: true },
+  { group: "Operations", href: "/ops/audit", name: "Audit", icon: "log" },
+  { group: "Labs", href: "/ops/lab", name: "Concurrency Lab", icon: "lab" },
+  { group: "Labs", href: "/ops/engine-room", name: "Engine Room", icon: "shuffle" },
+  { group: "Labs", href: "/ops/faults", name: "Faults", icon: "faults", needsKinde: true },
 ];
 
-/** proxy.ts has answered 403 to others already; a page that is reached past it must not be open either. */
+/** proxy.ts has already refused other visitors. This is the second check. */
 export default async function OperatorLayout({ children }: { children: ReactNode }) {
   const session = await readSession();
   if (session === null) redirect("/api/auth/login?post_login_redirect_url=/ops");
   if (!session.isOperator) notFound();
+  const hasAccount = !isStandalone(process.env);
+  const hasKinde = (process.env.KINDE_ISSUER_URL ?? "") !== "";
+  const sections = SECTIONS.filter(({ needsKinde }) => hasKinde || !needsKinde);
+  const { name, email } = session;
   return (
     <Live convexUrl={browserConvexUrl(process.env) ?? ""}>
-      <AppShell name={session.name} email={session.email} isOperator current="ops" sections={SECTIONS}>
-        <AccountGate home="/ops">{children}</AccountGate>
+      <AppShell name={name} email={email} hasBothAreas={hasAccount} current="ops" sections={sections}>
+        {hasAccount ? (
+          <AccountGate home="/ops">{children}</AccountGate>
+        ) : (
+          <OperatorGate>{children}</OperatorGate>
+        )}
       </AppShell>
     </Live>
   );

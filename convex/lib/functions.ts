@@ -10,12 +10,20 @@ import {
   OPERATOR_PERMISSION,
 } from "../../lib/kinde/permissions";
 import { MINUTE_MS } from "../../lib/shared/durations";
+import { OPERATOR_ISSUER, OPERATOR_KEY_ACTOR } from "../../lib/shared/operator-token";
 import { equalInConstantTime } from "../../lib/shared/secrets";
 import type { Metadata } from "../../lib/usage/metadata";
 
 import { internal } from "../_generated/api";
 import type { Doc, Id } from "../_generated/dataModel";
-import { action, mutation, type MutationCtx, query, type QueryCtx } from "../_generated/server";
+import {
+  action,
+  type ActionCtx,
+  mutation,
+  type MutationCtx,
+  query,
+  type QueryCtx,
+} from "../_generated/server";
 import { withConflictRetry } from "./conflictRetry";
 import { findAccountOfUser, findCustomerAccount, findOrganization, findSurvivor } from "./lookups";
 import type { Scope } from "../tables/validators";
@@ -27,7 +35,7 @@ import type { Scope } from "../tables/validators";
  * - `account*`: on behalf of one account. Either our server vouches for an API key, or a signed-in customer calls
  *   with the token of the sign-in provider; both end in the same principal and the same owner checks.
  * - `operator*`: on behalf of an operator. Either our server vouches for the operator key, or the caller's token
- *   carries the permission `operate:holdfast`.
+ *   carries the permission `operate:holdfast`, or it belongs to an open session of the operator key.
  * - `service*`: the developer's backend, with a service key. With `onBehalfOf` that key also calls `account*`.
  * - `signedInAction`: anybody with a valid token, for the one call that makes the account.
  *
@@ -113,6 +121,7 @@ function vouchedKey({ serverSecret, keyHash }: Vouched): string | null {
 async function requireSignedIn(ctx: Pick<QueryCtx, "auth">): Promise<SignedIn> {
   const identity = await ctx.auth.getUserIdentity();
   if (identity === null) refuse("unauthorized", "Sign in to continue");
+  if (identity.issuer === OPERATOR_ISSUER) refuse("forbidden", "An operator session has no customer account");
   const orgCode = identity["org_code"];
   return {
     kindeUserId: identity.subject,
@@ -127,15 +136,45 @@ function isOperatorKey(keyHash: string): boolean {
   return expected !== "" && equalInConstantTime(expected, keyHash);
 }
 
-async function checkOperator(ctx: Pick<QueryCtx, "auth">, args: Vouched): Promise<{ actor: string }> {
+/** The session that the caller's token names, if the token was issued for the operator key. */
+export async function operatorSessionId(ctx: Pick<QueryCtx, "auth">): Promise<string | null> {
+  const identity = await ctx.auth.getUserIdentity();
+  return identity?.issuer === OPERATOR_ISSUER ? identity.subject : null;
+}
+
+/** Throws `unauthorized` after a sign-out, or once the operator key has been replaced. */
+export async function requireOperatorSession(
+  ctx: Pick<QueryCtx, "db">,
+  sessionId: string,
+): Promise<Id<"operatorSessions">> {
+  const id = ctx.db.normalizeId("operatorSessions", sessionId);
+  const session = id === null ? null : await ctx.db.get(id);
+  if (session === null || !isOperatorKey(session.keyHash))
+    refuse("unauthorized", "Your session has ended. Sign in again");
+  return session._id;
+}
+
+interface Operator {
+  readonly actor: string;
+  /** Null when the caller has a session instead of the key. */
+  readonly keyHash: string | null;
+}
+
+async function checkOperator(ctx: QueryCtx | ActionCtx, args: Vouched): Promise<Operator> {
   const keyHash = vouchedKey(args);
-  if (keyHash === null) {
-    const signedIn = await requireSignedIn(ctx);
-    if (!signedIn.isOperator) refuse("forbidden", `The ${OPERATOR_PERMISSION} permission is required`);
-    return { actor: signedIn.kindeUserId };
+  if (keyHash !== null) {
+    if (!isOperatorKey(keyHash)) refuse("forbidden", "The operator key is required");
+    return { actor: OPERATOR_KEY_ACTOR, keyHash };
   }
-  if (!isOperatorKey(keyHash)) refuse("forbidden", "The operator key is required");
-  return { actor: "operator key" };
+  const sessionId = await operatorSessionId(ctx);
+  if (sessionId !== null) {
+    if ("db" in ctx) await requireOperatorSession(ctx, sessionId);
+    else await ctx.runQuery(internal.operatorSessions.requireOpen, { sessionId });
+    return { actor: OPERATOR_KEY_ACTOR, keyHash };
+  }
+  const signedIn = await requireSignedIn(ctx);
+  if (!signedIn.isOperator) refuse("forbidden", `The ${OPERATOR_PERMISSION} permission is required`);
+  return { actor: signedIn.kindeUserId, keyHash };
 }
 
 /** The key with this hash, revoked or not. */

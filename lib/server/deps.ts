@@ -14,6 +14,8 @@ export interface LogEvent {
 /** What the handlers need from the outside; the process gives the real things, tests give their own. */
 export interface ServerDeps {
   readonly convex: ConvexGateway;
+  /** Signs the tokens of operators and of hosted usage pages. */
+  readonly serverSecret: string;
   /** The access token of the signed-in session behind a request, unchecked; null when there is none. */
   readonly readSessionToken: (request: PlainRequest) => string | null;
   /** The machine's time, by which callers wait. What the stack takes for now is `processClock`'s to say. */

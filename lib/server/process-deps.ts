@@ -28,6 +28,7 @@ export function processDeps(env: NodeJS.ProcessEnv = process.env): ServerDeps {
   }
   return {
     convex: kept.gateway,
+    serverSecret,
     readSessionToken,
     nowMs: Date.now,
     sleep: (ms) => sleep(ms),

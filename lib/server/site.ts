@@ -4,6 +4,22 @@ type AskedHeaders = Pick<Headers, "get">;
 
 const SCREENS = /^\/(?:app|ops|api\/auth)(?:\/|$)/;
 
+export const OPERATOR_SIGN_IN_PATH = "/ops/sign-in";
+
+/** Where to go after the operator's sign-in: the requested screen, and never another site. */
+export function operatorReturnPath(requested: unknown): string {
+  return typeof requested === "string" &&
+    /^\/ops(?:[/?]|$)/.test(requested) &&
+    !/\/\.|\\|\s/.test(requested.split("?")[0] ?? "")
+    ? requested
+    : "/ops";
+}
+
+/** Whether operators sign in with the operator key, and customers not at all. */
+export function isStandalone(env: Readonly<Record<string, string | undefined>>): boolean {
+  return env["HOLDFAST_STANDALONE"] === "1";
+}
+
 /** Where browsers open their sync socket: the site itself when it relays to the embedded engine, else the deployment. */
 export function browserConvexUrl(env: Readonly<Record<string, string | undefined>>): string | undefined {
   return env["HOLDFAST_SYNC_RELAY"] === "1" ? env["KINDE_SITE_URL"] : env["CONVEX_URL"];

@@ -1,5 +1,6 @@
 import { inboxFaults } from "../inbox/environment.ts";
 import { webFaults } from "../kinde/environment.ts";
+import { isStandalone } from "./site.ts";
 import { serverFaults } from "./web-environment.ts";
 
 /**
@@ -8,7 +9,8 @@ import { serverFaults } from "./web-environment.ts";
  * the inbox, which nobody would miss before the day it is needed.
  */
 export function endOnFaultySettings(host: Pick<NodeJS.Process, "env" | "stderr" | "exit">): void {
-  const faults = [...webFaults(host.env), ...serverFaults(host.env), ...inboxFaults(host.env)];
+  const signInFaults = isStandalone(host.env) ? [] : webFaults(host.env);
+  const faults = [...signInFaults, ...serverFaults(host.env), ...inboxFaults(host.env)];
   if (faults.length === 0) return;
   host.stderr.write(`holdfast: ${faults.map(({ message }) => message).join("; ")}\n`);
   host.exit(1);

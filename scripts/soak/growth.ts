@@ -54,6 +54,7 @@ const BOUNDS: Readonly<Record<string, { readonly by: string; readonly each: numb
   plans: 200,
   models: 500,
   webhookEndpoints: 10,
+  operatorSessions: 100,
   // Kept for two days; this allows one a minute.
   operationRuns: 2 * 24 * 60,
   idleChecks: 20,

@@ -2,6 +2,7 @@
 import { isLoopbackHost } from "../../lib/kinde-emulator/loopback.ts";
 import { browserFaults } from "../../lib/doctor/variables.ts";
 import { inboxFaults } from "../../lib/inbox/environment.ts";
+import { operatorJwks } from "../../lib/server/auth/operator-token.ts";
 import { proxyFaults } from "../../lib/server/rate-limit/client-address.ts";
 import {
   judgeOrigin,
@@ -43,6 +44,8 @@ export interface KindeStackOptions {
   readonly convexUrl: string | null;
   /** No pages and no sign-in. A configured tenant is still used for billing. */
   readonly apiOnly?: boolean;
+  /** Operators sign in with the operator key. A configured tenant is still used for billing. */
+  readonly standalone?: boolean;
   readonly dev?: boolean;
 }
 
@@ -60,6 +63,33 @@ export function hasTenant(env: Readonly<Record<string, string | undefined>>): bo
 
 /** Plans the provider of a stack. Throws CliError with one line for whatever could not work. */
 export function planKinde(options: KindeStackOptions): KindeStack {
+  return options.standalone ? planStandalone(options) : planProvider(options);
+}
+
+function planStandalone(options: KindeStackOptions): KindeStack {
+  const stack = planProvider({ ...options, apiOnly: true });
+  // The operator key travels in the sign-in form.
+  const problem = judgeOrigin(stack.siteUrl);
+  if (problem !== null) throw new CliError(`the site URL (--site-url or KINDE_SITE_URL) ${problem}`);
+  requireReachableDeployment(stack.siteUrl, options.convexUrl);
+  const relay = options.convexUrl === null ? "1" : "";
+  return {
+    ...stack,
+    webEnv: { ...stack.webEnv, HOLDFAST_STANDALONE: "1", HOLDFAST_SYNC_RELAY: relay },
+    functionsEnv: {
+      ...stack.functionsEnv,
+      HOLDFAST_OPERATOR_JWKS: operatorJwks(options.secrets.serverSecret),
+    },
+  };
+}
+
+function requireReachableDeployment(siteUrl: string, convexUrl: string | null): void {
+  const [unreached] = browserFaults({ KINDE_SITE_URL: siteUrl, CONVEX_URL: convexUrl ?? "" });
+  if (unreached === undefined) return;
+  throw new CliError(`${unreached.message}; use a public https URL, or unset it to use the embedded engine`);
+}
+
+function planProvider(options: KindeStackOptions): KindeStack {
   if (hasTenant(options.env)) return planTenant(options);
   const credentials = TENANT_CREDENTIALS.filter((name) => (options.env[name] ?? "") !== "");
   if (credentials.length > 0) {
@@ -90,7 +120,7 @@ function emulatorSiteUrl({ env, port }: KindeStackOptions): string {
   if (URL.canParse(siteUrl) && !isLoopback(new URL(siteUrl).hostname)) {
     throw new CliError(
       "KINDE_SITE_URL is a public address, where the passwordless emulator would let anyone sign in: " +
-        "set KINDE_ISSUER_URL and the other KINDE_* variables of a tenant, use --api-only, or unset the site URL",
+        "set KINDE_ISSUER_URL and the other KINDE_* variables of a tenant, use --standalone or --api-only, or unset the site URL",
     );
   }
   const problem = judgeOrigin(siteUrl);
@@ -105,12 +135,7 @@ function planTenant({ env, port, convexUrl, apiOnly, dev }: KindeStackOptions): 
   if (answer.kind === "faulty") {
     throw new CliError(answer.faults.map(({ message }) => message).join("; "));
   }
-  const [unreached] = browserFaults({ KINDE_SITE_URL: siteUrl, CONVEX_URL: convexUrl ?? "" });
-  if (unreached !== undefined && !apiOnly) {
-    throw new CliError(
-      `${unreached.message}; use a public https URL, or unset it to use the embedded engine`,
-    );
-  }
+  if (!apiOnly) requireReachableDeployment(siteUrl, convexUrl);
   const relays = convexUrl === null && !apiOnly && siteUrl.startsWith("https:");
   if (relays && dev && !isLoopback(new URL(siteUrl).hostname)) {
     throw new CliError("--dev cannot serve the embedded engine at a public KINDE_SITE_URL; use npm start");
@@ -144,7 +169,7 @@ function planEmulator(options: KindeStackOptions): KindeStack {
   if (!isLoopbackHost(host)) {
     throw new CliError(
       `--host ${host} would let anyone sign in as any user, because the Kinde emulator has no ` +
-        "passwords: set KINDE_ISSUER_URL and the other KINDE_* variables of a tenant, use --api-only, or " +
+        "passwords: set KINDE_ISSUER_URL and the other KINDE_* variables of a tenant, use --standalone or --api-only, or " +
         "omit --host",
     );
   }

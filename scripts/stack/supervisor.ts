@@ -1,5 +1,6 @@
 // From a data directory and two ports to a running stack, and back to nothing. scripts/start.ts is its command line.
 import { join } from "node:path";
+import { forDeployment, forShell, setVariable } from "../../lib/doctor/convex-commands.ts";
 import { isLoopbackHost } from "../../lib/kinde-emulator/loopback.ts";
 import { type LockOwner, takeLock } from "../../lib/shared/file-lock.ts";
 import { ensureBuilt } from "../build/next-build.ts";
@@ -33,6 +34,8 @@ export interface SupervisorOptions {
   readonly spoolFsync: boolean;
   readonly dev: boolean;
   readonly apiOnly: boolean;
+  /** Operators sign in with the operator key, and customers do not sign in. */
+  readonly standalone: boolean;
   /** A Convex deployment that runs elsewhere: then no local-convex is started. */
   readonly convexUrl: string | null;
 }
@@ -107,9 +110,11 @@ function noteOf({
   kindePort,
   dev,
   apiOnly,
+  standalone,
 }: SupervisorOptions): LockOwner["note"] {
   const engineUrl = convexUrl === null ? `http://${LOOPBACK}:${convexPort}` : "";
-  const emulatorUrl = apiOnly || hasTenant(process.env) ? "" : `http://${LOOPBACK}:${kindePort}`;
+  const emulatorUrl =
+    apiOnly || standalone || hasTenant(process.env) ? "" : `http://${LOOPBACK}:${kindePort}`;
   return { testClock, engineUrl, emulatorUrl, servesBuild: !dev };
 }
 
@@ -241,6 +246,8 @@ interface Running {
 function welcome(options: SupervisorOptions, { convexUrl, webUrl, secrets, kinde }: Running): string {
   const url = options.host === LOOPBACK || process.env.KINDE_SITE_URL ? kinde.siteUrl : webUrl;
   const emulated = kinde.emulator === null ? "" : " (emulator: sign in with any name, no password)";
+  const signIn = options.standalone ? `${url}/ops, with the operator key` : kinde.issuerUrl;
+  const jwks = options.convexUrl === null ? "" : kinde.functionsEnv["HOLDFAST_OPERATOR_JWKS"];
   return [
     "",
     "Holdfast runs.",
@@ -248,7 +255,12 @@ function welcome(options: SupervisorOptions, { convexUrl, webUrl, secrets, kinde
     `  API           ${url}/api/v1`,
     `  listening on  ${options.host}, port ${options.port}`,
     `  Convex        ${convexUrl}`,
-    `  sign-in       ${options.apiOnly ? "none (--api-only)" : kinde.issuerUrl}${emulated}`,
+    `  sign-in       ${options.apiOnly ? "none (--api-only)" : signIn}${emulated}`,
+    ...(jwks
+      ? [
+          `                first run: ${forDeployment(setVariable("HOLDFAST_OPERATOR_JWKS", forShell(jwks)), process.env)}`,
+        ]
+      : []),
     `  data          ${options.dataDir}`,
     `  operator key  in ${secrets.operatorKeyFile}`,
     ...(options.testClock ? ["  test clock    on; advance it with: npm run clock -- --advance 10m"] : []),

@@ -32,6 +32,7 @@ beforeAll(async () => {
   asService = { authorization: `Bearer ${(await createService(world)).secret}` };
   deps = {
     convex: createConvexGateway({ url: world.url, serverSecret: SERVER_SECRET }),
+    serverSecret: SERVER_SECRET,
     readSessionToken,
     nowMs: () => world.inside.nowMs(),
     sleep: () => Promise.resolve(),

@@ -62,6 +62,7 @@ export async function openProduct(
           }),
           {
             convex,
+            serverSecret: SERVER_SECRET,
             readSessionToken,
             nowMs: () => backend.nowMs(),
             sleep,

@@ -44,10 +44,10 @@ const ACTION = `
 `;
 
 describe("accepted", () => {
-  test("Holdfast's own functions, with the variable that auth.config needs", async () => {
+  test("Holdfast's own functions, whose auth.config needs no variable", async () => {
     const check = await checkPush(join(REPOSITORY, "convex"));
     expect(check.faults).toEqual([]);
-    expect(check.authConfigVariables).toEqual(["KINDE_ISSUER_URL"]);
+    expect(check.authConfigVariables).toEqual([]);
   });
 
   test("functions without argument and return validators", async () => {

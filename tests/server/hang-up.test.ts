@@ -80,6 +80,7 @@ beforeEach(async () => {
     elapsedMs: () => performance.now(),
     answered: () => undefined,
     newId: () => "error-id",
+    serverSecret: SERVER_SECRET,
     readSessionToken,
     log: () => undefined,
   };

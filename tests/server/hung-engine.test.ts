@@ -31,6 +31,7 @@ beforeEach(() => {
   const silent: ConvexGateway = { query: call, mutation: call, action: call };
   deps = {
     convex: gatherGateCalls(silent, Date.now),
+    serverSecret: "unused",
     readSessionToken,
     nowMs: Date.now,
     sleep,

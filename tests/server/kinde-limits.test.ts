@@ -57,6 +57,7 @@ beforeEach(async () => {
     elapsedMs: () => 0,
     answered: () => undefined,
     newId: () => "error-id",
+    serverSecret: SERVER_SECRET,
     readSessionToken,
     log: () => undefined,
   };

@@ -3,8 +3,8 @@
  * Argument and return validators are not asked for, as a push does not ask for them either.
  */
 import { basename, resolve } from "node:path";
-import { readAuthConfig } from "../auth-config.ts";
-import { bundleAuthConfig, bundleFunctions } from "../bundle.ts";
+import { readAuthConfig, strictEnv } from "../auth-config.ts";
+import { type Bundle, bundleAuthConfig, bundleFunctions } from "../bundle.ts";
 import { systemClock } from "../clock.ts";
 import { systemHost } from "../host.ts";
 import { evaluateBundle, mapStackOf } from "../modules.ts";
@@ -138,6 +138,7 @@ async function authConfigFaults(functionsDir: string, read: Set<string>): Promis
   );
   try {
     readAuthConfig(bundle, sandboxGlobals(NO_SYSCALLS, systemClock, env, systemHost), functionsDir);
+    if (loadsWithoutVariables(bundle, functionsDir)) read.clear();
     return [];
   } catch (error) {
     return [
@@ -147,6 +148,16 @@ async function authConfigFaults(functionsDir: string, read: Set<string>): Promis
         why: "A push loads it to read the sign-in providers.",
       },
     ];
+  }
+}
+
+/** True if the file reads no variable, or catches the error that an unset one throws. */
+function loadsWithoutVariables(bundle: Bundle, functionsDir: string): boolean {
+  try {
+    readAuthConfig(bundle, sandboxGlobals(NO_SYSCALLS, systemClock, strictEnv({}), systemHost), functionsDir);
+    return true;
+  } catch {
+    return false;
   }
 }
 

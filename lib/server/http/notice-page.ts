@@ -78,6 +78,21 @@ export const NOT_AN_OPERATOR: PlainResponse = noticePage({
   ],
 });
 
+export const DATABASE_UNAVAILABLE: PlainResponse = noticePage({
+  status: 503,
+  title: "The database is unavailable",
+  text: "Your session could not be checked. Reload this page in a moment.",
+  links: [{ href: "/api/health", name: "Check the server's health" }],
+  headers: { "retry-after": "2" },
+});
+
+export const SIGN_OUT_FAILED: PlainResponse = noticePage({
+  status: 503,
+  title: "You are still signed in",
+  text: "The database is unavailable, so your session could not be ended.",
+  links: [{ href: "/api/auth/logout", name: "Try again" }],
+});
+
 /** For whoever has signed in with a token that Convex takes from nobody. */
 export const WRONG_AUDIENCE: PlainResponse = noticePage({
   status: 503,

@@ -69,6 +69,8 @@ export class ClientLimits {
 
 /** Guessing is hopeless against 256 bits, and so is filling the log or the database with guesses. */
 export const FAILED_KEYS: LimitRule = { burst: 60, everyMs: SECOND_MS };
+/** A person pastes the operator key, so a few attempts are enough. */
+export const FAILED_OPERATOR_SIGN_INS: LimitRule = { burst: 10, everyMs: 6 * SECOND_MS };
 /** Sign-ins that have ended: a page asks for one file at a time. Apart from the keys, which have nothing to do with them. */
 export const FAILED_SESSIONS: LimitRule = { burst: 60, everyMs: SECOND_MS };
 /** Of one person, by pages that are asked for with an old token: a page asks for those it links to at the same time. */

@@ -5,6 +5,7 @@ import type { RenewalTurn } from "../auth/browser-token.ts";
 import {
   ClientLimits,
   FAILED_KEYS,
+  FAILED_OPERATOR_SIGN_INS,
   FAILED_SESSIONS,
   HEALTH_CHECKS,
   PUBLIC_PAGES,
@@ -172,13 +173,28 @@ export function keyGuard(bodyBytesMaxOf: (pathname: string) => number): Guard {
  * whoever else sends from its address.
  */
 export function webhookGuard(bodyBytesMax: number): Guard {
-  const rules: TurnRules = {
+  return bodyGuard(bodyBytesMax, {
     turns: new ClientTurns(REFUSED_WEBHOOKS),
     refuse: refusing("webhooks", asProblem),
     putOff: refusing("webhooks", busyProblem),
     mayProve: true,
     isFailure: (status) => (status >= 400 && status < 500) || status === 503,
-  };
+  });
+}
+
+/** For the operator's sign-in form. The right key is accepted even while others at the same address send wrong ones. */
+export function operatorSignInGuard(bodyBytesMax: number): Guard {
+  return bodyGuard(bodyBytesMax, {
+    turns: new ClientTurns(FAILED_OPERATOR_SIGN_INS),
+    refuse: refusing("sign_ins", asProblem),
+    putOff: refusing("sign_ins", busyProblem),
+    mayProve: true,
+    isFailure: (status) => status === 401 || status === 403,
+  });
+}
+
+/** Reads the body first, so that a slow client does not occupy a turn. */
+function bodyGuard(bodyBytesMax: number, rules: TurnRules): Guard {
   return {
     async admit(visit) {
       const request = await withBodyRead(visit.request, bodyBytesMax);

@@ -91,6 +91,7 @@ export async function openGateway(options: Options = {}) {
   const logged: LogEvent[] = [];
   const deps: ServerDeps = {
     convex,
+    serverSecret: "unused",
     readSessionToken: () => null,
     nowMs: () => product.backend.nowMs(),
     sleep: () => sleep(10),

@@ -43,6 +43,7 @@ export async function apiHarness(): Promise<ApiHarness> {
   let clockMs = startedAtMs;
   const deps: ServerDeps = {
     convex: createConvexGateway({ url: convex.url, serverSecret: SERVER_SECRET }),
+    serverSecret: SERVER_SECRET,
     readSessionToken,
     nowMs: () => clockMs,
     // oxlint-disable-next-line require-await -- stands in for a real wait

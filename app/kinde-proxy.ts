@@ -1,0 +1,62 @@
+import "../lib/server/auth/sign-in-environment.ts";
+import { withAuth } from "@kinde-oss/kinde-auth-nextjs/middleware";
+import { cookies } from "next/headers";
+import { type NextRequest, NextResponse } from "next/server";
+import { CONVEX_AUDIENCE } from "../lib/kinde/environment.ts";
+import { grantsOperator } from "../lib/kinde/permissions.ts";
+import { createSessionCheck } from "../lib/server/auth/session-check.ts";
+import { tokenCookieOptions } from "../lib/server/auth/session-cookies.ts";
+import { readTokenCookie } from "../lib/server/auth/session-token.ts";
+import type { PlainResponse } from "../lib/server/http/messages.ts";
+import { NOT_AN_OPERATOR, WRONG_AUDIENCE } from "../lib/server/http/notice-page.ts";
+import { signInHref } from "./components/sign-in-href.ts";
+
+interface Authorized extends NextRequest {
+  readonly kindeAuth: { readonly token: { readonly permissions?: unknown; readonly aud?: unknown } };
+}
+
+const authorized = withAuth(
+  (request: Authorized) => {
+    const { aud, permissions } = request.kindeAuth.token;
+    // Convex would refuse it, and the screens could only say that the session is over.
+    if (![aud].flat().includes(CONVEX_AUDIENCE)) return notice(WRONG_AUDIENCE);
+    const isForOperators = /^\/ops(?:\/|$)/.test(request.nextUrl.pathname);
+    if (isForOperators && !grantsOperator(permissions)) return notice(NOT_AN_OPERATOR);
+    return NextResponse.next({ request: { headers: request.headers } });
+  },
+  { isReturnToCurrentPage: true },
+) as (request: NextRequest) => Promise<NextResponse>;
+
+const notice = ({ status, headers, text }: PlainResponse) => new NextResponse(text, { status, headers });
+
+/** Made with the first screen: a build has no provider. */
+let mayBeRead: ReturnType<typeof createSessionCheck> | undefined;
+
+/** Redirects to Kinde without a session, renews tokens, and answers 403 on /ops without the operator permission. */
+export async function answerKindeScreen(request: NextRequest): Promise<NextResponse> {
+  mayBeRead ??= createSessionCheck(process.env.KINDE_ISSUER_URL ?? "", Date.now);
+  if (await mayBeRead(request.cookies)) {
+    const response = await authorized(request);
+    await keepSession(request);
+    return response;
+  }
+  if (request.method !== "GET" && request.method !== "HEAD") return new NextResponse(null, { status: 401 });
+  const { pathname, searchParams, origin } = request.nextUrl;
+  const href = signInHref(pathname, searchParams.toString());
+  return NextResponse.redirect(new URL(href, process.env.KINDE_SITE_URL ?? origin));
+}
+
+/**
+ * The sign-in library takes the cookies of the session away when a renewal goes wrong, also when the provider was only
+ * busy. A page that is open elsewhere still needs them: whether the session is over is for /api/session to find out.
+ */
+async function keepSession(request: NextRequest): Promise<void> {
+  const accessToken = readTokenCookie(request, "access_token");
+  if (accessToken === null) return;
+  const jar = await cookies();
+  for (const { name, value } of request.cookies.getAll()) {
+    if (!/^(?:access|id|refresh)_token\d*$/.test(name) || value === "" || jar.get(name)?.value !== "")
+      continue;
+    jar.set(name, value, tokenCookieOptions(accessToken, process.env));
+  }
+}

@@ -1,0 +1,22 @@
+import { showSignIn, signIn, signOut } from "../auth/operator-sign-in.ts";
+import { problemResponse } from "../api/answers.ts";
+import { operatorSignInGuard } from "../rate-limit/guards.ts";
+import { guarded } from "../with-deps.ts";
+import { type FastRoute, fastRoutes } from "./fast-path.ts";
+import { SMALL_BODY_BYTES_MAX } from "./small-body.ts";
+
+const at = (method: string, name: string): FastRoute["matches"] => {
+  return (pathname, asked) => asked === method && pathname === `/api/auth/${name}`;
+};
+
+/** The routes of `--standalone`: the operator key replaces every route of the Kinde sign-in library. */
+export const standaloneRoutes: readonly FastRoute[] = [
+  ...fastRoutes,
+  { matches: at("POST", "login"), handle: guarded(signIn), guard: operatorSignInGuard(SMALL_BODY_BYTES_MAX) },
+  { matches: at("GET", "login"), handle: (request) => Promise.resolve(showSignIn(request)) },
+  { matches: at("GET", "logout"), handle: guarded(signOut) },
+  {
+    matches: (pathname) => pathname.startsWith("/api/auth/"),
+    handle: () => Promise.resolve(problemResponse("not_found", "No route matches this path.")),
+  },
+];
