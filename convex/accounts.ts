@@ -20,9 +20,11 @@ const NAME_LENGTH_MAX = 200;
 
 const accountValidator = v.object({
   id: v.string(),
+  externalId: v.union(v.string(), v.null()),
   name: v.string(),
   email: v.union(v.string(), v.null()),
   createdAtMs: v.number(),
+  deletedAtMs: v.union(v.number(), v.null()),
   cycleAnchorMs: v.number(),
   cycleAnchorSource: anchorSourceValidator,
   jobsPerMinute: v.number(),

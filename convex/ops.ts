@@ -4,6 +4,12 @@ import { internal } from "./_generated/api";
 import type { Id } from "./_generated/dataModel";
 import { type ActionCtx, internalMutation } from "./_generated/server";
 import { auditBudgets, type Audited, auditedValidator } from "./model/gate/budgetAudit";
+import {
+  auditPageArgs,
+  type AuditPage,
+  auditPageValidator,
+  readAuditPage,
+} from "./model/operations/auditPages";
 import { noteRun } from "./model/operations/auditLog";
 import { operatorAction, operatorMutation, operatorQuery } from "./lib/functions";
 import {
@@ -97,6 +103,12 @@ export const getRun = operatorQuery({
     const run = id === null ? null : await ctx.db.get(id);
     return run === null ? null : await viewRun(ctx, run);
   },
+});
+
+export const auditLog = operatorQuery({
+  args: auditPageArgs,
+  returns: auditPageValidator,
+  handler: (ctx, args): Promise<AuditPage> => readAuditPage(ctx, args),
 });
 
 export const runStep = internalAction({

@@ -1,5 +1,8 @@
-import { v } from "convex/values";
+import { type Infer, v } from "convex/values";
 import { checkUnits } from "../lib/shared/units";
+import type { Doc } from "./_generated/dataModel";
+import type { QueryCtx } from "./_generated/server";
+import { externalIdOf } from "./model/accounts/accounts";
 import { recordAct } from "./model/operations/auditLog";
 import { operatorMutation, operatorQuery, refuse } from "./lib/functions";
 import { nextCursor } from "./lib/lookups";
@@ -13,6 +16,15 @@ import { applyStripeDecision, isStripeReview } from "./model/stripe/decisions";
 const LIST_LIMIT_MAX = 100;
 const NOTE_LENGTH_MAX = 2_000;
 
+const apiReviewValidator = reviewValidator.extend({ externalId: v.union(v.string(), v.null()) });
+
+async function viewForApi(
+  ctx: Pick<QueryCtx, "db">,
+  review: Doc<"reviews">,
+): Promise<Infer<typeof apiReviewValidator>> {
+  return { ...viewReview(review), externalId: await externalIdOf(ctx, review.accountId) };
+}
+
 /** Newest first. */
 export const list = operatorQuery({
   args: {
@@ -20,7 +32,7 @@ export const list = operatorQuery({
     cursor: v.union(v.string(), v.null()),
     limit: v.number(),
   },
-  returns: v.object({ reviews: v.array(reviewValidator), cursor: v.union(v.string(), v.null()) }),
+  returns: v.object({ reviews: v.array(apiReviewValidator), cursor: v.union(v.string(), v.null()) }),
   handler: async (ctx, { status, cursor, limit }) => {
     if (checkUnits("limit", limit, { minimum: 1, maximum: LIST_LIMIT_MAX }) !== null) {
       refuse("invalid", `limit must be a whole number from 1 to ${LIST_LIMIT_MAX}`);
@@ -30,7 +42,8 @@ export const list = operatorQuery({
       .withIndex("by_status", (q) => q.eq("status", status))
       .order("desc")
       .paginate({ numItems: limit, cursor });
-    return { reviews: page.page.map(viewReview), cursor: nextCursor(page) };
+    const reviews = await Promise.all(page.page.map((review) => viewForApi(ctx, review)));
+    return { reviews, cursor: nextCursor(page) };
   },
 });
 
@@ -49,7 +62,7 @@ export const decide = operatorMutation({
     note: v.optional(v.string()),
   },
   returns: v.union(
-    v.object({ kind: v.literal("decided"), review: reviewValidator, entries: v.number() }),
+    v.object({ kind: v.literal("decided"), review: apiReviewValidator, entries: v.number() }),
     v.object({ kind: v.literal("refused"), code: v.string(), message: v.string() }),
     notFoundValidator,
   ),
@@ -93,6 +106,10 @@ export const decide = operatorMutation({
       });
     }
     const entries = decided.kind === "decided" ? decided.entries.length : 0;
-    return { kind: "decided" as const, review: viewReview((await ctx.db.get(review._id))!), entries };
+    return {
+      kind: "decided" as const,
+      review: await viewForApi(ctx, (await ctx.db.get(review._id))!),
+      entries,
+    };
   },
 });

@@ -4,7 +4,7 @@ import { JOBS_PER_MINUTE_DEFAULT, JOBS_PER_MINUTE_MAX } from "../../../lib/gate/
 import { parseAnchor } from "../../../lib/billing/cycle";
 import { checkUnits } from "../../../lib/shared/units";
 import type { Doc, Id } from "../../_generated/dataModel";
-import type { MutationCtx } from "../../_generated/server";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { allowances } from "./allowances";
 import { refuse } from "../../lib/functions";
 import { fixedAgreement } from "../../../lib/billing/provider";
@@ -87,5 +87,15 @@ export function checkRate(jobsPerMinute: number): void {
 
 export function viewAccount(account: Doc<"accounts">, jobsPerMinute: number = JOBS_PER_MINUTE_DEFAULT) {
   const { _id: id, name, email, createdAtMs, cycleAnchorMs, cycleAnchorSource, provider } = account;
-  return { id, name, email, createdAtMs, cycleAnchorMs, cycleAnchorSource, jobsPerMinute, provider };
+  const { externalId = null, deletedAtMs } = account;
+  const cycle = { cycleAnchorMs, cycleAnchorSource };
+  return { id, externalId, name, email, createdAtMs, deletedAtMs, ...cycle, jobsPerMinute, provider };
+}
+
+/** Read at each request and never copied, because a deletion erases it. */
+export async function externalIdOf(
+  ctx: Pick<QueryCtx, "db">,
+  accountId: Id<"accounts"> | null,
+): Promise<string | null> {
+  return (accountId === null ? null : await ctx.db.get(accountId))?.externalId ?? null;
 }

@@ -214,11 +214,18 @@ export const entry = z
 
 const cycleSpan = z.object({ name: z.string(), startMs: z.number(), endMs: z.number() });
 
+export const accountExternalId = z
+  .string()
+  .nullable()
+  .describe("Your id for the customer. Null if there is none, or if the customer was deleted");
+
 export const account = z.object({
   id: z.string(),
+  externalId: accountExternalId,
   name: z.string(),
   email: z.string().nullable(),
   createdAtMs: z.number(),
+  deletedAtMs: z.number().nullable().describe("When the customer was deleted"),
   cycleAnchorMs: z.number().describe("Cycles start on this day and time of each month, in UTC"),
   cycleAnchorSource: z.string(),
   jobsPerMinute: z.number().int(),

@@ -3,11 +3,11 @@ import { jsonResponse, problemResponse } from "./answers.ts";
 import * as schemas from "./ledger-ops-schemas.ts";
 import { route, type Route } from "./route.ts";
 
-const { evidence, reviews } = convexApi;
+const { evidence, ops, reviews } = convexApi;
 
 const NO_REVIEW = "Review not found.";
 
-/** Reviews and reconciliation evidence. Each route needs the operator key. */
+/** Reviews, reconciliation evidence and the audit log. Each route needs the operator key. */
 export const ledgerOpsRoutes: readonly Route[] = [
   route({
     method: "GET",
@@ -57,6 +57,21 @@ export const ledgerOpsRoutes: readonly Route[] = [
     answers: { 200: { description: "A page of results, newest first", schema: schemas.evidencePage } },
     async handle({ query, backend }) {
       return jsonResponse(await backend.query(evidence.list, { ...query, cursor: query.cursor ?? null }));
+    },
+  }),
+  route({
+    method: "GET",
+    path: "/ops/audit-log",
+    operationId: "listAuditLog",
+    summary: "List the audit log",
+    tag: "Operations",
+    auth: "operator",
+    query: schemas.auditLogQuery,
+    answers: { 200: { description: "A page of entries, newest first", schema: schemas.auditLogPage } },
+    problems: ["not_found"],
+    async handle({ query: { since, cursor = null, ...query }, backend }) {
+      const sinceMs = since === undefined ? undefined : Date.parse(since);
+      return jsonResponse(await backend.query(ops.auditLog, { ...query, cursor, sinceMs }));
     },
   }),
 ];

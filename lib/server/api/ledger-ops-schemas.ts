@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { UNITS_MAX } from "../../shared/units.ts";
-import { evidenceStatus } from "./answer-schemas.ts";
+import { accountExternalId, evidenceStatus } from "./answer-schemas.ts";
 import { pageQuery } from "./request-schemas.ts";
 
 /** What the operator's calls about the ledger take and answer. Requests are strict, answers are open. */
@@ -42,6 +42,13 @@ export const decideBody = z.strictObject({
     .describe("Required if the decision creates no ledger entries"),
 });
 export const evidenceQuery = pageQuery.extend({ accountId: id });
+export const auditLogQuery = pageQuery.extend({
+  accountId: id.optional().describe("Defaults to all entries"),
+  since: z.iso
+    .datetime({ offset: true })
+    .optional()
+    .describe("Only entries from this time on, such as `2026-01-31T12:00:00Z`"),
+});
 
 const verdict = z
   .enum(["match", "under_billed", "over_billed", "copy_differed", "closed_cycle_drift", "unreadable"])
@@ -104,6 +111,7 @@ export const review = z
     kind: z.string(),
     subject: z.string(),
     accountId: z.string().nullable(),
+    externalId: accountExternalId,
     detail: z.string(),
     late: lateUsage.nullable(),
     status: reviewStatus,
@@ -128,3 +136,17 @@ export const evidencePage = z.object({
   ),
   cursor: z.string().nullable(),
 });
+
+const auditEntry = z
+  .object({
+    id: z.string(),
+    atMs: z.number(),
+    actor: z.string().describe("The key, user or worker that acted"),
+    action: z.string().describe("Such as `api_key_revoked` or `account_deleted`. New actions may be added"),
+    accountId: z.string().nullable(),
+    externalId: accountExternalId,
+    details: z.record(z.string(), z.union([z.string(), z.number(), z.boolean(), z.null()])),
+  })
+  .describe("A change by an operator, a service or a customer, or an automatic repair");
+
+export const auditLogPage = z.object({ entries: z.array(auditEntry), cursor: z.string().nullable() });

@@ -380,6 +380,12 @@ const HAPPY_PATHS: readonly HappyPath[] = [
     status: 200,
   },
   {
+    operationId: "listAuditLog",
+    request: ["GET", "/ops/audit-log?since=1970-01-01T00:00:01Z"],
+    calls: ["ops:auditLog", { entries: [], cursor: null }, { sinceMs: 1_000, limit: 50, cursor: null }],
+    status: 200,
+  },
+  {
     operationId: "listEvidence",
     request: ["GET", `/ops/evidence?accountId=${ACCOUNT_ID}`],
     calls: [

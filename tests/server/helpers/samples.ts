@@ -44,6 +44,8 @@ export const room = {
 
 export const account = {
   id: ACCOUNT_ID,
+  externalId: null,
+  deletedAtMs: null,
   name: "First account",
   email: null,
   createdAtMs: 1_790_000_000_000,
@@ -239,6 +241,7 @@ export const review = {
   kind: "late_usage",
   subject: KEY_ID,
   accountId: ACCOUNT_ID,
+  externalId: "acme",
   detail: "clicks 2026-10 closed with 8 sent; the ledger has 10",
   late: { ledgerUnits: 10, sentUnits: 8, lateUnits: 2, maybeSentUnits: null },
   status: "open",
