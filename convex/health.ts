@@ -2,6 +2,7 @@ import { v } from "convex/values";
 
 import type { QueryCtx } from "./_generated/server";
 import { operatorQuery, serverQuery } from "./lib/functions";
+import { type Backlog, backlogValidator, readBacklog } from "./model/operations/backlog";
 import { latestRuns } from "./model/operations/idleChecks";
 import { afterArgs } from "./tables/validators";
 
@@ -23,6 +24,13 @@ const healthValidator = v.object({
 export const get = serverQuery({ args: afterArgs, returns: healthValidator, handler: readHealth });
 
 export const forOperators = operatorQuery({ args: afterArgs, returns: healthValidator, handler: readHealth });
+
+/** Separate from `forOperators`, which screens subscribe to: these rows change with every job. */
+export const backlog = operatorQuery({
+  args: afterArgs,
+  returns: backlogValidator,
+  handler: (ctx): Promise<Backlog> => readBacklog(ctx, Date.now()),
+});
 
 async function readHealth(ctx: Pick<QueryCtx, "db">) {
   const rows = await latestRuns(ctx);

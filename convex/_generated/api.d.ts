@@ -146,6 +146,8 @@ import type * as model_links_importLink from "../model/links/importLink.js";
 import type * as model_links_links from "../model/links/links.js";
 import type * as model_links_stats from "../model/links/stats.js";
 import type * as model_operations_auditLog from "../model/operations/auditLog.js";
+import type * as model_operations_auditPages from "../model/operations/auditPages.js";
+import type * as model_operations_backlog from "../model/operations/backlog.js";
 import type * as model_operations_displayNames from "../model/operations/displayNames.js";
 import type * as model_operations_idSearch from "../model/operations/idSearch.js";
 import type * as model_operations_idleChecks from "../model/operations/idleChecks.js";
@@ -359,6 +361,8 @@ declare const fullApi: ApiFromModules<{
   "model/links/links": typeof model_links_links;
   "model/links/stats": typeof model_links_stats;
   "model/operations/auditLog": typeof model_operations_auditLog;
+  "model/operations/auditPages": typeof model_operations_auditPages;
+  "model/operations/backlog": typeof model_operations_backlog;
   "model/operations/displayNames": typeof model_operations_displayNames;
   "model/operations/idSearch": typeof model_operations_idSearch;
   "model/operations/idleChecks": typeof model_operations_idleChecks;

@@ -1,6 +1,8 @@
 import { problemResponse } from "./api/answers.ts";
+import { BackendError, type ConvexGateway } from "./backend/convex.ts";
 import type { ServerDeps } from "./deps.ts";
 import type { Answer, PlainRequest } from "./http/messages.ts";
+import { stackStatus } from "./observability/stack-status.ts";
 import { ConfigurationError, logLine, processDeps } from "./process-deps.ts";
 
 /**
@@ -17,6 +19,15 @@ export function guarded(handler: (request: PlainRequest, deps: ServerDeps) => Pr
       logLine({ event: "not_configured", message: error.message });
       return problemResponse("unavailable", "This server is not configured yet.", { retryAfterMs: 5000 });
     }
-    return await handler(request, deps);
+    const { diskFault } = stackStatus();
+    return await handler(request, diskFault === null ? deps : { ...deps, convex: stoppedBackend(diskFault) });
   };
+}
+
+/** Stands in for the database while the supervisor waits for disk space, so that each 503 names the cause. */
+function stoppedBackend(diskFault: string): ConvexGateway {
+  const message = `The server cannot write its data: ${diskFault}. This request was not processed and is safe to retry`;
+  const refuse = (): Promise<never> =>
+    Promise.reject(new BackendError("refused", message, { refusedCode: "unavailable" }));
+  return { query: refuse, mutation: refuse, action: refuse };
 }

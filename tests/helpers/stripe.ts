@@ -39,6 +39,7 @@ export async function openStripe() {
     as,
     report,
     backend: () => product.backend,
+    convex: () => product.convex,
     link: (id: string, fields: object = {}) =>
       service(`PUT /customers/${id}`, { plan: "pro", stripeCustomerId: `cus_${id}`, ...fields }),
     /** Records an event and returns its key. */

@@ -1,11 +1,10 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { batchCounts } from "../../lib/server/backend/gate-batches.ts";
 import { toResponse } from "../../lib/server/http/messages.ts";
-import { heldBackCounts } from "../../lib/server/rate-limit/throttle-counts.ts";
-import { prometheusText, metricsResponse } from "../../lib/server/observability/metrics.ts";
+import { metricsResponse } from "../../lib/server/observability/metrics.ts";
 import {
   type AnsweredRequest,
   processRequestCounts,
-  RequestCounts,
   requestLine,
 } from "../../lib/server/observability/request-counts.ts";
 import { API_KEY, apiHarness } from "./helpers/api.ts";
@@ -69,6 +68,7 @@ describe("the metrics", () => {
   beforeEach(() => {
     vi.stubEnv("HOLDFAST_SPOOL_DIR", "");
     api.convex.on("health:forOperators", { value: { nowMs: 1_791_000_000_000, runs: [] } });
+    api.convex.on("health:backlog", { value: null });
   });
   afterEach(() => {
     vi.unstubAllEnvs();
@@ -111,20 +111,11 @@ describe("the metrics", () => {
   });
 
   test("have times in growing buckets that end with all", async () => {
-    const api = new RequestCounts();
     for (const elapsedMs of [1, 5, 6, 20_000]) {
-      api.add({ requestId: "r", operation: "settleJob", status: 200, elapsedMs });
+      processRequestCounts().add({ requestId: "r", operation: "settleJob", status: 200, elapsedMs });
     }
-    const text = await prometheusText({
-      atMs: 0,
-      api,
-      batches: { single: 1, batches: 2, batched: 9, turnedAway: 0 },
-      clicks: null,
-      linkCache: null,
-      webhooks: null,
-      heldBack: heldBackCounts(),
-      runs: [],
-    });
+    batchCounts().batched = 9;
+    const text = await (await ask("text/plain")).text();
     const bucket = (bound: string) =>
       Number(text.match(new RegExp(`_bucket\\{le="${bound}",operation="settleJob"\\} (\\d+)`))?.[1]);
     expect(["5", "10", "10000", "\\+Inf"].map(bucket)).toEqual([2, 3, 3, 4]);

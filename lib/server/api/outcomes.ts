@@ -2,6 +2,7 @@ import { refusalText } from "../../gate/refusal-text.ts";
 import { unreachable } from "../../shared/assert.ts";
 import type { z } from "zod";
 import type { PlainResponse } from "../http/messages.ts";
+import { refusalCounts } from "../observability/request-counts.ts";
 import { problemResponse } from "./answers.ts";
 import type { job, refusal } from "./answer-schemas.ts";
 
@@ -10,6 +11,7 @@ type Job = z.output<typeof job>;
 
 /** The answer to a refused admission, extension, charge or settle: status by code, what to do next, the numbers as members. */
 export function refusalResponse(refused: Refusal): PlainResponse {
+  refusalCounts()[refused.code] += 1;
   // The message of a refusal becomes the detail or an error with its path; the rest are its numbers.
   const { code, message: _message, ...numbers } = { message: "", ...refused };
   const retryAfter = "retryAfterMs" in refused ? { retryAfterMs: refused.retryAfterMs } : {};

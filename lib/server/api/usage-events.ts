@@ -10,6 +10,7 @@ import { BackendError } from "../backend/convex.ts";
 import type { ServerDeps } from "../deps.ts";
 import { refusal } from "./answer-schemas.ts";
 import { ApiProblem } from "./answers.ts";
+import { refusalCounts } from "../observability/request-counts.ts";
 import { refusalDetail } from "./outcomes.ts";
 import { externalIdSchema, featureField, metadataSchema, text, units } from "./request-schemas.ts";
 import type { CallerBackend } from "./route.ts";
@@ -94,9 +95,11 @@ async function recordFor(backend: CallerBackend, events: UsageEvent[], deps: Ser
     const outcome =
       waited.kind === "processed" ? waited : await backend.mutation(record, { events, skipRefresh: true });
     assert(outcome.kind === "processed", "skipRefresh never asks for a refresh");
-    return outcome.results.map((result) =>
-      result.status === "refused" ? { ...result, reason: refusalDetail(result.refusal) } : result,
-    );
+    return outcome.results.map((result) => {
+      if (result.status !== "refused") return result;
+      refusalCounts()[result.refusal.code] += 1;
+      return { ...result, reason: refusalDetail(result.refusal) };
+    });
   } catch (error) {
     const isBadCustomer =
       error instanceof BackendError && (error.refusedCode === "not_found" || error.refusedCode === "invalid");

@@ -28,10 +28,12 @@ export interface BatchCounts {
   turnedAway: number;
 }
 
+export const NO_BATCHES: Readonly<BatchCounts> = { single: 0, batches: 0, batched: 0, turnedAway: 0 };
+
 const kept = processValue<BatchCounts>("gate-batches");
 
 export function batchCounts(): BatchCounts {
-  return kept.get() ?? kept.set({ single: 0, batches: 0, batched: 0, turnedAway: 0 });
+  return kept.get() ?? kept.set({ ...NO_BATCHES });
 }
 
 interface Waiting {

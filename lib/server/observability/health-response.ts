@@ -1,13 +1,15 @@
-import { statfsSync } from "node:fs";
 import { jsonResponse } from "../api/answers.ts";
 import { checkHealth, type HealthReport } from "./health.ts";
+import { readDisk } from "./resources.ts";
+import { installationId } from "./server-setup.ts";
+import { stackStatus } from "./stack-status.ts";
 import type { PlainResponse } from "../http/messages.ts";
 import { processClock } from "../process-clock.ts";
 import { openRedirects } from "../redirect/deps.ts";
 import { ConfigurationError, processDeps } from "../process-deps.ts";
 import type { ConvexGateway } from "../backend/convex.ts";
 
-/** Who looks when this process is down may look again so soon: the health checks that anybody may make allow it. */
+/** The retry delay for a failed health check, within the rate limit for health checks. */
 const RETRY_AFTER_SECONDS = 5;
 
 /** The state of this process and of what it needs, asked for now. */
@@ -19,7 +21,8 @@ export async function currentHealth(): Promise<HealthReport> {
     spool: redirects?.spoolState() ?? null,
     oldestClickAtMs: clicks?.oldestQueuedAtMs ?? null,
     backlog: clicks && { queuedClicks: clicks.queued, files: clicks.segments },
-    freeDiskBytes: freeBytesAt(process.env.HOLDFAST_SPOOL_DIR),
+    freeDiskBytes: readDisk(process.env.HOLDFAST_SPOOL_DIR)?.freeBytes,
+    diskFault: stackStatus().diskFault,
     nowMs: () => processClock().nowMs(),
     elapsedMs: () => performance.now(),
     uptimeSeconds: () => process.uptime(),
@@ -32,20 +35,11 @@ export async function currentHealth(): Promise<HealthReport> {
  */
 export async function healthResponse(): Promise<PlainResponse> {
   const report = await currentHealth();
-  const answer = jsonResponse(report, report.status === "down" ? 503 : 200);
+  const { HOLDFAST_SERVER_SECRET: serverSecret } = process.env;
+  const installation = serverSecret ? installationId(serverSecret) : undefined;
+  const answer = jsonResponse({ ...report, installation }, report.status === "down" ? 503 : 200);
   if (report.status !== "down") return answer;
   return { ...answer, headers: { ...answer.headers, "retry-after": String(RETRY_AFTER_SECONDS) } };
-}
-
-function freeBytesAt(folder: string | undefined): number | undefined {
-  if (!folder) return undefined;
-  try {
-    const { bavail, bsize } = statfsSync(folder);
-    return bavail * bsize;
-  } catch {
-    // The spool part reports a folder that cannot be used.
-    return undefined;
-  }
 }
 
 function configuredGateway(): ConvexGateway | undefined {

@@ -73,6 +73,8 @@ export interface HealthDeps {
   readonly spool: SpoolState | null;
   readonly backlog?: Backlog;
   readonly freeDiskBytes?: number;
+  /** Why the supervisor keeps the database stopped, if it does. */
+  readonly diskFault?: string | null;
   /** When the oldest click happened that is not in the ledger yet; null when none waits. */
   readonly oldestClickAtMs: number | null;
   /** The time of day as this process has it, which is what its clicks are booked by. */
@@ -100,6 +102,7 @@ export async function checkHealth(deps: HealthDeps): Promise<HealthReport> {
     },
   });
   if (!deps.convex) return down("not configured");
+  if (deps.diskFault) return down(`stopped until the data directory is writable: ${deps.diskFault}`);
   const askedAtMs = deps.nowMs();
   let answer: HealthAnswer;
   try {

@@ -1,4 +1,5 @@
 import { Counter, Histogram, Registry } from "prom-client";
+import type { Refusal } from "../../gate/types.ts";
 import type { LogEvent } from "../deps.ts";
 import { processValue } from "../process-value.ts";
 
@@ -54,6 +55,33 @@ const kept = processValue<RequestCounts>("requests");
 
 export function processRequestCounts(): RequestCounts {
   return kept.get() ?? kept.set(new RequestCounts());
+}
+
+export type RefusalCounts = Record<Refusal["code"], number>;
+
+/** Every code starts at zero, so that a rate over the series includes its first refusal. */
+export const NO_REFUSALS: Readonly<RefusalCounts> = {
+  limit_reached: 0,
+  held_by_running_jobs: 0,
+  limit_unknown: 0,
+  rate_limited: 0,
+  no_plan: 0,
+  cycle_ended: 0,
+  payment_overdue: 0,
+  out_of_range: 0,
+  key_conflict: 0,
+};
+
+const refusals = processValue<RefusalCounts>("refusals");
+
+/** Jobs, extensions and usage events that the gate refused, by code. */
+export function refusalCounts(): RefusalCounts {
+  return refusals.get() ?? refusals.set({ ...NO_REFUSALS });
+}
+
+export function resetRequestCounts(): void {
+  kept.set(new RequestCounts());
+  refusals.set({ ...NO_REFUSALS });
 }
 
 /** The line of a log that has one for each request. */

@@ -1,0 +1,98 @@
+import { type Infer, v } from "convex/values";
+
+import type { Doc, Id } from "../../_generated/dataModel";
+import type { QueryCtx } from "../../_generated/server";
+import { allEndpoints } from "../alerts/queue";
+import { reportStateOf } from "../ledger/meterState";
+
+/* Work that is waiting, for the metrics. A scrape reads about 3,000 rows at most, whatever the size of the database. */
+
+/** Each count stops here. Ages are exact, because queues are read from their oldest row. */
+const COUNTED_MAX = 100;
+
+const deliveriesValidator = v.object({
+  /** The endpoint's id, or "alert_url" for HOLDFAST_ALERT_URL. */
+  endpoint: v.string(),
+  pending: v.number(),
+  oldestPendingAgeMs: v.number(),
+  failed: v.number(),
+});
+
+export const backlogValidator = v.object({
+  countedMax: v.number(),
+  reviews: v.object({ open: v.number(), oldestOpenAgeMs: v.number() }),
+  deliveries: v.array(deliveriesValidator),
+  reporting: v.object({ pendingMeters: v.number(), failingMeters: v.number(), lagMs: v.number() }),
+});
+export type Backlog = Infer<typeof backlogValidator>;
+
+type Reader = Pick<QueryCtx, "db">;
+
+export async function readBacklog(ctx: Reader, nowMs: number): Promise<Backlog> {
+  const reviews = await ctx.db
+    .query("reviews")
+    .withIndex("by_status", (q) => q.eq("status", "open"))
+    .take(COUNTED_MAX);
+  const endpointIds = [undefined, ...(await allEndpoints(ctx)).map(({ _id }) => _id)];
+  return {
+    countedMax: COUNTED_MAX,
+    reviews: { open: reviews.length, oldestOpenAgeMs: ageMs(reviews[0]?.openedAtMs, nowMs) },
+    deliveries: await Promise.all(endpointIds.map((id) => readDeliveries(ctx, id, nowMs))),
+    reporting: await readReporting(ctx, nowMs),
+  };
+}
+
+async function readDeliveries(
+  ctx: Reader,
+  endpointId: Id<"webhookEndpoints"> | undefined,
+  nowMs: number,
+): Promise<Infer<typeof deliveriesValidator>> {
+  const withStatus = (status: Doc<"alerts">["status"]): Promise<Doc<"alerts">[]> =>
+    ctx.db
+      .query("alerts")
+      .withIndex("by_endpoint_status", (q) => q.eq("endpointId", endpointId).eq("status", status))
+      .take(COUNTED_MAX);
+  const [pending, failed] = await Promise.all([withStatus("waiting"), withStatus("given_up")]);
+  return {
+    endpoint: endpointId ?? "alert_url",
+    pending: pending.length,
+    oldestPendingAgeMs: ageMs(pending[0]?.createdAtMs, nowMs),
+    failed: failed.length,
+  };
+}
+
+/** The lag has two sources: a queue that the reporter does not keep up with, and meters that the provider rejects. */
+async function readReporting(ctx: Reader, nowMs: number): Promise<Backlog["reporting"]> {
+  const earliest = await ctx.db.query("marks").withIndex("by_due").first();
+  // A failing meter waits for its retry, so it is at the far end of the queue.
+  const marks = await ctx.db.query("marks").withIndex("by_due").order("desc").take(COUNTED_MAX);
+  const failures = await Promise.all(marks.map((mark) => failingSinceMs(ctx, mark)));
+  const failingAgesMs = failures.flatMap((sinceMs) => (sinceMs === null ? [] : [ageMs(sinceMs, nowMs)]));
+  return {
+    pendingMeters: marks.length,
+    failingMeters: failingAgesMs.length,
+    lagMs: Math.max(ageMs(earliest?.dueAtMs, nowMs), ...failingAgesMs),
+  };
+}
+
+/** The time of the first entry after the meter's last confirmed report. Null unless its last attempt failed. */
+async function failingSinceMs(ctx: Reader, mark: Doc<"marks">): Promise<number | null> {
+  const { attempts, confirmed } = await reportStateOf(ctx, mark.meterId);
+  const meter = attempts === 0 ? null : await ctx.db.get(mark.meterId);
+  if (meter === null) return null;
+  const entry = await ctx.db
+    .query("entries")
+    .withIndex("by_account_feature_cycle", (q) =>
+      q
+        .eq("accountId", meter.accountId)
+        .eq("feature", meter.feature)
+        .eq("cycle", meter.cycle)
+        .gt("atMs", confirmed?.atMs ?? 0),
+    )
+    .first();
+  return entry?.atMs ?? mark._creationTime;
+}
+
+function ageMs(sinceMs: number | undefined, nowMs: number): number {
+  return sinceMs === undefined ? 0 : Math.max(0, Math.round(nowMs - sinceMs));
+}

@@ -1,0 +1,68 @@
+import { readFileSync, statfsSync, statSync } from "node:fs";
+import type { StackStatus } from "./stack-status.ts";
+
+export interface Disk {
+  readonly freeBytes: number;
+  readonly sizeBytes: number;
+}
+
+interface ProcessUsage {
+  readonly process: string;
+  /** Null for a process that is not running, and without /proc for all but this one. */
+  readonly memoryBytes: number | null;
+  /** Null without a supervisor. */
+  readonly restarts: number | null;
+}
+
+export interface Resources {
+  /** Null without a spool directory. */
+  readonly disk: Disk | null;
+  /** Null with a Convex deployment. */
+  readonly databaseBytes: number | null;
+  readonly processes: readonly ProcessUsage[];
+}
+
+/** Reads the operating system only, so it works while the engine is down. */
+export function readResources(
+  { processes, databaseFile }: StackStatus,
+  spoolDir: string | undefined,
+): Resources {
+  const { web, ...others } = processes;
+  return {
+    disk: readDisk(spoolDir),
+    databaseBytes: databaseFile === null ? null : sizeOf(databaseFile) + sizeOf(`${databaseFile}-wal`),
+    processes: [
+      { process: "web", memoryBytes: process.memoryUsage.rss(), restarts: web?.restarts ?? null },
+      ...Object.entries(others).map(([name, { pid, restarts }]) => ({
+        process: name,
+        memoryBytes: pid === null ? null : memoryOf(pid),
+        restarts,
+      })),
+    ],
+  };
+}
+
+export function readDisk(folder: string | undefined): Disk | null {
+  if (!folder) return null;
+  try {
+    const { bavail, blocks, bsize } = statfsSync(folder);
+    return { freeBytes: bavail * bsize, sizeBytes: blocks * bsize };
+  } catch {
+    // The health check's spool part reports a folder that cannot be used.
+    return null;
+  }
+}
+
+function sizeOf(file: string): number {
+  return statSync(file, { throwIfNoEntry: false })?.size ?? 0;
+}
+
+function memoryOf(pid: number): number | null {
+  try {
+    const kib = /^VmRSS:\s*(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, "latin1"))?.[1];
+    return kib === undefined ? null : Number(kib) * 1024;
+  } catch {
+    // The process has just exited, or the system has no /proc.
+    return null;
+  }
+}

@@ -1,0 +1,31 @@
+import { batchCounts, NO_BATCHES } from "../backend/gate-batches.ts";
+import { processValue } from "../process-value.ts";
+import { resetRequestCounts } from "./request-counts.ts";
+
+/** What only the supervisor knows. It sends this to the web process over IPC, which also works when the disk is full. */
+export interface StackStatus {
+  /** By name. `pid` is null while the process is not running. */
+  readonly processes: Readonly<Record<string, { readonly pid: number | null; readonly restarts: number }>>;
+  /** Null with a Convex deployment. */
+  readonly databaseFile: string | null;
+  /** Why the data directory cannot be written, while the engine waits for it. */
+  readonly diskFault: string | null;
+  readonly isWarmingUp: boolean;
+}
+
+const UNSUPERVISED: StackStatus = { processes: {}, databaseFile: null, diskFault: null, isWarmingUp: false };
+
+const kept = processValue<StackStatus>("stack-status");
+
+export function stackStatus(): StackStatus {
+  return kept.get() ?? UNSUPERVISED;
+}
+
+/** Counters restart when the warm-up ends, so that its jobs do not appear as traffic. */
+export function setStackStatus(status: StackStatus): void {
+  if (stackStatus().isWarmingUp && !status.isWarmingUp) {
+    resetRequestCounts();
+    Object.assign(batchCounts(), NO_BATCHES);
+  }
+  kept.set(status);
+}

@@ -1,0 +1,60 @@
+import { spawnSync } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { ROOT } from "../../scripts/support/root.ts";
+import { withTempFolder } from "../../scripts/support/temp/engine.ts";
+import { hasPromtool } from "../helpers/prometheus.ts";
+
+const RULES = join(ROOT, "deploy/prometheus/alerts.yml");
+
+/** Each series has one sample a minute for half an hour: `healthy` raises nothing, `faulty` raises the alert. */
+const CASES: [alert: string, series: string, healthy: string, faulty: string][] = [
+  ["Unreachable", 'up{job="holdfast"}', "1x28 0 1", "0x30"],
+  ["DatabaseDown", "holdfast_database_up", "1x29 0", "0x30"],
+  ["ServerErrors", 'holdfast_api_requests_total{status="503"}', "0+1x30", "0+10x30"],
+  ["LimitsUnknown", 'holdfast_refusals_total{code="limit_unknown"}', "0x25 9x4", "0+1x30"],
+  ["DiskLow", "holdfast_disk_free_bytes", "2e10x30", "9e9x30"],
+  ["Restarting", 'holdfast_process_restarts_total{process="web"}', "0x15 1x14", "0+1x30"],
+  ["MemoryHigh", 'holdfast_process_resident_memory_bytes{process="web"}', "4e8x30", "2e9x30"],
+  ["WorkerUnhealthy", 'holdfast_worker_healthy{name="sweeper"}', "1x30", "0x30"],
+  ["ReviewOpen", "holdfast_reviews_open", "0x25 1x4", "1x30"],
+  ["DeliveriesDelayed", 'holdfast_deliveries_oldest_pending_seconds{endpoint="a"}', "60x30", "0+60x30"],
+  ["DeliveriesFailed", 'holdfast_deliveries_failed{endpoint="a"}', "3x30", "3x15 4x14"],
+  ["ReportingLag", "holdfast_reporting_lag_seconds", "55x30", "0+60x30"],
+];
+const BACKGROUND = [
+  { series: 'holdfast_api_requests_total{status="200"}', values: "0+100x30" },
+  { series: "holdfast_disk_size_bytes", values: "1e11x30" },
+];
+
+function scenario(faultyAlert: string) {
+  const series = CASES.map(([alert, name, healthy, faulty]) => ({
+    series: name,
+    values: alert === faultyAlert ? faulty : healthy,
+  }));
+  const firing = faultyAlert === "" ? [] : [{ labels: `{alertname="Holdfast${faultyAlert}"}`, value: 1 }];
+  return {
+    interval: "1m",
+    input_series: [...BACKGROUND, ...series],
+    promql_expr_test: [
+      { expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: "30m", exp_samples: firing },
+    ],
+  };
+}
+
+test.skipIf(!hasPromtool)("each alert rule fires for its fault and for no other", async () => {
+  const alerts = CASES.map(([alert]) => alert);
+  expect(readFileSync(RULES, "utf8").match(/(?<=alert: Holdfast)\w+/g)).toEqual(alerts);
+  await withTempFolder(async (folder) => {
+    const file = join(folder, "tests.yml");
+    writeFileSync(file, JSON.stringify({ rule_files: [RULES], tests: ["", ...alerts].map(scenario) }));
+    for (const args of [
+      ["check", "rules", "--lint-fatal", RULES],
+      ["test", "rules", file],
+    ]) {
+      const { status, stderr } = spawnSync("promtool", args, { encoding: "utf8" });
+      expect({ status, stderr }).toEqual({ status: 0, stderr: "" });
+    }
+  });
+});
