@@ -18,6 +18,7 @@ const OPTIONS = {
     default: ".holdfast",
     help: "directory containing the server secret and operator key",
   },
+  "site-url": { type: "url", help: "public URL of the server; overrides KINDE_SITE_URL" },
   timeout: { type: "duration", default: 10_000, help: "timeout for each request" },
   "api-only": { type: "boolean", help: "check a server that runs with --api-only and needs no tenant" },
   json: { type: "boolean", help: "print the results as JSON only" },
@@ -30,18 +31,22 @@ If none of the variables is set, the installation uses the local Kinde emulator 
 
 const LOCAL =
   "neither KINDE_* nor CONVEX_URL is set, and a local installation with the Kinde emulator needs no checks";
-const NO_SITE = "the address of the server is unknown; set KINDE_SITE_URL to check it";
+const NO_SITE = "the address of the server is unknown; pass --site-url or set KINDE_SITE_URL to check it";
 
 async function main(options: Parsed<typeof OPTIONS>): Promise<number> {
   const file = options["env-file"];
-  const env = file === undefined ? process.env : { ...process.env, ...readEnvFile(file) };
+  const env = { ...process.env, ...(file === undefined ? {} : readEnvFile(file)) };
+  if (options["site-url"] !== undefined) env["KINDE_SITE_URL"] = options["site-url"];
+  const mode = options["api-only"] ? "api-only" : undefined;
   for (const warning of unknownVariableWarnings(env)) console.error(`doctor: ${warning}`);
   const dataDir = resolve(options["data-dir"]);
+  // As in npm start, the embedded engine ignores the variable.
+  const givenSecret = env["CONVEX_URL"] ? env["HOLDFAST_SERVER_SECRET"] : undefined;
   const secrets = {
-    serverSecret: env["HOLDFAST_SERVER_SECRET"] || secretIn(dataDir, "server-secret"),
+    serverSecret: givenSecret || secretIn(dataDir, "server-secret"),
     operatorKey: secretIn(dataDir, "operator-key"),
     places: {
-      serverSecretPlace: env["HOLDFAST_SERVER_SECRET"] ? GIVEN_SECRET_PLACE : join(dataDir, "server-secret"),
+      serverSecretPlace: givenSecret ? GIVEN_SECRET_PLACE : join(dataDir, "server-secret"),
       operatorKeyFile: join(dataDir, "operator-key"),
     },
   };
@@ -50,12 +55,10 @@ async function main(options: Parsed<typeof OPTIONS>): Promise<number> {
   };
   const isLocal = file === undefined && isLocalOnly(env);
   const probe = createProbe(fetch, options.timeout);
-  const steps = isLocal
-    ? []
-    : await runDoctor({ env, ...secrets, probe, nowMs: Date.now(), apiOnly: options["api-only"], onStep });
+  const steps = isLocal ? [] : await runDoctor({ env, ...secrets, probe, nowMs: Date.now(), mode, onStep });
   const stripe = await stripeSteps({ env, dataDir, ...secrets, timeoutMs: options.timeout });
   if (isLocal && stripe.length === 0) {
-    const reason = options["api-only"] ? NO_SITE : LOCAL;
+    const reason = mode === undefined ? LOCAL : NO_SITE;
     steps.push({ name: "tenant and deployment", ...skipped(reason) });
     console.log(options.json ? JSON.stringify({ ...summarize(steps), steps }, null, 2) : sentence(reason));
     return 0;

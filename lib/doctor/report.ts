@@ -36,6 +36,11 @@ export type FaultCode =
   | "auth_audience_differs"
   | "issuer_unreachable_for_convex"
   | "site_down"
+  | "secrets_missing"
+  | "other_installation"
+  | "emulator_running"
+  | "proxy_not_trusted"
+  | "forwarded_for_missing"
   | "stripe_key_refused"
   | "stripe_meter_missing"
   | "stripe_meter_unsuitable";

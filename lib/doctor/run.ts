@@ -16,6 +16,7 @@ import { checkIssuer, checkKeys } from "./issuer.ts";
 import { checkMachineToken, checkScopes, NEEDED_SCOPES } from "./machine.ts";
 import type { Probe } from "./probe.ts";
 import { type Finding, skipped, type Step } from "./report.ts";
+import { checkDataDir, checkInstallation, judgeEmulator, judgeProxies } from "./server.ts";
 import { sharedSettings } from "./shared-settings.ts";
 import { checkSignIn, checkWebClient } from "./sign-in.ts";
 import { checkSite } from "./site.ts";
@@ -49,8 +50,8 @@ export interface DoctorInput {
   readonly places: SecretPlaces;
   readonly probe: Probe;
   readonly nowMs: number;
-  /** The server runs with `--api-only`, where a tenant is optional. */
-  readonly apiOnly?: boolean;
+  /** The server's start option, if it runs without sign-in. A tenant is optional then. */
+  readonly mode?: "api-only" | "standalone";
   /** Told of each step as soon as it is known. */
   readonly onStep: (step: Step) => void;
 }
@@ -70,7 +71,8 @@ class Doctor {
   constructor(private readonly input: DoctorInput) {}
 
   async run(): Promise<void> {
-    if (this.input.apiOnly && this.value("KINDE_ISSUER_URL") === "") return await this.runWithoutTenant();
+    if (this.input.mode !== undefined && this.value("KINDE_ISSUER_URL") === "")
+      return await this.runWithoutTenant();
     for (const step of variableSteps(this.input.env)) this.add(step);
     const isReached = await this.step("issuer", ["KINDE_ISSUER_URL"], null, () =>
       checkIssuer(this.input.probe, this.value("KINDE_ISSUER_URL")),
@@ -84,17 +86,30 @@ class Doctor {
     await this.management(noIssuer);
     this.add(BILLING_POLICY);
     if (billsOrganizations(this.input.env)) this.add(TEAM_SIGN_UP);
-    await this.step("site", ["KINDE_SITE_URL"], null, () =>
-      checkSite(this.input.probe, this.value("KINDE_SITE_URL")),
-    );
+    await this.site();
   }
 
   private async runWithoutTenant(): Promise<void> {
     for (const step of variableSteps(this.input.env)) if (!step.name.startsWith("KINDE_")) this.add(step);
     await this.convex("no sign-in provider is configured");
-    await this.step("site", ["KINDE_SITE_URL"], null, () =>
-      checkSite(this.input.probe, this.value("KINDE_SITE_URL")),
-    );
+    await this.site();
+  }
+
+  private async site(): Promise<void> {
+    const { probe, serverSecret, operatorKey, places, mode } = this.input;
+    const siteUrl = this.value("KINDE_SITE_URL");
+    const isUp = await this.step("site", ["KINDE_SITE_URL"], null, () => checkSite(probe, siteUrl));
+    if (mode === undefined) return;
+    this.add({ name: "data directory", ...checkDataDir(this.input, places) });
+    if (!isUp || serverSecret === null || operatorKey === null) {
+      const because = `the ${isUp ? "data directory" : "site"} check did not pass`;
+      return this.add({ name: "installation", ...skipped(because) });
+    }
+    const { finding, setup } = await checkInstallation(probe, siteUrl, { serverSecret, operatorKey });
+    this.add({ name: "installation", ...finding });
+    if (setup === null) return;
+    this.add({ name: "emulator", ...judgeEmulator(setup, `--${mode}`) });
+    this.add({ name: "proxy", ...judgeProxies(setup, siteUrl) });
   }
 
   private async signIn(noIssuer: string | null): Promise<void> {

@@ -8,9 +8,9 @@ const CONVEX_URL = "https://convex.example.com";
 async function failures(env: Record<string, string>) {
   const steps = await runDoctor({
     env,
-    apiOnly: true,
+    mode: "api-only",
     serverSecret: "secret",
-    operatorKey: null,
+    operatorKey: "key",
     places: { serverSecretPlace: "file", operatorKeyFile: "file" },
     probe: createProbe(
       async () => Response.json({ status: "error", errorData: { code: "server_refused" } }),
