@@ -64,7 +64,6 @@ export function decideHold(request: QuotaRequest, { limit, sources, cycle }: Hol
 function newJob(request: AdmissionRequest, heldUnits: number, { cycle, nowMs, sources }: HoldState): Job {
   const { units, acceptUnits: _acceptUnits, isAuto: _isAuto, ...copied } = request;
   return {
-    ...copied,
     fingerprint: fingerprintOf(request),
     status: "running",
     requestedUnits: units,
@@ -79,5 +78,7 @@ function newJob(request: AdmissionRequest, heldUnits: number, { cycle, nowMs, so
     startedAtMs: nowMs,
     endedAtMs: null,
     includedLimitUnits: sources.includedUnits ?? undefined,
+    // Last, because V8 is slow to add fields after a leading spread.
+    ...copied,
   };
 }

@@ -8,8 +8,8 @@ const FIELDS = Object.keys(jobViewValidator.fields) as (keyof JobView)[];
 
 /** The public fields of a job, with defaults for those that are not stored. */
 export function viewJob(id: string, job: Job): JobView {
-  const all: JobView = {
-    ...job,
+  // Adding fields after `...job` would take ten times as long in V8, and every gate call returns a job.
+  const derived = {
     id,
     returnedUnits: job.status === "running" ? 0 : job.heldUnits - job.usedUnits,
     lateUnits: job.lateUnits ?? 0,
@@ -18,7 +18,8 @@ export function viewJob(id: string, job: Job): JobView {
     metadata: job.metadata ?? {},
     workerId: job.workerId ?? null,
   };
-  const view: Partial<Record<keyof JobView, unknown>> = {};
-  for (const field of FIELDS) view[field] = all[field];
+  const stored: Omit<JobView, keyof typeof derived> = job;
+  const view: Record<string, unknown> = {};
+  for (const field of FIELDS) view[field] = Reflect.get(field in derived ? derived : stored, field);
   return view as JobView;
 }

@@ -47,7 +47,7 @@ export async function admitJob(
   if (decision.kind !== "hold") return await decline(unit, refused, decision);
 
   const slices = packSlices(await unit.hold(feature, unit.cycle.name, decision.portions, metadata));
-  const job = { ...decision.job, slices, startedByService: isService || undefined };
+  const job = { slices, startedByService: isService || undefined, ...decision.job };
   const jobId = await ctx.db.insert("jobs", { accountId: account._id, ...job, runnerStepId: null });
   unit.countJob(decision.rate, !(await awaitsProvider(unit, feature)));
   if (job.runner !== null) {

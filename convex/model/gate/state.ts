@@ -40,17 +40,20 @@ const GRANTS_READ_MAX = 2 * OPEN_GRANTS_MAX;
  * effects of earlier ones. Queries use this class alone; `UnitOfWork` adds the writes.
  */
 export class GateState<Ctx extends Pick<QueryCtx, "db"> = Pick<QueryCtx, "db">> {
-  readonly cycle: Cycle;
   protected readonly changedBudgets = new Set<BudgetRow>();
   protected readonly changedBalances = new Set<BalanceRow>();
   private readonly reads = new Map<string, Promise<unknown>>();
+  private currentCycle: Cycle | undefined;
 
   constructor(
     readonly ctx: Ctx,
     readonly account: Doc<"accounts">,
     readonly nowMs: number,
-  ) {
-    this.cycle = cycleAt(account.cycleAnchorMs, nowMs);
+  ) {}
+
+  /** Computed on first use, because a charge or a heartbeat does not need it. */
+  get cycle(): Cycle {
+    return (this.currentCycle ??= cycleAt(this.account.cycleAnchorMs, this.nowMs));
   }
 
   /** Runs `read` once per transaction and name. */
