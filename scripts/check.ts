@@ -34,6 +34,11 @@ const STEPS: readonly Step[] = [
   { name: "push check", command: ["npm", "run", "--silent", "push-check"] },
   { name: "build", command: ["npm", "run", "--silent", "build"] },
   { name: "tests", command: ["npm", "test", "--", ...reportTo("vitest")] },
+  {
+    name: "tests on the unpatched Convex library",
+    command: ["npx", "vitest", "run", "tests/convex/gate", "tests/convex/ledger"],
+    env: { HOLDFAST_TEST_BACKEND: "unpatched" },
+  },
   { name: "system tests", command: ["npm", "run", "test:system", "--", ...reportTo("system")] },
   { name: "simulator", command: ["npm", "run", "--silent", "simulate", "--", ...SIMULATOR.split(" ")] },
   {

@@ -16,6 +16,11 @@ export interface Bundle {
   sourceMap: string;
 }
 
+export interface BundleOptions {
+  /** Leaves out `library-fast-paths.ts`, so that tests can run on the library as Convex ships it. */
+  readonly isUnpatched?: boolean;
+}
+
 const EXTENSIONS = /\.(ts|tsx|mts|cts|js|jsx|mjs|cjs)$/;
 
 /** Module files below the functions folder, as relative paths with forward slashes, sorted. */
@@ -40,7 +45,7 @@ export function listModules(functionsDir: string): string[] {
 }
 
 /** Bundles everything; throws one Error naming file and line when the code does not build. */
-export async function bundleFunctions(functionsDir: string): Promise<Bundle[]> {
+export async function bundleFunctions(functionsDir: string, options: BundleOptions = {}): Promise<Bundle[]> {
   const modules = listModules(functionsDir);
   const hyphenated = modules.find((path) => !/^[A-Za-z0-9_./]+$/.test(path));
   if (hyphenated !== undefined) {
@@ -52,8 +57,9 @@ export async function bundleFunctions(functionsDir: string): Promise<Bundle[]> {
   const nodeModules = modules.filter(usesNode);
   const defaultModules = modules.filter((path) => !nodeModules.includes(path));
   const bundles: Bundle[] = [];
-  if (defaultModules.length > 0) bundles.push(await bundleRuntime(functionsDir, defaultModules, "default"));
-  if (nodeModules.length > 0) bundles.push(await bundleRuntime(functionsDir, nodeModules, "node"));
+  if (defaultModules.length > 0)
+    bundles.push(await bundleRuntime(functionsDir, defaultModules, "default", options));
+  if (nodeModules.length > 0) bundles.push(await bundleRuntime(functionsDir, nodeModules, "node", options));
   return bundles;
 }
 
@@ -64,9 +70,12 @@ export interface FunctionsBuild {
   authConfig: Bundle | null;
 }
 
-export async function buildFunctions(functionsDir: string): Promise<FunctionsBuild> {
+export async function buildFunctions(
+  functionsDir: string,
+  options: BundleOptions = {},
+): Promise<FunctionsBuild> {
   const authConfig = await bundleAuthConfig(functionsDir);
-  return { functions: await bundleFunctions(functionsDir), authConfig };
+  return { functions: await bundleFunctions(functionsDir, options), authConfig };
 }
 
 /** The path of `auth.config` in the folder, or null. @throws Error when there are two */
@@ -86,6 +95,7 @@ async function bundleRuntime(
   functionsDir: string,
   modules: string[],
   runtime: Bundle["runtime"],
+  { isUnpatched = false }: BundleOptions = {},
 ): Promise<Bundle> {
   const entry = modules
     .map(
@@ -104,7 +114,7 @@ async function bundleRuntime(
     target: "node20",
     jsx: "automatic",
     platform,
-    plugins: [shims(platform), libraryFastPaths],
+    plugins: isUnpatched ? [shims(platform)] : [shims(platform), libraryFastPaths],
     conditions: ["convex", "module"],
     define: { "process.env.NODE_ENV": '"production"' },
     sourcemap: "external",

@@ -1,5 +1,5 @@
 import { readFile } from "node:fs/promises";
-import type { Plugin } from "esbuild";
+import type { PartialMessage, Plugin } from "esbuild";
 
 /*
  * Convex's library talks to its backend in JSON text, one call per row, and copies every value it converts. In one process
@@ -100,21 +100,62 @@ const ADDITIONS: Readonly<Record<string, string>> = {
 /** The library declares class fields through one shared helper, which V8 cannot optimize for so many classes. */
 const FIELD_DECLARATION = /__publicField\(this, "(\w+)"\);/g;
 
-const PATCHED_MODULES = [
-  ...Object.keys(ADDITIONS),
-  "server/index_range_builder.js",
-  "server/impl/index_range_builder_impl.js",
-];
+/** Each patched module, with the text in it that its patch replaces or relies on. */
+const REQUIRED_TEXT: Readonly<Record<string, readonly string[]>> = {
+  "server/impl/syscall.js": [
+    "export function performSyscall(op, arg)",
+    "export async function performAsyncSyscall(op, arg)",
+  ],
+  "server/impl/query_impl.js": [
+    "export class QueryImpl",
+    'this.state = { type: "preparing", query }',
+    'this.state = { type: "consumed" }',
+    "async collect()",
+    "async take(n)",
+    "import { jsonToConvex }",
+    "import { performAsyncSyscall",
+    '__publicField(this, "state");',
+  ],
+  "server/impl/index_range_builder_impl.js": ['__publicField(this, "rangeExpressions");'],
+  "values/value.js": [
+    "function isSpecial(n)",
+    "export function convexToJson(value)",
+    "export function patchValueToJson(value)",
+    "export function jsonToConvex(value)",
+  ],
+};
 
+const PATCHED_MODULES = Object.keys(REQUIRED_TEXT);
+
+/** Fails the build if a patched module has moved, or no longer has what its patch needs. */
 export const libraryFastPaths: Plugin = {
   name: "convex-fast-paths",
   setup(build) {
+    const unpatched = new Set(PATCHED_MODULES);
+    let importsLibrary = false;
+    // This entry point imports all the patched modules.
+    build.onResolve({ filter: /^convex\/server$/ }, () => void (importsLibrary = true));
     build.onLoad(
       { filter: new RegExp(`/convex/dist/esm/(${PATCHED_MODULES.join("|")})$`) },
       async ({ path }) => {
-        const source = (await readFile(path, "utf8")).replaceAll(FIELD_DECLARATION, "this.$1 = undefined;");
-        return { contents: source + (ADDITIONS[path.split("/dist/esm/").at(-1)!] ?? "") };
+        const name = path.split("/dist/esm/").at(-1)!;
+        unpatched.delete(name);
+        const source = await readFile(path, "utf8");
+        const missing = REQUIRED_TEXT[name]!.find((text) => !source.includes(text));
+        if (missing !== undefined)
+          return { errors: [patchError(name, `it does not contain \`${missing}\``)] };
+        const contents = source.replaceAll(FIELD_DECLARATION, "this.$1 = undefined;");
+        return { contents: contents + (ADDITIONS[name] ?? "") };
       },
     );
+    build.onEnd(({ errors }) => {
+      if (!importsLibrary || errors.length > 0) return null;
+      return { errors: [...unpatched].map((name) => patchError(name, "the library does not load it")) };
+    });
   },
 };
+
+function patchError(name: string, reason: string): PartialMessage {
+  const advice = "Install the version of convex in package.json, or update library-fast-paths.ts.";
+  return { text: `Cannot patch ${name} of the convex package: ${reason}. ${advice}` };
+}
