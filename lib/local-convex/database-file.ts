@@ -1,7 +1,7 @@
 /** Creates, validates, upgrades and opens the SQLite file. */
 import { closeSync, existsSync, openSync, readSync, renameSync, rmSync, statSync } from "node:fs";
 import Database from "better-sqlite3";
-import { makeCommitsDurable } from "../shared/durable-commits.ts";
+import { makeCheckpointsDurable } from "../shared/durable-commits.ts";
 import { closeDatabaseToOthers, PRIVATE_FILE_MODE } from "../shared/private-files.ts";
 import { StorageError } from "./errors.ts";
 import { PACKS_TABLE } from "./packs.ts";
@@ -43,17 +43,17 @@ export function openFile<T>(
     db = new Database(file, { timeout: 0, fileMustExist: true });
     db.pragma("locking_mode = EXCLUSIVE");
     db.pragma("journal_mode = WAL");
-    makeCommitsDurable(db);
+    makeCheckpointsDurable(db);
     db.pragma(`cache_size = -${CACHE_KIB}`);
     db.pragma("temp_store = MEMORY");
     db.pragma(`wal_autocheckpoint = ${CHECKPOINT_PAGES}`);
     // Taking the write lock now makes a second opener fail at once instead of at its first write.
     db.exec("BEGIN IMMEDIATE; COMMIT");
-    if (db.pragma("user_version", { simple: true }) !== FORMAT_VERSION) {
+    if (db.pragma("user_version", { simple: true }) !== FORMAT_VERSION)
       db.exec(`BEGIN; ${PACKS_TABLE}; PRAGMA user_version = ${FORMAT_VERSION}; COMMIT`);
-      // An older release reads the version from the file's header, and must refuse the file from now on.
-      db.pragma("wal_checkpoint(TRUNCATE)");
-    }
+    // After a crash or a failed flush, the log can hold commits that are only in the page cache. They reach the disk here,
+    // before anything reads them. So does a new format version, which an older release reads from the file's header.
+    db.pragma("wal_checkpoint(TRUNCATE)");
     if (options.pagesMax !== undefined) db.pragma(`max_page_count = ${options.pagesMax}`);
     return use(db);
   } catch (error) {
@@ -154,12 +154,18 @@ export function describe(error: unknown, file: string): Error {
   if (code.startsWith("SQLITE_CORRUPT")) {
     return new StorageError("corrupt", `${file} is damaged (${text}). The file was not changed.`, because);
   }
-  if (code === "SQLITE_FULL") {
-    return new StorageError(
-      "full",
-      `${file} cannot grow: the disk is full. Acknowledged writes are safe.`,
-      because,
-    );
-  }
+  if (code === "SQLITE_FULL") return diskFull(error, file);
   return new StorageError("io", `${file}: ${text} (${code}).`, because);
+}
+
+/** Some file systems report a lack of space only when a file is flushed. */
+export function describeFlush(cause: unknown, file: string): StorageError {
+  const { code, message } = cause as NodeJS.ErrnoException;
+  if (code === "ENOSPC" || code === "EDQUOT") return diskFull(cause, file);
+  return new StorageError("io", `${file} could not be flushed to disk: ${message}.`, { cause });
+}
+
+function diskFull(cause: unknown, file: string): StorageError {
+  const message = `${file} cannot grow: the disk is full. Acknowledged writes are safe.`;
+  return new StorageError("full", message, { cause });
 }

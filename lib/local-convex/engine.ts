@@ -241,10 +241,11 @@ export class Engine {
     await executor.exclusive(
       () =>
         new Promise<void>((resolve, reject) => {
-          copied = storage.copyTo(file, (isInTheWay) => {
+          const onStep = (isInTheWay: boolean): void => {
             resolve();
             if (isInTheWay) void makeRoom();
-          });
+          };
+          copied = storage.copyTo(file, onStep, () => executor.flushed());
           copied.catch(reject);
         }),
     );
@@ -268,7 +269,7 @@ export class Engine {
   }
 
   /**
-   * What a kill leaves behind: what is not flushed is gone, and nothing that runs is waited for. Whatever of it goes
+   * What a kill leaves behind: what is not committed is gone, and nothing that runs is waited for. Whatever of it goes
    * on finds the database closed, so a host that does this for a simulation gives it no more turns.
    */
   abandon(): void {

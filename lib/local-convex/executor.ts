@@ -6,24 +6,17 @@
 import { backoffMs } from "../shared/backoff.ts";
 import { ConflictError, RequestError, type StorageError } from "./errors.ts";
 import { CommitLog } from "./commit-log.ts";
+import { GroupCommit } from "./group-commit.ts";
 import { nextTurn, sleep, type EngineHost } from "./host.ts";
 import type { WrittenKeys } from "./read-set.ts";
 import type { Storage } from "./storage.ts";
 import type { Transaction } from "./transaction.ts";
 
-/** Commits that share one flush at most; more would only add waiting. */
-const BATCH_MAX = 256;
 /**
  * After this long the runner lets sockets and timers have their turn. Node accepts one new connection a turn, so a
  * long turn keeps new callers waiting.
  */
 const SLICE_MS = 2;
-/**
- * A batch stays open while more work waits to join it, for twice the usual duration of a flush, within these bounds.
- * If it waited for the whole queue, all callers would get their responses at once and the engine would then be idle.
- */
-const BATCH_OPEN_MS_MIN = 3;
-const BATCH_OPEN_MS_MAX = 20;
 /** Real Convex re-runs a mutation that a caller waits for four times. */
 export const CALL_RETRIES_MAX = 4;
 /**
@@ -58,14 +51,6 @@ export interface Committed<T> {
 /** Runs one read transaction inside a slot. */
 export type Reader = <T>(work: (tx: Transaction) => Promise<T>) => Promise<T>;
 
-interface Batch {
-  durable: Promise<void>;
-  resolve: () => void;
-  reject: (error: Error) => void;
-  size: number;
-  openedAtMs: number;
-}
-
 /** Counts for the conflict tables and the health page. */
 export interface ExecutorCounts {
   mutations: number;
@@ -80,15 +65,24 @@ export class Executor {
   private readonly queue: (() => Promise<void>)[] = [];
   private running = 0;
   private kicked = false;
-  private batch: Batch | null = null;
+  private readonly groups: GroupCommit;
   private lastTs: bigint;
   private failed: Error | null = null;
   private isPaused = false;
-  /** Moving average of the duration of a flush. */
-  private flushMs = 0;
 
   constructor(private readonly options: ExecutorOptions) {
-    this.lastTs = BigInt(options.storage.getMeta("last_ts") ?? "0");
+    const { host, storage, concurrency } = options;
+    this.lastTs = BigInt(storage.getMeta("last_ts") ?? "0");
+    this.groups = new GroupCommit({
+      host,
+      storage,
+      hasWaitingWork: () => this.queue.length > 0 && !this.isPaused && concurrency === 1,
+      beforeCommit: () => {
+        storage.setMeta("last_ts", this.lastTs.toString());
+        this.counts.flushes++;
+      },
+      onFailure: (cause) => this.fail(storage.explain(cause)),
+    });
   }
 
   /** Newest commit timestamp; it never goes back, not even over restarts. */
@@ -164,7 +158,7 @@ export class Executor {
     while (this.isPaused) await nextTurn(this.options.host);
     this.isPaused = true;
     try {
-      while (this.running > 0 || this.batch !== null) await nextTurn(this.options.host);
+      while (this.running > 0 || !this.groups.isIdle) await nextTurn(this.options.host);
       return await work();
     } finally {
       this.isPaused = false;
@@ -174,7 +168,7 @@ export class Executor {
 
   /** Ends after the transactions that arrived before; later ones are refused. */
   async close(): Promise<void> {
-    while (this.queue.length > 0 || this.running > 0 || this.batch !== null)
+    while (this.queue.length > 0 || this.running > 0 || !this.groups.isIdle)
       await nextTurn(this.options.host);
     this.failed ??= new RequestError(503, "ShuttingDown", "The engine is shutting down.");
   }
@@ -188,7 +182,11 @@ export class Executor {
 
   private begin(): Transaction {
     if (this.failed !== null) throw this.failed;
-    this.openBatch();
+    try {
+      this.groups.open();
+    } catch (error) {
+      throw this.fail(this.options.storage.explain(error));
+    }
     const tx = this.options.beginTransaction();
     this.log.begin(tx);
     return tx;
@@ -227,8 +225,8 @@ export class Executor {
         return null;
       }
       this.counts.mutations++;
-      const durable = tx.hasWrites ? this.commit(tx) : this.durableNow();
-      return { value, ts: this.lastTs, durable };
+      if (tx.hasWrites) this.commit(tx);
+      return { value, ts: this.lastTs, durable: this.durableNow() };
     } catch (error) {
       if (tx.conflict === null) throw error;
       this.counts.conflicts++;
@@ -239,95 +237,50 @@ export class Executor {
     }
   }
 
-  /** When everything that was read is on disk: at once, or with the open batch. */
+  /** Resolves when everything that a transaction may have read is on disk. */
   private durableNow(): Promise<void> | undefined {
     if (this.failed !== null) throw this.failed;
-    return this.batch === null || this.batch.size === 0 ? undefined : this.batch.durable;
+    return this.groups.durable;
   }
 
-  /**
-   * All that runs in one turn shares one storage transaction, reads too: a read outside of one would take and
-   * give back SQLite's lock by itself, which costs several times the read.
-   */
-  private openBatch(): Batch {
-    if (this.batch !== null) return this.batch;
-    try {
-      this.options.storage.begin();
-    } catch (error) {
-      throw this.fail(this.options.storage.explain(error));
-    }
-    const { host } = this.options;
-    this.batch = newBatch(host.elapsedMs());
-    host.setImmediate(() => this.flushSoon());
-    return this.batch;
-  }
-
-  /** Flushes when nothing waits to join the batch, or when it has been open long enough. */
-  private flushSoon(): void {
-    if (this.batch === null) return;
-    const { host, concurrency } = this.options;
-    const isJoined = this.queue.length > 0 && !this.isPaused && concurrency === 1;
-    const openMs = Math.min(Math.max(2 * this.flushMs, BATCH_OPEN_MS_MIN), BATCH_OPEN_MS_MAX);
-    if (isJoined && host.elapsedMs() - this.batch.openedAtMs < openMs)
-      host.setImmediate(() => this.flushSoon());
-    else this.flush();
-  }
-
-  /** Takes the writes into the open batch; the answer resolves when they are on disk. */
-  private commit(tx: Transaction): Promise<void> {
+  /** Adds the writes to the open group. */
+  private commit(tx: Transaction): void {
     const { storage, nowMs } = this.options;
     if (this.failed !== null) throw this.failed;
     try {
-      const batch = this.openBatch();
+      this.groups.openForWrite();
       const written = tx.apply();
       const wallTs = BigInt(Math.floor(nowMs() * 1_000)) * 1_000n;
       this.lastTs = wallTs > this.lastTs ? wallTs : this.lastTs + 1n;
       this.log.append(written);
       this.options.onCommit(written);
-      if (++batch.size >= BATCH_MAX) this.flush();
-      return batch.durable;
     } catch (error) {
       throw this.fail(storage.explain(error));
     }
   }
 
-  private flush(): void {
-    const { batch } = this;
-    if (batch === null) return;
-    const { storage, host } = this.options;
-    this.batch = null;
-    const startMs = host.elapsedMs();
-    try {
-      if (batch.size > 0) {
-        storage.setMeta("last_ts", this.lastTs.toString());
-        this.counts.flushes++;
-      }
-      storage.commit();
-      if (batch.size > 0) this.flushMs += (host.elapsedMs() - startMs - this.flushMs) / 8;
-      batch.resolve();
-    } catch (error) {
-      batch.reject(this.fail(storage.explain(error)));
-    }
-  }
-
-  /** The database refused a write: everything unflushed is undone and refused, and so is all that follows. */
+  /** The database failed: the open group is rolled back, and every later call is refused. */
   private fail(cause: Error): Error {
     const isFirst = this.failed === null;
     this.failed ??= new RequestError(503, "StorageFailed", `The database failed: ${cause.message}`, {
       cause,
     });
-    this.options.storage.rollback();
-    this.batch?.reject(this.failed);
-    this.batch = null;
+    this.groups.abort(this.failed);
     if (isFirst) this.options.onFatal(cause);
     return this.failed;
   }
 
   private inSlot<T>(work: () => Promise<T>): Promise<T> {
-    return new Promise<T>((resolve, reject) => {
-      this.queue.push(() => work().then(resolve, reject));
+    return new Promise<T>((resolve) => {
+      this.queue.push(() => work().then(resolve, (error: unknown) => resolve(this.throwWhenDurable(error))));
       this.kick();
     });
+  }
+
+  /** An error can quote what the transaction read, so it waits for the flush as a result does. */
+  private async throwWhenDurable(error: unknown): Promise<never> {
+    await this.flushed();
+    throw error;
   }
 
   private kick(): void {
@@ -361,18 +314,6 @@ export class Executor {
     const { host, random } = this.options;
     return sleep(host, backoffMs(attempt + 1, BACKOFF_FIRST_MS, BACKOFF_MAX_MS, random()));
   }
-}
-
-function newBatch(openedAtMs: number): Batch {
-  let resolve!: () => void;
-  let reject!: (error: Error) => void;
-  const durable = new Promise<void>((onResolve, onReject) => {
-    resolve = onResolve;
-    reject = onReject;
-  });
-  // A batch can fail with nobody waiting (all its callers gone); the failure is reported by onFatal.
-  durable.catch(() => undefined);
-  return { durable, resolve, reject, size: 0, openedAtMs };
 }
 
 function conflictFailure(message: string): RequestError {

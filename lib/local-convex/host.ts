@@ -1,3 +1,5 @@
+import { flushFile } from "../shared/durable-commits.ts";
+
 /**
  * What the engine waits on, measures time with and reaches the network by. The names are those of the platform, and
  * so is the default; a simulation brings its own, in which nothing depends on the machine.
@@ -15,6 +17,8 @@ export interface EngineHost {
   /** Keeps no process alive. */
   setInterval(run: () => void, ms?: number): unknown;
   clearInterval(timer: unknown): void;
+  /** Resolves when what was written to the file is on disk. Does not block this thread. */
+  flushFile(descriptor: number): Promise<void>;
   /** What actions see. */
   fetch: typeof fetch;
 }
@@ -39,6 +43,7 @@ export const systemHost: EngineHost = {
   clearTimeout: (timer) => clearTimeout(timer as NodeJS.Timeout),
   setInterval: (run, ms) => setInterval(run, ms).unref(),
   clearInterval: (timer) => clearInterval(timer as NodeJS.Timeout),
+  flushFile,
   fetch: (input, init) => fetch(input, init),
 };
 

@@ -175,8 +175,11 @@ async function route(
   }
   if (request.method !== "POST")
     throw new RequestError(404, "NotFound", `No route for ${request.method} ${path}.`);
-  if (path === "/api/query_ts")
-    return sendJson(response, 200, JSON.stringify({ ts: encodeTs(engine.timestamp) }));
+  if (path === "/api/query_ts") {
+    const ts = encodeTs(engine.timestamp);
+    await engine.runtime.executor.flushed();
+    return sendJson(response, 200, JSON.stringify({ ts }));
+  }
   if (path === "/api/backup") return backUp(engine, options.backupKey, request, response);
   if (path === "/api/mutation") response.setHeader(BATCH_HEADER, "1");
   if (path === BATCH_PATH) return answerMutations(engine, response, request, options);

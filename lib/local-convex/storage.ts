@@ -6,11 +6,13 @@
  *
  * Not responsible for: what a document means, transactions of user functions, schema.
  */
-import { chmodSync, renameSync, rmSync } from "node:fs";
+import { chmodSync, closeSync, openSync, realpathSync, renameSync, rmSync } from "node:fs";
 import { open } from "node:fs/promises";
 import type Database from "better-sqlite3";
-import { describe, openFile } from "./database-file.ts";
+import { must } from "../shared/assert.ts";
+import { describe, describeFlush, openFile } from "./database-file.ts";
 import { StorageError } from "./errors.ts";
+import type { EngineHost } from "./host.ts";
 import { isPackReference, PACK_ROWS, Packs } from "./packs.ts";
 import { CACHED_SCAN_ROWS_MAX, ReadCache, type Scan } from "./read-cache.ts";
 import { Trees } from "./trees.ts";
@@ -46,6 +48,8 @@ function createdOf(id: string): bigint {
 
 export class Storage {
   private readonly db: Database.Database;
+  /** SQLite keeps the same log file until the connection closes, and holds no lock on it. */
+  private logDescriptor: number | null;
   private readonly statements;
   private readonly trees: Trees;
   private readonly packs: Packs;
@@ -61,6 +65,8 @@ export class Storage {
     this.statements = prepare(db);
     this.trees = new Trees(db);
     this.packs = new Packs(db);
+    // SQLite puts the log beside the target of a symbolic link.
+    this.logDescriptor = openSync(`${realpathSync(file)}-wal`, "r+");
   }
 
   /**
@@ -207,13 +213,22 @@ export class Storage {
     this.statements.begin.run();
   }
 
-  /** Makes everything since `begin` durable: it returns after the log reached the disk. */
+  /** Writes everything since `begin` to the log. It survives a crash of this process, and a power loss after `flush`. */
   commit(): void {
     try {
       this.statements.commit.run();
     } catch (error) {
       this.rollback();
       throw describe(error, this.file);
+    }
+  }
+
+  /** Resolves when every commit so far is on disk. @throws StorageError */
+  async flush(host: Pick<EngineHost, "flushFile">): Promise<void> {
+    try {
+      await host.flushFile(must(this.logDescriptor, "the database is closed"));
+    } catch (error) {
+      throw describeFlush(error, this.file);
     }
   }
 
@@ -232,9 +247,14 @@ export class Storage {
    * There is a step in each turn of the event loop, and `onStep` is called after it; one that met an open transaction
    * (`isInTheWay`) has copied nothing, and the first may not meet one. Whoever asked looks at it with `checkFile`: that
    * takes longer than anybody here should wait.
+   * @param flushed resolves when the commits in the copy are on disk in the original too; only then does `file` appear
    * @throws StorageError when the copy cannot be written; nothing is left of it then
    */
-  async copyTo(file: string, onStep: (isInTheWay: boolean) => void): Promise<void> {
+  async copyTo(
+    file: string,
+    onStep: (isInTheWay: boolean) => void,
+    flushed?: () => Promise<void>,
+  ): Promise<void> {
     const draft = `${file}.part`;
     let unflushedPages = 0;
     let isFlushing = false;
@@ -252,6 +272,7 @@ export class Storage {
         },
       });
       chmodSync(draft, 0o600);
+      await flushed?.();
       renameSync(draft, file);
     } catch (error) {
       throw describe(error, draft);
@@ -268,6 +289,8 @@ export class Storage {
   close(): void {
     this.cache.clear();
     this.db.close();
+    if (this.logDescriptor !== null) closeSync(this.logDescriptor);
+    this.logDescriptor = null;
   }
 
   private cachedScan(space: number, tableNumber: number, scan: Scan, read: () => Row[]): Row[] {

@@ -1,3 +1,5 @@
+import { fdatasync } from "node:fs";
+import { promisify } from "node:util";
 import type Database from "better-sqlite3";
 
 /**
@@ -9,3 +11,16 @@ export function makeCommitsDurable(db: Database.Database): void {
   db.pragma("synchronous = FULL");
   db.pragma("fullfsync = ON");
 }
+
+/**
+ * For a connection in WAL mode whose owner calls `flushFile` on the log after each commit. SQLite still flushes the log and
+ * the database around a checkpoint, and the log's header when it starts the log again, so a power loss cannot corrupt the file.
+ * Source: https://www.sqlite.org/pragma.html#pragma_synchronous
+ */
+export function makeCheckpointsDurable(db: Database.Database): void {
+  db.pragma("synchronous = NORMAL");
+  db.pragma("fullfsync = ON");
+}
+
+/** Runs on the thread pool. On macOS, Node uses `F_FULLFSYNC` for it. */
+export const flushFile: (descriptor: number) => Promise<void> = promisify(fdatasync);

@@ -64,6 +64,7 @@ export class Turns {
         clearTimeout: cancel,
         setInterval: (run, ms = 0) => this.add(machine, inContext(run), Math.max(1, ms), ms),
         clearInterval: cancel,
+        flushFile: () => new Promise((resolve) => void this.add(machine, resolve, null, null)),
         fetch: fetchFn,
       },
     };

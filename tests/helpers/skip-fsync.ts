@@ -5,4 +5,6 @@ import { vi } from "vitest";
 // system tests keep the real setting.
 vi.mock("../../lib/shared/durable-commits.ts", () => ({
   makeCommitsDurable: (db: Database.Database): void => void db.pragma("synchronous = OFF"),
+  makeCheckpointsDurable: (db: Database.Database): void => void db.pragma("synchronous = OFF"),
+  flushFile: (): Promise<void> => Promise.resolve(),
 }));

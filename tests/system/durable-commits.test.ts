@@ -15,17 +15,15 @@ afterEach(() => {
   rmSync(folder, { recursive: true, force: true });
 });
 
+// The engine flushes its log itself (tests/local-convex/flush.test.ts), and leaves only checkpoints to SQLite.
 test.each([
-  ["local-convex", EngineStorage],
-  ["the emulator", EmulatorStorage],
-])(
-  "a commit of %s also leaves the cache of the drive, which macOS does only when asked",
-  (_name, storage) => {
-    const pragma = vi.spyOn(Database.prototype, "pragma");
-    const open = storage.open(join(folder, "data.sqlite"));
-    const db = pragma.mock.contexts.at(-1) as Database.Database;
-    expect(db.pragma("fullfsync", { simple: true })).toBe(1);
-    expect(db.pragma("synchronous", { simple: true })).toBe(2);
-    open.close();
-  },
-);
+  { name: "local-convex", storage: EngineStorage, synchronous: 1 },
+  { name: "the emulator", storage: EmulatorStorage, synchronous: 2 },
+])("$name also flushes the drive's cache, which macOS does only when asked", ({ storage, synchronous }) => {
+  const pragma = vi.spyOn(Database.prototype, "pragma");
+  const open = storage.open(join(folder, "data.sqlite"));
+  const db = pragma.mock.contexts.at(-1) as Database.Database;
+  expect(db.pragma("fullfsync", { simple: true })).toBe(1);
+  expect(db.pragma("synchronous", { simple: true })).toBe(synchronous);
+  open.close();
+});

@@ -239,3 +239,26 @@ export const failsEarly = internalMutation({
     throw new Error("early");
   },
 });
+
+export const throwsNotes = query({
+  args: {},
+  handler: async (ctx) => {
+    throw new ConvexError((await ctx.db.query("notes").collect()).map((row) => row["text"] as string));
+  },
+});
+
+export const addNoteAndNotify = mutation({
+  args: { text: v.string() },
+  handler: async (ctx, { text }) => {
+    await ctx.db.insert("notes", { text });
+    await ctx.scheduler.runAfter(0, makeFunctionReference<"action">("faults:sendNotes"), {});
+  },
+});
+
+export const sendNotes = action({
+  args: {},
+  handler: async (ctx) => {
+    const texts = await ctx.runQuery(makeFunctionReference<"query">("faults:notes"), {});
+    await fetch("http://127.0.0.1/notes", { method: "POST", body: JSON.stringify(texts) });
+  },
+});

@@ -1,0 +1,108 @@
+/**
+ * Groups commits so that many share one disk flush. A group is one SQLite transaction. Committing it only writes the log;
+ * the log is then flushed off this thread while the next group fills. That group is not committed until the flush
+ * returns, so a checkpoint, which happens inside a commit, never overlaps a flush. SQLite resets the log only after a
+ * checkpoint has flushed all of it into the database.
+ */
+import type { EngineHost } from "./host.ts";
+import type { Storage } from "./storage.ts";
+
+/**
+ * A group stays open this long while more work waits to join it. If it waited for the whole queue, all callers would get
+ * their responses at once and the engine would then be idle.
+ */
+const OPEN_MS = 5;
+
+export interface GroupCommitOptions {
+  readonly host: EngineHost;
+  readonly storage: Storage;
+  /** Whether queued transactions are about to join the open group. */
+  readonly hasWaitingWork: () => boolean;
+  /** Adds the last writes to a group that has commits. */
+  readonly beforeCommit: () => void;
+  /** Returns the error that the group's callers get. */
+  readonly onFailure: (cause: unknown) => Error;
+}
+
+class Group {
+  hasWrites = false;
+  resolve!: () => void;
+  reject!: (error: Error) => void;
+  readonly durable = new Promise<void>((resolve, reject) => {
+    this.resolve = resolve;
+    this.reject = reject;
+  });
+
+  constructor(readonly openedAtMs: number) {
+    // A group can fail with no caller waiting. `onFailure` reports that failure.
+    this.durable.catch(() => undefined);
+  }
+}
+
+export class GroupCommit {
+  private filling: Group | null = null;
+  private flushing: Group | null = null;
+
+  constructor(private readonly options: GroupCommitOptions) {}
+
+  get isIdle(): boolean {
+    return this.filling === null && this.flushing === null;
+  }
+
+  /** Resolves when every commit so far is on disk. Undefined if they already are. */
+  get durable(): Promise<void> | undefined {
+    return this.filling?.hasWrites === true ? this.filling.durable : this.flushing?.durable;
+  }
+
+  /**
+   * Reads open a group too: outside a SQLite transaction, each would take and release the lock, which costs several times
+   * the read.
+   */
+  open(): void {
+    if (this.filling !== null) return;
+    const { host, storage } = this.options;
+    storage.begin();
+    this.filling = new Group(host.elapsedMs());
+    if (this.flushing === null) this.commitSoon();
+  }
+
+  /** Call before writing to storage. */
+  openForWrite(): void {
+    this.open();
+    this.filling!.hasWrites = true;
+  }
+
+  /** Rolls back the open group. A flush that has started still decides the outcome of its own group. */
+  abort(error: Error): void {
+    this.options.storage.rollback();
+    this.filling?.reject(error);
+    this.filling = null;
+  }
+
+  private commitSoon(): void {
+    const { host, hasWaitingWork } = this.options;
+    host.setImmediate(() => {
+      const group = this.filling;
+      if (group === null) return;
+      if (hasWaitingWork() && host.elapsedMs() - group.openedAtMs < OPEN_MS) this.commitSoon();
+      else void this.commit(group);
+    });
+  }
+
+  private async commit(group: Group): Promise<void> {
+    const { host, storage, beforeCommit, onFailure } = this.options;
+    this.filling = null;
+    try {
+      if (group.hasWrites) beforeCommit();
+      storage.commit();
+      if (!group.hasWrites) return;
+      this.flushing = group;
+      await storage.flush(host);
+      group.resolve();
+    } catch (error) {
+      group.reject(onFailure(error));
+    }
+    this.flushing = null;
+    if (this.filling !== null) this.commitSoon();
+  }
+}
