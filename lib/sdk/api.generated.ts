@@ -1034,6 +1034,292 @@ export interface Operations {
       cursor: string | null;
     };
   };
+  createPortalSession: {
+    input: {
+      externalId: string;
+      /**
+       * How long the link works
+       */
+      expiresInSeconds?: number;
+    };
+    output: {
+      url: string;
+      expiresAtMs: number;
+    };
+  };
+  getPortalUsage: {
+    input: {};
+    output: {
+      /**
+       * The customer's name
+       */
+      name: string;
+      /**
+       * The current local plan
+       */
+      plan: {
+        key: string;
+        name: string;
+      } | null;
+      currentCycle: string;
+      /**
+       * The first cycle with usage
+       */
+      firstCycle: string | null;
+      /**
+       * The current cycle of each feature that the customer has or has used
+       */
+      features: {
+        feature: string;
+        cycle: {
+          name: string;
+          startMs: number;
+          endMs: number;
+        };
+        /**
+         * Usage of ended jobs and of events, except what grants paid for
+         */
+        usedUnits: number;
+        /**
+         * Unbilled: reported after a job had ended
+         */
+        lateUnits: number;
+        /**
+         * Unbilled: reported beyond a job's hold
+         */
+        overCapUnits: number;
+        /**
+         * Units held by running jobs, including their charges so far. See `running` for each job
+         */
+        heldUnits: number;
+        /**
+         * known: limit.limitUnits is a number; unlimited: the plan has no limit; unknown: the limit has not been fetched in the last ten minutes
+         */
+        limitState: "known" | "unlimited" | "unknown";
+        /**
+         * null when limitState is unknown
+         */
+        limit: Limit | null;
+        /**
+         * Time since the limit was requested from the provider; null when limitState is unknown
+         */
+        limitAgeMs: number | null;
+        /**
+         * The most that could be held now, including grants and caps without `by`. 0 without a plan; null if unlimited or unknown
+         */
+        freeUnits: number | null;
+        /**
+         * Units per cycle that are not billed
+         */
+        included: {
+          units: number;
+          usedUnits: number;
+        } | null;
+        /**
+         * Free units in active grants
+         */
+        prepaidUnits: number;
+        /**
+         * Usage of this cycle that grants paid for
+         */
+        prepaidUsedUnits: number;
+        /**
+         * Active grants, in the order that they pay
+         */
+        grants: Grant[];
+        /**
+         * One window per cap. A cap with `by` also lists up to 100 values that have an open window
+         */
+        caps: {
+          key: string;
+          per: string;
+          counts: "all" | "plan";
+          by?: string;
+          /**
+           * The value of the metadata key `by`; null for requests without it
+           */
+          value?: string | null;
+          units: number;
+          usedUnits: number;
+          heldUnits: number;
+          freeUnits: number;
+          /**
+           * null until a window of hours opens
+           */
+          resetsAtMs: number | null;
+        }[];
+        name: string;
+      }[];
+    };
+  };
+  getPortalHistory: {
+    input: {
+      /**
+       * The key of a feature. Defaults to tokens
+       */
+      feature?: string;
+      /**
+       * The UTC month in which the cycle starts. Defaults to the current cycle
+       */
+      cycle?: string;
+    };
+    output: {
+      feature: string;
+      cycle: {
+        name: string;
+        startMs: number;
+        endMs: number;
+      };
+      groupBy: string;
+      /**
+       * Metadata keys seen in this cycle
+       */
+      metadataKeys: string[];
+      totalUnits: number;
+      /**
+       * Jobs that started in the previous cycle: on this statement, not in this summary
+       */
+      fromPreviousCycleUnits: number;
+      /**
+       * Jobs that ended in the next cycle: in this summary, not on this statement
+       */
+      toNextCycleUnits: number;
+      /**
+       * UTC days in order; other groups by units, largest first
+       */
+      groups: {
+        key: string;
+        units: number;
+        count: number;
+        /**
+         * Present if units and count may be too low: the most that units can be short by
+         */
+        missingUnitsMax?: number;
+      }[];
+      /**
+       * Usage that has no value for groupBy
+       */
+      ungroupedUnits: number;
+      /**
+       * Usage that is not counted in the 500 largest groups
+       */
+      otherUnits: number;
+      /**
+       * Whether every value is listed, with exact figures
+       */
+      isComplete: boolean;
+    };
+  };
+  getPortalStatement: {
+    input: {
+      /**
+       * The UTC month in which the cycle starts. Defaults to the current cycle
+       */
+      cycle?: string;
+      /**
+       * Defaults to the Accept header, else JSON
+       */
+      format?: "json" | "csv";
+    };
+    output: {
+      cycle: {
+        name: string;
+        startMs: number;
+        endMs: number;
+      };
+      isOpen: boolean;
+      /**
+       * Excludes subscription fees, discounts, taxes and the provider's rounding
+       */
+      isEstimate: true;
+      currency: string | null;
+      /**
+       * An exact decimal in the main unit of the currency; null if unknown
+       */
+      amount: string | null;
+      /**
+       * An exact decimal in the main unit of the currency; null if unknown
+       */
+      projectedAmount: string | null;
+      /**
+       * One per feature, agreement and plan
+       */
+      lines: {
+        feature: string;
+        name: string;
+        plan: string | null;
+        agreementId: string | null;
+        /**
+         * Billable units: the meter's total, including corrections
+         */
+        units: number;
+        /**
+         * Further usage that the plan included
+         */
+        includedUnits: number;
+        /**
+         * Further usage that grants paid for
+         */
+        prepaidUnits: number;
+        /**
+         * Written off or carried over by an operator
+         */
+        correctionUnits: number;
+        /**
+         * Expected at the end of the cycle
+         */
+        projectedUnits: number;
+        /**
+         * An exact decimal in the main unit of the currency; null if unknown
+         */
+        unitPrice: string | null;
+        /**
+         * An exact decimal in the main unit of the currency; null if unknown
+         */
+        correctionAmount: string | null;
+        currency: string | null;
+        /**
+         * An exact decimal in the main unit of the currency; null if unknown
+         */
+        amount: string | null;
+        /**
+         * An exact decimal in the main unit of the currency; null if unknown
+         */
+        projectedAmount: string | null;
+        reconciliation:
+          | "proven"
+          | "repaired"
+          | "confirmed"
+          | "on_its_way"
+          | "failing"
+          | "unreadable"
+          | "error"
+          | "needs_review"
+          | "accepted"
+          | "empty"
+          | "kept_here"
+          | "unmetered";
+        /**
+         * The provider's meter at its last check
+         */
+        providerUnits: number | null;
+      }[];
+      /**
+       * Features whose usage here differs from the usage summary, because jobs ran across a cycle's end
+       */
+      cycleDifferences: {
+        feature: string;
+        /**
+         * Jobs that started in the previous cycle: on this statement, not in this summary
+         */
+        fromPreviousCycleUnits: number;
+        /**
+         * Jobs that ended in the next cycle: in this summary, not on this statement
+         */
+        toNextCycleUnits: number;
+      }[];
+    };
+  };
   createLink: {
     input: {
       /**
@@ -2317,6 +2603,10 @@ export const ROUTES = {
   getGrant: ["GET", "/customers/{externalId}/grants/{key}"],
   revokeGrant: ["DELETE", "/customers/{externalId}/grants/{key}"],
   listGrants: ["GET", "/customers/{externalId}/grants"],
+  createPortalSession: ["POST", "/customers/{externalId}/portal-sessions"],
+  getPortalUsage: ["GET", "/portal/usage"],
+  getPortalHistory: ["GET", "/portal/history"],
+  getPortalStatement: ["GET", "/portal/statement"],
   createLink: ["POST", "/links"],
   listLinks: ["GET", "/links"],
   getLink: ["GET", "/links/{linkId}"],

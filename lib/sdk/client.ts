@@ -33,6 +33,9 @@ export class Holdfast {
     list: (params: Params<"listCustomers"> = {}) => this.call("listCustomers", params),
     delete: (externalId: string, params?: RequestOptions) =>
       this.call("deleteCustomer", { ...params, externalId }),
+    /** A short-lived link to the customer's read-only usage page. */
+    createPortalSession: (externalId: string, params?: Params<"createPortalSession">) =>
+      this.call("createPortalSession", { ...params, externalId }),
   };
 
   /** API keys for your customers. By default a key can only call models through the gateway. */

@@ -4,15 +4,13 @@ type AskedHeaders = Pick<Headers, "get">;
 
 const SCREENS = /^\/(?:app|ops|api\/auth)(?:\/|$)/;
 
+/** The hosted usage page. It has two segments, so it cannot be the code of a short link. */
+export const PORTAL_PATH = "/portal/usage";
 export const OPERATOR_SIGN_IN_PATH = "/ops/sign-in";
 
 /** Where to go after the operator's sign-in: the requested screen, and never another site. */
 export function operatorReturnPath(requested: unknown): string {
-  return typeof requested === "string" &&
-    /^\/ops(?:[/?]|$)/.test(requested) &&
-    !/\/\.|\\|\s/.test(requested.split("?")[0] ?? "")
-    ? requested
-    : "/ops";
+  return typeof requested === "string" && /^\/ops(?:\/[\w-]+)*(?:\?|$)/.test(requested) ? requested : "/ops";
 }
 
 /** Whether operators sign in with the operator key, and customers not at all. */

@@ -7,6 +7,7 @@ import { createConvexGateway } from "../../lib/server/backend/convex.ts";
 import type { LogEvent, ServerDeps } from "../../lib/server/deps.ts";
 import { toResponse } from "../../lib/server/http/messages.ts";
 import { readSessionToken } from "../../lib/server/auth/session-token.ts";
+import { signPortalToken } from "../../lib/server/auth/portal-token.ts";
 import { must } from "../../lib/shared/assert.ts";
 import { SERVER_SECRET } from "../helpers/backend.ts";
 import {
@@ -209,6 +210,21 @@ test.each(named(({ auth }) => auth === "service"))("%s accepts only a service ke
   const responses = await Promise.all(callers.map((headers) => ask(route, asked, headers)));
   expect(responses.map(({ status }) => status)).toEqual([403, 403, 401, 401]);
 });
+
+test.each(named(({ auth }) => auth !== "portal" && auth !== "none"))(
+  "%s refuses the token of a hosted usage page",
+  async (_name, route) => {
+    const token = signPortalToken(SERVER_SECRET, {
+      accountId: mallory.accountId,
+      expiresAtMs: deps.nowMs() + 60_000,
+    });
+    for (const headers of [
+      { authorization: `Bearer ${token}` },
+      { cookie: `access_token=${token}` },
+    ] as Record<string, string>[])
+      expect([401, 403]).toContain((await ask(route, pointedAt(route, mallory), headers)).status);
+  },
+);
 
 describe("an operator who names one account and a thing of another moves neither", () => {
   const cases = named(({ auth, path }) => auth === "operator" && (path.match(/\{/g)?.length ?? 0) > 1);

@@ -46,7 +46,15 @@ const UNBILLED: readonly Column<Line>[] = [
   { name: "Prepaid", isNumber: true, cell: (line) => formatUnits(line.prepaidUnits) },
 ];
 
-function columnsOf({ cycle, isOpen, lines, amount }: Statement): Column<Line>[] {
+interface Props {
+  readonly statement: Statement;
+  /** Whether features link to the signed-in customer's entries. */
+  readonly hasLinks?: boolean;
+  readonly nameOfPlan?: (planKey: string) => string;
+}
+
+function columnsOf({ statement, hasLinks = true, nameOfPlan = planName }: Props): Column<Line>[] {
+  const { cycle, isOpen, lines, amount } = statement;
   // If the statement has a total, a line without a price adds nothing to it.
   const money = (value: string | null, { currency }: Line): string =>
     value === null && amount !== null ? "No charge" : moneyText(value, currency);
@@ -61,14 +69,18 @@ function columnsOf({ cycle, isOpen, lines, amount }: Statement): Column<Line>[] 
       name: "Feature",
       cell: ({ feature, name, plan }) =>
         withNote(
-          <Link
-            href={`/app/entries?cycle=${cycle.name}&feature=${feature}`}
-            prefetch={false}
-            className={linkClass}
-          >
-            {name}
-          </Link>,
-          plan !== null && `${planName(plan)} plan`,
+          hasLinks ? (
+            <Link
+              href={`/app/entries?cycle=${cycle.name}&feature=${feature}`}
+              prefetch={false}
+              className={linkClass}
+            >
+              {name}
+            </Link>
+          ) : (
+            name
+          ),
+          plan !== null && `${nameOfPlan(plan)} plan`,
         ),
     },
     ...(hasUnbilled ? UNBILLED : []),
@@ -105,12 +117,12 @@ function columnsOf({ cycle, isOpen, lines, amount }: Statement): Column<Line>[] 
   ];
 }
 
-export function StatementLines({ statement }: { statement: Statement }): ReactNode {
+export function StatementLines(props: Props): ReactNode {
   return (
     <Table
       label="Usage charges"
-      columns={columnsOf(statement)}
-      rows={statement.lines}
+      columns={columnsOf(props)}
+      rows={props.statement.lines}
       keyOf={(line) => `${line.feature} ${line.agreementId} ${line.plan}`}
     />
   );

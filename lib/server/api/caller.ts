@@ -1,4 +1,5 @@
-import { readCredential } from "../auth/api-keys.ts";
+import { bearerToken, readCredential } from "../auth/api-keys.ts";
+import { verifyPortalToken } from "../auth/portal-token.ts";
 import { BackendError, type Caller } from "../backend/convex.ts";
 import type { ServerDeps } from "../deps.ts";
 import type { PlainRequest } from "../http/messages.ts";
@@ -16,6 +17,7 @@ export const UNAUTHORIZED_HEADERS = { "www-authenticate": 'Bearer realm="holdfas
  */
 export function readCaller(route: Route, request: PlainRequest, deps: ServerDeps): Caller {
   if (route.auth === "none") return { kind: "server" };
+  if (route.auth === "portal") return readPortalCaller(request.headers, deps);
   const mayBeSession = route.acceptsSession && readCredential(request.headers).kind === "missing";
   const accessToken = mayBeSession ? deps.readSessionToken(request) : null;
   const customer = route.auth === "account" ? readCustomer(request.headers) : undefined;
@@ -30,6 +32,13 @@ export function readCaller(route: Route, request: PlainRequest, deps: ServerDeps
     );
   }
   return { kind: "session", accessToken };
+}
+
+function readPortalCaller(headers: PlainRequest["headers"], deps: ServerDeps): Caller {
+  const token = bearerToken(headers.get("authorization") ?? "") ?? "";
+  const session = verifyPortalToken(deps.serverSecret, token, deps.nowMs());
+  if (session === null) throw unauthorized("Send the token of a usage page link that has not expired.");
+  return { kind: "account", accountId: session.accountId };
 }
 
 /** The key behind an Authorization header. Throws `ApiProblem` (`unauthorized`). */

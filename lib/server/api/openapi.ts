@@ -75,6 +75,11 @@ export function buildOpenApi(routes: readonly Route[], prefix: string): Json {
           description: "A service key that acts for any of your customers, hf_svc_…",
         },
         operatorKey: { type: "http", scheme: "bearer", description: "The operator key of this installation" },
+        portalToken: {
+          type: "http",
+          scheme: "bearer",
+          description: "The fragment of a usage page's URL, hf_portal_…",
+        },
         session: {
           type: "apiKey",
           in: "cookie",
@@ -185,6 +190,7 @@ function security(route: Route): Json[] {
   if (route.auth === "none") return [];
   if (route.auth === "operator") return [{ operatorKey: [] }];
   if (route.auth === "operator or service") return [{ operatorKey: [] }, { serviceKey: [] }];
+  if (route.auth === "portal") return [{ portalToken: [] }];
   if (route.auth === "service") return [{ serviceKey: [] }];
   return [{ accountKey: [] }, { serviceKey: [] }, ...(route.acceptsSession ? [{ session: [] }] : [])];
 }

@@ -50,7 +50,7 @@ export interface Route {
   readonly summary: string;
   readonly tag: string;
   /** Whose key the route takes. Scopes and the operator's right are checked by the Convex function itself. */
-  readonly auth: "account" | "service" | "operator" | "operator or service" | "none";
+  readonly auth: "account" | "service" | "operator" | "operator or service" | "portal" | "none";
   /**
    * True when a request without an Authorization header may come from the signed-in session, for what a page links to.
    * Only for reads: nothing that another site can make a browser send may change anything.

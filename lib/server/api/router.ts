@@ -20,6 +20,7 @@ import { linkRoutes } from "./link-routes.ts";
 import { ledgerOpsRoutes } from "./ledger-ops-routes.ts";
 import { modelRoutes } from "./model-routes.ts";
 import { operatorRoutes } from "./operator-routes.ts";
+import { portalRoutes } from "./portal-routes.ts";
 import { reminderRoutes } from "./reminder-routes.ts";
 import { route, type CallerBackend, type Route } from "./route.ts";
 import { runRoutes } from "./run-routes.ts";
@@ -55,6 +56,7 @@ export const routes: readonly Route[] = [
   ...usageRoutes,
   ...customerRoutes,
   ...grantRoutes,
+  ...portalRoutes,
   ...catalogRoutes,
   ...modelRoutes,
   ...webhookRoutes,

@@ -5,7 +5,7 @@ import type { PlainRequest } from "../http/messages.ts";
 const KEY_BYTES = 32;
 /** Characters of a key that are stored in the clear, so that a person can tell keys apart: `hf_live_` and four more. */
 const PREFIX_LENGTH = 12;
-/** Longest credential that is hashed; ours are 51 characters. */
+/** Longest credential that is hashed; keys have 51 characters, and the tokens of usage pages about 100. */
 const CREDENTIAL_LENGTH_MAX = 128;
 
 const BEARER = /^bearer +(\S+) *$/i;
@@ -57,10 +57,14 @@ export function readCredential(headers: PlainRequest["headers"]): Credential {
   return credential;
 }
 
+export function bearerToken(authorization: string): string | undefined {
+  return BEARER.exec(authorization)?.[1];
+}
+
 function credentialIn(headers: PlainRequest["headers"]): Credential {
   const header = headers.get("authorization");
   if (header === null || header.trim() === "") return { kind: "missing" };
-  const token = BEARER.exec(header)?.[1];
+  const token = bearerToken(header);
   if (token === undefined || !token.startsWith("hf_") || token.length > CREDENTIAL_LENGTH_MAX) {
     return { kind: "malformed" };
   }

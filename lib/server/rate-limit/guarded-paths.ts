@@ -11,6 +11,9 @@ export interface GuardedPaths {
 /** Pages for everybody are rendered anew for each request, by the process that answers the API. */
 export const guardedPaths: readonly GuardedPaths[] = [
   { matches: (pathname) => pathname.startsWith("/api/auth/"), hold: signInHold() },
-  { matches: (pathname) => /^\/(?:docs(?:\/.*)?)?$/.test(pathname), hold: pageHold() },
+  {
+    matches: (pathname) => /^\/(?:docs(?:\/.*)?|portal\/.*|ops\/sign-in)?$/.test(pathname),
+    hold: pageHold(),
+  },
   { matches: (pathname) => pathname === "/api/model-jobs", hold: pageHold() },
 ];

@@ -118,7 +118,9 @@ test("every route but the description asks for a key, operator routes for the op
             ? ["operatorKey"]
             : path.startsWith("/customers")
               ? ["serviceKey"]
-              : ["accountKey", "serviceKey"];
+              : path.startsWith("/portal")
+                ? ["portalToken"]
+                : ["accountKey", "serviceKey"];
     if (routes.some((route) => route.path === path && route.acceptsSession)) expected.push("session");
     expect([path, scheme]).toEqual([path, expected]);
   }

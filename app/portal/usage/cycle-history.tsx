@@ -1,0 +1,95 @@
+"use client";
+
+import { ReceiptText } from "lucide-react";
+import { type ReactNode, useMemo } from "react";
+import type { Statement } from "../../../convex/model/billing/statement.ts";
+import type { PortalUsage } from "../../../lib/server/api/portal-routes.ts";
+import { DAY_MS } from "../../../lib/shared/durations.ts";
+import { planName } from "../../app/plan/plans.ts";
+import { moneyText, StatementLines } from "../../app/statement/statement-lines.tsx";
+import { Chart, type ChartData } from "../../components/chart.tsx";
+import { formatInstant } from "../../components/format.ts";
+import { Figure, Figures, Panel } from "../../components/panel.tsx";
+import { Empty } from "../../components/states.tsx";
+import { NotRead } from "./not-read.tsx";
+import { usePortal } from "./use-portal.ts";
+
+interface History {
+  readonly cycle: { readonly startMs: number; readonly endMs: number };
+  /** One per UTC day with usage. The key is its date. */
+  readonly groups: readonly { readonly key: string; readonly units: number }[];
+}
+
+/** The statement of one cycle, and the daily usage of each feature on it. */
+export function CycleHistory({
+  token,
+  plan,
+  cycle,
+}: {
+  token: string;
+  plan: PortalUsage["plan"];
+  cycle: string;
+}): ReactNode {
+  const read = usePortal<Statement>(token, `statement?cycle=${cycle}`);
+  if (read.kind !== "read") return <NotRead kind={read.kind} what="the statement" />;
+  const statement = read.value;
+  const features = new Map(statement.lines.map(({ feature, name }) => [feature, name]));
+  return (
+    <>
+      <Panel
+        id="statement"
+        title="Statement"
+        about={`${formatInstant(statement.cycle.startMs)} to ${formatInstant(statement.cycle.endMs)}`}
+      >
+        {statement.lines.length === 0 ? (
+          <Empty icon={ReceiptText} title="No usage in this cycle" />
+        ) : (
+          <>
+            {statement.amount !== null && statement.currency !== null && (
+              <Figures>
+                <Figure
+                  name={statement.isOpen ? "Usage charges so far" : "Usage charges"}
+                  note="An estimate, without subscription fees, discounts or taxes"
+                >
+                  {moneyText(statement.amount, statement.currency)}
+                </Figure>
+              </Figures>
+            )}
+            <StatementLines
+              statement={statement}
+              hasLinks={false}
+              nameOfPlan={(key) => (key === plan?.key ? plan.name : planName(key))}
+            />
+          </>
+        )}
+      </Panel>
+      {[...features].map(([feature, name]) => (
+        <Panel key={feature} id={`history-${feature}`} title={`${name} per day`} about="Days are in UTC.">
+          <DailyUsage token={token} path={`history?cycle=${cycle}&feature=${feature}`} name={name} />
+        </Panel>
+      ))}
+    </>
+  );
+}
+
+function DailyUsage({ token, path, name }: { token: string; path: string; name: string }): ReactNode {
+  const read = usePortal<History>(token, path);
+  const data = useMemo(() => (read.kind === "read" ? chartOf(read.value, name) : null), [read, name]);
+  if (read.kind !== "read") return <NotRead kind={read.kind} what="the history" />;
+  return data !== null && <Chart label={`${name} per day`} data={data} />;
+}
+
+/** Every day of the cycle, and any later day on which one of its jobs ended. */
+function chartOf({ cycle, groups }: History, name: string): ChartData {
+  const unitsByDay = new Map(groups.map(({ key, units }) => [Date.parse(key), units]));
+  const firstMs = Math.floor(cycle.startMs / DAY_MS) * DAY_MS;
+  const lastMs = Math.max(cycle.endMs - 1, ...unitsByDay.keys());
+  const length = Math.floor((lastMs - firstMs) / DAY_MS) + 1;
+  const days = Array.from({ length }, (_, day) => firstMs + day * DAY_MS);
+  const date = new Intl.DateTimeFormat(undefined, { day: "numeric", month: "short", timeZone: "UTC" });
+  return {
+    axis: "Day",
+    labels: days.map((dayMs) => date.format(dayMs)),
+    series: [{ name, values: days.map((dayMs) => unitsByDay.get(dayMs) ?? 0), color: 1 }],
+  };
+}

@@ -1,0 +1,24 @@
+import type { ReactNode } from "react";
+import { Button } from "../../components/button.tsx";
+import { Notice } from "../../components/notice.tsx";
+import { Loading } from "../../components/states.tsx";
+
+/** Stands in for a part of the hosted page that has no data. */
+export function NotRead({ kind, what }: { kind: "loading" | "invalid" | "failed"; what: string }): ReactNode {
+  if (kind === "loading") return <Loading what={what} rows={5} />;
+  if (kind === "invalid") {
+    return (
+      <Notice isNews tone="warn" title="This link has expired or is not valid">
+        Return to the application that sent you here, and open your usage again.
+      </Notice>
+    );
+  }
+  return (
+    <Notice
+      isNews
+      tone="bad"
+      title={`Could not load ${what}`}
+      next={<Button onClick={() => window.location.reload()}>Reload</Button>}
+    />
+  );
+}

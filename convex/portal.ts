@@ -1,0 +1,54 @@
+import { v } from "convex/values";
+
+import { cycleAt } from "../lib/billing/cycle";
+import { FEATURE_CLICKS } from "../lib/billing/features";
+import { isAtProvider } from "../lib/billing/provider";
+import { accountQuery, requireCustomer, serviceQuery } from "./lib/functions";
+import { findPlanOf } from "./model/catalog/plans";
+import { listFeatures } from "./model/catalog/features";
+import { firstCycleOf } from "./model/ledger/entrySearch";
+import { clickUsage } from "./model/usage/clickUsage";
+import { featureUsageValidator, usageOfAllFeatures } from "./model/usage/featureUsage";
+import { afterArgs } from "./tables/validators";
+
+/** The hosted usage page. The web server signs and verifies its tokens, and then reads on the account's behalf. */
+
+export const accountIdOf = serviceQuery({
+  args: { externalId: v.string() },
+  returns: v.id("accounts"),
+  handler: async (ctx, { externalId }) => (await requireCustomer(ctx, externalId))._id,
+});
+
+export const usage = accountQuery({
+  scope: "usage:read",
+  args: afterArgs,
+  returns: v.object({
+    name: v.string(),
+    plan: v.union(v.object({ key: v.string(), name: v.string() }), v.null()),
+    currentCycle: v.string(),
+    firstCycle: v.union(v.string(), v.null()),
+    needsRefresh: v.boolean(),
+    features: v.array(v.object({ ...featureUsageValidator.fields, name: v.string() })),
+  }),
+  handler: async (ctx) => {
+    const { account } = ctx.principal;
+    const nowMs = Date.now();
+    const names = new Map((await listFeatures(ctx)).map(({ key, name }) => [key, name]));
+    const all = [...(await usageOfAllFeatures(ctx, account, nowMs)), await clickUsage(ctx, account, nowMs)];
+    // The seller's other features are not the customer's concern.
+    const own = all.filter(
+      ({ feature, limit, usedUnits, heldUnits, prepaidUsedUnits, grants }) =>
+        usedUnits + heldUnits + prepaidUsedUnits + grants.length > 0 ||
+        (feature !== FEATURE_CLICKS && limit !== null && limit.limitUnits !== 0),
+    );
+    const plan = await findPlanOf(ctx, account);
+    return {
+      name: account.name,
+      plan: plan && { key: plan.key, name: plan.name },
+      currentCycle: cycleAt(account.cycleAnchorMs, nowMs).name,
+      firstCycle: await firstCycleOf(ctx, account._id),
+      needsRefresh: isAtProvider(account) && all.some(({ limit }) => limit === null || limit.stale),
+      features: own.map((each) => ({ ...each, name: names.get(each.feature) ?? each.feature })),
+    };
+  },
+});

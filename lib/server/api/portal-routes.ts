@@ -1,0 +1,110 @@
+import { z } from "zod";
+import { must } from "../../shared/assert.ts";
+import { SECOND_MS } from "../../shared/durations.ts";
+import { signPortalToken } from "../auth/portal-token.ts";
+import { askWithLimit } from "../backend/admission.ts";
+import { convexApi } from "../backend/convex-functions.ts";
+import { PORTAL_PATH } from "../site.ts";
+import { usage } from "./answer-schemas.ts";
+import { jsonResponse, problemResponse } from "./answers.ts";
+import { externalIdSchema } from "./request-schemas.ts";
+import { type Route, route } from "./route.ts";
+import { usageRoutes } from "./usage-routes.ts";
+import { validate } from "./validate.ts";
+
+const TAG = "Hosted usage page";
+/** A link cannot be revoked by itself, so it is short-lived. */
+const LIFETIME_SECONDS = { minimum: 60, default: 3_600, maximum: 86_400 };
+
+const portalUsage = z.object({
+  name: z.string().describe("The customer's name"),
+  plan: z.object({ key: z.string(), name: z.string() }).nullable().describe("The current local plan"),
+  currentCycle: z.string(),
+  firstCycle: z.string().nullable().describe("The first cycle with usage"),
+  features: z
+    .array(usage.omit({ accountId: true, running: true }).extend({ name: z.string() }))
+    .describe("The current cycle of each feature that the customer has or has used"),
+});
+export type PortalUsage = z.output<typeof portalUsage>;
+
+/** An account's read-only route at another path, for the token of a hosted page and nothing else. */
+function forPortal(operationId: string, change: Pick<Route, "path" | "operationId"> & Partial<Route>): Route {
+  const source = must(
+    usageRoutes.find((each) => each.operationId === operationId && each.method === "GET"),
+    `${operationId} is not a read-only route`,
+  );
+  return { ...source, ...change, tag: TAG, auth: "portal", scope: undefined, acceptsSession: false };
+}
+
+const history = forPortal("getUsageSummary", {
+  path: "/portal/history",
+  operationId: "getPortalHistory",
+  summary: "Retrieve the usage per day",
+});
+
+export const portalRoutes: readonly Route[] = [
+  route({
+    method: "POST",
+    path: "/customers/{externalId}/portal-sessions",
+    operationId: "createPortalSession",
+    summary: "Create a link to the customer's usage page",
+    tag: TAG,
+    auth: "service",
+    body: z.strictObject({
+      expiresInSeconds: z
+        .number()
+        .int()
+        .min(LIFETIME_SECONDS.minimum)
+        .max(LIFETIME_SECONDS.maximum)
+        .default(LIFETIME_SECONDS.default)
+        .describe("How long the link works"),
+    }),
+    answers: {
+      201: {
+        description: "Anyone who has the link can read this customer's usage and statements until it expires",
+        schema: z.object({ url: z.string(), expiresAtMs: z.number() }),
+      },
+    },
+    problems: ["out_of_range"],
+    repeatAdvice: "It is safe to retry.",
+    async handle({ params, body, backend, deps }) {
+      const { HOLDFAST_API_ONLY: apiOnly, KINDE_SITE_URL: siteUrl = "http://localhost:3000" } = process.env;
+      const customer = validate(z.object({ externalId: externalIdSchema }), params);
+      const accountId = await backend.query(convexApi.portal.accountIdOf, customer);
+      if (apiOnly === "1")
+        return problemResponse(
+          "not_found",
+          "This server has no pages. Start it with --standalone instead of --api-only.",
+        );
+      const expiresAtMs = deps.nowMs() + body.expiresInSeconds * SECOND_MS;
+      const token = signPortalToken(deps.serverSecret, { accountId, expiresAtMs });
+      // Browsers do not send the fragment, so the token stays out of proxy logs and Referer headers.
+      return jsonResponse({ url: `${siteUrl}${PORTAL_PATH}#${token}`, expiresAtMs }, 201);
+    },
+  }),
+  route({
+    method: "GET",
+    path: "/portal/usage",
+    operationId: "getPortalUsage",
+    summary: "Retrieve the balances of the link's customer",
+    tag: TAG,
+    auth: "portal",
+    answers: { 200: { description: "The customer's current usage", schema: portalUsage } },
+    async handle({ backend, deps }) {
+      const { needsRefresh: _needsRefresh, ...found } = await askWithLimit(
+        () => backend.query(convexApi.portal.usage, { afterMs: deps.nowMs() }),
+        ({ needsRefresh }) => needsRefresh,
+        () => backend.action(convexApi.limits.refreshForUsage, {}),
+        deps,
+      );
+      return jsonResponse(found);
+    },
+  }),
+  {
+    // Metadata can hold the seller's own details, so the only grouping is by day.
+    ...history,
+    query: history.query.omit({ groupBy: true }),
+    handle: (context) => history.handle({ ...context, query: { ...context.query, groupBy: "day" } }),
+  },
+  forPortal("getStatement", { path: "/portal/statement", operationId: "getPortalStatement" }),
+];
