@@ -2,6 +2,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 
 import { OPERATOR_PERMISSION } from "../../lib/kinde/permissions.ts";
 import { canonicalPath } from "../../lib/local-convex/modules.ts";
+import { signOperatorToken } from "../../lib/server/auth/operator-token.ts";
 import { SERVER_SECRET } from "../helpers/backend.ts";
 import { connect, querySet, subscribed, wireClient } from "../helpers/sync-wire.ts";
 import { argumentsFor, type Door, listFunctions, type PublicFunction } from "./function-list.ts";
@@ -153,6 +154,44 @@ describe("functions of operators", () => {
       const token = await world.issuer.sign({ sub: "kp_almost", [claim]: [OPERATOR_PERMISSION] });
       expect(await refusalOf(health, {}, token)).toBe("forbidden");
     }
+  });
+});
+
+describe("a session of the operator key", () => {
+  const openSession = async () => {
+    const sessionId = await world.inside.mutation<string>("operatorSessions:open", OPERATOR_KEYS);
+    return await signOperatorToken(SERVER_SECRET, sessionId, Date.now());
+  };
+  let openToken: string;
+  let endedToken: string;
+  beforeAll(async () => {
+    [openToken, endedToken] = [await openSession(), await openSession()];
+    await world.call("mutation", "operatorSessions:close", {}, endedToken);
+  });
+
+  test.each(through("operator", "operatorOrService"))(
+    "cannot call %s after signing out",
+    async (_path, fn) => {
+      expect(await refusalOf(fn, {}, endedToken)).toBe("unauthorized");
+    },
+  );
+
+  test.each(through("account", "signedIn", "service"))("cannot call %s", async (_path, fn) => {
+    expect(await refusalOf(fn, {}, openToken)).toBe(fn.door === "service" ? "unauthorized" : "forbidden");
+  });
+
+  test.each([
+    ["health:forOperators", /^let in/],
+    ["ops:sweep", /^let in/],
+    ["operatorSessions:open", /^forbidden$/],
+  ])("calls %s with the result %s", async (name, result) => {
+    expect(
+      await refusalOf(
+        publicOnes.find(({ path }) => path === name)!,
+        {},
+        openToken,
+      ),
+    ).toMatch(result);
   });
 });
 

@@ -4,6 +4,7 @@ import { type Caller, SYSTEM_CALLER } from "../../lib/local-convex/invocation.ts
 import { type RunningServer, startServer } from "../../lib/local-convex/server.ts";
 import { scope } from "../../lib/server/api/answer-schemas.ts";
 import { createApiKey, createServiceKey, hashApiKey } from "../../lib/server/auth/api-keys.ts";
+import { operatorJwks } from "../../lib/server/auth/operator-token.ts";
 import { must } from "../../lib/shared/assert.ts";
 import { type Backend, BACKEND_ENV, SERVER_SECRET } from "../helpers/backend.ts";
 import { foldersTogether } from "../helpers/functions-folder.ts";
@@ -61,6 +62,7 @@ export async function openWorld(): Promise<World> {
     env: {
       ...BACKEND_ENV,
       KINDE_ISSUER_URL: issuer.url,
+      HOLDFAST_OPERATOR_JWKS: operatorJwks(SERVER_SECRET),
       HOLDFAST_OPERATOR_KEY_HASH: OPERATOR_KEYS.keyHash,
     },
   });
