@@ -1,0 +1,18 @@
+import type { Metadata } from "next";
+import type { ReactNode } from "react";
+import { siteOrigin } from "../../(site)/origin.ts";
+import { ScreenHead } from "../../components/panel.tsx";
+import { Checklist } from "./checklist.tsx";
+
+export const metadata: Metadata = { title: "Get started" };
+
+export default async function GetStartedPage(): Promise<ReactNode> {
+  return (
+    <>
+      <ScreenHead title="Get started" docs="quickstart">
+        Four steps from a plan to your first gated call. Each is checked off as soon as it is done.
+      </ScreenHead>
+      <Checklist origin={await siteOrigin()} />
+    </>
+  );
+}

@@ -1,0 +1,42 @@
+import { v } from "convex/values";
+
+import { FEATURE_TOKENS } from "../lib/billing/features";
+import { FIRST_CUSTOMER_ID } from "../lib/shared/onboarding";
+import { operatorQuery } from "./lib/functions";
+import { findCustomerAccount } from "./lib/lookups";
+import { listKeys } from "./model/accounts/apiKeys";
+import { firstCycleOf } from "./model/ledger/entrySearch";
+
+/** Checked for usage besides the checklist's own customer, in case the operator chose another id. */
+const CUSTOMERS_CHECKED_MAX = 10;
+
+/** Which steps of the first-run checklist are done. It reads no row that a job writes after the first. */
+export const progress = operatorQuery({
+  args: {},
+  returns: v.object({
+    /** The newest plan, and a feature that it allows. */
+    plan: v.union(v.object({ key: v.string(), name: v.string(), feature: v.string() }), v.null()),
+    hasServiceKey: v.boolean(),
+    hasCustomer: v.boolean(),
+    hasUsage: v.boolean(),
+  }),
+  handler: async (ctx) => {
+    const plan = await ctx.db.query("plans").order("desc").first();
+    const feature =
+      Object.entries(plan?.limits ?? {}).find(([, units]) => units !== 0)?.[0] ?? FEATURE_TOKENS;
+    const others = await ctx.db
+      .query("accounts")
+      .withIndex("by_external_id", (q) => q.gt("externalId", ""))
+      .take(CUSTOMERS_CHECKED_MAX);
+    const customers = [await findCustomerAccount(ctx, FIRST_CUSTOMER_ID), ...others].filter(
+      (each) => each !== null,
+    );
+    const firstCycles = await Promise.all(customers.map(({ _id }) => firstCycleOf(ctx, _id)));
+    return {
+      plan: plan && { key: plan.key, name: plan.name, feature },
+      hasServiceKey: (await listKeys(ctx, null)).some(({ revokedAtMs }) => revokedAtMs === null),
+      hasCustomer: customers.length > 0,
+      hasUsage: firstCycles.some((cycle) => cycle !== null),
+    };
+  },
+});
