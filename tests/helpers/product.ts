@@ -11,6 +11,7 @@ import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
 import { readSessionToken } from "../../lib/server/auth/session-token.ts";
 import { createConvexGateway } from "../../lib/server/backend/convex.ts";
 import { gatherGateCalls } from "../../lib/server/backend/gate-batches.ts";
+import type { ServerDeps } from "../../lib/server/deps.ts";
 import { toResponse } from "../../lib/server/http/messages.ts";
 import { must } from "../../lib/shared/assert.ts";
 import { BACKEND_ENV, SERVER_SECRET } from "./backend.ts";
@@ -41,6 +42,18 @@ export async function openProduct(
     callTimeoutMs: 30_000,
   });
   const convex = gatherGateCalls(gateway, () => 0);
+  const deps: ServerDeps = {
+    convex,
+    serverSecret: SERVER_SECRET,
+    readSessionToken,
+    nowMs: () => backend.nowMs(),
+    sleep,
+    random: () => 0.5,
+    elapsedMs,
+    answered: () => undefined,
+    newId: () => "id",
+    log: (event) => console.error(event),
+  };
 
   const client =
     (key: string, customer?: string) =>
@@ -60,18 +73,7 @@ export async function openProduct(
             headers,
             body: body instanceof Buffer ? new Uint8Array(body) : JSON.stringify(body),
           }),
-          {
-            convex,
-            serverSecret: SERVER_SECRET,
-            readSessionToken,
-            nowMs: () => backend.nowMs(),
-            sleep,
-            random: () => 0.5,
-            elapsedMs,
-            answered: ({ operation }) => void (operationId = operation),
-            newId: () => "id",
-            log: (event) => console.error(event),
-          },
+          { ...deps, answered: ({ operation }) => void (operationId = operation) },
         ),
       );
       if (response.headers.get("content-type")?.startsWith("text/csv"))
@@ -91,6 +93,7 @@ export async function openProduct(
   return {
     backend,
     convex,
+    deps,
     client,
     operator,
     service,

@@ -1,6 +1,7 @@
 import { Commands } from "../../text.tsx";
 import type { Operation } from "./api-document.ts";
 import { Fold } from "./fold.tsx";
+import samples from "./sample-responses.json";
 import { SchemaFields } from "./schema-fields.tsx";
 
 const TONES: Readonly<Record<string, string>> = { GET: "text-accent", DELETE: "text-bad" };
@@ -9,12 +10,14 @@ const KEYS: Readonly<Record<string, string>> = {
   accountKey: "an account API key",
   serviceKey: "a service key",
   operatorKey: "the operator key",
+  portalToken: "the token of a usage page link",
   session: "a browser session",
 };
 
-/** `callUrl`: what the paths are below, as a caller writes it. */
-export function OperationPart(props: { operation: Operation; base: string; callUrl: string }) {
-  const { operation, base, callUrl } = props;
+const SAMPLES: Readonly<Record<string, unknown>> = samples;
+
+export function OperationPart(props: { operation: Operation; base: string; command: string }) {
+  const { operation, base, command } = props;
   const { id, method, path, summary, description, keys, parameters, body, answers } = operation;
   const head = (
     <div className="flex flex-col gap-x-4 gap-y-0.5 md:flex-row md:items-baseline md:justify-between">
@@ -38,7 +41,12 @@ export function OperationPart(props: { operation: Operation; base: string; callU
           : `Requires ${keys.map((key) => KEYS[key] ?? key).join(" or ")}.`}{" "}
         {description.replaceAll("`", "")}
       </p>
-      <Commands text={curl(operation, callUrl)} />
+      <Commands text={command} />
+      {id in SAMPLES && (
+        <Fields title="Sample response">
+          <Commands text={JSON.stringify(SAMPLES[id], null, 2)} />
+        </Fields>
+      )}
       {parameters.length > 0 && (
         <Fields title="Parameters">
           <SchemaFields
@@ -78,29 +86,4 @@ function Fields({ title, children }: { title: string; children: React.ReactNode 
       <div className="mt-2">{children}</div>
     </details>
   );
-}
-
-/** A call as it is typed; capitals stand for what the reader puts in. */
-function curl({ method, path, keys, parameters, body }: Operation, callUrl: string): string {
-  const query = parameters
-    .filter((one) => one.in === "query" && one.required)
-    .map(({ name }) => `${name}=${placeholder(name)}`)
-    .join("&");
-  const place = `${callUrl}${path.replaceAll(/\{(\w+)\}/g, (_, name: string) => placeholder(name))}`;
-  const url = query === "" ? place : `"${place}?${query}"`;
-  const lines = [`curl -s ${method === "GET" ? "" : `-X ${method} `}${url}`];
-  const key = keys.includes("accountKey") ? "KEY" : "OPERATOR_KEY";
-  if (keys.length > 0) lines.push(`-H "authorization: Bearer ${key}"`);
-  if (body !== null) {
-    const { required = [], properties = {} } = body;
-    // Where each field may be left out, one is needed all the same.
-    const names = required.length > 0 ? required : Object.keys(properties).slice(0, 1);
-    const fields = names.map((name) => `"${name}": …`).join(", ");
-    lines.push(`-H "content-type: application/json"`, `-d '{${fields}}'`);
-  }
-  return lines.join(" \\\n  ");
-}
-
-function placeholder(name: string): string {
-  return name.replaceAll(/[A-Z]/g, "_$&").toUpperCase();
 }

@@ -1,11 +1,13 @@
 import type { Metadata } from "next";
 import type { ReactNode } from "react";
-import { openApiDocument } from "../../../../lib/server/api/router.ts";
+import { openApiDocument, routes } from "../../../../lib/server/api/router.ts";
+import { processClock } from "../../../../lib/server/process-clock.ts";
 import { linkClass } from "../../../components/button.tsx";
 import { Code, Commands, Text } from "../../text.tsx";
 import { siteOrigin } from "../../origin.ts";
 import { DocsHead } from "../docs-head.tsx";
 import { type ApiDocument, operationsByTag } from "./api-document.ts";
+import { exampleCommand } from "./examples.ts";
 import { OperationPart } from "./operation-part.tsx";
 import { Fold } from "./fold.tsx";
 import { SchemaFields } from "./schema-fields.tsx";
@@ -20,6 +22,10 @@ export default async function ApiPage() {
   const document = openApiDocument() as unknown as ApiDocument;
   const base = document.servers[0]?.url ?? "";
   const groups = operationsByTag(document);
+  const nowMs = processClock().nowMs();
+  const commands = new Map(
+    routes.map((route) => [route.operationId, exampleCommand(route, origin + base, nowMs)]),
+  );
   const objects = Object.entries(document.components.schemas);
   const objectsLine = [OBJECTS, objects.length] as const;
   return (
@@ -34,7 +40,23 @@ export default async function ApiPage() {
           </a>
           . Paginated lists return a <Code>cursor</Code>, which is null on the last page.
         </Text>
-        <Commands text={`curl -s ${origin}${base}/usage -H "authorization: Bearer KEY"`} />
+        <Text>
+          The examples read keys and ids from shell variables, such as <Code>$SERVICE_KEY</Code> and{" "}
+          <Code>$JOB_ID</Code>. They use the{" "}
+          <a href="#putFeature" className={linkClass}>
+            feature
+          </a>
+          ,{" "}
+          <a href="#putPlan" className={linkClass}>
+            plan
+          </a>{" "}
+          and{" "}
+          <a href="#putCustomer" className={linkClass}>
+            customer
+          </a>{" "}
+          that those three examples create. Sample responses show one item of each list.
+        </Text>
+        <Commands text="export OPERATOR_KEY=$(cat .holdfast/operator-key)" />
       </div>
       <nav aria-label="Contents">
         <ul className="flex flex-wrap gap-x-5 gap-y-2 text-sm">
@@ -57,7 +79,7 @@ export default async function ApiPage() {
               key={operation.id}
               operation={operation}
               base={base}
-              callUrl={`${origin}${base}`}
+              command={commands.get(operation.id) ?? ""}
             />
           ))}
         </Group>

@@ -1,0 +1,93 @@
+import type { Route } from "../../../../lib/server/api/route.ts";
+import { DAY_MS } from "../../../../lib/shared/durations.ts";
+
+/**
+ * The reference's example requests. tests/server/api/examples.test.ts runs each one in a shell, and can record the responses
+ * in sample-responses.json. Keys and ids are shell variables.
+ */
+
+interface Example {
+  readonly body?: object | string;
+  readonly query?: string;
+  /** The value of `{key}` or `{name}` in the path. */
+  readonly name?: string;
+}
+
+const CUSTOMER = "acme";
+/** These belong to people who sign in, so their examples use an account's own key. */
+const OWN_KEY_PATH = /^\/(?:links|reminders|events)\b/;
+
+/** An operation without an entry needs no body or parameter. */
+const examplesAt = (nowMs: number): Readonly<Record<string, Example>> => ({
+  startJob: { body: { key: "report-1", units: 4000, kind: "report" } },
+  previewJob: { body: { units: 4000 } },
+  chargeStep: { body: { step: 1, units: 1200, fence: 1 } },
+  renewLease: { body: { fence: 1 } },
+  extendHold: { body: { units: 1000, fence: 1 } },
+  settleJob: { body: { outcome: "completed", fence: 1 } },
+  recordUsageEvents: { body: { events: [{ key: "image-1", feature: "images", units: 2 }] } },
+  refundUsage: { body: { eventKey: "image-1" } },
+  putCustomer: { body: { name: "Acme", email: "billing@example.com", plan: "pro" } },
+  createCustomerKey: { body: { name: "Chat client" } },
+  putGrant: { body: { feature: "tokens", units: 50_000 } },
+  createPortalSession: { body: { expiresInSeconds: 900 } },
+  putFeature: { name: "images", body: { name: "Images" } },
+  putPlan: {
+    body: {
+      name: "Pro",
+      limits: { tokens: 1_000_000, images: 500 },
+      currency: "USD",
+      prices: { tokens: "0.000002", images: "0.04" },
+    },
+  },
+  createServiceKey: { body: { name: "Production backend" } },
+  putModel: { body: { protocol: "openai", baseUrl: "http://localhost:11434/v1", maxOutputTokens: 400 } },
+  createWebhookEndpoint: { body: { url: "$WEBHOOK_URL" } },
+  createLink: { body: { target: "https://example.com/pricing", code: "pricing-page" } },
+  updateLink: { body: { title: "Pricing" } },
+  importLinks: { body: "code,target\nlaunch,https://example.com/launch" },
+  findLink: { query: "code=pricing-page" },
+  createReminder: { body: { key: "renewal", text: "Renew the domain", dueAtMs: nowMs + DAY_MS } },
+  createAccount: { body: { name: "Demo", limitUnits: 50_000 } },
+  setRate: { body: { jobsPerMinute: 60 } },
+  setLimit: { body: { limitUnits: 80_000 } },
+  postLimit: { body: { limitUnits: 80_000 } },
+  createApiKey: { body: { name: "Worker" } },
+  decideReview: { body: { decision: "write_off", note: "Goodwill" } },
+  listEvidence: { query: "accountId=$ACCOUNT_ID" },
+  setSettings: { body: { overdueBlockDays: 7 } },
+  settleOverdue: { body: { note: "Paid by bank transfer" } },
+});
+
+/** The default value of `{key}` or `{name}`, by the first segment of the path. */
+const NAMES: Readonly<Record<string, string>> = { plans: "pro", models: "llama3.2", customers: "payment_1" };
+
+function keyVariable({ auth, path }: Route): string | null {
+  if (auth === "none") return null;
+  if (auth === "portal") return "PORTAL_TOKEN";
+  if (auth === "operator") return "OPERATOR_KEY";
+  return auth === "account" && OWN_KEY_PATH.test(path) ? "API_KEY" : "SERVICE_KEY";
+}
+
+/** A curl command for the operation. `apiUrl` ends with `/api/v1`. */
+export function exampleCommand(route: Route, apiUrl: string, nowMs: number): string {
+  const {
+    body,
+    query,
+    name = NAMES[route.path.split("/")[1] ?? ""],
+  } = examplesAt(nowMs)[route.operationId] ?? {};
+  const path = route.path.replaceAll(/\{(\w+)\}/g, (_match, parameter: string) => {
+    if (parameter === "externalId") return CUSTOMER;
+    return /^(?:key|name)$/.test(parameter) ? `${name}` : `$${parameter.replace(/Id$/, "_ID").toUpperCase()}`;
+  });
+  const url = query === undefined ? apiUrl + path : `"${apiUrl}${path}?${query}"`;
+  const key = keyVariable(route);
+  const lines = [`curl -s ${route.method === "GET" ? "" : `-X ${route.method} `}${url}`];
+  if (key !== null) lines.push(`-H "authorization: Bearer $${key}"`);
+  if (route.auth === "account" && key === "SERVICE_KEY") lines.push(`-H "holdfast-customer: ${CUSTOMER}"`);
+  if (body !== undefined) {
+    const text = typeof body === "string" ? body : JSON.stringify(body).replaceAll(/\$[A-Z_]+/g, `'"$&"'`);
+    lines.push(`-H "content-type: ${route.fileType ?? "application/json"}"`, `-d '${text}'`);
+  }
+  return lines.join(" \\\n  ");
+}
