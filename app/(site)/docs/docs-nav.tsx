@@ -2,11 +2,23 @@
 
 import Link from "next/link";
 import { usePathname } from "next/navigation";
+import { TextField } from "../../components/field.tsx";
 
 export function DocsNav({ pages }: { pages: readonly { href: string; title: string }[] }) {
   const path = usePathname();
   return (
     <nav aria-label="Documentation" className="mb-6 lg:sticky lg:top-8 lg:self-start">
+      <form role="search" action="/docs/search" className="mb-3">
+        <TextField
+          label="Search the docs"
+          hideLabel
+          type="search"
+          name="q"
+          placeholder="Search"
+          maxLength={100}
+          required
+        />
+      </form>
       <ul className="flex flex-wrap gap-1 lg:flex-col">
         {pages.map(({ href, title }) => (
           <li key={href}>

@@ -11,6 +11,7 @@ export interface Guide {
 const ORDER = [
   "quickstart",
   "concepts",
+  "dashboard",
   "gateway",
   "sdk",
   "usage-and-customers",
@@ -18,6 +19,7 @@ const ORDER = [
   "statements",
   "stripe",
   "links",
+  "reminders",
   "webhooks",
   "configuration",
   "deployment",

@@ -1,0 +1,82 @@
+import GithubSlugger from "github-slugger";
+import MiniSearch from "minisearch";
+import { routes } from "../../../../lib/server/api/router.ts";
+import { type Guide, readGuides } from "../guides.ts";
+
+/** A guide's text from one heading to the next, or an operation of the API. */
+export interface Section {
+  readonly href: string;
+  readonly page: string;
+  readonly heading: string;
+  readonly text: string;
+}
+
+export const QUERY_LENGTH_MAX = 100;
+const RESULTS_MAX = 20;
+const EXCERPT_LENGTH = 200;
+
+function sectionsOf({ name, title, source }: Guide): Section[] {
+  // The same slugs as rehype-slug gives the rendered headings.
+  const slugger = new GithubSlugger();
+  const sections: { href: string; heading: string; lines: string[] }[] = [];
+  let isCode = false;
+  for (const line of source.split("\n")) {
+    const heading = isCode ? undefined : /^#{1,4} (.+)/.exec(line)?.[1]?.replaceAll("`", "");
+    if (line.trimStart().startsWith("```")) isCode = !isCode;
+    else if (heading === undefined) sections.at(-1)?.lines.push(line);
+    else sections.push({ href: `/docs/${name}#${slugger.slug(heading)}`, heading, lines: [] });
+  }
+  return sections.map(({ href, heading, lines }) => ({ href, page: title, heading, text: plainText(lines) }));
+}
+
+function plainText(lines: readonly string[]): string {
+  return lines
+    .join(" ")
+    .replaceAll(/\[([^\]]*)\]\([^)]*\)|[`*]/g, "$1")
+    .replaceAll(/(?:\s|\||---)+/g, " ")
+    .trim();
+}
+
+const indexes = new WeakMap<readonly Guide[], MiniSearch<Section>>();
+
+function indexOf(guides: readonly Guide[]): MiniSearch<Section> {
+  const existing = indexes.get(guides);
+  if (existing !== undefined) return existing;
+  const fields = ["heading", "page", "text"];
+  const index = new MiniSearch<Section>({ idField: "href", fields, storeFields: [...fields, "href"] });
+  index.addAll(guides.flatMap(sectionsOf));
+  index.addAll(
+    routes.map(({ operationId, summary, method, path }) => ({
+      href: `/docs/api#${operationId}`,
+      page: "API reference",
+      heading: summary,
+      text: `${method} /api/v1${path}`,
+    })),
+  );
+  indexes.set(guides, index);
+  return index;
+}
+
+/** The best sections, each with its text cut to an excerpt. Sections that contain every word are preferred. */
+export function searchDocs(query: string): Section[] {
+  const index = indexOf(readGuides());
+  const search = (combineWith: "AND" | "OR") =>
+    index.search(query.slice(0, QUERY_LENGTH_MAX), {
+      combineWith,
+      prefix: true,
+      fuzzy: 0.2,
+      boost: { heading: 3 },
+    });
+  const withAllWords = search("AND");
+  return (withAllWords.length > 0 ? withAllWords : search("OR")).slice(0, RESULTS_MAX).map((result) => {
+    const { href, page, heading, text } = result as unknown as Section;
+    return { href, page, heading, text: excerpt(text, result.terms) };
+  });
+}
+
+function excerpt(text: string, terms: readonly string[]): string {
+  const first = terms.map((term) => text.toLowerCase().indexOf(term)).find((at) => at >= 0) ?? 0;
+  const start = text.lastIndexOf(" ", first - EXCERPT_LENGTH / 4) + 1;
+  const end = text.indexOf(" ", start + EXCERPT_LENGTH);
+  return `${start > 0 ? "… " : ""}${end === -1 ? text.slice(start) : `${text.slice(start, end)} …`}`;
+}
