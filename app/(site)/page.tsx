@@ -2,11 +2,11 @@ import { cookies } from "next/headers";
 import { emulatorControl } from "../../lib/server/backend/emulator-control.ts";
 import type { HealthReport } from "../../lib/server/observability/health.ts";
 import { currentHealth } from "../../lib/server/observability/health-response.ts";
+import { isStandalone } from "../../lib/server/site.ts";
 import { buttonClass, ButtonLink } from "../components/button.tsx";
 import { DELETED_COOKIE } from "../components/deleted-cookie.ts";
 import { Notice } from "../components/notice.tsx";
-import { FirstCall } from "./first-call.tsx";
-import { FirstMinute } from "./first-minute.tsx";
+import { GatewayExample } from "./gateway-example.tsx";
 import { siteOrigin } from "./origin.ts";
 import { PartState } from "./part-state.tsx";
 import { Promises } from "./promises.tsx";
@@ -25,8 +25,8 @@ export default async function StartPage() {
   const { web, convex, spool, sweeper, audit } = report.parts;
   const clicksFault = faultOf(spool);
   const headline = HEADLINES[report.status];
-  // With a tenant of Kinde the readers are customers, who neither make test users nor run this server.
-  const hasEmulator = emulatorControl(process.env) !== null;
+  // With a Kinde tenant, most readers are customers and cannot open the dashboard.
+  const isForOperators = isStandalone(process.env) || emulatorControl(process.env) !== null;
   return (
     <main id="main" className="mx-auto flex max-w-6xl flex-col gap-16 px-4 py-12 sm:px-8 sm:py-20">
       {kept.has(DELETED_COOKIE) && (
@@ -42,36 +42,33 @@ export default async function StartPage() {
       )}
       <header className="flex flex-col items-start gap-6">
         <h1 className="max-w-3xl text-4xl font-semibold tracking-tight text-balance sm:text-5xl">
-          Usage limits, metering and billing events for your product
+          Usage-based pricing for AI products and APIs
         </h1>
         <p className="max-w-2xl text-lg text-pretty text-muted">
-          Holdfast reserves quota before work starts, so concurrent jobs cannot exceed a limit. It reports
-          usage without double billing and handles duplicate or out-of-order billing events.
+          For developers who sell tokens, images or API calls. Holdfast enforces each customer&apos;s limits
+          and prepaid credits before the work starts, and reports what they used to Stripe or Kinde.
         </p>
-        <div className="flex flex-col gap-3">
-          <div className="flex flex-wrap gap-3">
-            {hasEmulator && (
-              <a href="/ops/lab" className={buttonClass("primary")}>
+        <div className="flex flex-wrap gap-3">
+          {isForOperators ? (
+            <>
+              <a href="/ops/start" className={buttonClass("primary")}>
+                Get started
+              </a>
+              <a href="/ops/lab" className={buttonClass()}>
                 Open the Concurrency Lab
               </a>
-            )}
-            <a href="/app" className={buttonClass(hasEmulator ? "secondary" : "primary")}>
+            </>
+          ) : (
+            <a href="/app" className={buttonClass("primary")}>
               Open your account
             </a>
-            <ButtonLink href="/docs">Read the docs</ButtonLink>
-          </div>
-          {hasEmulator && (
-            <p className="text-sm text-muted">
-              To use the lab, select <strong className="font-medium text-ink">Operator access</strong> when
-              you create your test user.
-            </p>
           )}
+          <ButtonLink href="/docs">Read the docs</ButtonLink>
         </div>
       </header>
 
-      <FirstMinute hasEmulator={hasEmulator} />
+      <GatewayExample origin={origin} />
       <Promises />
-      <FirstCall origin={origin} hasEmulator={hasEmulator} />
 
       <section aria-labelledby="state" className="flex flex-col gap-4">
         <h2 id="state" className="text-xl font-semibold tracking-tight">
@@ -84,7 +81,7 @@ export default async function StartPage() {
             status={convex.status}
             detail={convex.latencyMs === null ? (convex.reason ?? "") : `Responded in ${convex.latencyMs} ms`}
           />
-          <PartState name="Sweeper" status={sweeper.status} detail={lastRun(sweeper)} />
+          <PartState name="Hold expiry" status={sweeper.status} detail={lastRun(sweeper)} />
           <PartState name="Audit" status={audit.status} detail={lastRun(audit)} />
           {clicksFault !== null && <PartState name="Clicks" status={spool.status} detail={clicksFault} />}
         </ul>
