@@ -53,7 +53,7 @@ function signIn(emulator: Emulator, call: Call): Answer {
       emulator,
       call,
       request,
-      "A test user with this email already exists. Select it from the list.",
+      "A test user with this email already exists. Select it from the list, or use another email.",
     );
   }
   const team =
@@ -96,7 +96,8 @@ function offer(emulator: Emulator, call: Call, request: AuthRequest, error: stri
       givenName: form.get("given_name") ?? "",
       familyName: form.get("family_name") ?? "",
       email,
-      isOperator: form.has("operator"),
+      // Checked at first, because people who try the product locally need the dashboard and the labs.
+      isOperator: error === null || form.has("operator"),
     },
     error,
   });

@@ -7,7 +7,6 @@ test("the first minute, as the README tells it", async ({ page, context, stack }
   await page.getByLabel("Given name").fill("Ada");
   await page.getByLabel("Family name").fill("First");
   await page.getByLabel("Email").fill("first-minute@example.org");
-  await page.getByLabel("Operator access").check();
   await page.getByRole("button", { name: "Create and continue" }).click();
   await page.getByRole("button", { name: "Run comparison" }).click();
   // It plays by itself; who does not want to wait goes to the end.

@@ -50,7 +50,7 @@ export async function signUp(
   await page.getByLabel("Given name").fill("Person");
   await page.getByLabel("Family name").fill(String(people));
   await page.getByLabel("Email").fill(person.email);
-  if (isOperator) await page.getByLabel("Operator access").check();
+  await page.getByLabel("Operator access").setChecked(isOperator);
   await page.getByRole("button", { name: "Create and continue" }).click();
   await page.waitForURL(`${stack.siteUrl}${target}`);
   return person;
