@@ -9,7 +9,7 @@ import { quotaWords } from "./quota-words.ts";
 
 /** At 80% and 100% of the limit or a cap. What is held comes back, so a limit full of holds is no reason to buy more. */
 export function LimitNotice({ usage }: { usage: Usage }) {
-  const words = quotaWords(usage, formatInstant, hasLargerPlan(usage.limit?.limitUnits ?? 0));
+  const words = quotaWords(usage, formatInstant, hasLargerPlan(usage.feature, usage.limit));
   if (words === null) return null;
   return (
     <Notice

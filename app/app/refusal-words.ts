@@ -1,8 +1,12 @@
 import { refusalText, type RefusalText } from "../../lib/gate/refusal-text.ts";
 import { formatInstant } from "../components/format.ts";
-import { LARGEST_UNITS } from "./plan/plans.ts";
+import { largestUnitsOf } from "./plan/plans.ts";
 
 /** A refusal for a customer, who is told of a larger plan where there is one. */
 export function refusalWords(refusal: Parameters<typeof refusalText>[0]): RefusalText {
-  return refusalText(refusal, formatInstant, LARGEST_UNITS);
+  return refusalText(
+    refusal,
+    formatInstant,
+    largestUnitsOf("feature" in refusal ? refusal.feature : undefined),
+  );
 }

@@ -6,7 +6,7 @@ import { api } from "../../../convex/_generated/api";
 import type { JobView } from "../../../lib/gate/job-view.ts";
 import { ButtonLink } from "../../components/button.tsx";
 import { Notice } from "../../components/notice.tsx";
-import { hasLargerPlan } from "../plan/plans.ts";
+import { largestUnitsOf } from "../plan/plans.ts";
 import { refusalWords } from "../refusal-words.ts";
 import { HeldNext } from "./held-next.tsx";
 import { earlyEnds, startedTitle, startedTone, startedWords } from "./started-words.ts";
@@ -39,7 +39,7 @@ export function StartOutcome({ outcomes }: { outcomes: readonly Outcome[] }) {
                 <span>{refusal.code === "held_by_running_jobs" ? <HeldNext next={next} /> : next}</span>
                 {refusal.code === "limit_reached" &&
                   refusal.cap === undefined &&
-                  hasLargerPlan(refusal.limitUnits) && (
+                  refusal.limitUnits < largestUnitsOf(refusal.feature) && (
                     <ButtonLink href="/app/plan" size="sm">
                       View plans
                     </ButtonLink>

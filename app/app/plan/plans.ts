@@ -1,3 +1,6 @@
+import { FEATURE_TOKENS } from "../../../lib/billing/features.ts";
+import { isAtProvider, type ProviderName } from "../../../lib/billing/provider.ts";
+
 /** The plans that are offered. Their keys and limits are set at the provider, whose own page has the last word. */
 export interface OfferedPlan {
   readonly key: string;
@@ -41,9 +44,15 @@ export function planName(planKey: string): string {
   return PLANS.find(({ key }) => key === planKey)?.name ?? planKey;
 }
 
-export const LARGEST_UNITS = Math.max(...PLANS.map(({ tokensUnits }) => tokensUnits));
+/** The highest limit of a feature among the plans on offer, which limit only tokens. */
+export function largestUnitsOf(feature: string = FEATURE_TOKENS): number {
+  return feature === FEATURE_TOKENS ? Math.max(...PLANS.map(({ tokensUnits }) => tokensUnits)) : 0;
+}
 
-/** Whether a plan has more tokens than this. */
-export function hasLargerPlan(limitUnits: number): boolean {
-  return limitUnits < LARGEST_UNITS;
+/** Whether an upgrade would raise this limit. A limit that an operator set does not follow the provider's plan. */
+export function hasLargerPlan(
+  feature: string,
+  limit: { readonly limitUnits: number | null; readonly provider: ProviderName } | null,
+): boolean {
+  return limit !== null && isAtProvider(limit) && (limit.limitUnits ?? Infinity) < largestUnitsOf(feature);
 }
