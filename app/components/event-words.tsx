@@ -40,7 +40,7 @@ export const EVENT_STATUSES: Readonly<
   ignored: { name: "Ignored", tone: "neutral", about: "No changes were required." },
   failed: { name: "Retrying", tone: "warn", about: "The last attempt failed. A retry is scheduled." },
   dead: {
-    name: "Dead letter",
+    name: "Failed",
     tone: "bad",
     about: "Processing failed permanently. Replay the event to retry.",
   },

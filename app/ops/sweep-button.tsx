@@ -17,7 +17,7 @@ export function SweepButton() {
     try {
       setSwept(sweptText(await sweep({})));
     } catch {
-      setSwept("The sweep failed. Check the Convex log for details.");
+      setSwept("The holds were not released. Check the Convex log for details.");
     } finally {
       setIsBusy(false);
     }
@@ -29,7 +29,7 @@ export function SweepButton() {
         {swept}
       </p>
       <Button isBusy={isBusy} onClick={() => void onSweep()}>
-        Sweep now
+        Release expired holds
       </Button>
     </div>
   );
@@ -40,5 +40,5 @@ function sweptText({ expired, broken }: { expired: number; broken: number }): st
   const ended = expired === 0 ? null : `${many(expired)} expired, holds released.`;
   // Each has opened a review.
   const left = broken === 0 ? null : `${many(broken)} could not be settled. See Reviews.`;
-  return `Sweep complete: ${[ended, left].filter((text) => text !== null).join(" ") || "no expired leases."}`;
+  return [ended, left].filter((text) => text !== null).join(" ") || "No holds have expired.";
 }

@@ -55,11 +55,11 @@ test("a prompt streams beside its hold and is billed the reported usage", async 
   expect(await page.content()).not.toContain(MODEL_KEY);
 });
 
-test("Stop keeps the partial answer and bills an estimate", async ({ page, model }) => {
+test("cancelling keeps the partial answer and bills an estimate", async ({ page, model }) => {
   model.replies.push({ pause: true });
   const answer = await run(page);
   await expect(answer).toContainText(WORD.repeat(30));
-  await answer.getByRole("button", { name: "Stop" }).click();
+  await answer.getByRole("button", { name: "Cancel" }).click();
   await expect(answer).toContainText("38 billed (estimated)");
   await expect(answer).toContainText(WORD.repeat(30));
 });

@@ -109,7 +109,7 @@ test("without credits the eleventh is refused with the numbers; the upgrade is a
   const change = events.getByRole("row").filter({ hasText: "Plan changed" });
   await expect(change.getByText("applied")).toBeVisible();
   await expect(change.getByText("Plan set to Pro.")).toBeVisible();
-  await page.getByLabel("Status").selectOption("Dead letter");
+  await page.getByLabel("Status").selectOption("Failed");
   await expect(page.getByText("No matching events")).toBeVisible();
   await page.getByLabel("Status").selectOption("Any status");
   await page.getByLabel("Type").selectOption("Plan changed");

@@ -11,7 +11,7 @@ import { HoldBar } from "./hold-bar.tsx";
 import { JOB_TONES } from "./job-status.tsx";
 import type { PromptState } from "./run-prompt.ts";
 
-const TONES: Record<PromptState["status"], Tone> = { ...JOB_TONES, stopped: "neutral", refused: "warn" };
+const TONES: Record<PromptState["status"], Tone> = { ...JOB_TONES, refused: "warn" };
 
 /** A streaming answer beside the live state of its hold. */
 export function PromptAnswer({ state, onStop }: { state: PromptState; onStop: () => void }): ReactNode {
@@ -27,7 +27,7 @@ export function PromptAnswer({ state, onStop }: { state: PromptState; onStop: ()
           {status === "running" && (
             <Button size="sm" onClick={onStop}>
               <Square aria-hidden className="size-3.5" />
-              Stop
+              Cancel
             </Button>
           )}
         </div>

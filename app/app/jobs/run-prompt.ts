@@ -3,7 +3,7 @@ import { formatUnits } from "../../components/format.ts";
 import { refusalWords } from "../refusal-words.ts";
 
 export interface PromptState {
-  readonly status: "running" | "completed" | "capped" | "stopped" | "refused" | "failed";
+  readonly status: "running" | "completed" | "capped" | "cancelled" | "refused" | "failed";
   readonly jobId: string | null;
   readonly text: string;
   /** Why the answer is missing or incomplete. */
@@ -30,7 +30,7 @@ export async function runPrompt(
   } catch {
     update(
       signal.aborted
-        ? { status: "stopped" }
+        ? { status: "cancelled" }
         : { status: "failed", note: "The connection to the server was lost." },
     );
   }

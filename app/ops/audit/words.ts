@@ -15,7 +15,7 @@ export const ACTIONS: Readonly<Record<AuditAction, string>> = {
   cycle_anchor_set: "Cycle start set",
   drift_checked: "Manual drift check",
   event_replayed: "Event replayed",
-  leases_swept: "Manual lease sweep",
+  leases_swept: "Expired holds released",
   limit_removed: "Limit removed",
   limit_set: "Limit set",
   meters_reconciled: "Manual reconciliation",

@@ -14,10 +14,10 @@ export function SightingsPanel() {
   return (
     <Panel
       id="sightings"
-      title="Unconfirmed drift"
+      title="Plan differences to recheck"
       about="Each difference is rechecked after five minutes, in case a change is still in progress."
     >
-      <ul aria-label="Unconfirmed drift" className="flex flex-col divide-y divide-line text-sm">
+      <ul aria-label="Plan differences to recheck" className="flex flex-col divide-y divide-line text-sm">
         {sightings.map((one) => (
           <li
             key={one.id}

@@ -26,7 +26,7 @@ export function FaultsScreen({ hasEmulator }: { hasEmulator: boolean }) {
         <Switches />
       ) : (
         <Empty icon={ZapOff} title="Fault injection requires the Kinde emulator">
-          This server uses a real Kinde tenant. Start it without{" "}
+          Start the server without <code className="font-mono">--standalone</code> and{" "}
           <code className="font-mono">KINDE_ISSUER_URL</code> to use the emulator.
         </Empty>
       )}

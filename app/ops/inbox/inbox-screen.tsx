@@ -93,7 +93,7 @@ export function InboxScreen() {
             aria-pressed={status === "dead"}
             onClick={() => setStatus(status === "dead" ? "" : "dead")}
           >
-            {status === "dead" ? "All events" : "Dead letters only"}
+            {status === "dead" ? "All events" : "Failed events only"}
           </Button>
         }
       >

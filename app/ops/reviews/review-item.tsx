@@ -90,7 +90,7 @@ function Evidence({ review: { kind, accountId } }: { review: ReviewView }) {
   if (kind === "dead_event") {
     return (
       <ButtonLink size="sm" href="/ops/inbox?status=dead">
-        Dead letters
+        Failed events
       </ButtonLink>
     );
   }
