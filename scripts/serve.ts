@@ -7,6 +7,7 @@ import { apiOnlyRoutes, createFrontDoor, fastRoutes } from "../lib/server/http/f
 import { flushGateway } from "../lib/server/gateway/route.ts";
 import { guardedPaths } from "../lib/server/rate-limit/guarded-paths.ts";
 import { createWebServer } from "../lib/server/http/node-http.ts";
+import { setStackStatus, type StackStatus } from "../lib/server/observability/stack-status.ts";
 import { logLine } from "../lib/server/process-deps.ts";
 import { processRedirects } from "../lib/server/redirect/deps.ts";
 import { createSyncRelay } from "../lib/server/http/sync-relay.ts";
@@ -38,6 +39,8 @@ await runMain("serve", async (argv) => {
         .join("; "),
     );
   }
+  process.on("message", (status) => setStackStatus(status as StackStatus));
+  process.channel?.unref();
   // Now and not at the first click: clicks of a process that was killed are written at the start.
   const redirects = processRedirects();
   const next = isApiOnly ? undefined : (await import("next")).default;

@@ -1,5 +1,5 @@
 // The processes of the stack: started, watched and ended together. Knows nothing about what they are.
-import { spawn, type ChildProcess } from "node:child_process";
+import { spawn, type ChildProcess, type ChildProcessWithoutNullStreams } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { copyLines, prefixOf } from "./log-prefix.ts";
 
@@ -8,6 +8,8 @@ export interface ChildSpec {
   /** Arguments for this very Node. */
   readonly args: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
+  /** Opens an IPC channel for `send`. */
+  readonly takesMessages?: boolean;
 }
 
 export interface ChildExit {
@@ -25,6 +27,7 @@ export function describeExit({ code, signal }: Pick<ChildExit, "code" | "signal"
 const STOP_GRACE_MS = 5000;
 
 interface Running {
+  readonly name: string;
   readonly position: number;
   readonly process: ChildProcess;
   readonly exit: Promise<ChildExit>;
@@ -54,9 +57,9 @@ export class Children {
     const child = spawn(process.execPath, spec.args, {
       cwd: this.#folder,
       env: { ...process.env, ...spec.env },
-      stdio: ["pipe", "pipe", "pipe"],
+      stdio: ["pipe", "pipe", "pipe", ...(spec.takesMessages ? (["ipc"] as const) : [])],
       detached: true,
-    });
+    }) as ChildProcessWithoutNullStreams;
     // A write end that breaks when the child dies is no news: its exit is.
     child.stdin.on("error", () => undefined);
     // A helper that outlived a crash would keep the child's port and output open.
@@ -72,10 +75,25 @@ export class Children {
       // "close" comes after the last line of output, "exit" may come before it.
       child.once("close", (code, signal) => resolve({ name: spec.name, code, signal }));
     });
-    const running: Running = { position, process: child, exit };
+    const running: Running = { name: spec.name, position, process: child, exit };
     this.#running.add(running);
     void exit.then(() => this.#running.delete(running));
     return exit;
+  }
+
+  /** Null while no child of that name is running. */
+  pidOf(name: string): number | null {
+    return this.#find(name)?.pid ?? null;
+  }
+
+  /** Does nothing unless the child is running and takes messages. A failed send means that it is exiting. */
+  send(name: string, message: object): void {
+    const child = this.#find(name);
+    if (child?.connected) child.send(message, () => undefined);
+  }
+
+  #find(name: string): ChildProcess | undefined {
+    return [...this.#running].find((running) => running.name === name)?.process;
   }
 
   /** True from the first call of `stopAll` on: an exit seen then is no fault. */

@@ -19,6 +19,7 @@ const FAULTS: Readonly<Record<string, string>> = {
   EPERM: "it belongs to another user",
   ENOSPC: "the disk is full",
   EDQUOT: "the disk quota is exceeded",
+  EFBIG: "the file size limit is exceeded",
   EIO: "disk I/O error",
   EEXIST: "the path is not a directory",
   ENOTDIR: "the path is not a directory",

@@ -83,6 +83,8 @@ export function webSpec(options: {
   port: number;
   convexUrl: string;
   serverSecret: string;
+  /** Lets the metrics check the key while the engine is down. */
+  operatorKey?: string;
   /** What the sign-in library reads. */
   kindeEnv: Record<string, string>;
   /** The base of short links. */
@@ -96,6 +98,7 @@ export function webSpec(options: {
 }): ChildSpec {
   return {
     name: WEB,
+    takesMessages: !options.dev,
     args: [
       ...EXIT_WITH_PARENT,
       ...(options.dev ? ["node_modules/next/dist/bin/next", "dev"] : ["--enable-source-maps", SERVE_FILE]),
@@ -107,6 +110,7 @@ export function webSpec(options: {
       NEXT_TELEMETRY_DISABLED: "1",
       CONVEX_URL: options.convexUrl,
       HOLDFAST_SERVER_SECRET: options.serverSecret,
+      HOLDFAST_OPERATOR_KEY_HASH: options.operatorKey === undefined ? "" : hashApiKey(options.operatorKey),
       HOLDFAST_SHORT_URL: options.shortUrl,
       HOLDFAST_SPOOL_DIR: options.spoolDir,
       HOLDFAST_SPOOL_FSYNC: options.spoolFsync ? "1" : "",

@@ -18,6 +18,8 @@ export interface Supervised {
   readonly readyUrl: string;
   /** False during the first start, where an exit points to a bad setting that no restart fixes. */
   readonly mayRestart: () => boolean;
+  /** Waits out a cause that no restart fixes, such as a full disk. If it had to, the exit is no part of a crash loop. */
+  readonly waitForCause?: () => Promise<boolean>;
   readonly signal: AbortSignal;
   readonly log: (line: string) => void;
   readonly crashesMax?: number;
@@ -38,6 +40,11 @@ export async function keepRunning(child: Supervised): Promise<string | null> {
     exited.abort();
     if (signal.aborted) break;
     if (!child.mayRestart()) return `${exit.name} exited unexpectedly (${describeExit(exit)})`;
+    if (await child.waitForCause?.()) {
+      crashesAtMs = [];
+      failedRestarts = 0;
+      continue;
+    }
 
     failedRestarts = (await ready) ? 0 : failedRestarts + 1;
     const nowMs = performance.now();

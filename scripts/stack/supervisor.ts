@@ -16,10 +16,21 @@ import { requireBuildPackages, requireSqlite } from "./preflight.ts";
 import { beingCopied, isStack, openDataDir } from "./data-dir.ts";
 import { openSecretsFor, type Secrets } from "./secrets.ts";
 import { bundleProcesses } from "../build/serve-bundle.ts";
-import { EMULATOR, emulatorSpec, ENGINE, engineSpec, localUrl, webSpec } from "./processes.ts";
+import {
+  EMULATOR,
+  emulatorSpec,
+  ENGINE,
+  engineSpec,
+  localUrl,
+  WEB,
+  webSpec,
+} from "./processes.ts";
+import { waitForSpace } from "./disk-space.ts";
+import { StatusFeed } from "./status.ts";
 import { prepareClock } from "./test-clock.ts";
 import { waitHealthy } from "./wait-healthy.ts";
 import { warmUp } from "./warm-up.ts";
+import { ENGINE_FILE } from "../backup/files.ts";
 import { restoredAtEnv } from "../backup/restored-at.ts";
 
 export interface SupervisorOptions {
@@ -71,13 +82,19 @@ export async function supervise(options: SupervisorOptions, stop: AbortControlle
   stop.signal.addEventListener("abort", () => void children.stopAll(), { once: true });
   let failure: string | null = null;
   let hasStarted = false;
+  const status = new StatusFeed(
+    children,
+    options.convexUrl === null ? join(options.dataDir, ENGINE_FILE) : null,
+  );
   const watch = async (spec: ChildSpec, readyUrl: string) => {
     const reason = await keepRunning({
-      start: () => children.start(spec),
+      start: () => status.run(spec),
       readyUrl,
       mayRestart: () => hasStarted,
+      // The web process must answer while the disk is full.
+      waitForCause: spec.name === WEB ? undefined : () => waitForDisk(spec, options, status, stop.signal),
       signal: stop.signal,
-      log: (line) => console.error(`holdfast: ${line}`),
+      log,
     });
     if (children.stopping) return;
     failure = reason;
@@ -86,6 +103,7 @@ export async function supervise(options: SupervisorOptions, stop: AbortControlle
   try {
     await startStack(options, {
       children,
+      status,
       watch,
       signal: stop.signal,
       graceMs: lock.takenOver ? ORPHAN_GRACE_MS : 0,
@@ -100,6 +118,24 @@ export async function supervise(options: SupervisorOptions, stop: AbortControlle
     lock.release();
   }
   return report(failure);
+}
+
+const log = (line: string): void => console.error(`holdfast: ${line}`);
+
+function waitForDisk(
+  { name }: ChildSpec,
+  { dataDir }: SupervisorOptions,
+  status: StatusFeed,
+  signal: AbortSignal,
+): Promise<boolean> {
+  return waitForSpace(dataDir, signal, (diskFault) => {
+    if (name === ENGINE) status.publish({ diskFault });
+    log(
+      diskFault === null
+        ? `${dataDir} is writable again; restarting ${name}`
+        : `${name} is stopped until ${dataDir} is writable: ${diskFault}`,
+    );
+  });
 }
 
 /** For `npm run clock`, `npm run backup` and a build, which find the running stack by its lock. */
@@ -120,6 +156,7 @@ function noteOf({
 
 interface Starting {
   readonly children: Children;
+  readonly status: StatusFeed;
   /** Starts a part and keeps it running. Settles when it has ended, so nobody waits for it. */
   readonly watch: (spec: ChildSpec, readyUrl: string) => Promise<void>;
   readonly signal: AbortSignal;
@@ -156,8 +193,18 @@ async function startStack(options: SupervisorOptions, starting: Starting): Promi
 
   const { host, port, dev, apiOnly } = options;
   const webUrl = localUrl(host, port);
-  const { serverSecret } = secrets;
-  const web = { host, port, convexUrl, serverSecret, kindeEnv: kinde.webEnv, clockFile, dev, apiOnly };
+  const { serverSecret, operatorKey } = secrets;
+  const web = {
+    host,
+    port,
+    convexUrl,
+    serverSecret,
+    operatorKey,
+    kindeEnv: kinde.webEnv,
+    clockFile,
+    dev,
+    apiOnly,
+  };
   const clicks = { spoolDir: join(options.dataDir, "spool"), spoolFsync: options.spoolFsync };
   // Not the health check, which also fails while the engine restarts.
   void starting.watch(
@@ -167,6 +214,7 @@ async function startStack(options: SupervisorOptions, starting: Starting): Promi
   const timeoutMs = dev ? HEALTHY_TIMEOUT_DEV_MS : HEALTHY_TIMEOUT_MS;
   if (!(await waitHealthy("the app", `${webUrl}/api/health`, { timeoutMs, signal }))) return;
   if (!dev) console.log(`warm-up: ${await warmUp({ webUrl, convexUrl, secrets, signal })}`);
+  starting.status.publish({ isWarmingUp: false });
   if (signal.aborted) return;
   console.log(welcome(options, { convexUrl, webUrl, secrets, kinde }));
 }
@@ -215,7 +263,7 @@ async function startConvex(
     return options.convexUrl;
   }
   requireSqlite();
-  const dataFile = join(options.dataDir, "convex.sqlite");
+  const dataFile = join(options.dataDir, ENGINE_FILE);
   const url = `http://${LOOPBACK}:${options.convexPort}`;
   void starting.watch(
     engineSpec({

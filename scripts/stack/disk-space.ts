@@ -1,0 +1,50 @@
+import { rm, statfs, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { SECOND_MS } from "../../lib/shared/durations.ts";
+import { PRIVATE_FILE_MODE } from "../../lib/shared/private-files.ts";
+import { folderFault } from "./data-dir.ts";
+
+/** Twice the engine's write-ahead log. An exiting engine can free its log, and a restart would only fill it again. */
+const NEEDED_MIB = 32;
+const NEEDED_BYTES = NEEDED_MIB * 1024 * 1024;
+const CHECK_EVERY_MS = SECOND_MS;
+
+/**
+ * Resolves once the data directory has room for a database, or `signal` aborts. Returns whether it had to wait.
+ * `onChange` gets each new reason for waiting, and null at the end of a wait.
+ */
+export async function waitForSpace(
+  dataDir: string,
+  signal: AbortSignal,
+  onChange: (fault: string | null) => void,
+): Promise<boolean> {
+  let reported: string | null = null;
+  while (!signal.aborted) {
+    const fault = await writeFault(dataDir);
+    if (fault !== reported) onChange(fault);
+    if (fault === null) break;
+    reported = fault;
+    // Rejects only on abort, which also ends the loop.
+    await sleep(CHECK_EVERY_MS, undefined, { signal }).catch(() => undefined);
+  }
+  return reported !== null;
+}
+
+async function writeFault(dataDir: string): Promise<string | null> {
+  const probe = join(dataDir, "write-test.space");
+  try {
+    // Asked first, so that the probe does not take the last bytes from the click spool.
+    const { bavail, bsize } = await statfs(dataDir);
+    if (bavail * bsize < NEEDED_BYTES) return `the disk is full (less than ${NEEDED_MIB} MiB free)`;
+    // Quotas and read-only mounts only show in a write.
+    try {
+      await writeFile(probe, Buffer.alloc(NEEDED_BYTES), { mode: PRIVATE_FILE_MODE });
+    } finally {
+      await rm(probe, { force: true });
+    }
+    return null;
+  } catch (error) {
+    return folderFault(error);
+  }
+}

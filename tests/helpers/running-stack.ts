@@ -1,0 +1,34 @@
+import { spawnSync } from "node:child_process";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { onTestFinished } from "vitest";
+import { startTempStack } from "../../scripts/support/temp/stack.ts";
+import { bearer, send } from "../kinde-emulator/calls.ts";
+
+export function tempFolder(): string {
+  const folder = mkdtempSync(join(tmpdir(), "holdfast-stack-"));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  return folder;
+}
+
+/** The real processes until the end of the test, with an operator's tools. */
+export async function runStack(dataDir: string, more: string[], env: Record<string, string> = {}) {
+  const stack = await startTempStack(dataDir, { more, env });
+  onTestFinished(async () => void (await stack.stop()));
+  const headers = { accept: "text/plain", authorization: `Bearer ${stack.operatorKey}` };
+  return {
+    ...stack,
+    operator: bearer(`${stack.url}/api/v1`, stack.operatorKey),
+    scrape: async () => (await send(`${stack.url}/api/metrics`, { headers })).text,
+    /** The supervisor's children, optionally only those whose command contains `part`. */
+    pids(part = ""): number[] {
+      const { stdout } = spawnSync("ps", ["-A", "-o", "pid=,ppid=,args="], { encoding: "utf8" });
+      const rows = stdout.split("\n").map((row) => row.trim().split(/\s+/));
+      const own = rows.filter((row) => Number(row[1]) === stack.pid && row.join(" ").includes(part));
+      return own.map(([pid]) => Number(pid));
+    },
+  };
+}
+
+export type RunningStack = Awaited<ReturnType<typeof runStack>>;
