@@ -35,6 +35,7 @@ const OPTIONS = {
     type: "boolean",
     help: "run without a sign-in provider; operators sign in with the operator key",
   },
+  offline: { type: "boolean", help: "make no outgoing connections; for inspecting a copy of the data" },
   "data-dir": { type: "string", default: ".holdfast", help: "directory for data and secrets" },
   "env-file": { type: "string", help: "load variables from this file; they override the environment" },
   "test-clock": { type: "boolean", help: "use a clock that `npm run clock` can advance; for test data only" },
@@ -91,6 +92,10 @@ function supervisorOptions(options: Parsed<typeof OPTIONS>): SupervisorOptions {
   if (convexUrl !== null && options["test-clock"]) {
     throw usageError("--test-clock requires the embedded engine; unset CONVEX_URL");
   }
+  if (options.offline && options.dev) throw usageError("--offline cannot be combined with --dev");
+  if (options.offline && convexUrl !== null) {
+    throw usageError("--offline cannot stop a Convex deployment from sending; unset CONVEX_URL");
+  }
   return {
     root: ROOT,
     dataDir: resolve(options["data-dir"]),
@@ -103,6 +108,7 @@ function supervisorOptions(options: Parsed<typeof OPTIONS>): SupervisorOptions {
     dev: options.dev,
     apiOnly: options["api-only"],
     standalone: options.standalone,
+    offline: options.offline,
     convexUrl,
   };
 }

@@ -123,6 +123,16 @@ export function webSpec(options: {
   };
 }
 
+/** The same process, unable to connect to anything but `peerUrls`. */
+export function offlineSpec(spec: ChildSpec, peerUrls: readonly string[]): ChildSpec {
+  const peers = peerUrls.map((url) => url.replace(/^http:\/\/|[[\]]/g, ""));
+  return {
+    ...spec,
+    args: ["--import", "./scripts/stack/offline.mjs", ...spec.args],
+    env: { ...spec.env, HOLDFAST_OFFLINE_PEERS: peers.join(" ") },
+  };
+}
+
 function flags(values: Record<string, string | number>): string[] {
   return Object.entries(values).flatMap(([name, value]) => [`--${name}`, String(value)]);
 }

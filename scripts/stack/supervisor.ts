@@ -22,6 +22,7 @@ import {
   ENGINE,
   engineSpec,
   localUrl,
+  offlineSpec,
   WEB,
   webSpec,
 } from "./processes.ts";
@@ -47,6 +48,8 @@ export interface SupervisorOptions {
   readonly apiOnly: boolean;
   /** Operators sign in with the operator key, and customers do not sign in. */
   readonly standalone: boolean;
+  /** The processes connect only to each other. */
+  readonly offline: boolean;
   /** A Convex deployment that runs elsewhere: then no local-convex is started. */
   readonly convexUrl: string | null;
 }
@@ -88,7 +91,7 @@ export async function supervise(options: SupervisorOptions, stop: AbortControlle
   );
   const watch = async (spec: ChildSpec, readyUrl: string) => {
     const reason = await keepRunning({
-      start: () => status.run(spec),
+      start: () => status.run(options.offline ? offlineSpec(spec, peerUrls(options)) : spec),
       readyUrl,
       mayRestart: () => hasStarted,
       // The web process must answer while the disk is full.
@@ -136,6 +139,11 @@ function waitForDisk(
         : `${name} is stopped until ${dataDir} is writable: ${diskFault}`,
     );
   });
+}
+
+function peerUrls(options: SupervisorOptions): string[] {
+  const { engineUrl, emulatorUrl } = noteOf(options);
+  return [localUrl(options.host, options.port), String(engineUrl), String(emulatorUrl)].filter(Boolean);
 }
 
 /** For `npm run clock`, `npm run backup` and a build, which find the running stack by its lock. */
@@ -311,6 +319,7 @@ function welcome(options: SupervisorOptions, { convexUrl, webUrl, secrets, kinde
       : []),
     `  data          ${options.dataDir}`,
     `  operator key  in ${secrets.operatorKeyFile}`,
+    ...(options.offline ? ["  offline       on; no webhook, alert, meter write or model call is sent"] : []),
     ...(options.testClock ? ["  test clock    on; advance it with: npm run clock -- --advance 10m"] : []),
     "  Press Ctrl-C to stop.",
     "",
