@@ -6,7 +6,7 @@ import { createProbe } from "../lib/doctor/probe.ts";
 import { skipped, type Step, stepText, summarize } from "../lib/doctor/report.ts";
 import { runDoctor } from "../lib/doctor/run.ts";
 import { isLocalOnly } from "../lib/doctor/variables.ts";
-import { type Parsed, runCommand } from "./support/cli.mjs";
+import { type Parsed, runCommand, usageError } from "./support/cli.mjs";
 import { readEnvFile, unknownVariableWarnings } from "./stack/env-file.ts";
 import { GIVEN_SECRET_PLACE } from "./stack/secrets.ts";
 import { stripeSteps } from "./support/stripe-doctor.ts";
@@ -21,6 +21,7 @@ const OPTIONS = {
   "site-url": { type: "url", help: "public URL of the server; overrides KINDE_SITE_URL" },
   timeout: { type: "duration", default: 10_000, help: "timeout for each request" },
   "api-only": { type: "boolean", help: "check a server that runs with --api-only and needs no tenant" },
+  standalone: { type: "boolean", help: "check a server that runs with --standalone and needs no tenant" },
   json: { type: "boolean", help: "print the results as JSON only" },
 } as const;
 
@@ -37,7 +38,8 @@ async function main(options: Parsed<typeof OPTIONS>): Promise<number> {
   const file = options["env-file"];
   const env = { ...process.env, ...(file === undefined ? {} : readEnvFile(file)) };
   if (options["site-url"] !== undefined) env["KINDE_SITE_URL"] = options["site-url"];
-  const mode = options["api-only"] ? "api-only" : undefined;
+  const [mode, otherMode] = (["api-only", "standalone"] as const).filter((flag) => options[flag]);
+  if (otherMode !== undefined) throw usageError("--standalone cannot be combined with --api-only");
   for (const warning of unknownVariableWarnings(env)) console.error(`doctor: ${warning}`);
   const dataDir = resolve(options["data-dir"]);
   // As in npm start, the embedded engine ignores the variable.

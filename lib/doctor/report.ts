@@ -39,6 +39,7 @@ export type FaultCode =
   | "secrets_missing"
   | "other_installation"
   | "emulator_running"
+  | "not_standalone"
   | "proxy_not_trusted"
   | "forwarded_for_missing"
   | "stripe_key_refused"

@@ -16,7 +16,7 @@ import { checkIssuer, checkKeys } from "./issuer.ts";
 import { checkMachineToken, checkScopes, NEEDED_SCOPES } from "./machine.ts";
 import type { Probe } from "./probe.ts";
 import { type Finding, skipped, type Step } from "./report.ts";
-import { checkDataDir, checkInstallation, judgeEmulator, judgeProxies } from "./server.ts";
+import { checkDashboard, checkDataDir, checkInstallation, judgeEmulator, judgeProxies } from "./server.ts";
 import { sharedSettings } from "./shared-settings.ts";
 import { checkSignIn, checkWebClient } from "./sign-in.ts";
 import { checkSite } from "./site.ts";
@@ -110,6 +110,7 @@ class Doctor {
     if (setup === null) return;
     this.add({ name: "emulator", ...judgeEmulator(setup, `--${mode}`) });
     this.add({ name: "proxy", ...judgeProxies(setup, siteUrl) });
+    if (mode === "standalone") this.add({ name: "dashboard", ...(await checkDashboard(probe, siteUrl)) });
   }
 
   private async signIn(noIssuer: string | null): Promise<void> {

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { isLoopback } from "../kinde/settings.ts";
 import { installationId, type ServerSetup } from "../server/observability/server-setup.ts";
+import { OPERATOR_SIGN_IN_PATH } from "../server/site.ts";
 import type { SecretPlaces } from "./convex-commands.ts";
 import { type Probe, unreachable } from "./probe.ts";
 import { failed, type Finding, ok, skipped } from "./report.ts";
@@ -70,6 +71,22 @@ export function judgeEmulator({ hasEmulator }: ServerSetup, flag: string): Findi
     "emulator_running",
     "the server runs the passwordless emulator, which lets anyone who reaches it sign in as an operator",
     `restart the server with ${flag}`,
+  );
+}
+
+export async function checkDashboard(probe: Probe, siteUrl: string): Promise<Finding> {
+  const answer = await probe({ url: `${siteUrl}/ops` });
+  if (answer.kind === "no_answer") return unreachable("the site", siteUrl, answer);
+  const target =
+    answer.location !== null && URL.canParse(answer.location, siteUrl)
+      ? new URL(answer.location, siteUrl).href
+      : "";
+  if (target.startsWith(new URL(OPERATOR_SIGN_IN_PATH, siteUrl).href))
+    return ok(`${siteUrl}/ops asks for the operator key`);
+  return failed(
+    "not_standalone",
+    `${siteUrl}/ops returned ${answer.status} instead of redirecting to ${siteUrl}${OPERATOR_SIGN_IN_PATH}`,
+    `restart the server with --standalone --site-url ${siteUrl}`,
   );
 }
 

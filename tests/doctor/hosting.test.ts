@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { createProbe } from "../../lib/doctor/probe.ts";
 import { runDoctor } from "../../lib/doctor/run.ts";
+import { judgeProxies } from "../../lib/doctor/server.ts";
 
 const CONVEX_URL = "https://convex.example.com";
 
@@ -35,3 +36,19 @@ test("an API-only server needs no tenant, but a self-hosted backend needs CONVEX
     { fault: "variable_missing" },
   ]);
 });
+
+test.each([
+  ["https://app.example.com", 1, 1, "ok"],
+  ["https://app.example.com", 0, 1, "proxy_not_trusted"],
+  ["https://app.example.com", 0, 0, "forwarded_for_missing"],
+  ["https://app.example.com", 2, 1, "forwarded_for_missing"],
+  ["http://app.example.com", 1, 0, "forwarded_for_missing"],
+  ["http://app.example.com", 0, 0, "ok"],
+  ["http://localhost:3000", 1, 0, "skipped"],
+])(
+  "%s with %i trusted and %i observed proxies is %s",
+  (siteUrl, trustedProxies, forwardedAddresses, result) => {
+    const finding = judgeProxies({ hasEmulator: false, trustedProxies, forwardedAddresses }, siteUrl);
+    expect(finding.kind === "failed" ? finding.fault : finding.kind).toBe(result);
+  },
+);
