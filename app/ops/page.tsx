@@ -1,8 +1,5 @@
-import type { Metadata } from "next";
-import { OverviewScreen } from "./overview-screen.tsx";
+import { redirect } from "next/navigation";
 
-export const metadata: Metadata = { title: "Overview" };
-
-export default function OverviewPage() {
-  return <OverviewScreen />;
+export default function OverviewPage(): never {
+  redirect("/ops/health");
 }

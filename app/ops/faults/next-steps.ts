@@ -12,7 +12,7 @@ const JOBS = { href: "/app/jobs", name: "Start a job" };
 const USAGE = { href: "/app", name: "View limit" };
 const PLAN = { href: "/app/plan", name: "Change plan" };
 const RECONCILIATION = { href: "/ops/reconciliation", name: "Open reconciliation" };
-const WORKERS = { href: "/ops", name: "View workers" };
+const WORKERS = { href: "/ops/health", name: "View workers" };
 const INBOX = { href: "/ops/inbox", name: "View inbox" };
 const DRIFT = { href: "/ops/drift", name: "Check plan drift" };
 

@@ -1,20 +1,20 @@
 "use client";
 
 import type { FunctionReturnType } from "convex/server";
-import type { api } from "../../convex/_generated/api";
-import { HOUR_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
+import type { api } from "../../../convex/_generated/api";
+import { HOUR_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
 import {
   isTroubled,
   PERIODIC_WORKERS,
   type WorkerState,
   workerState,
-} from "../../lib/shared/periodic-workers.ts";
-import { Badge } from "../components/badge.tsx";
-import { countOf, formatDuration } from "../components/format.ts";
-import { Panel } from "../components/panel.tsx";
-import { Loading } from "../components/states.tsx";
-import { Ago } from "../components/time.tsx";
-import { triedAgainText, WORKER_WORDS, WorkerLink } from "./worker-words.tsx";
+} from "../../../lib/shared/periodic-workers.ts";
+import { Badge } from "../../components/badge.tsx";
+import { countOf, formatDuration } from "../../components/format.ts";
+import { Panel } from "../../components/panel.tsx";
+import { Loading } from "../../components/states.tsx";
+import { Ago } from "../../components/time.tsx";
+import { triedAgainText, WORKER_WORDS, WorkerLink } from "../worker-words.tsx";
 
 type Run = FunctionReturnType<typeof api.health.forOperators>["runs"][number];
 

@@ -4,9 +4,9 @@ import { useQuery } from "convex/react";
 import type { FunctionReturnType } from "convex/server";
 import { ChevronRight } from "lucide-react";
 import Link from "next/link";
-import { api } from "../../convex/_generated/api";
-import { Panel } from "../components/panel.tsx";
-import { LoadingNote, Placeholder } from "../components/states.tsx";
+import { api } from "../../../convex/_generated/api";
+import { Panel } from "../../components/panel.tsx";
+import { LoadingNote, Placeholder } from "../../components/states.tsx";
 
 type Counts = FunctionReturnType<typeof api.screensOverview.waiting>;
 

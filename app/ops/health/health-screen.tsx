@@ -3,20 +3,20 @@
 import { useQuery } from "convex/react";
 import type { FunctionReturnType } from "convex/server";
 import Link from "next/link";
-import { api } from "../../convex/_generated/api";
-import { PERIODIC_WORKERS, type WorkerState, workerState } from "../../lib/shared/periodic-workers.ts";
-import { linkClass } from "../components/button.tsx";
-import { Notice } from "../components/notice.tsx";
-import { ScreenHead } from "../components/panel.tsx";
-import { describeFailed } from "./reconciliation/words.ts";
-import { SweepButton } from "./sweep-button.tsx";
-import { useServerNow } from "./use-server-now.ts";
+import { api } from "../../../convex/_generated/api";
+import { PERIODIC_WORKERS, type WorkerState, workerState } from "../../../lib/shared/periodic-workers.ts";
+import { linkClass } from "../../components/button.tsx";
+import { Notice } from "../../components/notice.tsx";
+import { ScreenHead } from "../../components/panel.tsx";
+import { describeFailed } from "../reconciliation/words.ts";
+import { SweepButton } from "../sweep-button.tsx";
+import { useServerNow } from "../use-server-now.ts";
 import { WaitingPanel } from "./waiting-panel.tsx";
-import { triedAgainText, WORKER_WORDS, WorkerLink } from "./worker-words.tsx";
+import { triedAgainText, WORKER_WORDS, WorkerLink } from "../worker-words.tsx";
 import { WorkersPanel } from "./workers-panel.tsx";
 
 /** Whether everything that should happen by itself does, and what waits for a person. */
-export function OverviewScreen() {
+export function HealthScreen() {
   const health = useQuery(api.health.forOperators, {});
   const nowMs = useServerNow(health?.nowMs);
   const inState = (wanted: WorkerState) =>
@@ -27,7 +27,7 @@ export function OverviewScreen() {
   const late = inState("late");
   return (
     <>
-      <ScreenHead title="Overview" docs="operations#monitor" action={<SweepButton />}>
+      <ScreenHead title="Health" docs="operations#monitor" action={<SweepButton />}>
         Background workers and items that need attention.
       </ScreenHead>
       {inState("failed").map(({ name }) => (
