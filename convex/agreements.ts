@@ -7,6 +7,7 @@ import { freezeAnchor, isAnchorOpen, learnAnchor } from "./model/ledger/cycleAnc
 import { agreementsOf, markReopened } from "./model/ledger/ledger";
 import { findAgreement } from "./model/ledger/meterState";
 import { listedValidator, providerOfValidator, toldByEvents, moveBatch } from "./model/ledger/agreements";
+import { markChanged } from "./model/business/rows";
 
 /**
  * Agreements as the provider tells them. It tells no start, and what was booked between the start of an agreement and
@@ -57,6 +58,8 @@ export const learn = internalMutation({
         continue;
       }
       await ctx.db.patch(row._id, { untilMs: span.untilMs, planKey: span.planKey ?? row.planKey });
+      if (row.untilMs !== span.untilMs || row.planKey !== (span.planKey ?? row.planKey))
+        await markChanged(ctx, accountId);
       await markReopened(ctx, row, span.untilMs, Date.now());
     }
     if (learnt.isNoneInForce && sentAtMs > (noneAtMs ?? 0)) {

@@ -17,6 +17,7 @@ crons.interval(
   eachMinute,
 );
 
+crons.interval("roll up the overview", { minutes: 2 }, internal.rollups.wake, {});
 crons.interval("check for drift", { hours: 1 }, internal.drift.run, {});
 crons.daily("reconcile meters", { hourUTC: 3, minuteUTC: 17 }, internal.reconciler.run, {});
 crons.interval("audit budgets", { hours: 1 }, internal.audit.run, {});

@@ -14,6 +14,8 @@ import {
 import { clickUsage } from "./model/usage/clickUsage";
 import { featureUsageValidator, usageOfAllFeatures } from "./model/usage/featureUsage";
 import { afterArgs } from "./tables/validators";
+import { livePage } from "./lib/pagination";
+import { matchingAccounts, TERMS_READ_MAX } from "./model/business/customerList";
 
 /** Customers by the developer's own ids. Only our server calls these, after it has validated the fields. */
 
@@ -44,11 +46,18 @@ export const get = serviceQuery({
   },
 });
 
-/** Sorted by external id. */
+/** Sorted by external id, or with `query` by the text that matched. */
 export const list = serviceQuery({
-  args: { cursor: v.union(v.string(), v.null()), limit: v.number() },
+  args: { cursor: v.union(v.string(), v.null()), limit: v.number(), query: v.optional(v.string()) },
   returns: v.object({ customers: v.array(customerValidator), cursor: v.union(v.string(), v.null()) }),
-  handler: async (ctx, { cursor, limit }) => {
+  handler: async (ctx, { cursor, limit, query = "" }) => {
+    if (query.trim() !== "") {
+      const matches = matchingAccounts(ctx, query).map(async (account) =>
+        account.externalId === undefined ? null : await viewCustomer(ctx, account),
+      );
+      const found = await livePage(matches, { cursor, numItems: limit, maximumRowsRead: TERMS_READ_MAX });
+      return { customers: found.rows, cursor: found.cursor };
+    }
     const page = await ctx.db
       .query("accounts")
       .withIndex("by_external_id", (q) => q.gt("externalId", ""))

@@ -1,5 +1,6 @@
 import { defineSchema } from "convex/server";
 
+import { businessTables } from "./tables/business";
 import { catalogTables } from "./tables/catalog";
 import { gateTables } from "./tables/gate";
 import { inboxTables } from "./tables/inbox";
@@ -14,4 +15,5 @@ export default defineSchema({
   ...inboxTables,
   ...operationTables,
   ...sessionTables,
+  ...businessTables,
 });

@@ -2,8 +2,34 @@ import { v } from "convex/values";
 
 import type { QueryCtx } from "./_generated/server";
 import { operatorQuery } from "./lib/functions";
+import {
+  overviewValidator,
+  readOverview,
+  readRecentRefusals,
+  recentRefusalValidator,
+} from "./model/business/overview";
+import { findRollupState } from "./model/business/rows";
 
-/** What waits for somebody, as numbers for the operators' first screen. */
+/** The overview of the business, and the numbers of items that need attention. */
+
+export const business = operatorQuery({
+  args: {},
+  returns: overviewValidator,
+  handler: (ctx) => readOverview(ctx),
+});
+
+/** The rolled-up figures include every change before this time. Null until the first rollup has finished. */
+export const asOf = operatorQuery({
+  args: {},
+  returns: v.union(v.number(), v.null()),
+  handler: async (ctx) => (await findRollupState(ctx))?.asOfMs ?? null,
+});
+
+export const refusals = operatorQuery({
+  args: {},
+  returns: v.array(recentRefusalValidator),
+  handler: (ctx) => readRecentRefusals(ctx),
+});
 
 /** More than this many are told as "at least". */
 const COUNTED_MAX = 100;

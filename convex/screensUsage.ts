@@ -1,11 +1,14 @@
-import { v } from "convex/values";
+import { type Infer, type ObjectType, v } from "convex/values";
 
 import { FEATURE_TOKENS } from "../lib/billing/features";
 import { cycleAt } from "../lib/billing/cycle";
 import { usageOf } from "../lib/ledger/parts";
 import { lastSent } from "../lib/ledger/report-state";
 import { unitsByDay } from "../lib/ledger/units-by-day";
-import { accountQuery } from "./lib/functions";
+import type { Id } from "./_generated/dataModel";
+import type { QueryCtx } from "./_generated/server";
+import { accountQuery, operatorQuery } from "./lib/functions";
+import { findAccount } from "./lib/lookups";
 import { meteredFeatures } from "./model/catalog/features";
 import { findAgreement, ledgerSumOf, reportStateOf } from "./model/ledger/meterState";
 import { lastSentValidator, meterProofValidator, proofOf } from "./model/ledger/meterStatus";
@@ -18,6 +21,20 @@ const METERS_MAX = 20;
 /** A third of what a query may read. So many jobs never end at one instant. */
 const ROWS_MAX = 5_000;
 
+const spanArgs = {
+  cycle: v.object({ name: v.string(), startMs: v.number() }),
+  feature: v.optional(v.string()),
+  fromMs: v.number(),
+  /** Null for all that come. */
+  untilMs: v.union(v.number(), v.null()),
+};
+
+const daysValidator = v.object({
+  /** Units that were settled; days without any are left out. */
+  days: v.array(v.object({ day: v.number(), units: v.number() })),
+  nextFromMs: v.union(v.number(), v.null()),
+});
+
 /**
  * Days are of 24 hours from `startMs`. Asked for by spans, because those that are over hardly ever change: a chart that is
  * open reads them once, and at each settled job only the day under way. Of a span that needs too many rows the first ones
@@ -25,39 +42,44 @@ const ROWS_MAX = 5_000;
  */
 export const byDay = accountQuery({
   scope: "usage:read",
-  args: {
-    cycle: v.object({ name: v.string(), startMs: v.number() }),
-    feature: v.optional(v.string()),
-    fromMs: v.number(),
-    /** Null for all that come. */
-    untilMs: v.union(v.number(), v.null()),
-  },
-  returns: v.object({
-    /** Units that were settled; days without any are left out. */
-    days: v.array(v.object({ day: v.number(), units: v.number() })),
-    nextFromMs: v.union(v.number(), v.null()),
-  }),
-  handler: async (ctx, { cycle: { name, startMs }, fromMs, untilMs, feature = FEATURE_TOKENS }) => {
-    const { accountId } = ctx.principal;
-    const rows = await ctx.db
-      .query("entries")
-      .withIndex("by_account_feature_cycle", (q) =>
-        q
-          .eq("accountId", accountId)
-          .eq("feature", feature)
-          .eq("cycle", name)
-          .gte("atMs", fromMs)
-          .lt("atMs", untilMs ?? Infinity),
-      )
-      .take(ROWS_MAX + 1);
-    const { days, nextFromMs } = unitsByDay(
-      rows.map((row) => ({ atMs: row.atMs, units: usageOf(row) })),
-      startMs,
-      ROWS_MAX,
-    );
-    return { days: [...days], nextFromMs };
+  args: spanArgs,
+  returns: daysValidator,
+  handler: (ctx, span) => readDays(ctx, ctx.principal.accountId, span),
+});
+
+/** The same for any account. */
+export const byDayOfAccount = operatorQuery({
+  args: { accountId: v.string(), ...spanArgs },
+  returns: daysValidator,
+  handler: async (ctx, { accountId, ...span }) => {
+    const account = await findAccount(ctx, accountId);
+    return account === null ? { days: [], nextFromMs: null } : await readDays(ctx, account._id, span);
   },
 });
+
+async function readDays(
+  ctx: QueryCtx,
+  accountId: Id<"accounts">,
+  { cycle: { name, startMs }, fromMs, untilMs, feature = FEATURE_TOKENS }: ObjectType<typeof spanArgs>,
+): Promise<Infer<typeof daysValidator>> {
+  const rows = await ctx.db
+    .query("entries")
+    .withIndex("by_account_feature_cycle", (q) =>
+      q
+        .eq("accountId", accountId)
+        .eq("feature", feature)
+        .eq("cycle", name)
+        .gte("atMs", fromMs)
+        .lt("atMs", untilMs ?? Infinity),
+    )
+    .take(ROWS_MAX + 1);
+  const { days, nextFromMs } = unitsByDay(
+    rows.map((row) => ({ atMs: row.atMs, units: usageOf(row) })),
+    startMs,
+    ROWS_MAX,
+  );
+  return { days: [...days], nextFromMs };
+}
 
 /**
  * The meters of the cycle under way, clicks first: the ledger's total, the last total sent, and what a reading of the

@@ -32,7 +32,9 @@ export const gateTables = {
     refreshUsedFence: v.optional(v.number()),
     /** Whether the provider charges for each unit. */
     isPriced: v.optional(v.boolean()),
-  }).index("by_account_feature", ["accountId", "feature"]),
+  })
+    .index("by_account_feature", ["accountId", "feature"])
+    .index("by_read", ["readAtMs"]),
 
   /** The fixed provider's own table: what an operator set. Also the limits of a customer that override its plan. */
   fixedLimits: defineTable({

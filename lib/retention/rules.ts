@@ -100,4 +100,10 @@ export const RETENTION = {
   operationRuns: bounded("those of the last two days; each run schedules its own removal"),
   idleChecks: bounded("one per cron that wakes workers"),
   runHistory: bounded("50 per worker"),
+
+  // The overview and the customer list
+  customerRollups: bounded("one per account"),
+  customerTerms: bounded("six per account; erased with the customer"),
+  usageDays: forEver("one per day with usage"),
+  rollupState: bounded("one"),
 } as const satisfies Record<string, RetentionRule>;

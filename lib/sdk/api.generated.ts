@@ -914,6 +914,10 @@ export interface Operations {
        */
       cursor?: string;
       limit?: number;
+      /**
+       * Lists customers whose name, email or external id starts with this text, ignoring case
+       */
+      query?: string;
     };
     output: {
       customers: Customer[];

@@ -8,6 +8,7 @@ import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { allowances } from "./allowances";
 import { refuse } from "../../lib/functions";
 import { fixedAgreement } from "../../../lib/billing/provider";
+import { indexCustomer } from "../business/rows";
 
 /**
  * The rows of a new account: on the fixed provider for operators and the labs, on the billing provider for a user who
@@ -67,6 +68,7 @@ export async function insertAccount(
     const cached = { ...emptyLimitRow("fixed"), limitUnits, readAtMs: nowMs };
     await ctx.db.insert("limits", { accountId, feature: FEATURE_TOKENS, ...cached });
   }
+  await indexCustomer(ctx, accountId);
   return accountId;
 }
 

@@ -1,4 +1,4 @@
-import { convexToJson, type Infer, type ObjectType, v, type Value } from "convex/values";
+import { type Infer, type ObjectType, v } from "convex/values";
 import { FEATURE_TOKENS } from "../../../lib/billing/features";
 import { isAtProvider } from "../../../lib/billing/provider";
 import { JOBS_PER_MINUTE_DEFAULT } from "../../../lib/gate/rate";
@@ -12,7 +12,7 @@ import { providerValidator } from "../../../lib/gate/validators";
 import { limitsValidator, pricingFields } from "../../tables/validators";
 import { queueWebhook } from "../alerts/queue";
 import { checkLimits, type LocalPlan, requirePlan } from "../catalog/plans";
-import { changed, checkPricing, pricingArgs, pricingDetails } from "../catalog/pricing";
+import { changed, checkPricing, isSameValue, pricingArgs, pricingDetails } from "../catalog/pricing";
 import { ownLimits } from "../gate/limits";
 import { ownRateOf } from "../gate/terms";
 import { agreementsOf } from "../ledger/ledger";
@@ -26,6 +26,7 @@ import { hasUsage, mergeAccounts } from "./merge";
 import { buryAccount } from "./softDelete";
 import { accountSubject, recordTerms } from "../billing/prices";
 import { linkStripeCustomer } from "../stripe/links";
+import { indexCustomer } from "../business/rows";
 
 /** Accounts that the developer's backend addresses by its own ids. */
 
@@ -88,7 +89,7 @@ export async function viewCustomer(
 }
 
 /** Until a billing event has set the plan, the provider's last response is the only source. */
-async function planOf(ctx: Pick<QueryCtx, "db">, account: Doc<"accounts">): Promise<string | null> {
+export async function planOf(ctx: Pick<QueryCtx, "db">, account: Doc<"accounts">): Promise<string | null> {
   if (!isAtProvider(account)) return account.localPlanKey ?? null;
   if (account.planSetBy !== null) return account.planKey;
   return (await findLimit(ctx, account._id, FEATURE_TOKENS))?.planKey ?? null;
@@ -133,7 +134,10 @@ export async function saveCustomer(
   const fields = { externalId, name, email, localPlanKey, included, caps: changed(stored.caps, change.caps) };
   const account = { ...stored, ...fields };
   // Every request of the customer reads this row, so a repeated upsert must not write it.
-  if (!isSameValue(account, stored)) await ctx.db.patch(accountId, fields);
+  if (!isSameValue(account, stored)) {
+    await ctx.db.patch(accountId, fields);
+    await indexCustomer(ctx, accountId);
+  }
   if (change.jobsPerMinute !== undefined) await setOwnRate(ctx, accountId, change.jobsPerMinute);
   if (localPlanKey !== stored.localPlanKey)
     await recordTerms(ctx, accountSubject(accountId), { planKey: localPlanKey ?? null }, nowMs);
@@ -176,12 +180,7 @@ async function moveAnchor(
   return await setAnchor(ctx, account, { cycleAnchorMs, cycleAnchorSource: "operator" });
 }
 
-/** Ignores the order of fields, and those that are undefined. */
-function isSameValue(one: Value, other: Value): boolean {
-  return JSON.stringify(convexToJson(one)) === JSON.stringify(convexToJson(other));
-}
-
-async function setOwnRate(
+export async function setOwnRate(
   ctx: MutationCtx,
   accountId: Id<"accounts">,
   jobsPerMinute: number | null,

@@ -6,6 +6,7 @@ import { findAccountOfCustomer, findAccountOfUser } from "../../lib/lookups";
 import { applyEarlyCancellations } from "../inbox/earlyCancellations";
 import { findSubject, tellTaken } from "../inbox/subjects";
 import { insertAccount } from "./accounts";
+import { indexCustomer } from "../business/rows";
 
 export const kindeOwnerValidator = v.object({
   kindeUserId: v.string(),
@@ -56,6 +57,7 @@ export async function linkOwner(
     customerId: customerId ?? known.customerId,
     ...(isLearnt ? { email: email ?? known.email, name: name ?? email ?? known.name } : {}),
   });
+  await indexCustomer(ctx, known._id);
   await applyEarlyCancellations(ctx, known._id, nowMs);
   return known._id;
 }

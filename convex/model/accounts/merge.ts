@@ -7,6 +7,7 @@ import { recordAct } from "../operations/auditLog";
 import { findBilling } from "../../lib/lookups";
 import { buryAccount, dropSighting, ERASED } from "./softDelete";
 import { MERGED_NAME } from "../operations/displayNames";
+import { indexCustomer } from "../business/rows";
 
 /** Two rows that turn out to be one customer. */
 
@@ -101,6 +102,8 @@ export async function mergeAccounts(
     overdueSinceMs: null,
     mergedIntoAccountId: survivor._id,
   });
+  await indexCustomer(ctx, survivor._id);
+  await indexCustomer(ctx, merged._id);
   await recordAct(ctx, {
     actor,
     action: "accounts_merged",

@@ -2,6 +2,7 @@ import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { linkStripeCustomer } from "../stripe/links";
+import { indexCustomer } from "../business/rows";
 
 /** What is left of who the customer was, in a row that has to stay. */
 export const ERASED = {
@@ -23,6 +24,7 @@ export async function buryAccount(
 ): Promise<Doc<"accounts">> {
   const fields = { deletedAtMs, ...ERASED };
   await ctx.db.patch(account._id, fields);
+  await indexCustomer(ctx, account._id);
   await linkStripeCustomer(ctx, account, null, deletedAtMs);
   await dropSighting(ctx, account._id);
   await ctx.scheduler.runAfter(0, internal.tombstone.revokeKeys, { accountId: account._id });

@@ -5,6 +5,7 @@ import { isAtProvider } from "../../../lib/billing/provider";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import type { entitlementsValidator } from "../../tables/validators";
+import { markChanged } from "../business/rows";
 
 /*
  * The price history of agreements. It has its own table because every click and settlement reads the agreement's row,
@@ -22,16 +23,17 @@ export const planSubject = (planKey: string): string => `plan ${planKey}`;
 type Reader = Pick<QueryCtx, "db">;
 type Terms = Pick<Doc<"priceTerms">, "planKey" | "currency" | "prices">;
 
-/** Appends terms unless they are already current. */
+/** Appends terms unless they are already current. Returns whether they were new. */
 export async function recordTerms(
   ctx: MutationCtx,
   subject: string,
   terms: Terms,
   nowMs: number,
-): Promise<void> {
+): Promise<boolean> {
   const current = await termsBefore(ctx, subject, Number.MAX_SAFE_INTEGER);
-  if (current !== null && fingerprint(current) === fingerprint(terms)) return;
+  if (current !== null && fingerprint(current) === fingerprint(terms)) return false;
   await ctx.db.insert("priceTerms", { subject, fromMs: Math.max(nowMs, current?.fromMs ?? 0), ...terms });
+  return true;
 }
 
 /** Kinde states prices in cents and names no currency, so without `HOLDFAST_CURRENCY` they are unknown. */
@@ -51,12 +53,9 @@ export async function recordProviderPrices(
     const price = unitCents === undefined || isAmbiguous ? null : priceFromNumber(unitCents, 2);
     return price === null || !KEY_PATTERN.test(featureKey) ? [] : [[featureKey, price] as const];
   });
-  await recordTerms(
-    ctx,
-    providerSubject(account, planKey),
-    { planKey, currency, prices: Object.fromEntries(prices) },
-    nowMs,
-  );
+  const terms = { planKey, currency, prices: Object.fromEntries(prices) };
+  if (await recordTerms(ctx, providerSubject(account, planKey), terms, nowMs))
+    await markChanged(ctx, account._id);
 }
 
 /** The last plan of a meter. */

@@ -67,6 +67,16 @@ export async function readStatement(
   cycleName: string | undefined,
   nowMs: number,
 ): Promise<Statement> {
+  return (await readBilledStatement(ctx, account, cycleName, nowMs)).statement;
+}
+
+/** The statement, and the lines that its total consists of. */
+export async function readBilledStatement(
+  ctx: Reader,
+  account: Doc<"accounts">,
+  cycleName: string | undefined,
+  nowMs: number,
+): Promise<{ statement: Statement; billed: readonly Line[] }> {
   const cycle = requireCycle(account, cycleName, nowMs);
   const context: Context = {
     state: new GateState(ctx, account, nowMs),
@@ -89,7 +99,7 @@ export async function readStatement(
   const billed = lines.filter(
     (line) => line.agreementId !== null && !line.isFree && (line.units !== 0 || line.unitPrice !== null),
   );
-  return {
+  const statement: Statement = {
     cycle,
     isOpen: nowMs < cycle.endMs,
     isEstimate: true,
@@ -97,6 +107,7 @@ export async function readStatement(
     lines: lines.map(({ isFree: _isFree, ...line }) => line),
     cycleDifferences,
   };
+  return { statement, billed };
 }
 
 async function linesOfMeter(context: Context, meter: Doc<"meters">): Promise<Line[]> {

@@ -7,9 +7,10 @@ import { refuse } from "../../lib/functions";
 import { limitsValidator, priceFields, pricingFields } from "../../tables/validators";
 import { recordAct } from "../operations/auditLog";
 import { checkKeyAndName, meteredFeatures, requireFeature } from "./features";
-import { changed, checkPricing, pricingArgs, pricingDetails } from "./pricing";
+import { changed, checkPricing, isSameValue, pricingArgs, pricingDetails } from "./pricing";
 import { CURRENCY_PATTERN, CURRENCY_RULE, PRICE_PATTERN, PRICE_RULE } from "../../../lib/billing/money";
 import { planSubject, recordTerms } from "../billing/prices";
+import { markPlanChanged } from "../business/rows";
 
 const PLANS_MAX = 200;
 
@@ -75,6 +76,8 @@ export async function savePlan(
   if (row !== null) await ctx.db.replace(row._id, plan);
   else if ((await listPlans(ctx)).length < PLANS_MAX) await ctx.db.insert("plans", plan);
   else refuse("invalid", `An installation can have at most ${PLANS_MAX} plans`);
+  if (row === null || !isSameValue(row, { _id: row._id, _creationTime: row._creationTime, ...plan }))
+    await markPlanChanged(ctx, plan.key);
   const { currency, prices } = plan;
   await recordTerms(ctx, planSubject(plan.key), { planKey: plan.key, currency, prices }, nowMs);
   const details = {

@@ -1,4 +1,4 @@
-import { type ObjectType, v } from "convex/values";
+import { convexToJson, type ObjectType, v, type Value } from "convex/values";
 import { capsError } from "../../../lib/gate/caps";
 import { JOBS_PER_MINUTE_MAX } from "../../../lib/gate/rate";
 import { capValidator } from "../../../lib/gate/validators";
@@ -18,6 +18,11 @@ export const pricingArgs = {
 /** The value of a setting after a change. */
 export function changed<Value>(stored: Value | undefined, sent: Value | null | undefined): Value | undefined {
   return sent === undefined ? stored : (sent ?? undefined);
+}
+
+/** Ignores the order of fields, and those that are undefined. */
+export function isSameValue(one: Value, other: Value): boolean {
+  return JSON.stringify(convexToJson(one)) === JSON.stringify(convexToJson(other));
 }
 
 /** Throws `invalid`. */

@@ -16,6 +16,7 @@ import { openReview, wasTold } from "../operations/reviews";
 import { findAccountOfUser } from "../../lib/lookups";
 import { buryAccount } from "../accounts/softDelete";
 import { isAtProvider } from "../../../lib/billing/provider";
+import { indexCustomer } from "../business/rows";
 
 /** Writes what lib/inbox decided. The only writer of plan facts, payments, plans and grants. */
 
@@ -130,6 +131,7 @@ async function change(
   fields: Partial<Doc<"accounts">>,
 ): Promise<Doc<"accounts">> {
   await ctx.db.patch(account._id, fields);
+  await indexCustomer(ctx, account._id);
   return { ...account, ...fields };
 }
 

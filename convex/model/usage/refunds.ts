@@ -50,7 +50,11 @@ export async function refundUsage(
   return await reverseEntry(unit, entry, actor);
 }
 
-async function reverseEntry(unit: UnitOfWork, entry: Doc<"entries">, actor: string): Promise<RefundResult> {
+export async function reverseEntry(
+  unit: UnitOfWork,
+  entry: Doc<"entries">,
+  actor: string,
+): Promise<RefundResult> {
   const { ctx, nowMs } = unit;
   const { _id: correctsEntryId, accountId, feature, atMs } = entry;
   const budgetCycle = must(entry.budgetCycle, `entry ${correctsEntryId} has no budget`);

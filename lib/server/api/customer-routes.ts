@@ -139,10 +139,16 @@ export const customerRoutes: readonly Route[] = [
     summary: "List customers",
     tag: TAG,
     auth: "service",
-    query: pageQuery,
+    query: pageQuery.extend({
+      query: z
+        .string()
+        .max(256)
+        .optional()
+        .describe("Lists customers whose name, email or external id starts with this text, ignoring case"),
+    }),
     answers: {
       200: {
-        description: "A page of customers, ordered by external id",
+        description: "A page of customers, ordered by external id, or with query by the matching text",
         schema: z.object({ customers: z.array(customerSchema), cursor: z.string().nullable() }),
       },
     },

@@ -119,8 +119,10 @@ describe("runs of the labs", () => {
 
 test("every table that points at an account, or at what belongs to one, is known to the removal", () => {
   const text = readFileSync(join(import.meta.dirname, "../../../convex/model/labs/removal.ts"), "utf8");
-  // A lab account has no links, grants, caps, statements or Stripe customer, and nobody merges or copies it.
+  // A lab account has no links, grants, caps, statements, rollups or Stripe customer, and nobody merges or copies it.
   const without = new Set([
+    "customerRollups",
+    "customerTerms",
     "grants",
     "planPeriods",
     "closedStatements",

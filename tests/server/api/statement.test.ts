@@ -86,4 +86,10 @@ test("each Kinde agreement keeps its price, and carried usage shows as a correct
       { units: 5, correctionUnits: 2, unitPrice: "0.001", reconciliation: "proven", providerUnits: 5 },
     ],
   });
+  await ledger.operator.action("rollups:refresh", {});
+  expect(await ledger.operator.query("screensOverview:business", {})).toMatchObject({
+    charges: { USD: "0.019" },
+    days: [{ units: { clicks: "12" } }],
+    top: [{ planKey: "customer_pro_plan", gauge: { feature: "tokens", limitUnits: 100_000 } }],
+  });
 });

@@ -3,6 +3,7 @@ import { ORGANIZATION } from "../../../lib/kinde-emulator/claims.ts";
 import { BILLING_PERMISSION } from "../../../lib/kinde/permissions.ts";
 import { SYSTEM_CALLER } from "../../../lib/local-convex/invocation.ts";
 import { openProduct } from "../../helpers/product.ts";
+import { screensOf } from "../../helpers/business.ts";
 import { addCustomer, control } from "../../kinde-emulator/calls.ts";
 import { deliver, PRO } from "../../helpers/inbox.ts";
 import { EMULATOR_ENV, openEmulator } from "../../kinde-emulator/emulator-server.ts";
@@ -52,6 +53,22 @@ test("a linked user has Kinde's limits without signing in, and the same account 
     code: "customer_conflict",
   });
   expect(await service("PUT /customers/u2", { kindeUserId: "kp_unknown" })).toMatchObject({ status: 400 });
+});
+
+test("the overview follows a merge, and the limit that Kinde then sets", async () => {
+  const { emulator, backend, customer, service } = await openTenant();
+  const { overview, list } = screensOf(backend);
+  const { userId } = await addCustomer(emulator.url, "user@example.com", PRO);
+  await customer("u1", { name: "Merged later" });
+  await service("PUT /customers/u1/grants/gift", { units: 50 });
+  await overview();
+  const { accountId } = (await service("PUT /customers/u1", { kindeUserId: userId })).customer;
+  await backend.advanceMs(5 * 60_000);
+  await service("GET /customers/u1");
+  expect(await overview()).toMatchObject({ counts: { active: "1", merged: "1" }, prepaid: { tokens: "50" } });
+  expect((await list({ text: "merged" })).customers).toMatchObject([
+    { id: accountId, planKey: PRO, gauge: { feature: "tokens", limitUnits: 100_050 } },
+  ]);
 });
 
 test("a local customer can be linked until it has usage", async () => {

@@ -1,0 +1,78 @@
+import { type Infer, v } from "convex/values";
+import { usageOf } from "../../../lib/ledger/parts";
+import { eventEntryKey, eventKeyOf } from "../../../lib/usage/event";
+import type { Doc, Id } from "../../_generated/dataModel";
+import type { QueryCtx } from "../../_generated/server";
+import { findJobByKey } from "../../lib/lookups";
+import { gatedFeatures } from "../catalog/features";
+import { correctionsOf, findEntryByKey } from "../ledger/ledger";
+
+/** The jobs and events that an operator can choose from for a refund. */
+
+type Reader = Pick<QueryCtx, "db">;
+
+const SHOWN = 8;
+/** Refunds and moves are entries too, and are skipped. */
+const READ_PER_FEATURE = 4 * SHOWN;
+
+export const refundableValidator = v.object({
+  entryId: v.string(),
+  /** The key that the caller gave the job or event. */
+  key: v.string(),
+  feature: v.string(),
+  units: v.number(),
+  atMs: v.number(),
+  isRefunded: v.boolean(),
+});
+
+export const isRefundable = (entry: Doc<"entries">): boolean =>
+  (entry.origin.kind === "job" || entry.origin.kind === "event") && usageOf(entry) > 0;
+
+/** Those with exactly this key in any cycle, or without a key the newest of `cycle`. */
+export async function listRefundable(
+  ctx: Reader,
+  accountId: Id<"accounts">,
+  { cycle, key }: { cycle: string; key: string },
+): Promise<Infer<typeof refundableValidator>[]> {
+  const found = key === "" ? await newestOf(ctx, accountId, cycle) : await withKey(ctx, accountId, key);
+  const entries = found.filter(isRefundable).toSorted((a, b) => b.atMs - a.atMs);
+  return await Promise.all(
+    entries.slice(0, SHOWN).map(async (entry) => {
+      const { _id: entryId, origin, feature, atMs } = entry;
+      const job = origin.kind === "job" ? await ctx.db.get(origin.jobId) : null;
+      const isRefunded = (await correctionsOf(ctx, entryId)).some((each) => each.origin.kind === "take_back");
+      return {
+        entryId,
+        key: job?.key ?? eventKeyOf(entry.key),
+        feature,
+        units: usageOf(entry),
+        atMs,
+        isRefunded,
+      };
+    }),
+  );
+}
+
+async function newestOf(ctx: Reader, accountId: Id<"accounts">, cycle: string): Promise<Doc<"entries">[]> {
+  const byFeature = (await gatedFeatures(ctx)).map((feature) =>
+    ctx.db
+      .query("entries")
+      .withIndex("by_account_feature_cycle", (q) =>
+        q.eq("accountId", accountId).eq("feature", feature).eq("cycle", cycle),
+      )
+      .order("desc")
+      .take(READ_PER_FEATURE),
+  );
+  return (await Promise.all(byFeature)).flat();
+}
+
+async function withKey(ctx: Reader, accountId: Id<"accounts">, key: string): Promise<Doc<"entries">[]> {
+  // A job's entry has the job's id as its key.
+  const keys = [key];
+  for (const isService of [true, false]) {
+    const job = await findJobByKey(ctx, accountId, key, isService);
+    keys.push(eventEntryKey(accountId, isService, key), ...(job === null ? [] : [job._id]));
+  }
+  const entries = await Promise.all(keys.map((each) => findEntryByKey(ctx, each)));
+  return entries.flatMap((entry) => (entry?.accountId === accountId ? [entry] : []));
+}

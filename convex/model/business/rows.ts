@@ -1,0 +1,87 @@
+import { isAtProvider } from "../../../lib/billing/provider";
+import { foldText, indexedPart, searchTermsOf } from "../../../lib/business/search-terms";
+import { NO_TOTALS } from "../../../lib/business/totals";
+import { must } from "../../../lib/shared/assert";
+import type { Doc, Id } from "../../_generated/dataModel";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
+
+/** How other transactions keep the search index current and ask the rollup to compute customers again. */
+
+type Reader = Pick<QueryCtx, "db">;
+
+export function findRollupState(ctx: Reader): Promise<Doc<"rollupState"> | null> {
+  return ctx.db.query("rollupState").first();
+}
+
+export function findRollup(ctx: Reader, accountId: Id<"accounts">): Promise<Doc<"customerRollups"> | null> {
+  return ctx.db
+    .query("customerRollups")
+    .withIndex("by_account", (q) => q.eq("accountId", accountId))
+    .unique();
+}
+
+/** A provider's customer has no plan until a billing event sets one. The rollup then takes it from the cached limit. */
+function planKeyOf(account: Doc<"accounts">): string | null {
+  if (!isAtProvider(account)) return account.localPlanKey ?? null;
+  return account.planSetBy === null ? null : account.planKey;
+}
+
+/** Call it after creating an account, or changing its name, email, external id, plan or state. */
+export async function indexCustomer(ctx: MutationCtx, accountId: Id<"accounts">): Promise<void> {
+  const account = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
+  if (account.source === "lab") return;
+  const closed = closedStatusOf(account);
+  await replaceTerms(ctx, accountId, closed === null ? searchTermsOf(account) : []);
+  const row = await findRollup(ctx, accountId);
+  const listed = {
+    sortName: indexedPart(foldText(account.name)),
+    planKey: planKeyOf(account),
+    status: closed ?? row?.status ?? "active",
+    // A member cap's gauge names a person.
+    gauge: closed === null ? (row?.gauge ?? null) : null,
+    ...dueNow(row),
+  };
+  if (row !== null) return await ctx.db.patch(row._id, listed);
+  const figures = { totals: NO_TOTALS, currency: null, amount: 0, usedUnits: 0, share: 0 };
+  await ctx.db.insert("customerRollups", {
+    accountId,
+    createdAtMs: account.createdAtMs,
+    ...figures,
+    ...listed,
+  });
+}
+
+export function closedStatusOf(account: Doc<"accounts">): "merged" | "deleted" | null {
+  if (account.mergedIntoAccountId !== null) return "merged";
+  return account.deletedAtMs === null ? null : "deleted";
+}
+
+async function replaceTerms(ctx: MutationCtx, accountId: Id<"accounts">, terms: string[]): Promise<void> {
+  const missing = new Set(terms.map(indexedPart));
+  const rows = await ctx.db
+    .query("customerTerms")
+    .withIndex("by_account", (q) => q.eq("accountId", accountId))
+    .collect();
+  for (const row of rows) if (!missing.delete(row.term)) await ctx.db.delete(row._id);
+  for (const term of missing) await ctx.db.insert("customerTerms", { accountId, term });
+}
+
+/** An account without a row is a lab's, or one that the first sweep has yet to reach. */
+export async function markChanged(ctx: MutationCtx, accountId: Id<"accounts">): Promise<void> {
+  const row = await findRollup(ctx, accountId);
+  if (row !== null) await ctx.db.patch(row._id, dueNow(row));
+}
+
+/** A row that is already waiting keeps its place in the queue. */
+function dueNow(row: Doc<"customerRollups"> | null): { dueAtMs: number; version: number } {
+  return { dueAtMs: Math.min(row?.dueAtMs ?? Infinity, Date.now()), version: (row?.version ?? 0) + 1 };
+}
+
+/** Starts the sweep again, with this plan's customers. Before the first run there is nothing to correct. */
+export async function markPlanChanged(ctx: MutationCtx, planKey: string): Promise<void> {
+  const state = await findRollupState(ctx);
+  if (state === null) return;
+  const { planKeys } = state.sweep ?? { planKeys: [] };
+  const sweep = { after: 0, planKeys: planKeys && [...new Set([...planKeys, planKey])] };
+  await ctx.db.patch(state._id, { sweep });
+}

@@ -1,0 +1,172 @@
+import { stream } from "convex-helpers/server/stream";
+import { v } from "convex/values";
+import { gaugeValidator, statusValidator } from "../lib/business/limit-status";
+import type { Doc } from "./_generated/dataModel";
+import type { QueryCtx } from "./_generated/server";
+import { operatorMutation, operatorQuery, refuse } from "./lib/functions";
+import { findAccount, findCustomerAccount } from "./lib/lookups";
+import { livePage } from "./lib/pagination";
+import { planOf, saveCustomer } from "./model/accounts/customers";
+import { newCustomerErrors } from "../lib/business/new-customer";
+import {
+  overridesValidator,
+  overrideValidator,
+  readOverrides,
+  resetOverride,
+} from "./model/accounts/overrides";
+import { isRefundable, listRefundable, refundableValidator } from "./model/billing/refundable";
+import { customerRowValidator, listArgs, listCustomers } from "./model/business/customerList";
+import { readStanding } from "./model/business/figures";
+import {
+  grantArgs,
+  grantValidator,
+  revokeGrant,
+  savedGrantValidator,
+  saveGrant,
+  viewGrant,
+} from "./model/gate/grants";
+import { GateState } from "./model/gate/state";
+import { inUnitOfWork } from "./model/gate/unitOfWork";
+import { refundResultValidator, reverseEntry } from "./model/usage/refunds";
+import schema from "./schema";
+import { afterArgs } from "./tables/validators";
+
+/** The operators' customer list and customer page. Repeating any of the mutations changes nothing further. */
+
+const PAGE = 20;
+const EXPORT_PAGE = 500;
+const GRANTS_PAGE = 10;
+const GRANT_KEY_LENGTH_MAX = 200;
+
+const nullableString = v.union(v.string(), v.null());
+const accountArg = { accountId: v.string() };
+
+async function requireAccount(ctx: QueryCtx, accountId: string): Promise<Doc<"accounts">> {
+  return (await findAccount(ctx, accountId)) ?? refuse("not_found", "Customer not found");
+}
+
+async function requireOpenAccount(ctx: QueryCtx, accountId: string): Promise<Doc<"accounts">> {
+  const account = await requireAccount(ctx, accountId);
+  if (account.deletedAtMs !== null || account.mergedIntoAccountId !== null)
+    refuse("customer_conflict", "This customer was deleted or merged into another");
+  return account;
+}
+
+export const list = operatorQuery({
+  args: { ...listArgs, isExport: v.optional(v.boolean()) },
+  returns: v.object({ customers: v.array(customerRowValidator), cursor: nullableString }),
+  handler: (ctx, { isExport, ...args }) => listCustomers(ctx, args, isExport ? EXPORT_PAGE : PAGE),
+});
+
+/** Computed now, by the same rules as the list's rolled-up status. */
+export const standing = operatorQuery({
+  args: { ...accountArg, ...afterArgs },
+  returns: v.union(
+    v.object({
+      status: statusValidator,
+      gauge: v.union(gaugeValidator, v.null()),
+      changesAtMs: v.number(),
+      planKey: nullableString,
+      overrides: overridesValidator,
+    }),
+    v.null(),
+  ),
+  handler: async (ctx, { accountId }) => {
+    const account = await findAccount(ctx, accountId);
+    if (account === null) return null;
+    const state = new GateState(ctx, account, Date.now());
+    const { status, gauge, endsMs } = await readStanding(state);
+    const changesAtMs = endsMs.reduce((a, b) => Math.min(a, b), state.cycle.endMs);
+    const overrides = await readOverrides(ctx, account);
+    return { status, gauge, changesAtMs, planKey: await planOf(ctx, account), overrides };
+  },
+});
+
+/** Unlike the API's upsert, it never changes an existing customer. `errors` has a message per field. */
+export const add = operatorMutation({
+  args: { externalId: v.string(), name: v.string(), email: v.string(), plan: nullableString },
+  returns: v.union(
+    v.object({ kind: v.literal("created"), accountId: v.string() }),
+    v.object({ kind: v.literal("invalid"), errors: v.record(v.string(), v.string()) }),
+  ),
+  handler: async (ctx, fields) => {
+    const { externalId, name, email, plan } = fields;
+    const errors = newCustomerErrors(fields, (await findCustomerAccount(ctx, externalId)) !== null);
+    if (Object.keys(errors).length > 0) return { kind: "invalid" as const, errors };
+    const change = { externalId, name: name || externalId, email: email || null, plan };
+    const { customer } = await saveCustomer(ctx, change, null, ctx.actor, Date.now());
+    return { kind: "created" as const, accountId: customer.accountId };
+  },
+});
+
+export const changePlan = operatorMutation({
+  args: { ...accountArg, plan: nullableString },
+  returns: v.null(),
+  handler: async (ctx, { accountId, plan }) => {
+    const externalId =
+      (await requireOpenAccount(ctx, accountId)).externalId ??
+      refuse("invalid", "Only a customer with an external id can have a local plan");
+    await saveCustomer(ctx, { externalId, plan }, null, ctx.actor, Date.now());
+    return null;
+  },
+});
+
+export const removeOverride = operatorMutation({
+  args: { ...accountArg, override: overrideValidator },
+  returns: v.null(),
+  handler: async (ctx, { accountId, override }) => {
+    await resetOverride(ctx, await requireOpenAccount(ctx, accountId), override, ctx.actor, Date.now());
+    return null;
+  },
+});
+
+export const grants = operatorQuery({
+  args: { ...accountArg, cursor: nullableString, ...afterArgs },
+  returns: v.object({ grants: v.array(grantValidator), cursor: nullableString }),
+  handler: async (ctx, { accountId, cursor }) => {
+    const { _id } = await requireAccount(ctx, accountId);
+    const all = stream(ctx.db, schema)
+      .query("grants")
+      .withIndex("by_account", (q) => q.eq("accountId", _id))
+      .order("desc");
+    const page = await livePage(all, { cursor, numItems: GRANTS_PAGE });
+    return { grants: page.rows.map((row) => viewGrant(row, Date.now())), cursor: page.cursor };
+  },
+});
+
+export const grant = operatorMutation({
+  args: { ...accountArg, ...grantArgs },
+  returns: savedGrantValidator,
+  handler: async (ctx, { accountId, ...input }) => {
+    if (input.key === "" || input.key.length > GRANT_KEY_LENGTH_MAX)
+      refuse("invalid", `key must have 1 to ${GRANT_KEY_LENGTH_MAX} characters`);
+    return await saveGrant(ctx, await requireOpenAccount(ctx, accountId), input, ctx.actor, Date.now());
+  },
+});
+
+export const revoke = operatorMutation({
+  args: { ...accountArg, key: v.string() },
+  returns: grantValidator,
+  handler: async (ctx, { accountId, key }) =>
+    await revokeGrant(ctx, (await requireOpenAccount(ctx, accountId))._id, key, ctx.actor, Date.now()),
+});
+
+export const refundable = operatorQuery({
+  args: { ...accountArg, cycle: v.string(), key: v.string() },
+  returns: v.array(refundableValidator),
+  handler: async (ctx, { accountId, ...filter }) =>
+    await listRefundable(ctx, (await requireAccount(ctx, accountId))._id, filter),
+});
+
+export const refund = operatorMutation({
+  args: { ...accountArg, entryId: v.string() },
+  returns: refundResultValidator,
+  handler: async (ctx, { accountId, entryId }) => {
+    const account = await requireOpenAccount(ctx, accountId);
+    const id = ctx.db.normalizeId("entries", entryId);
+    const entry = id === null ? null : await ctx.db.get(id);
+    if (entry?.accountId !== account._id || !isRefundable(entry))
+      return refuse("not_found", "This customer has no such job or event");
+    return await inUnitOfWork(ctx, account, Date.now(), (unit) => reverseEntry(unit, entry, ctx.actor));
+  },
+});

@@ -1,0 +1,80 @@
+import { defineTable } from "convex/server";
+import { v } from "convex/values";
+import { gaugeValidator, statusValidator } from "../../lib/business/limit-status";
+import { totalsValidator, usageDayValidator } from "../../lib/business/totals";
+
+const nullableNumber = v.union(v.number(), v.null());
+const nullableString = v.union(v.string(), v.null());
+
+/** What the rollup computes for one customer. */
+export const figureFields = {
+  status: statusValidator,
+  gauge: v.union(gaugeValidator, v.null()),
+  /** The customer's part of the installation's totals. */
+  totals: totalsValidator,
+  /** For sorting: the largest charge and its currency, the usage of all features, and the gauge's share. */
+  currency: nullableString,
+  amount: v.number(),
+  usedUnits: v.number(),
+  share: v.number(),
+};
+
+/** The time of the last row of each table that the rollup has finished with. */
+export const cursorsValidator = v.object({
+  entries: v.number(),
+  refusals: v.number(),
+  audit: v.number(),
+  planChanges: v.number(),
+  limits: v.number(),
+});
+
+/** Derived tables behind the overview and the customer list, written by model/business. The gate never reads them. */
+export const businessTables = {
+  /** One row per account, except lab accounts. */
+  customerRollups: defineTable({
+    accountId: v.id("accounts"),
+    sortName: v.string(),
+    planKey: nullableString,
+    createdAtMs: v.number(),
+    ...figureFields,
+    /** When the figures must be computed again: after a change, or when time alone changes them. */
+    dueAtMs: nullableNumber,
+    /** Rises with every write, so that figures from an older snapshot are discarded. */
+    version: v.number(),
+  })
+    .index("by_account", ["accountId"])
+    .index("by_due", ["dueAtMs"])
+    .index("by_currency", ["currency", "amount", "usedUnits"])
+    // Every order of the list, with and without a plan, so that no filter scans.
+    .index("by_newest", ["status", "createdAtMs"])
+    .index("by_name", ["status", "sortName"])
+    .index("by_charges", ["status", "amount", "usedUnits"])
+    .index("by_limit", ["status", "share"])
+    .index("by_plan_newest", ["planKey", "status", "createdAtMs"])
+    .index("by_plan_name", ["planKey", "status", "sortName"])
+    .index("by_plan_charges", ["planKey", "status", "amount", "usedUnits"])
+    .index("by_plan_limit", ["planKey", "status", "share"]),
+
+  /** Written in the transaction that changes a customer's name, email or external id. */
+  customerTerms: defineTable({ accountId: v.id("accounts"), term: v.string() })
+    .index("by_account", ["accountId"])
+    .index("by_term", ["term"]),
+
+  /** All customers' usage in the entries up to the cursor. */
+  usageDays: defineTable(usageDayValidator).index("by_day", ["dayMs"]),
+
+  /** One row. */
+  rollupState: defineTable({
+    totals: totalsValidator,
+    cursors: cursorsValidator,
+    /** Usage in the entries after the cursor. Each run replaces it. */
+    recentDays: v.array(usageDayValidator),
+    /** A pass over the accounts created after `after`: those of some plans, or all of them. */
+    sweep: v.union(
+      v.object({ after: v.number(), planKeys: v.union(v.array(v.string()), v.null()) }),
+      v.null(),
+    ),
+    /** The figures include every change before this time. Null until the first run has finished. */
+    asOfMs: nullableNumber,
+  }),
+};

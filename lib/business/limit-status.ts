@@ -1,0 +1,105 @@
+import { type Infer, v } from "convex/values";
+import type { CapView } from "../gate/types.ts";
+import { capViewValidator } from "../gate/validators.ts";
+
+/** How close a customer is to being refused. Holds are left out: they come and go within seconds. */
+
+/** The share of a limit or cap from which a customer is near it. */
+const NEAR_SHARE = 0.8;
+
+/** Most urgent first. */
+const STATUSES = [
+  "overdue",
+  "paused",
+  "over_limit",
+  "at_limit",
+  "near_limit",
+  "no_plan",
+  "active",
+  "deleted",
+  "merged",
+] as const;
+export type CustomerStatus = (typeof STATUSES)[number];
+export const statusValidator = v.union(...STATUSES.map((status) => v.literal(status)));
+
+/** The statuses of each filter of the customer list. */
+export const STATUS_GROUPS = {
+  all: ["overdue", "paused", "over_limit", "at_limit", "near_limit", "no_plan", "active"],
+  blocked: ["paused", "over_limit", "at_limit"],
+  near: ["near_limit"],
+  overdue: ["overdue"],
+  no_plan: ["no_plan"],
+  deleted: ["deleted"],
+} as const satisfies Record<string, readonly CustomerStatus[]>;
+export type StatusGroup = keyof typeof STATUS_GROUPS;
+
+/** Usage against one restriction. `prepaid`: grants are the only allowance. `unknown`: the provider's limit is unread. */
+export const gaugeValidator = v.object({
+  feature: v.string(),
+  kind: v.union(v.literal("limit"), v.literal("prepaid"), v.literal("cap"), v.literal("unknown")),
+  usedUnits: v.number(),
+  /** With prepaid units. Null if it is unlimited or unknown. */
+  limitUnits: v.union(v.number(), v.null()),
+  cap: v.optional(capViewValidator),
+});
+export type Gauge = Infer<typeof gaugeValidator>;
+
+export interface FeatureBalance {
+  readonly feature: string;
+  readonly limitUnits: number | null | "unknown";
+  /** Usage that counts toward the limit, which prepaid usage does not. */
+  readonly usedUnits: number;
+  readonly prepaidUsedUnits: number;
+  readonly prepaidLeftUnits: number;
+  readonly hadGrants: boolean;
+  readonly caps: readonly CapView[];
+}
+
+/** The restriction that is closest to refusing a request. Null if the customer may use nothing and has used nothing. */
+export function nearestGauge(balances: readonly FeatureBalance[]): Gauge | null {
+  const [nearest] = balances
+    .flatMap(gaugesOf)
+    .toSorted(
+      (a, b) =>
+        shareOf(b) - shareOf(a) ||
+        b.usedUnits - a.usedUnits ||
+        Number(a.limitUnits === null) - Number(b.limitUnits === null),
+    );
+  if (nearest !== undefined) return nearest;
+  const spent = balances.find(({ hadGrants }) => hadGrants);
+  return spent === undefined
+    ? null
+    : { feature: spent.feature, kind: "prepaid", usedUnits: 0, limitUnits: 0 };
+}
+
+function gaugesOf(balance: FeatureBalance): Gauge[] {
+  const { feature, limitUnits: planUnits, prepaidUsedUnits, prepaidLeftUnits } = balance;
+  const usedUnits = balance.usedUnits + prepaidUsedUnits;
+  const caps = balance.caps
+    .filter((cap) => cap.counts === "all" || prepaidLeftUnits === 0)
+    // A cap of 0 per member that nobody has used only requires requests to name their member.
+    .filter((cap) => cap.by === undefined || cap.usedUnits > 0)
+    .map((cap): Gauge => ({ feature, kind: "cap", usedUnits: cap.usedUnits, limitUnits: cap.units, cap }));
+  if (planUnits === null || planUnits === "unknown")
+    return [{ feature, kind: planUnits ?? "limit", usedUnits, limitUnits: null }, ...caps];
+
+  // An overdrawn limit takes nothing from the grants.
+  const coveredUnits = prepaidLeftUnits > 0 ? Math.max(planUnits, balance.usedUnits) : planUnits;
+  const limitUnits = coveredUnits + prepaidUsedUnits + prepaidLeftUnits;
+  if (limitUnits === 0 && usedUnits === 0) return [];
+  const kind = planUnits === 0 && limitUnits > 0 ? "prepaid" : "limit";
+  return [{ feature, kind, usedUnits, limitUnits }, ...caps];
+}
+
+/** 1 at the limit, and more beyond it. */
+export function shareOf(gauge: Gauge | null): number {
+  if (gauge === null || gauge.limitUnits === null) return 0;
+  return gauge.limitUnits === 0 ? 1 + gauge.usedUnits : gauge.usedUnits / gauge.limitUnits;
+}
+
+export function limitStatusOf(gauge: Gauge | null): CustomerStatus {
+  if (gauge === null) return "no_plan";
+  const share = shareOf(gauge);
+  if (share >= 1) return share > 1 ? "over_limit" : "at_limit";
+  return share >= NEAR_SHARE ? "near_limit" : "active";
+}

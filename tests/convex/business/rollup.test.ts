@@ -1,0 +1,196 @@
+import { expect, test } from "vitest";
+import { sumByKey } from "../../../lib/business/totals.ts";
+import { DAY_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
+import { SERVER_SECRET } from "../../helpers/backend.ts";
+import { screensOf } from "../../helpers/business.ts";
+import { openPriced } from "../../helpers/pricing.ts";
+import { OPERATOR } from "../../helpers/product.ts";
+import { hashApiKey } from "../../../lib/server/auth/api-keys.ts";
+
+const PRO = { limits: { tokens: 1_000 }, currency: "USD", prices: { tokens: "0.01" } };
+const TODAY_MS = Date.UTC(2026, 9, 10);
+
+async function open(plan: object = PRO, options = {}) {
+  const product = await openPriced(plan, {}, options);
+  return { ...product, ...screensOf(product.backend) };
+}
+
+test("the cron rolls usage up within five minutes, and counts it once", async () => {
+  const { backend, use, event, query, overview } = await open();
+  await use(100);
+  await event(20, { atMs: backend.nowMs() - DAY_MS });
+  await backend.advanceMs(4 * MINUTE_MS);
+  const expected = {
+    charges: { USD: "1" },
+    counts: { active: "1" },
+    days: [
+      { dayMs: TODAY_MS - DAY_MS, units: { tokens: "20" } },
+      { dayMs: TODAY_MS, units: { tokens: "100" } },
+    ],
+    top: [{ externalId: "acme", charges: { USD: "1" } }],
+  };
+  expect(await query("screensOverview:business")).toMatchObject(expected);
+  await backend.advanceMs(10 * MINUTE_MS);
+  expect(backend.nowMs() - (await query("screensOverview:asOf"))).toBeLessThanOrEqual(2 * MINUTE_MS);
+  expect(await overview()).toMatchObject(expected);
+});
+
+test(
+  "charges equal the statements after every step of a seeded history, with overlapping runs",
+  { timeout: 120_000 },
+  async () => {
+    const { backend, operator, service, customer, overview, refresh } = await open(PRO, { concurrency: 4 });
+    let seed = 7;
+    const pick = (count: number) => (seed = (seed * 48_271) % 2_147_483_647) % count;
+    const currencies = { pro: "USD", max: "USD", euro: "EUR" };
+    const putPlan = (key: keyof typeof currencies) =>
+      operator(`PUT /plans/${key}`, {
+        name: key,
+        limits: { tokens: 500, images: null },
+        currency: currencies[key],
+        prices: { tokens: `0.00000${1 + pick(9)}`, images: `0.${pick(99)}` },
+      });
+    const plans = ["pro", "max", "euro"] as const;
+    for (const key of plans) await putPlan(key);
+    const ids = ["a", "b", "c"];
+    for (const id of ids) await customer(id, { plan: "pro" });
+    const recorded: [id: string, key: string][] = [];
+    const record = async (id: string, key: string) => {
+      const event = { key, customer: id, feature: pick(2) ? "tokens" : "images", units: 1 + pick(200) };
+      await service("POST /usage/events", { events: [event] });
+      recorded.push([id, key]);
+    };
+    const steps = [
+      record,
+      record,
+      record,
+      (id: string) => service(`PUT /customers/${id}`, { plan: plans[pick(3)] }),
+      () => putPlan(plans[pick(3)]!),
+      (id: string, key: string) => service(`PUT /customers/${id}/grants/${key}`, { units: 50 }),
+      () => {
+        const [id, eventKey] = recorded.at(-1) ?? ["a", "none"];
+        return service("POST /usage/refunds", { eventKey }, { "holdfast-customer": id });
+      },
+      async (id: string) => {
+        await service(`DELETE /customers/${id}`);
+        await customer(id, { plan: "max" });
+      },
+      () => backend.advanceMs(90_000),
+      async () => backend.clock.setMs(backend.nowMs() + 4 * DAY_MS),
+    ];
+    const seen = new Set<string>();
+    for (let step = 0; step < 90; step += 1) {
+      await Promise.all([refresh(), steps[pick(steps.length)]!(ids[pick(3)]!, `k${step}`), refresh()]);
+      const { charges } = await overview();
+      const { statements } = await operator("GET /statements?limit=100");
+      const lines: { currency: string; amount: string }[] = statements.flatMap(
+        ({ lines }: { lines: [] }) => lines,
+      );
+      expect(charges, `step ${step}`).toEqual(sumByKey(lines.map((line) => [line.currency, line.amount])));
+      seen.add(JSON.stringify(charges));
+    }
+    expect(seen.size).toBeGreaterThan(20);
+
+    type Entry = {
+      _id: string;
+      _creationTime: number;
+      atMs: number;
+      feature: string;
+      units: number;
+      prepaidUnits?: number;
+    };
+    const { days } = await overview();
+    const entries = (await backend.readAll<Entry>("entries")).filter(({ atMs }) => atMs >= days[0].dayMs);
+    expect(sumByKey(days.flatMap(({ units }: { units: object }) => Object.entries(units)))).toEqual(
+      sumByKey(entries.map((entry) => [entry.feature, String(entry.units + (entry.prepaidUnits ?? 0))])),
+    );
+  },
+);
+
+test("time alone ends a cap's window, a grant and the cycle", async () => {
+  const caps = [{ key: "daily", units: 100, per: "day" }];
+  const { backend, use, grant, jumpTo, overview } = await open({ ...PRO, caps });
+  await use(100);
+  await grant("trial", 50, { expiresAtMs: backend.nowMs() + 3 * DAY_MS });
+  expect(await overview()).toMatchObject({
+    prepaid: { tokens: "50" },
+    blocked: [{ status: "at_limit", gauge: { kind: "cap", cap: { key: "daily" } } }],
+  });
+  await backend.advanceMs(5 * MINUTE_MS);
+  await jumpTo("2026-10-11T00:00Z");
+  expect(await overview()).toMatchObject({ blocked: [], prepaid: { tokens: "50" } });
+  await jumpTo("2026-10-14T00:00Z");
+  expect(await overview()).toEqual(expect.objectContaining({ prepaid: {}, charges: { USD: "1" } }));
+  await jumpTo("2026-11-10T12:00Z");
+  expect(await overview()).toEqual(expect.objectContaining({ charges: {}, top: [], days: [] }));
+  expect(await backend.readAll("customerRollups")).toMatchObject([{ dueAtMs: null }]);
+});
+
+test("a plan's new limit, a pause and a missing price reach the overview", async () => {
+  const { operator, service, use, hold, overview, query } = await open();
+  await use(100);
+  await overview();
+  await operator("PUT /plans/pro", { ...PRO, name: "Pro", limits: { tokens: 110 }, prices: { images: "1" } });
+  expect(await overview()).toMatchObject({
+    counts: { near_limit: "1", unpriced: "1" },
+    near: [{ isUnpriced: true }],
+  });
+  await service("PUT /customers/acme", { jobsPerMinute: 0 });
+  await hold(1);
+  await hold(2);
+  expect((await overview()).counts).toEqual({ paused: "1", unpriced: "1" });
+  expect(await query("screensOverview:refusals")).toMatchObject([
+    { account: { name: "acme" }, requestedUnits: 2 },
+  ]);
+});
+
+test("lab runs are not customers", async () => {
+  const { backend, overview, query } = await open();
+  const keys = { serverSecret: SERVER_SECRET, keyHash: hashApiKey(OPERATOR) };
+  await backend.mutation("lab:start", {
+    ...keys,
+    jobs: 5,
+    units: 40,
+    limitUnits: 100,
+    steps: 1,
+    stepMs: 100,
+  });
+  await backend.advanceMs(3 * MINUTE_MS);
+  expect(await backend.readAll("entries")).not.toEqual([]);
+  expect(await backend.readAll("refusals")).not.toEqual([]);
+  expect(await overview()).toMatchObject({ counts: { active: "1" }, days: [], top: [] });
+  expect(await query("screensOverview:refusals")).toEqual([]);
+});
+
+test("a customer with damaged counters keeps its figures, is reported and does not stop the others", async () => {
+  const { backend, use, customer, service, overview } = await open();
+  await use(100);
+  await overview();
+  const [shard] = await backend.readAll("shards");
+  await backend.patchRow(shard!._id, { units: 0.5 });
+  await service("PUT /customers/acme", { name: "Acme" });
+  await (
+    await customer("other", { plan: "pro" })
+  )("POST /usage/events", { events: [{ key: "e", units: 200 }] });
+  expect(await overview()).toMatchObject({ charges: { USD: "3" }, counts: { active: "2", failed: "1" } });
+  await backend.patchRow(shard!._id, { units: 100 });
+  await backend.advanceMs(10 * MINUTE_MS);
+  expect((await overview()).counts).toEqual({ active: "2" });
+});
+
+test("more entries and customers than one page holds are all counted", async () => {
+  const { backend, operator, service, overview } = await open();
+  for (let index = 0; index < 120; index += 1) await service(`PUT /customers/c${index}`, { plan: "pro" });
+  for (let batch = 0; batch < 4; batch += 1) {
+    const events = Array.from({ length: 240 }, (_, index) => ({
+      key: `${batch} ${index}`,
+      customer: `c${index % 120}`,
+      units: 1,
+    }));
+    await service("POST /usage/events", { events });
+  }
+  backend.clock.setMs(backend.nowMs() + 2 * MINUTE_MS);
+  expect(await overview()).toMatchObject({ charges: { USD: "9.6" }, days: [{ units: { tokens: "960" } }] });
+  await operator("PUT /plans/pro", { ...PRO, name: "Pro", prices: { tokens: "1" } });
+  expect((await overview()).charges).toEqual({ USD: "960" });
+});

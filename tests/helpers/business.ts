@@ -1,0 +1,25 @@
+import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
+import { SERVER_SECRET } from "./backend.ts";
+import type { LocalBackend } from "./local-backend.ts";
+import { OPERATOR } from "./product.ts";
+
+/** The functions behind the operators' screens. */
+export function screensOf(backend: LocalBackend) {
+  const keys = { serverSecret: SERVER_SECRET, keyHash: hashApiKey(OPERATOR) };
+  // oxlint-disable-next-line typescript/no-explicit-any -- tests assert the shapes
+  const query = (path: string, args: object = {}) => backend.query<any>(path, { ...keys, ...args });
+  const refresh = () => backend.action("rollups:refresh", keys);
+  return {
+    query,
+    refresh,
+    change: (name: string, args: object) =>
+      // oxlint-disable-next-line typescript/no-explicit-any -- as above
+      backend.mutation<any>(`screensCustomers:${name}`, { ...keys, ...args }),
+    list: (args: object = {}) => query("screensCustomers:list", { cursor: null, ...args }),
+    /** The overview after a refresh. */
+    overview: async () => {
+      await refresh();
+      return await query("screensOverview:business");
+    },
+  };
+}
