@@ -79,7 +79,11 @@ export function UsageScreen() {
             }
           >
             <UsageBar usage={{ ...totals, feature }} />
-            <UsageFigures usage={usage} heldNote={spentWords(usage)} />
+            <UsageFigures
+              usage={usage}
+              featureName={features.find(({ key }) => key === feature)?.name ?? feature}
+              heldNote={spentWords(usage)}
+            />
             {totals.heldUnits > 0 && (
               <p className="text-sm text-pretty text-muted">
                 A running job&apos;s usage counts as held until the job ends.

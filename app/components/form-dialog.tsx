@@ -12,6 +12,7 @@ import { useSending } from "./use-sending.ts";
 /** A dialog with a form. `submit` returns an error message, or null on success. A refusal by the backend is shown too. */
 export function FormDialog(props: {
   title: string;
+  submitLabel?: string;
   isOpen: boolean;
   onClose: () => void;
   submit: (form: FormData) => Promise<string | null>;
@@ -39,7 +40,7 @@ export function FormDialog(props: {
             Cancel
           </Button>
           <Button type="submit" look="primary" isBusy={sending.isBusy}>
-            Save
+            {props.submitLabel ?? "Save"}
           </Button>
         </DialogActions>
       </form>

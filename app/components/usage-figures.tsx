@@ -5,12 +5,30 @@ import { MeterMark } from "./meter-bar.tsx";
 import { Figure, Figures } from "./panel.tsx";
 import { type FeatureUsage, totalsOf } from "./usage-totals.ts";
 
+/** A feature's name as the unit after a number: "Tokens" becomes "tokens", and "API calls" stays as it is. */
+export function unitName(featureName: string): string {
+  return /^\p{Lu}\P{Lu}+$/u.test(featureName) ? featureName.toLowerCase() : featureName;
+}
+
 /** Used, held and available units of a cycle, with grants. `heldNote` shows while something is held. */
-export function UsageFigures({ usage, heldNote }: { usage: FeatureUsage; heldNote?: string }): ReactNode {
+export function UsageFigures(props: {
+  usage: FeatureUsage;
+  featureName?: string;
+  heldNote?: string;
+}): ReactNode {
+  const { usage, featureName, heldNote } = props;
   const { freeUnits, prepaidUnits, prepaidUsedUnits } = usage;
   const { usedUnits, heldUnits, limit } = totalsOf(usage);
   const uncappedUnits = (limit?.limitUnits ?? Infinity) - usedUnits - heldUnits;
   const isCapped = limit !== null && usage.caps.length > 0 && freeUnits !== null && freeUnits < uncappedUnits;
+  const withUnit = (figure: string): ReactNode => (
+    <>
+      <span>{figure}</span>{" "}
+      {featureName !== undefined && /\d/.test(figure) && (
+        <span className="text-sm font-normal text-muted">{unitName(featureName)}</span>
+      )}
+    </>
+  );
   return (
     <Figures>
       <Figure
@@ -18,20 +36,20 @@ export function UsageFigures({ usage, heldNote }: { usage: FeatureUsage; heldNot
         mark={<MeterMark look="used" />}
         note={prepaidUsedUnits > 0 ? `of which ${formatUnits(prepaidUsedUnits)} prepaid` : undefined}
       >
-        {formatUnits(usedUnits)}
+        {withUnit(formatUnits(usedUnits))}
       </Figure>
       <Figure name="Held" mark={<MeterMark look="held" />} note={heldUnits > 0 ? heldNote : undefined}>
-        {formatUnits(heldUnits)}
+        {withUnit(formatUnits(heldUnits))}
       </Figure>
       <Figure
         name="Available"
         mark={<MeterMark look="free" />}
         note={isCapped ? "limited by a cap" : undefined}
       >
-        {freeFigure(usage.limit, freeUnits)}
+        {withUnit(freeFigure(usage.limit, freeUnits))}
       </Figure>
-      <Figure name="Limit">{limitFigure(usage.limit)}</Figure>
-      {usage.grants.length > 0 && <Figure name="Prepaid left">{formatUnits(prepaidUnits)}</Figure>}
+      <Figure name="Limit">{withUnit(limitFigure(usage.limit))}</Figure>
+      {usage.grants.length > 0 && <Figure name="Prepaid left">{withUnit(formatUnits(prepaidUnits))}</Figure>}
     </Figures>
   );
 }

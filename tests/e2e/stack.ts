@@ -70,9 +70,11 @@ export async function open(page: Page, section: string): Promise<void> {
   await expect(page.getByRole("heading", { level: 1, name: section, exact: true })).toBeVisible();
 }
 
-/** One of the figures beside the usage bar. */
+/** One of the figures beside the usage bar, without its unit. */
 export function figure(page: Page, name: "Used" | "Held" | "Available" | "Limit") {
-  return page.locator("dt", { hasText: new RegExp(`^${name}$`) }).locator("xpath=following-sibling::dd[1]");
+  return page
+    .locator("dt", { hasText: new RegExp(`^${name}$`) })
+    .locator("xpath=following-sibling::dd[1]/descendant-or-self::*[not(*)][1]");
 }
 
 /** What a table lists: its heads are no rows to screen readers where there is no room for them. */

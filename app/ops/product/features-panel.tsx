@@ -3,14 +3,15 @@
 import { useMutation } from "convex/react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api.js";
-import type { Feature } from "../../../lib/billing/features.ts";
+import { type Feature, FEATURES_MAX } from "../../../lib/billing/features.ts";
 import { Button } from "../../components/button.tsx";
-import { FormDialog, formText } from "../../components/form-dialog.tsx";
+import { type FieldErrors, FieldsDialog } from "../../components/fields-dialog.tsx";
 import { Panel } from "../../components/panel.tsx";
 import { Table } from "../../components/table.tsx";
 import { useFeatures } from "../../components/use-features.ts";
 import { useKept } from "../../components/use-kept.ts";
 import { KeyAndName, keyAndNameColumns } from "./key-and-name.tsx";
+import { readKeyAndName } from "./plan-form.ts";
 
 export function FeaturesPanel(): ReactNode {
   const features = useFeatures();
@@ -18,11 +19,12 @@ export function FeaturesPanel(): ReactNode {
   const [editing, setEditing] = useState<Feature>();
   const shown = useKept(editing);
 
-  async function submit(form: FormData): Promise<string | null> {
-    const key = formText(form, "key");
-    if (key !== shown?.key && features.some((feature) => feature.key === key))
-      return "A feature with this key already exists.";
-    await save({ key, name: formText(form, "name") });
+  async function submit(form: FormData): Promise<FieldErrors | null> {
+    const taken = features.map(({ key }) => key).filter((key) => key !== shown?.key);
+    const { errors, ...feature } = readKeyAndName(form, taken);
+    if (taken.length >= FEATURES_MAX) errors["key"] = `You can have at most ${FEATURES_MAX} features.`;
+    if (Object.keys(errors).length > 0) return errors;
+    await save(feature);
     return null;
   }
 
@@ -30,7 +32,7 @@ export function FeaturesPanel(): ReactNode {
     <Panel
       id="features"
       title="Features"
-      about="With Kinde, use the same keys as in your plans there."
+      about="What you count. With Kinde, use the same keys as in your plans there."
       aside={<Button onClick={() => setEditing({ key: "", name: "" })}>Add feature</Button>}
     >
       <Table
@@ -39,14 +41,14 @@ export function FeaturesPanel(): ReactNode {
         rows={features}
         keyOf={({ key }) => key}
       />
-      <FormDialog
+      <FieldsDialog
         title={shown?.key ? "Edit feature" : "Add feature"}
         isOpen={editing !== undefined}
         onClose={() => setEditing(undefined)}
         submit={submit}
       >
-        <KeyAndName value={shown} />
-      </FormDialog>
+        {(errors) => <KeyAndName value={shown} errors={errors} />}
+      </FieldsDialog>
     </Panel>
   );
 }

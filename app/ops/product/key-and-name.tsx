@@ -3,15 +3,22 @@ import type { Feature } from "../../../lib/billing/features.ts";
 import { Button } from "../../components/button.tsx";
 import { TextField } from "../../components/field.tsx";
 import type { Column } from "../../components/table.tsx";
+import type { FieldErrors } from "../../components/fields-dialog.tsx";
 
 /** The fields that features and plans share. An empty key means a new one. */
-export function KeyAndName({ value }: { value: Feature | undefined }): ReactNode {
+export function KeyAndName({
+  value,
+  errors,
+}: {
+  value: Feature | undefined;
+  errors: FieldErrors;
+}): ReactNode {
   return (
     <>
       <TextField
         label="Key"
         name="key"
-        required
+        error={errors["key"]}
         maxLength={64}
         autoComplete="off"
         defaultValue={value?.key}
@@ -21,7 +28,7 @@ export function KeyAndName({ value }: { value: Feature | undefined }): ReactNode
       <TextField
         label="Name"
         name="name"
-        required
+        error={errors["name"]}
         maxLength={200}
         autoComplete="off"
         defaultValue={value?.name}

@@ -6,16 +6,16 @@ import { FeaturesPanel } from "./features-panel.tsx";
 import { PlansPanel } from "./plans-panel.tsx";
 import { ServiceKeysPanel } from "./service-keys-panel.tsx";
 
-export const metadata: Metadata = { title: "Product" };
+export const metadata: Metadata = { title: "Plans" };
 
 export default function ProductPage(): ReactNode {
   return (
     <>
-      <ScreenHead title="Product" docs="usage-and-customers">
-        Features, plans and service keys for your backend.
+      <ScreenHead title="Plans" docs="usage-and-customers">
+        Plans, features and service keys for your backend.
       </ScreenHead>
-      <FeaturesPanel />
       <PlansPanel />
+      <FeaturesPanel />
       <ServiceKeysPanel />
     </>
   );

@@ -1,0 +1,40 @@
+"use client";
+
+import { type ReactNode, useState } from "react";
+import { FormDialog } from "./form-dialog.tsx";
+
+/** Messages by the name of their field. */
+export type FieldErrors = Readonly<Partial<Record<string, string>>>;
+
+/** A `FormDialog` whose `submit` returns errors for its fields, or null on success. */
+export function FieldsDialog(props: {
+  title: string;
+  submitLabel?: string;
+  isOpen: boolean;
+  onClose: () => void;
+  submit: (form: FormData) => Promise<FieldErrors | null>;
+  children: (errors: FieldErrors) => ReactNode;
+}): ReactNode {
+  const [errors, setErrors] = useState<FieldErrors>({});
+
+  async function submit(form: FormData): Promise<string | null> {
+    setErrors({});
+    const found = await props.submit(form);
+    if (found === null) return null;
+    setErrors(found);
+    // A long form may have scrolled past the field.
+    setTimeout(() => document.querySelector<HTMLElement>("[role=dialog] [aria-invalid]")?.focus());
+    return "";
+  }
+
+  function onClose(): void {
+    setErrors({});
+    props.onClose();
+  }
+
+  return (
+    <FormDialog {...props} submit={submit} onClose={onClose}>
+      {props.children(errors)}
+    </FormDialog>
+  );
+}

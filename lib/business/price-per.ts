@@ -1,0 +1,23 @@
+import { PRICE_PATTERN, times } from "../billing/money.ts";
+
+/** Prices are stored per unit. People quote small ones per thousand or per million. */
+
+/** The zeros of each quantity that a price can be for. */
+const ZEROS = { unit: 0, thousand: 3, million: 6 } as const;
+export type PricePer = keyof typeof ZEROS;
+
+/** The exact unit price. Null if the text is not a decimal, or the unit price would have too many decimal places. */
+export function unitPriceOf(text: string, per: PricePer): string | null {
+  const [, whole, fraction = ""] = /^(?=\.?\d)(\d*)(?:\.(\d*))?$/.exec(text) ?? [];
+  if (whole === undefined) return null;
+  const digits = whole.padStart(ZEROS[per] + 1, "0");
+  const point = digits.length - ZEROS[per];
+  const price = `${digits.slice(0, point)}.${digits.slice(point)}${fraction}`.replace(/\.?0*$/, "");
+  return PRICE_PATTERN.test(price) ? price : null;
+}
+
+/** A unit price as people quote it: per million if it is below a thousandth. */
+export function quotedPrice(unitPrice: string): { price: string; per: PricePer } {
+  const isTiny = Number(unitPrice) > 0 && Number(unitPrice) < 0.001;
+  return isTiny ? { price: times(unitPrice, 1_000_000), per: "million" } : { price: unitPrice, per: "unit" };
+}
