@@ -29,9 +29,13 @@ interface UsageByDay {
 
 /**
  * Live, by two spans: the days that are over, which are read once, and the one under way. Undefined until anything is there,
- * null while more is on its way than one answer holds.
+ * null while more is on its way than one answer holds. Operators pass the `accountId` of a customer.
  */
-export function useUsageByDay(cycle: Cycle | null, feature: string): UsageByDay | null | undefined {
+export function useUsageByDay(
+  cycle: Cycle | null,
+  feature: string,
+  accountId?: string,
+): UsageByDay | null | undefined {
   const { name, startMs, endMs } = cycle ?? { name: "", startMs: null, endMs: 0 };
   const days = useMemo(() => (startMs === null ? null : cycleDays({ startMs, endMs })), [startMs, endMs]);
   const today = useNowAs((nowMs) =>
@@ -39,8 +43,15 @@ export function useUsageByDay(cycle: Cycle | null, feature: string): UsageByDay 
   );
   const firstMs = days?.startMs ?? 0;
   const todayMs = today === null ? null : firstMs + today * DAY_MS;
-  const over = useSpan(feature, name, firstMs, todayMs === null || today === 0 ? null : firstMs, todayMs);
-  const current = useSpan(feature, name, firstMs, todayMs, null);
+  const over = useSpan(
+    accountId,
+    feature,
+    name,
+    firstMs,
+    todayMs === null || today === 0 ? null : firstMs,
+    todayMs,
+  );
+  const current = useSpan(accountId, feature, name, firstMs, todayMs, null);
   const spans = useMemo(() => (today === 0 ? [current] : [over, current]), [today, over, current]);
   const sums = useMemo(() => {
     if (days === null || today === null || spans.some((span) => span?.answers === undefined))
@@ -53,6 +64,7 @@ export function useUsageByDay(cycle: Cycle | null, feature: string): UsageByDay 
 
 /** The entries are those of the cycle by its name; its days are counted from `firstMs`. */
 function useSpan(
+  accountId: string | undefined,
   feature: string,
   name: string,
   firstMs: number,
@@ -62,14 +74,17 @@ function useSpan(
   const questionFrom = useCallback(
     (partMs: number) => {
       const args = { feature, cycle: { name, startMs: firstMs }, fromMs: partMs, untilMs };
-      return { query: api.screensUsage.byDay, args };
+      return accountId === undefined
+        ? { query: api.screensUsage.byDay, args }
+        : { query: api.screensUsage.byDayOfAccount, args: { ...args, accountId } };
     },
-    [feature, name, firstMs, untilMs],
+    [accountId, feature, name, firstMs, untilMs],
   );
-  return useParts(fromMs, questionFrom, asItIs);
+  return useParts<DaysQuery, Part>(fromMs, questionFrom, asItIs);
 }
 
-type Part = FunctionReturnType<typeof api.screensUsage.byDay>;
+type DaysQuery = typeof api.screensUsage.byDay | typeof api.screensUsage.byDayOfAccount;
+type Part = FunctionReturnType<DaysQuery>;
 const asItIs = (part: Part): Part => part;
 
 function sumsOf(days: CycleDays, today: number, spans: readonly (Parts<Part> | undefined)[]): UsageByDay {

@@ -1,5 +1,9 @@
-import { redirect } from "next/navigation";
+import type { Metadata } from "next";
+import type { ReactNode } from "react";
+import { OverviewScreen } from "./overview-screen.tsx";
 
-export default function OverviewPage(): never {
-  redirect("/ops/health");
+export const metadata: Metadata = { title: "Overview" };
+
+export default function OverviewPage(): ReactNode {
+  return <OverviewScreen />;
 }

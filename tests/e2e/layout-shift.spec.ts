@@ -103,5 +103,5 @@ test("nothing jumps while screens load that have something to show", async ({ pa
 test("nothing jumps while the landing page and the operator's overview load", async ({ page, stack }) => {
   await expectStill(page, stack.siteUrl, ["/"]);
   await signUp(page, stack, { isOperator: true, target: "/ops" });
-  await expectStill(page, stack.siteUrl, ["/ops"]);
+  await expectStill(page, stack.siteUrl, ["/ops", "/ops/health"]);
 });

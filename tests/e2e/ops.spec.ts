@@ -11,7 +11,8 @@ const SECTIONS = {
   Reviews: "/reviews",
   Inbox: "/inbox",
   "Plan drift": "/drift",
-  Accounts: "/accounts",
+  Customers: "/accounts",
+  Health: "/health",
   Audit: "/audit",
   Faults: "/faults",
   Settings: "/settings",
@@ -51,6 +52,14 @@ async function idsOf(stack: TempStack, { email }: Person): Promise<{ userId: str
 /** An event whose plan has no key: no attempt can apply it. */
 async function tellDeadEvent(stack: TempStack, userId: string): Promise<void> {
   await control(stack, "POST", `/users/${userId}/events`, { type: "plan_changed", data: { plan: {} } });
+}
+
+/** Opens a person's page from the customer list, which has to be open. */
+async function openCustomer(page: Page, { name, email }: Person): Promise<void> {
+  await page.getByLabel("Search customers").fill(email);
+  await expect(rowsOf(page, "Customers")).toHaveCount(1);
+  await page.getByRole("link", { name, exact: true }).click();
+  await expect(page.getByRole("heading", { level: 1, name })).toBeVisible();
 }
 
 /** Makes a link on the links screen, which has to be open. */
@@ -203,7 +212,7 @@ test("a dead letter is found, replayed and signed, and the audit tells who did i
   const { userId } = await idsOf(stack, person);
   await tellDeadEvent(stack, userId);
 
-  await page.getByRole("link", { name: /^Dead letters 1/ }).click();
+  await page.getByRole("link", { name: "1 failed billing event" }).click();
   await expect(page.getByRole("heading", { level: 1, name: "Inbox" })).toBeVisible();
   const row = page.getByRole("table", { name: "Events" }).getByRole("row", { name: /Plan changed/ });
   await expect(row).toContainText("Dead letter");
@@ -256,7 +265,7 @@ test("an operator whose clock is two minutes ahead is not told that workers are 
     const now = Date.now;
     Date.now = () => now() + 120_000;
   });
-  await signUp(page, stack, { isOperator: true, target: "/ops" });
+  await signUp(page, stack, { isOperator: true, target: "/ops/health" });
   const workers = page.getByRole("list", { name: "Workers" });
   await expect(workers.getByText("Healthy", { exact: true }).first()).toBeVisible();
   await expect(workers.getByText("late", { exact: true })).toHaveCount(0);
@@ -285,9 +294,8 @@ test("a fault is switched on from the screen and strikes; its key stays on the s
   const active = page.getByRole("list", { name: "Active faults" });
   await expect(active).toContainText("Limits cannot be read");
 
-  await open(page, "Accounts");
-  await page.getByLabel("Search accounts").fill(person.email);
-  await page.getByRole("link", { name: `Details of ${person.name}`, exact: true }).click();
+  await open(page, "Customers");
+  await openCustomer(page, person);
   await page.getByRole("button", { name: "Refresh" }).click();
   await expect(page.getByText("Could not fetch the limit from the provider")).toBeVisible();
 
@@ -296,8 +304,8 @@ test("a fault is switched on from the screen and strikes; its key stays on the s
   await page.getByRole("button", { name: "Disable all" }).click();
   await expect(page.getByText("No active faults.")).toBeVisible();
   await expect(page.getByRole("list", { name: "Recently triggered" })).toContainText("Limits cannot be read");
-  await open(page, "Accounts");
-  await page.getByRole("link", { name: `Details of ${person.name}`, exact: true }).click();
+  await open(page, "Customers");
+  await openCustomer(page, person);
   await page.getByRole("button", { name: "Refresh" }).click();
   await expect(page.getByText("Limit refreshed")).toBeVisible();
   await expect(page.getByText("Could not fetch the limit from the provider")).toHaveCount(0);
@@ -338,7 +346,7 @@ test("axe finds nothing serious on any screen, and a phone scrolls none sideways
   const person = await signUp(page, stack, { isOperator: true, target: "/ops" });
   const { userId } = await idsOf(stack, person);
   await tellDeadEvent(stack, userId);
-  await expect(page.getByRole("link", { name: /^Dead letters [1-9]/ })).toBeVisible();
+  await expect(page.getByRole("link", { name: /failed billing event/ })).toBeVisible();
 
   async function check(what: string): Promise<void> {
     await expect(page.getByText(/^Loading/)).toHaveCount(0);
@@ -352,9 +360,8 @@ test("axe finds nothing serious on any screen, and a phone scrolls none sideways
     await open(page, section);
     await check(section);
   }
-  await open(page, "Accounts");
-  await page.getByRole("link", { name: `Details of ${person.name}`, exact: true }).click();
-  await expect(page.getByRole("heading", { level: 1, name: person.name })).toBeVisible();
+  await open(page, "Customers");
+  await openCustomer(page, person);
   await check("an account");
   await page.getByRole("link", { name: "Meters and evidence" }).click();
   await expect(page.getByRole("heading", { name: "Evidence" })).toBeVisible();

@@ -35,7 +35,7 @@ test("an operator sets up a product, and a team sees its usage by model", async 
   await dialog.getByLabel("Key").fill("images");
   await dialog.getByRole("button", { name: "Save" }).click();
   await add("Add plan", { Key: "pro", Name: "Pro", "Tokens per cycle": "40k", "Images per cycle": "100" });
-  await expect(rowsOf(page, "Local plans")).toContainText("100 images · 40,000 tokens");
+  await expect(rowsOf(page, "Local plans")).toContainText(/100 images.*40,000 tokens/);
   await add("Create service key", { Name: "Backend" });
   const service = bearer(`${stack.url}/api/v1`, await takeSecret());
   await expect(dialog).toHaveCount(0);
@@ -70,7 +70,7 @@ test("an operator sets up a product, and a team sees its usage by model", async 
   await expect(limit).toHaveValue("100");
   await limit.fill("250");
   await limit.press("Enter");
-  await expect(rowsOf(page, "Usage by feature")).toContainText([/images.*250/, /tokens.*40,000/]);
+  await expect(rowsOf(page, "Usage by feature")).toContainText([/Images.*Override 250/, /Tokens.*40,000/]);
 
   const member = async (email: string, managesBilling: boolean) => {
     const { user } = (await kinde("/control/users", { givenName: "Test", familyName: "Member", email })).json;

@@ -2,9 +2,9 @@ import { expect, open, signUp, test } from "./stack.ts";
 
 test("an operator sees an account's next resets, and 1.5k is saved as 1,500", async ({ page, stack }) => {
   const person = await signUp(page, stack, { isOperator: true, target: "/ops" });
-  await open(page, "Accounts");
+  await open(page, "Customers");
   await page
-    .getByRole("table", { name: "Accounts" })
+    .getByRole("table", { name: "Customers" })
     .getByRole("link", { name: person.name })
     .first()
     .click();

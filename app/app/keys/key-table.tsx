@@ -78,7 +78,10 @@ export function KeyTable({
   onRotated,
   isService = false,
   isReadOnly = false,
+  accountId,
 }: {
+  /** Set when an operator manages a customer's keys. */
+  accountId?: string;
   isService?: boolean;
   isReadOnly?: boolean;
   keys: readonly KeyView[];
@@ -86,6 +89,8 @@ export function KeyTable({
 }) {
   const revoke = useMutation(isService ? api.apiKeys.revokeService : api.apiKeys.revokeOwn);
   const rotate = useMutation(isService ? api.apiKeys.rotateService : api.apiKeys.rotateOwn);
+  const revokeFor = useMutation(api.apiKeys.revoke);
+  const rotateFor = useMutation(api.apiKeys.rotate);
   const [asked, setAsked] = useState<Asked | null>(null);
   // Kept while the dialog fades out, so that its words do not change on the way.
   const [isAsking, setIsAsking] = useState(false);
@@ -98,13 +103,16 @@ export function KeyTable({
     if (asked === null) return;
     const { act, key } = asked;
     if (act === "revoke") {
-      const result = await revoke({ apiKeyId: key.id });
+      const result = await (accountId === undefined
+        ? revoke({ apiKeyId: key.id })
+        : revokeFor({ accountId, apiKeyId: key.id }));
       if ("serviceKey" in result || result.kind === "revoked") toast.done(`${key.name} revoked`);
       else toast.failed("Not revoked", "Key not found.");
       return;
     }
     const { secret, keyHash, prefix } = await makeApiKey(isService ? "hf_svc_" : "hf_live_");
-    const answer = await rotate({ apiKeyId: key.id, keyHashNew: keyHash, prefix });
+    const change = { apiKeyId: key.id, keyHashNew: keyHash, prefix };
+    const answer = await (accountId === undefined ? rotate(change) : rotateFor({ accountId, ...change }));
     if ("serviceKey" in answer || answer.kind === "rotated")
       onRotated({ name: key.name, secret, isRotated: true });
     else toast.failed("Not rotated", "The key has been revoked.");

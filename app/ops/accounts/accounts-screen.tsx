@@ -1,140 +1,120 @@
 "use client";
 
-import type { FunctionReturnType } from "convex/server";
+import { useQuery } from "convex/react";
 import { Users } from "lucide-react";
-import Link from "next/link";
+import type { ReactNode } from "react";
 import { api } from "../../../convex/_generated/api";
-import { planName } from "../../app/plan/plans.ts";
-import { Badge } from "../../components/badge.tsx";
-import { ButtonLink, linkClass } from "../../components/button.tsx";
-import { formatUnits } from "../../components/format.ts";
-import { ofLimit, wholeOf } from "../../components/limit-text.ts";
+import type { CustomerRow } from "../../../convex/model/business/customerList.ts";
 import { filterBy, FilteredList } from "../../components/filtered-list.tsx";
 import { optionsOf } from "../../components/list-controls.tsx";
-import { MeterBar } from "../../components/meter-bar.tsx";
 import { Panel, ScreenHead } from "../../components/panel.tsx";
 import { Empty } from "../../components/states.tsx";
 import { type Column, Table } from "../../components/table.tsx";
-import { Instant } from "../../components/time.tsx";
 import { useFilter, useTextFilter } from "../../components/use-filter.ts";
 import { useList } from "../../components/use-list.ts";
-import { isAtProvider } from "../../../lib/billing/provider.ts";
-
-export type AccountRow = FunctionReturnType<typeof api.screensAccounts.list>["accounts"][number];
+import { RefreshRollup } from "../overview/refresh-rollup.tsx";
+import { AddCustomer } from "./add-customer.tsx";
+import { Charges, CustomerName, GaugeBar, StatusBadge, usePlanName } from "./customer-cells.tsx";
+import { ExportCustomers } from "./export-customers.tsx";
 
 const FILTERS = {
-  all: "All accounts",
-  overdue: "Invoice overdue",
-  deleted: "Deleted customers",
-  lab: "Temporary lab accounts",
+  all: "All statuses",
+  blocked: "Blocked",
+  near: "Near limit",
+  overdue: "Overdue",
+  no_plan: "No allowance",
+  deleted: "Deleted",
 } as const;
 
-const COLUMNS: readonly Column<AccountRow>[] = [
+const SORTS = {
+  newest: "Newest first",
+  charges: "Highest charges",
+  limit: "Nearest to limit",
+  name: "Name",
+} as const;
+
+const columnsOf = (planName: (planKey: string | null) => string): Column<CustomerRow>[] => [
+  { name: "Customer", cell: (row) => <CustomerName row={{ ...row, externalId: null }} /> },
   {
-    name: "Account",
-    cell: ({ id, name, email }) => (
-      <span className="block max-w-56">
-        <Link
-          href={`/ops/accounts/${id}`}
-          prefetch={false}
-          className={`${linkClass} block truncate`}
-          title={name}
-        >
-          {name}
-        </Link>
-        {email !== null && email !== name && (
-          <span className="block truncate text-xs text-muted">{email}</span>
-        )}
-      </span>
-    ),
+    name: "Your ID",
+    cell: ({ externalId }) =>
+      externalId === null ? (
+        <span className="text-muted">None</span>
+      ) : (
+        <code className="block max-w-36 truncate font-mono text-xs" title={externalId}>
+          {externalId}
+        </code>
+      ),
   },
+  { name: "Plan", cell: ({ planKey }) => planName(planKey) },
+  { name: "Nearest limit", isWide: true, cell: ({ gauge }) => <GaugeBar gauge={gauge} /> },
+  { name: "Status", cell: ({ status }) => <StatusBadge status={status} /> },
   {
-    name: "Plan",
-    cell: ({ provider, planKey, localPlanKey }) =>
-      isAtProvider({ provider }) ? planName(planKey) : (localPlanKey ?? "Managed locally"),
-  },
-  { name: "Tokens in this cycle", cell: (account) => <Usage account={account} /> },
-  { name: "Status", cell: (account) => <AccountState account={account} /> },
-  { name: "Created", cell: ({ createdAtMs }) => <Instant ms={createdAtMs} /> },
-  {
-    name: "Details",
-    isActions: true,
-    cell: ({ id, name }) => (
-      <ButtonLink size="sm" href={`/ops/accounts/${id}`}>
-        Details<span className="sr-only"> of {name}</span>
-      </ButtonLink>
+    name: "Charges",
+    isNumber: true,
+    cell: ({ charges, isUnpriced }) => (
+      <>
+        <Charges charges={charges} />
+        {isUnpriced && <span className="block text-xs text-warn">Unpriced usage</span>}
+      </>
     ),
   },
 ];
 
-/** Everybody who has an account, the newest first. */
-export function AccountsScreen() {
-  const [filter, setFilter] = useFilter("only", FILTERS, "all");
+export function AccountsScreen(): ReactNode {
   const [text, setText] = useTextFilter();
-  const list = useList(api.screensAccounts.list, {
-    ...(filter === "all" ? {} : { only: filter }),
-    ...(text === "" ? {} : { text }),
-  });
+  const [only, setOnly] = useFilter("only", FILTERS, "all");
+  const [plan, setPlan] = useTextFilter("plan");
+  const [sort, setSort] = useFilter("sort", SORTS, "newest");
+  const plans = useQuery(api.catalog.plans, {})?.plans ?? [];
+  const columns = columnsOf(usePlanName());
+  const filter = { text, sort, ...(only !== "all" && { only }), ...(plan !== "" && { plan }) };
+  const list = useList(api.screensCustomers.list, filter);
+  const planOptions = [["", "All plans"] as const, ...plans.map(({ key, name }) => [key, name] as const)];
   return (
     <>
-      <ScreenHead title="Accounts">Customers, their plans and current usage.</ScreenHead>
-      <Panel id="accounts" title="Accounts">
+      <ScreenHead
+        title="Customers"
+        docs="usage-and-customers#manage-customers-on-screen"
+        action={
+          <div className="flex gap-2">
+            <ExportCustomers filter={filter} />
+            <AddCustomer />
+          </div>
+        }
+      >
+        Plans, usage and charges in the current cycle.
+      </ScreenHead>
+      <Panel id="accounts" title="All customers" aside={<RefreshRollup />}>
         <FilteredList
           search={{
-            label: "Search accounts",
+            label: "Search customers",
             placeholder: "Name, email or ID…",
             value: text,
             onSearch: setText,
           }}
-          filters={[filterBy("Account filter", optionsOf(FILTERS), filter, setFilter)]}
+          filters={[
+            filterBy("Status", optionsOf(FILTERS), only, setOnly),
+            ...(plans.length > 0 ? [filterBy("Plan filter", planOptions, plan, setPlan)] : []),
+            // Search results are in the order of the text that matched.
+            ...(text === ""
+              ? [{ ...filterBy("Sort by", optionsOf(SORTS), sort, setSort), isActive: false }]
+              : []),
+          ]}
           list={list}
-          rows={list.page?.accounts}
-          what="accounts"
+          rows={list.page?.customers}
+          what="customers"
+          pageNames={["Previous", "Next"]}
           loadingRows={6}
           noneYet={
-            <Empty icon={Users} title="No accounts yet">
-              Accounts are created at first sign-in or through the API.
+            <Empty icon={Users} title="No customers yet">
+              Add one here, or from your backend with the API.
             </Empty>
           }
         >
-          {(accounts) => <Table label="Accounts" columns={COLUMNS} rows={accounts} keyOf={({ id }) => id} />}
+          {(rows) => <Table label="Customers" columns={columns} rows={rows} keyOf={({ id }) => id} />}
         </FilteredList>
       </Panel>
     </>
   );
-}
-
-function Usage({ account: { usedUnits, heldUnits, limit } }: { account: AccountRow }) {
-  const of = ofLimit(limit);
-  const held = heldUnits > 0 ? `, ${formatUnits(heldUnits)} held` : "";
-  return (
-    <span className="flex max-w-52 flex-col gap-1">
-      <span className="tabular-nums">
-        {formatUnits(usedUnits)} <span className="text-muted">{`${of}${held}`}</span>
-      </span>
-      <MeterBar
-        isSmall
-        label={`${formatUnits(usedUnits)} used ${of}${held}`}
-        whole={wholeOf(limit)}
-        parts={[
-          { name: "used", units: usedUnits, look: "used" },
-          { name: "held", units: heldUnits, look: "held" },
-        ]}
-      />
-    </span>
-  );
-}
-
-export function AccountState({
-  account: { overdueSinceMs, deletedAtMs, source, mergedIntoAccountId },
-}: {
-  account: Pick<AccountRow, "overdueSinceMs" | "deletedAtMs" | "source" | "mergedIntoAccountId">;
-}) {
-  if (mergedIntoAccountId !== null) return <Badge>merged</Badge>;
-  if (deletedAtMs !== null) return <Badge>deleted</Badge>;
-  if (overdueSinceMs !== null) return <Badge tone="bad">overdue</Badge>;
-  if (source === "lab") return <Badge>temporary</Badge>;
-  // Named by a billing event; nobody has signed in to it.
-  if (source === "event") return <Badge tone="accent">not signed in yet</Badge>;
-  return <Badge tone="good">active</Badge>;
 }

@@ -28,9 +28,9 @@ const ITEMS: readonly Item[] = [
     isBad: true,
   },
   {
-    name: "Dead letters",
+    name: "Failed billing events",
     href: "/ops/inbox?status=dead",
-    about: () => "Billing events that failed permanently",
+    about: () => "No retries left",
     count: ({ deadEvents }) => deadEvents,
     isBad: true,
   },
@@ -59,7 +59,7 @@ const ITEMS: readonly Item[] = [
     isBad: true,
   },
   {
-    name: "Unconfirmed drift",
+    name: "Plan differences",
     href: "/ops/drift",
     about: () => "Rechecked after five minutes",
     count: ({ driftSightings }) => driftSightings,

@@ -24,7 +24,7 @@ export function ActsPanel({ account }: { account: AccountView }) {
     <Panel id="acts" title="Actions">
       <ul className="flex flex-col divide-y divide-line">
         {account.overdueSinceMs !== null && <SettleOverdue account={account} />}
-        <ReadLimit account={account} />
+        {(isAtProvider || account.externalId === null) && <ReadLimit account={account} />}
         {isAtProvider && <CheckPlan account={account} />}
         {!isAtProvider && <SetLimit account={account} />}
         <SetRate account={account} />
@@ -158,7 +158,7 @@ function CheckPlan({ account: { id } }: { account: AccountView }) {
 
   return (
     <Act
-      title="Check for plan drift"
+      title="Compare the plan with Kinde"
       about="Compare the plan and agreements with the provider to detect missed webhooks."
     >
       <Button size="sm" isBusy={isBusy} onClick={() => void onCheck()}>
@@ -179,7 +179,7 @@ function SetLimit({ account: { id, limit: tokenLimit } }: { account: AccountView
   return (
     <NumberAct
       title="Set limit"
-      about="Units per cycle. Applies to new jobs and does not change existing usage or holds."
+      about="Overrides the plan for this customer. Applies to new jobs and does not change existing usage or holds."
       label="Units per cycle"
       now={limit?.limitUnits ?? null}
       maximum={Number.MAX_SAFE_INTEGER}

@@ -2,71 +2,127 @@
 
 import type { FunctionReturnType } from "convex/server";
 import { SearchX } from "lucide-react";
-import type { ReactNode } from "react";
+import { type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
-import { isOrgCode } from "../../../../lib/kinde/owner.ts";
-import { planName } from "../../../app/plan/plans.ts";
-import { UsageBar } from "../../../app/usage-bar.tsx";
+import { FEATURE_TOKENS } from "../../../../lib/billing/features.ts";
+import { isAtProvider, NO_PLAN } from "../../../../lib/billing/provider.ts";
 import { BackLink } from "../../../components/back-link.tsx";
 import { ButtonLink } from "../../../components/button.tsx";
-import { formatUnits } from "../../../components/format.ts";
 import { Notice } from "../../../components/notice.tsx";
-import { Panel, ScreenHead } from "../../../components/panel.tsx";
+import { ScreenHead } from "../../../components/panel.tsx";
 import { Empty, Loading } from "../../../components/states.tsx";
-import { Ago, Instant, ZoneName } from "../../../components/time.tsx";
-import { UsageFigures } from "../../../components/usage-figures.tsx";
-import { nextChangeMs, totalsOf } from "../../../components/usage-totals.ts";
+import { Ago, Instant } from "../../../components/time.tsx";
+import { nextChangeMs } from "../../../components/usage-totals.ts";
 import { useUntilEnd } from "../../../components/use-until-end.ts";
-import { AccountState } from "../accounts-screen.tsx";
+import { GaugeText, StatusBadge, usePlanName } from "../customer-cells.tsx";
+import { ActivityPanels } from "./activity-panels.tsx";
 import { ActsPanel } from "./acts-panel.tsx";
-import { FeatureUsagePanel } from "./feature-usage-panel.tsx";
-import { ToldPanels } from "./told-panels.tsx";
-import { isAtProvider } from "../../../../lib/billing/provider.ts";
-import { nextCycle } from "../../../../lib/billing/cycle.ts";
+import { ChangePlan } from "./change-plan.tsx";
+import { FactsPanel } from "./facts-panel.tsx";
+import { FeatureUsagePanel, UsagePanels } from "./feature-usage-panel.tsx";
+import { GrantCredits } from "./grant-credits.tsx";
+import { GrantsPanel } from "./grants-panel.tsx";
+import { KeysPanel } from "./keys-panel.tsx";
+import { OverridesPanel } from "./overrides-panel.tsx";
+import { Refund } from "./refund.tsx";
+import { StatementPanel } from "./statement-panel.tsx";
 
 export type AccountView = NonNullable<FunctionReturnType<typeof api.screensAccounts.get>>;
+export type Standing = NonNullable<FunctionReturnType<typeof api.screensCustomers.standing>>;
 
-/** One account: plan, limit, usage, what stands in its way, and what an operator can do about it. */
-export function DetailScreen({ accountId }: { accountId: string }) {
+/** One customer, live: its plan, usage, charges and keys, and what an operator can change. */
+export function DetailScreen({ accountId }: { accountId: string }): ReactNode {
   const account = useUntilEnd(api.screensAccounts.get, { accountId }, ({ usage }) => nextChangeMs(usage));
-  if (account === undefined) return <Loading what="the account" rows={6} />;
-  if (account === null) {
-    return (
-      <Empty
-        icon={SearchX}
-        title="Account not found"
-        action={<ButtonLink href="/ops/accounts">All accounts</ButtonLink>}
-      />
-    );
+  const standing = useUntilEnd(
+    api.screensCustomers.standing,
+    { accountId },
+    ({ changesAtMs }) => changesAtMs,
+  );
+  const rows = useUntilEnd(api.usage.ofAccount, { accountId }, (all) => Math.min(...all.map(nextChangeMs)));
+  const [chosen, choose] = useState<string>();
+  if (account === undefined || standing === undefined || rows === undefined)
+    return <Loading what="the customer" rows={6} />;
+  if (account === null || standing === null) {
+    const action = <ButtonLink href="/ops/accounts">All customers</ButtonLink>;
+    return <Empty icon={SearchX} title="Customer not found" action={action} />;
   }
+  // The page opens on the feature nearest its limit, and stays on it when a grant changes which one that is.
+  const feature =
+    chosen ?? (standing.gauge?.kind === "unknown" ? undefined : standing.gauge?.feature) ?? FEATURE_TOKENS;
+  if (chosen === undefined) choose(feature);
+  const row = rows.find((each) => each.feature === feature);
+  const isOpen = standing.status !== "deleted" && standing.status !== "merged";
+  const cycle = account.cycle.name;
   return (
     <>
       <div className="flex flex-col gap-3">
-        <BackLink href="/ops/accounts">All accounts</BackLink>
+        <BackLink href="/ops/accounts">All customers</BackLink>
         <ScreenHead
           title={account.name}
-          action={<ButtonLink href={`/ops/reconciliation/${account.id}`}>Meters and evidence</ButtonLink>}
+          action={
+            isOpen && (
+              <div className="flex flex-wrap gap-2">
+                {account.externalId !== null && !isAtProvider(account) && (
+                  <ChangePlan accountId={accountId} planKey={standing.planKey} />
+                )}
+                <Refund accountId={accountId} cycle={cycle} />
+                <GrantCredits accountId={accountId} feature={feature} />
+              </div>
+            )
+          }
         >
-          {account.email !== null && account.email !== account.name ? account.email : "Created"}{" "}
-          {account.email !== null && account.email !== account.name && "· Created "}
-          <Instant ms={account.createdAtMs} />
+          {[account.externalId, account.email].map(
+            (text) => text !== null && text !== account.name && `${text} · `,
+          )}
+          Created <Instant ms={account.createdAtMs} />
         </ScreenHead>
+        <Summary account={account} standing={standing} />
       </div>
-      <Standing account={account} />
-      <UsagePanel account={account} />
-      <FeatureUsagePanel accountId={account.id} />
-      <ToldPanels accountId={account.id} cycle={account.cycle.name} />
+      <Notices account={account} />
+      {row !== undefined && <UsagePanels account={account} rows={rows} row={row} onChoose={choose} />}
+      <StatementPanel accountId={accountId} cycle={cycle} />
+      <FeatureUsagePanel rows={rows} standing={standing} />
+      {isOpen && (
+        <OverridesPanel accountId={accountId} standing={standing} isAtProvider={isAtProvider(account)} />
+      )}
+      <GrantsPanel accountId={accountId} changesAtMs={standing.changesAtMs} isOpen={isOpen} />
+      <KeysPanel accountId={accountId} />
+      <ActivityPanels accountId={accountId} cycle={cycle} />
       <ActsPanel account={account} />
       <FactsPanel account={account} />
     </>
   );
 }
 
-function Standing({ account: { overdueSinceMs, deletedAtMs, limitFailure } }: { account: AccountView }) {
+function Summary({ account, standing }: { account: AccountView; standing: Standing }): ReactNode {
+  const { status, gauge, planKey } = standing;
+  const planName = usePlanName();
+  return (
+    <p className="flex flex-wrap items-center gap-x-3 gap-y-1 text-sm">
+      <StatusBadge status={status} />
+      <span className="font-medium">
+        {planKey !== null && "Plan: "}
+        {planName(planKey)}
+        {isAtProvider(account) && <span className="font-normal text-muted"> (change it in Kinde)</span>}
+      </span>
+      {gauge !== null && (
+        <span className="text-muted tabular-nums">
+          {status === "paused" ? "The job rate is set to 0" : <GaugeText gauge={gauge} />}
+        </span>
+      )}
+    </p>
+  );
+}
+
+function Notices({
+  account: { overdueSinceMs, deletedAtMs, limitFailure },
+}: {
+  account: AccountView;
+}): ReactNode {
   return (
     <>
       {deletedAtMs !== null && (
-        <Notice tone="info" title="This account was deleted">
+        <Notice tone="info" title="This customer was deleted">
           Deleted <Ago ms={deletedAtMs} />. Sign-in is disabled and the ledger is retained.
         </Notice>
       )}
@@ -79,7 +135,7 @@ function Standing({ account: { overdueSinceMs, deletedAtMs, limitFailure } }: { 
           Overdue since <Instant ms={overdueSinceMs} />.
         </Notice>
       )}
-      {limitFailure !== null && (
+      {limitFailure !== null && limitFailure.reason !== NO_PLAN && (
         <Notice
           tone="warn"
           title="Could not fetch the limit from the provider"
@@ -89,116 +145,5 @@ function Standing({ account: { overdueSinceMs, deletedAtMs, limitFailure } }: { 
         </Notice>
       )}
     </>
-  );
-}
-
-function UsagePanel({ account }: { account: AccountView }) {
-  const { freeUnits, limit, cycle } = account;
-  const usage = { ...account.usage, limit: account.usage.limit ?? limit, freeUnits };
-  return (
-    <Panel
-      id="usage"
-      title={`Tokens in cycle ${cycle.name}`}
-      about={
-        <>
-          Resets <Instant ms={cycle.endMs} />.{" "}
-          {limit !== null && (
-            <>
-              Limit updated <Ago ms={limit.readAtMs} />.
-            </>
-          )}
-        </>
-      }
-      aside={<AccountState account={account} />}
-    >
-      <UsageBar usage={{ ...usage, ...totalsOf(usage) }} />
-      <UsageFigures usage={usage} />
-    </Panel>
-  );
-}
-
-const ANCHORS: Record<AccountView["cycleAnchorSource"], string> = {
-  operator: "a date set by an operator",
-  subscription: "the provider's sign-up date",
-  agreement: "the start of the first agreement",
-  creation: "the account's creation date",
-};
-
-function FactsPanel({ account }: { account: AccountView }) {
-  const { provider, planKey, jobsPerMinute, cycle, cycleAnchorSource, cycleAnchorFrozenAtMs } = account;
-  const next = nextCycle(account.cycleAnchorMs, cycle);
-  return (
-    <Panel id="facts" title="Details">
-      <dl className="grid gap-x-6 gap-y-0.5 text-sm sm:gap-y-2 sm:grid-cols-[11rem_minmax(0,1fr)]">
-        <Fact name="Plan">
-          {isAtProvider({ provider })
-            ? `${planName(planKey)} (${planKey})`
-            : (account.localPlanKey ?? "Managed locally")}
-        </Fact>
-        <Fact name="Jobs per minute">{formatUnits(jobsPerMinute)}</Fact>
-        <Fact name="Cycle">
-          <Instant ms={cycle.startMs} /> to <Instant ms={cycle.endMs} />, anchored to{" "}
-          {ANCHORS[cycleAnchorSource]}
-          {cycleAnchorFrozenAtMs === null ? " (locks on first use)" : " (locked)"}
-        </Fact>
-        <Fact name="Next resets">
-          {[cycle, next, nextCycle(account.cycleAnchorMs, next)].map(({ endMs }) => (
-            <span key={endMs} className="block">
-              <Instant ms={endMs} />
-            </span>
-          ))}
-          <span className="block text-muted">
-            Shown in <ZoneName />. Months are counted in UTC, so the local day can vary.
-          </span>
-        </Fact>
-        <Fact name="Agreements">
-          {account.agreements.length === 0
-            ? "None"
-            : account.agreements.map(({ agreementId, planKey: key, fromMs, untilMs }) => (
-                <span key={agreementId} className="block break-words">
-                  {key === null ? "no plan" : planName(key)},{" "}
-                  {fromMs === 0 ? "from the start" : <Instant ms={fromMs} />}
-                  {untilMs === null ? " to present" : " to "}
-                  {untilMs !== null && <Instant ms={untilMs} />}{" "}
-                  <span className="font-mono text-xs text-muted">{agreementId}</span>
-                </span>
-              ))}
-        </Fact>
-        <Fact name="Account ID">
-          <Id text={account.id} />
-        </Fact>
-        <Fact name="External ID">
-          <Id text={account.externalId} />
-        </Fact>
-        <Fact name={isOrgCode(account.kindeUserId) ? "Kinde organization" : "Kinde user"}>
-          <Id text={account.kindeUserId} />
-        </Fact>
-        <Fact name="Provider customer ID">
-          <Id text={account.customerId} />
-        </Fact>
-        {account.mergedIntoAccountId !== null && (
-          <Fact name="Merged into">
-            <Id text={account.mergedIntoAccountId} />
-          </Fact>
-        )}
-      </dl>
-    </Panel>
-  );
-}
-
-function Fact({ name, children }: { name: string; children: ReactNode }) {
-  return (
-    <>
-      <dt className="text-muted">{name}</dt>
-      <dd className="mb-2 min-w-0 sm:mb-0">{children}</dd>
-    </>
-  );
-}
-
-function Id({ text }: { text: string | null }) {
-  return text === null ? (
-    <span className="text-muted">None</span>
-  ) : (
-    <span className="font-mono text-xs break-all">{text}</span>
   );
 }

@@ -2,48 +2,140 @@
 
 import type { FunctionReturnType } from "convex/server";
 import type { ReactNode } from "react";
-import { api } from "../../../../convex/_generated/api.js";
+import type { api } from "../../../../convex/_generated/api.js";
+import { FEATURE_TOKENS } from "../../../../lib/billing/features.ts";
+import { UsageBar } from "../../../app/usage-bar.tsx";
+import { UsageChart, useUsageByDay } from "../../../app/usage-chart.tsx";
+import { Badge } from "../../../components/badge.tsx";
 import { Balances } from "../../../components/balances.tsx";
 import { formatUnits } from "../../../components/format.ts";
 import { freeFigure, limitFigure } from "../../../components/limit-text.ts";
+import { FilterField } from "../../../components/list-controls.tsx";
 import { Panel } from "../../../components/panel.tsx";
-import { Loading } from "../../../components/states.tsx";
 import { type Column, Table } from "../../../components/table.tsx";
-import { hasBalances, nextChangeMs, totalsOf } from "../../../components/usage-totals.ts";
-import { useUntilEnd } from "../../../components/use-until-end.ts";
+import { Instant } from "../../../components/time.tsx";
+import { UsageFigures } from "../../../components/usage-figures.tsx";
+import { hasBalances, totalsOf } from "../../../components/usage-totals.ts";
+import { useFeatureName, useFeatures } from "../../../components/use-features.ts";
+import type { AccountView, Standing } from "./detail-screen.tsx";
 
 type Row = FunctionReturnType<typeof api.usage.ofAccount>[number];
 
-const COLUMNS: readonly Column<Row>[] = [
-  { name: "Feature", cell: ({ feature }) => <span className="font-medium">{feature}</span> },
-  { name: "Used", isNumber: true, cell: (row) => formatUnits(totalsOf(row).usedUnits) },
-  { name: "Held", isNumber: true, cell: (row) => formatUnits(totalsOf(row).heldUnits) },
-  { name: "Available", isNumber: true, cell: ({ limit, freeUnits }) => freeFigure(limit, freeUnits) },
-  { name: "Limit", isNumber: true, cell: ({ limit }) => limitFigure(limit) },
-  { name: "Unbilled: late", isNumber: true, cell: ({ lateUnits }) => formatUnits(lateUnits) },
-  { name: "Unbilled: over cap", isNumber: true, cell: ({ overCapUnits }) => formatUnits(overCapUnits) },
-];
+/** One feature in detail: its figures, its balances and caps, and its usage over the cycle. */
+export function UsagePanels(props: {
+  account: AccountView;
+  rows: readonly Row[];
+  row: Row;
+  onChoose: (feature: string) => void;
+}): ReactNode {
+  const { account, rows, row } = props;
+  const { feature, cycle } = row;
+  const features = useFeatures().filter(({ key }) => rows.some((each) => each.feature === key));
+  const name = useFeatureName(feature);
+  // The account's view keeps a provider's token limit that is too old for the gate.
+  const usage =
+    feature === FEATURE_TOKENS
+      ? { ...row, limit: row.limit ?? account.limit, freeUnits: account.freeUnits }
+      : row;
+  const totals = totalsOf(usage);
+  const limitUnits = totals.limit?.limitUnits ?? null;
+  return (
+    <>
+      <Panel
+        id="usage"
+        title={`${name} in cycle ${cycle.name}`}
+        about={
+          <>
+            Resets <Instant ms={cycle.endMs} />.
+          </>
+        }
+        aside={
+          features.length > 1 && (
+            <FilterField
+              label="Feature shown"
+              className="w-44"
+              options={features.map((each) => [each.key, each.name] as const)}
+              value={feature}
+              onChange={props.onChoose}
+            />
+          )
+        }
+      >
+        <UsageBar usage={{ ...totals, feature }} />
+        <UsageFigures usage={usage} featureName={name} />
+      </Panel>
+      <History
+        key={feature}
+        accountId={account.id}
+        row={row}
+        limitUnits={limitUnits}
+        limitName={limitUnits === usage.limit?.limitUnits ? "Limit" : "Limit + prepaid"}
+      />
+    </>
+  );
+}
 
-export function FeatureUsagePanel({ accountId }: { accountId: string }): ReactNode {
-  const rows = useUntilEnd(api.usage.ofAccount, { accountId }, (all) => Math.min(...all.map(nextChangeMs)));
+function History(props: {
+  accountId: string;
+  row: Row;
+  limitUnits: number | null;
+  limitName: string;
+}): ReactNode {
+  const byDay = useUsageByDay(props.row.cycle, props.row.feature, props.accountId);
+  return (
+    byDay != null && <UsageChart byDay={byDay} limitUnits={props.limitUnits} limitName={props.limitName} />
+  );
+}
+
+export function FeatureUsagePanel({
+  rows,
+  standing,
+}: {
+  rows: readonly Row[];
+  standing: Standing;
+}): ReactNode {
+  const features = useFeatures();
+  const nameOf = (feature: string): string => features.find(({ key }) => key === feature)?.name ?? feature;
+  const hasUnbilled = rows.some(({ lateUnits, overCapUnits }) => lateUnits + overCapUnits > 0);
+  const unbilled: Column<Row>[] = [
+    { name: "Reported late", isNumber: true, cell: ({ lateUnits }) => formatUnits(lateUnits) },
+    { name: "Beyond hold", isNumber: true, cell: ({ overCapUnits }) => formatUnits(overCapUnits) },
+  ];
+  const columns: Column<Row>[] = [
+    { name: "Feature", cell: ({ feature }) => <span className="font-medium">{nameOf(feature)}</span> },
+    { name: "Used", isNumber: true, cell: (row) => formatUnits(totalsOf(row).usedUnits) },
+    { name: "Held", isNumber: true, cell: (row) => formatUnits(totalsOf(row).heldUnits) },
+    { name: "Available", isNumber: true, cell: ({ limit, freeUnits }) => freeFigure(limit, freeUnits) },
+    {
+      name: "Limit",
+      isNumber: true,
+      cell: ({ feature, limit, freeUnits }) => (
+        <>
+          {Object.hasOwn(standing.overrides.limits, feature) && <Badge tone="accent">Override</Badge>}{" "}
+          {limit === null && freeUnits === 0 ? "no plan" : limitFigure(limit)}
+        </>
+      ),
+    },
+    ...(hasUnbilled ? unbilled : []),
+  ];
   return (
     <>
       <Panel
         id="features"
         title="Usage by feature"
-        about="Unbilled work was reported after a job ended, or beyond its hold."
+        about={
+          hasUnbilled
+            ? "Work that was reported after a job ended, or beyond its hold, is not billed."
+            : undefined
+        }
       >
-        {rows === undefined ? (
-          <Loading what="usage" rows={2} />
-        ) : (
-          <Table label="Usage by feature" columns={COLUMNS} rows={rows} keyOf={({ feature }) => feature} />
-        )}
+        <Table label="Usage by feature" columns={columns} rows={rows} keyOf={({ feature }) => feature} />
       </Panel>
-      {rows?.filter(hasBalances).map((usage) => (
+      {rows.filter(hasBalances).map((usage) => (
         <Panel
           key={usage.feature}
           id={`balances-${usage.feature}`}
-          title={`Balances and caps: ${usage.feature}`}
+          title={`Balances and caps: ${nameOf(usage.feature)}`}
         >
           <Balances usage={usage} />
         </Panel>

@@ -1,7 +1,7 @@
 import type { Metadata } from "next";
 import { DetailScreen } from "./detail-screen.tsx";
 
-export const metadata: Metadata = { title: "Account" };
+export const metadata: Metadata = { title: "Customer" };
 
 export default async function AccountPage({ params }: { params: Promise<{ accountId: string }> }) {
   const { accountId } = await params;

@@ -15,7 +15,7 @@ import { useList } from "../../../components/use-list.ts";
  * What the customer sees of why a job was refused and an entry counted, for an operator whom they ask: the same rows, in
  * the same words. An operator looks and does nothing in their place.
  */
-export function ToldPanels({ accountId, cycle }: { accountId: string; cycle: string }) {
+export function ActivityPanels({ accountId, cycle }: { accountId: string; cycle: string }) {
   const running = useQuery(api.screensAccounts.holds, { accountId });
   const refused = useList(api.screensRefusals.ofAccount, { accountId });
   return (

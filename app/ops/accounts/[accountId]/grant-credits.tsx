@@ -1,0 +1,91 @@
+"use client";
+
+import { useMutation } from "convex/react";
+import { type ReactNode, useState } from "react";
+import { api } from "../../../../convex/_generated/api";
+import { FEATURE_CLICKS } from "../../../../lib/billing/features.ts";
+import { DAY_MS } from "../../../../lib/shared/durations.ts";
+import { Button } from "../../../components/button.tsx";
+import { SelectField, TextField } from "../../../components/field.tsx";
+import { type FieldErrors, FieldsDialog } from "../../../components/fields-dialog.tsx";
+import { formText } from "../../../components/form-dialog.tsx";
+import { formatUnits } from "../../../components/format.ts";
+import { unitsOf } from "../../../components/parse-units.ts";
+import { toast } from "../../../components/toast.tsx";
+import { UnitsField } from "../../../components/units-field.tsx";
+import { useFeatures } from "../../../components/use-features.ts";
+import { readNow } from "../../../components/use-now.ts";
+import { useUnitName } from "../customer-cells.tsx";
+
+const newKey = (): string =>
+  `manual_${Array.from(crypto.getRandomValues(new Uint8Array(6)), (byte) => byte.toString(16).padStart(2, "0")).join("")}`;
+
+export function GrantCredits({ accountId, feature }: { accountId: string; feature: string }): ReactNode {
+  const grant = useMutation(api.screensCustomers.grant);
+  const unitName = useUnitName();
+  const [isOpen, setIsOpen] = useState(false);
+  // Kept until a grant is confirmed, also if the dialog is closed while offline, so that a repeat adds nothing.
+  const [key, setKey] = useState(newKey);
+
+  async function submit(form: FormData): Promise<FieldErrors | null> {
+    const units = unitsOf(formText(form, "units"));
+    if (!(units >= 1)) return { units: "Enter a whole number of at least 1." };
+    const lastDay = formText(form, "lastDay");
+    const expiresAtMs = lastDay === "" ? null : Date.parse(lastDay) + DAY_MS;
+    if (expiresAtMs !== null && !(expiresAtMs > readNow()))
+      return { lastDay: "Choose today or a later date." };
+    const saved = await grant({ accountId, key, feature: formText(form, "feature"), units, expiresAtMs });
+    if (saved.created) toast.done(`Granted ${formatUnits(units)} ${unitName(saved.grant.feature)}`);
+    setKey(newKey());
+    return null;
+  }
+
+  return (
+    <>
+      <Button look="primary" onClick={() => setIsOpen(true)}>
+        Grant credits
+      </Button>
+      <FieldsDialog
+        title="Grant credits"
+        submitLabel="Grant"
+        isOpen={isOpen}
+        onClose={() => setIsOpen(false)}
+        submit={submit}
+      >
+        {(errors) => <Fields feature={feature} errors={errors} />}
+      </FieldsDialog>
+    </>
+  );
+}
+
+function Fields({ feature, errors }: { feature: string; errors: FieldErrors }): ReactNode {
+  const features = useFeatures().filter(({ key }) => key !== FEATURE_CLICKS);
+  const [units, setUnits] = useState("");
+  return (
+    <>
+      <UnitsField
+        label="Amount"
+        name="units"
+        value={units}
+        onChange={({ target }) => setUnits(target.value)}
+        error={errors["units"]}
+        hint="Prepaid units. They are added to the plan's limit and are not billed."
+      />
+      <SelectField label="Feature" name="feature" defaultValue={feature}>
+        {features.map(({ key, name }) => (
+          <option key={key} value={key}>
+            {name}
+          </option>
+        ))}
+      </SelectField>
+      <TextField
+        label="Valid through"
+        name="lastDay"
+        type="date"
+        max="9999-12-30"
+        error={errors["lastDay"]}
+        hint="Optional. The credits expire at the end of this day, in UTC."
+      />
+    </>
+  );
+}

@@ -1,0 +1,87 @@
+"use client";
+
+import { useMutation } from "convex/react";
+import type { FunctionReturnType } from "convex/server";
+import { type ReactNode, useState } from "react";
+import { api } from "../../../../convex/_generated/api";
+import { Badge } from "../../../components/badge.tsx";
+import { Button } from "../../../components/button.tsx";
+import { ConfirmDialog } from "../../../components/dialog.tsx";
+import { formatUnits } from "../../../components/format.ts";
+import { ListBody } from "../../../components/list-body.tsx";
+import { Panel } from "../../../components/panel.tsx";
+import { type Column, Table } from "../../../components/table.tsx";
+import { Instant } from "../../../components/time.tsx";
+import { useKept } from "../../../components/use-kept.ts";
+import { useList } from "../../../components/use-list.ts";
+import { useUnitName } from "../customer-cells.tsx";
+
+type Grant = FunctionReturnType<typeof api.screensCustomers.grants>["grants"][number];
+
+/** `changesAtMs` moves on when a grant expires, which reads the list again. */
+export function GrantsPanel(props: { accountId: string; changesAtMs: number; isOpen: boolean }): ReactNode {
+  const { accountId } = props;
+  const list = useList(api.screensCustomers.grants, { accountId, afterMs: props.changesAtMs });
+  const revoke = useMutation(api.screensCustomers.revoke);
+  const unitName = useUnitName();
+  const [revoking, setRevoking] = useState<Grant>();
+  const shown = useKept(revoking);
+  const columns: Column<Grant>[] = [
+    { name: "Grant", cell: ({ key }) => <code className="font-mono text-xs wrap-anywhere">{key}</code> },
+    {
+      name: "Amount",
+      isNumber: true,
+      cell: ({ units, feature }) => `${formatUnits(units)} ${unitName(feature)}`,
+    },
+    { name: "Unused", isNumber: true, cell: ({ freeUnits }) => formatUnits(freeUnits) },
+    {
+      name: "Status",
+      cell: ({ status }) => (
+        <Badge tone={status === "active" ? "good" : "neutral"}>{status.replace("_", " ")}</Badge>
+      ),
+    },
+    {
+      name: "Expires",
+      cell: ({ expiresAtMs }) => (expiresAtMs === null ? "Never" : <Instant ms={expiresAtMs} />),
+    },
+    {
+      name: "Actions",
+      isActions: true,
+      cell: (grant) =>
+        props.isOpen &&
+        grant.status === "active" && (
+          <Button size="sm" onClick={() => setRevoking(grant)}>
+            Revoke<span className="sr-only"> {grant.key}</span>
+          </Button>
+        ),
+    },
+  ];
+  return (
+    <Panel id="grants" title="Prepaid credits">
+      <ListBody
+        list={list}
+        rows={list.page?.grants}
+        what="grants"
+        loading="grants"
+        loadingRows={1}
+        noneFits={<p className="text-sm text-muted">No credits have been granted.</p>}
+      >
+        {(grants) => <Table label="Grants" columns={columns} rows={grants} keyOf={({ key }) => key} />}
+      </ListBody>
+      {shown !== undefined && (
+        <ConfirmDialog
+          isOpen={revoking !== undefined}
+          onClose={() => setRevoking(undefined)}
+          title="Revoke these credits?"
+          confirm="Revoke credits"
+          act={async () => void (await revoke({ accountId, key: shown.key }))}
+        >
+          <p>
+            The customer loses {formatUnits(shown.freeUnits)} unused {unitName(shown.feature)}. This cannot be
+            undone.
+          </p>
+        </ConfirmDialog>
+      )}
+    </Panel>
+  );
+}

@@ -1,0 +1,33 @@
+"use client";
+
+import { useQuery } from "convex/react";
+import type { ReactNode } from "react";
+import { api } from "../../../../convex/_generated/api";
+import { KeyTable } from "../../../app/keys/key-table.tsx";
+import { SecretDialog } from "../../../app/keys/secret-dialog.tsx";
+import { useMadeKeys } from "../../../app/keys/use-made-keys.ts";
+import { Panel } from "../../../components/panel.tsx";
+import { Loading } from "../../../components/states.tsx";
+
+export function KeysPanel({ accountId }: { accountId: string }): ReactNode {
+  const result = useQuery(api.apiKeys.list, { accountId });
+  const keys = result?.kind === "listed" ? result.apiKeys : [];
+  const { made, show, close } = useMadeKeys();
+  return (
+    <Panel
+      id="keys"
+      title="API keys"
+      about="The customer's own keys."
+      docs="usage-and-customers#issue-keys-to-customers"
+    >
+      {result === undefined ? (
+        <Loading what="API keys" rows={1} />
+      ) : keys.length === 0 ? (
+        <p className="text-sm text-muted">This customer has no keys.</p>
+      ) : (
+        <KeyTable accountId={accountId} keys={keys} onRotated={show} />
+      )}
+      <SecretDialog made={made} onClose={close} />
+    </Panel>
+  );
+}

@@ -1,0 +1,129 @@
+"use client";
+
+import { useMutation, useQuery } from "convex/react";
+import { type ReactNode, useState } from "react";
+import { api } from "../../../../convex/_generated/api";
+import type { Override } from "../../../../convex/model/accounts/overrides.ts";
+import type { LocalPlan } from "../../../../convex/model/catalog/plans.ts";
+import { JOBS_PER_MINUTE_DEFAULT } from "../../../../lib/gate/rate.ts";
+import { Button } from "../../../components/button.tsx";
+import { ConfirmDialog } from "../../../components/dialog.tsx";
+import { formatUnits } from "../../../components/format.ts";
+import { limitFigure } from "../../../components/limit-text.ts";
+import { Panel } from "../../../components/panel.tsx";
+import { type Column, Table } from "../../../components/table.tsx";
+import { useKept } from "../../../components/use-kept.ts";
+import { capText } from "../../product/plan-terms.tsx";
+import { useUnitName } from "../customer-cells.tsx";
+import type { Standing } from "./detail-screen.tsx";
+
+interface Row {
+  readonly name: string;
+  readonly override: Override;
+  readonly own: string;
+  /** What applies after a reset. */
+  readonly inherited: string;
+}
+
+function rowsOf(
+  { limits, included, caps, jobsPerMinute }: Standing["overrides"],
+  plan: LocalPlan | undefined,
+  isAtProvider: boolean,
+  unitName: (feature: string) => string,
+): Row[] {
+  const inherited = (values: Record<string, number | null> | undefined, feature: string): string => {
+    const limitUnits = new Map(Object.entries(values ?? {})).get(feature);
+    return limitUnits === undefined ? "none" : limitFigure({ limitUnits });
+  };
+  const rate = (own: number): Row => ({
+    name: "Jobs per minute",
+    override: { kind: "rate" },
+    own: formatUnits(own),
+    inherited: formatUnits(plan?.jobsPerMinute ?? JOBS_PER_MINUTE_DEFAULT),
+  });
+  return [
+    ...Object.entries(limits).map(([feature, limitUnits]): Row => ({
+      name: `Limit of ${unitName(feature)}`,
+      override: { kind: "limit", feature },
+      own: limitFigure({ limitUnits }),
+      inherited: isAtProvider ? "set in Kinde" : inherited(plan?.limits, feature),
+    })),
+    ...Object.entries(included).map(([feature, units]): Row => ({
+      name: `Included ${unitName(feature)}`,
+      override: { kind: "included", feature },
+      own: formatUnits(units),
+      inherited: inherited(plan?.included, feature),
+    })),
+    ...caps.map((cap): Row => {
+      const { feature, key } = cap;
+      const replaced = plan?.caps?.find((each) => each.feature === feature && each.key === key);
+      return {
+        name: `Cap ${key} on ${unitName(feature)}`,
+        override: { kind: "cap", feature, key },
+        own: capText(cap),
+        inherited: replaced === undefined ? "none" : capText(replaced),
+      };
+    }),
+    ...(jobsPerMinute === null ? [] : [rate(jobsPerMinute)]),
+  ];
+}
+
+export function OverridesPanel(props: {
+  accountId: string;
+  standing: Standing;
+  isAtProvider: boolean;
+}): ReactNode {
+  const { accountId, standing, isAtProvider } = props;
+  const plans = useQuery(api.catalog.plans, {})?.plans;
+  const remove = useMutation(api.screensCustomers.removeOverride);
+  const [resetting, setResetting] = useState<Row>();
+  const shown = useKept(resetting);
+  const plan = isAtProvider ? undefined : plans?.find(({ key }) => key === standing.planKey);
+  const rows = rowsOf(standing.overrides, plan, isAtProvider, useUnitName());
+  const columns: Column<Row>[] = [
+    { name: "Setting", cell: ({ name }) => <span className="font-medium">{name}</span> },
+    { name: "This customer", cell: ({ own }) => own },
+    { name: "Plan", cell: ({ inherited }) => inherited },
+    {
+      name: "Actions",
+      isActions: true,
+      cell: (row) => (
+        <Button size="sm" onClick={() => setResetting(row)}>
+          Reset<span className="sr-only"> {row.name}</span>
+        </Button>
+      ),
+    },
+  ];
+  return (
+    <>
+      {rows.length > 0 && plans !== undefined && (
+        <Panel
+          id="overrides"
+          title="Overrides"
+          about="These settings replace the plan's, also after a plan change."
+        >
+          <Table
+            label="Overrides"
+            columns={columns}
+            rows={rows}
+            keyOf={({ override }) => JSON.stringify(override)}
+          />
+        </Panel>
+      )}
+      {shown !== undefined && (
+        <ConfirmDialog
+          isOpen={resetting !== undefined}
+          onClose={() => setResetting(undefined)}
+          title="Reset this override?"
+          confirm="Reset override"
+          look="primary"
+          act={async () => void (await remove({ accountId, override: shown.override }))}
+        >
+          <p>
+            {shown.name} changes from {shown.own} to the plan&apos;s value: {shown.inherited}.
+          </p>
+        </ConfirmDialog>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,105 @@
+"use client";
+
+import { useMutation, useQuery } from "convex/react";
+import { type ReactNode, useState } from "react";
+import { api } from "../../../../convex/_generated/api";
+import { Badge } from "../../../components/badge.tsx";
+import { Button } from "../../../components/button.tsx";
+import { FormDialog, formText } from "../../../components/form-dialog.tsx";
+import { formatUnits } from "../../../components/format.ts";
+import { SearchField } from "../../../components/list-controls.tsx";
+import { Loading } from "../../../components/states.tsx";
+import { Instant } from "../../../components/time.tsx";
+import { toast } from "../../../components/toast.tsx";
+import { useUnitName } from "../customer-cells.tsx";
+
+interface Props {
+  readonly accountId: string;
+  readonly cycle: string;
+}
+
+export function Refund(props: Props): ReactNode {
+  const refund = useMutation(api.screensCustomers.refund);
+  const unitName = useUnitName();
+  const [isOpen, setIsOpen] = useState(false);
+
+  async function submit(form: FormData): Promise<string | null> {
+    if (!form.has("entryId")) return "Select a job or event.";
+    const result = await refund({ accountId: props.accountId, entryId: formText(form, "entryId") });
+    const amount = `${formatUnits(result.refund.refundedUnits)} ${unitName(result.refund.feature)}`;
+    toast.done(`${result.replayed ? "Already refunded" : "Refunded"} ${amount}`);
+    return null;
+  }
+
+  return (
+    <>
+      <Button onClick={() => setIsOpen(true)}>Refund</Button>
+      <FormDialog
+        title="Refund usage"
+        submitLabel="Refund"
+        isOpen={isOpen}
+        onClose={() => setIsOpen(false)}
+        submit={submit}
+      >
+        <Choices {...props} />
+      </FormDialog>
+    </>
+  );
+}
+
+function Choices({ accountId, cycle }: Props): ReactNode {
+  const [key, setKey] = useState("");
+  const rows = useQuery(api.screensCustomers.refundable, { accountId, cycle, key });
+  const unitName = useUnitName();
+  return (
+    <>
+      <p className="text-sm text-muted">
+        Returns the units of one job or event and removes their charge. This cannot be undone.
+      </p>
+      <div>
+        <SearchField
+          label="Job or event key"
+          placeholder="Full key of an older job or event…"
+          value={key}
+          onSearch={setKey}
+        />
+      </div>
+      {rows === undefined && <Loading what="usage" />}
+      {rows?.length === 0 && (
+        <p className="text-sm text-muted">
+          {key === "" ? "No usage in this cycle." : "No finished job or event has this key."}
+        </p>
+      )}
+      <div
+        role="radiogroup"
+        aria-label="Usage to refund"
+        className="flex flex-col gap-1.5 text-sm empty:hidden"
+      >
+        {rows?.map((row) => (
+          <label
+            key={row.entryId}
+            className="flex cursor-pointer items-center gap-3 rounded-md border border-line px-3 py-1.5 has-checked:border-accent has-disabled:cursor-default"
+          >
+            <input
+              type="radio"
+              name="entryId"
+              value={row.entryId}
+              disabled={row.isRefunded}
+              className="accent-accent"
+            />
+            <span className="min-w-0 flex-1 text-xs">
+              <span className="block truncate font-mono">{row.key}</span>
+              <span className="text-muted">
+                <Instant ms={row.atMs} />
+              </span>
+            </span>
+            {row.isRefunded && <Badge>Refunded</Badge>}
+            <span className="tabular-nums">
+              {formatUnits(row.units)} {unitName(row.feature)}
+            </span>
+          </label>
+        ))}
+      </div>
+    </>
+  );
+}

@@ -1,0 +1,66 @@
+"use client";
+
+import { useQuery } from "convex/react";
+import { type ReactNode, useState } from "react";
+import { api } from "../../../../convex/_generated/api";
+import { cyclesBefore } from "../../../app/entries/cycles-before.ts";
+import { moneyText, StatementLines } from "../../../app/statement/statement-lines.tsx";
+import { formatInstant } from "../../../components/format.ts";
+import { FilterField } from "../../../components/list-controls.tsx";
+import { Figure, Figures, Panel } from "../../../components/panel.tsx";
+import { Loading } from "../../../components/states.tsx";
+import { usePlanName } from "../customer-cells.tsx";
+
+export function StatementPanel({ accountId, cycle }: { accountId: string; cycle: string }): ReactNode {
+  const earlier = cyclesBefore(
+    cycle,
+    useQuery(api.screensEntries.firstCycleOfAccount, { accountId }) ?? null,
+  );
+  const [chosen, choose] = useState("");
+  const statement = useQuery(api.statements.ofAccount, { accountId, cycle: chosen || cycle });
+  const planName = usePlanName();
+  return (
+    <Panel
+      id="statement"
+      title="Statement"
+      about={
+        statement && `${formatInstant(statement.cycle.startMs)} to ${formatInstant(statement.cycle.endMs)}`
+      }
+      aside={
+        earlier.length > 0 && (
+          <FilterField
+            label="Statement cycle"
+            className="w-40"
+            options={[["", "This cycle"], ...earlier.map((name) => [name, `Cycle ${name}`] as const)]}
+            value={chosen}
+            onChange={choose}
+          />
+        )
+      }
+    >
+      {statement === undefined ? (
+        <Loading what="the statement" rows={1} />
+      ) : statement.lines.length === 0 ? (
+        <p className="text-sm text-muted">No usage in this cycle.</p>
+      ) : (
+        <>
+          {statement.amount === null ? (
+            <p className="text-sm text-muted">
+              There is no total: a price is missing, or the currencies differ.
+            </p>
+          ) : (
+            <Figures>
+              <Figure name={statement.isOpen ? "Accrued" : "Total"}>
+                {moneyText(statement.amount, statement.currency)}
+              </Figure>
+              {statement.isOpen && (
+                <Figure name="Projected">{moneyText(statement.projectedAmount, statement.currency)}</Figure>
+              )}
+            </Figures>
+          )}
+          <StatementLines statement={statement} hasLinks={false} nameOfPlan={planName} />
+        </>
+      )}
+    </Panel>
+  );
+}

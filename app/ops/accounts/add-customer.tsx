@@ -1,0 +1,84 @@
+"use client";
+
+import { useMutation, useQuery } from "convex/react";
+import { useRouter } from "next/navigation";
+import { type ReactNode, useState } from "react";
+import { api } from "../../../convex/_generated/api";
+import { Button } from "../../components/button.tsx";
+import { SelectField, TextField } from "../../components/field.tsx";
+import { type FieldErrors, FieldsDialog } from "../../components/fields-dialog.tsx";
+import { formText } from "../../components/form-dialog.tsx";
+
+/** Creates a customer and opens its page. */
+export function AddCustomer(): ReactNode {
+  const add = useMutation(api.screensCustomers.add);
+  const plans = useQuery(api.catalog.plans, {})?.plans;
+  const router = useRouter();
+  const [isOpen, setIsOpen] = useState(false);
+
+  async function submit(form: FormData): Promise<FieldErrors | null> {
+    const result = await add({
+      externalId: formText(form, "externalId"),
+      name: formText(form, "name"),
+      email: formText(form, "email"),
+      plan: formText(form, "plan") || null,
+    });
+    if (result.kind === "invalid") return result.errors;
+    router.push(`/ops/accounts/${result.accountId}`);
+    return null;
+  }
+
+  return (
+    <>
+      <Button look="primary" disabled={plans === undefined} onClick={() => setIsOpen(true)}>
+        Add customer
+      </Button>
+      <FieldsDialog title="Add customer" isOpen={isOpen} onClose={() => setIsOpen(false)} submit={submit}>
+        {(errors) => (
+          <>
+            <TextField
+              label="Customer ID"
+              name="externalId"
+              autoComplete="off"
+              error={errors["externalId"]}
+              hint="Your own ID for this customer, used in API requests. It cannot be changed."
+            />
+            <TextField
+              label="Name"
+              name="name"
+              autoComplete="off"
+              placeholder="Optional"
+              error={errors["name"]}
+            />
+            <TextField
+              label="Email"
+              name="email"
+              inputMode="email"
+              autoComplete="off"
+              placeholder="Optional"
+              error={errors["email"]}
+            />
+            <PlanField plans={plans ?? []} planKey={plans?.length === 1 ? plans[0]?.key : undefined} />
+          </>
+        )}
+      </FieldsDialog>
+    </>
+  );
+}
+
+export function PlanField(props: {
+  plans: readonly { key: string; name: string }[];
+  planKey: string | undefined;
+  hint?: string;
+}): ReactNode {
+  return (
+    <SelectField label="Plan" name="plan" defaultValue={props.planKey} hint={props.hint}>
+      <option value="">No plan</option>
+      {props.plans.map(({ key, name }) => (
+        <option key={key} value={key}>
+          {name}
+        </option>
+      ))}
+    </SelectField>
+  );
+}

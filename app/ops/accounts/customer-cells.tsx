@@ -1,0 +1,106 @@
+"use client";
+
+import { useQuery } from "convex/react";
+import type { ReactNode } from "react";
+import { api } from "../../../convex/_generated/api";
+import type { CustomerRow } from "../../../convex/model/business/customerList.ts";
+import { formatMoney } from "../../../lib/billing/money.ts";
+import type { CustomerStatus, Gauge } from "../../../lib/business/limit-status.ts";
+import type { Amounts } from "../../../lib/business/totals.ts";
+import { describeCap } from "../../../lib/gate/refusal-text.ts";
+import { planName } from "../../app/plan/plans.ts";
+import { Badge, type Tone } from "../../components/badge.tsx";
+import { formatUnits } from "../../components/format.ts";
+import { MeterBar } from "../../components/meter-bar.tsx";
+import { unitName } from "../../components/usage-figures.tsx";
+import { useFeatures } from "../../components/use-features.ts";
+import { OwnerLink } from "../owner-link.tsx";
+
+/** How the overview, the customer list and the customer page show a customer. */
+
+const STATUS_LOOKS: Readonly<Record<CustomerStatus, readonly [name: string, tone: Tone]>> = {
+  overdue: ["Overdue", "bad"],
+  paused: ["Paused", "bad"],
+  over_limit: ["Over limit", "bad"],
+  at_limit: ["At limit", "bad"],
+  near_limit: ["Near limit", "warn"],
+  no_plan: ["No allowance", "neutral"],
+  active: ["Active", "good"],
+  deleted: ["Deleted", "neutral"],
+  merged: ["Merged", "neutral"],
+};
+
+export function StatusBadge({ status }: { status: CustomerStatus | null }): ReactNode {
+  if (status === null) return <span className="text-muted">Not calculated</span>;
+  const [name, tone] = STATUS_LOOKS[status];
+  return <Badge tone={tone}>{name}</Badge>;
+}
+
+export function useUnitName(): (feature: string) => string {
+  const features = useFeatures();
+  return (feature) => unitName(features.find(({ key }) => key === feature)?.name ?? feature);
+}
+
+/** The name of a local plan, or else of a provider's plan. */
+export function usePlanName(): (planKey: string | null) => string {
+  const plans = useQuery(api.catalog.plans, {})?.plans;
+  return (planKey) =>
+    planKey === null ? "No plan" : (plans?.find(({ key }) => key === planKey)?.name ?? planName(planKey));
+}
+
+export function CustomerName({ row }: { row: CustomerRow }): ReactNode {
+  const detail = [row.email, row.externalId].find((text) => text !== null && text !== row.name);
+  return (
+    <span className="block max-w-48 min-w-0">
+      <OwnerLink account={row} />
+      {detail != null && <span className="block truncate text-xs text-muted">{detail}</span>}
+    </span>
+  );
+}
+
+/** One line per currency. Amounts of 1 or more are rounded to the currency's digits; the tooltip is exact. */
+export function Charges({ charges }: { charges: Amounts }): ReactNode {
+  const amounts = Object.entries(charges);
+  if (amounts.length === 0) return <span className="text-muted">None</span>;
+  return amounts.map(([currency, amount]) => {
+    const exact = formatMoney(amount, currency);
+    const digits = Math.abs(Number(amount)) < 1 ? { maximumFractionDigits: 6 } : {};
+    const format = new Intl.NumberFormat("en-US", { style: "currency", currency, ...digits });
+    return (
+      <span key={currency} className="block" title={exact}>
+        {format.format(amount as `${number}`)}
+      </span>
+    );
+  });
+}
+
+/** Which feature, and which limit or cap, such as "97 of 100 images". */
+export function GaugeText({ gauge }: { gauge: Gauge | null }): ReactNode {
+  const nameOf = useUnitName();
+  if (gauge === null) return "None";
+  const { kind, usedUnits, limitUnits, cap } = gauge;
+  const [used, unit] = [formatUnits(usedUnits), nameOf(gauge.feature)];
+  if (limitUnits === null) return `${used} ${unit}, ${kind === "unknown" ? "limit not known" : "unlimited"}`;
+  if (cap !== undefined) return `${used} ${unit}, cap of ${describeCap(cap)}`;
+  if (limitUnits === 0)
+    return kind === "prepaid" ? `No prepaid ${unit} left` : `${used} ${unit}, not in the plan`;
+  return `${used} of ${formatUnits(limitUnits)} ${kind === "prepaid" ? "prepaid " : ""}${unit}`;
+}
+
+export function GaugeBar({ gauge }: { gauge: Gauge | null }): ReactNode {
+  if (gauge === null) return <span className="text-muted">None</span>;
+  const { usedUnits, limitUnits } = gauge;
+  return (
+    <span className="flex max-w-56 flex-col gap-1 tabular-nums">
+      <GaugeText gauge={gauge} />
+      {limitUnits !== null && (
+        <MeterBar
+          isSmall
+          label={`${formatUnits(usedUnits)} used of ${formatUnits(limitUnits)}`}
+          whole={limitUnits}
+          parts={[{ name: "used", units: usedUnits, look: usedUnits < limitUnits ? "used" : "over" }]}
+        />
+      )}
+    </span>
+  );
+}

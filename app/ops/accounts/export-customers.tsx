@@ -1,0 +1,65 @@
+"use client";
+
+import { useConvex } from "convex/react";
+import type { FunctionArgs, FunctionReturnType } from "convex/server";
+import { type ReactNode, useState } from "react";
+import { api } from "../../../convex/_generated/api";
+import type { CustomerRow } from "../../../convex/model/business/customerList.ts";
+import { type Cell, csvRow } from "../../../lib/shared/csv.ts";
+import { Button } from "../../components/button.tsx";
+import { toast } from "../../components/toast.tsx";
+
+type Filter = Omit<FunctionArgs<typeof api.screensCustomers.list>, "cursor">;
+type Page = FunctionReturnType<typeof api.screensCustomers.list>;
+
+const HEADER =
+  "accountId,externalId,name,email,plan,status,feature,usedUnits,limitUnits,cap,currency,amount,createdAt";
+
+/** A customer with charges in several currencies has one row for each. */
+function csvOf(row: CustomerRow): string {
+  const { feature = null, usedUnits = null, limitUnits = null, cap } = row.gauge ?? {};
+  const customer = [row.id, row.externalId, row.name, row.email, row.planKey, row.status];
+  const charges = Object.entries(row.charges).map(([currency, decimal]): Cell[] => [currency, { decimal }]);
+  const createdAt = new Date(row.createdAtMs).toISOString();
+  return (charges.length === 0 ? [[null, null]] : charges)
+    .map((charge) =>
+      csvRow([...customer, feature, usedUnits, limitUnits, cap?.key ?? null, ...charge, createdAt]),
+    )
+    .join("");
+}
+
+/** Downloads every customer that matches the list's search and filters. */
+export function ExportCustomers({ filter }: { filter: Filter }): ReactNode {
+  const convex = useConvex();
+  const [isBusy, setIsBusy] = useState(false);
+
+  async function download(): Promise<void> {
+    // The byte order mark makes spreadsheets read the file as UTF-8.
+    const parts = ["\uFEFF", csvRow(HEADER.split(","))];
+    let cursor: string | null = null;
+    do {
+      // Other orders change with usage, so a customer could move between pages and be missed.
+      const args = { ...filter, sort: "newest" as const, isExport: true };
+      const page: Page = await convex.query(api.screensCustomers.list, { ...args, cursor });
+      parts.push(...page.customers.map(csvOf));
+      ({ cursor } = page);
+    } while (cursor !== null);
+    const link = document.createElement("a");
+    link.href = URL.createObjectURL(new Blob(parts, { type: "text/csv" }));
+    link.download = "customers.csv";
+    link.click();
+    URL.revokeObjectURL(link.href);
+  }
+
+  async function onExport(): Promise<void> {
+    setIsBusy(true);
+    await download().catch(() => toast.failed("Could not export", "The request failed. Try again."));
+    setIsBusy(false);
+  }
+
+  return (
+    <Button isBusy={isBusy} onClick={() => void onExport()}>
+      Export CSV
+    </Button>
+  );
+}

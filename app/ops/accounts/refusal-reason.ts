@@ -1,0 +1,30 @@
+import { describeCap } from "../../../lib/gate/refusal-text.ts";
+import type { Refusal } from "../../../lib/gate/types.ts";
+import { formatUnits } from "../../components/format.ts";
+
+/** A refusal in one line for an operator. `refusalText` addresses the customer. */
+export function refusalReason(refusal: Refusal): string {
+  switch (refusal.code) {
+    case "limit_reached": {
+      const what = refusal.cap === undefined ? "the limit" : `the cap of ${describeCap(refusal.cap)}`;
+      return `Exceeds ${what}: ${formatUnits(refusal.freeUnits)} left`;
+    }
+    case "held_by_running_jobs":
+      return "Running jobs hold the remaining units";
+    case "rate_limited":
+      return refusal.limitPerMinute === 0
+        ? "Paused: the job rate is set to 0"
+        : `More than ${formatUnits(refusal.limitPerMinute)} jobs per minute`;
+    case "no_plan":
+      return "No plan";
+    case "cycle_ended":
+      return "The job's billing cycle has ended";
+    case "payment_overdue":
+      return "An invoice is overdue";
+    case "limit_unknown":
+      return "The billing provider did not return the limit";
+    case "out_of_range":
+    case "key_conflict":
+      return refusal.message;
+  }
+}

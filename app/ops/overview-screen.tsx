@@ -1,0 +1,90 @@
+"use client";
+
+import { useQuery } from "convex/react";
+import type { FunctionReturnType } from "convex/server";
+import Link from "next/link";
+import type { ReactNode } from "react";
+import { api } from "../../convex/_generated/api";
+import { STATUS_GROUPS, type StatusGroup } from "../../lib/business/limit-status.ts";
+import { formatUnits } from "../components/format.ts";
+import { ScreenHead } from "../components/panel.tsx";
+import { Loading } from "../components/states.tsx";
+import { Charges, useUnitName } from "./accounts/customer-cells.tsx";
+import { AttentionLine } from "./overview/attention-line.tsx";
+import { LimitsPanel, RefusalsPanel, TopCustomersPanel } from "./overview/customer-panels.tsx";
+import { DailyUsagePanel } from "./overview/daily-usage-panel.tsx";
+import { RefreshRollup } from "./overview/refresh-rollup.tsx";
+
+type Overview = FunctionReturnType<typeof api.screensOverview.business>;
+
+export function OverviewScreen(): ReactNode {
+  const overview = useQuery(api.screensOverview.business, {});
+  const asOfMs = useQuery(api.screensOverview.asOf, {});
+  return (
+    <>
+      <ScreenHead title="Overview" docs="usage-and-customers#read-the-overview" action={<RefreshRollup />}>
+        Charges, usage and limits of all customers.
+      </ScreenHead>
+      <AttentionLine counts={overview?.counts} asOfMs={asOfMs} />
+      {overview === undefined || asOfMs === undefined ? (
+        <Loading what="the overview" rows={12} />
+      ) : (
+        <>
+          <Totals overview={overview} />
+          <DailyUsagePanel days={overview.days} asOfMs={asOfMs} />
+          <div className="grid gap-6 xl:grid-cols-2">
+            <TopCustomersPanel rows={overview.top} />
+            <LimitsPanel rows={[...overview.blocked, ...overview.near]} />
+          </div>
+          <RefusalsPanel />
+        </>
+      )}
+    </>
+  );
+}
+
+function Totals({ overview: { charges, prepaid, counts } }: { overview: Overview }): ReactNode {
+  const unitName = useUnitName();
+  const count = (group: StatusGroup): string =>
+    formatUnits(STATUS_GROUPS[group].reduce((sum, status) => sum + Number(counts[status] ?? 0), 0));
+  return (
+    <ul aria-label="Totals" className="grid grid-cols-2 gap-3 xl:grid-cols-4">
+      <Total name="Accrued charges" href="/ops/accounts?sort=charges" note="In current billing cycles">
+        <Charges charges={charges} />
+      </Total>
+      <Total name="Prepaid credits" href="/ops/accounts" note="Left in active grants">
+        {Object.entries(prepaid).map(([feature, units]) => (
+          <span key={feature} className="block">
+            {BigInt(units).toLocaleString("en-US")}{" "}
+            <span className="text-sm font-normal text-muted">{unitName(feature)}</span>
+          </span>
+        ))}
+        {Object.keys(prepaid).length === 0 && <span className="text-muted">None</span>}
+      </Total>
+      <Total name="Customers" href="/ops/accounts" note={`${count("no_plan")} without an allowance`}>
+        {count("all")}
+      </Total>
+      <Total name="Blocked" href="/ops/accounts?only=blocked" note={`${count("near")} more near a limit`}>
+        <span className={count("blocked") === "0" ? "" : "text-bad"}>{count("blocked")}</span>
+      </Total>
+    </ul>
+  );
+}
+
+function Total(props: { name: string; href: string; note: string; children: ReactNode }): ReactNode {
+  return (
+    <li className="min-w-0">
+      <Link
+        href={props.href}
+        prefetch={false}
+        className="flex h-full flex-col gap-1 rounded-xl border border-line bg-card p-4 shadow-xs hover:border-edge"
+      >
+        <span className="text-sm text-muted">{props.name}</span>
+        <span className="text-xl font-semibold tracking-tight wrap-anywhere tabular-nums sm:text-2xl">
+          {props.children}
+        </span>
+        <span className="mt-auto text-xs text-muted">{props.note}</span>
+      </Link>
+    </li>
+  );
+}

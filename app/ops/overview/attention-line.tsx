@@ -1,0 +1,80 @@
+"use client";
+
+import { useQuery } from "convex/react";
+import { CircleCheck, TriangleAlert } from "lucide-react";
+import Link from "next/link";
+import type { ReactNode } from "react";
+import { api } from "../../../convex/_generated/api";
+import type { Amounts } from "../../../lib/business/totals.ts";
+import { MINUTE_MS } from "../../../lib/shared/durations.ts";
+import { isTroubled, PERIODIC_WORKERS, workerState } from "../../../lib/shared/periodic-workers.ts";
+import { linkClass } from "../../components/button.tsx";
+import { countOf } from "../../components/format.ts";
+import { Placeholder } from "../../components/states.tsx";
+import { useServerNow } from "../use-server-now.ts";
+
+const AGE_MS_MAX = 5 * MINUTE_MS;
+const ROLLUP_DOCS = "/docs/usage-and-customers#read-the-overview";
+
+interface Props {
+  readonly counts: Amounts | undefined;
+  readonly asOfMs: number | null | undefined;
+}
+type Item = readonly [text: string, href: string];
+
+/** Everything that needs an operator, each with a link to where it is resolved. */
+export function AttentionLine(props: Props): ReactNode {
+  const items = useItems(props);
+  const isWarning = items !== undefined && items.length > 0;
+  return (
+    <section
+      aria-label="Needs attention"
+      className={`flex flex-wrap items-center gap-x-3 gap-y-1 rounded-lg border px-4 py-2.5 text-sm ${isWarning ? "border-warn/30 bg-warn-soft" : "border-line bg-card"}`}
+    >
+      {isWarning ? (
+        <>
+          <TriangleAlert aria-hidden className="size-4 text-warn" />
+          <span className="font-medium">Needs attention</span>
+          {items.map(([text, href]) => (
+            <Link key={text} href={href} prefetch={false} className={linkClass}>
+              {text}
+            </Link>
+          ))}
+        </>
+      ) : (
+        <>
+          <CircleCheck aria-hidden className={`size-4 ${items === undefined ? "text-muted" : "text-good"}`} />
+          <span>{items === undefined ? <Placeholder /> : "Nothing needs attention."}</span>
+        </>
+      )}
+    </section>
+  );
+}
+
+function useItems({ counts, asOfMs }: Props): Item[] | undefined {
+  const health = useQuery(api.health.forOperators, {});
+  const waiting = useQuery(api.screensOverview.waiting, {});
+  const nowMs = useServerNow(health?.nowMs);
+  if (health === undefined || waiting === undefined || counts === undefined || nowMs === null)
+    return undefined;
+  const troubled = PERIODIC_WORKERS.filter((worker) => {
+    const run = health.runs.find(({ name }) => name === worker.name);
+    return isTroubled(workerState(worker, run, nowMs));
+  });
+  const open = (count: number, noun: string, href: string): Item[] =>
+    count === 0 ? [] : [[`${countOf(count, noun)}${count >= waiting.countedMax ? " or more" : ""}`, href]];
+  const customers = (key: string, state: string, href: string): Item[] =>
+    key in counts ? [[`${countOf(Number(counts[key]), "customer")} ${state}`, href]] : [];
+  const isOld = typeof asOfMs === "number" && nowMs - asOfMs > AGE_MS_MAX;
+  return [
+    ...open(troubled.length, "failing worker", "/ops/health"),
+    ...open(waiting.openReviews, "open review", "/ops/reviews"),
+    ...open(waiting.deadEvents, "failed billing event", "/ops/inbox?status=dead"),
+    ...open(waiting.quarantinedEvents, "quarantined event", "/ops/inbox?status=quarantined"),
+    ...open(waiting.alertsGivenUp, "failed alert", "/ops/settings"),
+    ...customers("overdue", "overdue", "/ops/accounts?only=overdue"),
+    ...customers("unpriced", "with unpriced usage", ROLLUP_DOCS),
+    ...customers("failed", "not updated", ROLLUP_DOCS),
+    ...(isOld ? [["Figures are over five minutes old", ROLLUP_DOCS] as const] : []),
+  ];
+}

@@ -1,0 +1,84 @@
+"use client";
+
+import { ChartColumn } from "lucide-react";
+import { type ReactNode, useMemo, useState } from "react";
+import { DAYS_SHOWN, firstDayMs, sumByKey, type UsageDay } from "../../../lib/business/totals.ts";
+import { DAY_MS } from "../../../lib/shared/durations.ts";
+import { Chart, type ChartData } from "../../components/chart.tsx";
+import { Panel } from "../../components/panel.tsx";
+import { Empty } from "../../components/states.tsx";
+import { useFeatures } from "../../components/use-features.ts";
+
+const DAY_LABEL: Intl.DateTimeFormatOptions = { day: "numeric", month: "short", timeZone: "UTC" };
+
+/** Features have different units, so the chart shows one at a time. */
+export function DailyUsagePanel({
+  days,
+  asOfMs,
+}: {
+  days: readonly UsageDay[];
+  asOfMs: number | null;
+}): ReactNode {
+  const features = useFeatures();
+  const nameOf = (feature: string): string => features.find(({ key }) => key === feature)?.name ?? feature;
+  const totals = Object.entries(sumByKey(days.flatMap(({ units }) => Object.entries(units)))).toSorted(
+    ([, a], [, b]) => Number(b) - Number(a),
+  );
+  const [chosen, choose] = useState<string>();
+  const feature = (totals.find(([key]) => key === chosen) ?? totals[0])?.[0];
+  return (
+    <Panel id="daily-usage" title="Usage" about={`The last ${DAYS_SHOWN} days, in UTC.`}>
+      {feature === undefined ? (
+        <Empty icon={ChartColumn} title="No usage yet">
+          Jobs, events and gateway calls appear here.
+        </Empty>
+      ) : (
+        <>
+          <div role="group" aria-label="Feature" className="flex flex-wrap gap-2">
+            {totals.map(([key, units]) => (
+              <button
+                key={key}
+                type="button"
+                aria-pressed={key === feature}
+                onClick={() => choose(key)}
+                className="min-w-28 cursor-pointer rounded-lg border border-line px-3 py-2 text-left wrap-anywhere hover:border-edge aria-pressed:border-accent aria-pressed:bg-accent-soft"
+              >
+                <span className="block text-xs">{nameOf(key)}</span>{" "}
+                <span className="text-lg font-semibold tabular-nums">
+                  {BigInt(units).toLocaleString("en-US")}
+                </span>
+              </button>
+            ))}
+          </div>
+          <DailyChart
+            days={days}
+            fromMs={firstDayMs(Math.max(asOfMs ?? 0, days.at(-1)?.dayMs ?? 0))}
+            feature={feature}
+            name={nameOf(feature)}
+          />
+        </>
+      )}
+    </Panel>
+  );
+}
+
+function DailyChart(props: {
+  days: readonly UsageDay[];
+  fromMs: number;
+  feature: string;
+  name: string;
+}): ReactNode {
+  const { days, fromMs, feature, name } = props;
+  const data = useMemo((): ChartData => {
+    const unitsOf = new Map(
+      days.map(({ dayMs, units }) => [dayMs, new Map(Object.entries(units)).get(feature)]),
+    );
+    const axis = Array.from({ length: DAYS_SHOWN }, (_, index) => fromMs + index * DAY_MS);
+    return {
+      axis: "Day",
+      labels: axis.map((dayMs) => new Date(dayMs).toLocaleDateString(undefined, DAY_LABEL)),
+      series: [{ name, values: axis.map((dayMs) => Number(unitsOf.get(dayMs) ?? 0)), color: 1 }],
+    };
+  }, [days, fromMs, feature, name]);
+  return <Chart label={`${name} per day`} data={data} />;
+}

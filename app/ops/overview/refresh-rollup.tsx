@@ -1,0 +1,46 @@
+"use client";
+
+import { useAction, useQuery } from "convex/react";
+import { RefreshCw } from "lucide-react";
+import { type ReactNode, useEffect, useState } from "react";
+import { api } from "../../../convex/_generated/api";
+import { Button } from "../../components/button.tsx";
+import { Ago } from "../../components/time.tsx";
+import { toast } from "../../components/toast.tsx";
+import { useServerNow } from "../use-server-now.ts";
+
+const showFailure = (): void => toast.failed("Could not refresh", "The request failed. Try again.");
+
+/** The age of the rolled-up figures. They are refreshed when the screen opens, and on request. */
+export function RefreshRollup(): ReactNode {
+  const asOfMs = useQuery(api.screensOverview.asOf, {});
+  const nowMs = useServerNow(useQuery(api.health.forOperators, {})?.nowMs);
+  const refresh = useAction(api.rollups.refresh);
+  const [isBusy, setIsBusy] = useState(false);
+  useEffect(() => {
+    refresh({}).catch(showFailure);
+  }, [refresh]);
+
+  async function onRefresh(): Promise<void> {
+    setIsBusy(true);
+    const result = await refresh({}).catch(showFailure);
+    if (result?.isComplete === false) toast.done("Still updating", "The rest follows in the background.");
+    setIsBusy(false);
+  }
+
+  return (
+    <div className="flex items-center gap-3 max-sm:w-full max-sm:justify-between">
+      <span className="text-xs text-muted tabular-nums sm:w-40 sm:text-right">
+        {asOfMs === null && "Calculating…"}
+        {typeof asOfMs === "number" && nowMs !== null && (
+          <>
+            Updated <Ago ms={asOfMs} nowMs={nowMs} />
+          </>
+        )}
+      </span>
+      <Button isBusy={isBusy} onClick={() => void onRefresh()}>
+        {!isBusy && <RefreshCw aria-hidden className="size-4" />}Refresh
+      </Button>
+    </div>
+  );
+}

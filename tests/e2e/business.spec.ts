@@ -1,0 +1,112 @@
+import { readFile } from "node:fs/promises";
+import { bearer } from "../kinde-emulator/calls.ts";
+import { expectAccessible, scrollWidth } from "./screen-checks.ts";
+import { collectErrors, expect, figure, open, rowsOf, signUp, test } from "./stack.ts";
+
+// A stack of its own, because the overview counts every customer.
+test.use({ tokenLifeSeconds: 86_397 });
+
+test("an operator prices a plan, adds a customer, finds it blocked and unblocks it", async ({
+  page,
+  context,
+  stack,
+}) => {
+  const errors = collectErrors(context);
+  const operator = bearer(`${stack.url}/api/v1`, stack.operatorKey);
+  const service = bearer(`${stack.url}/api/v1`, (await operator("/service-keys", {})).json.secret);
+  await operator("/features/images", { name: "Images" }, "PUT");
+  await operator("/plans/art", { name: "Artist", limits: { images: 100 } }, "PUT");
+  const dialog = page.getByRole("dialog");
+  const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
+  const field = (label: string) => dialog.getByLabel(label, { exact: true });
+  const region = (name: string) => page.getByRole("region", { name, exact: true });
+  const check = async (what: string) => {
+    await expect(dialog).toHaveCount(0);
+    await expectAccessible(page, what);
+    await page.setViewportSize({ width: 390, height: 844 });
+    await expect.poll(() => scrollWidth(page), what).toBeLessThanOrEqual(390);
+    await page.setViewportSize({ width: 1280, height: 720 });
+  };
+
+  await signUp(page, stack, { isOperator: true, target: "/ops/product" });
+  await press("Add plan");
+  const plan = {
+    Key: "pro",
+    Name: "Pro",
+    "Tokens per cycle": "4M",
+    "Tokens included": "1M",
+    "Tokens price": "3",
+  };
+  for (const [label, value] of Object.entries(plan)) await field(label).fill(value);
+  await field("Tokens priced per").selectOption("Million");
+  await press("Save");
+  await expect(field("Currency")).toHaveAccessibleDescription(/currency code/);
+  await field("Currency").fill("usd");
+  await press("Save");
+  await expect(rowsOf(page, "Local plans").last()).toContainText(
+    /1,000,000 tokens.*\$3\.00 per million tokens/,
+  );
+
+  await open(page, "Customers");
+  await press("Add customer");
+  await field("Customer ID").fill("acme");
+  await field("Name").fill("=Acme Rockets");
+  await field("Plan").selectOption("Pro");
+  await press("Save");
+  await expect(page.getByRole("heading", { level: 1, name: "Acme Rockets" })).toBeVisible();
+  await service("/customers/painter", { plan: "art", limits: { images: 100 } }, "PUT");
+  const events = [
+    { key: "large", customer: "acme", units: 4_000_000 },
+    { key: "mistake", customer: "acme", units: 1_500_000 },
+    { key: "refused", customer: "acme", units: 7, enforce: true },
+    { key: "paint", customer: "painter", feature: "images", units: 97 },
+  ];
+  await service("/usage/events", { events });
+
+  await open(page, "Overview");
+  const totals = page.getByRole("list", { name: "Totals" });
+  await expect(totals).toContainText("$13.50");
+  await expect(region("Top customers")).toContainText(/Acme Rockets.*\$13\.50/);
+  await expect(region("At or near a limit").getByRole("listitem")).toHaveText([
+    /Acme Rockets5,500,000 of 4,000,000 tokensOver limit/,
+    /painter97 of 100 imagesNear limit/,
+  ]);
+  await expect(rowsOf(page, "Recent refusals")).toContainText(/Acme Rockets.*Exceeds the limit/);
+  await check("the overview");
+
+  await region("Top customers").getByRole("link", { name: "Acme Rockets" }).click();
+  await press("Grant credits");
+  await field("Amount").fill("2M");
+  await dialog.getByRole("button", { name: "Grant" }).dblclick();
+  await expect(rowsOf(page, "Grants")).toHaveText([/2,000,000 tokens/]);
+  await expect(dialog).toHaveCount(0);
+  await press("Refund");
+  await dialog.getByRole("radio", { name: /mistake/ }).check();
+  await dialog.getByRole("button", { name: "Refund" }).click();
+  await expect(figure(page, "Used")).toHaveText("4,000,000");
+  await expect(region("Statement")).toContainText("$9.00");
+  await check("a customer");
+  await open(page, "Overview");
+  await press("Refresh");
+  await expect(totals).toContainText(/\$9\.00.*2,000,000 tokens/);
+
+  await open(page, "Customers");
+  await page.getByLabel("Sort by").selectOption("Highest charges");
+  await expect(rowsOf(page, "Customers").first()).toContainText(/acme.*Pro.*Active.*\$9\.00/);
+  await check("the customers");
+  const [download] = await Promise.all([page.waitForEvent("download"), press("Export CSV")]);
+  expect(await readFile(await download.path(), "utf8")).toContain(
+    ",acme,'=Acme Rockets,,pro,active,tokens,4000000,6000000,,USD,9,",
+  );
+  await page.getByLabel("Search customers").fill("PAI");
+  await expect(rowsOf(page, "Customers")).toHaveCount(1);
+  await page.getByRole("link", { name: "painter" }).click();
+  await press("Change plan");
+  await field("Plan").selectOption("Pro");
+  await press("Save");
+  await expect(page.getByText("Plan: Pro")).toBeVisible();
+  await press("Reset Limit of images");
+  await press("Reset override");
+  await expect(page.getByText("97 images, not in the plan")).toBeVisible();
+  expect(errors).toEqual([]);
+});
