@@ -39,13 +39,14 @@ test.use({
 });
 
 /** Runs the guide's configuration with this test's ports and certificate. */
-async function startNginx(folder: string, tlsPort: number, appPort: number) {
+async function startNginx(folder: string, tlsPort: number, httpPort: number, appPort: number) {
   const certificate = `req -x509 -newkey rsa:2048 -nodes -days 1 -subj /CN=${HOST} -keyout privkey.pem -out fullchain.pem`;
   execFileSync("openssl", certificate.split(" "), { cwd: folder, stdio: "pipe" });
   const site = /```nginx\n([^`]+)```/
     .exec(readFileSync(join(ROOT, "docs/deployment.md"), "utf8"))![1]!
     .replaceAll("/etc/letsencrypt/live/app.example.com", folder)
-    .replace("app.example.com", HOST)
+    .replaceAll("app.example.com", HOST)
+    .replace("listen 80", `listen 127.0.0.1:${httpPort}`)
     .replace("127.0.0.1:3000", `127.0.0.1:${appPort}`)
     .replace("listen 443", `listen 127.0.0.1:${tlsPort}`);
   const temp = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(
@@ -79,10 +80,11 @@ test("a remote browser signs in and gets live updates, and admin paths stay priv
   test.setTimeout(600_000);
   const ports = await freePorts();
   const tlsPort = await freePort();
+  const httpPort = await freePort();
   const siteUrl = `https://${HOST}:${tlsPort}`;
   await withTempFolder((folder) =>
     withServers(async (started) => {
-      await started(startNginx(folder, tlsPort, ports.port));
+      await started(startNginx(folder, tlsPort, httpPort, ports.port));
       // A separate emulator plays the tenant. The stack knows it only by its settings.
       const settings = { ...EMULATOR_ENV, KINDE_SITE_URL: siteUrl };
       const starting = startProcess({ "data-file": join(folder, "tenant.sqlite") }, settings);
@@ -91,6 +93,12 @@ test("a remote browser signs in and gets live updates, and admin paths stay priv
       );
       const env = { ...settings, KINDE_ISSUER_URL: tenant.url, HOLDFAST_TRUSTED_PROXIES: "1" };
       const stack = await started(startTempStack(join(folder, "data"), { ports, env }));
+
+      const typed = await fetch(`http://127.0.0.1:${httpPort}/launch?ref=poster`, { redirect: "manual" });
+      expect([typed.status, typed.headers.get("location")]).toEqual([
+        308,
+        `https://${HOST}/launch?ref=poster`,
+      ]);
 
       const sockets = new Set<string>();
       page.on("websocket", (socket) => sockets.add(new URL(socket.url()).origin));
