@@ -1,12 +1,17 @@
 "use client";
 
 import { useQuery } from "convex/react";
+import { usePathname } from "next/navigation";
 import { api } from "../../convex/_generated/api.js";
 import { BUILT_IN_FEATURES, type Feature } from "../../lib/billing/features.ts";
 
 /** Every feature of the installation. Only the built-in ones until the list has loaded. */
 export function useFeatures(): readonly Feature[] {
-  return useQuery(api.catalog.featureNames, {}) ?? BUILT_IN_FEATURES;
+  // An operator who signed in with the operator key cannot call the customers' query.
+  const isOperatorScreen = usePathname().startsWith("/ops");
+  const forCustomers = useQuery(api.catalog.featureNames, isOperatorScreen ? "skip" : {});
+  const forOperators = useQuery(api.catalog.features, isOperatorScreen ? {} : "skip");
+  return forCustomers ?? forOperators?.features ?? BUILT_IN_FEATURES;
 }
 
 export function useFeatureName(key: string): string {
