@@ -90,10 +90,8 @@ export function LimitsPanel({ rows }: { rows: readonly CustomerRow[] }): ReactNo
 
 type Refused = FunctionReturnType<typeof api.screensOverview.refusals>[number];
 
-export function RefusalsPanel(): ReactNode {
-  const rows = useQuery(api.screensOverview.refusals, {});
-  const unitName = useUnitName();
-  const columns: Column<Refused>[] = [
+function refusalColumns(unitName: (feature: string) => string): Column<Refused>[] {
+  return [
     { name: "Customer", cell: ({ account }) => <OwnerLink account={account} /> },
     { name: "Reason", isWide: true, cell: ({ refusal }) => refusalReason(refusal) },
     {
@@ -104,6 +102,12 @@ export function RefusalsPanel(): ReactNode {
     },
     { name: "Time", cell: ({ atMs }) => <Instant ms={atMs} /> },
   ];
+}
+
+export function RefusalsPanel(): ReactNode {
+  const rows = useQuery(api.screensOverview.refusals, {});
+  const unitName = useUnitName();
+  const columns = refusalColumns(unitName);
   return (
     <Panel id="refusals" title="Recent refusals" about="The latest refused request of each customer.">
       {rows === undefined ? (

@@ -53,6 +53,7 @@ export async function computeDue(ctx: Reader, nowMs: number): Promise<Computed[]
     } catch (error) {
       // The customers before it may have used up the read limits. It comes first in the next batch.
       if (computed.length > 0) break;
+      // oxlint-disable-next-line no-console -- the deployment's log is the only place for the cause
       console.error(`The rollup of account ${accountId} failed`, error);
       return [{ id, version, figures: null }];
     }

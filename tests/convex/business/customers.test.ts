@@ -34,8 +34,11 @@ describe("search", () => {
       cme: [],
     };
     for (const [text, ids] of Object.entries(searches)) {
-      expect(idsOf(await list({ text })), text).toEqual(ids);
-      expect(idsOf(await service(`GET /customers?query=${encodeURIComponent(text)}`)), text).toEqual(ids);
+      expect(idsOf(await list({ text })), `searching ${text}`).toEqual(ids);
+      expect(
+        idsOf(await service(`GET /customers?query=${encodeURIComponent(text)}`)),
+        `searching ${text}`,
+      ).toEqual(ids);
     }
     expect(idsOf(await list({ text: accountId }))).toEqual(["acme"]);
   });

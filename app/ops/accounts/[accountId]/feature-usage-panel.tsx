@@ -87,21 +87,16 @@ function History(props: {
   );
 }
 
-export function FeatureUsagePanel({
-  rows,
-  standing,
-}: {
-  rows: readonly Row[];
-  standing: Standing;
-}): ReactNode {
-  const features = useFeatures();
-  const nameOf = (feature: string): string => features.find(({ key }) => key === feature)?.name ?? feature;
-  const hasUnbilled = rows.some(({ lateUnits, overCapUnits }) => lateUnits + overCapUnits > 0);
+function columnsOf(
+  nameOf: (feature: string) => string,
+  standing: Standing,
+  hasUnbilled: boolean,
+): Column<Row>[] {
   const unbilled: Column<Row>[] = [
     { name: "Reported late", isNumber: true, cell: ({ lateUnits }) => formatUnits(lateUnits) },
     { name: "Beyond hold", isNumber: true, cell: ({ overCapUnits }) => formatUnits(overCapUnits) },
   ];
-  const columns: Column<Row>[] = [
+  return [
     { name: "Feature", cell: ({ feature }) => <span className="font-medium">{nameOf(feature)}</span> },
     { name: "Used", isNumber: true, cell: (row) => formatUnits(totalsOf(row).usedUnits) },
     { name: "Held", isNumber: true, cell: (row) => formatUnits(totalsOf(row).heldUnits) },
@@ -118,6 +113,19 @@ export function FeatureUsagePanel({
     },
     ...(hasUnbilled ? unbilled : []),
   ];
+}
+
+export function FeatureUsagePanel({
+  rows,
+  standing,
+}: {
+  rows: readonly Row[];
+  standing: Standing;
+}): ReactNode {
+  const features = useFeatures();
+  const nameOf = (feature: string): string => features.find(({ key }) => key === feature)?.name ?? feature;
+  const hasUnbilled = rows.some(({ lateUnits, overCapUnits }) => lateUnits + overCapUnits > 0);
+  const columns = columnsOf(nameOf, standing, hasUnbilled);
   return (
     <>
       <Panel

@@ -18,15 +18,12 @@ import { useUnitName } from "../customer-cells.tsx";
 
 type Grant = FunctionReturnType<typeof api.screensCustomers.grants>["grants"][number];
 
-/** `changesAtMs` moves on when a grant expires, which reads the list again. */
-export function GrantsPanel(props: { accountId: string; changesAtMs: number; isOpen: boolean }): ReactNode {
-  const { accountId } = props;
-  const list = useList(api.screensCustomers.grants, { accountId, afterMs: props.changesAtMs });
-  const revoke = useMutation(api.screensCustomers.revoke);
-  const unitName = useUnitName();
-  const [revoking, setRevoking] = useState<Grant>();
-  const shown = useKept(revoking);
-  const columns: Column<Grant>[] = [
+/** `onRevoke` is null for a deleted customer. */
+function columnsOf(
+  unitName: (feature: string) => string,
+  onRevoke: ((grant: Grant) => void) | null,
+): Column<Grant>[] {
+  return [
     { name: "Grant", cell: ({ key }) => <code className="font-mono text-xs wrap-anywhere">{key}</code> },
     {
       name: "Amount",
@@ -48,14 +45,25 @@ export function GrantsPanel(props: { accountId: string; changesAtMs: number; isO
       name: "Actions",
       isActions: true,
       cell: (grant) =>
-        props.isOpen &&
+        onRevoke !== null &&
         grant.status === "active" && (
-          <Button size="sm" onClick={() => setRevoking(grant)}>
+          <Button size="sm" onClick={() => onRevoke(grant)}>
             Revoke<span className="sr-only"> {grant.key}</span>
           </Button>
         ),
     },
   ];
+}
+
+/** `changesAtMs` moves on when a grant expires, which reads the list again. */
+export function GrantsPanel(props: { accountId: string; changesAtMs: number; isOpen: boolean }): ReactNode {
+  const { accountId } = props;
+  const list = useList(api.screensCustomers.grants, { accountId, afterMs: props.changesAtMs });
+  const revoke = useMutation(api.screensCustomers.revoke);
+  const unitName = useUnitName();
+  const [revoking, setRevoking] = useState<Grant>();
+  const shown = useKept(revoking);
+  const columns = columnsOf(unitName, props.isOpen ? setRevoking : null);
   return (
     <Panel id="grants" title="Prepaid credits">
       <ListBody

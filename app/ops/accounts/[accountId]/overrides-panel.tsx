@@ -68,6 +68,23 @@ function rowsOf(
   ];
 }
 
+function columnsOf(onReset: (row: Row) => void): Column<Row>[] {
+  return [
+    { name: "Setting", cell: ({ name }) => <span className="font-medium">{name}</span> },
+    { name: "This customer", cell: ({ own }) => own },
+    { name: "Plan", cell: ({ inherited }) => inherited },
+    {
+      name: "Actions",
+      isActions: true,
+      cell: (row) => (
+        <Button size="sm" onClick={() => onReset(row)}>
+          Reset<span className="sr-only"> {row.name}</span>
+        </Button>
+      ),
+    },
+  ];
+}
+
 export function OverridesPanel(props: {
   accountId: string;
   standing: Standing;
@@ -80,20 +97,7 @@ export function OverridesPanel(props: {
   const shown = useKept(resetting);
   const plan = isAtProvider ? undefined : plans?.find(({ key }) => key === standing.planKey);
   const rows = rowsOf(standing.overrides, plan, isAtProvider, useUnitName());
-  const columns: Column<Row>[] = [
-    { name: "Setting", cell: ({ name }) => <span className="font-medium">{name}</span> },
-    { name: "This customer", cell: ({ own }) => own },
-    { name: "Plan", cell: ({ inherited }) => inherited },
-    {
-      name: "Actions",
-      isActions: true,
-      cell: (row) => (
-        <Button size="sm" onClick={() => setResetting(row)}>
-          Reset<span className="sr-only"> {row.name}</span>
-        </Button>
-      ),
-    },
-  ];
+  const columns = columnsOf(setResetting);
   return (
     <>
       {rows.length > 0 && plans !== undefined && (
