@@ -4,7 +4,7 @@ import { ENGINE_ONLY } from "./tests/helpers/engine-only.ts";
 const isMock = process.env["HOLDFAST_TEST_BACKEND"] === "convex-test";
 
 /** Pure rules, which need no engine. */
-export const UNIT = "tests/{billing,gate,inbox,lab,ledger,links,retention}/**/*.test.ts";
+export const UNIT = "tests/{billing,gate,inbox,lab,ledger,links,retention,webhooks}/**/*.test.ts";
 /** Tests that need the Next.js build, start the stack or spend their time in child processes. */
 const SYSTEM = "tests/system/**/*.test.ts";
 /**

@@ -1,6 +1,6 @@
 import { stream } from "convex-helpers/server/stream";
 import { v } from "convex/values";
-import { claimAlert, settleAlert } from "../lib/inbox/alert";
+import { claimAlert, settleAlert } from "../lib/webhooks/delivery";
 import { must } from "../lib/shared/assert";
 import { isDue } from "../lib/shared/due";
 import { internal } from "./_generated/api";

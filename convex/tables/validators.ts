@@ -5,7 +5,7 @@ import {
   metadataValidator,
   refusalValidator,
 } from "../../lib/gate/validators";
-import { WEBHOOK_EVENTS } from "../../lib/usage/webhook-events";
+import { WEBHOOK_EVENTS } from "../../lib/webhooks/events";
 
 /** Validators that tables and answers share. The gate's own are in lib/gate/validators.ts. */
 

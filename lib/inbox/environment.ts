@@ -1,6 +1,6 @@
 import type { SettingsFault } from "../kinde/environment.ts";
 import { isLoopback } from "../kinde/settings.ts";
-import { parseAlertSecret } from "./alert.ts";
+import { parseAlertSecret } from "../webhooks/delivery.ts";
 import { parseAllowances, REMINDERS_OF_PERIOD_MAX } from "./allowance.ts";
 import { parseSilenceHours } from "./silence.ts";
 import { hasCents } from "../billing/money.ts";

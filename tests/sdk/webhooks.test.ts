@@ -7,7 +7,7 @@ import {
   type WebhookEvent,
   type WebhookEventData,
 } from "../../lib/sdk/index.ts";
-import type { WebhookEvent as ServerEventType } from "../../lib/usage/webhook-events.ts";
+import type { WebhookEvent as ServerEventType } from "../../lib/webhooks/events.ts";
 
 const secret = `whsec_${btoa("a secret of at least 24 bytes")}`;
 const nowMs = Date.UTC(2026, 0, 1);

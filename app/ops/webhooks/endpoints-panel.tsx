@@ -10,7 +10,7 @@ import {
   WEBHOOK_EVENTS,
   type WebhookEvent,
   webhookSecret,
-} from "../../../lib/usage/webhook-events.ts";
+} from "../../../lib/webhooks/events.ts";
 import { type MadeKey, SecretDialog } from "../../app/keys/secret-dialog.tsx";
 import { Button } from "../../components/button.tsx";
 import { ConfirmDialog } from "../../components/dialog.tsx";

@@ -6,7 +6,7 @@ import {
   signAlert,
   type SignedAlert,
   signWebhook,
-} from "../../../lib/inbox/alert";
+} from "../../../lib/webhooks/delivery";
 import { judgeAlertUrl } from "../../../lib/inbox/environment";
 import { exchange } from "../../../lib/kinde/http";
 import { must } from "../../../lib/shared/assert";

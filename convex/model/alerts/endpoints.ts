@@ -1,5 +1,5 @@
 import { type Infer, type ObjectType, v } from "convex/values";
-import { newAlert, parseAlertSecret } from "../../../lib/inbox/alert";
+import { newAlert, parseAlertSecret } from "../../../lib/webhooks/delivery";
 import { judgeAlertUrl } from "../../../lib/inbox/environment";
 import { checkUnits } from "../../../lib/shared/units";
 import {
@@ -7,7 +7,7 @@ import {
   THRESHOLDS_DEFAULT,
   THRESHOLDS_MAX,
   WEBHOOK_EVENTS,
-} from "../../../lib/usage/webhook-events";
+} from "../../../lib/webhooks/events";
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";

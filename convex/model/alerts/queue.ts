@@ -1,5 +1,5 @@
-import { newAlert } from "../../../lib/inbox/alert";
-import type { WebhookEvent } from "../../../lib/usage/webhook-events";
+import { newAlert } from "../../../lib/webhooks/delivery";
+import type { WebhookEvent } from "../../../lib/webhooks/events";
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";

@@ -1,5 +1,5 @@
 import { hoursOf } from "../../../lib/gate/caps";
-import { hasReached, type WebhookEvent } from "../../../lib/usage/webhook-events";
+import { hasReached, type WebhookEvent } from "../../../lib/webhooks/events";
 import type { Doc } from "../../_generated/dataModel";
 import { endpointsOf, queueWebhook } from "../alerts/queue";
 import type { RefusedRequest } from "./refusals";

@@ -5,7 +5,7 @@ import {
   THRESHOLDS_MAX,
   WEBHOOK_EVENTS,
   webhookSecret,
-} from "../../usage/webhook-events.ts";
+} from "../../webhooks/events.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import { jsonResponse } from "./answers.ts";
 import { pageQuery } from "./request-schemas.ts";

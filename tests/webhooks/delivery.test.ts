@@ -11,7 +11,7 @@ import {
   settleAlert,
   signAlert,
   type AlertProgress,
-} from "../../lib/inbox/alert.ts";
+} from "../../lib/webhooks/delivery.ts";
 import { must } from "../../lib/shared/assert.ts";
 
 const claimed = (alert: AlertProgress, nowMs: number): AlertProgress => {
