@@ -4,9 +4,12 @@ import { operatorMutation, operatorQuery, refuse } from "./lib/functions";
 import { checkPageSize, livePage } from "./lib/pagination";
 import {
   addEndpoint,
+  changeEndpoint,
   deliveryValidator,
   endpointArgs,
+  endpointChangeArgs,
   endpointValidator,
+  queueTestEvent,
   requeueDelivery,
   requireEndpoint,
   viewDelivery,
@@ -16,12 +19,26 @@ import { allEndpoints } from "./model/alerts/queue";
 import { recordAct } from "./model/operations/auditLog";
 import schema from "./schema";
 
-/** Endpoints of outgoing webhooks and their deliveries. The alert sender (alerts.ts) sends them. */
+/** Endpoints of outgoing webhooks and their deliveries. `alerts.ts` sends them. */
 
 export const createEndpoint = operatorMutation({
   args: endpointArgs,
   returns: v.object({ endpoint: endpointValidator }),
   handler: async (ctx, args) => ({ endpoint: await addEndpoint(ctx, args, ctx.actor, Date.now()) }),
+});
+
+export const updateEndpoint = operatorMutation({
+  args: endpointChangeArgs,
+  returns: v.object({ endpoint: endpointValidator }),
+  handler: async (ctx, args) => ({ endpoint: await changeEndpoint(ctx, args, ctx.actor, Date.now()) }),
+});
+
+export const sendTestEvent = operatorMutation({
+  args: { endpointId: v.string() },
+  returns: v.object({ delivery: deliveryValidator }),
+  handler: async (ctx, { endpointId }) => ({
+    delivery: viewDelivery(await queueTestEvent(ctx, endpointId, ctx.actor, Date.now())),
+  }),
 });
 
 export const listEndpoints = operatorQuery({

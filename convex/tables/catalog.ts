@@ -8,6 +8,7 @@ import {
   limitsValidator,
   priceFields,
   pricingFields,
+  endpointDisabledValidator,
   webhookEventValidator,
 } from "./validators";
 
@@ -69,5 +70,6 @@ export const catalogTables = {
     events: v.array(webhookEventValidator),
     thresholds: v.array(v.number()),
     createdAtMs: v.number(),
+    disabled: v.optional(endpointDisabledValidator),
   }),
 };

@@ -197,8 +197,11 @@ export const operationTables = {
   })
     .index("by_endpoint", ["endpointId"])
     .index("by_endpoint_status", ["endpointId", "status"])
-    .index("by_due", ["nextAttemptAtMs"])
+    .index("by_status_endpoint_due", ["status", "endpointId", "nextAttemptAtMs"])
     .index("by_status", ["status"]),
+
+  /** The lease of the action that is sending webhooks, if one is. Written by model/alerts/attempts.ts. */
+  webhookSenders: defineTable({ senderId: v.string(), startedAtMs: v.number(), renewedAtMs: v.number() }),
 
   /** What operators set for everybody: one row. Written by settings.ts. */
   settings: defineTable({

@@ -209,3 +209,9 @@ export const labStepFields = {
   heldUnits: v.number(),
   atMs: v.number(),
 };
+
+/** Why and since when a webhook endpoint receives nothing. "gone" is a 410 response. */
+export const endpointDisabledValidator = v.object({
+  reason: v.union(v.literal("gone"), v.literal("operator")),
+  atMs: v.number(),
+});

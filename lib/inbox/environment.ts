@@ -1,6 +1,5 @@
 import type { SettingsFault } from "../kinde/environment.ts";
-import { isLoopback } from "../kinde/settings.ts";
-import { parseAlertSecret } from "../webhooks/delivery.ts";
+import { parseWebhookSecret, webhookUrlError } from "../webhooks/request.ts";
 import { parseAllowances, REMINDERS_OF_PERIOD_MAX } from "./allowance.ts";
 import { parseSilenceHours } from "./silence.ts";
 import { hasCents } from "../billing/money.ts";
@@ -16,7 +15,7 @@ export function inboxFaults(env: Environment): SettingsFault[] {
     if (problem !== null) faults.push({ variable, message: `${variable} ${problem}` });
   };
   const { HOLDFAST_ALERT_URL: url = "", HOLDFAST_ALERT_SECRET: secret = "" } = env;
-  if (url !== "") note("HOLDFAST_ALERT_URL", judgeAlertUrl(url));
+  if (url !== "") note("HOLDFAST_ALERT_URL", webhookUrlError(url));
   if (url !== "" || secret !== "") note("HOLDFAST_ALERT_SECRET", judgeAlertSecret(secret));
   note("HOLDFAST_ALLOWANCES", judgeAllowances(env["HOLDFAST_ALLOWANCES"] ?? ""));
   if (parseSilenceHours(env["HOLDFAST_WEBHOOK_SILENCE_HOURS"]) === null) {
@@ -31,18 +30,9 @@ export function inboxFaults(env: Environment): SettingsFault[] {
   return faults;
 }
 
-/** What is wrong with the address of alerts; null when it can be used. What is said there is for nobody else to read. */
-export function judgeAlertUrl(value: string): string | null {
-  if (!URL.canParse(value)) return "must be a URL that starts with https://";
-  const { protocol, hostname, username, password } = new URL(value);
-  if (username !== "" || password !== "") return "must not contain a username or password";
-  if (protocol === "https:" || (protocol === "http:" && isLoopback(hostname))) return null;
-  return "must use https:// unless the host is a loopback address";
-}
-
 function judgeAlertSecret(secret: string): string | null {
   if (secret === "") return "is required when HOLDFAST_ALERT_URL is set";
-  return parseAlertSecret(secret) === null ? "must be whsec_ followed by 24 to 64 bytes in base64" : null;
+  return parseWebhookSecret(secret) === null ? "must be whsec_ followed by 24 to 64 bytes in base64" : null;
 }
 
 function judgeAllowances(text: string): string | null {

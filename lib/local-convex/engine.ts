@@ -44,6 +44,8 @@ export interface EngineOptions {
   host?: EngineHost;
   /** Transactions running at one time; 1 never conflicts. */
   concurrency?: number;
+  /** Scheduled functions that run at one time. Default: 64. */
+  schedulerSlots?: number;
   /** Makes ids, randomness and delays repeatable. Default: from the system. */
   seed?: number;
   /** How long a handler may wait for nothing before it counts as stuck. */
@@ -106,7 +108,7 @@ export class Engine {
         runtime.queryCache = new QueryCache();
         runtime.listeners.add(runtime.queryCache);
       }
-      runtime.scheduler = new Scheduler(runtime);
+      runtime.scheduler = new Scheduler(runtime, options.schedulerSlots);
       runtime.crons = new Crons(runtime);
       runtime.executor = makeExecutor(
         runtime,

@@ -22,8 +22,7 @@ import {
 import type { Transaction } from "./transaction.ts";
 import type { JsonObject } from "./values/json.ts";
 
-/** Jobs running at one time; the rest stay pending in the database. */
-const RUNNING_MAX = 64;
+const SLOTS_DEFAULT = 64;
 const KEEP_COMPLETED_MS = 7 * 24 * 3_600_000;
 const CLEAN_EVERY_MS = 3_600_000;
 const CLEAN_BATCH = 500;
@@ -36,7 +35,11 @@ export class Scheduler {
   private stopped = true;
   private cleanDueMs = 0;
 
-  constructor(private readonly runtime: Runtime) {}
+  /** @param slots jobs that run at one time; the rest stay pending in the database */
+  constructor(
+    private readonly runtime: Runtime,
+    private readonly slots: number = SLOTS_DEFAULT,
+  ) {}
 
   /** Serves 1.0/schedule inside a mutation; returns the job id. */
   schedule(tx: Transaction, invocation: Invocation, args: JsonObject): string {
@@ -117,16 +120,16 @@ export class Scheduler {
   private async look(): Promise<void> {
     const { catalog, executor, clock } = this.runtime;
     try {
-      const free = RUNNING_MAX - this.running.size;
+      const free = this.slots - this.running.size;
       if (free > 0) {
         const nowMs = clock.nowMs();
-        const found = await executor.query(async (tx) => pendingJobs(tx, catalog, nowMs, RUNNING_MAX * 2));
+        const found = await executor.query(async (tx) => pendingJobs(tx, catalog, nowMs, this.slots * 2));
         if (this.stopped) return;
         for (const job of found.value.filter((due) => !this.running.has(due.id)).slice(0, free))
           this.launch(job);
       }
       const nextMs = await this.nextDueMs();
-      if (nextMs !== null && this.running.size < RUNNING_MAX)
+      if (nextMs !== null && this.running.size < this.slots)
         this.runtime.timers.set("jobs", nextMs, () => this.poke());
       if (clock.nowMs() >= this.cleanDueMs) await this.clean();
     } catch (error) {

@@ -94,6 +94,7 @@ export const RETENTION = {
   plans: bounded("200"),
   models: bounded("500"),
   webhookEndpoints: bounded("10"),
+  webhookSenders: bounded("one"),
   settings: bounded("one"),
   audit: forEver("the record of changes and their authors"),
   runs: bounded("one per worker"),

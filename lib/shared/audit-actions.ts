@@ -32,7 +32,10 @@ export const AUDIT_ACTIONS = [
   "grant_revoked",
   "usage_refunded",
   "webhook_endpoint_created",
+  "webhook_endpoint_updated",
+  "webhook_endpoint_disabled",
   "webhook_endpoint_deleted",
+  "webhook_test_sent",
   "webhook_replayed",
 ] as const;
 

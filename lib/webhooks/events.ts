@@ -12,6 +12,9 @@ export const WEBHOOK_EVENTS = [
 ] as const;
 export type WebhookEvent = (typeof WEBHOOK_EVENTS)[number];
 
+/** Sent only on request, whatever the endpoint subscribes to. */
+export const TEST_EVENT = "webhook.test";
+
 /** Percentages of a limit. */
 export const THRESHOLDS_DEFAULT: readonly number[] = [80, 100];
 export const THRESHOLDS_MAX = 5;

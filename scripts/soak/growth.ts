@@ -57,6 +57,7 @@ const BOUNDS: Readonly<Record<string, { readonly by: string; readonly each: numb
   plans: 200,
   models: 500,
   webhookEndpoints: 10,
+  webhookSenders: 1,
   operatorSessions: 100,
   // Kept for two days; this allows one a minute.
   operationRuns: 2 * 24 * 60,

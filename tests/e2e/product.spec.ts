@@ -58,7 +58,14 @@ test("an operator sets up a product, and a team sees its usage by model", async 
   }));
   await service("/usage/events", { events });
   await expect(rowsOf(page, "Deliveries")).toContainText("Delivered");
+  await page.getByRole("button", { name: "Disable" }).click();
+  await expect(rowsOf(page, "Endpoints")).toContainText("Disabled");
   await expectAccessible(page, "webhooks");
+  await page.getByRole("button", { name: "Enable" }).click();
+  await add("Edit", { "Usage thresholds": "50" });
+  await expect(rowsOf(page, "Endpoints")).toContainText("50%");
+  await page.getByRole("button", { name: "Send test event" }).click();
+  await expect(rowsOf(page, "Deliveries").first()).toContainText(/webhook\.test.*Delivered/s);
   await page.goto(`${stack.siteUrl}/ops/accounts/${customer.accountId}`);
   await expect(rowsOf(page, "Usage by feature").first()).toContainText("85");
 

@@ -47,6 +47,8 @@ export interface LocalBackend extends LocalCalls {
 }
 
 const START_MS = Date.UTC(2026, 9, 10, 12);
+/** As on self-hosted Convex and on the smallest cloud deployment. */
+const SCHEDULER_SLOTS = 8;
 /** Rows read at once by `readAll`. */
 const PAGE_ROWS = 1_000;
 
@@ -56,7 +58,14 @@ export async function localBackend(options: LocalBackendOptions): Promise<LocalB
   const dataFile = givenFile ?? join(folder!, "data.sqlite");
   const clock = new ManualClock(startMs);
   const shared = await sharedBuild(options.functionsDir);
-  const engine = await createEngine({ seed: 1, ...shared, ...engineOptions, dataFile, clock });
+  const engine = await createEngine({
+    seed: 1,
+    schedulerSlots: SCHEDULER_SLOTS,
+    ...shared,
+    ...engineOptions,
+    dataFile,
+    clock,
+  });
   const { storage, catalog, executor } = engine.runtime;
 
   const as = (caller: Caller): LocalCalls => ({

@@ -122,6 +122,7 @@ test("closing while jobs run and wait ends in peace, and the waiting ones run af
   const first = await open({ dataFile, onReport: (source, text) => reports.push(`${source}: ${text}`) });
   await first.mutation("faults:scheduleSlow");
   await first.mutation("faults:schedule", { text: "later", delayMs: 1_000 });
+  await expect.poll(() => first.query("faults:notes")).toContain("began");
   await first.close();
   backend = null;
   const second = await open({ dataFile });

@@ -36,6 +36,9 @@ export const ACTIONS: Readonly<Record<AuditAction, string>> = {
   usage_refunded: "Usage refunded",
   webhook_endpoint_created: "Webhook endpoint created",
   webhook_endpoint_deleted: "Webhook endpoint deleted",
+  webhook_endpoint_updated: "Webhook endpoint updated",
+  webhook_endpoint_disabled: "Webhook endpoint disabled",
+  webhook_test_sent: "Webhook test event sent",
   webhook_replayed: "Webhook replayed",
   totals_reported: "Manual usage report",
 };

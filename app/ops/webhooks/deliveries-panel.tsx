@@ -49,10 +49,23 @@ const COLUMNS: readonly Column<Delivery>[] = [
   { name: "Actions", isActions: true, cell: ({ id }) => <ReplayButton deliveryId={id} /> },
 ];
 
-export function DeliveriesPanel({ endpointId, url }: { endpointId: string; url: string }): ReactNode {
+export function DeliveriesPanel({
+  endpointId,
+  url,
+  isDisabled,
+}: {
+  endpointId: string;
+  url: string;
+  isDisabled: boolean;
+}): ReactNode {
   const list = useList(api.webhooks.listDeliveries, { endpointId, limit: 20 });
   return (
-    <Panel id="deliveries" title="Deliveries" about={<span className="break-all">{url}</span>}>
+    <Panel
+      id="deliveries"
+      title="Deliveries"
+      about={<span className="break-all">{url}</span>}
+      aside={<TestButton endpointId={endpointId} isDisabled={isDisabled} />}
+    >
       <ListBody
         list={list}
         rows={list.page?.deliveries}
@@ -74,11 +87,28 @@ function ReplayButton({ deliveryId }: { deliveryId: string }): ReactNode {
       onClick={() =>
         void replay({ deliveryId }).then(
           () => toast.done("Delivery queued"),
-          () => toast.failed("Replay failed", "The endpoint may have been deleted."),
+          () => toast.failed("Replay failed", "The endpoint may have been disabled or deleted."),
         )
       }
     >
       Replay
+    </Button>
+  );
+}
+
+function TestButton({ endpointId, isDisabled }: { endpointId: string; isDisabled: boolean }): ReactNode {
+  const send = useMutation(api.webhooks.sendTestEvent);
+  return (
+    <Button
+      disabled={isDisabled}
+      onClick={() =>
+        void send({ endpointId }).then(
+          () => toast.done("Test event queued"),
+          () => toast.failed("Test event not sent", "The endpoint may have been disabled or deleted."),
+        )
+      }
+    >
+      Send test event
     </Button>
   );
 }

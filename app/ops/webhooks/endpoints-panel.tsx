@@ -5,42 +5,45 @@ import type { FunctionReturnType } from "convex/server";
 import { BellRing } from "lucide-react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api.js";
-import {
-  THRESHOLDS_DEFAULT,
-  WEBHOOK_EVENTS,
-  type WebhookEvent,
-  webhookSecret,
-} from "../../../lib/webhooks/events.ts";
+import { WEBHOOK_EVENTS, webhookSecret } from "../../../lib/webhooks/events.ts";
 import { type MadeKey, SecretDialog } from "../../app/keys/secret-dialog.tsx";
+import { Badge } from "../../components/badge.tsx";
 import { Button } from "../../components/button.tsx";
 import { ConfirmDialog } from "../../components/dialog.tsx";
-import { CheckField, TextField } from "../../components/field.tsx";
-import { FormDialog, formText } from "../../components/form-dialog.tsx";
+import { FormDialog } from "../../components/form-dialog.tsx";
 import { Panel } from "../../components/panel.tsx";
 import { Empty, Loading } from "../../components/states.tsx";
 import { type Column, Table } from "../../components/table.tsx";
+import { Ago } from "../../components/time.tsx";
+import { toast } from "../../components/toast.tsx";
 import { useTextFilter } from "../../components/use-filter.ts";
 import { DeliveriesPanel } from "./deliveries-panel.tsx";
+import { EndpointFields, readEndpointFields } from "./endpoint-fields.tsx";
 
 type Endpoint = FunctionReturnType<typeof api.webhooks.listEndpoints>["endpoints"][number];
 
-const EVENT_LABELS: Readonly<Record<WebhookEvent, string>> = {
-  "usage.threshold_reached": "Usage reached a threshold",
-  "usage.limit_reached": "A limit or cap refused a request",
-  "grant.threshold_reached": "A prepaid grant is running low",
-  "statement.closed": "A cycle ended and its statement is ready",
-  "statement.corrected": "A closed statement changed",
-  "job.expired": "A job's lease expired",
-  "plan.changed": "A customer's plan changed",
-  "reminder.due": "A reminder is due",
-  "review.opened": "A review was opened",
-};
+const DISABLED_BECAUSE = { gone: "The receiver responded with 410", operator: "By an operator" } as const;
 
 const columnsOf = (
   select: (id: string) => void,
+  edit: (endpoint: Endpoint) => void,
   remove: (endpoint: Endpoint) => void,
 ): Column<Endpoint>[] => [
   { name: "URL", cell: ({ url }) => <span className="font-mono text-xs break-all">{url}</span> },
+  {
+    name: "Status",
+    cell: ({ disabled }) =>
+      disabled === null ? (
+        <Badge tone="good">Enabled</Badge>
+      ) : (
+        <>
+          <Badge tone="bad">Disabled</Badge>
+          <span className="block text-xs text-muted">
+            {DISABLED_BECAUSE[disabled.reason]}, <Ago ms={disabled.atMs} />
+          </span>
+        </>
+      ),
+  },
   {
     name: "Events",
     isWide: true,
@@ -55,6 +58,10 @@ const columnsOf = (
         <Button size="sm" onClick={() => select(endpoint.id)}>
           Deliveries
         </Button>
+        <Button size="sm" onClick={() => edit(endpoint)}>
+          Edit
+        </Button>
+        <ToggleButton endpoint={endpoint} />
         <Button size="sm" look="danger" onClick={() => remove(endpoint)}>
           Delete
         </Button>
@@ -66,25 +73,18 @@ const columnsOf = (
 export function EndpointsPanel(): ReactNode {
   const endpoints = useQuery(api.webhooks.listEndpoints, {})?.endpoints;
   const create = useMutation(api.webhooks.createEndpoint);
+  const update = useMutation(api.webhooks.updateEndpoint);
   const remove = useMutation(api.webhooks.removeEndpoint);
   const [isCreating, setIsCreating] = useState(false);
   const [created, setCreated] = useState<MadeKey | null>(null);
+  const [editing, setEditing] = useState<Endpoint>();
   const [deleting, setDeleting] = useState<Endpoint>();
   const [selectedId, select] = useTextFilter("endpoint");
   const selected = endpoints?.find(({ id }) => id === selectedId) ?? endpoints?.[0];
 
   async function submit(form: FormData): Promise<null> {
     const secret = webhookSecret(crypto.getRandomValues(new Uint8Array(32)));
-    const thresholds = formText(form, "thresholds")
-      .split(/[\s,;%]+/)
-      .filter(Boolean)
-      .map(Number);
-    await create({
-      url: formText(form, "url"),
-      events: WEBHOOK_EVENTS.filter((type) => form.has(type)),
-      thresholds,
-      secret,
-    });
+    await create({ ...readEndpointFields(form), secret });
     setCreated({ name: "for verifying signatures", secret, isRotated: false });
     return null;
   }
@@ -103,14 +103,19 @@ export function EndpointsPanel(): ReactNode {
         ) : (
           <Table
             label="Endpoints"
-            columns={columnsOf(select, setDeleting)}
+            columns={columnsOf(select, setEditing, setDeleting)}
             rows={endpoints}
             keyOf={({ id }) => id}
           />
         )}
       </Panel>
       {selected !== undefined && (
-        <DeliveriesPanel key={selected.id} endpointId={selected.id} url={selected.url} />
+        <DeliveriesPanel
+          key={selected.id}
+          endpointId={selected.id}
+          url={selected.url}
+          isDisabled={selected.disabled !== null}
+        />
       )}
       <FormDialog
         title="Add endpoint"
@@ -118,34 +123,19 @@ export function EndpointsPanel(): ReactNode {
         onClose={() => setIsCreating(false)}
         submit={submit}
       >
-        <TextField
-          label="URL"
-          name="url"
-          required
-          placeholder="https://example.com/webhooks/holdfast"
-          autoComplete="off"
-        />
-        <fieldset className="flex flex-col gap-2">
-          <legend className="mb-2 text-sm font-medium">Events</legend>
-          {WEBHOOK_EVENTS.map((type) => (
-            <CheckField
-              key={type}
-              name={type}
-              label={
-                <span>
-                  {EVENT_LABELS[type]} <span className="block font-mono text-xs text-muted">{type}</span>
-                </span>
-              }
-              defaultChecked
-            />
-          ))}
-        </fieldset>
-        <TextField
-          label="Usage thresholds"
-          name="thresholds"
-          defaultValue={THRESHOLDS_DEFAULT.join(", ")}
-          hint="Whole percentages of a limit or grant, separated by commas."
-        />
+        <EndpointFields />
+      </FormDialog>
+      <FormDialog
+        key={editing?.id}
+        title="Edit endpoint"
+        isOpen={editing !== undefined}
+        onClose={() => setEditing(undefined)}
+        submit={async (form) => {
+          if (editing !== undefined) await update({ endpointId: editing.id, ...readEndpointFields(form) });
+          return null;
+        }}
+      >
+        <EndpointFields endpoint={editing} />
       </FormDialog>
       <SecretDialog made={created} onClose={() => setCreated(null)} />
       <ConfirmDialog
@@ -160,5 +150,23 @@ export function EndpointsPanel(): ReactNode {
         <p className="break-words">{deleting?.url} will receive no more events, including pending retries.</p>
       </ConfirmDialog>
     </>
+  );
+}
+
+function ToggleButton({ endpoint }: { endpoint: Endpoint }): ReactNode {
+  const update = useMutation(api.webhooks.updateEndpoint);
+  const enabled = endpoint.disabled !== null;
+  return (
+    <Button
+      size="sm"
+      onClick={() =>
+        void update({ endpointId: endpoint.id, enabled }).then(
+          () => toast.done(enabled ? "Endpoint enabled" : "Endpoint disabled"),
+          () => toast.failed("Not saved", "The endpoint may have been deleted."),
+        )
+      }
+    >
+      {enabled ? "Enable" : "Disable"}
+    </Button>
   );
 }

@@ -1,20 +1,21 @@
 import { type Infer, type ObjectType, v } from "convex/values";
-import { newAlert, parseAlertSecret } from "../../../lib/webhooks/delivery";
-import { judgeAlertUrl } from "../../../lib/inbox/environment";
+import { must } from "../../../lib/shared/assert";
 import { checkUnits } from "../../../lib/shared/units";
+import { newDelivery } from "../../../lib/webhooks/delivery";
 import {
+  TEST_EVENT,
   THRESHOLD_PERCENT_MAX,
   THRESHOLDS_DEFAULT,
   THRESHOLDS_MAX,
   WEBHOOK_EVENTS,
 } from "../../../lib/webhooks/events";
-import { internal } from "../../_generated/api";
+import { parseWebhookSecret, webhookUrlError } from "../../../lib/webhooks/request";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
-import { webhookEventValidator } from "../../tables/validators";
+import { endpointDisabledValidator, webhookEventValidator } from "../../tables/validators";
 import { recordAct } from "../operations/auditLog";
-import { allEndpoints, ENDPOINTS_MAX } from "./queue";
+import { allEndpoints, ENDPOINTS_MAX, queueWebhook, wakeSender } from "./queue";
 
 export const endpointValidator = v.object({
   id: v.string(),
@@ -22,6 +23,7 @@ export const endpointValidator = v.object({
   events: v.array(webhookEventValidator),
   thresholds: v.array(v.number()),
   createdAtMs: v.number(),
+  disabled: v.union(endpointDisabledValidator, v.null()),
 });
 
 export const deliveryValidator = v.object({
@@ -43,22 +45,24 @@ export const endpointArgs = {
   thresholds: v.optional(v.array(v.number())),
 };
 
+export const endpointChangeArgs = {
+  endpointId: v.string(),
+  url: v.optional(v.string()),
+  events: endpointArgs.events,
+  thresholds: endpointArgs.thresholds,
+  enabled: v.optional(v.boolean()),
+};
+
+type Settings = Pick<Doc<"webhookEndpoints">, "url" | "events" | "thresholds">;
+
 const URL_LENGTH_MAX = 2_000;
 
-export async function addEndpoint(
-  ctx: MutationCtx,
-  args: ObjectType<typeof endpointArgs>,
-  actor: string,
-  nowMs: number,
-): Promise<Infer<typeof endpointValidator>> {
-  const { url, secret } = args;
-  const events = [...new Set(args.events ?? WEBHOOK_EVENTS)];
-  const thresholds = [...new Set(args.thresholds ?? THRESHOLDS_DEFAULT)];
+function checkedSettings({ url, ...lists }: Settings): Settings {
+  const events = [...new Set(lists.events)];
+  const thresholds = [...new Set(lists.thresholds)];
   const urlError =
-    url.length > URL_LENGTH_MAX ? `must have at most ${URL_LENGTH_MAX} characters` : judgeAlertUrl(url);
+    url.length > URL_LENGTH_MAX ? `must have at most ${URL_LENGTH_MAX} characters` : webhookUrlError(url);
   if (urlError !== null) refuse("invalid", `The URL ${urlError}`);
-  if (parseAlertSecret(secret) === null)
-    refuse("invalid", "secret must be whsec_ followed by 24 to 64 bytes in base64");
   if (events.length === 0) refuse("invalid", "Select at least one event");
   if (thresholds.length < 1 || thresholds.length > THRESHOLDS_MAX)
     refuse("invalid", `Provide 1 to ${THRESHOLDS_MAX} thresholds`);
@@ -66,10 +70,22 @@ export async function addEndpoint(
     const error = checkUnits("Each threshold", percent, { minimum: 1, maximum: THRESHOLD_PERCENT_MAX });
     if (error !== null) refuse("invalid", error.message);
   }
+  return { url, events, thresholds };
+}
+
+export async function addEndpoint(
+  ctx: MutationCtx,
+  args: ObjectType<typeof endpointArgs>,
+  actor: string,
+  nowMs: number,
+): Promise<Infer<typeof endpointValidator>> {
+  const { url, secret, events = [...WEBHOOK_EVENTS], thresholds = [...THRESHOLDS_DEFAULT] } = args;
+  const shown = { ...checkedSettings({ url, events, thresholds }), createdAtMs: nowMs };
+  if (parseWebhookSecret(secret) === null)
+    refuse("invalid", "secret must be whsec_ followed by 24 to 64 bytes in base64");
   if ((await allEndpoints(ctx)).length >= ENDPOINTS_MAX)
     refuse("invalid", `An installation can have at most ${ENDPOINTS_MAX} webhook endpoints`);
 
-  const shown = { url, events, thresholds, createdAtMs: nowMs };
   const id = await ctx.db.insert("webhookEndpoints", { ...shown, secret });
   // Only the host: the path of a webhook URL often contains a token.
   await recordAct(ctx, {
@@ -79,7 +95,60 @@ export async function addEndpoint(
     details: { endpointId: id, host: new URL(url).host },
     nowMs,
   });
-  return { id, ...shown };
+  return { id, ...shown, disabled: null };
+}
+
+/** Keeps the secret and every field that is left out. Pending deliveries go to the new URL. */
+export async function changeEndpoint(
+  ctx: MutationCtx,
+  { endpointId, enabled, ...args }: ObjectType<typeof endpointChangeArgs>,
+  actor: string,
+  nowMs: number,
+): Promise<Infer<typeof endpointValidator>> {
+  const row = await requireEndpoint(ctx, endpointId);
+  const { url = row.url, events = row.events, thresholds = row.thresholds } = args;
+  const isEnabled = enabled ?? row.disabled === undefined;
+  const disabled = isEnabled ? undefined : (row.disabled ?? { reason: "operator" as const, atMs: nowMs });
+  const change = { ...checkedSettings({ url, events, thresholds }), disabled };
+  await ctx.db.patch(row._id, change);
+  if (!isEnabled) await wakeSender(ctx);
+  await recordAct(ctx, {
+    actor,
+    action: "webhook_endpoint_updated",
+    accountId: null,
+    details: { endpointId, host: new URL(url).host, enabled: isEnabled },
+    nowMs,
+  });
+  return viewEndpoint({ ...row, ...change });
+}
+
+export async function queueTestEvent(
+  ctx: MutationCtx,
+  endpointId: string,
+  actor: string,
+  nowMs: number,
+): Promise<Doc<"alerts">> {
+  const endpoint = await requireEnabledEndpoint(ctx, endpointId);
+  const event = { type: TEST_EVENT, account: null, data: { endpointId }, nowMs } as const;
+  const [deliveryId] = await queueWebhook(ctx, event, [endpoint]);
+  await recordAct(ctx, {
+    actor,
+    action: "webhook_test_sent",
+    accountId: null,
+    details: { endpointId },
+    nowMs,
+  });
+  return must(deliveryId && (await ctx.db.get(deliveryId)), "the test event was not queued");
+}
+
+async function requireEnabledEndpoint(
+  ctx: MutationCtx,
+  endpointId: string,
+): Promise<Doc<"webhookEndpoints">> {
+  const endpoint = await requireEndpoint(ctx, endpointId);
+  if (endpoint.disabled !== undefined)
+    refuse("invalid", "This webhook endpoint is disabled. Enable it first");
+  return endpoint;
 }
 
 export async function requireEndpoint(
@@ -100,9 +169,9 @@ export async function requeueDelivery(
   const id = ctx.db.normalizeId("alerts", deliveryId);
   const row = id === null ? null : await ctx.db.get(id);
   if (row?.endpointId === undefined) refuse("not_found", "No such webhook delivery");
-  await requireEndpoint(ctx, row.endpointId);
-  await ctx.db.patch(row._id, newAlert(nowMs));
-  await ctx.scheduler.runAfter(0, internal.alerts.send, { alertId: row._id });
+  await requireEnabledEndpoint(ctx, row.endpointId);
+  await ctx.db.patch(row._id, newDelivery(nowMs));
+  await wakeSender(ctx);
   await recordAct(ctx, {
     actor,
     action: "webhook_replayed",
@@ -110,7 +179,7 @@ export async function requeueDelivery(
     details: { deliveryId },
     nowMs,
   });
-  return { ...row, ...newAlert(nowMs) };
+  return { ...row, ...newDelivery(nowMs) };
 }
 
 export function viewEndpoint({
@@ -119,8 +188,9 @@ export function viewEndpoint({
   events,
   thresholds,
   createdAtMs,
+  disabled,
 }: Doc<"webhookEndpoints">): Infer<typeof endpointValidator> {
-  return { id, url, events, thresholds, createdAtMs };
+  return { id, url, events, thresholds, createdAtMs, disabled: disabled ?? null };
 }
 
 const STATUSES = { waiting: "pending", sent: "delivered", given_up: "failed" } as const;

@@ -1,5 +1,5 @@
-import { newAlert } from "../../../lib/webhooks/delivery";
-import type { WebhookEvent } from "../../../lib/webhooks/events";
+import { newDelivery } from "../../../lib/webhooks/delivery";
+import type { TEST_EVENT, WebhookEvent } from "../../../lib/webhooks/events";
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
@@ -10,14 +10,19 @@ export async function raiseAlert(
   { kind, subject, detail, nowMs }: { kind: string; subject: string; detail: string; nowMs: number },
 ): Promise<void> {
   if ((process.env.HOLDFAST_ALERT_URL ?? "") === "") return;
-  const fields = { kind, subject, detail, createdAtMs: nowMs, ...newAlert(nowMs) };
-  const alertId = await ctx.db.insert("alerts", fields);
-  await ctx.scheduler.runAfter(0, internal.alerts.send, { alertId });
+  const fields = { kind, subject, detail, createdAtMs: nowMs, ...newDelivery(nowMs) };
+  await ctx.db.insert("alerts", fields);
+  await wakeSender(ctx);
+}
+
+/** Reads nothing, so queueing a delivery never conflicts with the sender. */
+export async function wakeSender(ctx: MutationCtx): Promise<void> {
+  await ctx.scheduler.runAfter(0, internal.alerts.sendAll, { alertIds: [] });
 }
 
 /** Alerts that are still to be sent, due or not. */
 export function waitingAlerts(ctx: Pick<QueryCtx, "db">) {
-  return ctx.db.query("alerts").withIndex("by_due", (q) => q.gte("nextAttemptAtMs", 0));
+  return ctx.db.query("alerts").withIndex("by_status", (q) => q.eq("status", "waiting"));
 }
 
 /** Each event writes one row per endpoint, and one transaction can expire 50 jobs. */
@@ -35,7 +40,10 @@ export async function endpointsOf(
   return account?.source === "lab" || account?.muteWebhooks ? [] : await allEndpoints(ctx);
 }
 
-/** Queues an event in the transaction that causes it, for its subscribers or for the given endpoints. */
+/**
+ * Queues an event in the transaction that causes it, for its subscribers or for the given endpoints. Disabled endpoints
+ * are included: the sender marks their deliveries as failed, so they can be replayed.
+ */
 export async function queueWebhook(
   ctx: MutationCtx,
   {
@@ -43,9 +51,9 @@ export async function queueWebhook(
     account,
     data,
     nowMs,
-  }: { type: WebhookEvent; account: Doc<"accounts"> | null; data: object; nowMs: number },
+  }: { type: WebhookEvent | typeof TEST_EVENT; account: Doc<"accounts"> | null; data: object; nowMs: number },
   endpoints?: readonly Doc<"webhookEndpoints">[],
-): Promise<void> {
+): Promise<Id<"alerts">[]> {
   const owner = { customer: account?.externalId ?? null, accountId: account?._id ?? null };
   const detail = JSON.stringify({
     type,
@@ -54,7 +62,8 @@ export async function queueWebhook(
   });
   const alertIds: Id<"alerts">[] = [];
   const receivers =
-    endpoints ?? (await endpointsOf(ctx, account)).filter(({ events }) => events.includes(type));
+    endpoints ??
+    (await endpointsOf(ctx, account)).filter(({ events }) => events.some((event) => event === type));
   for (const { _id: endpointId } of receivers) {
     alertIds.push(
       await ctx.db.insert("alerts", {
@@ -63,10 +72,11 @@ export async function queueWebhook(
         subject: owner.accountId ?? "",
         detail,
         createdAtMs: nowMs,
-        ...newAlert(nowMs),
+        ...newDelivery(nowMs),
       }),
     );
   }
   // One scheduled function per event: Convex allows a transaction 1,000.
-  if (alertIds.length > 0) await ctx.scheduler.runAfter(0, internal.alerts.sendAll, { alertIds });
+  if (alertIds.length > 0) await wakeSender(ctx);
+  return alertIds;
 }

@@ -16,7 +16,21 @@ const { webhooks } = convexApi;
 
 const events = z.array(z.enum(WEBHOOK_EVENTS)).min(1);
 const thresholds = z.array(z.number().int().min(1).max(THRESHOLD_PERCENT_MAX)).min(1).max(THRESHOLDS_MAX);
-const endpoint = z.object({ id: z.string(), url: z.string(), events, thresholds, createdAtMs: z.number() });
+const url = z.string().trim().describe("An https URL, or http on a loopback address");
+const endpoint = z.object({
+  id: z.string(),
+  url: z.string(),
+  events,
+  thresholds,
+  createdAtMs: z.number(),
+  disabled: z
+    .object({
+      reason: z.enum(["gone", "operator"]).describe("gone: the receiver responded with 410"),
+      atMs: z.number(),
+    })
+    .nullable()
+    .describe("Null while the endpoint is enabled"),
+});
 const delivery = z.object({
   id: z.string().describe("Sent as the webhook-id header in every attempt"),
   type: z.string(),
@@ -38,7 +52,7 @@ export const webhookRoutes: readonly Route[] = [
     tag: TAG,
     auth: "operator",
     body: z.strictObject({
-      url: z.string().trim().describe("An https URL, or http on a loopback address"),
+      url,
       events: events.optional().describe("Defaults to all events"),
       thresholds: thresholds
         .optional()
@@ -67,6 +81,48 @@ export const webhookRoutes: readonly Route[] = [
     auth: "operator",
     answers: { 200: { description: "The endpoints", schema: z.object({ endpoints: z.array(endpoint) }) } },
     handle: async ({ backend }) => jsonResponse(await backend.query(webhooks.listEndpoints, {})),
+  }),
+  route({
+    method: "PATCH",
+    path: "/webhook-endpoints/{endpointId}",
+    operationId: "updateWebhookEndpoint",
+    summary: "Update a webhook endpoint",
+    tag: TAG,
+    auth: "operator",
+    body: z.strictObject({
+      url: url.optional(),
+      events: events.optional(),
+      thresholds: thresholds.optional(),
+      enabled: z
+        .boolean()
+        .optional()
+        .describe("Deliveries to a disabled endpoint fail, and can be replayed later"),
+    }),
+    answers: {
+      200: {
+        description: "The endpoint. Its secret and omitted fields are unchanged",
+        schema: z.object({ endpoint }),
+      },
+    },
+    handle: async ({ params: { endpointId = "" }, body, backend }) =>
+      jsonResponse(await backend.mutation(webhooks.updateEndpoint, { ...body, endpointId })),
+  }),
+  route({
+    method: "POST",
+    path: "/webhook-endpoints/{endpointId}/test",
+    operationId: "testWebhookEndpoint",
+    summary: "Send a test event",
+    tag: TAG,
+    auth: "operator",
+    answers: {
+      200: {
+        description:
+          "A webhook.test event is queued for one attempt. The endpoint's deliveries show the result",
+        schema: z.object({ delivery }),
+      },
+    },
+    handle: async ({ params: { endpointId = "" }, backend }) =>
+      jsonResponse(await backend.mutation(webhooks.sendTestEvent, { endpointId })),
   }),
   route({
     method: "DELETE",

@@ -71,7 +71,6 @@ test("one that a clock had put off that was set back since is sent with the next
   await die("a");
   const [alert] = await alerts();
   await backend.patchRow(alert!._id, { nextAttemptAtMs: alert!.nextAttemptAtMs! + 6 * 60 * MINUTE_MS });
-  expect(await backend.query("alerts:listDue", { nowMs: backend.nowMs() })).toEqual([alert!._id]);
   await backend.advanceMs(MINUTE_MS);
   expect(await alerts()).toMatchObject([{ status: "sent", attempts: 2 }]);
 });
@@ -80,7 +79,7 @@ test("is tried again after each wait under the same id, and given up after six a
   const answers = [
     json(500, {}),
     cut,
-    json(404, {}),
+    json(410, {}),
     json(302, {}, { location: "/else" }),
     json(429, {}),
     json(503, {}),
@@ -99,7 +98,7 @@ test("is tried again after each wait under the same id, and given up after six a
   expect(errors).toEqual([
     expect.stringContaining("HTTP 500"),
     "the connection was lost",
-    expect.stringContaining("HTTP 404"),
+    expect.stringContaining("HTTP 410"),
     expect.stringContaining("HTTP 302"),
     expect.stringContaining("HTTP 429"),
     expect.stringContaining("HTTP 503"),
@@ -151,8 +150,10 @@ describe("a sender that dies", () => {
     await loseScheduled();
     await backend.advanceMs(5 * SECOND_MS);
     // Claimed, and nothing comes of it.
-    expect(await backend.mutation("alerts:claim", { alertId })).toMatchObject({ attempt: 2 });
-    expect(await backend.mutation("alerts:claim", { alertId })).toBeNull();
+    const poll = (results: object[]) =>
+      backend.mutation("alerts:poll", { senderId: "dead", results, inFlight: [null] });
+    expect(await poll([])).toMatchObject({ attempts: [{ attempt: 2 }] });
+    expect(await poll([])).toMatchObject({ attempts: [] });
     server.always(PATH, {});
     await backend.action("alerts:run", {});
     expect(server.seen).toHaveLength(1);
@@ -160,7 +161,7 @@ describe("a sender that dies", () => {
     expect(await alerts()).toMatchObject([{ status: "sent", attempts: 3 }]);
     expect(server.seen).toHaveLength(2);
     // What the first one still has to say comes too late.
-    await backend.mutation("alerts:settle", { alertId, attempt: 2, error: "it answered 500" });
+    await poll([{ alertId, attempt: 2, error: "it answered 500" }]);
     expect(await alerts()).toMatchObject([{ status: "sent", error: null }]);
   });
 

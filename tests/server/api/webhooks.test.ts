@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { DAY_MS } from "../../../lib/shared/durations.ts";
+import { DAY_MS, HOUR_MS } from "../../../lib/shared/durations.ts";
 import { openProduct, openReceiver } from "../../helpers/product.ts";
 
 async function subscribe(fields: object = {}) {
@@ -15,7 +15,19 @@ async function subscribe(fields: object = {}) {
     await acme("POST /usage/events", { events: [{ key: `e${sent++}`, units }] });
     await product.backend.advanceMs(0);
   };
-  return { ...product, receiver, endpoint, acme, use, events: () => receiver.events(secret) };
+  const path = `/webhook-endpoints/${endpoint.id}`;
+  const list = async () => (await product.operator(`GET ${path}/deliveries`)).deliveries;
+  return {
+    ...product,
+    receiver,
+    endpoint,
+    signingSecret: secret,
+    path,
+    list,
+    acme,
+    use,
+    events: () => receiver.events(secret),
+  };
 }
 
 test("each threshold is sent once per limit, for events and jobs alike", async () => {
@@ -57,11 +69,10 @@ test("expired jobs, plan changes, reminders and reviews are sent", async () => {
 });
 
 test("a delivery is retried, listed and replayed under one id, until its endpoint is deleted", async () => {
-  const { use, receiver, endpoint, operator, backend } = await subscribe({
+  const { use, receiver, endpoint, list, operator, backend } = await subscribe({
     events: ["usage.threshold_reached"],
     thresholds: [50],
   });
-  const list = async () => (await operator(`GET /webhook-endpoints/${endpoint.id}/deliveries`)).deliveries;
   receiver.state.status = 500;
   await use(100);
   const [delivery] = await list();
@@ -83,4 +94,92 @@ test("a delivery is retried, listed and replayed under one id, until its endpoin
     delivery.id,
   ]);
   expect(await operator("POST /webhook-endpoints", { url: "not a url" })).toMatchObject({ status: 400 });
+});
+
+test("a receiver that is down for two hours still gets the event", async () => {
+  const { use, receiver, list, backend } = await subscribe({ thresholds: [50] });
+  receiver.state.status = 503;
+  await use(50);
+  await backend.advanceMs(2 * HOUR_MS);
+  expect(await list()).toMatchObject([{ status: "pending", attempts: 6 }]);
+  receiver.state.status = 204;
+  await backend.advanceMs(HOUR_MS);
+  expect(await list()).toMatchObject([{ status: "delivered", attempts: 7 }]);
+});
+
+test("410 disables the endpoint, and what it missed can be replayed once it is enabled", async () => {
+  const { use, receiver, path, list, operator, backend, events } = await subscribe({
+    thresholds: [10, 20, 30],
+  });
+  receiver.state.status = 500;
+  await use(10);
+  receiver.state.status = 410;
+  await use(10);
+  const disabled = { reason: "gone", atMs: backend.nowMs() };
+  await use(10);
+  await backend.advanceMs(60_000);
+  expect(receiver.requests).toHaveLength(2);
+  expect(await operator("GET /webhook-endpoints")).toMatchObject({ endpoints: [{ disabled }] });
+  const missed = await list();
+  expect(missed).toMatchObject([
+    { status: "failed", attempts: 0, error: expect.stringContaining("disabled") },
+    { status: "failed", attempts: 1, error: expect.stringContaining("410") },
+    { status: "failed", attempts: 1, error: expect.stringContaining("disabled") },
+  ]);
+  expect((await backend.readAll("audit")).at(-1)).toMatchObject({ action: "webhook_endpoint_disabled" });
+  const replay = () => operator(`POST /webhook-deliveries/${missed[0].id}/replay`);
+  expect([await replay(), await operator(`POST ${path}/test`)]).toMatchObject([
+    { status: 400 },
+    { status: 400 },
+  ]);
+  expect(await operator(`PATCH ${path}`, { thresholds: [5] })).toMatchObject({ endpoint: { disabled } });
+
+  receiver.state.status = 200;
+  expect(await operator(`PATCH ${path}`, { enabled: true })).toMatchObject({ endpoint: { disabled: null } });
+  await replay();
+  await backend.advanceMs(0);
+  expect(events().slice(2)).toMatchObject([{ data: { threshold: 30 } }]);
+});
+
+test("an edited endpoint keeps its secret, and its pending deliveries go to the new URL", async () => {
+  const { use, receiver, endpoint, path, operator, backend, signingSecret } = await subscribe();
+  receiver.state.status = 500;
+  await use(80);
+  const moved = await openReceiver();
+  const change = { url: moved.url, thresholds: [90] };
+  expect(await operator(`PATCH ${path}`, change)).toEqual({
+    status: 200,
+    endpoint: { ...endpoint, ...change },
+  });
+  await backend.advanceMs(5_000);
+  await use(10);
+  expect(moved.events(signingSecret).map(({ data }) => data["threshold"])).toEqual([80, 90]);
+
+  for (const invalid of [
+    { url: "http://example.com/" },
+    { events: [] },
+    { thresholds: [0] },
+    { secret: "x" },
+  ])
+    expect(await operator(`PATCH ${path}`, invalid)).toMatchObject({ status: 400 });
+  expect(await operator("PATCH /webhook-endpoints/unknown", {})).toMatchObject({ status: 404 });
+  expect(await operator(`PATCH ${path}`, { enabled: false })).toMatchObject({
+    endpoint: { ...change, disabled: { reason: "operator" } },
+  });
+});
+
+test.each([
+  { responds: 204, status: "delivered" },
+  { responds: 500, status: "failed" },
+])("a test event is signed and attempted once: $status", async ({ responds, status }) => {
+  const { receiver, endpoint, path, list, operator, backend, events } = await subscribe({
+    events: ["job.expired"],
+  });
+  receiver.state.status = responds;
+  const { delivery } = await operator(`POST ${path}/test`);
+  await backend.advanceMs(60_000);
+  expect(events()).toMatchObject([
+    { type: "webhook.test", data: { customer: null, endpointId: endpoint.id } },
+  ]);
+  expect(await list()).toMatchObject([{ id: delivery.id, status, attempts: 1 }]);
 });

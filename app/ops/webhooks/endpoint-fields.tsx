@@ -1,0 +1,67 @@
+import type { ReactNode } from "react";
+import { THRESHOLDS_DEFAULT, WEBHOOK_EVENTS, type WebhookEvent } from "../../../lib/webhooks/events.ts";
+import { CheckField, TextField } from "../../components/field.tsx";
+import { formText } from "../../components/form-dialog.tsx";
+
+interface EndpointSettings {
+  readonly url: string;
+  readonly events: WebhookEvent[];
+  readonly thresholds: number[];
+}
+
+const EVENT_LABELS: Readonly<Record<WebhookEvent, string>> = {
+  "usage.threshold_reached": "Usage reached a threshold",
+  "usage.limit_reached": "A limit or cap refused a request",
+  "grant.threshold_reached": "A prepaid grant is running low",
+  "statement.closed": "A cycle ended and its statement is ready",
+  "statement.corrected": "A closed statement changed",
+  "job.expired": "A job's lease expired",
+  "plan.changed": "A customer's plan changed",
+  "reminder.due": "A reminder is due",
+  "review.opened": "A review was opened",
+};
+
+/** The form fields of a new or existing endpoint. */
+export function EndpointFields({ endpoint }: { endpoint?: EndpointSettings }): ReactNode {
+  return (
+    <>
+      <TextField
+        label="URL"
+        name="url"
+        defaultValue={endpoint?.url}
+        required
+        placeholder="https://example.com/webhooks/holdfast"
+        autoComplete="off"
+      />
+      <fieldset className="flex flex-col gap-2">
+        <legend className="mb-2 text-sm font-medium">Events</legend>
+        {WEBHOOK_EVENTS.map((type) => (
+          <CheckField
+            key={type}
+            name={type}
+            label={
+              <span>
+                {EVENT_LABELS[type]} <span className="block font-mono text-xs text-muted">{type}</span>
+              </span>
+            }
+            defaultChecked={endpoint?.events.includes(type) ?? true}
+          />
+        ))}
+      </fieldset>
+      <TextField
+        label="Usage thresholds"
+        name="thresholds"
+        defaultValue={(endpoint?.thresholds ?? THRESHOLDS_DEFAULT).join(", ")}
+        hint="Whole percentages of a limit or grant, separated by commas."
+      />
+    </>
+  );
+}
+
+export function readEndpointFields(form: FormData): EndpointSettings {
+  const thresholds = formText(form, "thresholds")
+    .split(/[\s,;%]+/)
+    .filter(Boolean)
+    .map(Number);
+  return { url: formText(form, "url"), events: WEBHOOK_EVENTS.filter((type) => form.has(type)), thresholds };
+}
