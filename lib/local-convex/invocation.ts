@@ -54,6 +54,8 @@ export interface Invocation {
   waitedUntilMs: number;
   /** Resolves when every syscall issued so far is done; null while none had to wait. */
   tail: Promise<unknown> | null;
+  /** With injected latency: the reads that are waiting together, and how many more can join them. */
+  readBatch: { room: number } | null;
   hasFailedSyscall: boolean;
   /** A promise of the function that was rejected with nobody listening: it fails the function. */
   unhandled: { reason: unknown } | null;
@@ -78,6 +80,7 @@ export function newInvocation(
     syscallMs: 0,
     waitedUntilMs: 0,
     tail: null,
+    readBatch: null,
     hasFailedSyscall: false,
     unhandled: null,
     over: false,

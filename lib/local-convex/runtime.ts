@@ -83,7 +83,7 @@ export class Runtime {
     readonly timers: Timers,
     readonly stuck: StuckGuard,
     readonly random: Random,
-    /** Milliseconds each syscall of a transaction waits, to imitate a distant database. */
+    /** Milliseconds that a transaction waits for one round trip, to imitate a distant database. */
     readonly syscallLatencyMs: () => number,
     private readonly secrets: readonly string[],
     private readonly sink: ReportSink,

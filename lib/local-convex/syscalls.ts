@@ -57,7 +57,8 @@ function noteWait(runtime: Runtime, invocation: Invocation, startedMs: number): 
 
 /** Runs at once when nothing is pending, else after everything issued before. */
 function inOrder(runtime: Runtime, invocation: Invocation, op: string, args: JsonObject): Promise<string> {
-  const latencyMs = invocation.tx === null ? 0 : runtime.syscallLatencyMs();
+  const latencyMs = invocation.tx === null ? 0 : latencyOf(runtime, invocation, op);
+  const { readBatch } = invocation;
   if (invocation.tail === null && latencyMs === 0 && !MAY_WAIT.has(op)) {
     try {
       return Promise.resolve(timed(runtime, invocation, () => serveNow(runtime, invocation, op, args)));
@@ -73,6 +74,7 @@ function inOrder(runtime: Runtime, invocation: Invocation, op: string, args: Jso
     try {
       if (before !== null) await before.catch(() => undefined);
       if (latencyMs > 0) await sleep(runtime.host, latencyMs);
+      if (readBatch !== null) readBatch.room = 0;
       // A handler that threw takes nothing more with it, not even into the transaction of its caller.
       if (invocation.over) throw tooLate(invocation, op);
       return await (MAY_WAIT.has(op)
@@ -91,6 +93,23 @@ function inOrder(runtime: Runtime, invocation: Invocation, op: string, args: Jso
     () => settleTail(invocation, mine),
   );
   return mine;
+}
+
+const READS = new Set(["1.0/get", "1.0/queryStreamNext", "local/collect"]);
+/** Convex sends this many pending reads to its database together. */
+const READ_BATCH_MAX = 16;
+
+/** The modelled wait for a distant database. Inserts have none, because Convex buffers them until the commit. */
+function latencyOf(runtime: Runtime, invocation: Invocation, op: string): number {
+  const latencyMs = runtime.syscallLatencyMs();
+  if (latencyMs === 0) return 0;
+  const isRead = READS.has(op);
+  if (isRead && invocation.readBatch !== null && invocation.readBatch.room > 0) {
+    invocation.readBatch.room--;
+    return 0;
+  }
+  invocation.readBatch = isRead ? { room: READ_BATCH_MAX - 1 } : null;
+  return op === "1.0/insert" ? 0 : latencyMs;
 }
 
 function settleTail(invocation: Invocation, mine: Promise<unknown>): void {

@@ -7,6 +7,7 @@
 export const ENGINE_ONLY = [
   "account-deletion",
   "alerts",
+  "batch-conflicts",
   "clicks",
   "cycle-anchor",
   "data-export",
