@@ -1,10 +1,12 @@
 // Ledger, counters, what was sent and the provider's meter: in the end one number.
+import type { LateUsage } from "../../lib/ledger/report.ts";
 import { type Findings, grouped, sumOf } from "./findings.ts";
 import type { Remains, Row } from "./rows.ts";
 
 interface MeterRow extends Row {
   readonly agreementId: string | null;
   readonly feature: string;
+  readonly cycleStartMs: number;
 }
 
 interface ReportRow extends Row {
@@ -23,9 +25,12 @@ export function compareLedger(remains: Remains, findings: Findings): void {
   const fixed = new Map(
     remains.rows("fixedTotals").map(({ meterId, totalUnits }) => [String(meterId), Number(totalUnits)]),
   );
-  const ledger = new Map<string, number>();
+  const nameOf = (meter: Pick<MeterRow, "agreementId" | "feature" | "cycleStartMs">): string =>
+    `${meter.agreementId} ${meter.feature} ${meter.cycleStartMs}`;
+  const atProvider = new Map(remains.provider.meters.map((meter) => [nameOf(meter), meter.totalUnits]));
+  const late = lateUsageByMeter(remains);
   for (const meter of remains.rows("meters") as MeterRow[]) {
-    const { _id: id, agreementId, feature } = meter;
+    const { _id: id, agreementId } = meter;
     const units = sumOf(entries.get(id) ?? [], (row) => Number(row["units"]));
     findings.compare(
       "counters",
@@ -38,16 +43,17 @@ export function compareLedger(remains: Remains, findings: Findings): void {
       continue;
     }
     const sent = sumOf(reports.get(id) ?? [], ({ state }) => state.confirmed?.totalUnits ?? 0);
+    const name = nameOf(meter);
+    const shown = fixed.get(id) ?? atProvider.get(name) ?? 0;
+    atProvider.delete(name);
+    // A review excuses a difference only if it shows exactly these numbers.
+    const review = late.get(id);
+    const isReviewed = review?.ledgerUnits === units && review.sentUnits === sent;
+    if (isReviewed && (shown === sent || shown === review.maybeSentUnits)) continue;
     findings.compare("sent", id, units, sent);
-    const total = fixed.get(id);
-    if (total !== undefined) {
-      findings.compare("meter", id, units, total);
-      continue;
-    }
-    const name = `${agreementId} ${feature}`;
-    ledger.set(name, (ledger.get(name) ?? 0) + units);
+    findings.compare("meter", id, units, shown);
   }
-  compareMeters(ledger, remains, findings);
+  for (const [name, units] of atProvider) findings.compare("meter", name, 0, units);
   for (const { _id: id, verdict, ledgerUnits, providerUnits } of remains.rows("evidence")) {
     const isAbove = verdict === "copy_differed" && Number(providerUnits) > Number(ledgerUnits);
     if (verdict !== "over_billed" && !isAbove) continue;
@@ -62,10 +68,10 @@ export function compareLedger(remains: Remains, findings: Findings): void {
   }
 }
 
-function compareMeters(ledger: ReadonlyMap<string, number>, { provider }: Remains, findings: Findings): void {
-  const meters = grouped(provider.meters, ({ agreementId, feature }) => `${agreementId} ${feature}`);
-  for (const name of new Set([...ledger.keys(), ...meters.keys()])) {
-    const shown = sumOf(meters.get(name) ?? [], ({ totalUnits }) => totalUnits);
-    findings.compare("meter", name, ledger.get(name) ?? 0, shown);
-  }
+/** The open reviews of usage that arrived after its meter had closed. */
+export function lateUsageByMeter(remains: Remains): Map<unknown, LateUsage> {
+  const open = remains
+    .rows("reviews")
+    .filter(({ kind, status }) => kind === "late_usage" && status === "open");
+  return new Map(open.map(({ subject, late }) => [subject, late as LateUsage]));
 }

@@ -3,8 +3,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type ApiClient, createApiClient, mustCall } from "../support/api-client.mjs";
 import { CliError } from "../support/cli.mjs";
 import type { Customer } from "./client.ts";
+import { control } from "./launch.ts";
 import type { ChaosStack } from "./stack.ts";
-import { openWire, type Wire } from "./wire.ts";
 
 /** The plan with the largest limit: a run is to meet it late or never. */
 const PLAN_KEY = "customer_pro_plan";
@@ -27,12 +27,11 @@ export interface Cast {
 
 export async function openCast(stack: ChaosStack): Promise<Cast> {
   const client = createApiClient({ url: stack.url, connections: 2, timeoutMs: 30_000, retrySeconds: 30 });
-  const wire = openWire(2, 30_000);
   try {
     const customers: Customer[] = [];
     for (let number = 1; number <= CUSTOMERS; number++) {
       const email = `customer-${number}@example.com`;
-      const userId = await addUser(stack, wire, email);
+      const userId = await addUser(stack, email);
       customers.push(
         await equip(stack, client, await accountOf(stack.secrets.operatorKey, client, email), userId),
       );
@@ -40,13 +39,12 @@ export async function openCast(stack: ChaosStack): Promise<Cast> {
     const body = { name: "opened by an operator", limitUnits: FIXED_LIMIT_UNITS };
     const { account } = await mustCall(client, post("/accounts", stack.secrets.operatorKey, body));
     customers.push(await equip(stack, client, String(account.id), null));
-    const changingUserId = await addUser(stack, wire, CHANGING_EMAIL);
+    const changingUserId = await addUser(stack, CHANGING_EMAIL);
     await accountOf(stack.secrets.operatorKey, client, CHANGING_EMAIL);
     const userIds = customers.flatMap(({ userId }) => userId ?? []);
     return { customers, userIds: [...userIds, changingUserId], changingUserId };
   } finally {
     client.close();
-    wire.close();
   }
 }
 
@@ -54,22 +52,14 @@ function post(path: string, token: string, body: object) {
   return { method: "POST" as const, path, token, body };
 }
 
-async function addUser({ kindeUrl, secrets }: ChaosStack, wire: Wire, email: string): Promise<string> {
-  const reply = await wire.send({
-    method: "POST",
-    url: `${kindeUrl}/control/users`,
-    headers: { authorization: `Bearer ${secrets.kindeControlKey}` },
-    body: { givenName: "Ada", familyName: "Lovelace", email, planKey: PLAN_KEY },
-  });
-  const user = reply.kind === "answered" && reply.status === 201 ? reply.body?.["user"] : null;
-  if (typeof user !== "object" || user === null || !("id" in user)) {
-    throw new CliError(`the emulator failed to create a user: ${JSON.stringify(reply)}`);
-  }
-  return String(user.id);
+async function addUser(stack: ChaosStack, email: string): Promise<string> {
+  const body = { givenName: "Ada", familyName: "Lovelace", email, planKey: PLAN_KEY };
+  const { user } = (await control(stack, "/users", body)) as { user: { id: string } };
+  return user.id;
 }
 
 /** The account that the events about a user made. */
-export async function accountOf(token: string, client: ApiClient, email: string): Promise<string> {
+async function accountOf(token: string, client: ApiClient, email: string): Promise<string> {
   const deadlineMs = performance.now() + KNOWN_WITHIN_MS;
   while (performance.now() < deadlineMs) {
     const page = await mustCall(client, { method: "GET", path: "/accounts?limit=100", token });

@@ -112,7 +112,7 @@ export function tableOf(result: ChaosResult): string {
   ].join("\n");
 }
 
-export function verdictOf(findings: readonly Finding[]): string {
+function verdictOf(findings: readonly Finding[]): string {
   const count = (kind: FindingKind): number => findings.filter((one) => one.kind === kind).length;
   const wrong = count("wrong");
   return `${count("lost")} lost, ${count("doubled")} duplicated${wrong === 0 ? "" : `, ${wrong} wrong`}`;

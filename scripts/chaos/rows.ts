@@ -10,7 +10,7 @@ export type Row = Readonly<Record<string, unknown>> & { readonly _id: string };
 
 /** The provider's own books. */
 export interface ProviderRows {
-  /** Totals by agreement and feature, of the newest cycle that has any. */
+  /** Totals by agreement, feature and cycle. */
   readonly meters: readonly {
     readonly agreementId: string;
     readonly feature: string;
@@ -51,23 +51,29 @@ export function readRemains(dataDir: string, databases = dataDir): Remains {
 }
 
 function readTables(file: string): Map<string, Row[]> {
+  const tables = new Map<string, Row[]>();
+  visitRows(file, (table, row) => {
+    if (!tables.has(table)) tables.set(table, []);
+    tables.get(table)!.push(row);
+  });
+  return tables;
+}
+
+/** Every row of every table, oldest first. It reads through `Storage`, because ledger entries are packed. */
+export function visitRows(file: string, visit: (table: string, row: Row) => void): void {
   const storage = EngineStorage.open(file);
   try {
     const catalog = new Catalog(storage);
-    const tables = new Map<string, Row[]>();
     for (const number of catalog.tableNumbers) {
       const table = catalog.findByNumber(number);
-      if (table === null || table.isSystem) continue;
-      const rows: Row[] = [];
+      if (table === null) continue;
       for (let from: string | null = ""; from !== null;) {
         const page = storage.scanDocuments(number, from, null, "asc", PAGE_ROWS);
-        for (const [, text] of page) rows.push(JSON.parse(text) as Row);
+        for (const [, text] of page) visit(table.name, JSON.parse(text) as Row);
         const last = page.at(-1);
         from = page.length < PAGE_ROWS || last === undefined ? null : `${last[0]}\0`;
       }
-      tables.set(table.name, rows);
     }
-    return tables;
   } finally {
     storage.close();
   }

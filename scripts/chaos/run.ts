@@ -1,13 +1,8 @@
 // One run: a stack of its own, a load, kills, rest, comparison.
 import { setMaxListeners } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Chance } from "../../lib/simulator/chance.ts";
-import { ensureBuilt } from "../build/next-build.ts";
-import { Children } from "../stack/children.ts";
-import { ROOT } from "../support/root.ts";
-import { onStopSignal } from "../stack/stop-signals.ts";
 import type { Load } from "./client.ts";
 import { followLinks } from "./clicks.ts";
 import { compare } from "./compare.ts";
@@ -15,12 +10,13 @@ import { makeEvents } from "./events.ts";
 import { runJobs } from "./jobs.ts";
 import { emptyJournal } from "./journal.ts";
 import { type Kill, killAndRestart } from "./killer.ts";
+import { withStack } from "./launch.ts";
 import { type Cast, openCast } from "./open.ts";
 import { operate } from "./operator.ts";
 import { type ChaosResult, countKinds, linesOf } from "./report.ts";
 import { readRemains } from "./rows.ts";
 import { settle } from "./settle.ts";
-import { ChaosStack, PARTS } from "./stack.ts";
+import type { ChaosStack } from "./stack.ts";
 import { openWire } from "./wire.ts";
 import { Workers } from "./workers.ts";
 
@@ -39,20 +35,10 @@ export interface ChaosOptions {
 }
 
 /** Throws CliError when the stack does not start, does not start again, or a part of it ends by itself. */
-export async function runChaos({ kills, seed, keepsData, say }: ChaosOptions): Promise<ChaosResult> {
-  await ensureBuilt(ROOT, new Children(ROOT));
-  const dataDir = mkdtempSync(join(tmpdir(), "holdfast-chaos-"));
-  const stack = await ChaosStack.prepare(dataDir);
-  let isKept = true;
-  const endListening = onStopSignal((exitCode) => {
-    void stack.abort().then(() => {
-      rmSync(dataDir, { recursive: true, force: true });
-      process.exit(exitCode);
-    });
-  });
-  try {
-    stack.start(PARTS);
-    await stack.ready(PARTS);
+export function runChaos({ kills, seed, keepsData, say }: ChaosOptions): Promise<ChaosResult> {
+  const isKept = ({ findings }: Pick<ChaosResult, "findings">): boolean => keepsData || findings.length > 0;
+  const run = async (stack: ChaosStack): Promise<ChaosResult> => {
+    const { dataDir } = stack;
     const cast = await openCast(stack);
     const startedMs = performance.now();
     const { journal, done, cutOff } = await hammer(stack, cast, { kills, seed, say });
@@ -62,8 +48,8 @@ export async function runChaos({ kills, seed, keepsData, say }: ChaosOptions): P
     await stack.stop();
     const remains = readRemains(dataDir);
     const findings = compare(journal, remains, lastWords);
-    isKept = keepsData || findings.length > 0;
-    if (isKept) writeFileSync(join(dataDir, "journal.json"), JSON.stringify(journal, journalValue, 2));
+    if (isKept({ findings }))
+      writeFileSync(join(dataDir, "journal.json"), JSON.stringify(journal, journalValue, 2));
     return {
       seed,
       kills: done.length,
@@ -74,12 +60,8 @@ export async function runChaos({ kills, seed, keepsData, say }: ChaosOptions): P
       lines: linesOf(journal, remains.provider, findings),
       findings,
     };
-  } finally {
-    await stack.stop();
-    endListening();
-    if (isKept) console.error(`the run's data is in ${dataDir}`);
-    else rmSync(dataDir, { recursive: true, force: true });
-  }
+  };
+  return withStack("chaos", {}, run, isKept);
 }
 
 /** The load and the kills, until the kills are done and the load has ended what it began. */

@@ -1,11 +1,7 @@
 // After the load: waits until the stack, left alone but for a sweep and a report now and then, has come to rest.
-import { mkdirSync, rmSync } from "node:fs";
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createApiClient, mustCall } from "../support/api-client.mjs";
-import { EMULATOR_FILE, ENGINE_FILE } from "../backup/files.ts";
-import { CliError } from "../support/cli.mjs";
-import { backupKeyOf } from "../stack/processes.ts";
+import { control, copyDatabases } from "./launch.ts";
 import type { Cast } from "./open.ts";
 import { readRemains, type Remains } from "./rows.ts";
 import type { ChaosStack } from "./stack.ts";
@@ -36,13 +32,13 @@ export async function settle(stack: ChaosStack, cast: Cast): Promise<LastWords> 
   const token = stack.secrets.operatorKey;
   const call = (path: string, body: object) => mustCall(client, { method: "POST", path, token, body });
   try {
-    await setWebhookScale(stack);
+    await control(stack, "/webhooks/scale", { scale: WEBHOOK_SCALE_AT_REST });
     const deadlineMs = performance.now() + REST_WITHIN_MS;
     let waiting: string | null;
     for (;;) {
       await mustCall(client, { method: "POST", path: "/ops/sweep", token });
       await call("/ops/report", {});
-      waiting = whatWaits(await copyRemains(stack));
+      waiting = whatWaits(readRemains(stack.dataDir, await copyDatabases(stack)));
       if (waiting === null || performance.now() > deadlineMs) break;
       await sleep(LOOK_EVERY_MS);
     }
@@ -79,28 +75,4 @@ export function whatWaits(remains: Remains): string | null {
   if (marks > 0) return `${marks} meters to report`;
   const leases = remains.rows("reports").filter(({ leaseExpiresAtMs }) => leaseExpiresAtMs !== null).length;
   return leases > 0 ? `${leases} meter reports in flight` : null;
-}
-
-async function setWebhookScale({ kindeUrl, secrets }: ChaosStack): Promise<void> {
-  await post(`${kindeUrl}/control/webhooks/scale`, secrets.kindeControlKey, { scale: WEBHOOK_SCALE_AT_REST });
-}
-
-/** Copies both databases while their processes run, and reads the copies. */
-async function copyRemains(stack: ChaosStack): Promise<Remains> {
-  const folder = join(stack.dataDir, "look");
-  rmSync(folder, { recursive: true, force: true });
-  mkdirSync(folder);
-  const { secrets, convexUrl, kindeUrl } = stack;
-  await post(`${convexUrl}/api/backup`, backupKeyOf(secrets), { file: join(folder, ENGINE_FILE) });
-  await post(`${kindeUrl}/control/backup`, secrets.kindeControlKey, { file: join(folder, EMULATOR_FILE) });
-  return readRemains(stack.dataDir, folder);
-}
-
-async function post(url: string, key: string, body: object): Promise<void> {
-  const response = await fetch(url, {
-    method: "POST",
-    headers: { authorization: `Bearer ${key}`, "content-type": "application/json" },
-    body: JSON.stringify(body),
-  });
-  if (!response.ok) throw new CliError(`${url} returned ${response.status}: ${await response.text()}`);
 }

@@ -10,7 +10,8 @@ import { ROOT } from "../support/root.ts";
 import { openDataDir } from "../stack/data-dir.ts";
 import { openSecrets, type Secrets } from "../stack/secrets.ts";
 import { emulatorSpec, engineSpec, webSpec } from "../stack/processes.ts";
-import { freePorts } from "../support/temp/stack.ts";
+import { freePorts, type Ports } from "../support/temp/stack.ts";
+import { prepareClock } from "../stack/test-clock.ts";
 import { waitHealthy } from "../stack/wait-healthy.ts";
 
 const HOST = "127.0.0.1";
@@ -31,7 +32,14 @@ interface Part {
   ended: Promise<void>;
 }
 
-/** The stack under test. Killed parts come back through the supervisor's own restart loop. */
+export interface StackOptions {
+  /** Runs on a clock that `Pace` can move. */
+  readonly hasTestClock?: boolean;
+  /** Added to the environment of every process. */
+  readonly env?: Readonly<Record<string, string>>;
+}
+
+/** The stack of the crash and soak tests. Killed parts come back through the supervisor's own restart loop. */
 export class ChaosStack {
   readonly url: string;
   readonly convexUrl: string;
@@ -40,12 +48,15 @@ export class ChaosStack {
   readonly dataDir: string;
   readonly #parts: Readonly<Record<PartName, Part>>;
   readonly #logDir: string;
+  readonly #env: StackOptions["env"];
   readonly #stopping = new AbortController();
   readonly #killed = new WeakSet<ChildProcess>();
   readonly #dead = new Set<PartName>();
 
-  private constructor(dataDir: string, ports: { port: number; convexPort: number; kindePort: number }) {
+  private constructor(dataDir: string, ports: Ports, options: StackOptions) {
     openDataDir(dataDir);
+    const clockFile = prepareClock(dataDir, options.hasTestClock === true, Date.now());
+    this.#env = options.env;
     const { port, convexPort, kindePort } = ports;
     const secrets = openSecrets(dataDir);
     const env = { KINDE_EMULATOR_WEBHOOK_TIME_SCALE: WEBHOOK_TIME_SCALE };
@@ -56,13 +67,13 @@ export class ChaosStack {
       emulator: emulatorSpec({
         dataFile: join(dataDir, "kinde.sqlite"),
         port: kindePort,
-        clockFile: null,
+        clockFile,
         env: kinde.emulator?.env ?? {},
       }),
       engine: engineSpec({
         dataFile: join(dataDir, "convex.sqlite"),
         port: convexPort,
-        clockFile: null,
+        clockFile,
         secrets,
         kindeEnv: kinde.functionsEnv,
         shortUrl,
@@ -77,7 +88,7 @@ export class ChaosStack {
         shortUrl,
         spoolDir: join(dataDir, "spool"),
         spoolFsync: false,
-        clockFile: null,
+        clockFile,
         dev: false,
       }),
     };
@@ -100,8 +111,8 @@ export class ChaosStack {
   }
 
   /** Prepares a stack on free ports. Nothing runs yet. */
-  static async prepare(dataDir: string): Promise<ChaosStack> {
-    return new ChaosStack(dataDir, await freePorts());
+  static async prepare(dataDir: string, options: StackOptions): Promise<ChaosStack> {
+    return new ChaosStack(dataDir, await freePorts(), options);
   }
 
   /** Starts parts without waiting for them. */
@@ -135,6 +146,14 @@ export class ChaosStack {
   async respawned(names: readonly PartName[]): Promise<void> {
     const isWaiting = (name: PartName) => this.#parts[name].process === null && !this.#dead.has(name);
     while (names.some(isWaiting)) await sleep(10);
+  }
+
+  /** The id of each running process, by its name in the logs. */
+  pids(): Record<string, number> {
+    const running = Object.values(this.#parts).flatMap(({ spec, process }): [string, number][] =>
+      process?.pid === undefined ? [] : [[spec.name, process.pid]],
+    );
+    return Object.fromEntries(running);
   }
 
   /** Kills everything for good. */
@@ -176,7 +195,7 @@ export class ChaosStack {
     const log = openSync(join(this.#logDir, `${spec.name}.log`), "a", 0o600);
     const child = spawn(process.execPath, spec.args, {
       cwd: ROOT,
-      env: { ...process.env, ...spec.env },
+      env: { ...process.env, ...this.#env, ...spec.env },
       // Stdin is a pipe that closes with us: no part outlives its run, however that ended.
       stdio: ["pipe", log, log],
       detached: true,

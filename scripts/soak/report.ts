@@ -2,7 +2,6 @@
 import { columns } from "../support/progress.mjs";
 import type { RunStamp } from "../support/results.ts";
 import { rounded } from "../support/statistics.mjs";
-import type { Answered } from "./load.ts";
 import type { Growth } from "./growth.ts";
 
 export interface SoakResult extends RunStamp {
@@ -13,7 +12,7 @@ export interface SoakResult extends RunStamp {
   readonly days: number;
   readonly scale: number;
   readonly rounds: number;
-  readonly answered: Answered;
+  readonly answered: Readonly<Record<"jobs" | "refused" | "clicks" | "reminders", number>>;
   readonly meters: number;
   /** Those that differ by late usage that a person was told of. */
   readonly lateMeters: number;
@@ -41,10 +40,10 @@ function cellsOf({ name, first, second, last, max, rule, isLeak }: Growth): stri
 
 export function headline(result: SoakResult): string[] {
   const { minutes, days, scale, rounds, answered, meters, lateMeters, budgets, answerMs, faults } = result;
-  const { jobs, refused, repeated, clicks, reminders, failed } = answered;
+  const { jobs, refused, clicks, reminders } = answered;
   return [
     `${rounded(days)} days in ${rounded(minutes)} minutes (scale ${scale}), ${rounds} rounds of work`,
-    `${jobs} jobs started, ${refused} refused, ${repeated} starts retried, ${clicks} clicks, ${reminders} reminders, ${failed} failed`,
+    `${jobs} jobs started, ${refused} refused, ${clicks} clicks, ${reminders} reminders`,
     `${budgets} budgets audited, ${meters} meters: ledger = counters = sent = meter, except ${lateMeters} with late usage under review`,
     `/api/health latency: ${rounded(answerMs.first)} ms in the first quarter, ${rounded(answerMs.last)} ms in the last`,
     faults.length === 0 ? "no leaks found, and all totals match" : `${faults.length} failures`,

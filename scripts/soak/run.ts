@@ -6,17 +6,24 @@ import { type ApiClient, createApiClient, mustCall } from "../support/api-client
 import { CliError } from "../support/cli.mjs";
 import { callAsOperator } from "../support/convex-call.ts";
 import { progressBar } from "../support/progress.mjs";
-import { openSecrets } from "../stack/secrets.ts";
 import { median, rounded } from "../support/statistics.mjs";
-import type { TempStack } from "../support/temp/stack.ts";
-import { faultsOf, isToldLate, readBooks } from "./books.ts";
-import { changePlan, openTenants, type Tenant } from "./customers.ts";
+import { Chance } from "../../lib/simulator/chance.ts";
+import { followLinks } from "../chaos/clicks.ts";
+import type { Load } from "../chaos/client.ts";
+import { lateUsageByMeter } from "../chaos/compare-ledger.ts";
+import { runJobs } from "../chaos/jobs.ts";
+import { emptyJournal } from "../chaos/journal.ts";
+import { control, copyDatabases } from "../chaos/launch.ts";
+import type { Cast } from "../chaos/open.ts";
+import { readRemains } from "../chaos/rows.ts";
+import type { ChaosStack } from "../chaos/stack.ts";
+import { openWire } from "../chaos/wire.ts";
+import { compareSoak } from "./compare.ts";
 import { growthOf, type Sample } from "./growth.ts";
-import { Load } from "./load.ts";
 import { Pace } from "./pace.ts";
 import type { SoakResult } from "./report.ts";
-import { countRows, overdueMs, withCopies } from "./rows.ts";
-import { measureFiles, measureProcesses, type Processes, processesOf } from "./watch.ts";
+import { measureRows } from "./rows.ts";
+import { measureFiles, measureProcesses } from "./watch.ts";
 
 const ROUND_MS = SECOND_MS;
 const LOOK_EVERY_MS = 10 * SECOND_MS;
@@ -25,7 +32,11 @@ const COUNT_EVERY_LOOKS = 3;
 const TELL_EVERY_LOOKS = 6;
 const PLAN_CHANGE_EVERY_ROUNDS = 40;
 const LAB_EVERY_ROUNDS = 30;
-const COUNT = { customers: 3, fixed: 2 };
+const REMINDER_EVERY_ROUNDS = 5;
+/** New work starts for this long in each round, and ends before the clock jumps. */
+const LOAD_MS = 400;
+const LANES = { jobs: 2, clicks: 6 };
+const PLANS = ["customer_starter_plan", "customer_pro_plan", "customer_free_plan"] as const;
 const LAB = { jobs: 3, units: 40, limitUnits: 80, steps: 2, stepMs: 20 };
 /** Rows go with the run of the worker that follows, an hour and a jump later at most; more is a fault. */
 const LATE_ROWS_MS = 2 * HOUR_MS;
@@ -41,40 +52,37 @@ const HEALTH = "answer of /api/health, ms";
 export class Soak {
   private readonly client: ApiClient;
   private readonly pace: Pace;
-  private readonly processes: Processes;
+  private readonly journal = emptyJournal();
+  private readonly chance = new Chance(1);
   private readonly samples: Sample[] = [];
   private readonly overdueMs: Record<string, number> = {};
   private readonly startedMs = performance.now();
   private rounds = 0;
+  private reminders = 0;
   private longestJumpMs = 0;
 
   constructor(
-    private readonly stack: TempStack,
-    private readonly dataDir: string,
+    private readonly stack: ChaosStack,
+    private readonly cast: Cast,
     private readonly options: { readonly minutes: number; readonly scale: number },
   ) {
     // Every call has a key, or does the same when it is done again.
     const patience = { timeoutMs: 60_000, retrySeconds: 60 };
     this.client = createApiClient({ url: stack.url, connections: 8, ...patience });
-    this.pace = new Pace(dataDir);
-    this.processes = processesOf(stack.pid);
+    this.pace = new Pace(stack.dataDir);
   }
 
   async run(): Promise<SoakResult> {
-    const tenants = await openTenants(this.stack, this.client, COUNT);
-    const load = new Load(this.stack, this.client, tenants);
     const fromMs = this.pace.nowMs();
     try {
-      await this.work(load, tenants);
+      await this.work();
       await this.rest();
       await this.look(true);
       const { budgets, repaired } = await this.operate("/ops/audit", {});
-      const books = await withCopies(this.dataDir, readBooks);
-      load.end();
-      const { answered } = load;
+      const remains = readRemains(this.stack.dataDir, await copyDatabases(this.stack));
       const growth = growthOf(this.samples);
       const faults = [
-        ...faultsOf(books, answered),
+        ...compareSoak(this.journal, this.reminders, remains),
         ...growth.filter(({ isLeak }) => isLeak).map(({ name, rule }) => `${name} grew: ${rule}`),
         ...Object.entries(this.overdueMs)
           .filter(([, ms]) => ms > LATE_ROWS_MS + this.longestJumpMs)
@@ -83,7 +91,6 @@ export class Soak {
               `${table}: a row was kept ${rounded(ms / HOUR_MS)} hours past its retention limit`,
           ),
         ...(repaired === 0 ? [] : [`the audit repaired ${Number(repaired)} budgets`]),
-        ...(answered.failed === 0 ? [] : [`${answered.failed} calls failed`]),
       ];
       const health = this.samples.map(({ values }) => values[HEALTH]!);
       const quarter = Math.max(1, Math.floor(health.length / 4));
@@ -94,10 +101,10 @@ export class Soak {
         days: (this.pace.nowMs() - fromMs) / DAY_MS,
         scale: this.options.scale,
         rounds: this.rounds,
-        answered,
-        meters: books.meters.length,
-        lateMeters: books.meters.filter(isToldLate).length,
-        reviews: books.reviews,
+        answered: this.answered,
+        meters: remains.rows("meters").filter(({ agreementId }) => agreementId !== null).length,
+        lateMeters: lateUsageByMeter(remains).size,
+        reviews: remains.rows("reviews").map(({ kind, detail }) => `${String(kind)}: ${String(detail)}`),
         budgets: Number(budgets),
         growth: growth.filter(({ name }) => name !== HEALTH),
         overdueHours: Object.fromEntries(
@@ -111,6 +118,17 @@ export class Soak {
     }
   }
 
+  private get answered(): SoakResult["answered"] {
+    const { jobs, clicks } = this.journal;
+    const refused = jobs.filter((job) => job.refused).length;
+    return {
+      jobs: jobs.filter(({ admitted }) => admitted !== null).length,
+      refused,
+      clicks: clicks.length,
+      reminders: this.reminders,
+    };
+  }
+
   private get realMs(): number {
     return performance.now() - this.startedMs;
   }
@@ -120,22 +138,24 @@ export class Soak {
     return (this.options.scale - 1) * realMs;
   }
 
-  private async work(load: Load, tenants: readonly Tenant[]): Promise<void> {
+  private async work(): Promise<void> {
     const endMs = this.options.minutes * MINUTE_MS;
     const bar = progressBar(this.options.minutes * 60);
-    let ends = await this.cycleEnds(tenants);
+    let ends = await this.cycleEnds();
     let lookDueMs = 0;
     while (this.realMs < endMs) {
       const roundMs = performance.now();
       if (this.realMs >= lookDueMs) {
         await this.look(this.samples.length % COUNT_EVERY_LOOKS === 0);
         lookDueMs += LOOK_EVERY_MS;
-        if (this.samples.length % TELL_EVERY_LOOKS === 0) this.tell(load);
+        if (this.samples.length % TELL_EVERY_LOOKS === 0) this.tell();
       }
-      await load.round(this.rounds, this.pace.nowMs());
+      const [dead] = this.stack.dead();
+      if (dead !== undefined) throw new CliError(`${dead} exited unexpectedly`);
+      await this.sendLoad();
+      if (this.rounds % REMINDER_EVERY_ROUNDS === 0) await this.addReminder();
       if (this.rounds % LAB_EVERY_ROUNDS === 0) await this.startLabs();
-      if (this.rounds % PLAN_CHANGE_EVERY_ROUNDS === PLAN_CHANGE_EVERY_ROUNDS - 1)
-        await this.changePlans(tenants);
+      if (this.rounds % PLAN_CHANGE_EVERY_ROUNDS === PLAN_CHANGE_EVERY_ROUNDS - 1) await this.changePlans();
       this.rounds += 1;
       bar.show(Math.round(this.realMs / SECOND_MS), new Date(this.pace.nowMs()).toISOString());
       await sleep(Math.max(0, ROUND_MS - (performance.now() - roundMs)));
@@ -147,14 +167,42 @@ export class Soak {
       }
       await this.operate("/ops/report", {});
       await this.pace.passEnds(ends.firstMs, ends.lastMs);
-      ends = await this.cycleEnds(tenants);
+      ends = await this.cycleEnds();
     }
     bar.clear();
   }
 
-  private async cycleEnds(tenants: readonly Tenant[]): Promise<{ firstMs: number; lastMs: number }> {
+  /** On new connections: an idle one may just have been closed, and a click is never sent twice. */
+  private async sendLoad(): Promise<void> {
+    const { journal, chance, rounds } = this;
+    const { customers } = this.cast;
+    const wire = openWire(LANES.jobs + LANES.clicks, MINUTE_MS);
+    const load: Load = {
+      apiUrl: `${this.stack.url}/api/v1`,
+      wire,
+      journal,
+      stopping: AbortSignal.timeout(LOAD_MS),
+    };
+    const lanes = (count: number, run: typeof runJobs): Promise<void>[] =>
+      Array.from({ length: count }, (_, lane) => run(load, chance, rounds * count + lane, customers));
+    const clicksBefore = journal.clicks.length;
+    await Promise.all([...lanes(LANES.jobs, runJobs), ...lanes(LANES.clicks, followLinks)]);
+    wire.close();
+    // Nothing is killed here, so every click must be redirected.
+    for (const { referrer, answered } of journal.clicks.slice(clicksBefore))
+      if (!answered) journal.strange.push(`${referrer}: the click was not redirected`);
+  }
+
+  private async addReminder(): Promise<void> {
+    const { token } = this.chance.pick(this.cast.customers);
+    const body = { key: `soak-${this.rounds}`, text: "soak", dueAtMs: this.pace.nowMs() + HOUR_MS };
+    const { status } = await this.client.call({ method: "POST", path: "/reminders", token, body });
+    if (status === 201 || status === 200) this.reminders += 1;
+  }
+
+  private async cycleEnds(): Promise<{ firstMs: number; lastMs: number }> {
     const ends: number[] = [];
-    for (const { token } of tenants) {
+    for (const { token } of this.cast.customers) {
       const { cycle } = await mustCall(this.client, { method: "GET", path: "/usage", token });
       ends.push((cycle as { endMs: number }).endMs);
     }
@@ -162,16 +210,18 @@ export class Soak {
   }
 
   /** A meter takes no more once its agreement has ended, so what belongs to it is sent before. */
-  private async changePlans(tenants: readonly Tenant[]): Promise<void> {
+  private async changePlans(): Promise<void> {
     await this.drained();
     await this.operate("/ops/report", {});
-    for (const [index, tenant] of tenants.entries())
-      await changePlan(this.stack, tenant, this.rounds + index);
+    for (const [index, userId] of this.cast.userIds.entries())
+      await control(this.stack, `/users/${userId}/plan`, {
+        planKey: PLANS[(this.rounds + index) % PLANS.length],
+      });
     await sleep(REST_MS);
   }
 
   private async startLabs(): Promise<void> {
-    const secrets = openSecrets(this.dataDir);
+    const { secrets } = this.stack;
     const signal = AbortSignal.timeout(MINUTE_MS);
     await callAsOperator(this.stack.convexUrl, "mutation", "lab:start", LAB, secrets, signal);
     await callAsOperator(this.stack.convexUrl, "mutation", "engineRoom:start", {}, secrets, signal);
@@ -179,7 +229,11 @@ export class Soak {
 
   /** Until the ledger has every click that was answered. */
   private async drained(): Promise<void> {
-    for (let waitedMs = 0; measureFiles(this.dataDir)["spool segments"] !== 0; waitedMs += DRAIN_LOOK_MS) {
+    for (
+      let waitedMs = 0;
+      measureFiles(this.stack.dataDir)["spool segments"] !== 0;
+      waitedMs += DRAIN_LOOK_MS
+    ) {
       if (waitedMs > DRAIN_MS_MAX)
         throw new CliError("timed out waiting for redirected clicks to reach the ledger");
       await sleep(DRAIN_LOOK_MS);
@@ -199,14 +253,17 @@ export class Soak {
   }
 
   private async operate(path: string, body: object): Promise<Record<string, unknown>> {
-    const token = this.stack.operatorKey;
+    const token = this.stack.secrets.operatorKey;
     return (await mustCall(this.client, { method: "POST", path, token, body })) as Record<string, unknown>;
   }
 
-  private tell({ answered }: Load): void {
+  private tell(): void {
+    const { answered } = this;
     const { values = {} } = this.samples.at(-1) ?? {};
     const megabytes = (name: string) => `${Math.round(values[name] ?? 0)} MB`;
-    const memory = Object.keys(this.processes).map((name) => `${name} ${megabytes(`memory of ${name}, MB`)}`);
+    const memory = Object.keys(this.stack.pids()).map(
+      (name) => `${name} ${megabytes(`memory of ${name}, MB`)}`,
+    );
     const day = new Date(this.pace.nowMs()).toISOString().slice(0, 10);
     const work = `${answered.jobs} jobs, ${answered.clicks} clicks, database ${megabytes("database, MB")}`;
     console.log(`${Math.round(this.realMs / MINUTE_MS)} min, ${day}: ${work}; ${memory.join(", ")}`);
@@ -216,14 +273,12 @@ export class Soak {
     const askedMs = performance.now();
     await (await fetch(`${this.stack.url}/api/health`)).arrayBuffer();
     const values: Record<string, number> = { [HEALTH]: performance.now() - askedMs };
-    Object.assign(values, measureProcesses(this.processes), measureFiles(this.dataDir));
+    Object.assign(values, measureProcesses(this.stack.pids()), measureFiles(this.stack.dataDir));
     if (withRows) {
-      await withCopies(this.dataDir, (copies) => {
-        Object.assign(values, countRows(copies));
-        for (const [table, ms] of Object.entries(overdueMs(copies, this.pace.nowMs()))) {
-          this.overdueMs[table] = Math.max(this.overdueMs[table] ?? -Infinity, ms);
-        }
-      });
+      const { counts, overdueMs } = measureRows(await copyDatabases(this.stack), this.pace.nowMs());
+      Object.assign(values, counts);
+      for (const [table, ms] of Object.entries(overdueMs))
+        this.overdueMs[table] = Math.max(this.overdueMs[table] ?? -Infinity, ms);
     }
     this.samples.push({ atSeconds: Math.round(this.realMs / SECOND_MS), values });
   }

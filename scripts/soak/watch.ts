@@ -3,39 +3,16 @@ import { existsSync, readdirSync, readFileSync, readlinkSync, statSync } from "n
 import { join } from "node:path";
 import { EMULATOR_FILE, ENGINE_FILE, SPOOL_FOLDER } from "../backup/files.ts";
 import { CliError } from "../support/cli.mjs";
-import { ENGINE_BUNDLE, SERVE_FILE } from "../build/serve-bundle.ts";
-import { EMULATOR, ENGINE, WEB } from "../stack/processes.ts";
 
-/** What the command line of each process has in it. */
-const MARKS: readonly (readonly [name: string, mark: string])[] = [
-  [ENGINE, ENGINE_BUNDLE],
-  [EMULATOR, "lib/kinde-emulator/main.ts"],
-  [WEB, SERVE_FILE],
-];
-const SUPERVISOR = "supervisor";
 const PAGE_KB_FIELD = /^VmRSS:\s+(\d+) kB/m;
-
-export type Processes = Readonly<Record<string, number>>;
 
 /** Throws CliError where the system has no /proc. */
 export function requireProc(): void {
   if (!existsSync("/proc/self/status")) throw new CliError("the soak test requires /proc; run it on Linux");
 }
 
-/** Process ids by name, of a stack whose supervisor has this one. */
-export function processesOf(supervisorPid: number): Processes {
-  const found: Record<string, number> = { [SUPERVISOR]: supervisorPid };
-  const children = readFileSync(`/proc/${supervisorPid}/task/${supervisorPid}/children`, "utf8").trim();
-  for (const pid of children.split(" ").map(Number)) {
-    const command = readFileSync(`/proc/${pid}/cmdline`, "utf8");
-    const name = MARKS.find(([, mark]) => command.includes(mark))?.[0];
-    if (name !== undefined) found[name] = pid;
-  }
-  return found;
-}
-
 /** Megabytes and open files of each process. */
-export function measureProcesses(processes: Processes): Record<string, number> {
+export function measureProcesses(processes: Readonly<Record<string, number>>): Record<string, number> {
   const measured: Record<string, number> = {};
   for (const [name, pid] of Object.entries(processes)) {
     const [, kb = "0"] = PAGE_KB_FIELD.exec(readFileSync(`/proc/${pid}/status`, "utf8")) ?? [];

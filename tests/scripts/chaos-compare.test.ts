@@ -47,7 +47,7 @@ describe("a planted loss is found:", () => {
     ["a click", "lost click https://chaos.example/run/0/2", (world) => void world.tables["entries"]!.pop()],
     ["a counter", "lost counters clicks", (world) => void world.tables["shards"]!.pop()],
     ["a report", "lost sent tokens", (world) => void world.tables["reports"]!.shift()],
-    ["units at the meter", "lost meter ag_1 clicks", (world) => void world.provider.meters.pop()],
+    ["units at the meter", "lost meter clicks", (world) => void world.provider.meters.pop()],
     ["an event at the provider", "lost told event event_paid", (world) => void world.provider.events.pop()],
     ["a webhook", "lost webhook event_paid", (world) => void world.tables["inboxEvents"]!.pop()],
     ["a receipt", "lost receipt event_paid", (world) => void world.tables["receipts"]!.pop()],
@@ -103,7 +103,7 @@ describe("a planted doubling is found:", () => {
     ["the total of a link", "doubled total of a link link1", twice("linkTotals")],
     [
       "units at the meter",
-      "doubled meter ag_1 tokens",
+      "doubled meter tokens",
       ({ provider }) => void (provider.meters[0]!.totalUnits = 60),
     ],
     [

@@ -103,8 +103,8 @@ export function smallWorld(): SmallWorld {
         click(2),
       ],
       meters: [
-        { _id: "tokens", agreementId: "ag_1", feature: "tokens" },
-        { _id: "clicks", agreementId: "ag_1", feature: "clicks" },
+        { _id: "tokens", agreementId: "ag_1", feature: "tokens", cycleStartMs: 0 },
+        { _id: "clicks", agreementId: "ag_1", feature: "clicks", cycleStartMs: 0 },
       ],
       shards: [
         { _id: "shard1", meterId: "tokens", units: 30 },

@@ -1,0 +1,33 @@
+// The crash test's comparison, less what months of plan changes, retention and lab runs make inapplicable.
+import { compareClicks } from "../chaos/compare-clicks.ts";
+import { compareJobs } from "../chaos/compare-jobs.ts";
+import { compareLedger } from "../chaos/compare-ledger.ts";
+import { Findings } from "../chaos/findings.ts";
+import type { Journal } from "../chaos/journal.ts";
+import type { Remains } from "../chaos/rows.ts";
+import { whatWaits } from "../chaos/settle.ts";
+
+/** One line for each difference between what was acknowledged and what is stored. */
+export function compareSoak(journal: Journal, reminderCount: number, stored: Remains): string[] {
+  const labs = new Set<unknown>(
+    stored.rows("accounts").flatMap(({ _id, source }) => (source === "lab" ? _id : [])),
+  );
+  const remains: Remains = {
+    ...stored,
+    // Today's limits say nothing about usage under earlier plans.
+    rows: (table) =>
+      table === "limits" ? [] : stored.rows(table).filter(({ accountId }) => !labs.has(accountId)),
+  };
+  const findings = new Findings();
+  compareJobs(journal.jobs, remains, findings);
+  compareClicks(journal.clicks, remains, findings);
+  compareLedger(remains, findings);
+  findings.compare("reminders", "in the end", reminderCount, remains.rows("reminders").length);
+  const waiting = whatWaits(remains);
+  if (waiting !== null) findings.wrong("rest", "in the end", `${waiting} still pending`);
+  if (remains.rows("meters").length === 0) findings.wrong("meters", "in the end", "there is none to compare");
+  return [
+    ...journal.strange,
+    ...findings.all.map(({ kind, what, id, detail }) => `${kind}: ${what} ${id}: ${detail}`),
+  ];
+}

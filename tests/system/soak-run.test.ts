@@ -1,0 +1,17 @@
+import { expect, test } from "vitest";
+import { PACK_ROWS } from "../../lib/local-convex/packs.ts";
+import { lastLine, runScript } from "../scripts/run-script.ts";
+
+test.skipIf(process.platform !== "linux")(
+  "a short soak finishes with matching totals",
+  { timeout: 5 * 60_000 },
+  async () => {
+    const run = await runScript(["--import", "tsx", "scripts/soak.ts", "--minutes", "0.25", "--json"]);
+    expect(run).toMatchObject({ stderr: "", status: 0 });
+    const { faults, answered } = JSON.parse(lastLine(run.stdout));
+    expect(faults).toEqual([]);
+    expect(answered.jobs).toBeGreaterThan(0);
+    // Enough entries that some are packed.
+    expect(answered.clicks).toBeGreaterThan(PACK_ROWS);
+  },
+);
