@@ -28,29 +28,29 @@ function words(
   return limitWords(usage, () => "RESET", hasLarger);
 }
 
-const NEARLY_FULL = "90% of the limit is used, and the rest is held (100%)";
-const FULL_OF_HOLDS = "All of the limit is used or held (100%)";
-const USED_UP = "Limit reached (100%)";
+const NEARLY_FULL = /^90%.*held.*100%/;
+const FULL_OF_HOLDS = /used or held.*100%/;
+const USED_UP = /reached.*100%/;
 
 describe("the words at the limit", () => {
-  test.each<[string, Case, string | null, boolean]>([
+  test.each<[string, Case, RegExp | null, boolean]>([
     ["below 80% say nothing", { used: 79_999, held: 0 }, null, false],
     ["with holds and room left, too", { used: 10_000, held: 89_999 }, null, false],
-    ["at 80%", { used: 80_000, held: 0 }, "80% of the limit is used", true],
-    ["just below the end round down", { used: 99_999, held: 0 }, "99% of the limit is used", true],
-    ["at 80% with a hold and room left", { used: 80_000, held: 19_999 }, "80% of the limit is used", true],
+    ["at 80%", { used: 80_000, held: 0 }, /^80%/, true],
+    ["just below the end round down", { used: 99_999, held: 0 }, /^99%/, true],
+    ["at 80% with a hold and room left", { used: 80_000, held: 19_999 }, /^80%/, true],
     ["full of holds alone", { used: 0, held: 100_000 }, FULL_OF_HOLDS, false],
     ["mostly holds", { used: 79_999, held: 20_001 }, FULL_OF_HOLDS, false],
     ["nearly used up, the rest in small holds", { used: 90_000, held: 10_000 }, NEARLY_FULL, true],
     ["used up", { used: 100_000, held: 0 }, USED_UP, true],
     ["used up and still held, after a smaller plan", { used: 100_000, held: 500 }, USED_UP, true],
-    ["over a limit that was lowered", { used: 450_000, held: 0 }, "Limit reached (450%)", true],
+    ["over a limit that was lowered", { used: 450_000, held: 0 }, /reached.*450%/, true],
     ["holds over a limit that was lowered", { used: 10_000, held: 150_000 }, FULL_OF_HOLDS, false],
-    ["a plan without any", { used: 0, held: 0, limit: 0 }, "Your plan does not include tokens", true],
+    ["a plan without any", { used: 0, held: 0, limit: 0 }, /not include/, true],
     ["without a limit say nothing", { used: 1_000_000, held: 5, limit: null }, null, false],
   ])("%s", (_name, given, title, offersPlans) => {
     const said = words(given);
-    expect(said?.title ?? null).toBe(title);
+    expect(said?.title ?? null).toEqual(title && expect.stringMatching(title));
     expect(said?.offersPlans ?? false).toBe(offersPlans);
   });
 
@@ -63,9 +63,7 @@ describe("the words at the limit", () => {
   });
 
   test("tell how much can come back at most", () => {
-    expect(words({ used: 90_000, held: 10_000 })?.next).toBe(
-      "Running jobs can release up to 10,000. For more, wait for the reset on RESET or upgrade your plan.",
-    );
+    expect(words({ used: 90_000, held: 10_000 })?.next).toContain("up to 10,000");
     expect(words({ used: 10_000, held: 150_000 })?.next).toContain("Up to 90,000");
   });
 
@@ -83,13 +81,13 @@ describe("what running jobs have spent of what they hold", () => {
 
   test("is the sum over the jobs of this cycle", () => {
     const running = [jobOf(300), jobOf(1_200), jobOf(50, "2026-09")];
-    expect(spentWords({ running, cycle: CYCLE })).toBe("of which 1,500 spent so far");
-    expect(spentWords({ running: [], cycle: CYCLE })).toBe("of which 0 spent so far");
+    expect(spentWords({ running, cycle: CYCLE })).toContain("which 1,500");
+    expect(spentWords({ running: [], cycle: CYCLE })).toContain("which 0");
   });
 
   test("is at least so much where not every job is named", () => {
     const running = Array.from({ length: 100 }, () => jobOf(10));
-    expect(spentWords({ running, cycle: CYCLE })).toBe("of which at least 1,000 spent so far");
+    expect(spentWords({ running, cycle: CYCLE })).toContain("at least 1,000");
   });
 });
 

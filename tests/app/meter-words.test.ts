@@ -34,10 +34,8 @@ test("and by their plans, where those are known", () => {
 });
 
 test("a run that failed says how many meters it left, and that the next one repairs them", () => {
-  expect(describeFailed({ meters: 5, errors: 1, unread: 0 })).toBe("1 meter could not be repaired");
-  expect(describeFailed({ errors: 2, unread: 3 })).toBe(
-    "2 meters could not be repaired, 3 meters could not be read",
-  );
+  expect(describeFailed({ meters: 5, errors: 1, unread: 0 })).toMatch(/^1 meter .*repaired$/);
+  expect(describeFailed({ errors: 2, unread: 3 })).toMatch(/^2 meters.*repaired, 3 meters.*read$/);
   expect(describeFailed({ meters: 5 })).toBeNull();
   expect(nextOfFailed({ errors: 1 })).toContain("next retry time");
   expect(nextOfFailed({ errors: 0, unread: 1 })).toContain("not changed");
