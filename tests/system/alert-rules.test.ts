@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process";
-import { readFileSync, writeFileSync } from "node:fs";
+import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { ROOT } from "../../scripts/support/root.ts";
@@ -56,5 +56,19 @@ test.skipIf(!hasPromtool)("each alert rule fires for its fault and for no other"
       const { status, stderr } = spawnSync("promtool", args, { encoding: "utf8" });
       expect({ status, stderr }).toEqual({ status: 0, stderr: "" });
     }
+  });
+});
+
+test.skipIf(!hasPromtool)("the guide's scrape configuration is valid", async () => {
+  const [, config] = /```yaml\n([^`]+)```/.exec(readFileSync(join(ROOT, "docs/operations.md"), "utf8"))!;
+  await withTempFolder(async (folder) => {
+    writeFileSync(join(folder, "prometheus.yml"), config!);
+    writeFileSync(join(folder, "operator-key"), "hf_op_key\n");
+    copyFileSync(RULES, join(folder, "alerts.yml"));
+    const { status, stderr } = spawnSync("promtool", ["check", "config", "prometheus.yml"], {
+      cwd: folder,
+      encoding: "utf8",
+    });
+    expect({ status, stderr }).toEqual({ status: 0, stderr: "" });
   });
 });

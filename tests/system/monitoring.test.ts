@@ -12,6 +12,7 @@ test("a new server exports every alerting metric and none of its warm-up", { tim
   expect(Object.keys(samples).filter((name) => name.startsWith("holdfast_api_"))).toEqual([]);
   expect(samples).toMatchObject({
     holdfast_gate_batches_single_total: 0,
+    holdfast_reporting_pending_meters: 0,
     holdfast_gate_batches_batched_total: 0,
     'holdfast_process_restarts_total{process="local-convex"}': 0,
   });

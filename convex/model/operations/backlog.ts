@@ -63,23 +63,28 @@ async function readDeliveries(
 
 /** The lag has two sources: a queue that the reporter does not keep up with, and meters that the provider rejects. */
 async function readReporting(ctx: Reader, nowMs: number): Promise<Backlog["reporting"]> {
-  const earliest = await ctx.db.query("marks").withIndex("by_due").first();
-  // A failing meter waits for its retry, so it is at the far end of the queue.
-  const marks = await ctx.db.query("marks").withIndex("by_due").order("desc").take(COUNTED_MAX);
-  const failures = await Promise.all(marks.map((mark) => failingSinceMs(ctx, mark)));
-  const failingAgesMs = failures.flatMap((sinceMs) => (sinceMs === null ? [] : [ageMs(sinceMs, nowMs)]));
+  // Overdue meters are at one end of the queue, and failing ones wait for their retry at the other.
+  const first = await ctx.db.query("marks").withIndex("by_due").take(COUNTED_MAX);
+  const last = await ctx.db.query("marks").withIndex("by_due").order("desc").take(COUNTED_MAX);
+  const marks = new Map([...first, ...last].map((mark) => [mark._id, mark]));
+  const read = await Promise.all([...marks.values()].map((mark) => readWait(ctx, mark)));
+  const waits = read.filter((wait) => wait !== null);
   return {
-    pendingMeters: marks.length,
-    failingMeters: failingAgesMs.length,
-    lagMs: Math.max(ageMs(earliest?.dueAtMs, nowMs), ...failingAgesMs),
+    pendingMeters: Math.min(COUNTED_MAX, waits.length),
+    failingMeters: Math.min(COUNTED_MAX, waits.filter(({ isFailing }) => isFailing).length),
+    lagMs: Math.max(0, ...waits.map(({ sinceMs }) => ageMs(sinceMs, nowMs))),
   };
 }
 
-/** The time of the first entry after the meter's last confirmed report. Null unless its last attempt failed. */
-async function failingSinceMs(ctx: Reader, mark: Doc<"marks">): Promise<number | null> {
-  const { attempts, confirmed } = await reportStateOf(ctx, mark.meterId);
-  const meter = attempts === 0 ? null : await ctx.db.get(mark.meterId);
-  if (meter === null) return null;
+/** Null for the warm-up and the labs. A failing meter has waited since the first entry after its last confirmed report. */
+async function readWait(
+  ctx: Reader,
+  mark: Doc<"marks">,
+): Promise<{ sinceMs: number; isFailing: boolean } | null> {
+  const meter = await ctx.db.get(mark.meterId);
+  if (meter === null || (await ctx.db.get(meter.accountId))?.source === "lab") return null;
+  const { attempts, confirmed } = await reportStateOf(ctx, meter._id);
+  if (attempts === 0) return { sinceMs: mark.dueAtMs, isFailing: false };
   const entry = await ctx.db
     .query("entries")
     .withIndex("by_account_feature_cycle", (q) =>
@@ -90,7 +95,7 @@ async function failingSinceMs(ctx: Reader, mark: Doc<"marks">): Promise<number |
         .gt("atMs", confirmed?.atMs ?? 0),
     )
     .first();
-  return entry?.atMs ?? mark._creationTime;
+  return { sinceMs: entry?.atMs ?? mark._creationTime, isFailing: true };
 }
 
 function ageMs(sinceMs: number | undefined, nowMs: number): number {
