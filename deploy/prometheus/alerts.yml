@@ -79,6 +79,12 @@ groups:
         annotations:
           summary: Deliveries to {{ $labels.endpoint }} have failed and are no longer retried.
 
+      - alert: HoldfastEndpointGone
+        expr: holdfast_deliveries_endpoint_gone == 1
+        labels: { severity: warning }
+        annotations:
+          summary: The endpoint {{ $labels.endpoint }} responded with 410 and was disabled. Enable or delete it.
+
       - alert: HoldfastReportingLag
         expr: holdfast_reporting_lag_seconds > 15 * 60
         for: 5m

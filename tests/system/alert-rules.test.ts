@@ -21,6 +21,7 @@ const CASES: [alert: string, series: string, healthy: string, faulty: string][] 
   ["ReviewOpen", "holdfast_reviews_open", "0x25 1x4", "1x30"],
   ["DeliveriesDelayed", 'holdfast_deliveries_oldest_pending_seconds{endpoint="a"}', "60x30", "0+60x30"],
   ["DeliveriesFailed", 'holdfast_deliveries_failed{endpoint="a"}', "3x30", "3x15 4x14"],
+  ["EndpointGone", 'holdfast_deliveries_endpoint_gone{endpoint="a"}', "0x30", "0x25 1x4"],
   ["ReportingLag", "holdfast_reporting_lag_seconds", "55x30", "0+60x30"],
 ];
 const BACKGROUND = [

@@ -1,6 +1,6 @@
 import { type Infer, v } from "convex/values";
 
-import type { Doc, Id } from "../../_generated/dataModel";
+import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { allEndpoints } from "../alerts/queue";
 import { reportStateOf } from "../ledger/meterState";
@@ -16,6 +16,8 @@ const deliveriesValidator = v.object({
   pending: v.number(),
   oldestPendingAgeMs: v.number(),
   failed: v.number(),
+  /** The endpoint was disabled by its own 410 response, and not by an operator. */
+  isGone: v.boolean(),
 });
 
 export const backlogValidator = v.object({
@@ -33,31 +35,32 @@ export async function readBacklog(ctx: Reader, nowMs: number): Promise<Backlog> 
     .query("reviews")
     .withIndex("by_status", (q) => q.eq("status", "open"))
     .take(COUNTED_MAX);
-  const endpointIds = [undefined, ...(await allEndpoints(ctx)).map(({ _id }) => _id)];
+  const endpoints = [undefined, ...(await allEndpoints(ctx))];
   return {
     countedMax: COUNTED_MAX,
     reviews: { open: reviews.length, oldestOpenAgeMs: ageMs(reviews[0]?.openedAtMs, nowMs) },
-    deliveries: await Promise.all(endpointIds.map((id) => readDeliveries(ctx, id, nowMs))),
+    deliveries: await Promise.all(endpoints.map((endpoint) => readDeliveries(ctx, endpoint, nowMs))),
     reporting: await readReporting(ctx, nowMs),
   };
 }
 
 async function readDeliveries(
   ctx: Reader,
-  endpointId: Id<"webhookEndpoints"> | undefined,
+  endpoint: Doc<"webhookEndpoints"> | undefined,
   nowMs: number,
 ): Promise<Infer<typeof deliveriesValidator>> {
   const withStatus = (status: Doc<"alerts">["status"]): Promise<Doc<"alerts">[]> =>
     ctx.db
       .query("alerts")
-      .withIndex("by_endpoint_status", (q) => q.eq("endpointId", endpointId).eq("status", status))
+      .withIndex("by_endpoint_status", (q) => q.eq("endpointId", endpoint?._id).eq("status", status))
       .take(COUNTED_MAX);
   const [pending, failed] = await Promise.all([withStatus("waiting"), withStatus("given_up")]);
   return {
-    endpoint: endpointId ?? "alert_url",
+    endpoint: endpoint?._id ?? "alert_url",
     pending: pending.length,
     oldestPendingAgeMs: ageMs(pending[0]?.createdAtMs, nowMs),
     failed: failed.length,
+    isGone: endpoint?.disabled?.reason === "gone",
   };
 }
 

@@ -154,6 +154,11 @@ function backlogFamilies({ backlog }: Metrics): Family[] {
       `Stored deliveries that are no longer retried, ${counted}`,
       labelled("endpoint", deliveries, (each) => each.failed),
     ],
+    [
+      "deliveries_endpoint_gone",
+      "1 if the endpoint is disabled because it responded with 410.",
+      labelled("endpoint", deliveries, (each) => each.isGone),
+    ],
     ["reporting_pending_meters", `Meters queued for reporting, ${counted}`, reporting.pendingMeters],
     ["reporting_failing_meters", `Meters whose last report failed, ${counted}`, reporting.failingMeters],
     ["reporting_lag_seconds", "How long usage has waited to be reported.", reporting.lagMs / SECOND_MS],

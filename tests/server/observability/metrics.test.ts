@@ -56,7 +56,14 @@ test("an idle server exports zeros, and a failing endpoint shows until it recove
 
   receiver.state.status = 200;
   await backend.advanceMs(15 * MINUTE_MS);
-  expect(await scrape(convex)).toMatchObject(deliveries(0, 0));
+  const gone = `holdfast_deliveries_endpoint_gone${label}`;
+  expect(await scrape(convex)).toMatchObject({ ...deliveries(0, 0), [gone]: 0 });
+
+  receiver.state.status = 410;
+  const other = await customer("other", { limits: { images: 10 } });
+  await other("POST /usage/events", { events: [{ key: "a", feature: "images", units: 10 }] });
+  await backend.advanceMs(MINUTE_MS);
+  expect(await scrape(convex)).toMatchObject({ [gone]: 1, [`holdfast_deliveries_failed${label}`]: 1 });
 });
 
 test("a provider that keeps failing shows as reporting lag and then as a review", async () => {
