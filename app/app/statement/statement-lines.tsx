@@ -46,14 +46,32 @@ const UNBILLED: readonly Column<Line>[] = [
   { name: "Prepaid", isNumber: true, cell: (line) => formatUnits(line.prepaidUnits) },
 ];
 
+const METER: Column<Line> = {
+  name: "Provider's meter",
+  cell: ({ reconciliation, providerUnits }) => {
+    const [name, tone] = VERDICTS[reconciliation];
+    return withNote(
+      <Badge tone={tone}>{name}</Badge>,
+      providerUnits !== null && `${formatUnits(providerUnits)} at the last check`,
+    );
+  },
+};
+
 interface Props {
   readonly statement: Statement;
   /** Whether features link to the signed-in customer's entries. */
   readonly hasLinks?: boolean;
+  /** Whether to show how each line compares with the billing provider. */
+  readonly hasMeters?: boolean;
   readonly nameOfPlan?: (planKey: string) => string;
 }
 
-function columnsOf({ statement, hasLinks = true, nameOfPlan = planName }: Props): Column<Line>[] {
+function columnsOf({
+  statement,
+  hasLinks = true,
+  hasMeters = true,
+  nameOfPlan = planName,
+}: Props): Column<Line>[] {
   const { cycle, isOpen, lines, amount } = statement;
   // If the statement has a total, a line without a price adds nothing to it.
   const money = (value: string | null, { currency }: Line): string =>
@@ -104,16 +122,7 @@ function columnsOf({ statement, hasLinks = true, nameOfPlan = planName }: Props)
       cell: (line) => <span className="font-semibold">{money(line.amount, line)}</span>,
     },
     ...(isOpen ? [projected] : []),
-    {
-      name: "Provider's meter",
-      cell: ({ reconciliation, providerUnits }) => {
-        const [name, tone] = VERDICTS[reconciliation];
-        return withNote(
-          <Badge tone={tone}>{name}</Badge>,
-          providerUnits !== null && `${formatUnits(providerUnits)} at the last check`,
-        );
-      },
-    },
+    ...(hasMeters ? [METER] : []),
   ];
 }
 

@@ -47,10 +47,7 @@ export function CycleHistory({
           <>
             {statement.amount !== null && statement.currency !== null && (
               <Figures>
-                <Figure
-                  name={statement.isOpen ? "Usage charges so far" : "Usage charges"}
-                  note="An estimate, without subscription fees, discounts or taxes"
-                >
+                <Figure name={statement.isOpen ? "Usage charges so far" : "Usage charges"}>
                   {moneyText(statement.amount, statement.currency)}
                 </Figure>
               </Figures>
@@ -58,8 +55,12 @@ export function CycleHistory({
             <StatementLines
               statement={statement}
               hasLinks={false}
+              hasMeters={false}
               nameOfPlan={(key) => (key === plan?.key ? plan.name : planName(key))}
             />
+            <p className="text-xs text-muted">
+              Amounts are estimates, without subscription fees, discounts or taxes.
+            </p>
           </>
         )}
       </Panel>
