@@ -14,6 +14,7 @@ import { AttentionLine } from "./overview/attention-line.tsx";
 import { LimitsPanel, RefusalsPanel, TopCustomersPanel } from "./overview/customer-panels.tsx";
 import { DailyUsagePanel } from "./overview/daily-usage-panel.tsx";
 import { RefreshRollup } from "./overview/refresh-rollup.tsx";
+import { ChecklistPrompt } from "./start/checklist-prompt.tsx";
 
 type Overview = FunctionReturnType<typeof api.screensOverview.business>;
 
@@ -30,6 +31,7 @@ export function OverviewScreen(): ReactNode {
         <Loading what="the overview" rows={12} />
       ) : (
         <>
+          {overview.days.length === 0 && <ChecklistPrompt />}
           <Totals overview={overview} />
           <DailyUsagePanel days={overview.days} asOfMs={asOfMs} />
           <div className="grid gap-6 xl:grid-cols-2">

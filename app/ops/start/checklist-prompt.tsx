@@ -1,0 +1,22 @@
+"use client";
+
+import { useQuery } from "convex/react";
+import type { ReactNode } from "react";
+import { api } from "../../../convex/_generated/api";
+import { ButtonLink } from "../../components/button.tsx";
+import { Notice } from "../../components/notice.tsx";
+
+/** Points to the checklist until its last step is done. */
+export function ChecklistPrompt(): ReactNode {
+  if (useQuery(api.onboarding.progress, {})?.hasUsage !== false) return null;
+  const start = (
+    <ButtonLink href="/ops/start" look="primary" size="sm">
+      Open the checklist
+    </ButtonLink>
+  );
+  return (
+    <Notice tone="info" title="Make your first gated call" next={<div className="pt-1">{start}</div>}>
+      Create a plan, a key and a customer in four steps.
+    </Notice>
+  );
+}
