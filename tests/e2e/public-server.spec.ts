@@ -15,7 +15,8 @@ import { withTempFolder } from "../../scripts/support/temp/engine.ts";
 import { freePorts, startTempStack } from "../../scripts/support/temp/stack.ts";
 import { startProcess } from "../kinde-emulator/emulator-process.ts";
 import { EMULATOR_ENV } from "../kinde-emulator/emulator-server.ts";
-import { figure, signUp, startJob } from "./stack.ts";
+import { expectAccessible, scrollWidth } from "./screen-checks.ts";
+import { collectErrors, figure, open, signUp, startJob } from "./stack.ts";
 
 const HOST = "app.holdfast.test";
 const PRIVATE_PATHS = [
@@ -124,6 +125,108 @@ test("a remote browser signs in and gets live updates, and admin paths stay priv
         expect(status, path).toBe(404);
       }
       expect(await stack.stop()).toBe(0);
+    }),
+  );
+});
+
+test("in standalone mode, an operator goes from the sign-in to a customer's hosted page", async ({
+  page,
+  context,
+  browser,
+}) => {
+  test.setTimeout(600_000);
+  const ports = await freePorts();
+  const tlsPort = await freePort();
+  const siteUrl = `https://${HOST}:${tlsPort}`;
+  const curl = `curl() { command curl --insecure --noproxy '*' --resolve ${HOST}:${tlsPort}:127.0.0.1 "$@"; }`;
+  const run = (command: string) => JSON.parse(execFileSync("sh", ["-c", `${curl}\n${command}`]).toString());
+  const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
+  const field = (label: string) => page.getByLabel(label, { exact: true });
+  page.setDefaultTimeout(60_000);
+  await withTempFolder((folder) =>
+    withServers(async (started) => {
+      await started(startNginx(folder, tlsPort, await freePort(), ports.port));
+      const options = {
+        ports,
+        more: ["--standalone", "--site-url", siteUrl],
+        env: { HOLDFAST_TRUSTED_PROXIES: "1" },
+      };
+      const stack = await started(startTempStack(join(folder, "data"), options));
+
+      await page.goto(`${siteUrl}/app`);
+      await field("Operator key").fill("hf_op_wrong");
+      await press("Sign in");
+      await expect(field("Operator key")).toHaveAccessibleDescription(/not the operator key/);
+      await expectAccessible(page, "the sign-in");
+      const errors = collectErrors(context);
+      await field("Operator key").fill(stack.operatorKey);
+      await press("Sign in");
+
+      await page.getByRole("link", { name: "Open the checklist" }).click();
+      await page.getByRole("link", { name: "Open Plans" }).click();
+      await press("Add plan");
+      const plan = {
+        Key: "pro",
+        Name: "Pro",
+        "Tokens per cycle": "1000",
+        "Tokens price": "0.25",
+        Currency: "USD",
+      };
+      for (const [label, value] of Object.entries(plan)) await field(label).fill(value);
+      await press("Save");
+      await expect(page.getByRole("dialog")).toHaveCount(0);
+      await open(page, "Get started");
+      await press("Create service key");
+      await expect(page.locator("pre")).toHaveCount(3);
+      const [serviceKey, addCustomer, gatedCall] = await page.locator("pre").allInnerTexts();
+      expect(run(addCustomer!)).toMatchObject({ created: true });
+      expect(run(gatedCall!)).toEqual({ results: [{ status: "recorded" }] });
+      await expect(page.getByRole("heading", { name: "(done)" })).toHaveCount(4);
+      await expectAccessible(page, "the checklist");
+
+      await page.getByRole("link", { name: "View the overview" }).click();
+      await page
+        .getByRole("region", { name: "Top customers" })
+        .getByRole("link", { name: "First customer" })
+        .click();
+      await press("Grant credits");
+      await field("Amount").fill("5000");
+      await press("Grant");
+      await expect(page.getByRole("dialog")).toHaveCount(0);
+      await open(page, "Overview");
+      await expect(page.getByRole("list", { name: "Totals" })).toContainText(/\$0\.25.*5,000 tokens/);
+
+      const { url } = run(
+        `curl -s -X POST ${siteUrl}/api/v1/customers/first_customer/portal-sessions -H "authorization: Bearer ${serviceKey}"`,
+      );
+      const phone = await browser.newPage({ ignoreHTTPSErrors: true, viewport: { width: 390, height: 844 } });
+      await phone.goto(url);
+      await expect(figure(phone, "Used")).toHaveText("1");
+      await expect(phone.getByRole("region", { name: "Tokens", exact: true })).toContainText(
+        "5,000 of 5,000 left",
+      );
+      await expect(phone.getByRole("region", { name: "Statement" })).toContainText("$0.25");
+      await expect(phone.getByRole("figure", { name: "Tokens per day" })).toBeVisible();
+      expect(await scrollWidth(phone)).toBeLessThanOrEqual(390);
+      await expectAccessible(phone, "the hosted page");
+      await phone.goto(url.slice(0, -1));
+      await expect(phone.getByText("This link has expired or is not valid")).toBeVisible();
+      await phone.close();
+
+      await open(page, "Concurrency Lab");
+      await press("Run comparison");
+      await expect(page.getByText("100,000 over the limit", { exact: true })).toBeVisible();
+      await open(page, "Reconciliation");
+      await press("Run now");
+      await expect(page.getByText("Reconciliation complete")).toBeVisible();
+      expect(errors).toEqual([]);
+
+      const cookies = await context.cookies();
+      await page.getByRole("link", { name: "Sign out" }).click();
+      await expect(field("Operator key")).toBeVisible();
+      await context.addCookies(cookies);
+      await page.goto(`${siteUrl}/ops/accounts`);
+      await expect(field("Operator key")).toBeVisible();
     }),
   );
 });
