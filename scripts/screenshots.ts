@@ -1,12 +1,12 @@
 // `npm run screenshots`: starts the product, does what a new user does, and takes the pictures of README.md into
 // docs/screenshots. They show the product as it is, because nothing is drawn by hand.
-import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { chromium, type Page } from "@playwright/test";
 import config from "../playwright.config.ts";
 import { fillJob, open, signUp, startJob } from "../tests/e2e/stack.ts";
 import { helpText, parseOptions, runMain } from "./support/cli.mjs";
 import { ROOT } from "./support/root.ts";
+import { addSampleBusiness } from "./screenshots/sample-business.ts";
 import { withServers } from "./stack/servers.ts";
 import { startTempStack, type TempStack } from "./support/temp/stack.ts";
 import { withTempFolder } from "./support/temp/engine.ts";
@@ -14,7 +14,7 @@ import { withTempFolder } from "./support/temp/engine.ts";
 const USAGE =
   "npm run screenshots: starts a temporary server and regenerates the images in docs/screenshots.";
 
-const FOLDER = join(ROOT, "docs/screenshots");
+const FOLDER = "docs/screenshots";
 const DESKTOP = { width: 1280, height: 800 };
 const PHONE = { width: 390, height: 844 };
 /** Charts and live rows have arrived, and nothing moves any more. */
@@ -25,7 +25,6 @@ await runMain("screenshots", async (argv) => {
     console.log(helpText(USAGE, {}));
     return 0;
   }
-  mkdirSync(FOLDER, { recursive: true });
   await withTempFolder(async (folder) => {
     // The browser first: without one there is nothing to start a stack for.
     const browser = await chromium.launch(config.use?.launchOptions ?? {});
@@ -40,6 +39,10 @@ await runMain("screenshots", async (argv) => {
           colorScheme: "light",
         });
         await takeAll(await context.newPage(), stack);
+        const standalone = await started(
+          startTempStack(join(folder, "standalone"), { more: ["--standalone"] }),
+        );
+        await dashboard(await context.newPage(), standalone);
       });
     } finally {
       await browser.close();
@@ -49,8 +52,6 @@ await runMain("screenshots", async (argv) => {
 });
 
 async function takeAll(page: Page, stack: TempStack): Promise<void> {
-  await page.goto(stack.siteUrl);
-  await take(page, "landing");
   await signUp(page, stack, { isOperator: true });
   await customer(page, stack);
   await operator(page, stack);
@@ -58,6 +59,26 @@ async function takeAll(page: Page, stack: TempStack): Promise<void> {
   await page.emulateMedia({ colorScheme: "dark" });
   await page.goto(`${stack.siteUrl}/app`);
   await take(page, "usage-phone-dark");
+}
+
+async function dashboard(page: Page, stack: TempStack): Promise<void> {
+  const { portalUrl } = await addSampleBusiness(stack, Date.now());
+  await page.goto(`${stack.siteUrl}/ops`);
+  await page.getByLabel("Operator key").fill(stack.operatorKey);
+  await page.getByRole("button", { name: "Sign in" }).click();
+  const top = page.getByRole("region", { name: "Top customers" }).getByRole("link", { name: "Acme" });
+  await top.waitFor();
+  await page.setViewportSize({ ...DESKTOP, height: 960 });
+  await take(page, "overview", "public/images");
+  await top.click();
+  await take(page, "customer");
+  await open(page, "Customers");
+  await take(page, "customers");
+  await page.goto(stack.siteUrl);
+  await take(page, "landing");
+  await page.setViewportSize(PHONE);
+  await page.goto(portalUrl);
+  await take(page, "hosted-page");
 }
 
 async function customer(page: Page, stack: TempStack): Promise<void> {
@@ -118,8 +139,8 @@ async function operator(page: Page, stack: TempStack): Promise<void> {
   await take(page, "reconciliation");
 }
 
-async function take(page: Page, name: string): Promise<void> {
+async function take(page: Page, name: string, folder = FOLDER): Promise<void> {
   await page.waitForTimeout(SETTLE_MS);
-  await page.screenshot({ path: join(FOLDER, `${name}.png`) });
-  console.log(`docs/screenshots/${name}.png`);
+  await page.screenshot({ path: join(ROOT, folder, `${name}.png`) });
+  console.log(`${folder}/${name}.png`);
 }

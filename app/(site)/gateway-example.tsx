@@ -4,7 +4,10 @@ import { Commands } from "./text.tsx";
 
 export function GatewayExample({ origin }: { origin: string }): ReactNode {
   return (
-    <section aria-labelledby="gateway" className="grid items-center gap-6 lg:grid-cols-[2fr_3fr] lg:gap-12">
+    <section
+      aria-labelledby="gateway"
+      className="grid grid-cols-1 items-center gap-6 lg:grid-cols-[2fr_3fr] lg:gap-12"
+    >
       <div className="flex flex-col gap-3">
         <h2 id="gateway" className="text-2xl font-semibold tracking-tight">
           Meter model calls from any language

@@ -67,6 +67,14 @@ export default async function StartPage() {
         </div>
       </header>
 
+      {/* oxlint-disable-next-line nextjs/no-img-element -- the server does not run Next's image optimizer */}
+      <img
+        src="/images/overview.png"
+        width={1280}
+        height={960}
+        alt="The dashboard with sample data: accrued charges, usage per day, top customers and customers at a limit"
+        className="h-auto w-full rounded-xl border border-line shadow-lg"
+      />
       <GatewayExample origin={origin} />
       <Promises />
 

@@ -11,6 +11,7 @@ const AXE_PAGES = [
   "/docs/sdk",
   "/docs/api",
   "/docs/errors",
+  "/docs/search?q=refund",
   "/no/such/page",
 ];
 
@@ -66,6 +67,14 @@ test("every link of the site leads somewhere, and every anchor to a place on its
     const answer = await page.request.get(address, { maxRedirects: 0 });
     expect(answer.status(), address).toBe(200);
   }
+});
+
+test("a search of the docs leads to the section, also with a typo", async ({ page, stack }) => {
+  await page.goto(`${stack.siteUrl}/docs`);
+  await page.getByRole("searchbox").fill("engine rom shufle");
+  await page.keyboard.press("Enter");
+  await page.getByRole("list", { name: "Results" }).getByRole("link").first().click();
+  await expect(page.locator(":target")).toHaveText("Labs");
 });
 
 test("old guide URLs redirect, and an unknown guide is a 404", async ({ page, stack }) => {

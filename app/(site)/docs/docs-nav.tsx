@@ -7,7 +7,10 @@ import { TextField } from "../../components/field.tsx";
 export function DocsNav({ pages }: { pages: readonly { href: string; title: string }[] }) {
   const path = usePathname();
   return (
-    <nav aria-label="Documentation" className="mb-6 lg:sticky lg:top-8 lg:self-start">
+    <nav
+      aria-label="Documentation"
+      className="mb-6 lg:sticky lg:top-4 lg:-m-1 lg:max-h-[calc(100dvh-2rem)] lg:self-start lg:overflow-y-auto lg:p-1"
+    >
       <form role="search" action="/docs/search" className="mb-3">
         <TextField
           label="Search the docs"
