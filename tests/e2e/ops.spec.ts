@@ -215,7 +215,7 @@ test("a dead letter is found, replayed and signed, and the audit tells who did i
   await page.getByRole("link", { name: "1 failed billing event" }).click();
   await expect(page.getByRole("heading", { level: 1, name: "Inbox" })).toBeVisible();
   const row = page.getByRole("table", { name: "Events" }).getByRole("row", { name: /Plan changed/ });
-  await expect(row).toContainText("Dead letter");
+  await expect(row).toContainText("Failed");
   await row.getByRole("button", { name: "Open plan changed" }).click();
   const dialog = page.getByRole("dialog", { name: "plan changed" });
   await expect(dialog).toContainText("data.plan.key");
@@ -229,7 +229,7 @@ test("a dead letter is found, replayed and signed, and the audit tells who did i
   await question.getByRole("button", { name: "Replay event" }).click();
   await expect(page.getByText("Event queued")).toBeVisible();
   // It is as dead as before: nothing about it has changed.
-  await expect(dialog).toContainText("Dead letter");
+  await expect(dialog).toContainText("Failed");
   // It keeps its words while it fades out.
   const popup = page.locator("[role=dialog]", { hasText: "Payload" });
   await holdFade(popup);

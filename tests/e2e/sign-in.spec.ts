@@ -116,8 +116,8 @@ test("/ops answers 403 to a customer, on the page and in the functions", async (
 test("/ops is open to whoever carries the operator permission", async ({ page, stack }) => {
   await signUp(page, stack, { isOperator: true, target: "/ops/health" });
   await expect(page.getByRole("heading", { name: "Sweeper" })).toBeVisible();
-  await page.getByRole("button", { name: "Sweep now" }).click();
-  await expect(page.getByText(/^Sweep complete/)).toBeVisible();
+  await page.getByRole("button", { name: "Release expired holds" }).click();
+  await expect(page.getByText(/holds (have expired|released)/)).toBeVisible();
 });
 
 test("the token of a session is for this site's own pages alone", async ({ page, stack }) => {

@@ -106,7 +106,7 @@ const THINGS: Readonly<Record<string, readonly [string, string]>> = {
 
 /** What was done, or found, where the name of the count is a code. */
 const DONE: Readonly<Record<string, string>> = {
-  sighted: "with unconfirmed drift",
+  sighted: "with a plan difference to recheck",
   match: "verified",
   kept_here: "without a provider meter",
   under_billed: "under-billed",
