@@ -50,7 +50,7 @@ export function FormDialog(props: {
 
 export const formText = (form: FormData, name: string): string => (form.get(name) as string).trim();
 
-function refusalMessage(error: unknown): string {
+export function refusalMessage(error: unknown): string {
   if (!(error instanceof ConvexError)) throw error;
   const { message } = error.data as ContractError;
   return `${message.charAt(0).toUpperCase()}${message.slice(1)}.`;

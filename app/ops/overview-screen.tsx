@@ -6,7 +6,7 @@ import Link from "next/link";
 import type { ReactNode } from "react";
 import { api } from "../../convex/_generated/api";
 import { STATUS_GROUPS, type StatusGroup } from "../../lib/business/limit-status.ts";
-import { formatUnits } from "../components/format.ts";
+import { countOf, formatUnits } from "../components/format.ts";
 import { ScreenHead } from "../components/panel.tsx";
 import { Loading } from "../components/states.tsx";
 import { Charges, useUnitName } from "./accounts/customer-cells.tsx";
@@ -49,9 +49,17 @@ function Totals({ overview: { charges, prepaid, counts } }: { overview: Overview
   const unitName = useUnitName();
   const count = (group: StatusGroup): string =>
     formatUnits(STATUS_GROUPS[group].reduce((sum, status) => sum + Number(counts[status] ?? 0), 0));
+  const unpriced =
+    "unpriced" in counts
+      ? `, without unpriced usage of ${countOf(Number(counts["unpriced"]), "customer")}`
+      : "";
   return (
     <ul aria-label="Totals" className="grid grid-cols-2 gap-3 xl:grid-cols-4">
-      <Total name="Accrued charges" href="/ops/accounts?sort=charges" note="In current billing cycles">
+      <Total
+        name="Accrued charges"
+        href="/ops/accounts?sort=charges"
+        note={`In current billing cycles${unpriced}`}
+      >
         <Charges charges={charges} />
       </Total>
       <Total name="Prepaid credits" href="/ops/accounts" note="Left in active grants">

@@ -61,6 +61,7 @@ export function nearestGauge(balances: readonly FeatureBalance[]): Gauge | null 
     .flatMap(gaugesOf)
     .toSorted(
       (a, b) =>
+        Number(isSpent(b)) - Number(isSpent(a)) ||
         shareOf(b) - shareOf(a) ||
         b.usedUnits - a.usedUnits ||
         Number(a.limitUnits === null) - Number(b.limitUnits === null),
@@ -71,6 +72,9 @@ export function nearestGauge(balances: readonly FeatureBalance[]): Gauge | null 
     ? null
     : { feature: spent.feature, kind: "prepaid", usedUnits: 0, limitUnits: 0 };
 }
+
+/** A spent limit outranks any cap, because it still blocks when the cap's window ends. */
+const isSpent = (gauge: Gauge): boolean => gauge.kind !== "cap" && shareOf(gauge) >= 1;
 
 function gaugesOf(balance: FeatureBalance): Gauge[] {
   const { feature, limitUnits: planUnits, prepaidUsedUnits, prepaidLeftUnits } = balance;

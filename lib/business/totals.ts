@@ -25,6 +25,10 @@ export function sumByKey(pairs: readonly (readonly [key: string, amount: string]
   return Object.fromEntries([...sums].filter(([, amount]) => amount !== "0"));
 }
 
+export function largestFirst(amounts: Amounts): [key: string, amount: string][] {
+  return Object.entries(amounts).toSorted(([, a], [, b]) => Number(b) - Number(a));
+}
+
 export function replacePart(totals: Totals, before: Totals, after: Totals): Totals {
   const replaced = (field: keyof Totals): Amounts =>
     sumByKey([

@@ -20,6 +20,7 @@ test.each<[string, object, object, string, string]>([
   ["unlimited", { limitUnits: null, usedUnits: 7 }, { limitUnits: 5 }, "active", "tokens limit 7/null"],
   ["an unread limit", { limitUnits: "unknown", usedUnits: 7 }, {}, "active", "tokens unknown 7/null"],
   ["a cap", { limitUnits: null, usedUnits: 10, ...cap(10) }, {}, "at_limit", "tokens cap 10/10"],
+  ["both a limit and a cap", { limitUnits: 40, usedUnits: 55, ...cap(55) }, {}, "over_limit", "tokens limit 55/40"],
   ["a cap that grants pass", { limitUnits: 90, usedUnits: 10, prepaidLeftUnits: 10, ...cap(10, { counts: "plan" }) }, {}, "active", "tokens limit 10/100"],
   ["a cap that only requires a member", { limitUnits: 90, ...cap(0, { units: 0, by: "member" }) }, {}, "active", "tokens limit 0/90"],
   ["no allowance", {}, {}, "no_plan", ""],

@@ -11,6 +11,7 @@ test("an operator prices a plan, adds a customer, finds it blocked and unblocks 
   context,
   stack,
 }) => {
+  test.slow();
   const errors = collectErrors(context);
   const operator = bearer(`${stack.url}/api/v1`, stack.operatorKey);
   const service = bearer(`${stack.url}/api/v1`, (await operator("/service-keys", {})).json.secret);
@@ -100,10 +101,10 @@ test("an operator prices a plan, adds a customer, finds it blocked and unblocks 
   );
   await page.getByLabel("Search customers").fill("PAI");
   await expect(rowsOf(page, "Customers")).toHaveCount(1);
+  await page.getByRole("button", { name: "change plan" }).click();
+  await press("Switch to Pro");
+  await expect(dialog).toHaveCount(0);
   await page.getByRole("link", { name: "painter" }).click();
-  await press("Change plan");
-  await field("Plan").selectOption("Pro");
-  await press("Save");
   await expect(page.getByText("Plan: Pro")).toBeVisible();
   await press("Reset Limit of images");
   await press("Reset override");

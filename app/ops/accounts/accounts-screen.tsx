@@ -1,8 +1,8 @@
 "use client";
 
 import { useQuery } from "convex/react";
-import { Users } from "lucide-react";
-import type { ReactNode } from "react";
+import { Pencil, Users } from "lucide-react";
+import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import type { CustomerRow } from "../../../convex/model/business/customerList.ts";
 import { filterBy, FilteredList } from "../../components/filtered-list.tsx";
@@ -14,6 +14,7 @@ import { useFilter, useTextFilter } from "../../components/use-filter.ts";
 import { useList } from "../../components/use-list.ts";
 import { RefreshRollup } from "../overview/refresh-rollup.tsx";
 import { AddCustomer } from "./add-customer.tsx";
+import { ChangePlanDialog } from "./change-plan.tsx";
 import { Charges, CustomerName, GaugeBar, StatusBadge, usePlanName } from "./customer-cells.tsx";
 import { ExportCustomers } from "./export-customers.tsx";
 
@@ -33,7 +34,10 @@ const SORTS = {
   name: "Name",
 } as const;
 
-const columnsOf = (planName: (planKey: string | null) => string): Column<CustomerRow>[] => [
+const columnsOf = (
+  planName: (planKey: string | null) => string,
+  onChangePlan: (row: CustomerRow) => void,
+): Column<CustomerRow>[] => [
   { name: "Customer", cell: (row) => <CustomerName row={{ ...row, externalId: null }} /> },
   {
     name: "Your ID",
@@ -46,7 +50,24 @@ const columnsOf = (planName: (planKey: string | null) => string): Column<Custome
         </code>
       ),
   },
-  { name: "Plan", cell: ({ planKey }) => planName(planKey) },
+  {
+    name: "Plan",
+    cell: (row) =>
+      row.canChangePlan ? (
+        <button
+          type="button"
+          title="Change plan"
+          onClick={() => onChangePlan(row)}
+          className="inline-flex min-h-6 cursor-pointer items-center gap-1.5 text-left hover:text-accent"
+        >
+          {planName(row.planKey)}
+          <Pencil aria-hidden className="size-3 shrink-0 text-muted" />
+          <span className="sr-only">: change plan</span>
+        </button>
+      ) : (
+        planName(row.planKey)
+      ),
+  },
   { name: "Nearest limit", isWide: true, cell: ({ gauge }) => <GaugeBar gauge={gauge} /> },
   { name: "Status", cell: ({ status }) => <StatusBadge status={status} /> },
   {
@@ -55,7 +76,7 @@ const columnsOf = (planName: (planKey: string | null) => string): Column<Custome
     cell: ({ charges, isUnpriced }) => (
       <>
         <Charges charges={charges} />
-        {isUnpriced && <span className="block text-xs text-warn">Unpriced usage</span>}
+        {isUnpriced && <span className="block text-xs text-muted">Unpriced usage</span>}
       </>
     ),
   },
@@ -67,7 +88,8 @@ export function AccountsScreen(): ReactNode {
   const [plan, setPlan] = useTextFilter("plan");
   const [sort, setSort] = useFilter("sort", SORTS, "newest");
   const plans = useQuery(api.catalog.plans, {})?.plans ?? [];
-  const columns = columnsOf(usePlanName());
+  const [changing, setChanging] = useState<CustomerRow>();
+  const columns = columnsOf(usePlanName(), setChanging);
   const filter = { text, sort, ...(only !== "all" && { only }), ...(plan !== "" && { plan }) };
   const list = useList(api.screensCustomers.list, filter);
   const planOptions = [["", "All plans"] as const, ...plans.map(({ key, name }) => [key, name] as const)];
@@ -115,6 +137,7 @@ export function AccountsScreen(): ReactNode {
           {(rows) => <Table label="Customers" columns={columns} rows={rows} keyOf={({ id }) => id} />}
         </FilteredList>
       </Panel>
+      <ChangePlanDialog customer={changing} onClose={() => setChanging(undefined)} />
     </>
   );
 }

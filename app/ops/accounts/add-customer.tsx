@@ -58,27 +58,21 @@ export function AddCustomer(): ReactNode {
               placeholder="Optional"
               error={errors["email"]}
             />
-            <PlanField plans={plans ?? []} planKey={plans?.length === 1 ? plans[0]?.key : undefined} />
+            <SelectField
+              label="Plan"
+              name="plan"
+              defaultValue={plans?.length === 1 ? plans[0]?.key : undefined}
+            >
+              <option value="">No plan</option>
+              {plans?.map(({ key, name }) => (
+                <option key={key} value={key}>
+                  {name}
+                </option>
+              ))}
+            </SelectField>
           </>
         )}
       </FieldsDialog>
     </>
-  );
-}
-
-export function PlanField(props: {
-  plans: readonly { key: string; name: string }[];
-  planKey: string | undefined;
-  hint?: string;
-}): ReactNode {
-  return (
-    <SelectField label="Plan" name="plan" defaultValue={props.planKey} hint={props.hint}>
-      <option value="">No plan</option>
-      {props.plans.map(({ key, name }) => (
-        <option key={key} value={key}>
-          {name}
-        </option>
-      ))}
-    </SelectField>
   );
 }

@@ -6,7 +6,7 @@ import { api } from "../../../convex/_generated/api";
 import type { CustomerRow } from "../../../convex/model/business/customerList.ts";
 import { formatMoney } from "../../../lib/billing/money.ts";
 import type { CustomerStatus, Gauge } from "../../../lib/business/limit-status.ts";
-import type { Amounts } from "../../../lib/business/totals.ts";
+import { type Amounts, largestFirst } from "../../../lib/business/totals.ts";
 import { describeCap } from "../../../lib/gate/refusal-text.ts";
 import { planName } from "../../app/plan/plans.ts";
 import { Badge, type Tone } from "../../components/badge.tsx";
@@ -60,7 +60,7 @@ export function CustomerName({ row }: { row: CustomerRow }): ReactNode {
 
 /** One line per currency. Amounts of 1 or more are rounded to the currency's digits; the tooltip is exact. */
 export function Charges({ charges }: { charges: Amounts }): ReactNode {
-  const amounts = Object.entries(charges);
+  const amounts = largestFirst(charges);
   if (amounts.length === 0) return <span className="text-muted">None</span>;
   return amounts.map(([currency, amount]) => {
     const exact = formatMoney(amount, currency);
@@ -91,7 +91,7 @@ export function GaugeBar({ gauge }: { gauge: Gauge | null }): ReactNode {
   if (gauge === null) return <span className="text-muted">None</span>;
   const { usedUnits, limitUnits } = gauge;
   return (
-    <span className="flex max-w-56 flex-col gap-1 tabular-nums">
+    <span className="flex max-w-72 flex-col gap-1 tabular-nums">
       <GaugeText gauge={gauge} />
       {limitUnits !== null && (
         <MeterBar

@@ -73,7 +73,6 @@ function useItems({ counts, asOfMs }: Props): Item[] | undefined {
     ...open(waiting.quarantinedEvents, "quarantined event", "/ops/inbox?status=quarantined"),
     ...open(waiting.alertsGivenUp, "failed alert", "/ops/settings"),
     ...customers("overdue", "overdue", "/ops/accounts?only=overdue"),
-    ...customers("unpriced", "with unpriced usage", ROLLUP_DOCS),
     ...customers("failed", "not updated", ROLLUP_DOCS),
     ...(isOld ? [["Figures are over five minutes old", ROLLUP_DOCS] as const] : []),
   ];

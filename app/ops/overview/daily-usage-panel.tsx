@@ -2,7 +2,13 @@
 
 import { ChartColumn } from "lucide-react";
 import { type ReactNode, useMemo, useState } from "react";
-import { DAYS_SHOWN, firstDayMs, sumByKey, type UsageDay } from "../../../lib/business/totals.ts";
+import {
+  DAYS_SHOWN,
+  firstDayMs,
+  largestFirst,
+  sumByKey,
+  type UsageDay,
+} from "../../../lib/business/totals.ts";
 import { DAY_MS } from "../../../lib/shared/durations.ts";
 import { Chart, type ChartData } from "../../components/chart.tsx";
 import { Panel } from "../../components/panel.tsx";
@@ -21,9 +27,7 @@ export function DailyUsagePanel({
 }): ReactNode {
   const features = useFeatures();
   const nameOf = (feature: string): string => features.find(({ key }) => key === feature)?.name ?? feature;
-  const totals = Object.entries(sumByKey(days.flatMap(({ units }) => Object.entries(units)))).toSorted(
-    ([, a], [, b]) => Number(b) - Number(a),
-  );
+  const totals = largestFirst(sumByKey(days.flatMap(({ units }) => Object.entries(units))));
   const [chosen, choose] = useState<string>();
   const feature = (totals.find(([key]) => key === chosen) ?? totals[0])?.[0];
   return (

@@ -14,6 +14,7 @@ import { Empty, Loading } from "../../components/states.tsx";
 import { Table } from "../../components/table.tsx";
 import { useFeatures } from "../../components/use-features.ts";
 import { useKept } from "../../components/use-kept.ts";
+import { useUnitName } from "../accounts/customer-cells.tsx";
 import { KeyAndName, keyAndNameColumns } from "./key-and-name.tsx";
 import { FeatureFields } from "./plan-fields.tsx";
 import { readPlanForm } from "./plan-form.ts";
@@ -24,6 +25,7 @@ export function PlansPanel(): ReactNode {
   const features = useFeatures().toSorted(
     (a, b) => Number(a.key === FEATURE_CLICKS) - Number(b.key === FEATURE_CLICKS),
   );
+  const unitName = useUnitName();
   const save = useMutation(api.catalog.putPlan);
   const [editing, setEditing] = useState<LocalPlan>();
   const shown = useKept(editing);
@@ -59,7 +61,7 @@ export function PlansPanel(): ReactNode {
       ) : (
         <Table
           label="Local plans"
-          columns={keyAndNameColumns<LocalPlan>(setEditing, ...termColumns(features))}
+          columns={keyAndNameColumns<LocalPlan>(setEditing, ...termColumns(unitName))}
           rows={plans}
           keyOf={({ key }) => key}
         />

@@ -1,5 +1,6 @@
 import { mergedStream, type QueryStream, stream } from "convex-helpers/server/stream";
 import { type Infer, type ObjectType, v } from "convex/values";
+import { isAtProvider } from "../../../lib/billing/provider";
 import {
   type CustomerStatus,
   gaugeValidator,
@@ -42,6 +43,7 @@ export const customerRowValidator = v.object({
   email: nullableString,
   externalId: nullableString,
   planKey: nullableString,
+  canChangePlan: v.boolean(),
   createdAtMs: v.number(),
   /** Null until the first rollup of the customer. */
   status: v.union(statusValidator, v.null()),
@@ -80,7 +82,17 @@ function viewRow(account: Doc<"accounts">, row: Rollup | null): CustomerRow {
   const { charges = {}, counts = {} } = row?.totals ?? {};
   const status = row === null || Object.keys(counts).every((key) => key === "failed") ? null : row.status;
   const figures = { status, gauge, charges, isUnpriced: "unpriced" in counts, usedUnits };
-  return { id, name: accountName(account), email, externalId, planKey, createdAtMs, ...figures };
+  const canChangePlan = externalId !== null && !isAtProvider(account);
+  return {
+    id,
+    name: accountName(account),
+    email,
+    externalId,
+    planKey,
+    canChangePlan,
+    createdAtMs,
+    ...figures,
+  };
 }
 
 export function sortedRollups(

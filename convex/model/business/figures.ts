@@ -8,7 +8,7 @@ import {
   nearestGauge,
   shareOf,
 } from "../../../lib/business/limit-status";
-import { sumByKey } from "../../../lib/business/totals";
+import { largestFirst, sumByKey } from "../../../lib/business/totals";
 import { sumUnits } from "../../../lib/gate/audit";
 import type { LimitRow } from "../../../lib/gate/limit-cache";
 import { usageOf } from "../../../lib/ledger/parts";
@@ -78,7 +78,7 @@ export async function readFigures(state: GateState): Promise<Figures & { dueAtMs
   );
   const prepaid = sumByKey(balances.map((each) => [each.feature, String(each.prepaidLeftUnits)]));
   const counts = { [status]: "1", ...(billed.some(({ amount }) => amount === null) && { unpriced: "1" }) };
-  const [largest] = Object.entries(charges).toSorted(([, a], [, b]) => Number(b) - Number(a));
+  const [largest] = largestFirst(charges);
   const hasUsage =
     statement.lines.length > 0 || balances.some((each) => each.usedUnits + each.prepaidUsedUnits > 0);
   const changesMs = hasUsage ? [...endsMs, state.cycle.endMs] : endsMs;

@@ -3,6 +3,7 @@ import { STATUS_GROUPS } from "../../../lib/business/limit-status";
 import {
   DAYS_SHOWN,
   firstDayMs,
+  largestFirst,
   mergeDays,
   NO_TOTALS,
   totalsValidator,
@@ -39,7 +40,9 @@ export async function readOverview(ctx: Reader): Promise<Infer<typeof overviewVa
   const stored = await ctx.db.query("usageDays").withIndex("by_day").order("desc").take(DAYS_SHOWN);
   const days = mergeDays([...stored, ...recentDays]);
   const lastMs = Math.max(state?.asOfMs ?? 0, days.at(-1)?.dayMs ?? 0);
-  const currencies = Object.keys(totals.charges).slice(0, CURRENCIES_RANKED_MAX);
+  const currencies = largestFirst(totals.charges)
+    .map(([currency]) => currency)
+    .slice(0, CURRENCIES_RANKED_MAX);
   const top = await Promise.all(
     (currencies.length === 0 ? [null] : currencies).map((each) => topOf(ctx, each)),
   );

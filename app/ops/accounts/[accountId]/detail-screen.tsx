@@ -7,17 +7,17 @@ import { api } from "../../../../convex/_generated/api";
 import { FEATURE_TOKENS } from "../../../../lib/billing/features.ts";
 import { isAtProvider, NO_PLAN } from "../../../../lib/billing/provider.ts";
 import { BackLink } from "../../../components/back-link.tsx";
-import { ButtonLink } from "../../../components/button.tsx";
+import { Button, ButtonLink } from "../../../components/button.tsx";
 import { Notice } from "../../../components/notice.tsx";
 import { ScreenHead } from "../../../components/panel.tsx";
 import { Empty, Loading } from "../../../components/states.tsx";
 import { Ago, Instant } from "../../../components/time.tsx";
 import { nextChangeMs } from "../../../components/usage-totals.ts";
 import { useUntilEnd } from "../../../components/use-until-end.ts";
+import { ChangePlanDialog, type PlanHolder } from "../change-plan.tsx";
 import { GaugeText, StatusBadge, usePlanName } from "../customer-cells.tsx";
 import { ActivityPanels } from "./activity-panels.tsx";
 import { ActsPanel } from "./acts-panel.tsx";
-import { ChangePlan } from "./change-plan.tsx";
 import { FactsPanel } from "./facts-panel.tsx";
 import { FeatureUsagePanel, UsagePanels } from "./feature-usage-panel.tsx";
 import { GrantCredits } from "./grant-credits.tsx";
@@ -39,6 +39,7 @@ export function DetailScreen({ accountId }: { accountId: string }): ReactNode {
     ({ changesAtMs }) => changesAtMs,
   );
   const rows = useUntilEnd(api.usage.ofAccount, { accountId }, (all) => Math.min(...all.map(nextChangeMs)));
+  const [changing, setChanging] = useState<PlanHolder>();
   const [chosen, choose] = useState<string>();
   if (account === undefined || standing === undefined || rows === undefined)
     return <Loading what="the customer" rows={6} />;
@@ -63,7 +64,9 @@ export function DetailScreen({ accountId }: { accountId: string }): ReactNode {
             isOpen && (
               <div className="flex flex-wrap gap-2">
                 {account.externalId !== null && !isAtProvider(account) && (
-                  <ChangePlan accountId={accountId} planKey={standing.planKey} />
+                  <Button onClick={() => setChanging({ ...account, planKey: standing.planKey })}>
+                    Change plan
+                  </Button>
                 )}
                 <Refund accountId={accountId} cycle={cycle} />
                 <GrantCredits accountId={accountId} feature={feature} />
@@ -78,6 +81,7 @@ export function DetailScreen({ accountId }: { accountId: string }): ReactNode {
         </ScreenHead>
         <Summary account={account} standing={standing} />
       </div>
+      <ChangePlanDialog customer={changing} onClose={() => setChanging(undefined)} />
       <Notices account={account} />
       {row !== undefined && <UsagePanels account={account} rows={rows} row={row} onChoose={choose} />}
       <StatementPanel accountId={accountId} cycle={cycle} />
@@ -87,8 +91,8 @@ export function DetailScreen({ accountId }: { accountId: string }): ReactNode {
       )}
       <GrantsPanel accountId={accountId} changesAtMs={standing.changesAtMs} isOpen={isOpen} />
       <KeysPanel accountId={accountId} />
-      <ActivityPanels accountId={accountId} cycle={cycle} />
       <ActsPanel account={account} />
+      <ActivityPanels accountId={accountId} cycle={cycle} />
       <FactsPanel account={account} />
     </>
   );

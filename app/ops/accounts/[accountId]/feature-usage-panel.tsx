@@ -21,6 +21,10 @@ import type { AccountView, Standing } from "./detail-screen.tsx";
 
 type Row = FunctionReturnType<typeof api.usage.ofAccount>[number];
 
+/** Without a plan there is no limit, and nothing is available. */
+const limitOf = ({ limit, freeUnits }: Row): { limitUnits: number | null } | null =>
+  limit ?? (freeUnits === 0 ? { limitUnits: 0 } : null);
+
 /** One feature in detail: its figures, its balances and caps, and its usage over the cycle. */
 export function UsagePanels(props: {
   account: AccountView;
@@ -35,8 +39,8 @@ export function UsagePanels(props: {
   // The account's view keeps a provider's token limit that is too old for the gate.
   const usage =
     feature === FEATURE_TOKENS
-      ? { ...row, limit: row.limit ?? account.limit, freeUnits: account.freeUnits }
-      : row;
+      ? { ...row, limit: limitOf(row) ?? account.limit, freeUnits: account.freeUnits }
+      : { ...row, limit: limitOf(row) };
   const totals = totalsOf(usage);
   const limitUnits = totals.limit?.limitUnits ?? null;
   return (
@@ -104,10 +108,10 @@ function columnsOf(
     {
       name: "Limit",
       isNumber: true,
-      cell: ({ feature, limit, freeUnits }) => (
+      cell: (row) => (
         <>
-          {Object.hasOwn(standing.overrides.limits, feature) && <Badge tone="accent">Override</Badge>}{" "}
-          {limit === null && freeUnits === 0 ? "no plan" : limitFigure(limit)}
+          {Object.hasOwn(standing.overrides.limits, row.feature) && <Badge tone="accent">Override</Badge>}{" "}
+          {limitFigure(limitOf(row))}
         </>
       ),
     },

@@ -58,10 +58,10 @@ function rowsOf(
       const { feature, key } = cap;
       const replaced = plan?.caps?.find((each) => each.feature === feature && each.key === key);
       return {
-        name: `Cap ${key} on ${unitName(feature)}`,
+        name: `Cap ${key}`,
         override: { kind: "cap", feature, key },
-        own: capText(cap),
-        inherited: replaced === undefined ? "none" : capText(replaced),
+        own: capText(cap, unitName),
+        inherited: replaced === undefined ? "none" : capText(replaced, unitName),
       };
     }),
     ...(jobsPerMinute === null ? [] : [rate(jobsPerMinute)]),

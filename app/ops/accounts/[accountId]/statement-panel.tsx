@@ -46,7 +46,7 @@ export function StatementPanel({ accountId, cycle }: { accountId: string; cycle:
         <>
           {statement.amount === null ? (
             <p className="text-sm text-muted">
-              There is no total: a price is missing, or the currencies differ.
+              There is no total, because some usage has no price or the currencies differ.
             </p>
           ) : (
             <Figures>

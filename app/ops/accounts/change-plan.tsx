@@ -1,0 +1,81 @@
+"use client";
+
+import { useMutation, useQuery } from "convex/react";
+import type { ReactNode } from "react";
+import { api } from "../../../convex/_generated/api";
+import { Badge } from "../../components/badge.tsx";
+import { Button } from "../../components/button.tsx";
+import { Dialog } from "../../components/dialog.tsx";
+import { FormError } from "../../components/field.tsx";
+import { refusalMessage } from "../../components/form-dialog.tsx";
+import { toast } from "../../components/toast.tsx";
+import { useKept } from "../../components/use-kept.ts";
+import { useSending } from "../../components/use-sending.ts";
+import { limitTexts, priceTexts } from "../product/plan-terms.tsx";
+import { useUnitName } from "./customer-cells.tsx";
+
+export interface PlanHolder {
+  readonly id: string;
+  readonly name: string;
+  readonly planKey: string | null;
+}
+
+/** Open while there is a `customer`. Choosing a plan applies it. */
+export function ChangePlanDialog(props: {
+  customer: PlanHolder | undefined;
+  onClose: () => void;
+}): ReactNode {
+  const changePlan = useMutation(api.screensCustomers.changePlan);
+  const plans = useQuery(api.catalog.plans, {})?.plans;
+  const unitName = useUnitName();
+  const sending = useSending<string>(props.onClose);
+  const customer = useKept(props.customer);
+  if (customer === undefined || plans === undefined) return null;
+  const choices = [
+    ...plans.map((plan) => ({
+      ...plan,
+      terms: [...limitTexts(plan, unitName), ...priceTexts(plan, unitName)],
+    })),
+    { key: null, name: "No plan", terms: ["Only overrides and prepaid credits"] },
+  ];
+
+  const choose = (plan: string | null, name: string): Promise<void> =>
+    sending.send(() => changePlan({ accountId: customer.id, plan }).catch(refusalMessage), {
+      noAnswer: "The request failed. Try again.",
+      onDone: () => {
+        toast.done(`Plan changed to ${name}`);
+        props.onClose();
+      },
+      onLateFault: (message) => toast.failed("Plan not changed", message),
+    });
+
+  return (
+    <Dialog
+      isForReading
+      isOpen={props.customer !== undefined}
+      onClose={sending.close}
+      sending={sending}
+      title={`Change the plan of ${customer.name}`}
+      description="The new limits apply now. Earlier usage counts toward them and keeps its plan's price. Overrides stay."
+    >
+      <ul className="flex flex-col divide-y divide-line text-sm">
+        {choices.map(({ key, name, terms }) => (
+          <li key={key} className="flex items-center justify-between gap-4 py-2.5">
+            <span className="min-w-0 wrap-anywhere">
+              <span className="block font-medium">{name}</span>
+              <span className="text-xs text-muted">{terms.join(" · ")}</span>
+            </span>
+            {key === customer.planKey ? (
+              <Badge>Current</Badge>
+            ) : (
+              <Button size="sm" disabled={sending.isBusy} onClick={() => void choose(key, name)}>
+                Switch<span className="sr-only"> to {name}</span>
+              </Button>
+            )}
+          </li>
+        ))}
+      </ul>
+      <FormError error={sending.fault} />
+    </Dialog>
+  );
+}
