@@ -192,6 +192,7 @@ test("why a customer's job was refused and their click counted is on the page of
   await expect(why.getByText(/No exclusion applied/)).toBeVisible();
   await expectAccessible(page, "why, for an operator");
   await page.keyboard.press("Escape");
+  await expect(why).toHaveCount(0);
   await expectAccessible(page, "an account with entries");
   await page.getByLabel("Feature", { exact: true }).selectOption("Tokens");
   await expect(entry).toHaveCount(0);
