@@ -55,7 +55,7 @@ function CustomerUsage({ token }: { token: string }): ReactNode {
           }
         >
           <UsageBar usage={{ ...totalsOf(feature), feature: feature.name }} />
-          <UsageFigures usage={feature} />
+          <UsageFigures usage={feature} featureName={feature.name} />
           {hasBalances(feature) && (
             <div className="border-t border-line pt-4">
               <Balances usage={feature} />
