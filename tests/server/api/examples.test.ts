@@ -67,6 +67,7 @@ test("every example of the API reference succeeds, and its sample has the fields
     WEBHOOK_URL: (await openReceiver()).url,
   };
   const acme = client(secret, "acme");
+  // oxlint-disable-next-line typescript/no-explicit-any -- each operation has its own response
   const responses: Record<string, any> = {};
   const keyOf = (operation: string) => () => ({
     KEY_ID: (responses[operation].apiKey ?? responses[operation].serviceKey).id,

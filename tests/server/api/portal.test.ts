@@ -58,7 +58,7 @@ test("a link's token opens no other route, and no key opens the link's routes", 
     "GET /customers/acme",
     "POST /customers/acme/portal-sessions",
   ])
-    expect(await client(token)(line), line).toMatchObject({ status: 401 });
+    expect(await client(token)(line)).toMatchObject({ status: 401 });
   expect(await client(token)("POST /jobs", { key: "k", units: 1 })).toMatchObject({ status: 401 });
   expect(await client(token)("GET /accounts")).toMatchObject({ status: 403 });
   const own = await operator(`POST /accounts/${acme.accountId}/keys`);
@@ -75,7 +75,7 @@ test("an altered token is refused", async () => {
     `${token}A`,
   ];
   expect(await statuses(token)).toEqual([200, 200, 200]);
-  for (const each of altered) expect(await statuses(each), each).toEqual([401, 401, 401]);
+  for (const each of altered) expect(await statuses(each)).toEqual([401, 401, 401]);
 });
 
 test("a link ends when it expires, and with its customer even if the id is used again", async () => {
