@@ -69,7 +69,7 @@ async function dashboard(page: Page, stack: TempStack): Promise<void> {
   const top = page.getByRole("region", { name: "Top customers" }).getByRole("link", { name: "Acme" });
   await top.waitFor();
   await page.setViewportSize({ ...DESKTOP, height: 960 });
-  await take(page, "overview", "public/images");
+  await take(page, "overview", "public/assets");
   await top.click();
   await take(page, "customer");
   await open(page, "Customers");

@@ -69,7 +69,7 @@ export default async function StartPage() {
 
       {/* oxlint-disable-next-line nextjs/no-img-element -- the server does not run Next's image optimizer */}
       <img
-        src="/images/overview.png"
+        src="/assets/overview.png"
         width={1280}
         height={960}
         alt="The dashboard with sample data: accrued charges, usage per day, top customers and customers at a limit"

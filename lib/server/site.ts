@@ -4,8 +4,8 @@ type AskedHeaders = Pick<Headers, "get">;
 
 const SCREENS = /^\/(?:app|ops|api\/auth)(?:\/|$)/;
 
-/** The hosted usage page. It has two segments, so it cannot be the code of a short link. */
-export const PORTAL_PATH = "/portal/usage";
+/** The hosted usage page. No short link can have the code `billing`. */
+export const PORTAL_PATH = "/billing/usage";
 export const OPERATOR_SIGN_IN_PATH = "/ops/sign-in";
 
 /** Where to go after the operator's sign-in: the requested screen, and never another site. */
