@@ -70,6 +70,7 @@ export interface WebhookEventData {
   "job.expired": { job: Job };
   "plan.changed": { plan: string | null; previousPlan: string | null };
   "reminder.due": { reminder: Reminder };
+  "webhook.test": Record<string, unknown>;
   "review.opened": { reviewId: string; kind: string; subject: string; detail: string };
 }
 
