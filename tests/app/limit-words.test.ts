@@ -50,7 +50,7 @@ describe("the words at the limit", () => {
     ["without a limit say nothing", { used: 1_000_000, held: 5, limit: null }, null, false],
   ])("%s", (_name, given, title, offersPlans) => {
     const said = words(given);
-    expect(said?.title ?? null).toEqual(title && expect.stringMatching(title));
+    expect(said?.title ?? "").toMatch(title ?? /^$/);
     expect(said?.offersPlans ?? false).toBe(offersPlans);
   });
 

@@ -221,7 +221,9 @@ describe("auth.config when the engine starts", () => {
       code: "AuthConfigMissingEnvironmentVariable",
       message: "Environment variable KINDE_ISSUER_URL is used in auth config file but its value was not set",
     });
-    const ended = await inFolder((dataFile) => runEngineProcess({ "data-file": dataFile }));
+    const ended = await inFolder((dataFile) =>
+      runEngineProcess({ "data-file": dataFile, functions: FUNCTIONS }),
+    );
     expect(ended).toEqual({
       code: 1,
       stderr:

@@ -13,12 +13,14 @@ test("batches of 500 events are recorded beside five jobs a second, at 1 ms a re
   const seed = 2;
   const chance = new Chance(seed);
   const turns = new Turns(chance);
-  const { host, sleep } = turns.machine();
+  const machine = turns.machine();
+  const { host } = machine;
+  const sleep = (ms: number) => machine.sleep(ms);
   const inVirtualTime = async <T>(work: Promise<T>): Promise<T> => {
-    let isDone = false;
-    const ended = work.finally(() => (isDone = true));
+    const state = { isDone: false };
+    const ended = work.finally(() => (state.isDone = true));
     const drive = async () => {
-      while (!isDone) await turns.drive(() => isDone).then(() => setImmediate());
+      while (!state.isDone) await turns.drive(() => state.isDone).then(() => setImmediate());
     };
     return (await Promise.all([ended, drive()]))[0];
   };

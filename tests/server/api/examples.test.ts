@@ -100,9 +100,11 @@ test("every example of the API reference succeeds, and its sample has the fields
     rotateApiKey: keyOf("createApiKey"),
     revokeApiKey: () => ({ ...keyOf("rotateApiKey")(), ACCOUNT_ID: responses["createAccount"].account.id }),
     removeLimit: () => ({ ACCOUNT_ID: responses["createAccount"].account.id }),
-    getRun: async () => ({
-      RUN_ID: (await operator("POST /ops/audit", {}, { prefer: "respond-async" })).run.id,
-    }),
+    async getRun() {
+      const { run } = await operator("POST /ops/audit", {}, { prefer: "respond-async" });
+      await backend.advanceMs(0);
+      return { RUN_ID: run.id };
+    },
     async listReviews() {
       const atMs = backend.nowMs() - 35 * DAY_MS;
       const cycleAnchor = new Date(atMs - DAY_MS).toISOString();
