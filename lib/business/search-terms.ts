@@ -12,13 +12,28 @@ interface Named {
   readonly externalId?: string | undefined;
 }
 
-/** Ignores case, accents and repeated spaces. */
+/** Letters that Unicode does not decompose, as they are typed on a keyboard without them. */
+const PLAIN_LETTERS: Readonly<Record<string, string>> = {
+  ς: "σ",
+  ł: "l",
+  ø: "o",
+  ı: "i",
+  đ: "d",
+  ð: "d",
+  ħ: "h",
+  ß: "ss",
+  æ: "ae",
+  œ: "oe",
+  þ: "th",
+};
+
+/** Ignores case, accents, double quotes, parentheses and repeated spaces. */
 export function foldText(text: string): string {
   return text
     .normalize("NFKD")
     .toLowerCase()
-    .replaceAll(/[\u0300-\u036F]/g, "")
-    .replaceAll("ς", "σ")
+    .replaceAll(/[\u0300-\u036F]|["“”„«»()]/g, "")
+    .replaceAll(/\P{ASCII}/gu, (letter) => PLAIN_LETTERS[letter] ?? letter)
     .replaceAll(/\s+/g, " ")
     .trim();
 }

@@ -19,6 +19,7 @@ describe("search", () => {
       email: "ops@acme.example",
     });
     await customer("u_17", { name: "José Ångström", email: "Jose@example.org" });
+    await customer("b", { name: 'Łukasz Søren "Işık" Đức' });
     await customer("a", { name: "acme rockets europe" });
     const long = "é".repeat(150);
     for (const end of ["1", "2"]) await customer(long + end, {});
@@ -31,6 +32,10 @@ describe("search", () => {
       "ops@": ["acme"],
       " u_1": ["u_17"],
       [`${long}2`]: [`${long}2`],
+      lukasz: ["b"],
+      "soren isik": ["b"],
+      Işık: ["b"],
+      duc: ["b"],
       cme: [],
     };
     for (const [text, ids] of Object.entries(searches)) {
