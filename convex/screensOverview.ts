@@ -2,6 +2,7 @@ import { v } from "convex/values";
 
 import type { QueryCtx } from "./_generated/server";
 import { operatorQuery } from "./lib/functions";
+import { allEndpoints } from "./model/alerts/queue";
 import {
   overviewValidator,
   readOverview,
@@ -45,6 +46,8 @@ export const waiting = operatorQuery({
     failingEvents: v.number(),
     alertsWaiting: v.number(),
     alertsGivenUp: v.number(),
+    /** Webhook endpoints that a 410 disabled, or whose oldest pending delivery has been retried. */
+    failingEndpoints: v.number(),
     /** Whether anybody is told at all: an address is set. */
     isAlertConfigured: v.boolean(),
     /** Plan differences that were seen once and wait for the second reading. */
@@ -63,6 +66,7 @@ export const waiting = operatorQuery({
     failingEvents: await countEvents(ctx, "failed"),
     alertsWaiting: await countAlerts(ctx, "waiting"),
     alertsGivenUp: await countAlerts(ctx, "given_up"),
+    failingEndpoints: await countFailingEndpoints(ctx),
     isAlertConfigured: (process.env.HOLDFAST_ALERT_URL ?? "") !== "",
     driftSightings: (await ctx.db.query("driftSightings").take(COUNTED_MAX)).length,
   }),
@@ -84,4 +88,16 @@ async function countAlerts(ctx: Reader, status: "waiting" | "given_up"): Promise
     .withIndex("by_endpoint_status", (q) => q.eq("endpointId", undefined).eq("status", status))
     .take(COUNTED_MAX);
   return rows.length;
+}
+
+async function countFailingEndpoints(ctx: Reader): Promise<number> {
+  let count = 0;
+  for (const { _id, disabled } of await allEndpoints(ctx)) {
+    const oldest = await ctx.db
+      .query("alerts")
+      .withIndex("by_endpoint_status", (q) => q.eq("endpointId", _id).eq("status", "waiting"))
+      .first();
+    if (disabled?.reason === "gone" || (oldest?.attempts ?? 0) > 1) count += 1;
+  }
+  return count;
 }

@@ -71,6 +71,7 @@ function useItems({ counts, asOfMs }: Props): Item[] | undefined {
     ...open(waiting.openReviews, "open review", "/ops/reviews"),
     ...open(waiting.deadEvents, "failed billing event", "/ops/inbox?status=dead"),
     ...open(waiting.quarantinedEvents, "quarantined event", "/ops/inbox?status=quarantined"),
+    ...open(waiting.failingEndpoints, "failing webhook endpoint", "/ops/webhooks"),
     ...open(waiting.alertsGivenUp, "failed alert", "/ops/settings"),
     ...customers("overdue", "overdue", "/ops/accounts?only=overdue"),
     ...customers("failed", "not updated", ROLLUP_DOCS),

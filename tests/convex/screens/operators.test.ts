@@ -133,6 +133,7 @@ test("what waits is nothing at first", async () => {
     failingEvents: 0,
     alertsWaiting: 0,
     alertsGivenUp: 0,
+    failingEndpoints: 0,
     isAlertConfigured: false,
     driftSightings: 0,
   });

@@ -1,6 +1,12 @@
 import { expect, test } from "vitest";
 import { DAY_MS, HOUR_MS } from "../../../lib/shared/durations.ts";
-import { openProduct, openReceiver } from "../../helpers/product.ts";
+import { OPERATOR, openProduct, openReceiver } from "../../helpers/product.ts";
+import { hashApiKey } from "../../../lib/server/auth/api-keys.ts";
+import { type Backend, SERVER_SECRET } from "../../helpers/backend.ts";
+
+/** What the overview lists as needing attention. */
+const waiting = (backend: Pick<Backend, "query">) =>
+  backend.query("screensOverview:waiting", { serverSecret: SERVER_SECRET, keyHash: hashApiKey(OPERATOR) });
 
 async function subscribe(fields: object = {}) {
   const product = await openProduct();
@@ -102,8 +108,10 @@ test("a receiver that is down for two hours still gets the event", async () => {
   await use(50);
   await backend.advanceMs(2 * HOUR_MS);
   expect(await list()).toMatchObject([{ status: "pending", attempts: 6 }]);
+  expect(await waiting(backend)).toMatchObject({ failingEndpoints: 1 });
   receiver.state.status = 204;
   await backend.advanceMs(HOUR_MS);
+  expect(await waiting(backend)).toMatchObject({ failingEndpoints: 0 });
   expect(await list()).toMatchObject([{ status: "delivered", attempts: 7 }]);
 });
 
@@ -120,6 +128,7 @@ test("410 disables the endpoint, and what it missed can be replayed once it is e
   await backend.advanceMs(60_000);
   expect(receiver.requests).toHaveLength(2);
   expect(await operator("GET /webhook-endpoints")).toMatchObject({ endpoints: [{ disabled }] });
+  expect(await waiting(backend)).toMatchObject({ failingEndpoints: 1 });
   const missed = await list();
   expect(missed).toMatchObject([
     { status: "failed", attempts: 0, error: expect.stringContaining("disabled") },
