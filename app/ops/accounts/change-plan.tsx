@@ -11,7 +11,7 @@ import { refusalMessage } from "../../components/form-dialog.tsx";
 import { toast } from "../../components/toast.tsx";
 import { useKept } from "../../components/use-kept.ts";
 import { useSending } from "../../components/use-sending.ts";
-import { limitTexts, priceTexts } from "../product/plan-terms.tsx";
+import { capText, limitTexts, priceTexts } from "../product/plan-terms.tsx";
 import { useUnitName } from "./customer-cells.tsx";
 
 export interface PlanHolder {
@@ -34,7 +34,11 @@ export function ChangePlanDialog(props: {
   const choices = [
     ...plans.map((plan) => ({
       ...plan,
-      terms: [...limitTexts(plan, unitName), ...priceTexts(plan, unitName)],
+      terms: [
+        ...limitTexts(plan, unitName),
+        ...(plan.caps ?? []).map((cap) => `at most ${capText(cap, unitName)}`),
+        ...priceTexts(plan, unitName),
+      ],
     })),
     { key: null, name: "No plan", terms: ["Only overrides and prepaid credits"] },
   ];

@@ -2,7 +2,7 @@
 
 import { useAction, useQuery } from "convex/react";
 import { RefreshCw } from "lucide-react";
-import { type ReactNode, useEffect, useState } from "react";
+import { type ReactNode, useCallback, useEffect, useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import { Button } from "../../components/button.tsx";
 import { Ago } from "../../components/time.tsx";
@@ -16,16 +16,22 @@ export function RefreshRollup(): ReactNode {
   const asOfMs = useQuery(api.screensOverview.asOf, {});
   const nowMs = useServerNow(useQuery(api.health.forOperators, {})?.nowMs);
   const refresh = useAction(api.rollups.refresh);
-  const [isBusy, setIsBusy] = useState(false);
-  useEffect(() => {
-    refresh({}).catch(showFailure);
-  }, [refresh]);
+  const [isBusy, setIsBusy] = useState(true);
+  const refreshNow = useCallback(
+    () =>
+      refresh({})
+        .then(({ isComplete }) => {
+          if (!isComplete)
+            toast.done("Still updating", "The figures are incomplete. The rest follows in the background.");
+        }, showFailure)
+        .finally(() => setIsBusy(false)),
+    [refresh],
+  );
+  useEffect(() => void refreshNow(), [refreshNow]);
 
   async function onRefresh(): Promise<void> {
     setIsBusy(true);
-    const result = await refresh({}).catch(showFailure);
-    if (result?.isComplete === false) toast.done("Still updating", "The rest follows in the background.");
-    setIsBusy(false);
+    await refreshNow();
   }
 
   return (
