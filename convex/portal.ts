@@ -3,8 +3,10 @@ import { v } from "convex/values";
 import { cycleAt } from "../lib/billing/cycle";
 import { FEATURE_CLICKS } from "../lib/billing/features";
 import { isAtProvider } from "../lib/billing/provider";
+import type { Doc } from "./_generated/dataModel";
+import type { QueryCtx } from "./_generated/server";
 import { accountQuery, requireCustomer, serviceQuery } from "./lib/functions";
-import { findPlanOf } from "./model/catalog/plans";
+import { findLocalPlan, findPlanOf } from "./model/catalog/plans";
 import { listFeatures } from "./model/catalog/features";
 import { firstCycleOf } from "./model/ledger/entrySearch";
 import { clickUsage } from "./model/usage/clickUsage";
@@ -24,7 +26,8 @@ export const usage = accountQuery({
   args: afterArgs,
   returns: v.object({
     name: v.string(),
-    plan: v.union(v.object({ key: v.string(), name: v.string() }), v.null()),
+    plan: v.union(v.string(), v.null()),
+    plans: v.array(v.object({ key: v.string(), name: v.string() })),
     currentCycle: v.string(),
     firstCycle: v.union(v.string(), v.null()),
     needsRefresh: v.boolean(),
@@ -44,7 +47,10 @@ export const usage = accountQuery({
     const plan = await findPlanOf(ctx, account);
     return {
       name: account.name,
-      plan: plan && { key: plan.key, name: plan.name },
+      plan: plan?.key ?? null,
+      plans: [plan, ...(await earlierPlans(ctx, account))].flatMap((each) =>
+        each === null ? [] : { key: each.key, name: each.name },
+      ),
       currentCycle: cycleAt(account.cycleAnchorMs, nowMs).name,
       firstCycle: await firstCycleOf(ctx, account._id),
       needsRefresh: isAtProvider(account) && all.some(({ limit }) => limit === null || limit.stale),
@@ -52,3 +58,18 @@ export const usage = accountQuery({
     };
   },
 });
+
+/** Older plans, and deleted ones, appear on statements by their key. */
+const PLAN_CHANGES_READ_MAX = 50;
+
+async function earlierPlans(ctx: QueryCtx, account: Doc<"accounts">): Promise<(Doc<"plans"> | null)[]> {
+  const periods = await ctx.db
+    .query("planPeriods")
+    .withIndex("by_account", (q) => q.eq("accountId", account._id))
+    .order("desc")
+    .take(PLAN_CHANGES_READ_MAX);
+  const keys = new Set(periods.flatMap(({ planKey }) => planKey ?? []));
+  return await Promise.all(
+    [...keys].filter((key) => key !== account.localPlanKey).map((key) => findLocalPlan(ctx, key)),
+  );
+}

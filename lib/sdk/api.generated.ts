@@ -1059,12 +1059,16 @@ export interface Operations {
        */
       name: string;
       /**
-       * The current local plan
+       * The key of the current local plan
        */
-      plan: {
+      plan: string | null;
+      /**
+       * The current and earlier local plans
+       */
+      plans: {
         key: string;
         name: string;
-      } | null;
+      }[];
       currentCycle: string;
       /**
        * The first cycle with usage

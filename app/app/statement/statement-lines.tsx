@@ -81,6 +81,17 @@ function columnsOf({
     isNumber: true,
     cell: (line) => withNote(money(line.projectedAmount, line), countOf(line.projectedUnits, "unit")),
   };
+  const charges: Column<Line>[] = [
+    { name: "Unit price", isNumber: true, cell: (line) => money(line.unitPrice, line) },
+    {
+      name: "Amount",
+      isNumber: true,
+      cell: (line) => <span className="font-semibold">{money(line.amount, line)}</span>,
+    },
+    ...(isOpen ? [projected] : []),
+  ];
+  // No provider has a price for these lines either, so their amounts are absent and not unknown.
+  const isFree = lines.every((line) => line.unitPrice === null && line.reconciliation === "kept_here");
   const hasUnbilled = lines.some((line) => line.includedUnits !== 0 || line.prepaidUnits !== 0);
   return [
     {
@@ -115,13 +126,7 @@ function columnsOf({
           ? "None"
           : withNote(formatUnits(line.correctionUnits), money(line.correctionAmount, line)),
     },
-    { name: "Unit price", isNumber: true, cell: (line) => money(line.unitPrice, line) },
-    {
-      name: "Amount",
-      isNumber: true,
-      cell: (line) => <span className="font-semibold">{money(line.amount, line)}</span>,
-    },
-    ...(isOpen ? [projected] : []),
+    ...(isFree ? [] : charges),
     ...(hasMeters ? [METER] : []),
   ];
 }

@@ -3,9 +3,7 @@
 import { ReceiptText } from "lucide-react";
 import { type ReactNode, useMemo } from "react";
 import type { Statement } from "../../../convex/model/billing/statement.ts";
-import type { PortalUsage } from "../../../lib/server/api/portal-routes.ts";
 import { DAY_MS } from "../../../lib/shared/durations.ts";
-import { planName } from "../../app/plan/plans.ts";
 import { moneyText, StatementLines } from "../../app/statement/statement-lines.tsx";
 import { Chart, type ChartData } from "../../components/chart.tsx";
 import { formatInstant } from "../../components/format.ts";
@@ -23,11 +21,11 @@ interface History {
 /** The statement of one cycle, and the daily usage of each feature on it. */
 export function CycleHistory({
   token,
-  plan,
+  nameOfPlan,
   cycle,
 }: {
   token: string;
-  plan: PortalUsage["plan"];
+  nameOfPlan: (planKey: string) => string;
   cycle: string;
 }): ReactNode {
   const read = usePortal<Statement>(token, `statement?cycle=${cycle}`);
@@ -56,7 +54,7 @@ export function CycleHistory({
               statement={statement}
               hasLinks={false}
               hasMeters={false}
-              nameOfPlan={(key) => (key === plan?.key ? plan.name : planName(key))}
+              nameOfPlan={nameOfPlan}
             />
             <p className="text-xs text-muted">
               Amounts are estimates, without subscription fees, discounts or taxes.

@@ -4,6 +4,7 @@ import { Gauge } from "lucide-react";
 import { type ReactNode, useState } from "react";
 import type { PortalUsage } from "../../../lib/server/api/portal-routes.ts";
 import { cyclesBefore } from "../../app/entries/cycles-before.ts";
+import { planName } from "../../app/plan/plans.ts";
 import { UsageBar } from "../../app/usage-bar.tsx";
 import { Balances } from "../../components/balances.tsx";
 import { SelectField } from "../../components/field.tsx";
@@ -37,11 +38,13 @@ function CustomerUsage({ token }: { token: string }): ReactNode {
       </>
     );
   }
-  const { name, plan, features, firstCycle, currentCycle } = usage.value;
+  const { name, plan, plans, features, firstCycle, currentCycle } = usage.value;
+  const nameOfPlan = (planKey: string): string =>
+    plans.find(({ key }) => key === planKey)?.name ?? planName(planKey);
   const earlier = cyclesBefore(currentCycle, firstCycle);
   return (
     <>
-      <ScreenHead title="Usage">{plan === null ? name : `${name} · ${plan.name}`}</ScreenHead>
+      <ScreenHead title="Usage">{plan === null ? name : `${name} · ${nameOfPlan(plan)}`}</ScreenHead>
       {features.length === 0 && <Empty icon={Gauge} title="No plan or prepaid balance" />}
       {features.map((feature) => (
         <Panel
@@ -76,7 +79,7 @@ function CustomerUsage({ token }: { token: string }): ReactNode {
           ))}
         </SelectField>
       )}
-      <CycleHistory token={token} plan={plan} cycle={cycle || currentCycle} />
+      <CycleHistory token={token} nameOfPlan={nameOfPlan} cycle={cycle || currentCycle} />
     </>
   );
 }

@@ -18,7 +18,10 @@ const LIFETIME_SECONDS = { minimum: 60, default: 3_600, maximum: 86_400 };
 
 const portalUsage = z.object({
   name: z.string().describe("The customer's name"),
-  plan: z.object({ key: z.string(), name: z.string() }).nullable().describe("The current local plan"),
+  plan: z.string().nullable().describe("The key of the current local plan"),
+  plans: z
+    .array(z.object({ key: z.string(), name: z.string() }))
+    .describe("The current and earlier local plans"),
   currentCycle: z.string(),
   firstCycle: z.string().nullable().describe("The first cycle with usage"),
   features: z

@@ -65,6 +65,17 @@ test("a link's token opens no other route, and no key opens the link's routes", 
   for (const key of [secret, OPERATOR, own.secret]) expect(await statuses(key)).toEqual([401, 401, 401]);
 });
 
+test("a link names the plans that its customer has had, and no others", async () => {
+  const { operator, service, page } = await openPortal();
+  for (const name of ["Team", "Secret"])
+    await operator(`PUT /plans/${name.toLowerCase()}`, { name, limits: {} });
+  await service("PUT /customers/acme", { plan: "team" });
+  expect(await page("GET /portal/usage")).toMatchObject({
+    plan: "team",
+    plans: [{ name: "Team" }, { name: "Pro" }],
+  });
+});
+
 test("an altered token is refused", async () => {
   const { token, statuses, acme, other } = await openPortal();
   const altered = [
