@@ -1,7 +1,7 @@
 import { Anchor } from "lucide-react";
 import type { Metadata } from "next";
 import Link from "next/link";
-import { redirect } from "next/navigation";
+import { notFound } from "next/navigation";
 import type { ReactNode } from "react";
 import { isStandalone, operatorReturnPath } from "../../../../lib/server/site.ts";
 import { SignInForm } from "./sign-in-form.tsx";
@@ -14,7 +14,7 @@ interface Props {
 
 export default async function SignInPage({ searchParams }: Props): Promise<ReactNode> {
   const { next } = await searchParams;
-  if (!isStandalone(process.env)) redirect("/ops");
+  if (!isStandalone(process.env)) notFound();
   return (
     <main id="main" className="mx-auto flex min-h-dvh max-w-md flex-col justify-center gap-6 px-4 py-12">
       <Link href="/" prefetch={false} className="flex items-center gap-2 font-semibold tracking-tight">
