@@ -93,7 +93,7 @@ describe("a restore", () => {
       const limited = ["-c", 'ulimit -f 2000; exec "$0" "$@"', process.execPath, "--import", "tsx"];
       const options = [`--data-dir=${dataDir}`, `--from=${copy}`, "--replace"];
       const run = spawnSync("sh", [...limited, "scripts/restore.ts", ...options], { encoding: "utf8" });
-      expect(run.stderr).toMatch(new RegExp(`^restore: .*${dataDir}: EFBIG.*\n$`));
+      expect(run.stderr).toMatch(new RegExp(`^restore: .*${dataDir}: .*EFBIG.*\n$`));
       expect(run.status).toBe(1);
       expect(readdirSync(dataDir)).toEqual(before);
       expect(readFileSync(join(dataDir, "server-secret"), "utf8")).toBe("new");

@@ -29,8 +29,8 @@ const steps: Step[] = Array.from({ length: 180 }, (_, index) => ({
 test.each([
   [
     "used + held is within the grant",
-    "units: remainingUnits(grant.units, grant), grantId",
-    "units: grant.units, grantId",
+    "...quota.grants.map(",
+    "...quota.grants.map((each) => ({ ...each, usedUnits: 0, heldUnits: 0 })).map(",
   ],
   ["used + held is within the cap", "else wantedUnits = Math.min(wantedUnits, freeUnits);", ""],
   [
