@@ -174,6 +174,8 @@ test("axe finds nothing serious in both labs, in both themes, with motion off", 
 test("on a phone neither lab scrolls sideways", async ({ page, stack }) => {
   await page.setViewportSize({ width: 390, height: 844 });
   await signUp(page, stack, { isOperator: true, target: "/ops" });
+  // The menu scrolls to the current section when the page's script starts, which would move the link during the click.
+  await expect(page.getByRole("list", { name: "Totals" })).toBeVisible();
   await open(page, "Concurrency Lab");
   await runLab(page);
   expect(await scrollWidth(page), "Concurrency Lab").toBeLessThanOrEqual(390);
