@@ -16,6 +16,8 @@ const AXE_PAGES = [
 ];
 
 test("axe finds nothing serious on the pages of the site, in both themes", async ({ page, stack }) => {
+  // The API reference is a very large page.
+  test.slow();
   for (const path of AXE_PAGES) {
     await page.goto(`${stack.siteUrl}${path}`);
     await expectAccessible(page, path);
