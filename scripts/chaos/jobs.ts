@@ -75,6 +75,7 @@ class JobRun {
     note.admitted = job;
     this.see(job);
     if (!chance.strikes(ASKS_AGAIN)) return job;
+    note.isRepeated = true;
     const again = await sendUntilAnswered(load, chance, request);
     const same = jobIn(again?.body ?? null);
     if (again !== null && same?.id !== job.id) this.strange("admission retry", again);

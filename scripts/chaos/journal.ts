@@ -17,6 +17,8 @@ export interface JobNote {
   readonly units: number;
   /** The first answer of the admission; null while none came. */
   admitted: JobView | null;
+  /** The admission was sent a second time after its answer, to check its key. */
+  isRepeated?: true;
   /** The gate said no, and nothing may be held. */
   refused: boolean;
   /** In the order of their numbers. The same step is sent again until it is answered. */

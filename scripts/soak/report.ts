@@ -12,7 +12,9 @@ export interface SoakResult extends RunStamp {
   readonly days: number;
   readonly scale: number;
   readonly rounds: number;
-  readonly answered: Readonly<Record<"jobs" | "refused" | "clicks" | "reminders", number>>;
+  readonly answered: Readonly<
+    Record<"jobs" | "refused" | "repeated" | "clicks" | "reminders" | "failed", number>
+  > & { readonly faults: readonly string[] };
   readonly meters: number;
   /** Those that differ by late usage that a person was told of. */
   readonly lateMeters: number;

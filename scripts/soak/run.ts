@@ -119,13 +119,16 @@ export class Soak {
   }
 
   private get answered(): SoakResult["answered"] {
-    const { jobs, clicks } = this.journal;
+    const { jobs, clicks, strange } = this.journal;
     const refused = jobs.filter((job) => job.refused).length;
     return {
       jobs: jobs.filter(({ admitted }) => admitted !== null).length,
       refused,
       clicks: clicks.length,
       reminders: this.reminders,
+      repeated: jobs.filter((job) => job.isRepeated).length,
+      failed: strange.length,
+      faults: strange,
     };
   }
 

@@ -10,6 +10,7 @@ test.skipIf(process.platform !== "linux")(
     expect(run).toMatchObject({ stderr: "", status: 0 });
     const { faults, answered } = JSON.parse(lastLine(run.stdout));
     expect(faults).toEqual([]);
+    expect(answered).toMatchObject({ repeated: expect.any(Number), failed: 0, faults: [] });
     expect(answered.jobs).toBeGreaterThan(0);
     // Enough entries that some are packed.
     expect(answered.clicks).toBeGreaterThan(PACK_ROWS);
