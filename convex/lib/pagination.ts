@@ -1,4 +1,5 @@
 import type { QueryStream } from "convex-helpers/server/stream";
+import { parseJson } from "../../lib/shared/json";
 import { checkUnits } from "../../lib/shared/units";
 import { refuse } from "./functions";
 import { nextCursor } from "./lookups";
@@ -41,7 +42,7 @@ function keyOf(rows: QueryStream<object>, cursor: string): string {
 function decoded(cursor: string): [text: string, key: readonly unknown[] | null] {
   try {
     const text = decodeURIComponent(atob(cursor.replaceAll("-", "+").replaceAll("_", "/")));
-    const key: unknown = JSON.parse(text);
+    const key = parseJson(text);
     return [text, Array.isArray(key) ? key : null];
   } catch {
     return ["", null];

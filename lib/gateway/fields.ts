@@ -1,6 +1,17 @@
 import type { Fields } from "../sdk/metering/cap-fields.ts";
+import { closingQuoteAt, JSON_LIMITS, type JsonLimits, parseJson } from "../shared/json.ts";
 
 /** Readers for JSON from clients and model servers, where any field can have any type. */
+
+/** OpenAI accepts 300,000 token ids in one request for embeddings. */
+export const REQUEST_LIMITS: JsonLimits = { ...JSON_LIMITS, valuesMax: 320_000 };
+/** OpenAI's largest response has 2,048 embeddings of 3,072 numbers. */
+const RESPONSE_LIMITS: JsonLimits = { ...JSON_LIMITS, valuesMax: 6_400_000 };
+
+/** A model server's response or event, or undefined if it is not JSON or exceeds a limit. */
+export function parseResponse(text: string): unknown {
+  return parseJson(text, RESPONSE_LIMITS);
+}
 
 export function isObject(value: unknown): value is Fields {
   return typeof value === "object" && value !== null && !Array.isArray(value);
@@ -39,9 +50,8 @@ function sourcesOf(text: string): Map<string, string> {
   let colonAt = -1;
   for (let at = 0; at < text.length; at++) {
     const character = text[at];
-    if (character === '"') {
-      for (at++; text[at] !== '"'; at++) if (text[at] === "\\") at++;
-    } else if (character === "{" || character === "[") depth++;
+    if (character === '"') at = closingQuoteAt(text, at);
+    else if (character === "{" || character === "[") depth++;
     else if (depth > 1) depth -= Number(character === "}" || character === "]");
     else if (character === ":") colonAt = at;
     else if ((character === "," || character === "}") && colonAt > nameAt) {

@@ -66,8 +66,16 @@ const CHECKED_FIELDS = new Set([
 const CLIENT_TOOL =
   /^(?:function|custom|namespace|local_shell|apply_patch|computer|computer_use_preview|(?:bash|text_editor|computer|memory)_\d+)$/;
 const FILE_PART = /^(?:(?:input_)?(?:image|audio|video|file)(?:_url)?|document|computer_screenshot)$/;
-/** Encrypted reasoning. Its length says nothing about its tokens. */
-const OPAQUE = { signature: undefined, encrypted_content: undefined };
+/** Fields that are counted as prose, and encrypted reasoning, whose length says nothing about its tokens. */
+const NOT_STRUCTURED = new Set([
+  "type",
+  "role",
+  "text",
+  "content",
+  "output",
+  "signature",
+  "encrypted_content",
+]);
 /** Anthropic's minimum. */
 const THINKING_TOKENS_MIN = 1_024;
 /** OpenAI's maximum. */
@@ -113,7 +121,7 @@ export function estimateRequest(api: Api, body: Fields): InputEstimate {
     else if (isObject(part)) addPart(part);
   };
   const addPart = (part: Fields): void => {
-    const { type, role, text, content: inner, output, ...rest } = part;
+    const { type, role, text, content: inner, output } = part;
     const source = objectOf(part.source ?? part.file);
     if (part.file_id || source.file_id) throw new UnsupportedRequest("file_id", STORED);
     if (type === "item_reference" || (part.id && !type && !role))
@@ -123,8 +131,10 @@ export function estimateRequest(api: Api, body: Fields): InputEstimate {
     else if (typeof type === "string" && FILE_PART.test(type)) content.files++;
     else {
       add([text, inner, output]);
-      const others = JSON.stringify({ ...rest, ...OPAQUE });
-      if (others !== "{}") content.structured += others;
+      const others = Object.keys(part)
+        .filter((name) => !NOT_STRUCTURED.has(name))
+        .map((name) => `${JSON.stringify(name)}:${JSON.stringify(part[name])}`);
+      if (others.length > 0) content.structured += `{${others.join(",")}}`;
     }
   };
   for (const name of PROSE_FIELDS) {

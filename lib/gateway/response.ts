@@ -1,8 +1,7 @@
 import type { Fields } from "../sdk/metering/cap-fields.ts";
 import type { OutputEstimate } from "../sdk/metering/estimate.ts";
 import type { ReportedUsage } from "../sdk/metering/usage.ts";
-import { parseJson } from "../shared/json.ts";
-import { isObject, objectOf, objectsOf, textOf } from "./fields.ts";
+import { isObject, objectOf, objectsOf, parseResponse, textOf } from "./fields.ts";
 import type { Api } from "./request.ts";
 
 /** `usage` is Chat's chunk that has nothing else. After `last`, no more usage can arrive. */
@@ -49,7 +48,7 @@ export class ResponseReader {
   /** `data` is the text of an event's data lines. */
   readEvent(data: string): EventKind {
     if (data === "[DONE]") return this.#finish();
-    const event = objectOf(parseJson(data));
+    const event = objectOf(parseResponse(data));
     if (event.error || event.type === "error") {
       this.hasFailed = true;
       this.#addUsage(event.usage);

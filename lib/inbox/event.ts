@@ -1,4 +1,4 @@
-import { JSON_DEPTH_MAX } from "../shared/json.ts";
+import { JSON_LIMITS } from "../shared/json.ts";
 import { DAY_MS } from "../shared/durations.ts";
 import { msOfNs, parseEventNs } from "./event-time.ts";
 
@@ -26,7 +26,7 @@ export function parseBody(json: unknown): ParsedBody {
   if (!isRecord(json))
     return {
       kind: "malformed",
-      reason: `the body is not a JSON object with at most ${JSON_DEPTH_MAX} levels`,
+      reason: `the body is not a JSON object with at most ${JSON_LIMITS.depthMax} levels and ${JSON_LIMITS.valuesMax} values`,
     };
   const { type, event_id: eventId } = json;
   if (!isName(eventId))

@@ -49,6 +49,9 @@ const FOREIGN_KEY_FIELDS = ["jwk", "jku", "x5u", "x5c", "crit"] as const;
 /** Claims of access, ID and machine tokens, which the same keys sign. */
 const TOKEN_CLAIMS = ["sub", "azp", "scp", "gty", "aud"] as const;
 
+/** The header is parsed before the signature is checked. Kinde's has under 200 characters. */
+const HEADER_LENGTH_MAX = 16 * 1024;
+
 const COMPACT_TOKEN = /^[\w-]+\.[\w-]*\.[\w-]+$/;
 
 /**
@@ -100,7 +103,7 @@ async function judgePayload(bytes: Uint8Array, kid: string, issuerUrl: string): 
 }
 
 function readHeader(token: string): CompactJWSHeaderParameters | null {
-  if (!COMPACT_TOKEN.test(token)) return null;
+  if (token.indexOf(".") > HEADER_LENGTH_MAX || !COMPACT_TOKEN.test(token)) return null;
   try {
     return decodeProtectedHeader(token) as CompactJWSHeaderParameters;
   } catch {

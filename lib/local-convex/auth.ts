@@ -29,6 +29,9 @@ interface KnownProvider {
 /** Custom JWT providers may be this far off, as in real Convex; OpenID Connect ones may not. */
 const CUSTOM_JWT_LEEWAY_SECONDS = 5;
 
+/** A token is parsed before it is verified, and one in a WebSocket message is not bounded by HTTP's 16 KB of headers. */
+const TOKEN_LENGTH_MAX = 64 * 1024;
+
 const SYSTEM_CLOCKS: Clocks = { nowMs: () => Date.now(), elapsedMs: () => performance.now() };
 
 export class Authenticator {
@@ -88,6 +91,7 @@ function refused(code: RefusalCode, message: string): TokenCheck {
 }
 
 function decode(token: string): JWTPayload | null {
+  if (token.length > TOKEN_LENGTH_MAX) return null;
   try {
     decodeProtectedHeader(token);
     return decodeJwt(token);

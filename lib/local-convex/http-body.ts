@@ -1,9 +1,9 @@
 /** Reading a bounded JSON body and writing JSON answers on plain Node HTTP. */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { isTooDeep } from "../shared/json.ts";
+import { exceededJsonLimit } from "../shared/json.ts";
 import { readBoundedBody } from "../shared/read-body.ts";
 import { RequestError } from "./errors.ts";
-import { MESSAGE_DEPTH_MAX } from "./limits.ts";
+import { MESSAGE_LIMITS } from "./limits.ts";
 
 /** Arguments may be 16 MiB; the rest of a request body is small. */
 const BODY_BYTES_MAX = 17 * 1024 * 1024;
@@ -15,12 +15,8 @@ export async function readJson(request: IncomingMessage): Promise<unknown> {
   if (body === "too_large")
     throw new RequestError(413, "BodyTooLarge", `The body is larger than ${BODY_BYTES_MAX} bytes.`);
   const text = body.toString("utf8");
-  if (isTooDeep(text, MESSAGE_DEPTH_MAX))
-    throw new RequestError(
-      400,
-      "BadJsonBody",
-      `The body is nested more than ${MESSAGE_DEPTH_MAX} levels deep.`,
-    );
+  const excess = exceededJsonLimit(text, MESSAGE_LIMITS);
+  if (excess !== null) throw new RequestError(400, "BadJsonBody", `The body ${excess}.`);
   try {
     return JSON.parse(text);
   } catch {

@@ -1,4 +1,5 @@
 /** Real Convex's per-transaction limits, so that what passes here does not fail there. */
+import type { JsonLimits } from "../shared/json.ts";
 
 export const LIMITS = {
   documentsRead: 32_000,
@@ -96,5 +97,8 @@ export class Limits {
   }
 }
 
-/** JSON levels in a request or WebSocket message: a value's 64, with ample room for the protocol's envelope. */
-export const MESSAGE_DEPTH_MAX = 128;
+/**
+ * For a request or WebSocket message. The depth is a value's 64 levels, with ample room for the protocol's envelope. The
+ * values cover a full batch of mutations that each record 500 usage events.
+ */
+export const MESSAGE_LIMITS: JsonLimits = { depthMax: 128, valuesMax: 500_000 };

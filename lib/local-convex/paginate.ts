@@ -2,6 +2,7 @@
  * One page of a query. A cursor is the position after a key, or the end, with a fingerprint of
  * its query. Positions outside of the query's own range are harmless: the range bounds still apply.
  */
+import { parseJson } from "../shared/json.ts";
 import { QueryRun, queryFingerprint, type ResolvedRange, type SerializedQuery } from "./query.ts";
 import { after } from "./read-set.ts";
 import { LIMITS } from "./limits.ts";
@@ -104,12 +105,7 @@ function encodeCursor(position: Position, fingerprint: string): string {
 }
 
 function decodeCursor(cursor: string, fingerprint: string): Position {
-  let parts: unknown;
-  try {
-    parts = JSON.parse(Buffer.from(cursor, "base64url").toString());
-  } catch {
-    throw invalidCursor("it is not a cursor");
-  }
+  const parts = parseJson(Buffer.from(cursor, "base64url").toString());
   if (!Array.isArray(parts) || parts.length !== 2) throw invalidCursor("it is not a cursor");
   if (parts[0] !== fingerprint) throw invalidCursor("it belongs to another query");
   return typeof parts[1] === "string"

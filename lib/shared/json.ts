@@ -1,27 +1,53 @@
-/** Levels of arrays and objects in any JSON input. Convex allows a value as many, and our requests need four. */
-export const JSON_DEPTH_MAX = 64;
-
-/**
- * Whether JSON text nests deeper than `depthMax`. It reads the text once and does not recurse, so call it before anything
- * that walks the parsed value. The text need not be well-formed.
- */
-export function isTooDeep(text: string, depthMax: number = JSON_DEPTH_MAX): boolean {
-  let depth = 0;
-  let isInString = false;
-  for (let at = 0; at < text.length; at += 1) {
-    const character = text[at];
-    if (character === '"') isInString = !isInString;
-    else if (isInString) at += character === "\\" ? 1 : 0;
-    else if (character === "]" || character === "}") depth -= 1;
-    else if ((character === "[" || character === "{") && ++depth > depthMax) return true;
-  }
-  return false;
+/** Parsing blocks the thread for a time that depends on the number of values, far more than on the number of bytes. */
+export interface JsonLimits {
+  /** Levels of arrays and objects. */
+  readonly depthMax: number;
+  /** Every array, object, string, number, boolean and null counts as one. Field names do not count. */
+  readonly valuesMax: number;
 }
 
-/** The parsed value, or undefined if the text is not JSON or is nested too deeply. */
-export function parseJson(text: string): unknown {
+/** Convex allows a value 64 levels. Our largest request, a batch of usage events, has under 10,000 values. */
+export const JSON_LIMITS: JsonLimits = { depthMax: 64, valuesMax: 50_000 };
+
+/**
+ * The limit that JSON text exceeds, as a predicate such as "has more than 50000 JSON values", or null. It reads the text
+ * once and does not recurse, so call it before parsing. The text need not be well-formed.
+ */
+export function exceededJsonLimit(
+  text: string,
+  { depthMax, valuesMax }: JsonLimits = JSON_LIMITS,
+): string | null {
+  let depth = 0;
+  let values = 1;
+  let isAfterOpening = false;
+  for (let at = 0; at < text.length; at += 1) {
+    if (text.charCodeAt(at) <= 0x20) continue;
+    const character = text[at];
+    const isClosing = character === "]" || character === "}";
+    if (character === "," || (isAfterOpening && !isClosing)) values += 1;
+    if (values > valuesMax) return `has more than ${valuesMax} JSON values`;
+    isAfterOpening = character === "[" || character === "{";
+    depth += Number(isAfterOpening) - Number(isClosing);
+    if (depth > depthMax) return `is nested more than ${depthMax} levels deep`;
+    if (character === '"') at = closingQuoteAt(text, at);
+  }
+  return null;
+}
+
+/** The index of the quote that closes the string at `openAt`, or the text's length if there is none. */
+export function closingQuoteAt(text: string, openAt: number): number {
+  const quoteAt = text.indexOf('"', openAt + 1);
+  if (quoteAt === -1) return text.length;
+  if (text[quoteAt - 1] !== "\\") return quoteAt;
+  for (let at = openAt + 1; at < text.length; at += text[at] === "\\" ? 2 : 1)
+    if (text[at] === '"') return at;
+  return text.length;
+}
+
+/** The parsed value, or undefined if the text is not JSON or exceeds a limit. */
+export function parseJson(text: string, limits: JsonLimits = JSON_LIMITS): unknown {
   try {
-    return isTooDeep(text) ? undefined : (JSON.parse(text) as unknown);
+    return exceededJsonLimit(text, limits) === null ? (JSON.parse(text) as unknown) : undefined;
   } catch {
     return undefined;
   }

@@ -117,7 +117,7 @@ export class Connection {
     this.unansweredProbes = 0;
     try {
       if (isBinary) throw new ProtocolError("Only text frames are supported.");
-      const message = parseClientMessage(text);
+      const message = parseClientMessage(text, this.isPublic ? PUBLIC_LIMITS.messageValues : undefined);
       const added =
         message.type === "ModifyQuerySet"
           ? message.modifications.filter(({ type }) => type === "Add").length

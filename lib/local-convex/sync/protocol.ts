@@ -2,8 +2,8 @@
  * The messages of Convex's sync protocol and their encoding. Results are spliced in as the JSON
  * text that functions returned, so no value is decoded on its way to a client.
  */
-import { isTooDeep } from "../../shared/json.ts";
-import { MESSAGE_DEPTH_MAX } from "../limits.ts";
+import { exceededJsonLimit } from "../../shared/json.ts";
+import { MESSAGE_LIMITS } from "../limits.ts";
 import type { JsonObject, JsonValue } from "../values/json.ts";
 
 export interface AddQuery {
@@ -47,9 +47,12 @@ export class ProtocolError extends Error {
 const SESSION_CHARS_MAX = 128;
 
 /** @throws ProtocolError when the text is no message of the protocol */
-export function parseClientMessage(text: string): ClientMessage {
-  if (isTooDeep(text, MESSAGE_DEPTH_MAX))
-    throw new ProtocolError(`The message is nested more than ${MESSAGE_DEPTH_MAX} levels deep.`);
+export function parseClientMessage(
+  text: string,
+  valuesMax: number = MESSAGE_LIMITS.valuesMax,
+): ClientMessage {
+  const excess = exceededJsonLimit(text, { ...MESSAGE_LIMITS, valuesMax });
+  if (excess !== null) throw new ProtocolError(`The message ${excess}.`);
   let message: unknown;
   try {
     message = JSON.parse(text);

@@ -6,6 +6,7 @@ export const PUBLIC_SYNC_PATH = "/public/sync";
 /** For each connection. The busiest screen stays far below all of them. */
 export const PUBLIC_LIMITS = {
   messageBytes: 256 * 1024,
+  messageValues: 10_000,
   subscriptions: 256,
   /** A subscription's path, arguments and cursor stay in memory. */
   subscriptionChars: 16 * 1024,

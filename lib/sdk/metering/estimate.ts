@@ -71,6 +71,8 @@ export class OutputEstimate {
 
 /** About four characters per token in alphabetic scripts, and three tokens per four CJK characters. */
 function likelyTokens(text: string): number {
-  const alphabetic = text.replaceAll(/[\u2e80-\uffff]+/g, "").length;
-  return alphabetic * 0.25 + (text.length - alphabetic) * 0.75;
+  let cjk = 0;
+  for (let at = text.search(/[\u2e80-\uffff]/); at >= 0 && at < text.length; at++)
+    if (text.charCodeAt(at) >= 0x2e80) cjk++;
+  return (text.length - cjk) * 0.25 + cjk * 0.75;
 }

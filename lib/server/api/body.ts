@@ -1,4 +1,4 @@
-import { isTooDeep, JSON_DEPTH_MAX } from "../../shared/json.ts";
+import { exceededJsonLimit, JSON_LIMITS, type JsonLimits } from "../../shared/json.ts";
 import type { PlainRequest } from "../http/messages.ts";
 import { readRawBody } from "../http/raw-body.ts";
 import { ApiProblem } from "./answers.ts";
@@ -7,6 +7,9 @@ import { jsonErrorPosition } from "./json-position.ts";
 
 /** Largest request body, in bytes. Ours are under 1 KB; the rest is room for long keys and names. */
 export const BODY_BYTES_MAX = 64 * 1024;
+
+/** Finding a syntax error parses the text about 20 times, which would block other requests for a longer one. */
+const POSITION_LENGTH_MAX = 1024 * 1024;
 
 const UTF8 = new TextDecoder("utf-8", { fatal: true });
 const JSON_TYPE = /^application\/(?:[\w.!#$&^-]+\+)?json\s*(?:;|$)/i;
@@ -33,15 +36,16 @@ export async function readJsonBody(
   return exact === text ? value : JSON.parse(exact);
 }
 
-/** Parses JSON within the nesting limit. Throws `ApiProblem` (`invalid`). */
-export function parseBody(text: string): unknown {
-  if (isTooDeep(text))
-    throw invalidBody(`The body must not be nested more than ${JSON_DEPTH_MAX} levels deep.`);
+/** Parses JSON within the limits. Throws `ApiProblem` (`invalid`). */
+export function parseBody(text: string, limits: JsonLimits = JSON_LIMITS): unknown {
+  const excess = exceededJsonLimit(text, limits);
+  if (excess !== null) throw invalidBody(`The body ${excess}.`);
   try {
     return JSON.parse(text);
   } catch {
     // The parser's own message quotes the body, which may hold what must not be repeated.
-    throw invalidBody(`The body is not well-formed JSON: syntax error at ${jsonErrorPosition(text)}.`);
+    const where = text.length > POSITION_LENGTH_MAX ? "" : `: syntax error at ${jsonErrorPosition(text)}`;
+    throw invalidBody(`The body is not well-formed JSON${where}.`);
   }
 }
 

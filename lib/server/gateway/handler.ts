@@ -1,4 +1,4 @@
-import { isObject, serializeChanges } from "../../gateway/fields.ts";
+import { isObject, REQUEST_LIMITS, serializeChanges } from "../../gateway/fields.ts";
 import {
   type Api,
   checkRequest,
@@ -26,6 +26,8 @@ import { callUpstream } from "./upstream.ts";
 export const GATEWAY_PREFIX = "/api/gateway/v1";
 /** Anthropic's limit. */
 export const GATEWAY_BODY_BYTES_MAX = 32 * 1024 * 1024;
+/** The top level of a request is copied several times. Providers define fewer than 100 fields. */
+const FIELDS_MAX = 1_000;
 
 interface Endpoint {
   /** Its label in the request metrics. */
@@ -152,8 +154,10 @@ async function readRequest(request: PlainRequest): Promise<{ text: string; body:
   if ((request.headers.get("content-encoding") ?? "identity") !== "identity")
     throw new ApiProblem("unsupported_encoding", "Send the request body without compression.");
   const text = await readBodyText(request, GATEWAY_BODY_BYTES_MAX);
-  const body = parseBody(text);
+  const body = parseBody(text, REQUEST_LIMITS);
   if (!isObject(body)) throw invalidBody("The request body must be a JSON object.");
+  if (Object.keys(body).length > FIELDS_MAX)
+    throw invalidBody(`The body has more than ${FIELDS_MAX} fields.`);
   const name = body.model;
   if (typeof name !== "string" || name.length > METADATA_VALUE_LENGTH_MAX || !/^[!-~]+$/.test(name))
     throw new UnsupportedRequest("model", "must be the name of a model");

@@ -1,9 +1,9 @@
 import { dataOf, EventSplitter } from "../../gateway/events.ts";
+import { parseResponse } from "../../gateway/fields.ts";
 import type { Api } from "../../gateway/request.ts";
 import { ResponseReader } from "../../gateway/response.ts";
 import { HoldfastError } from "../../sdk/errors.ts";
 import type { Outcome } from "../../sdk/job.ts";
-import { parseJson } from "../../shared/json.ts";
 import type { ServerDeps } from "../deps.ts";
 import type { Answer, PlainResponse } from "../http/messages.ts";
 import type { BilledCall } from "./billing.ts";
@@ -52,7 +52,7 @@ export async function relayCall(relay: Relay): Promise<Answer> {
       return new Response(stream, { headers: { ...headers, "x-accel-buffering": "no" } });
     }
     const text = await readText(response.body);
-    reader.readBody(parseJson(text));
+    reader.readBody(parseResponse(text));
     await call.end(reader.hasFailed ? "failed" : "completed", reader.usage);
     return { status: response.status, headers, text: reader.hasFailed ? response.redact(text) : text };
   } catch (error) {
@@ -152,7 +152,7 @@ function relayStream(
       }
       // A last event may lack its blank line. One that was cut off is dropped, so that the error below can be read.
       const data = dataOf(splitter.rest);
-      if (data === "[DONE]" || parseJson(data) !== undefined) await forward([`${splitter.rest}\n\n`]);
+      if (data === "[DONE]" || parseResponse(data) !== undefined) await forward([`${splitter.rest}\n\n`]);
       if (!isEnded && !reader.isFinished) throw new Error("the stream ended early");
       await end("completed");
     } catch (error) {

@@ -70,6 +70,7 @@ test("other origins and a valid admin key are refused", async () => {
 const total = { path: "sync:total" };
 test.each([
   ["message size", [mutation(0, "sync:echo", { text: "x".repeat(PUBLIC_LIMITS.messageBytes) })], 1009],
+  ["JSON values", [mutation(0, "sync:echo", { text: Array(PUBLIC_LIMITS.messageValues).fill(0) })], 1008],
   [
     "subscriptions",
     [
