@@ -13,6 +13,7 @@ import type {
   FilterApi,
   FunctionReference,
 } from "convex/server";
+import type * as access_keys from "../access/keys.js";
 import type * as accountDeletion from "../accountDeletion.js";
 import type * as accounts from "../accounts.js";
 import type * as agreements from "../agreements.js";
@@ -242,6 +243,7 @@ import type * as webhooks from "../webhooks.js";
  * ```
  */
 declare const fullApi: ApiFromModules<{
+  "access/keys": typeof access_keys;
   accountDeletion: typeof accountDeletion;
   accounts: typeof accounts;
   agreements: typeof agreements;

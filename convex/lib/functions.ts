@@ -131,7 +131,7 @@ async function requireSignedIn(ctx: Pick<QueryCtx, "auth">): Promise<SignedIn> {
   };
 }
 
-function isOperatorKey(keyHash: string): boolean {
+export function isOperatorKey(keyHash: string): boolean {
   const expected = process.env.HOLDFAST_OPERATOR_KEY_HASH ?? "";
   return expected !== "" && equalInConstantTime(expected, keyHash);
 }
@@ -185,7 +185,7 @@ export async function findApiKey(ctx: Pick<QueryCtx, "db">, keyHash: string): Pr
     .unique();
 }
 
-async function requireLiveKey(ctx: Pick<QueryCtx, "db">, keyHash: string): Promise<Doc<"apiKeys">> {
+export async function requireLiveKey(ctx: Pick<QueryCtx, "db">, keyHash: string): Promise<Doc<"apiKeys">> {
   const apiKey = await findApiKey(ctx, keyHash);
   if (apiKey !== null && apiKey.revokedAtMs === null) return apiKey;
   if (isOperatorKey(keyHash))

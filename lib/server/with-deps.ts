@@ -13,15 +13,21 @@ export function guarded(handler: (request: PlainRequest, deps: ServerDeps) => Pr
   return async (request: PlainRequest): Promise<Answer> => {
     let deps: ServerDeps;
     try {
-      deps = processDeps();
+      deps = currentDeps();
     } catch (error) {
       if (!(error instanceof ConfigurationError)) throw error;
       logLine({ event: "not_configured", message: error.message });
       return problemResponse("unavailable", "This server is not configured yet.", { retryAfterMs: 5000 });
     }
-    const { diskFault } = stackStatus();
-    return await handler(request, diskFault === null ? deps : { ...deps, convex: stoppedBackend(diskFault) });
+    return await handler(request, deps);
   };
+}
+
+/** Throws `ConfigurationError`. */
+export function currentDeps(): ServerDeps {
+  const deps = processDeps();
+  const { diskFault } = stackStatus();
+  return diskFault === null ? deps : { ...deps, convex: stoppedBackend(diskFault) };
 }
 
 /** Stands in for the database while the supervisor waits for disk space, so that each 503 names the cause. */

@@ -5,7 +5,7 @@ import { BODY_BYTES_MAX } from "../../lib/inbox/verify.ts";
 import { customerEvent } from "../helpers/inbox.ts";
 import { readAnswers } from "../scripts/raw-http.ts";
 import { type Door, openDoor } from "./door.ts";
-import { openWorld, type World } from "./world.ts";
+import { createCustomer, openWorld, type World } from "./world.ts";
 
 let world: World;
 let door: Door;
@@ -18,16 +18,17 @@ afterAll(async () => {
   await world.close();
 });
 
-/** Sends all of a webhook of the greatest length but its last byte, and waits. */
-function sendAllButOne(client: string): Socket {
+/** Sends all of a body but its last byte, and waits. */
+function sendAllButOne(client: string, path = "/api/webhooks/kinde", bytes = BODY_BYTES_MAX): Socket {
   const socket = connect({ host: "127.0.0.1", port: door.port }).on("error", () => undefined);
   const lines = [
-    "POST /api/webhooks/kinde HTTP/1.1",
+    `POST ${path} HTTP/1.1`,
+    "Authorization: Bearer hf_live_unknown",
     "Host: localhost",
     `X-Forwarded-For: ${client}`,
-    `Content-Length: ${BODY_BYTES_MAX}`,
+    `Content-Length: ${bytes}`,
   ];
-  socket.write(`${lines.join("\r\n")}\r\n\r\n${"a".repeat(BODY_BYTES_MAX - 1)}`);
+  socket.write(`${lines.join("\r\n")}\r\n\r\n${"a".repeat(bytes - 1)}`);
   return socket.setEncoding("latin1");
 }
 
@@ -54,4 +55,48 @@ test("bodies that never end are refused beyond what one client may have here, an
   for (const socket of flood) socket.destroy();
   await Promise.all(closed);
   expect((await deliver("198.51.100.1")).status).toBe(200);
+});
+
+test.each([
+  ["/usage/events", 401],
+  ["/links/import", 401],
+  ["/accounts", 403],
+])("POST %s with an invalid key gets %i before its body is complete", async (path, status) => {
+  const socket = sendAllButOne("198.51.100.3", `/api/v1${path}`, 60_000);
+  const [answer] = (await once(socket, "data")) as [string];
+  socket.destroy();
+  expect(readAnswers(answer)).toMatchObject([{ status }]);
+});
+
+test("the API refuses a body with too many values", async () => {
+  const { secret } = await createCustomer(world);
+  const response = await door.ask("198.51.100.4", "/api/v1/usage/events", {
+    method: "POST",
+    headers: { authorization: `Bearer ${secret}`, "content-type": "application/json" },
+    body: `{"events":[${"{},".repeat(50_000)}{}]}`,
+  });
+  expect(await response.json()).toMatchObject({
+    status: 400,
+    detail: expect.stringContaining("50000 JSON values"),
+  });
+});
+
+test("a webhook with an oversized token header is refused without parsing it", async () => {
+  const header = Buffer.from(`{"alg":"none","x":[${"{},".repeat(50_000)}{}]}`).toString("base64url");
+  const response = await door.ask("198.51.100.5", "/api/webhooks/kinde", {
+    method: "POST",
+    body: `${header}.e30.c2ln`,
+  });
+  expect(await response.json()).toMatchObject({ status: 401, reason: "not_a_token" });
+});
+
+test("the engine refuses an HTTP body with too many values", async () => {
+  const response = await fetch(`${world.url}/api/query`, {
+    method: "POST",
+    body: `[${"{},".repeat(500_000)}0]`,
+  });
+  expect(await response.json()).toEqual({
+    code: "BadJsonBody",
+    message: expect.stringContaining("500000 JSON values"),
+  });
 });

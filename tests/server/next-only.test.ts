@@ -41,6 +41,7 @@ test.each([
     { error: { code: "forbidden" } },
   ],
 ])("the first POST of a key to %s reaches Convex with its body", async (path, post, name, body, refusal) => {
+  api.convex.on("access/keys:owner", { value: "account" });
   api.convex.on(name, { errorData: { code: "forbidden", message: "missing scope" } });
   const headers = { authorization: `Bearer hf_live_${"n".repeat(43)}`, "content-type": "application/json" };
   const request = new Request(`http://localhost${path}`, {

@@ -143,9 +143,7 @@ async function dispatch(
     Object.entries(encoded).map(([name, value]) => [name, percentDecoded(name, value)]),
   );
   const query = validate(route.query, readQuery(searchParams));
-  const body = route.body
-    ? validate(route.body, await readJsonBody(request, route.bodyOptional, route.bodyBytesMax))
-    : {};
+  const body = route.body ? validate(route.body, await readRouteBody(route, request)) : {};
   const { headers } = request;
   try {
     return await route.handle({
@@ -160,6 +158,16 @@ async function dispatch(
   } catch (error) {
     throw caller.kind === "session" ? explainToSession(error) : error;
   }
+}
+
+/** The key is verified when the body is first read. Operator routes answer 403 for any key but an operator's. */
+function readRouteBody({ auth, bodyOptional, bodyBytesMax }: Route, request: PlainRequest): Promise<unknown> {
+  return readJsonBody(request, bodyOptional, bodyBytesMax).catch((error: unknown) => {
+    const isInvalidKey = error instanceof BackendError && error.refusedCode === "unauthorized";
+    throw isInvalidKey && auth === "operator"
+      ? new ApiProblem("forbidden", "The operator key is required.")
+      : error;
+  });
 }
 
 interface Match {

@@ -2,7 +2,7 @@ import { MINUTE_MS, SECOND_MS } from "../../shared/durations.ts";
 import { sleep } from "../../sdk/transport.ts";
 import type { FastRoute } from "../http/fast-path.ts";
 import { BodyRoom } from "../rate-limit/buffer-budget.ts";
-import type { Guard } from "../rate-limit/guards.ts";
+import type { KeyGuard } from "../rate-limit/guards.ts";
 import { guarded } from "../with-deps.ts";
 import { withBearerKey } from "./caller.ts";
 import { inClientFormat } from "./errors.ts";
@@ -15,6 +15,7 @@ const SILENCE_MS_MAX = 10 * MINUTE_MS;
 const CHARGE_EVERY_MS = 5 * SECOND_MS;
 
 let settings: GatewaySettings | undefined;
+const processSettings = (): GatewaySettings => (settings ??= gatewaySettingsOf(process.env));
 const settlements = new Set<Promise<unknown>>();
 
 function track(settlement: Promise<unknown>): void {
@@ -31,14 +32,13 @@ export async function flushGateway(waitMs: number): Promise<void> {
 
 /** The handler with the dependencies of this process. A serverless host passes its `waitUntil`. */
 export function gatewayHandler(waitUntil: GatewayContext["waitUntil"] = track): FastRoute["handle"] {
-  return (request, visit, release) => {
+  return (request, visit) => {
     const context: GatewayContext = {
-      settings: (settings ??= gatewaySettingsOf(process.env)),
+      settings: processSettings(),
       silenceMs: SILENCE_MS_MAX,
       chargeEveryMs: CHARGE_EVERY_MS,
       waitUntil,
       accept() {
-        release?.();
         // The model server's timeout comes first, so that the client gets an error instead of a closed connection.
         return visit.keepOpen?.(SILENCE_MS_MAX + MINUTE_MS) ?? new AbortController().signal;
       },
@@ -47,20 +47,27 @@ export function gatewayHandler(waitUntil: GatewayContext["waitUntil"] = track): 
   };
 }
 
-export function isGatewayPath(pathname: string): boolean {
+function isGatewayPath(pathname: string): boolean {
   return pathname === GATEWAY_PREFIX || pathname.startsWith(`${GATEWAY_PREFIX}/`);
 }
 
 /** `keys` is the API's guard, so that wrong keys count once across both. */
-export function gatewayRoute(keys: Guard): FastRoute {
+export function gatewayRoute(keys: KeyGuard, settingsOf: () => GatewaySettings = processSettings): FastRoute {
   return {
     matches: isGatewayPath,
     handle: gatewayHandler(),
-    guard: { admit: (visit) => keys.admit({ ...visit, request: withBearerKey(visit.request) }) },
+    guard: {
+      admit(visit) {
+        const { customerHeader } = settingsOf();
+        const customer = customerHeader && visit.request.headers.get(customerHeader);
+        return keys.admit({ ...visit, request: withBearerKey(visit.request) }, customer);
+      },
+    },
     // A prompt stays in memory until its model responds, so prompts must not use up the room of the API and webhooks.
     bodyRoom: new BodyRoom({
       allBytesMax: 4 * GATEWAY_BODY_BYTES_MAX,
-      clientBytesMax: 3 * GATEWAY_BODY_BYTES_MAX,
+      // One body of the largest size, with the overhead of its pieces.
+      clientBytesMax: 1.5 * GATEWAY_BODY_BYTES_MAX,
       freeBytes: 16 * 1024,
     }),
     format: inClientFormat,

@@ -6,10 +6,10 @@ import { ApiProblem, problemResponse } from "../api/answers.ts";
 import { API_PREFIX, bodyBytesMaxOf, handleApi, openPaths } from "../api/router.ts";
 import { BodyRoom } from "../rate-limit/buffer-budget.ts";
 import { answerBrowserToken } from "../auth/browser-token.ts";
+import { createKeyOwners } from "../auth/key-owners.ts";
 import { clientOf, clientReader, parseTrustedProxies } from "../rate-limit/client-address.ts";
-import { GATEWAY_BODY_BYTES_MAX } from "../gateway/handler.ts";
-import { gatewayRoute, isGatewayPath } from "../gateway/route.ts";
-import { guarded } from "../with-deps.ts";
+import { gatewayRoute } from "../gateway/route.ts";
+import { currentDeps, guarded } from "../with-deps.ts";
 import type { GuardedPaths } from "../rate-limit/guarded-paths.ts";
 import {
   codeGuard,
@@ -38,8 +38,7 @@ import { handleWebhook } from "../webhooks/process.ts";
 export interface FastRoute {
   /** `pathname` is plain (`readPath`), without the query. */
   readonly matches: (pathname: string, method: string) => boolean;
-  /** A slow handler calls `release` once the key has proved good, so that the guard can admit the client's next request. */
-  readonly handle: (request: PlainRequest, visit: Visit, release?: () => void) => Promise<Answer>;
+  readonly handle: (request: PlainRequest, visit: Visit) => Promise<Answer>;
   /** What holds back a client that fails too often. */
   readonly guard?: Guard;
   /** A memory budget for bodies, instead of the shared one. */
@@ -52,9 +51,7 @@ export interface FastRoute {
 const API_METHODS = new Set(["DELETE", "GET", "HEAD", "OPTIONS", "PATCH", "POST", "PUT"]);
 
 /** One for the API and the metrics: a key that is guessed may be tried at either. */
-const keys = keyGuard((pathname) =>
-  isGatewayPath(pathname) ? GATEWAY_BODY_BYTES_MAX : bodyBytesMaxOf(pathname),
-);
+const keys = keyGuard(createKeyOwners(currentDeps));
 
 const answerApi = guarded(handleApi);
 
@@ -69,6 +66,8 @@ const apiRoute: FastRoute = {
     (pathname === API_PREFIX || pathname.startsWith(`${API_PREFIX}/`)) && API_METHODS.has(method),
   handle: answerApi,
   guard: keys,
+  // Anyone can fill the shared budget, because a webhook is verified only after it is read.
+  bodyRoom: new BodyRoom(),
 };
 
 const healthRoute: FastRoute = {
@@ -276,16 +275,11 @@ async function answerUnder(pass: Pass, { handle }: Pick<FastRoute, "handle">, vi
   let status = 500;
   let instead: PlainResponse | null = null;
   let response: Answer;
-  let isReleased = false;
-  const release = (): void => {
-    isReleased = true;
-    pass.answered(200);
-  };
   try {
-    response = await handle(pass.request, visit, release);
+    response = await handle(pass.request, visit);
     ({ status } = response);
   } finally {
-    if (!isReleased) instead = pass.answered(status);
+    instead = pass.answered(status);
   }
   if (instead === null) return response;
   if (response instanceof Response) await response.body?.cancel();

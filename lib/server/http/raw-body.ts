@@ -1,4 +1,5 @@
 import { ApiProblem } from "../api/answers.ts";
+import { BackendError } from "../backend/convex.ts";
 import type { PlainRequest } from "./messages.ts";
 
 export type RawBody =
@@ -9,7 +10,8 @@ export type RawBody =
 
 /**
  * The body as it was sent, never more than `bytesMax` of it: a larger one is refused by its declared length, or as soon
- * as the count passes the maximum. Throws `ApiProblem` where there is no room for it (`BodyRoom`).
+ * as the count passes the maximum. Throws `ApiProblem` where there is no room for it (`BodyRoom`), and `BackendError`
+ * if the request's key cannot be verified (`keyGuard`).
  */
 export async function readRawBody(
   { headers, body }: Pick<PlainRequest, "headers" | "body">,
@@ -25,7 +27,7 @@ export async function readRawBody(
       chunks.push(chunk);
     }
   } catch (error) {
-    if (error instanceof ApiProblem) throw error;
+    if (error instanceof ApiProblem || error instanceof BackendError) throw error;
     return { kind: "cut" };
   }
   return { kind: "read", bytes: Buffer.concat(chunks) };

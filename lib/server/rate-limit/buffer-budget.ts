@@ -26,7 +26,10 @@ const PIECE_BYTES = 512;
 /** Bodies come and go within moments; only those of a flood stay. */
 const RETRY_AFTER_MS = SECOND_MS;
 
-/** Bounds what bodies take of the memory, from their first byte until their request is answered. */
+/**
+ * Bounds what bodies take of the memory, from their first byte until their request is answered. A client is an address, or
+ * the owner that a guard assigns.
+ */
 export class BodyRoom {
   readonly #limits: RoomLimits;
   readonly #clients = new Map<string, number>();
@@ -49,7 +52,7 @@ export class BodyRoom {
     const { request } = visit;
     const { body } = request;
     if (body === null) return await act(visit);
-    const client = visit.client();
+    let client = visit.client();
     const usual = this.#limits.clientBytesMax;
     // Half as much again covers PIECE_BYTES for pieces the size of a network packet.
     const clientBytesMax = routeBytesMax > LIMITS.clientBytesMax ? routeBytesMax * 1.5 : usual;
@@ -59,7 +62,8 @@ export class BodyRoom {
       held += bytes;
     };
     try {
-      return await act({ ...visit, request: { ...request, body: counted(body, take) } });
+      const assignBody = (owner: string): void => void (client = owner);
+      return await act({ ...visit, assignBody, request: { ...request, body: counted(body, take) } });
     } finally {
       this.#add(client, -held);
     }
@@ -69,7 +73,7 @@ export class BodyRoom {
     const { allBytesMax, freeBytes } = this.#limits;
     const ofClient = (this.#clients.get(client) ?? 0) + bytes;
     if (ofClient > clientBytesMax) {
-      throw refusal("too_many_requests", "Too many concurrent uploads from this IP address.");
+      throw refusal("too_many_requests", "Too many concurrent uploads from this customer or IP address.");
     }
     if (this.#bytes + bytes > allBytesMax && ofClient > freeBytes) {
       throw refusal("busy", "Too many concurrent uploads.");

@@ -18,6 +18,7 @@ import { type GuardName, heldBackCounts } from "./throttle-counts.ts";
 import type { PlainRequest, PlainResponse } from "../http/messages.ts";
 import { noticePage } from "../http/notice-page.ts";
 import { PAGES } from "../redirect/pages.ts";
+import type { KeyOwners } from "../auth/key-owners.ts";
 import { KnownCredentials, type ShownCredential, shownBy } from "../auth/credential.ts";
 
 /** A request at the door. `client` gives `clientOf`; instants are of a clock that does not go back. */
@@ -28,6 +29,8 @@ export interface Visit {
   readonly nowMs: () => number;
   /** Whether the client has closed the connection. */
   readonly hasLeft: () => boolean;
+  /** Counts the body against this owner's share of the memory budget, instead of the client's. Call it before reading. */
+  readonly assignBody?: (owner: string) => void;
   /** Lets the connection stay silent for this long. The signal aborts if the client leaves before the response ends. */
   readonly keepOpen?: (silenceMs: number) => AbortSignal;
 }
@@ -46,6 +49,11 @@ export type Admission = Pass | PlainResponse | null;
 /** What keeps one client from asking without end where no sign-in is needed. */
 export interface Guard {
   admit(visit: Visit): Admission | Promise<Admission>;
+}
+
+export interface KeyGuard extends Guard {
+  /** `customer` is whom a service key acts for, if not the one in Holdfast-Customer. */
+  admit(visit: Visit, customer?: string | null): Admission | Promise<Admission>;
 }
 
 type Refuse = (waitMs: number) => PlainResponse;
@@ -115,9 +123,9 @@ function inTurn(visit: Visit, rules: TurnRules): Admission | Promise<Admission> 
  * For routes that take an API key or a session: a client that shows wrong ones waits. A wrong operator key is
  * `forbidden`, as a customer's key is there, so both answers count. What was good lately passes at once, what was wrong
  * lately is refused without being looked at; of the rest a client without a try has a few looked at at a time, so that
- * a good key is answered whatever others do at its address.
+ * a good key is answered whatever others do at its address. No byte of a body is read until its key is verified.
  */
-export function keyGuard(bodyBytesMaxOf: (pathname: string) => number): Guard {
+export function keyGuard(ownerOf: KeyOwners): KeyGuard {
   const known = new KnownCredentials();
   const kinds = {
     key: {
@@ -131,38 +139,41 @@ export function keyGuard(bodyBytesMaxOf: (pathname: string) => number): Guard {
       putOff: refusing("sessions", busyProblem),
     },
   };
-  const passOfGood = ({ request, client, nowMs }: Visit, shown: ShownCredential): Pass => ({
-    request,
-    answered(status) {
-      if (known.note(shown, status) === "wrong") kinds[shown.kind].turns.limits.count(client(), nowMs());
-      return null;
-    },
-  });
-  const notingPass = (admission: Admission, shown: ShownCredential): Admission => {
-    if (admission === null || "status" in admission) return admission;
-    const { request, answered } = admission;
+  /** Without a `turn`, the credential was valid recently. */
+  const passOf = (visit: Visit, shown: ShownCredential, customer: string | null, turn?: Pass): Pass => {
+    const { request, client, nowMs } = visit;
+    async function* verified(body: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+      const accountId = await ownerOf(shown.hash);
+      known.note(shown, 200);
+      // The turn ends here, so that a slow upload or model call does not delay the client's other requests.
+      turn?.answered(200);
+      turn = undefined;
+      visit.assignBody?.(accountId ?? `${shown.hash} ${client()} ${customer}`);
+      yield* body;
+    }
     return {
-      request,
+      request: request.body === null ? request : { ...request, body: verified(request.body) },
       answered(status) {
-        known.note(shown, status);
-        return answered(status);
+        const isWrong = known.note(shown, status) === "wrong";
+        if (turn !== undefined) return turn.answered(status);
+        if (isWrong) kinds[shown.kind].turns.limits.count(client(), nowMs());
+        return null;
       },
     };
   };
   return {
-    admit(visit) {
+    admit(visit, customer) {
       // What a path takes is answered without a look at the key: it proves nothing and costs nothing.
       if (visit.request.method === "OPTIONS") return null;
       const shown = shownBy(visit.request);
       const kind = kinds[shown?.kind ?? "key"];
       const isFailure = (status: number) => status === 401 || (status === 403 && shown?.kind !== "session");
       if (shown === null) return inTurn(visit, { ...kind, isFailure, mayProve: false });
-      if (known.isGood(shown)) return passOfGood(visit, shown);
-      const mayProve = !known.isWrong(shown);
-      return withBodyRead(visit.request, bodyBytesMaxOf(visit.pathname)).then(async (request) => {
-        const admission = await inTurn({ ...visit, request }, { ...kind, isFailure, mayProve });
-        return notingPass(admission, shown);
-      });
+      const named = visit.request.headers.get("holdfast-customer") ?? customer ?? null;
+      if (known.isGood(shown)) return passOf(visit, shown, named);
+      return Promise.resolve(inTurn(visit, { ...kind, isFailure, mayProve: !known.isWrong(shown) })).then(
+        (turn) => (turn === null || "status" in turn ? turn : passOf(visit, shown, named, turn)),
+      );
     },
   };
 }

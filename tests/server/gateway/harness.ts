@@ -6,9 +6,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import Anthropic from "@anthropic-ai/sdk";
 import OpenAI from "openai";
 import { expect, onTestFinished } from "vitest";
+import { createKeyOwners } from "../../../lib/server/auth/key-owners.ts";
 import { BackendError, type ConvexGateway } from "../../../lib/server/backend/convex.ts";
 import type { LogEvent, ServerDeps } from "../../../lib/server/deps.ts";
-import { GATEWAY_BODY_BYTES_MAX, handleGateway } from "../../../lib/server/gateway/handler.ts";
+import { handleGateway } from "../../../lib/server/gateway/handler.ts";
 import { gatewayRoute } from "../../../lib/server/gateway/route.ts";
 import { gatewaySettingsOf } from "../../../lib/server/gateway/settings.ts";
 import { createFrontDoor, type FastRoute } from "../../../lib/server/http/fast-path.ts";
@@ -108,17 +109,14 @@ export async function openGateway(options: Options = {}) {
     ...env,
   });
   const route: FastRoute = {
-    ...gatewayRoute(keyGuard(() => GATEWAY_BODY_BYTES_MAX)),
-    handle: (request, visit, release) =>
+    ...gatewayRoute(keyGuard(createKeyOwners(() => deps)), () => settings),
+    handle: (request, visit) =>
       handleGateway(request, deps, {
         settings,
         silenceMs,
         chargeEveryMs,
         waitUntil: (work) => void settlements.push(work),
-        accept() {
-          release?.();
-          return visit.keepOpen!(silenceMs * 2);
-        },
+        accept: () => visit.keepOpen!(silenceMs * 2),
       }),
   };
   const door = createFrontDoor({ routes: [route], siteUrl: undefined, headers: {} });
@@ -138,6 +136,7 @@ export async function openGateway(options: Options = {}) {
   return {
     ...product,
     url,
+    bodyRoom: route.bodyRoom!,
     upstream,
     upstreamUrl,
     database,

@@ -1,0 +1,26 @@
+import { LRUCache } from "lru-cache";
+import { MINUTE_MS } from "../../shared/durations.ts";
+import { retryForCaller } from "../backend/conflict-retry.ts";
+import { convexApi } from "../backend/convex-functions.ts";
+import type { ServerDeps } from "../deps.ts";
+
+/** A key's account, or null for a service key or an operator key. Rejects with `BackendError` if the key is invalid. */
+export type KeyOwners = (keyHash: string) => Promise<string | null>;
+
+/** A revoked key can upload for this long. Its requests are refused at once, because every function checks the key. */
+const REMEMBER_MS = MINUTE_MS;
+const KEYS_MAX = 10_000;
+
+/** Remembers valid keys, so that verifying one before each upload does not double the database calls. */
+export function createKeyOwners(depsOf: () => ServerDeps): KeyOwners {
+  const owners = new LRUCache<string, Promise<string | null>>({ max: KEYS_MAX, ttl: REMEMBER_MS });
+  return (hash) => {
+    const known = owners.get(hash);
+    if (known !== undefined) return known;
+    const deps = depsOf();
+    const owner = retryForCaller(() => deps.convex.query(convexApi.access.keys.owner, { hash }), deps);
+    owners.set(hash, owner);
+    owner.catch(() => owners.delete(hash));
+    return owner;
+  };
+}

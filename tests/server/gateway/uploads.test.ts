@@ -1,0 +1,60 @@
+import { request } from "node:http";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { HI, json, openGateway } from "./harness.ts";
+
+const MIB = 1024 * 1024;
+const ANSWER = json({ choices: [], usage: { prompt_tokens: 1, completion_tokens: 1 } });
+
+/** Sends `bytes` of a body that never ends. Resolves with the status, if a response comes. */
+function upload(url: string, headers: Record<string, string>, bytes: number): Promise<number | undefined> {
+  const sent = request(`${url}/v1/chat/completions`, {
+    method: "POST",
+    headers: { ...headers, "content-length": bytes + 1 },
+  });
+  onTestFinished(() => void sent.destroy());
+  sent.on("error", () => undefined).write(Buffer.alloc(bytes, " "));
+  return new Promise((resolve) => sent.on("response", ({ statusCode }) => resolve(statusCode)));
+}
+
+test("unfinished uploads with invalid keys get 401 and use none of the body budget", async () => {
+  const { url, bodyRoom } = await openGateway();
+  const uploads = [1, 2, 3].map((key) => upload(url, { "x-api-key": `hf_live_${key}` }, MIB));
+  expect(await Promise.all(uploads)).toEqual([401, 401, 401]);
+  expect(bodyRoom.bytes).toBe(0);
+});
+
+test.each(["own keys", "Holdfast-Customer", "X-User"])(
+  "a customer identified by %s has one share of the body budget, and another at its address is served",
+  async (by) => {
+    const gateway = await openGateway({ env: { HOLDFAST_GATEWAY_CUSTOMER_HEADER: "X-User" } });
+    const { url, bodyRoom, service, secret } = gateway;
+    gateway.upstream.script = ANSWER;
+    await gateway.customer("other", { limits: { tokens: 1_000_000 } });
+    const as = async (id: string): Promise<Record<string, string>> =>
+      by === "own keys"
+        ? { authorization: `Bearer ${(await service(`POST /customers/${id}/keys`, {})).secret}` }
+        : { authorization: `Bearer ${secret}`, [by]: id };
+
+    void upload(url, await as("acme"), 30 * MIB);
+    await vi.waitFor(() => expect(bodyRoom.bytes).toBeGreaterThan(30 * MIB), { timeout: 10_000 });
+    expect(await upload(url, await as("acme"), 20 * MIB)).toBe(429);
+    const body = JSON.stringify({ model: "gpt", messages: HI }).padEnd(20 * MIB);
+    expect((await gateway.post("/chat/completions", body, await as("other"))).status).toBe(200);
+  },
+);
+
+test("a body with too many values or fields is refused, and the largest batch of token ids is not", async () => {
+  const { post, upstream, billed } = await openGateway({ limit: 1_000_000 });
+  upstream.script = json({ data: [Array(400_000).fill(0)], usage: { prompt_tokens: 7 } });
+  const fields = Object.fromEntries(Array.from({ length: 1_000 }, (_, index) => [index, 0]));
+  for (const [body, message] of [
+    [`{"model":"gpt","messages":[${"{},".repeat(320_000)}`, "320000 JSON values"],
+    [{ model: "gpt", ...fields }, "1000 fields"],
+  ] as const)
+    expect((await (await post("/chat/completions", body)).json()).error).toMatchObject({
+      code: "invalid",
+      message: expect.stringContaining(message),
+    });
+  expect((await post("/embeddings", { model: "gpt", input: Array(300_000).fill(1) })).status).toBe(200);
+  expect((await billed()).usedUnits).toBe(7);
+});
