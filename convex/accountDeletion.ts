@@ -1,8 +1,8 @@
 import { v } from "convex/values";
 
 import { isConfirmed } from "../lib/inbox/deletion";
-import { obstaclesOf, obstaclesValidator } from "./model/accounts/deletion";
-import { recordAct } from "./model/operations/auditLog";
+import { obstaclesOf, obstaclesValidator } from "./model/customers/deletion";
+import { recordAct } from "./model/records/auditLog";
 import { accountMutation, accountQuery } from "./lib/functions";
 import { buryAccount } from "./model/accounts/softDelete";
 

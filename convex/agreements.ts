@@ -7,7 +7,7 @@ import { freezeAnchor, isAnchorOpen, learnAnchor } from "./model/ledger/cycleAnc
 import { agreementsOf, markReopened } from "./model/ledger/ledger";
 import { findAgreement } from "./model/ledger/meterState";
 import { listedValidator, providerOfValidator, toldByEvents, moveBatch } from "./model/ledger/agreements";
-import { markChanged } from "./model/business/rows";
+import { markChanged } from "./model/records/customerIndex";
 
 /**
  * Agreements as the provider tells them. It tells no start, and what was booked between the start of an agreement and

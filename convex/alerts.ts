@@ -7,8 +7,8 @@ import { checkPageSize, livePage } from "./lib/pagination";
 import schema from "./schema";
 import { internalAction } from "./lib/conflictRetry";
 import { withRun } from "./lib/runs";
-import { pollArgs, pollDeliveries, pollReturns } from "./model/alerts/attempts";
-import { sendDue } from "./model/alerts/sender";
+import { pollArgs, pollDeliveries, pollReturns } from "./model/records/webhooks/attempts";
+import { sendDue } from "./model/records/webhooks/sender";
 
 /**
  * Sends outgoing webhooks: events to endpoints, and alerts to HOLDFAST_ALERT_URL. A delivery may arrive more than once,

@@ -1,7 +1,7 @@
 import { v } from "convex/values";
 import { requireCustomer, serviceAction, serviceMutation, serviceQuery } from "./lib/functions";
 import { nextCursor } from "./lib/lookups";
-import { saveLinkedCustomer } from "./model/accounts/customerLink";
+import { saveLinkedCustomer } from "./model/customers/customerLink";
 import {
   customerArgs,
   customerValidator,
@@ -10,12 +10,12 @@ import {
   type SavedCustomer,
   savedCustomerValidator,
   viewCustomer,
-} from "./model/accounts/customers";
+} from "./model/customers/customers";
 import { clickUsage } from "./model/usage/clickUsage";
 import { featureUsageValidator, usageOfAllFeatures } from "./model/usage/featureUsage";
 import { afterArgs } from "./tables/validators";
 import { livePage } from "./lib/pagination";
-import { matchingAccounts, TERMS_READ_MAX } from "./model/business/customerList";
+import { matchingAccounts, TERMS_READ_MAX } from "./model/dashboard/customerList";
 
 /** Customers by the developer's own ids. Only our server calls these, after it has validated the fields. */
 

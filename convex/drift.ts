@@ -11,7 +11,7 @@ import {
   driftResultValidator,
   viewDriftResult,
 } from "./model/inbox/driftRun";
-import { noteRun } from "./model/operations/auditLog";
+import { noteRun } from "./model/records/auditLog";
 import { notFoundValidator } from "./tables/validators";
 
 /* Finds missed webhooks by comparing each customer's plan with the provider's. A repair needs two matching reads. */

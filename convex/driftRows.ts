@@ -9,7 +9,7 @@ import { customerState } from "./model/inbox/customerState";
 import { tellOfOtherCycle } from "./model/ledger/cycleAnchor";
 import { writeEffects } from "./model/inbox/effects";
 import { operatorQuery, refuse } from "./lib/functions";
-import { isToldGone, openReview } from "./model/operations/reviews";
+import { isToldGone, openReview } from "./model/records/reviews";
 import { nextCursor } from "./lib/lookups";
 import { dropSighting } from "./model/accounts/softDelete";
 import {
@@ -27,7 +27,7 @@ import {
   lastSignedAtMs,
   lastArrivalMs,
 } from "./model/inbox/driftFindings";
-import { recordProviderPrices } from "./model/billing/prices";
+import { recordProviderPrices } from "./model/terms/prices";
 import { entitlementsValidator } from "./tables/validators";
 
 /** The transactions of the drift check: what a reading means for an account, and what the readings say of webhooks. */

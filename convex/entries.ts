@@ -1,9 +1,9 @@
 import { v } from "convex/values";
 import { checkPageSize } from "./lib/pagination";
-import { entryViewValidator, whyFactsValidator } from "./model/ledger/entryViews";
+import { entryViewValidator, whyFactsValidator } from "./model/statements/entryViews";
 import { accountQuery, operatorQuery } from "./lib/functions";
 import { findLinkByCode } from "./model/links/counters";
-import { findEntry, explain, readPage } from "./model/ledger/entryPages";
+import { findEntry, explain, readPage } from "./model/statements/entryPages";
 import { afterArgs } from "./tables/validators";
 
 /** The ledger as its account sees it: the rows of a cycle in time order, and why one of them was billed. */

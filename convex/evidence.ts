@@ -7,7 +7,7 @@ import { livePage } from "./lib/pagination";
 import schema from "./schema";
 import { evidenceStatusValidator, verdictValidator } from "./tables/validators";
 import { isAtProvider } from "../lib/billing/provider";
-import { providerOfMeter } from "./model/stripe/destination";
+import { providerOfMeter } from "./model/providers/stripe/destination";
 
 /** What the reconciler found, as it is kept: one row for each result that said something new about its meter. */
 

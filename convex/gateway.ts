@@ -12,7 +12,7 @@ import {
   serviceQuery,
 } from "./lib/functions";
 import { findCustomerAccount } from "./lib/lookups";
-import { saveCustomer } from "./model/accounts/customers";
+import { saveCustomer } from "./model/customers/customers";
 import { allModels, deleteModel, findModel, saveModel, viewModel } from "./model/catalog/models";
 import { settleArgs, transaction } from "./model/gate/calls";
 import { settleOrRecord } from "./model/usage/lateUsage";

@@ -14,7 +14,7 @@ import { must } from "../lib/shared/assert";
 import { internal } from "./_generated/api";
 import { internalMutation } from "./_generated/server";
 import { requireFeature } from "./model/catalog/features";
-import { currentLimit, invalidateLimits, storeOtherLimits } from "./model/gate/limits";
+import { currentLimit, invalidateLimits, storeOtherLimits } from "./model/terms/limits";
 import { learnAnchor } from "./model/ledger/cycleAnchor";
 import { accountAction } from "./lib/functions";
 import { internalAction } from "./lib/conflictRetry";
@@ -27,9 +27,9 @@ import {
   refreshLimit,
   readAndStore,
   writeOwnLease,
-} from "./model/gate/limitRefresh";
+} from "./model/providers/limitRefresh";
 import { isAtProvider } from "../lib/billing/provider";
-import { recordProviderPrices } from "./model/billing/prices";
+import { recordProviderPrices } from "./model/terms/prices";
 
 /** The refresh of a cached limit: an action reads the provider, mutations store what it answered. */
 

@@ -5,7 +5,7 @@ import { FIRST_CUSTOMER_ID } from "../lib/shared/onboarding";
 import { operatorQuery } from "./lib/functions";
 import { findCustomerAccount } from "./lib/lookups";
 import { listKeys } from "./model/accounts/apiKeys";
-import { firstCycleOf } from "./model/ledger/entrySearch";
+import { firstCycleOf } from "./model/statements/entrySearch";
 
 /** Checked for usage besides the checklist's own customer, in case the operator chose another id. */
 const CUSTOMERS_CHECKED_MAX = 10;

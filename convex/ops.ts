@@ -10,15 +10,15 @@ import {
   auditPageValidator,
   readAuditPage,
 } from "./model/operations/auditPages";
-import { noteRun } from "./model/operations/auditLog";
+import { noteRun } from "./model/records/auditLog";
 import { operatorAction, operatorMutation, operatorQuery } from "./lib/functions";
 import {
   type Reconciled,
   reconciledValidator,
   reconciler,
   viewReconciled,
-} from "./model/ledger/reconcileRun";
-import { report as reportTotals, type ReportCounts, reportOne } from "./model/ledger/reportRun";
+} from "./model/metering/reconcileRun";
+import { report as reportTotals, type ReportCounts, reportOne } from "./model/metering/reportRun";
 import { sweep as sweepLeases, type SweepCounts } from "./model/gate/sweep";
 import { notFoundValidator } from "./tables/validators";
 import { runAll, runOne } from "./lib/accountRunner";

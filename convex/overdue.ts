@@ -2,7 +2,7 @@ import { v } from "convex/values";
 
 import { SETTLE_NOTE_LENGTH_MAX } from "../lib/gate/overdue";
 import { settledFact } from "../lib/inbox/facts";
-import { recordAct } from "./model/operations/auditLog";
+import { recordAct } from "./model/records/auditLog";
 import { customerState, settleFacts } from "./model/inbox/customerState";
 import { writeEffects } from "./model/inbox/effects";
 import { operatorMutation, refuse } from "./lib/functions";

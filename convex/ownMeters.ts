@@ -5,8 +5,8 @@ import { internal } from "./_generated/api";
 import { internalQuery } from "./_generated/server";
 import { runOne } from "./lib/accountRunner";
 import { accountAction } from "./lib/functions";
-import { reconciler } from "./model/ledger/reconcileRun";
-import { reportOne } from "./model/ledger/reportRun";
+import { reconciler } from "./model/metering/reconcileRun";
+import { reportOne } from "./model/metering/reportRun";
 
 /** For customers who want to see for themselves that the meters they are billed by are right. */
 

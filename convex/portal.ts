@@ -8,7 +8,7 @@ import type { QueryCtx } from "./_generated/server";
 import { accountQuery, requireCustomer, serviceQuery } from "./lib/functions";
 import { findLocalPlan, findPlanOf } from "./model/catalog/plans";
 import { listFeatures } from "./model/catalog/features";
-import { firstCycleOf } from "./model/ledger/entrySearch";
+import { firstCycleOf } from "./model/statements/entrySearch";
 import { clickUsage } from "./model/usage/clickUsage";
 import { featureUsageValidator, usageOfAllFeatures } from "./model/usage/featureUsage";
 import { afterArgs } from "./tables/validators";

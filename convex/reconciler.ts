@@ -1,7 +1,7 @@
 import { v } from "convex/values";
 import { retryRun, runAll, type RunResult } from "./lib/accountRunner";
 import { internalAction } from "./lib/conflictRetry";
-import { checkpointValidator, reconciler } from "./model/ledger/reconcileRun";
+import { checkpointValidator, reconciler } from "./model/metering/reconcileRun";
 
 /* Checks counters against ledger entries and the ledger against the provider's meters. A reading never changes the ledger. */
 

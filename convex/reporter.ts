@@ -2,8 +2,8 @@ import { v } from "convex/values";
 import { internal } from "./_generated/api";
 import { accountAction } from "./lib/functions";
 import { internalAction } from "./lib/conflictRetry";
-import { startedValidator } from "./model/ledger/reportRounds";
-import { report, reportOne } from "./model/ledger/reportRun";
+import { startedValidator } from "./model/metering/reportRounds";
+import { report, reportOne } from "./model/metering/reportRun";
 
 /**
  * Sends the totals of marked meters to the provider, oldest mark first. Each meter is claimed right before its write,
@@ -18,7 +18,7 @@ export const run = internalAction({
   handler: async (ctx, { started }): Promise<null> => {
     await report(
       ctx,
-      started ?? (await ctx.runMutation(internal.model.ledger.reportRounds.start, { isPeriodic: true })),
+      started ?? (await ctx.runMutation(internal.model.metering.reportRounds.start, { isPeriodic: true })),
     );
     return null;
   },

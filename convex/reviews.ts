@@ -3,13 +3,13 @@ import { checkUnits } from "../lib/shared/units";
 import type { Doc } from "./_generated/dataModel";
 import type { QueryCtx } from "./_generated/server";
 import { externalIdOf } from "./model/accounts/accounts";
-import { recordAct } from "./model/operations/auditLog";
+import { recordAct } from "./model/records/auditLog";
 import { operatorMutation, operatorQuery, refuse } from "./lib/functions";
 import { nextCursor } from "./lib/lookups";
 import { notFoundValidator, reviewStatusValidator } from "./tables/validators";
-import { reviewValidator, viewReview } from "./model/operations/reviews";
-import { decisionValidator, decideOther, decideLate } from "./model/ledger/reviewDecisions";
-import { applyStripeDecision, isStripeReview } from "./model/stripe/decisions";
+import { reviewValidator, viewReview } from "./model/records/reviews";
+import { decisionValidator, decideOther, decideLate } from "./model/metering/reviewDecisions";
+import { applyStripeDecision, isStripeReview } from "./model/providers/stripe/decisions";
 
 /** What a person must look at, and what the person decides. */
 

@@ -15,15 +15,15 @@ import {
   hasChanges,
   readChanges,
   sweepPage,
-} from "./model/business/changes";
+} from "./model/dashboard/changes";
 import {
   type Computed,
   computeDue,
   computedValidator,
   dueRollups,
   storeComputed,
-} from "./model/business/recompute";
-import { findRollupState } from "./model/business/rows";
+} from "./model/dashboard/recompute";
+import { findRollupState } from "./model/records/customerIndex";
 
 /** The worker behind the overview and the customer list. Every step checks what it read, so runs may overlap. */
 

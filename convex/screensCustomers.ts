@@ -6,17 +6,17 @@ import type { QueryCtx } from "./_generated/server";
 import { operatorMutation, operatorQuery, refuse } from "./lib/functions";
 import { findAccount, findCustomerAccount } from "./lib/lookups";
 import { livePage } from "./lib/pagination";
-import { planOf, saveCustomer } from "./model/accounts/customers";
+import { planOf, saveCustomer } from "./model/customers/customers";
 import { newCustomerErrors } from "../lib/business/new-customer";
 import {
   overridesValidator,
   overrideValidator,
   readOverrides,
   resetOverride,
-} from "./model/accounts/overrides";
-import { isRefundable, listRefundable, refundableValidator } from "./model/billing/refundable";
-import { customerRowValidator, listArgs, listCustomers } from "./model/business/customerList";
-import { readStanding } from "./model/business/figures";
+} from "./model/customers/overrides";
+import { isRefundable, listRefundable, refundableValidator } from "./model/usage/refundable";
+import { customerRowValidator, listArgs, listCustomers } from "./model/dashboard/customerList";
+import { readStanding } from "./model/dashboard/figures";
 import {
   grantArgs,
   grantValidator,

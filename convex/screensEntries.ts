@@ -1,8 +1,8 @@
 import { v } from "convex/values";
-import { entryViewValidator } from "./model/ledger/entryViews";
+import { entryViewValidator } from "./model/statements/entryViews";
 import { accountQuery, operatorQuery } from "./lib/functions";
 import { findAccount } from "./lib/lookups";
-import { firstCycleOf, filterArgs, readPage } from "./model/ledger/entrySearch";
+import { firstCycleOf, filterArgs, readPage } from "./model/statements/entrySearch";
 
 /** The ledger as its screen shows it: the newest row first, which `entries.list` of the API does not have. */
 

@@ -4,16 +4,16 @@ import { type Infer, v } from "convex/values";
 import { agreementAt } from "../lib/ledger/meter";
 import type { Doc } from "./_generated/dataModel";
 import type { QueryCtx } from "./_generated/server";
-import { accountsNamed, eventsNamed, reviewsNamed } from "./model/operations/idSearch";
+import { accountsNamed, eventsNamed, reviewsNamed } from "./model/records/idSearch";
 import { operatorQuery } from "./lib/functions";
 import { livePage } from "./lib/pagination";
 import { meteredAccount } from "./model/ledger/ledger";
-import { actorReader, ownerReader, ownerValidator } from "./model/operations/displayNames";
+import { actorReader, ownerReader, ownerValidator } from "./model/records/displayNames";
 import { hasPart } from "./lib/lookups";
 import schema from "./schema";
 import { eventViewValidator, viewEvent } from "./model/inbox/eventViews";
 import { eventStatusValidator } from "./tables/inboxValidators";
-import { reviewValidator, viewReview } from "./model/operations/reviews";
+import { reviewValidator, viewReview } from "./model/records/reviews";
 import { reviewStatusValidator } from "./tables/validators";
 
 /** The operators' lists with their searches, the newest first and with the names of accounts. */

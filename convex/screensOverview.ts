@@ -2,14 +2,14 @@ import { v } from "convex/values";
 
 import type { QueryCtx } from "./_generated/server";
 import { operatorQuery } from "./lib/functions";
-import { allEndpoints } from "./model/alerts/queue";
+import { allEndpoints } from "./model/records/webhooks/queue";
 import {
   overviewValidator,
   readOverview,
   readRecentRefusals,
   recentRefusalValidator,
-} from "./model/business/overview";
-import { findRollupState } from "./model/business/rows";
+} from "./model/dashboard/overview";
+import { findRollupState } from "./model/records/customerIndex";
 
 /** The overview of the business, and the numbers of items that need attention. */
 

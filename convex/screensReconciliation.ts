@@ -5,14 +5,14 @@ import { BUILT_IN_FEATURES } from "../lib/billing/features";
 import { isTrouble } from "../lib/ledger/standing";
 import type { Doc, Id } from "./_generated/dataModel";
 import { listFeatures } from "./model/catalog/features";
-import { accountsNamed } from "./model/operations/idSearch";
+import { accountsNamed } from "./model/records/idSearch";
 import { operatorQuery } from "./lib/functions";
 import { livePage } from "./lib/pagination";
-import { type MeterStanding, meterStandingValidator, metersOf } from "./model/ledger/meterStatus";
+import { type MeterStanding, meterStandingValidator, metersOf } from "./model/metering/meterStatus";
 import { hasPart } from "./lib/lookups";
 import { findRun } from "./lib/runs";
 import schema from "./schema";
-import { accountName } from "./model/operations/displayNames";
+import { accountName } from "./model/records/displayNames";
 
 /** Reconciliation as its screen shows it: accounts with their meters, and the runs. */
 

@@ -11,7 +11,7 @@ import { accountQuery, operatorQuery } from "./lib/functions";
 import { findAccount } from "./lib/lookups";
 import { meteredFeatures } from "./model/catalog/features";
 import { findAgreement, ledgerSumOf, reportStateOf } from "./model/ledger/meterState";
-import { lastSentValidator, meterProofValidator, proofOf } from "./model/ledger/meterStatus";
+import { lastSentValidator, meterProofValidator, proofOf } from "./model/metering/meterStatus";
 
 /** Usage over a cycle, for its chart, and the meters that it is billed by. */
 

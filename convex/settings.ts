@@ -1,9 +1,9 @@
 import { v } from "convex/values";
 import { OVERDUE_BLOCK_DAYS_MAX } from "../lib/gate/overdue";
 import { checkUnits } from "../lib/shared/units";
-import { recordAct } from "./model/operations/auditLog";
+import { recordAct } from "./model/records/auditLog";
 import { operatorMutation, operatorQuery, refuse } from "./lib/functions";
-import { findSettings } from "./model/operations/settings";
+import { findSettings } from "./model/records/settings";
 
 /** What operators set for everybody. Until somebody does, nothing is blocked. */
 

@@ -5,10 +5,10 @@ import { internal } from "./_generated/api";
 import type { Id } from "./_generated/dataModel";
 import { internalMutation } from "./_generated/server";
 import { refuse, sessionOwner, signedInAction, signedInQuery } from "./lib/functions";
-import { kindeOwnerValidator, linkOwner } from "./model/accounts/linkOwner";
+import { kindeOwnerValidator, linkOwner } from "./model/customers/linkOwner";
 import { checkOrganization } from "./model/accounts/organizations";
 import { ownerDirectory } from "./model/providers/providers";
-import { refreshLimit } from "./model/gate/limitRefresh";
+import { refreshLimit } from "./model/providers/limitRefresh";
 import { providerValidator } from "../lib/gate/validators";
 
 /** Sign-in: whoever holds a valid token gets exactly one account, however many tabs ask at once. */

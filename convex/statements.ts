@@ -7,12 +7,12 @@ import { operatorOrServiceQuery, refuse } from "./lib/functions";
 import { findAccount, nextCursor } from "./lib/lookups";
 import { checkPageSize } from "./lib/pagination";
 import { withRun } from "./lib/runs";
-import { announceStatement, metersToAnnounce } from "./model/billing/closing";
+import { announceStatement, metersToAnnounce } from "./model/statements/closing";
 import {
   customerStatementValidator,
   listStatements,
   readCustomerStatement,
-} from "./model/billing/customerStatements";
+} from "./model/statements/customerStatements";
 import { afterArgs } from "./tables/validators";
 
 /** Statements of any customer, and the worker that announces those of ended cycles. */

@@ -16,7 +16,7 @@ export const send = internalAction({
   returns: deliveryValidator,
   handler: async (ctx, { meterId, event }): Promise<Delivery> => {
     const delivery = await deliver(() => connectStripe(process.env), event);
-    await ctx.runMutation(internal.model.stripe.outbox.settle, {
+    await ctx.runMutation(internal.model.providers.stripe.outbox.settle, {
       meterId,
       identifier: event.identifier,
       delivery,
@@ -44,7 +44,7 @@ export const read = internalAction({
   ): Promise<
     Extract<TotalRead, { kind: "read" }> | (Extract<TotalRead, { kind: "failed" }> & { committed: "no" })
   > => {
-    const { startRead, finishRead } = internal.model.stripe.reconcile;
+    const { startRead, finishRead } = internal.model.providers.stripe.reconcile;
     const plan = await ctx.runMutation(startRead, { meterId });
     if (plan.kind === "stored") return { kind: "read", totalUnits: plan.totalUnits };
     const { comparison } = plan;

@@ -2,7 +2,7 @@ import { v } from "convex/values";
 import { EXPIRE_BATCH_MAX } from "../lib/gate/expire";
 import { internalMutation, internalQuery } from "./_generated/server";
 import { internalAction } from "./lib/conflictRetry";
-import { openReview } from "./model/operations/reviews";
+import { openReview } from "./model/records/reviews";
 import { nextCursor } from "./lib/lookups";
 import { expireDueJobs } from "./model/gate/expiry";
 import { sweep, jobsDue, jobsLeasedTooLong } from "./model/gate/sweep";

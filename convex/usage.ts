@@ -6,9 +6,9 @@ import { transaction } from "./model/gate/calls";
 import { refundArgs, refundResultValidator, refundUsage } from "./model/usage/refunds";
 import { eventResultValidator, recordEvents, usageEventValidator } from "./model/usage/events";
 import { featureUsageValidator, usageOfAllFeatures } from "./model/usage/featureUsage";
-import { advanceCheckpoint, readSummaryPage, summaryPageValidator } from "./model/usage/summaries";
+import { advanceCheckpoint, readSummaryPage, summaryPageValidator } from "./model/ledger/summaries";
 import { afterArgs, refreshNeededValidator, refreshPendingValidator } from "./tables/validators";
-import { readStatement, statementValidator } from "./model/billing/statement";
+import { readStatement, statementValidator } from "./model/statements/statement";
 
 /** Usage events, breakdowns and statements. */
 

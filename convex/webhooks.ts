@@ -14,9 +14,9 @@ import {
   requireEndpoint,
   viewDelivery,
   viewEndpoint,
-} from "./model/alerts/endpoints";
-import { allEndpoints } from "./model/alerts/queue";
-import { recordAct } from "./model/operations/auditLog";
+} from "./model/records/webhooks/endpoints";
+import { allEndpoints } from "./model/records/webhooks/queue";
+import { recordAct } from "./model/records/auditLog";
 import schema from "./schema";
 
 /** Endpoints of outgoing webhooks and their deliveries. `alerts.ts` sends them. */

@@ -28,7 +28,7 @@ export const cursorsValidator = v.object({
   limits: v.number(),
 });
 
-/** Derived tables behind the overview and the customer list, written by model/business. The gate never reads them. */
+/** Derived tables behind the overview and the customer list, written by model/dashboard. The gate never reads them. */
 export const businessTables = {
   /** One row per account, except lab accounts. */
   customerRollups: defineTable({

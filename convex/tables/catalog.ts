@@ -32,7 +32,7 @@ export const catalogTables = {
     jobsPerMinute: v.optional(v.number()),
   }).index("by_key", ["key"]),
 
-  /** The prices of agreements over time. Append only; see model/billing/prices.ts. */
+  /** The prices of agreements over time. Append only; see model/terms/prices.ts. */
   priceTerms: defineTable({
     subject: v.string(),
     fromMs: v.number(),
@@ -40,7 +40,7 @@ export const catalogTables = {
     ...priceFields,
   }).index("by_subject", ["subject", "fromMs"]),
 
-  /** A customer's time on a local plan that it has left, with the usage of that cycle. Written by model/billing/planPeriods.ts. */
+  /** A customer's time on a local plan that it has left, with the usage of that cycle. Written by model/ledger/planPeriods.ts. */
   planPeriods: defineTable({
     accountId: v.id("accounts"),
     planKey: v.union(v.string(), v.null()),
@@ -49,7 +49,7 @@ export const catalogTables = {
     shares: v.array(planShareValidator),
   }).index("by_account", ["accountId", "untilMs"]),
 
-  /** The last announced version of a statement, for computing corrections. Written by model/billing/closing.ts. */
+  /** The last announced version of a statement, for computing corrections. Written by model/statements/closing.ts. */
   closedStatements: defineTable({
     accountId: v.id("accounts"),
     cycle: v.string(),

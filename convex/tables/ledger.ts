@@ -27,7 +27,7 @@ export const ledgerTables = {
     untilMs: v.union(v.number(), v.null()),
     /** Set where `fromMs` follows from the last read that found no agreement in force (lib/ledger/meter.ts). */
     isStartRead: v.optional(v.literal(true)),
-    /** Omitted where it is the account's provider. Written by model/stripe/links.ts. */
+    /** Omitted where it is the account's provider. Written by model/providers/stripe/links.ts. */
     provider: v.optional(v.literal("stripe")),
     stripeCustomerId: v.optional(v.string()),
   })
@@ -44,7 +44,7 @@ export const ledgerTables = {
     cycle: v.string(),
     cycleStartMs: v.number(),
     cycleEndMs: v.number(),
-    /** Its entries are all in an announced statement. Written by model/billing/closing.ts, cleared by a late entry. */
+    /** Its entries are all in an announced statement. Written by model/statements/closing.ts, cleared by a late entry. */
     isAnnounced: v.optional(v.literal(true)),
   })
     .index("by_announced", ["isAnnounced", "cycleEndMs"])
@@ -103,7 +103,7 @@ export const ledgerTables = {
     .index("by_part", ["part"])
     .index("by_account", ["accountId"]),
 
-  /** A budget's older entries, grouped by one dimension. A cache, written by model/usage/summaries.ts. */
+  /** A budget's older entries, grouped by one dimension. A cache, written by model/ledger/summaries.ts. */
   usageSummaries: defineTable({
     accountId: v.id("accounts"),
     feature: v.string(),
@@ -132,7 +132,7 @@ export const ledgerTables = {
     .index("by_meter", ["meterId"])
     .index("by_lease", ["leaseExpiresAtMs"]),
 
-  /** What a meter has sent to Stripe, and its one unconfirmed delta. Written by model/stripe. */
+  /** What a meter has sent to Stripe, and its one unconfirmed delta. Written by model/providers/stripe. */
   stripeOutboxes: defineTable({
     meterId: v.id("meters"),
     state: outboxValidator,

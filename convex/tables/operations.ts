@@ -200,7 +200,7 @@ export const operationTables = {
     .index("by_status_endpoint_due", ["status", "endpointId", "nextAttemptAtMs"])
     .index("by_status", ["status"]),
 
-  /** The lease of the action that is sending webhooks, if one is. Written by model/alerts/attempts.ts. */
+  /** The lease of the action that is sending webhooks, if one is. Written by model/records/webhooks/attempts.ts. */
   webhookSenders: defineTable({ senderId: v.string(), startedAtMs: v.number(), renewedAtMs: v.number() }),
 
   /** What operators set for everybody: one row. Written by settings.ts. */

@@ -33,7 +33,7 @@ test("Stripe's totals equal the ledger for 200 customers across a cycle end, wit
     const fetching = vi.spyOn(globalThis, "fetch").mockImplementation(stripe.fetch);
     const marks = await backend().readAll<{ _id: string; _creationTime: number; meterId: string }>("marks");
     for (const { meterId } of marks.filter(() => random(4) === 0)) {
-      const { event } = await backend().mutation<{ event?: MeterEvent }>("model/ledger/reports:claim", {
+      const { event } = await backend().mutation<{ event?: MeterEvent }>("model/metering/reports:claim", {
         meterId,
         learnt: null,
       });

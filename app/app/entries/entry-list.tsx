@@ -4,7 +4,7 @@ import type { FunctionArgs } from "convex/server";
 import { ReceiptText } from "lucide-react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
-import type { EntryView } from "../../../convex/model/ledger/entryViews.ts";
+import type { EntryView } from "../../../convex/model/statements/entryViews.ts";
 import { usageOf } from "../../../lib/ledger/parts.ts";
 import { amount } from "../../../lib/ledger/proof.ts";
 import { Badge } from "../../components/badge.tsx";

@@ -3,7 +3,7 @@
 import { useQuery } from "convex/react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
-import type { EntryView } from "../../../convex/model/ledger/entryViews.ts";
+import type { EntryView } from "../../../convex/model/statements/entryViews.ts";
 import { isEmpty } from "../../../lib/ledger/parts.ts";
 import { whyText } from "../../../lib/ledger/why.ts";
 import { Button, ButtonLink } from "../../components/button.tsx";

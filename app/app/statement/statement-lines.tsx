@@ -2,7 +2,7 @@
 
 import Link from "next/link";
 import type { ReactNode } from "react";
-import type { Statement } from "../../../convex/model/billing/statement.ts";
+import type { Statement } from "../../../convex/model/statements/statement.ts";
 import { formatMoney } from "../../../lib/billing/money.ts";
 import type { Standing } from "../../../lib/ledger/standing.ts";
 import { Badge, type Tone } from "../../components/badge.tsx";

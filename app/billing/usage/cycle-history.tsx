@@ -2,7 +2,7 @@
 
 import { ReceiptText } from "lucide-react";
 import { type ReactNode, useMemo } from "react";
-import type { Statement } from "../../../convex/model/billing/statement.ts";
+import type { Statement } from "../../../convex/model/statements/statement.ts";
 import { DAY_MS } from "../../../lib/shared/durations.ts";
 import { moneyText, StatementLines } from "../../app/statement/statement-lines.tsx";
 import { Chart, type ChartData } from "../../components/chart.tsx";

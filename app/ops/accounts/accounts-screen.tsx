@@ -4,7 +4,7 @@ import { useQuery } from "convex/react";
 import { Pencil, Users } from "lucide-react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
-import type { CustomerRow } from "../../../convex/model/business/customerList.ts";
+import type { CustomerRow } from "../../../convex/model/dashboard/customerList.ts";
 import { filterBy, FilteredList } from "../../components/filtered-list.tsx";
 import { optionsOf } from "../../components/list-controls.tsx";
 import { Panel, ScreenHead } from "../../components/panel.tsx";

@@ -3,7 +3,7 @@
 import { useQuery } from "convex/react";
 import type { ReactNode } from "react";
 import { api } from "../../../convex/_generated/api";
-import type { CustomerRow } from "../../../convex/model/business/customerList.ts";
+import type { CustomerRow } from "../../../convex/model/dashboard/customerList.ts";
 import { formatMoney } from "../../../lib/billing/money.ts";
 import type { CustomerStatus, Gauge } from "../../../lib/business/limit-status.ts";
 import { type Amounts, largestFirst } from "../../../lib/business/totals.ts";

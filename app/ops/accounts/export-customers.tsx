@@ -4,7 +4,7 @@ import { useConvex } from "convex/react";
 import type { FunctionArgs, FunctionReturnType } from "convex/server";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
-import type { CustomerRow } from "../../../convex/model/business/customerList.ts";
+import type { CustomerRow } from "../../../convex/model/dashboard/customerList.ts";
 import { type Cell, csvRow } from "../../../lib/shared/csv.ts";
 import { Button } from "../../components/button.tsx";
 import { toast } from "../../components/toast.tsx";

@@ -4,7 +4,7 @@ import { useQuery } from "convex/react";
 import type { FunctionReturnType } from "convex/server";
 import type { ReactNode } from "react";
 import { api } from "../../../convex/_generated/api";
-import type { CustomerRow } from "../../../convex/model/business/customerList.ts";
+import type { CustomerRow } from "../../../convex/model/dashboard/customerList.ts";
 import { ButtonLink } from "../../components/button.tsx";
 import { countOf, formatUnits } from "../../components/format.ts";
 import { Panel } from "../../components/panel.tsx";

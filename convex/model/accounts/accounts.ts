@@ -8,7 +8,7 @@ import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { allowances } from "./allowances";
 import { refuse } from "../../lib/functions";
 import { fixedAgreement } from "../../../lib/billing/provider";
-import { indexCustomer } from "../business/rows";
+import { indexCustomer } from "../records/customerIndex";
 
 /**
  * The rows of a new account: on the fixed provider for operators and the labs, on the billing provider for a user who

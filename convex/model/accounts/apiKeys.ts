@@ -1,7 +1,7 @@
 import { type Metadata, metadataError } from "../../../lib/usage/metadata";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { recordAct } from "../operations/auditLog";
+import { recordAct } from "../records/auditLog";
 import { findApiKey, refuse } from "../../lib/functions";
 import { findLiveKeys } from "../../lib/lookups";
 import type { Scope } from "../../tables/validators";

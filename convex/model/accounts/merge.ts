@@ -1,13 +1,13 @@
 import { assert } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { ownLimits } from "../gate/limits";
-import { ownRateOf } from "../gate/terms";
-import { recordAct } from "../operations/auditLog";
+import { ownLimits } from "../terms/limits";
+import { ownRateOf } from "../terms/terms";
+import { recordAct } from "../records/auditLog";
 import { findBilling } from "../../lib/lookups";
 import { buryAccount, dropSighting, ERASED } from "./softDelete";
-import { MERGED_NAME } from "../operations/displayNames";
-import { indexCustomer } from "../business/rows";
+import { MERGED_NAME } from "../records/displayNames";
+import { indexCustomer } from "../records/customerIndex";
 
 /** Two rows that turn out to be one customer. */
 

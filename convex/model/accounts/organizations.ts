@@ -3,7 +3,7 @@ import { internal } from "../../_generated/api";
 import { type ActionCtx, internalMutation } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { findAccountOfUser, findOrganization } from "../../lib/lookups";
-import { openReview } from "../operations/reviews";
+import { openReview } from "../records/reviews";
 import type { CustomerSearch } from "../providers/directory";
 import { ownerDirectory } from "../providers/providers";
 

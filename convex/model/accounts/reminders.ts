@@ -3,7 +3,7 @@ import { returnCredit } from "../../../lib/inbox/allowance";
 import { assert, must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { queueWebhook } from "../alerts/queue";
+import { queueWebhook } from "../records/webhooks/queue";
 import { insertCredit } from "./credits";
 
 export const statusValidator = v.union(v.literal("waiting"), v.literal("delivered"), v.literal("cancelled"));

@@ -1,8 +1,8 @@
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
-import { linkStripeCustomer } from "../stripe/links";
-import { indexCustomer } from "../business/rows";
+import { linkStripeCustomer } from "../providers/stripe/links";
+import { indexCustomer } from "../records/customerIndex";
 
 /** What is left of who the customer was, in a row that has to stay. */
 export const ERASED = {

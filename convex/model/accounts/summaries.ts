@@ -4,7 +4,7 @@ import { cycleAt } from "../../../lib/billing/cycle";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { findBudget } from "../../lib/lookups";
-import { accountName } from "../operations/displayNames";
+import { accountName } from "../records/displayNames";
 
 type Reader = Pick<QueryCtx, "db">;
 

@@ -10,7 +10,7 @@ import {
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
-import { recordAct } from "../operations/auditLog";
+import { recordAct } from "../records/auditLog";
 
 /** Built-in and added features, sorted by key. */
 export async function listFeatures(ctx: Pick<QueryCtx, "db">): Promise<Feature[]> {

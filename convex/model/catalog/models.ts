@@ -4,7 +4,7 @@ import { METADATA_VALUE_LENGTH_MAX } from "../../../lib/usage/metadata";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
-import { recordAct } from "../operations/auditLog";
+import { recordAct } from "../records/auditLog";
 import { requireFeature } from "./features";
 
 /** The models that the gateway offers. */

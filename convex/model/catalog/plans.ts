@@ -5,12 +5,12 @@ import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { limitsValidator, priceFields, pricingFields } from "../../tables/validators";
-import { recordAct } from "../operations/auditLog";
+import { recordAct } from "../records/auditLog";
 import { checkKeyAndName, meteredFeatures, requireFeature } from "./features";
 import { changed, checkPricing, isSameValue, pricingArgs, pricingDetails } from "./pricing";
 import { CURRENCY_PATTERN, CURRENCY_RULE, PRICE_PATTERN, PRICE_RULE } from "../../../lib/billing/money";
-import { planSubject, recordTerms } from "../billing/prices";
-import { markPlanChanged } from "../business/rows";
+import { planSubject, recordTerms } from "../terms/prices";
+import { markPlanChanged } from "../records/customerIndex";
 
 const PLANS_MAX = 200;
 

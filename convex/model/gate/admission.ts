@@ -10,7 +10,7 @@ import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import { findJobByKey } from "../../lib/lookups";
 import { isAnchorOpen } from "../ledger/cycleAnchor";
-import { findBlock } from "../operations/settings";
+import { findBlock } from "../records/settings";
 import { expireLapsedJobs } from "./jobEnds";
 import type { RefreshAnswer } from "./refreshLease";
 import { completeRefusal, earliestLeaseEndMs, type RefusedRequest } from "./refusals";

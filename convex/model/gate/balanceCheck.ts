@@ -9,8 +9,8 @@ import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "
 import { findRunningJobs, nextCursor } from "../../lib/lookups";
 import { findPlanOf } from "../catalog/plans";
 import { ENTRIES_MAX, shorten, TAIL_MAX, unitsOf } from "../ledger/entrySums";
-import { recordAct } from "../operations/auditLog";
-import { openReview } from "../operations/reviews";
+import { recordAct } from "../records/auditLog";
+import { openReview } from "../records/reviews";
 
 /** Audits grants and open cap windows: held units against running jobs, and used units against draws. */
 

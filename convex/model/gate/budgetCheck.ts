@@ -7,9 +7,9 @@ import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "../../_generated/server";
 import { gatedFeatures } from "../catalog/features";
-import { recordAct } from "../operations/auditLog";
+import { recordAct } from "../records/auditLog";
 import { ENTRIES_MAX, shorten, TAIL_MAX, unitsOf } from "../ledger/entrySums";
-import { openReview } from "../operations/reviews";
+import { openReview } from "../records/reviews";
 import { findBudget, findRunningJobs } from "../../lib/lookups";
 import { type BalanceGroup, balanceGroupsOf, balanceGroupValidator, checkBalances } from "./balanceCheck";
 

@@ -4,7 +4,7 @@ import { viewJob } from "../../../lib/gate/job-view";
 import { sumUnits } from "../../../lib/gate/audit";
 import { packSlices, slicesOf } from "../../../lib/gate/slices";
 import type { Doc } from "../../_generated/dataModel";
-import { findBlock } from "../operations/settings";
+import { findBlock } from "../records/settings";
 import { decline } from "./admission";
 import { expireLapsedJobs, expireNow } from "./jobEnds";
 import type { extendReturns } from "./results";

@@ -7,9 +7,9 @@ import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { nextCursor } from "../../lib/lookups";
 import { requireFeature } from "../catalog/features";
-import { recordAct } from "../operations/auditLog";
+import { recordAct } from "../records/auditLog";
 import { GateState } from "./state";
-import { grantCountOf } from "./terms";
+import { grantCountOf } from "../terms/terms";
 
 /** Prepaid units. The gate spends them; this module creates, shows and revokes them. */
 

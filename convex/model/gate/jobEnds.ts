@@ -6,8 +6,8 @@ import { slicesOf } from "../../../lib/gate/slices";
 import { UNITS_MAX } from "../../../lib/shared/units";
 import type { Doc } from "../../_generated/dataModel";
 import { findLapsedJobs } from "../../lib/lookups";
-import { queueWebhook } from "../alerts/queue";
-import { openReview } from "../operations/reviews";
+import { queueWebhook } from "../records/webhooks/queue";
+import { openReview } from "../records/reviews";
 import type { UnitOfWork } from "./unitOfWork";
 
 /** Every job ends here, whatever its outcome. */

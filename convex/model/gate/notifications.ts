@@ -1,10 +1,10 @@
 import { hoursOf } from "../../../lib/gate/caps";
 import { hasReached, type WebhookEvent } from "../../../lib/webhooks/events";
 import type { Doc } from "../../_generated/dataModel";
-import { endpointsOf, queueWebhook } from "../alerts/queue";
+import { endpointsOf, queueWebhook } from "../records/webhooks/queue";
 import type { RefusedRequest } from "./refusals";
 import type { BudgetRow } from "./state";
-import { capsOf, grantCountOf } from "./terms";
+import { capsOf, grantCountOf } from "../terms/terms";
 import type { UnitOfWork } from "./unitOfWork";
 
 /** The webhooks that follow from usage and refusals. Each row remembers which of its events were queued. */

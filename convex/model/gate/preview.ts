@@ -2,7 +2,7 @@ import type { Infer } from "convex/values";
 import { decideAdmission } from "../../../lib/gate/admit";
 import { freeUnitsOf } from "../../../lib/gate/quota";
 import type { RequestInput } from "../../../lib/gate/types";
-import { findBlock } from "../operations/settings";
+import { findBlock } from "../records/settings";
 import { completeRefusal } from "./refusals";
 import { readRequest } from "./requests";
 import type { previewReturns } from "./results";

@@ -17,8 +17,8 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { findBilling, findBudget, findLapsedJobs } from "../../lib/lookups";
 import { findPlanOf } from "../catalog/plans";
-import { currentLimit } from "./limits";
-import { capsOf, hasGrants, includedUnitsOf, isPriced, rateOf } from "./terms";
+import { currentLimit } from "../terms/limits";
+import { capsOf, hasGrants, includedUnitsOf, isPriced, rateOf } from "../terms/terms";
 
 /** `_id` is null until the row is inserted. */
 export type BudgetRow = Omit<Doc<"budgets">, "_id" | "_creationTime"> & { _id: Id<"budgets"> | null };

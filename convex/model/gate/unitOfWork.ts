@@ -12,12 +12,12 @@ import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { freezeAnchor } from "../ledger/cycleAnchor";
 import { type EntryInput, meteredAccount, recordNewEntries } from "../ledger/ledger";
-import { scheduleSummary } from "../usage/summaries";
+import { scheduleSummary } from "../ledger/summaries";
 import { notifyBudget, notifyGrant, notifyLimitReached } from "./notifications";
 import { grantRefreshLease, type RefreshAnswer } from "./refreshLease";
 import { type RefusedRequest, storeRefusals } from "./refusals";
 import { type BudgetRow, type Draw, GateState, type Usage, windowName } from "./state";
-import { capsOf } from "./terms";
+import { capsOf } from "../terms/terms";
 
 /** Runs `work` and then writes what it changed. Every write of the gate goes through here. */
 export async function inUnitOfWork<Result>(

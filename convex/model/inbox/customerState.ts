@@ -13,7 +13,7 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { writeEffects } from "./effects";
 import { decidingPayments } from "./payments";
-import { FACTS_MAX, planHistory } from "./planHistory";
+import { FACTS_MAX, planHistory } from "../terms/planHistory";
 
 /** What is known of a customer, as lib/inbox decides over it. */
 

@@ -4,8 +4,8 @@ import type { DriftDecision, Sighting } from "../../../lib/inbox/drift";
 import { RETENTION } from "../../../lib/retention/rules";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { recordAct } from "../operations/auditLog";
-import { openReview } from "../operations/reviews";
+import { recordAct } from "../records/auditLog";
+import { openReview } from "../records/reviews";
 import { PROVIDERS } from "../../../lib/billing/provider";
 
 type Reader = Pick<QueryCtx, "db">;

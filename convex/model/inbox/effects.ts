@@ -6,17 +6,17 @@ import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { insertAccount } from "../accounts/accounts";
-import { queueWebhook } from "../alerts/queue";
-import { invalidateLimits } from "../gate/limits";
+import { queueWebhook } from "../records/webhooks/queue";
+import { invalidateLimits } from "../terms/limits";
 import { rebookFrom } from "../ledger/agreements";
 import { insertCredit } from "../accounts/credits";
 import { markReopened } from "../ledger/ledger";
 import { findAgreement } from "../ledger/meterState";
-import { openReview, wasTold } from "../operations/reviews";
+import { openReview, wasTold } from "../records/reviews";
 import { findAccountOfUser } from "../../lib/lookups";
 import { buryAccount } from "../accounts/softDelete";
 import { isAtProvider } from "../../../lib/billing/provider";
-import { indexCustomer } from "../business/rows";
+import { indexCustomer } from "../records/customerIndex";
 
 /** Writes what lib/inbox decided. The only writer of plan facts, payments, plans and grants. */
 

@@ -5,7 +5,7 @@ import { replay as replayEvent } from "../../../lib/inbox/worker";
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { recordAct } from "../operations/auditLog";
+import { recordAct } from "../records/auditLog";
 import { refuse } from "../../lib/functions";
 import { loadPayload, progressOf } from "./storedEvents";
 import { deliveryFlagValidator, eventStatusValidator } from "../../tables/inboxValidators";

@@ -1,7 +1,7 @@
 import type { EventProgress } from "../../../lib/inbox/worker";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { openReview } from "../operations/reviews";
+import { openReview } from "../records/reviews";
 
 /** Stored events: their rows, their bodies in parts, and what a person is told of one that died. */
 

@@ -7,7 +7,7 @@ import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { rebookFrom } from "../ledger/agreements";
 import { settleFacts } from "./customerState";
 import { chooseSurvivor, mergeAccounts } from "../accounts/merge";
-import { openReview, wasTold } from "../operations/reviews";
+import { openReview, wasTold } from "../records/reviews";
 import { findAccountOfCustomer, findAccountOfUser } from "../../lib/lookups";
 
 /** Whose account it is that an event or a sign-in names by the provider's ids. */

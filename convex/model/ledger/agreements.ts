@@ -11,7 +11,7 @@ import { moveFamilies } from "./entryMoves";
 import { metersOfAccount } from "./meterState";
 import { nextCursor } from "../../lib/lookups";
 import { providerValidator } from "../../../lib/gate/validators";
-import { planHistory } from "../inbox/planHistory";
+import { planHistory } from "../terms/planHistory";
 
 /** Families in one batch. Each may have corrections to read and two rows to write. */
 const MOVE_BATCH = 200;

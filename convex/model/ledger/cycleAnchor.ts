@@ -3,7 +3,7 @@ import { DAY_MS } from "../../../lib/shared/durations";
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
-import { openReview, wasTold } from "../operations/reviews";
+import { openReview, wasTold } from "../records/reviews";
 import { isAtProvider } from "../../../lib/billing/provider";
 
 /**

@@ -6,7 +6,7 @@ import { addToShard, chooseShard } from "../../../lib/ledger/shard";
 import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { addToPeriods } from "../billing/planPeriods";
+import { addToPeriods } from "./planPeriods";
 import { freezeAnchor, isAnchorOpen } from "./cycleAnchor";
 import { metersOfAccount } from "./meterState";
 

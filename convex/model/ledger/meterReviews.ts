@@ -2,9 +2,9 @@ import type { LateUsage } from "../../../lib/ledger/report";
 import { MINUTE_MS } from "../../../lib/shared/durations";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
-import { recordAct } from "../operations/auditLog";
+import { recordAct } from "../records/auditLog";
 import { findAgreement } from "./meterState";
-import { openReview } from "../operations/reviews";
+import { openReview } from "../records/reviews";
 
 /** What a person is asked about a meter that has closed, and when there is nothing to ask any more. */
 

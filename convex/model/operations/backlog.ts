@@ -2,7 +2,7 @@ import { type Infer, v } from "convex/values";
 
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
-import { allEndpoints } from "../alerts/queue";
+import { allEndpoints } from "../records/webhooks/queue";
 import { reportStateOf } from "../ledger/meterState";
 
 /* Work that is waiting, for the metrics. A scrape reads about 3,000 rows at most, whatever the size of the database. */

@@ -6,7 +6,7 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx, type QueryCtx } from "../../_generated/server";
 import { findRun, type RunCounts } from "../../lib/runs";
 import { operationTables } from "../../tables/operations";
-import { recordAct } from "./auditLog";
+import { recordAct } from "../records/auditLog";
 import { OPERATIONS, resumeValidator } from "./operationSteps";
 
 /** The record of an operation that an operator requested. Its work happens in scheduled steps (operationSteps.ts). */

@@ -9,8 +9,8 @@ import { type Checkpoint, runAll, runOne, type RunResult, type Worker } from "..
 import { noteProgress } from "../../lib/runs";
 import { audit } from "../gate/budgetAudit";
 import { checkpointValidator as driftCheckpoint, driftCheck } from "../inbox/driftRun";
-import { checkpointValidator as reconcileCheckpoint, reconciler } from "../ledger/reconcileRun";
-import { report, reportOne } from "../ledger/reportRun";
+import { checkpointValidator as reconcileCheckpoint, reconciler } from "../metering/reconcileRun";
+import { report, reportOne } from "../metering/reportRun";
 
 /** One step of each operation: as much work as fits into one action. */
 

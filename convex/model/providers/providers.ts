@@ -17,12 +17,12 @@ import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "
 import type { CustomerDirectory } from "./directory";
 import { kindeOf, readKindeAgreements } from "./kinde/billing";
 import { kindeDirectory } from "./kinde/directory";
-import type { MeterTarget } from "../ledger/meterTarget";
+import type { MeterTarget } from "./meterTarget";
 import { providerValidator } from "../../../lib/gate/validators";
 import { limitUnitsValidator } from "../../tables/validators";
 import { findFixedLimit } from "../../lib/lookups";
 import { prefetchedAccount } from "./prefetch";
-import { stripeMeter } from "../stripe/adapter";
+import { stripeMeter } from "./stripe/adapter";
 
 /** Which provider an account is on, and the rows of ours that stand in for one. */
 

@@ -6,9 +6,9 @@ import { internalMutation, internalQuery, type MutationCtx, type QueryCtx } from
 import { refuse } from "../../lib/functions";
 import { findFeature } from "../catalog/features";
 import { markMeter } from "../ledger/ledger";
-import { recordAct } from "../operations/auditLog";
-import { destinationOf } from "./destination";
-import { requireStripe } from "./links";
+import { recordAct } from "../records/auditLog";
+import { destinationOf } from "../providers/stripe/destination";
+import { requireStripe } from "../providers/stripe/links";
 
 /** A meter takes up to five reads. */
 const METERS_PER_PAGE = 200;

@@ -3,7 +3,7 @@ import { cycleAt } from "../../../lib/billing/cycle";
 import { FEATURE_CLICKS } from "../../../lib/billing/features";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
-import { correctionsByMeter } from "../billing/statement";
+import { correctionsByMeter } from "../statements/statement";
 import { ledgerUnitsOf, metersOfCycle } from "../ledger/meterState";
 import type { featureUsageValidator } from "./featureUsage";
 

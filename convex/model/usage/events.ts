@@ -24,7 +24,7 @@ import { completeRefusal, earliestLeaseEndMs } from "../gate/refusals";
 import { readFeatureError } from "../gate/requests";
 import type { UnitOfWork } from "../gate/unitOfWork";
 import { findEntryByKey } from "../ledger/ledger";
-import { findBlock } from "../operations/settings";
+import { findBlock } from "../records/settings";
 
 /** Usage without a job. An event is a hold that is spent at once. */
 

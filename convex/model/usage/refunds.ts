@@ -6,10 +6,10 @@ import { eventEntryKey } from "../../../lib/usage/event";
 import type { Doc } from "../../_generated/dataModel";
 import { type Principal, refuse } from "../../lib/functions";
 import { findOwnJob } from "../../lib/lookups";
-import { addToPeriods } from "../billing/planPeriods";
+import { addToPeriods } from "../ledger/planPeriods";
 import type { UnitOfWork } from "../gate/unitOfWork";
 import { findEntryByKey, findLastMove, recordInMeter } from "../ledger/ledger";
-import { recordAct } from "../operations/auditLog";
+import { recordAct } from "../records/auditLog";
 
 export const refundArgs = { jobId: v.optional(v.string()), eventKey: v.optional(v.string()) };
 

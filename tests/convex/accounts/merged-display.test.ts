@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 
-import { MERGED_NAME } from "../../../convex/model/operations/displayNames.ts";
+import { MERGED_NAME } from "../../../convex/model/records/displayNames.ts";
 import { createBackend } from "../../helpers/backend.ts";
 import { createTenant, operatorOf } from "../../helpers/tenant.ts";
 

@@ -161,7 +161,7 @@ describe("lists of customers", () => {
     expect(await ids("screensAccounts:list")).toEqual(only);
     expect(await ids("screensReconciliation:accounts")).toEqual(only);
     expect(await operator.query("screensReconciliation:accountCount", {})).toBe(1);
-    expect(await backend.query("model/ledger/reconcile:listAccounts", { cursor: null })).toEqual({
+    expect(await backend.query("model/metering/reconcile:listAccounts", { cursor: null })).toEqual({
       accountIds: [accountId],
       cursor: null,
     });

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 
-import type { EntryView } from "../../../convex/model/ledger/entryViews";
+import type { EntryView } from "../../../convex/model/statements/entryViews";
 import {
   type Backend,
   createBackend,

@@ -31,21 +31,21 @@ describe("a meter that somebody sends to while it is read", () => {
     await ledger.clicks(tenant.accountId, 5);
     const [meter] = await ledger.meters();
     const meterId = meter!._id;
-    const look = await backend.query<{ version: number }>("model/ledger/reconcile:look", {
+    const look = await backend.query<{ version: number }>("model/metering/reconcile:look", {
       nowMs: backend.nowMs(),
       meterId,
     });
     const reading = { kind: "read", totalUnits: 0 };
     const judge = (version: number) =>
-      backend.mutation("model/ledger/reconcile:judge", {
+      backend.mutation("model/metering/reconcile:judge", {
         meterId,
         version,
         wasClosed: false,
         rebuiltUnits: 0,
         reading,
       });
-    await backend.mutation("model/ledger/reports:claim", { meterId, learnt: null });
-    const claimed = await backend.query<{ version: number }>("model/ledger/reconcile:look", {
+    await backend.mutation("model/metering/reports:claim", { meterId, learnt: null });
+    const claimed = await backend.query<{ version: number }>("model/metering/reconcile:look", {
       nowMs: backend.nowMs(),
       meterId,
     });
@@ -53,7 +53,7 @@ describe("a meter that somebody sends to while it is read", () => {
     expect(await judge(look.version)).toEqual({ kind: "moved" });
     expect(await judge(claimed.version)).toEqual({ kind: "moved" });
     const sent = { meterId, version: claimed.version, outcome: { kind: "confirmed" } };
-    await backend.mutation("model/ledger/reports:settleSend", sent);
+    await backend.mutation("model/metering/reports:settleSend", sent);
     expect(await judge(look.version)).toEqual({ kind: "moved" });
     expect(await judge(claimed.version)).toMatchObject({ kind: "repair", version: claimed.version + 1 });
     expect(await ledger.evidence()).toEqual([]);

@@ -45,12 +45,12 @@ describe("a marked meter", () => {
     await backend.patchRow(report!._id, { state: { ...report!.state, unsure } });
     const [meter] = await ledger.meters();
     const meterId = meter!._id;
-    const claimed = await backend.mutation("model/ledger/reports:claim", { meterId, learnt: null });
+    const claimed = await backend.mutation("model/metering/reports:claim", { meterId, learnt: null });
     expect(claimed).toMatchObject({ kind: "read_back", version: 1 });
     await ledger.clicks(tenant.accountId, 3);
     const reading = { kind: "read", totalUnits: 5 };
     const read = { meterId, version: 1, sentAtMs: nowMs, reading };
-    expect(await backend.mutation("model/ledger/reports:settleReadBack", read)).toBe(true);
+    expect(await backend.mutation("model/metering/reports:settleReadBack", read)).toBe(true);
     expect(await ledger.states()).toMatchObject([{ unsure: null }]);
     expect(await ledger.marks()).toHaveLength(1);
     await ledger.report();
@@ -61,12 +61,12 @@ describe("a marked meter", () => {
     const ledger = ledgerOf(backend);
     await ledger.clicks(tenant.accountId, 5);
     const meterId = (await ledger.meters())[0]!._id;
-    const claim = () => backend.mutation("model/ledger/reports:claim", { meterId, learnt: null });
+    const claim = () => backend.mutation("model/metering/reports:claim", { meterId, learnt: null });
     expect(await claim()).toMatchObject({ kind: "send", version: 1 });
     await ledger.clicks(tenant.accountId, 3);
     expect(await claim()).toEqual({ kind: "wait" });
     const sent = { meterId, version: 1, outcome: { kind: "confirmed" } };
-    expect(await backend.mutation("model/ledger/reports:settleSend", sent)).toBe(true);
+    expect(await backend.mutation("model/metering/reports:settleSend", sent)).toBe(true);
     await backend.patchRow(tenant.accountId, { kindeUserId: "kp_owner" });
     await backend.as({ subject: "kp_owner" }).action("reporter:sendOwn", {});
     expect(await ledger.fixedTotals()).toEqual([8]);
@@ -78,7 +78,7 @@ describe("a marked meter", () => {
     const scheduled = async () => (await backend.readAll("_scheduled_functions")).length;
     const plan = async () => {
       const before = await scheduled();
-      await backend.mutation("model/ledger/reportRounds:start", { isPeriodic: true });
+      await backend.mutation("model/metering/reportRounds:start", { isPeriodic: true });
       return (await scheduled()) - before;
     };
     const closeAt = async (cycleEndMs: number) => {
@@ -107,7 +107,7 @@ describe("a marked meter", () => {
     const other = await createTenant(backend);
     await ledger.clicks(other.accountId, 7);
     const [meter] = await ledger.meters();
-    await backend.mutation("model/ledger/reports:claim", { meterId: meter!._id, learnt: null });
+    await backend.mutation("model/metering/reports:claim", { meterId: meter!._id, learnt: null });
     const [report] = await backend.readAll<StoredRow & { state: ReportState }>("reports");
     const { state } = report!;
     const leaseExpiresAtMs = state.pending!.leaseExpiresAtMs + aheadMs;

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 
-import type { MeterStanding } from "../../../convex/model/ledger/meterStatus";
+import type { MeterStanding } from "../../../convex/model/metering/meterStatus";
 import { type Backend, createBackend, type StoredRow } from "../../helpers/backend.ts";
 import { type KindeLedger, openKindeLedger } from "../../helpers/kinde-ledger.ts";
 import { ledgerOf } from "../../helpers/ledger.ts";

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 
-import type { EntryView } from "../../../convex/model/ledger/entryViews";
+import type { EntryView } from "../../../convex/model/statements/entryViews";
 import type { LinkView } from "../../../convex/model/links/links";
 import type { JobView } from "../../../lib/gate/job-view.ts";
 import { type Backend, createBackend, SERVER_SECRET, START_MS } from "../../helpers/backend.ts";

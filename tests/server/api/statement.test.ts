@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
-import type { Statement } from "../../../convex/model/billing/statement.ts";
+import type { Statement } from "../../../convex/model/statements/statement.ts";
 import { DAY_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { openKindeLedger } from "../../helpers/kinde-ledger.ts";
 import { openProduct } from "../../helpers/product.ts";

@@ -3,7 +3,7 @@
 import { useMutation, useQuery } from "convex/react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
-import type { Override } from "../../../../convex/model/accounts/overrides.ts";
+import type { Override } from "../../../../convex/model/customers/overrides.ts";
 import type { LocalPlan } from "../../../../convex/model/catalog/plans.ts";
 import { JOBS_PER_MINUTE_DEFAULT } from "../../../../lib/gate/rate.ts";
 import { Button } from "../../../components/button.tsx";

@@ -1,0 +1,35 @@
+import { type Infer, v } from "convex/values";
+import { FEATURE_TOKENS } from "../../../lib/billing/features";
+import { RUNNING_LISTED_MAX } from "../../../lib/gate/running";
+import { consequencesOf } from "../../../lib/inbox/consequences";
+import { deletionObstacles } from "../../../lib/inbox/deletion";
+import type { Doc } from "../../_generated/dataModel";
+import type { QueryCtx } from "../../_generated/server";
+import { findLimit } from "../../lib/lookups";
+import { customerState } from "../inbox/customerState";
+import { allowances } from "../accounts/allowances";
+
+/** What must be resolved before an account can be deleted. */
+export const obstaclesValidator = v.array(
+  v.union(
+    v.object({ code: v.literal("paid_plan"), planKey: v.string() }),
+    v.object({ code: v.literal("jobs_running"), count: v.number(), lastLeaseExpiresAtMs: v.number() }),
+  ),
+);
+
+export async function obstaclesOf(
+  ctx: Pick<QueryCtx, "db">,
+  account: Doc<"accounts">,
+): Promise<Infer<typeof obstaclesValidator>> {
+  const { _id: accountId } = account;
+  const running = await ctx.db
+    .query("jobs")
+    .withIndex("by_account_status_lease", (q) => q.eq("accountId", accountId).eq("status", "running"))
+    .order("desc")
+    .take(RUNNING_LISTED_MAX);
+  const limitPlanKey = (await findLimit(ctx, accountId, FEATURE_TOKENS))?.planKey ?? null;
+  const catalogue = allowances();
+  // By the facts: the row keeps the name that the free plan had when the account was made, and that may have changed.
+  const { planKey } = consequencesOf(await customerState(ctx, account), catalogue).plan;
+  return deletionObstacles({ freePlanKey: catalogue.freePlanKey, planKey, limitPlanKey, running });
+}

@@ -1,0 +1,63 @@
+import { type Infer, v } from "convex/values";
+import { JOBS_PER_MINUTE_DEFAULT } from "../../../lib/gate/rate";
+import type { Id } from "../../_generated/dataModel";
+import type { MutationCtx } from "../../_generated/server";
+import { findAccountOfCustomer, findAccountOfUser } from "../../lib/lookups";
+import { applyEarlyCancellations } from "../inbox/earlyCancellations";
+import { findSubject, tellTaken } from "../inbox/subjects";
+import { insertAccount } from "../accounts/accounts";
+import { indexCustomer } from "../records/customerIndex";
+
+export const kindeOwnerValidator = v.object({
+  kindeUserId: v.string(),
+  customerId: v.union(v.string(), v.null()),
+  email: v.union(v.string(), v.null()),
+  /** Left out where the provider tells none. */
+  name: v.optional(v.union(v.string(), v.null())),
+});
+export type KindeOwner = Infer<typeof kindeOwnerValidator>;
+
+/**
+ * The one place that ties a user and a customer to an account. Looks both ids up: none found makes a row, one found is
+ * completed, two found are merged, all in this transaction. A customer that another account has to keep stays there: this
+ * user's account keeps its previous customer, if any, and an operator is notified.
+ */
+export async function linkOwner(
+  ctx: MutationCtx,
+  { kindeUserId, customerId: named, email, name }: KindeOwner,
+  nowMs: number,
+): Promise<Id<"accounts">> {
+  const subject = { userId: kindeUserId, customerId: named, mayBeOrganization: false };
+  const found = await findSubject(ctx, subject, "sign-in", nowMs);
+  const known = found.kind === "refused" ? await findAccountOfUser(ctx, kindeUserId) : found.account;
+  const owner = named === null ? null : await findAccountOfCustomer(ctx, named);
+  const isTaken = owner !== null && owner._id !== known?._id;
+  if (isTaken) await tellTaken(ctx, owner, kindeUserId, nowMs);
+  const customerId = isTaken ? null : named;
+  if (known === null) {
+    const accountId = await insertAccount(ctx, {
+      name: name ?? email ?? "Customer",
+      email,
+      source: "sign_in",
+      kindeUserId,
+      customerId,
+      anchorMs: null,
+      jobsPerMinute: JOBS_PER_MINUTE_DEFAULT,
+      limitUnits: undefined,
+      nowMs,
+    });
+    await applyEarlyCancellations(ctx, accountId, nowMs);
+    return accountId;
+  }
+  // Of a deleted customer nothing is learnt any more; an event that told the profile is newer than a sign-in.
+  const isLearnt = known.deletedAtMs === null && known.profile === null && known.externalId === undefined;
+  await ctx.db.patch(known._id, {
+    source: known.source === "event" ? "sign_in" : known.source,
+    kindeUserId,
+    customerId: customerId ?? known.customerId,
+    ...(isLearnt ? { email: email ?? known.email, name: name ?? email ?? known.name } : {}),
+  });
+  await indexCustomer(ctx, known._id);
+  await applyEarlyCancellations(ctx, known._id, nowMs);
+  return known._id;
+}

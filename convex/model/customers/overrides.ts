@@ -1,0 +1,72 @@
+import { type Infer, v } from "convex/values";
+import type { Doc } from "../../_generated/dataModel";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { findBilling } from "../../lib/lookups";
+import { ownLimits } from "../terms/limits";
+import { ownRateOf } from "../terms/terms";
+import { recordAct } from "../records/auditLog";
+import { type CustomerChange, saveCustomer, setOwnRate } from "./customers";
+import { capValidator } from "../../../lib/gate/validators";
+import { limitsValidator, includedValidator } from "../../tables/validators";
+
+/** A customer's own settings, which replace those of its plan. */
+
+export const overridesValidator = v.object({
+  limits: limitsValidator,
+  included: includedValidator,
+  caps: v.array(capValidator),
+  jobsPerMinute: v.union(v.number(), v.null()),
+});
+
+export const overrideValidator = v.union(
+  v.object({ kind: v.union(v.literal("limit"), v.literal("included")), feature: v.string() }),
+  v.object({ kind: v.literal("cap"), feature: v.string(), key: v.string() }),
+  v.object({ kind: v.literal("rate") }),
+);
+export type Override = Infer<typeof overrideValidator>;
+
+export async function readOverrides(
+  ctx: Pick<QueryCtx, "db">,
+  account: Doc<"accounts">,
+): Promise<Infer<typeof overridesValidator>> {
+  // An account without an external id has no local plan, so its fixed limits override nothing.
+  const limits = account.externalId === undefined ? [] : await ownLimits(ctx, account._id);
+  return {
+    limits: Object.fromEntries(limits.map((row) => [row.feature, row.limitUnits])),
+    included: account.included ?? {},
+    caps: account.caps ?? [],
+    jobsPerMinute: ownRateOf(await findBilling(ctx, account._id)) ?? null,
+  };
+}
+
+/** Removes one override and keeps the others. Removing one that does not exist changes nothing. */
+export async function resetOverride(
+  ctx: MutationCtx,
+  account: Doc<"accounts">,
+  override: Override,
+  actor: string,
+  nowMs: number,
+): Promise<void> {
+  const { _id: accountId, externalId } = account;
+  const own = await readOverrides(ctx, account);
+  if (externalId !== undefined) {
+    await saveCustomer(ctx, { externalId, ...changeWithout(own, override) }, null, actor, nowMs);
+  } else if (override.kind === "rate" && own.jobsPerMinute !== null) {
+    await setOwnRate(ctx, accountId, null);
+    const details = { before: own.jobsPerMinute, after: null };
+    await recordAct(ctx, { actor, action: "rate_set", accountId, details, nowMs });
+  }
+}
+
+function changeWithout(own: Infer<typeof overridesValidator>, override: Override): Partial<CustomerChange> {
+  if (override.kind === "rate") return { jobsPerMinute: null };
+  const isOther = ([feature]: [string, unknown]): boolean => feature !== override.feature;
+  if (override.kind === "cap") {
+    const caps = own.caps.filter(({ feature, key }) => feature !== override.feature || key !== override.key);
+    return { caps: caps.length === 0 ? null : caps };
+  }
+  if (override.kind === "limit")
+    return { limits: Object.fromEntries(Object.entries(own.limits).filter(isOther)) };
+  const included = Object.entries(own.included).filter(isOther);
+  return { included: included.length === 0 ? null : Object.fromEntries(included) };
+}

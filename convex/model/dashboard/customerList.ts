@@ -1,0 +1,151 @@
+import { mergedStream, type QueryStream, stream } from "convex-helpers/server/stream";
+import { type Infer, type ObjectType, v } from "convex/values";
+import { isAtProvider } from "../../../lib/billing/provider";
+import {
+  type CustomerStatus,
+  gaugeValidator,
+  STATUS_GROUPS,
+  statusValidator,
+} from "../../../lib/business/limit-status";
+import { foldText, indexedPart, searchTermsOf } from "../../../lib/business/search-terms";
+import { amountsValidator } from "../../../lib/business/totals";
+import { must } from "../../../lib/shared/assert";
+import type { Doc } from "../../_generated/dataModel";
+import type { QueryCtx } from "../../_generated/server";
+import { livePage } from "../../lib/pagination";
+import schema from "../../schema";
+import { accountName } from "../records/displayNames";
+import { accountsNamed } from "../records/idSearch";
+import { findRollup } from "../records/customerIndex";
+
+/** Customers with their rolled-up figures: sorted, filtered and searched through indexes. */
+
+type Reader = Pick<QueryCtx, "db">;
+type Rollup = Doc<"customerRollups">;
+
+/** A term takes up to two more reads, of the 4,096 that a function has. */
+export const TERMS_READ_MAX = 1_000;
+/** Sorts after every text that starts with what precedes it. */
+const LAST_CHARACTER = "\u{10FFFF}";
+
+const SORTS = {
+  newest: { fields: ["createdAtMs"], order: "desc" },
+  name: { fields: ["sortName"], order: "asc" },
+  charges: { fields: ["amount", "usedUnits"], order: "desc" },
+  limit: { fields: ["share"], order: "desc" },
+} as const;
+
+const nullableString = v.union(v.string(), v.null());
+
+export const customerRowValidator = v.object({
+  id: v.string(),
+  name: v.string(),
+  email: nullableString,
+  externalId: nullableString,
+  planKey: nullableString,
+  canChangePlan: v.boolean(),
+  createdAtMs: v.number(),
+  /** Null until the first rollup of the customer. */
+  status: v.union(statusValidator, v.null()),
+  gauge: v.union(gaugeValidator, v.null()),
+  charges: amountsValidator,
+  isUnpriced: v.boolean(),
+  usedUnits: v.number(),
+});
+export type CustomerRow = Infer<typeof customerRowValidator>;
+
+export const listArgs = {
+  text: v.optional(v.string()),
+  only: v.optional(
+    v.union(
+      v.literal("blocked"),
+      v.literal("near"),
+      v.literal("overdue"),
+      v.literal("no_plan"),
+      v.literal("deleted"),
+    ),
+  ),
+  plan: v.optional(v.string()),
+  sort: v.optional(v.union(v.literal("newest"), v.literal("name"), v.literal("charges"), v.literal("limit"))),
+  cursor: nullableString,
+};
+
+export function viewRows(ctx: Reader, rows: readonly Rollup[]): Promise<CustomerRow[]> {
+  return Promise.all(
+    rows.map(async (row) => viewRow(must(await ctx.db.get(row.accountId), `${row._id} has no account`), row)),
+  );
+}
+
+function viewRow(account: Doc<"accounts">, row: Rollup | null): CustomerRow {
+  const { _id: id, email, externalId = null, createdAtMs } = account;
+  const { planKey = null, gauge = null, usedUnits = 0 } = row ?? {};
+  const { charges = {}, counts = {} } = row?.totals ?? {};
+  const status = row === null || Object.keys(counts).every((key) => key === "failed") ? null : row.status;
+  const figures = { status, gauge, charges, isUnpriced: "unpriced" in counts, usedUnits };
+  const canChangePlan = externalId !== null && !isAtProvider(account);
+  return {
+    id,
+    name: accountName(account),
+    email,
+    externalId,
+    planKey,
+    canChangePlan,
+    createdAtMs,
+    ...figures,
+  };
+}
+
+export function sortedRollups(
+  ctx: Reader,
+  statuses: readonly CustomerStatus[],
+  sort: keyof typeof SORTS,
+  planKey?: string,
+): QueryStream<Rollup> {
+  const { fields, order } = SORTS[sort];
+  const streams = statuses.map((status) => {
+    const rows = stream(ctx.db, schema).query("customerRollups");
+    return planKey === undefined
+      ? rows.withIndex(`by_${sort}`, (q) => q.eq("status", status)).order(order)
+      : rows.withIndex(`by_plan_${sort}`, (q) => q.eq("planKey", planKey).eq("status", status)).order(order);
+  });
+  return mergedStream(streams, [...fields, "_creationTime", "_id"]);
+}
+
+/** Accounts with a term that starts with `text`, each once, in the order of their terms. So exact matches come first. */
+export function matchingAccounts(ctx: Reader, text: string): QueryStream<Doc<"accounts">> {
+  const start = foldText(text);
+  const from = indexedPart(start);
+  return stream(ctx.db, schema)
+    .query("customerTerms")
+    .withIndex("by_term", (q) => q.gte("term", from).lt("term", from + LAST_CHARACTER))
+    .map(async ({ accountId, term }) => {
+      const account = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
+      const [first] = searchTermsOf(account)
+        .filter((each) => each.startsWith(start))
+        .toSorted();
+      return first !== undefined && term === indexedPart(first) ? account : null;
+    });
+}
+
+export async function listCustomers(
+  ctx: Reader,
+  { text = "", only, plan, sort = "newest", cursor }: ObjectType<typeof listArgs>,
+  numItems: number,
+): Promise<{ customers: CustomerRow[]; cursor: string | null }> {
+  const statuses: readonly CustomerStatus[] = STATUS_GROUPS[only ?? "all"];
+  if (text.trim() === "") {
+    const page = await livePage(sortedRollups(ctx, statuses, sort, plan), { cursor, numItems });
+    return { customers: await viewRows(ctx, page.rows), cursor: page.cursor };
+  }
+  const wanted = async (account: Doc<"accounts">): Promise<CustomerRow | null> => {
+    const row = await findRollup(ctx, account._id);
+    const hasStatus = only === undefined || (row !== null && statuses.includes(row.status));
+    return hasStatus && (plan === undefined || row?.planKey === plan) ? viewRow(account, row) : null;
+  };
+  const matches = matchingAccounts(ctx, text).map(wanted);
+  const page = await livePage(matches, { cursor, numItems, maximumRowsRead: TERMS_READ_MAX });
+  if (page.rows.length > 0 || cursor !== null) return { customers: page.rows, cursor: page.cursor };
+  // Holdfast's and the provider's ids match exactly, and also find deleted, merged and lab accounts.
+  const named = await Promise.all((await accountsNamed(ctx, text)).map(wanted));
+  return { customers: named.filter((row) => row !== null), cursor: page.cursor };
+}

@@ -1,0 +1,95 @@
+import type { ObjectType } from "convex/values";
+import { NO_PLAN } from "../../../lib/billing/provider";
+import {
+  type CustomerStatus,
+  type FeatureBalance,
+  type Gauge,
+  limitStatusOf,
+  nearestGauge,
+  shareOf,
+} from "../../../lib/business/limit-status";
+import { largestFirst, sumByKey } from "../../../lib/business/totals";
+import { sumUnits } from "../../../lib/gate/audit";
+import type { LimitRow } from "../../../lib/gate/limit-cache";
+import { usageOf } from "../../../lib/ledger/parts";
+import type { figureFields } from "../../tables/business";
+import { readBilledStatement } from "../statements/statement";
+import { gatedFeatures } from "../catalog/features";
+import type { GateState } from "../gate/state";
+import { hasGrants } from "../terms/terms";
+import { featureUsage } from "../usage/featureUsage";
+import { closedStatusOf } from "../records/customerIndex";
+
+/** One customer's figures, read through the same code as its statement and the gate. */
+
+export type Figures = ObjectType<typeof figureFields>;
+
+interface Standing {
+  readonly status: CustomerStatus;
+  readonly gauge: Gauge | null;
+  readonly balances: readonly FeatureBalance[];
+  /** When a used cap window ends or a grant expires. */
+  readonly endsMs: readonly number[];
+}
+
+export async function readStanding(state: GateState): Promise<Standing> {
+  const { ctx, account } = state;
+  const closed = closedStatusOf(account);
+  if (closed !== null) return { status: closed, gauge: null, balances: [], endsMs: [] };
+  const balances: FeatureBalance[] = [];
+  const endsMs: (number | null)[] = [];
+  for (const feature of await gatedFeatures(ctx)) {
+    const { usedUnits, prepaidUsedUnits, grants, caps } = await featureUsage(state, feature);
+    balances.push({
+      feature,
+      limitUnits: lastKnownLimit(await state.limitRow(feature)),
+      usedUnits,
+      prepaidUsedUnits,
+      prepaidLeftUnits: sumUnits(grants.map((grant) => ({ units: grant.units - grant.usedUnits }))),
+      hadGrants: hasGrants(account, feature),
+      caps: caps.map(({ freeUnits: _free, resetsAtMs: _resets, ...cap }) => cap),
+    });
+    endsMs.push(
+      ...grants.map((grant) => grant.expiresAtMs),
+      ...caps.filter((cap) => cap.usedUnits > 0).map((cap) => cap.resetsAtMs),
+    );
+  }
+  const gauge = nearestGauge(balances);
+  const isPaused = (await state.rate()).limitPerMinute === 0;
+  const status = account.overdueSinceMs === null ? (isPaused ? "paused" : limitStatusOf(gauge)) : "overdue";
+  return { status, gauge, balances, endsMs: endsMs.filter((endMs) => endMs !== null) };
+}
+
+/** The gate reads a provider's limit again after a minute. Here it holds until the plan changes. */
+function lastKnownLimit(row: LimitRow | null): FeatureBalance["limitUnits"] {
+  if (row?.refreshFailure === NO_PLAN) return 0;
+  if (row === null || row.readAtMs === null) return "unknown";
+  return row.readAtMs < (row.refreshRequiredAtMs ?? 0) ? "unknown" : row.limitUnits;
+}
+
+/** `dueAtMs` is when time alone changes the figures. A customer without usage or expiring grants has none. */
+export async function readFigures(state: GateState): Promise<Figures & { dueAtMs: number | null }> {
+  const { statement, billed } = await readBilledStatement(state.ctx, state.account, undefined, state.nowMs);
+  const { status, gauge, balances, endsMs } = await readStanding(state);
+  const charges = sumByKey(
+    billed.flatMap(({ currency, amount }) =>
+      currency === null || amount === null ? [] : [[currency, amount]],
+    ),
+  );
+  const prepaid = sumByKey(balances.map((each) => [each.feature, String(each.prepaidLeftUnits)]));
+  const counts = { [status]: "1", ...(billed.some(({ amount }) => amount === null) && { unpriced: "1" }) };
+  const [largest] = largestFirst(charges);
+  const hasUsage =
+    statement.lines.length > 0 || balances.some((each) => each.usedUnits + each.prepaidUsedUnits > 0);
+  const changesMs = hasUsage ? [...endsMs, state.cycle.endMs] : endsMs;
+  return {
+    status,
+    gauge,
+    totals: { charges, prepaid, counts },
+    currency: largest?.[0] ?? null,
+    amount: Number(largest?.[1] ?? 0),
+    usedUnits: statement.lines.reduce((total, line) => total + usageOf(line) - line.correctionUnits, 0),
+    share: shareOf(gauge),
+    dueAtMs: changesMs.length === 0 ? null : changesMs.reduce((a, b) => Math.min(a, b)),
+  };
+}

@@ -1,0 +1,83 @@
+import { type Infer, v } from "convex/values";
+import { replacePart } from "../../../lib/business/totals";
+import { must } from "../../../lib/shared/assert";
+import { MINUTE_MS } from "../../../lib/shared/durations";
+import type { Doc } from "../../_generated/dataModel";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { figureFields } from "../../tables/business";
+import { planOf } from "../customers/customers";
+import { listFeatures } from "../catalog/features";
+import { GateState } from "../gate/state";
+import { readFigures } from "./figures";
+
+/** A query computes customers and a mutation stores the results, so the rollup never conflicts with an admission. */
+
+type Reader = Pick<QueryCtx, "db">;
+
+/** The embedded engine runs one function at a time, so a larger batch would delay admissions. */
+const BATCH_MAX = 10;
+/** A function has 4,096 reads, and a customer needs up to 40 per feature. */
+const FEATURES_PER_BATCH_MAX = 90;
+const RETRY_MS = 5 * MINUTE_MS;
+
+export const computedValidator = v.object({
+  id: v.id("customerRollups"),
+  version: v.number(),
+  /** Null if they could not be computed. */
+  figures: v.union(
+    v.object({
+      ...figureFields,
+      planKey: v.union(v.string(), v.null()),
+      dueAtMs: v.union(v.number(), v.null()),
+    }),
+    v.null(),
+  ),
+});
+export type Computed = Infer<typeof computedValidator>;
+
+export function dueRollups(ctx: Reader, nowMs: number, count: number): Promise<Doc<"customerRollups">[]> {
+  return ctx.db
+    .query("customerRollups")
+    .withIndex("by_due", (q) => q.gte("dueAtMs", 0).lte("dueAtMs", nowMs))
+    .take(count);
+}
+
+export async function computeDue(ctx: Reader, nowMs: number): Promise<Computed[]> {
+  const count = Math.min(BATCH_MAX, Math.floor(FEATURES_PER_BATCH_MAX / (await listFeatures(ctx)).length));
+  const computed: Computed[] = [];
+  for (const { _id: id, accountId, version } of await dueRollups(ctx, nowMs, count)) {
+    try {
+      const account = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
+      const figures = await readFigures(new GateState(ctx, account, nowMs));
+      computed.push({ id, version, figures: { ...figures, planKey: await planOf(ctx, account) } });
+    } catch (error) {
+      // The customers before it may have used up the read limits. It comes first in the next batch.
+      if (computed.length > 0) break;
+      // oxlint-disable-next-line no-console -- the deployment's log is the only place for the cause
+      console.error(`The rollup of account ${accountId} failed`, error);
+      return [{ id, version, figures: null }];
+    }
+  }
+  return computed;
+}
+
+/** A customer that failed keeps its last figures, is counted for the overview's warning, and is retried. */
+export async function storeComputed(
+  ctx: MutationCtx,
+  state: Doc<"rollupState">,
+  computed: readonly Computed[],
+  nowMs: number,
+): Promise<void> {
+  let { totals } = state;
+  for (const { id, version, figures } of computed) {
+    const row = await ctx.db.get(id);
+    if (row?.version !== version) continue;
+    const change = figures ?? {
+      totals: { ...row.totals, counts: { ...row.totals.counts, failed: "1" } },
+      dueAtMs: nowMs + RETRY_MS,
+    };
+    totals = replacePart(totals, row.totals, change.totals);
+    await ctx.db.patch(id, { ...change, version: version + 1 });
+  }
+  await ctx.db.patch(state._id, { totals });
+}

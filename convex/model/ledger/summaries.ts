@@ -1,0 +1,213 @@
+import { type Infer, v } from "convex/values";
+import { sumUnits } from "../../../lib/gate/audit";
+import { usageOf } from "../../../lib/ledger/parts";
+import { assert } from "../../../lib/shared/assert";
+import { SECOND_MS } from "../../../lib/shared/durations";
+import {
+  addGroups,
+  type Breakdown,
+  EMPTY_BREAKDOWN,
+  type Group,
+  GROUP_BY_PATTERN,
+  keepLargest,
+  labelsOf,
+} from "../../../lib/usage/summary";
+import { internal } from "../../_generated/api";
+import type { Doc } from "../../_generated/dataModel";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { refuse } from "../../lib/functions";
+import { cycleValidator, groupValidator } from "../../tables/validators";
+import { cycleDifferenceFields, cycleDifferenceOf, requireCycle } from "./cycles";
+import { requireFeature } from "../catalog/features";
+import { SETTLED_AGE_MS } from "./entrySums";
+
+/**
+ * Breakdowns of a budget's entries. A summary is a stored checkpoint plus the entries after it, so recording usage pays
+ * for no extra write and a query never reads more than one page.
+ */
+
+/** An entry may need a read for its job, a refund another for its entry, and a function has 4,096 reads. */
+const PAGE = 2_000;
+/** Convex allows a function 1,000 concurrent operations. */
+const READS_AT_ONCE = 500;
+const CHECKPOINT_EVERY = 1_000;
+/** Day, kind and 30 metadata keys. Further keys are still exact, but are computed from the entries alone. */
+const DIMENSIONS_MAX = 32;
+/** Up to five pages, a dimension whose checkpoint dropped groups is computed from the entries, and so stays exact. */
+const RECOUNT_ENTRIES_MAX = 5 * PAGE;
+
+type Reader = Pick<QueryCtx, "db">;
+type BudgetId = Pick<Doc<"budgets">, "accountId" | "feature" | "cycle">;
+
+interface LabelledUnits {
+  readonly units: number;
+  /** -1 for a refund. */
+  readonly count: number;
+  readonly labels: ReadonlyMap<string, string>;
+}
+
+export const summaryPageValidator = v.object({
+  cycle: cycleValidator,
+  feature: v.string(),
+  totalUnits: v.number(),
+  groups: v.array(groupValidator),
+  otherUnits: v.number(),
+  unlistedUnitsMax: v.optional(v.number()),
+  metadataKeys: v.array(v.string()),
+  ...cycleDifferenceFields,
+  /** Pass it as `after` and add the next page to this one. Null on the last page. */
+  next: v.union(v.number(), v.null()),
+});
+
+export async function readSummaryPage(
+  ctx: Reader,
+  account: Doc<"accounts">,
+  args: { feature?: string; cycle?: string; groupBy: string; after?: number },
+  nowMs: number,
+): Promise<Infer<typeof summaryPageValidator>> {
+  if (!GROUP_BY_PATTERN.test(args.groupBy)) refuse("invalid", "groupBy must be day, kind or metadata.<key>");
+  const feature = await requireFeature(ctx, args.feature);
+  const { name, startMs, endMs } = requireCycle(account, args.cycle, nowMs);
+  const id = { accountId: account._id, feature, cycle: name };
+
+  const stored = args.after === undefined ? await checkpointsOf(ctx, id) : [];
+  const { position, start } = startOf(stored, args.groupBy);
+  const { rows, next } = await readEntries(ctx, id, args.after ?? position?.untilCreationTime ?? 0, Infinity);
+  // The caller applies the bound on groups, since it alone sees all pages.
+  const breakdown = addGroups(start, groupsOf(rows, args.groupBy));
+  return {
+    cycle: { name, startMs, endMs },
+    feature,
+    totalUnits: (position?.totalUnits ?? 0) + sumUnits(rows),
+    ...breakdown,
+    ...(await cycleDifferenceOf(ctx, account, feature, { name, startMs })),
+    metadataKeys: dimensionsOf(stored, rows)
+      .slice(2)
+      .map((dimension) => dimension.slice("metadata.".length)),
+    next,
+  };
+}
+
+/** The checkpoint that a summary continues from. Without a position, it starts at the first entry. */
+function startOf(
+  stored: readonly Doc<"usageSummaries">[],
+  groupBy: string,
+): { position?: Doc<"usageSummaries">; start: Breakdown } {
+  const own = stored.find(({ dimension }) => dimension === groupBy);
+  // While there is room for more dimensions, a missing one means that no earlier entry had it.
+  if (own === undefined)
+    return { position: stored.length < DIMENSIONS_MAX ? stored[0] : undefined, start: EMPTY_BREAKDOWN };
+  const days = stored.find(({ dimension }) => dimension === "day")?.groups ?? [];
+  const isSmall = days.reduce((sum, { count }) => sum + count, 0) <= RECOUNT_ENTRIES_MAX;
+  const isRecounted = isOutdated(own) || (isSmall && own.unlistedUnitsMax !== undefined);
+  return isRecounted ? { start: EMPTY_BREAKDOWN } : { position: own, start: own };
+}
+
+/** Version 0.1 kept the first groups instead of the largest, with no bound on what it dropped. */
+function isOutdated({ otherUnits, unlistedUnitsMax }: Breakdown): boolean {
+  return otherUnits > 0 && unlistedUnitsMax === undefined;
+}
+
+/** Schedules a checkpoint each time the budget has gained enough entries. */
+export async function scheduleSummary(
+  ctx: MutationCtx,
+  id: BudgetId,
+  countBefore: number,
+  count: number,
+): Promise<void> {
+  if (Math.floor(countBefore / CHECKPOINT_EVERY) === Math.floor(count / CHECKPOINT_EVERY)) return;
+  await ctx.scheduler.runAfter(SETTLED_AGE_MS + SECOND_MS, internal.usage.checkpoint, id);
+}
+
+/** Adds one page of entries to the checkpoint. It reads only old entries, so it never conflicts with new usage. */
+export async function advanceCheckpoint(ctx: MutationCtx, id: BudgetId, nowMs: number): Promise<void> {
+  const stored = await checkpointsOf(ctx, id);
+  if (stored.some(isOutdated)) {
+    for (const { _id } of stored) await ctx.db.delete(_id);
+    await ctx.scheduler.runAfter(0, internal.usage.checkpoint, id);
+    return;
+  }
+  const settledMs = nowMs - SETTLED_AGE_MS;
+  const { rows, next } = await readEntries(ctx, id, stored[0]?.untilCreationTime ?? 0, settledMs);
+  if (rows.length === 0) return;
+  const position = {
+    untilCreationTime: next ?? settledMs,
+    totalUnits: (stored[0]?.totalUnits ?? 0) + sumUnits(rows),
+  };
+  for (const dimension of dimensionsOf(stored, rows)) {
+    const row = stored.find((each) => each.dimension === dimension);
+    const breakdown = keepLargest(addGroups(row ?? EMPTY_BREAKDOWN, groupsOf(rows, dimension)));
+    const fields = { ...position, ...breakdown };
+    if (row === undefined) await ctx.db.insert("usageSummaries", { ...id, dimension, ...fields });
+    else await ctx.db.patch(row._id, fields);
+  }
+  if (next !== null) await ctx.scheduler.runAfter(0, internal.usage.checkpoint, id);
+}
+
+function checkpointsOf(
+  ctx: Reader,
+  { accountId, feature, cycle }: BudgetId,
+): Promise<Doc<"usageSummaries">[]> {
+  return ctx.db
+    .query("usageSummaries")
+    .withIndex("by_account_feature_cycle", (q) =>
+      q.eq("accountId", accountId).eq("feature", feature).eq("cycle", cycle),
+    )
+    .take(DIMENSIONS_MAX);
+}
+
+/** A page of entries by creation time, `from` included. Entries with the same creation time stay on one page. */
+async function readEntries(
+  ctx: Reader,
+  { accountId, feature, cycle }: BudgetId,
+  from: number,
+  until: number,
+): Promise<{ rows: LabelledUnits[]; next: number | null }> {
+  const entries = await ctx.db
+    .query("entries")
+    .withIndex("by_account_feature_budgetCycle", (q) =>
+      q
+        .eq("accountId", accountId)
+        .eq("feature", feature)
+        .eq("budgetCycle", cycle)
+        .gte("_creationTime", from)
+        .lt("_creationTime", until),
+    )
+    .take(PAGE + 1);
+  const next = entries[PAGE]?._creationTime ?? null;
+  assert(next !== from, `more than ${PAGE} entries share the creation time ${from}`);
+  const page = entries.filter(({ _creationTime }) => _creationTime !== next);
+  const rows: LabelledUnits[] = [];
+  for (let start = 0; start < page.length; start += READS_AT_ONCE) {
+    const labelled = page.slice(start, start + READS_AT_ONCE).map(async (entry) => {
+      // A refund has the labels of the entry that it reverses.
+      const refunded = entry.correctsEntryId === null ? null : await ctx.db.get(entry.correctsEntryId);
+      const { origin, atMs } = refunded ?? entry;
+      const job = origin.kind === "job" ? await ctx.db.get(origin.jobId) : null;
+      const metadata = origin.kind === "event" ? origin.metadata : job?.metadata;
+      return {
+        units: usageOf(entry),
+        count: refunded === null ? 1 : -1,
+        labels: labelsOf(atMs, job?.kind, metadata),
+      };
+    });
+    rows.push(...(await Promise.all(labelled)));
+  }
+  return { rows, next };
+}
+
+function groupsOf(rows: readonly LabelledUnits[], dimension: string): Group[] {
+  return rows.flatMap(({ units, count, labels }) => {
+    const key = labels.get(dimension);
+    return key === undefined ? [] : [{ key, units, count }];
+  });
+}
+
+/** Day and kind, then metadata keys in order of first appearance. */
+function dimensionsOf(stored: readonly Doc<"usageSummaries">[], rows: readonly LabelledUnits[]): string[] {
+  const seen = [
+    ...stored.map(({ dimension }) => dimension),
+    ...rows.flatMap(({ labels }) => [...labels.keys()]),
+  ];
+  return [...new Set(["day", "kind", ...seen])].slice(0, DIMENSIONS_MAX);
+}

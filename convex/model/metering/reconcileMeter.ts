@@ -1,0 +1,126 @@
+import { type Infer, v } from "convex/values";
+import { isAtProvider } from "../../../lib/billing/provider";
+import { SEND_LEASE_MS } from "../../../lib/ledger/report-state";
+import { internal } from "../../_generated/api";
+import type { Id } from "../../_generated/dataModel";
+import type { ActionCtx } from "../../_generated/server";
+import type { Run } from "../../lib/accountRunner";
+import { evidenceStatusValidator, verdictValidator } from "../../tables/validators";
+import { lookAtTotal, readTotal } from "../providers/providers";
+import type { MeterTarget } from "../providers/meterTarget";
+import type { Judged, Result } from "./reconcile";
+import { attemptWrite } from "./reportRun";
+
+/** A meter with a report in flight is polled at this interval until the report's lease would have expired. */
+const POLL_MS = 250;
+
+export const meterResultValidator = v.object({
+  meterId: v.id("meters"),
+  accountName: v.string(),
+  feature: v.string(),
+  cycle: v.string(),
+  agreementId: v.union(v.string(), v.null()),
+  /** False if the meter is Holdfast's own copy of the total. */
+  isAtProvider: v.boolean(),
+  ledgerUnits: v.number(),
+  /** The last confirmed total, the meter's total before a repair, and its total after one. */
+  sentUnits: v.union(v.number(), v.null()),
+  meterUnits: v.union(v.number(), v.null()),
+  readBackUnits: v.union(v.number(), v.null()),
+  verdict: verdictValidator,
+  status: evidenceStatusValidator,
+  cause: v.union(v.string(), v.null()),
+  error: v.union(v.string(), v.null()),
+});
+export type MeterResult = Infer<typeof meterResultValidator>;
+
+/** Counts reads at the provider, so that a run can detect an outage. */
+export interface ProviderHealth {
+  answered: number;
+  unanswered: number;
+}
+
+/** Compares a meter's ledger total with the provider's, and repairs a difference. */
+export async function reconcileMeter(
+  run: Run<MeterResult>,
+  meterId: Id<"meters">,
+  rebuiltUnits: number,
+  health: ProviderHealth,
+): Promise<void> {
+  const { ctx } = run;
+  const { look, judge } = internal.model.metering.reconcile;
+  for (let waitedMs = 0; waitedMs < SEND_LEASE_MS; waitedMs += POLL_MS) {
+    const snapshot = await ctx.runQuery(look, { nowMs: Date.now(), meterId });
+    const { target, version, isClosed } = snapshot;
+    if (target.agreementId === null) {
+      await ctx.runMutation(internal.model.metering.unbilledUsage.review, { meterId });
+      return run.count("unmetered");
+    }
+    // Reading a closed meter takes more pages every day, so only a single-account run reads a verified one again.
+    if (snapshot.isVerified && run.scope === "all" && rebuiltUnits === 0) {
+      run.count("meters");
+      return run.count("match");
+    }
+    if (!snapshot.isBusy) {
+      const { reading, fault } = await lookAtTotal(ctx, target, isClosed);
+      const judged: Judged = await ctx.runMutation(judge, {
+        meterId,
+        version,
+        wasClosed: isClosed,
+        rebuiltUnits,
+        reading,
+      });
+      if (judged.kind !== "moved") {
+        // A retry cannot help with a deleted customer or a closed meter without a total, so these do not fail the run.
+        const isFinal = fault === null || fault === "untold" || (fault === "refused" && snapshot.isGone);
+        if (!isFinal) run.count("unread");
+        if (fault === "no_answer") health.unanswered += 1;
+        else if (isAtProvider(target)) health.answered += 1;
+        const result = judged.kind === "judged" ? judged.result : await repair(ctx, target, judged);
+        return record(run, target, snapshot.accountName, result);
+      }
+    }
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+  }
+  throw new Error("another worker kept reporting to this meter");
+}
+
+/** Writes, reads back and settles under one claim, so that no report can run in between. */
+async function repair(
+  ctx: ActionCtx,
+  target: MeterTarget,
+  { facts, totalUnits, version, startBeforeMs }: Extract<Judged, { kind: "repair" }>,
+): Promise<Result> {
+  const { outcome } = await attemptWrite(ctx, target, totalUnits, startBeforeMs);
+  const mayBeApplied = outcome.kind === "confirmed" || outcome.kind === "unknown";
+  const readSentAtMs = Date.now();
+  const reading = mayBeApplied ? await readTotal(ctx, target, false) : null;
+  const args = { meterId: target.meterId, version, totalUnits, facts, outcome, readSentAtMs, reading };
+  return await ctx.runMutation(internal.model.metering.reconcile.settleRepair, args);
+}
+
+function record(run: Run<MeterResult>, target: MeterTarget, accountName: string, result: Result): void {
+  const {
+    ledgerUnits,
+    sentUnits,
+    providerUnits: meterUnits,
+    readBackUnits,
+    verdict,
+    status,
+    cause,
+    error,
+  } = result;
+  run.count("meters");
+  // A match with Holdfast's own copy proves nothing, so it is counted separately.
+  run.count(status === "kept_here" ? status : verdict);
+  if (status === "repaired_and_confirmed") run.count("repaired");
+  if (status === "error") run.count("errors");
+  if (result.isNew) run.count("evidence");
+  const { meterId, feature, cycle, agreementId } = target;
+  const meter = { meterId, accountName, feature, cycle, agreementId, isAtProvider: isAtProvider(target) };
+  const totals = { ledgerUnits, sentUnits, meterUnits, readBackUnits };
+  run.report(
+    { ...meter, ...totals, verdict, status, cause, error },
+    status === "proven" || status === "kept_here",
+  );
+}

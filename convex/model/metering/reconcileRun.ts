@@ -1,0 +1,157 @@
+import { type Infer, v } from "convex/values";
+import { isLostConflict } from "../../../lib/gate/conflict-retry";
+import { MINUTE_MS, SECOND_MS } from "../../../lib/shared/durations";
+import { internal } from "../../_generated/api";
+import type { Id } from "../../_generated/dataModel";
+import { deadline, type Run, type RunResult, type Scan, type Worker } from "../../lib/accountRunner";
+import { noteProgress, type RunCounts } from "../../lib/runs";
+import {
+  type MeterResult,
+  meterResultValidator,
+  type ProviderHealth,
+  reconcileMeter,
+} from "./reconcileMeter";
+import { checkShards, FIRST_SHARD, shardsPlaceValidator } from "./shardCheck";
+
+/** The run stops after this many unanswered reads, because the remaining meters would each wait for a timeout. */
+const UNANSWERED_MAX = 10;
+
+export const reconciledValidator = v.object({
+  kind: v.literal("ran"),
+  status: v.union(v.literal("good"), v.literal("failed"), v.literal("running")),
+  counts: v.record(v.string(), v.number()),
+  meters: v.array(meterResultValidator),
+});
+export type Reconciled = Infer<typeof reconciledValidator>;
+
+const pendingValidator = v.object({
+  accountId: v.id("accounts"),
+  /** The meter and shard to resume at, or null for the first. */
+  at: v.union(v.object({ meterId: v.id("meters"), shards: shardsPlaceValidator }), v.null()),
+});
+type PendingAccount = Infer<typeof pendingValidator>;
+
+const position = {
+  /** The unfinished accounts of the page before the cursor. */
+  left: v.array(pendingValidator),
+  cursor: v.union(v.string(), v.null()),
+  counts: v.record(v.string(), v.number()),
+};
+
+export const checkpointValidator = v.object({
+  ...position,
+  /** The start of the first page with a failure. A retry begins there. */
+  failedAt: v.union(v.object(position), v.null()),
+  retries: v.number(),
+});
+type Checkpoint = Infer<typeof checkpointValidator>;
+
+export const reconciler: Worker<Checkpoint, PendingAccount, MeterResult> = {
+  name: "reconciler",
+  start: {
+    left: [],
+    cursor: null,
+    counts: { accounts: 0, meters: 0, rows: 0, rebuilt: 0, evidence: 0, repaired: 0, errors: 0, unread: 0 },
+    failedAt: null,
+    retries: 0,
+  },
+  findingsMax: 500,
+  retryDelaysMs: [1, 5, 15, 30, 60, 120, 240, 480].map((minutes) => minutes * MINUTE_MS),
+  resumeAction: internal.reconciler.goOn,
+  retryAction: internal.reconciler.retry,
+  scan,
+  async checkOne(run, accountId) {
+    await reconcileAccount(run, { accountId, at: null }, { answered: 0, unanswered: 0 }, () =>
+      Promise.resolve(),
+    );
+  },
+  hasFailed: (counts) => failures(counts) > 0,
+  retryFrom: (checkpoint) => ({ ...checkpoint, ...checkpoint.failedAt, failedAt: null }),
+};
+
+export function viewReconciled({ findings, ...result }: RunResult<MeterResult>): Reconciled {
+  return { kind: "ran", ...result, meters: findings };
+}
+
+function failures({ errors = 0, unread = 0 }: RunCounts): number {
+  return errors + unread;
+}
+
+async function scan(run: Run<MeterResult>, checkpoint: Checkpoint): Promise<Scan<PendingAccount>> {
+  const { ctx, counts } = run;
+  const health: ProviderHealth = { answered: 0, unanswered: 0 };
+  let isProgressDue = deadline(SECOND_MS);
+  const showProgress = async (): Promise<void> => {
+    if (!isProgressDue()) return;
+    isProgressDue = deadline(SECOND_MS);
+    await noteProgress(ctx, reconciler.name, counts);
+  };
+  // Replaces the counts of the previous run.
+  await noteProgress(ctx, reconciler.name, counts);
+  return {
+    concurrency: 5,
+    async nextPage() {
+      const start = { left: checkpoint.left, cursor: checkpoint.cursor, counts: { ...counts } };
+      let { left: accounts, cursor } = start;
+      if (accounts.length === 0) {
+        const page = await ctx.runQuery(internal.model.metering.reconcile.listAccounts, { cursor });
+        accounts = page.accountIds.map((accountId) => ({ accountId, at: null }));
+        cursor = page.cursor;
+      }
+      const left: PendingAccount[] = [];
+      return {
+        accounts,
+        async step(account) {
+          const rest = await reconcileAccount(run, account, health, showProgress);
+          if (rest !== null) left.push(rest);
+        },
+        commit() {
+          checkpoint.left = left;
+          checkpoint.cursor = cursor;
+          if (failures(counts) > failures(start.counts)) checkpoint.failedAt ??= start;
+          // One answer in a page shows that the provider is up.
+          if (health.answered > 0) health.unanswered = 0;
+          health.answered = 0;
+          return health.unanswered >= UNANSWERED_MAX || (left.length === 0 && cursor === null);
+        },
+      };
+    },
+  };
+}
+
+/** Checks each meter's counters, then compares it with the provider. Returns where to resume if the time runs out. */
+async function reconcileAccount(
+  run: Run<MeterResult>,
+  { accountId, at }: PendingAccount,
+  health: ProviderHealth,
+  showProgress: () => Promise<void>,
+): Promise<PendingAccount | null> {
+  const { ctx, isTimeUp } = run;
+  const { listMeters, noteBroken } = internal.model.metering.reconcile;
+  const onRows = (rows: number): Promise<void> => {
+    run.count("rows", rows);
+    return showProgress();
+  };
+  const meterIds: Id<"meters">[] = await ctx.runQuery(listMeters, { nowMs: Date.now(), accountId });
+  const first = at === null ? 0 : Math.max(0, meterIds.indexOf(at.meterId));
+  for (const meterId of meterIds.slice(first)) {
+    try {
+      const from = at?.meterId === meterId ? at.shards : FIRST_SHARD;
+      const { rebuilt, place: shards } = await checkShards(ctx, meterId, from, { isTimeUp, onRows });
+      run.count("rebuilt", rebuilt);
+      if (shards.shard !== null) return { accountId, at: { meterId, shards } };
+      await reconcileMeter(run, meterId, shards.rebuiltUnits, health);
+    } catch (error) {
+      // The other meters are still checked. A write conflict needs only the run's retry, not a review.
+      run.count("errors");
+      if (isLostConflict(error)) continue;
+      await ctx.runMutation(noteBroken, {
+        meterId,
+        detail: error instanceof Error ? error.message : String(error),
+      });
+    }
+  }
+  run.count("accounts");
+  await showProgress();
+  return null;
+}

@@ -1,0 +1,51 @@
+import { v } from "convex/values";
+
+import { agreementAt } from "../../../lib/ledger/meter";
+import { must } from "../../../lib/shared/assert";
+import type { Doc } from "../../_generated/dataModel";
+import { internalMutation, type MutationCtx } from "../../_generated/server";
+import { agreementsOf } from "../ledger/ledger";
+import { newestReview, reviewLate, withdraw } from "../ledger/meterReviews";
+import { ledgerUnitsOf } from "../ledger/meterState";
+
+/*
+ * Usage under no known agreement reaches no invoice: the customer had no plan, or every event about the agreement was
+ * lost. An operator decides. The reconciler opens the review, because most such usage finds its agreement in minutes.
+ */
+
+export const review = internalMutation({
+  args: { meterId: v.id("meters") },
+  returns: v.null(),
+  handler: async (ctx, { meterId }) => {
+    const nowMs = Date.now();
+    const meter = must(await ctx.db.get(meterId), `meter ${meterId} is gone`);
+    // Links keep counting clicks after a cancellation. One decision covers them until the cycle ends or a plan starts.
+    const isCovered =
+      nowMs < meter.cycleEndMs &&
+      (await newestReview(ctx, meter, "late_usage", "decided")) !== null &&
+      agreementAt(await agreementsOf(ctx, meter.accountId), nowMs) === null;
+    if (!isCovered) await reviewUnbilled(ctx, meter, nowMs);
+    return null;
+  },
+});
+
+/** Keeps an open review current, and withdraws it once the usage has moved to an agreement. */
+export async function refreshUnbilledReview(
+  ctx: MutationCtx,
+  meter: Doc<"meters">,
+  nowMs: number,
+): Promise<void> {
+  if ((await newestReview(ctx, meter, "late_usage", "open")) !== null)
+    await reviewUnbilled(ctx, meter, nowMs);
+}
+
+async function reviewUnbilled(ctx: MutationCtx, meter: Doc<"meters">, nowMs: number): Promise<void> {
+  const ledgerUnits = await ledgerUnitsOf(ctx, meter._id);
+  if (ledgerUnits === 0) return await withdraw(ctx, meter, "late_usage", "over", nowMs);
+  await reviewLate(
+    ctx,
+    meter,
+    { ledgerUnits, sentUnits: 0, lateUnits: ledgerUnits, maybeSentUnits: null },
+    nowMs,
+  );
+}

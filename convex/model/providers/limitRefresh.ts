@@ -1,0 +1,84 @@
+import type { LimitRow } from "../../../lib/gate/limit-cache";
+import { formatRefreshLease, parseRefreshLease } from "../../../lib/gate/refresh-lease";
+import type { LimitRead } from "../../../lib/billing/provider";
+import { internal } from "../../_generated/api";
+import type { Doc, Id } from "../../_generated/dataModel";
+import type { ActionCtx, MutationCtx } from "../../_generated/server";
+import { learnAgreements } from "./learnAgreements";
+import { limitProvider } from "./providers";
+
+export type Refreshed = { kind: "refreshed" | "failed" };
+
+interface Lease {
+  readonly feature: string;
+  readonly fence: number;
+}
+
+/** At most as often as admissions have the limit read, so that questions cannot drive the provider either. */
+export async function refreshIfDue(
+  ctx: ActionCtx,
+  accountId: Id<"accounts">,
+  feature?: string,
+): Promise<Refreshed> {
+  const refreshLease: string | null = await ctx.runMutation(internal.limits.grantIfDue, {
+    accountId,
+    feature,
+  });
+  const lease = refreshLease === null ? null : parseRefreshLease(refreshLease);
+  return lease === null ? { kind: "failed" } : await readAndStore(ctx, accountId, lease);
+}
+
+/** `refreshNow` for callers inside: sign-in and, later, plan events. */
+export async function refreshLimit(ctx: ActionCtx, accountId: Id<"accounts">): Promise<Refreshed> {
+  const refreshLease: string | null = await ctx.runMutation(internal.limits.requireAndGrant, { accountId });
+  const lease = refreshLease === null ? null : parseRefreshLease(refreshLease);
+  return lease === null ? { kind: "failed" } : await readAndStore(ctx, accountId, lease);
+}
+
+export async function readAndStore(
+  ctx: ActionCtx,
+  accountId: Id<"accounts">,
+  lease: Lease,
+): Promise<Refreshed> {
+  // The age of a limit counts from the sending of the request: what changed meanwhile may not be in the answer.
+  const sentAtMs = Date.now();
+  const read = await readProvider(ctx, accountId, lease.feature);
+  if (read.kind === "failed") {
+    await ctx.runMutation(internal.limits.storeFailure, { accountId, ...lease, reason: read.reason });
+    return { kind: "failed" };
+  }
+  const { limitUnits, planKey, subscribedAtMs, entitlements } = read;
+  const stored = { accountId, ...lease, sentAtMs, limitUnits, planKey, subscribedAtMs, entitlements };
+  const hasNewPlan: boolean = await ctx.runMutation(internal.limits.storeRead, stored);
+  // A plan change makes another agreement, which is another meter. What is not learnt here the reporter learns.
+  if (hasNewPlan) await learnAgreements(ctx, accountId);
+  return { kind: "refreshed" };
+}
+
+/** What a deployment without settings for the provider throws is a failure like any other, and gives the lease back. */
+async function readProvider(ctx: ActionCtx, accountId: Id<"accounts">, feature: string): Promise<LimitRead> {
+  try {
+    return await (await limitProvider(ctx, accountId)).readLimit(accountId, feature);
+  } catch (error) {
+    return { kind: "failed", reason: error instanceof Error ? error.message : String(error) };
+  }
+}
+
+/** A lease for the calling action. It is marked as used immediately, so guessing its number gains nothing. */
+export async function writeOwnLease(
+  ctx: MutationCtx,
+  accountId: Id<"accounts">,
+  feature: string,
+  stored: Doc<"limits"> | null,
+  granted: LimitRow,
+): Promise<string> {
+  const { refreshRequiredAtMs, refreshFence, refreshLeaseExpiresAtMs } = granted;
+  const refreshUsedFence = refreshFence;
+  if (stored === null) {
+    await ctx.db.insert("limits", { accountId, feature, ...granted, refreshUsedFence });
+  } else {
+    const lease = { refreshRequiredAtMs, refreshFence, refreshLeaseExpiresAtMs, refreshUsedFence };
+    await ctx.db.patch(stored._id, lease);
+  }
+  return formatRefreshLease(feature, refreshFence);
+}

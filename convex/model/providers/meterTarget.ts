@@ -1,0 +1,53 @@
+import { type Infer, v } from "convex/values";
+
+import { isAtProvider } from "../../../lib/billing/provider";
+import { opensAtMs, type Place } from "../../../lib/ledger/report";
+import type { Doc } from "../../_generated/dataModel";
+import type { QueryCtx } from "../../_generated/server";
+import { providerValidator } from "../../../lib/gate/validators";
+import { closingOf, findAgreement, reportStateOf } from "../ledger/meterState";
+import { providerOfMeter } from "./stripe/destination";
+
+/** Where the totals of a meter go. */
+export const meterTargetValidator = v.object({
+  meterId: v.id("meters"),
+  accountId: v.id("accounts"),
+  provider: v.union(...providerValidator.members, v.literal("stripe")),
+  agreementId: v.union(v.string(), v.null()),
+  feature: v.string(),
+  cycle: v.string(),
+  cycleStartMs: v.number(),
+  cycleEndMs: v.number(),
+  closesAtMs: v.number(),
+  hasBegun: v.boolean(),
+});
+export type MeterTarget = Infer<typeof meterTargetValidator>;
+
+export async function meterTarget(
+  ctx: Pick<QueryCtx, "db">,
+  meter: Doc<"meters">,
+  account: Doc<"accounts">,
+): Promise<MeterTarget> {
+  const { _id: meterId, accountId, agreementId, feature, cycle, cycleStartMs, cycleEndMs } = meter;
+  const closesAtMs = await closingOf(ctx, meter);
+  const { provider } = await providerOfMeter(ctx, meter, account);
+  const hasBegun = (await reportStateOf(ctx, meterId)).confirmed !== null;
+  const span = { cycle, cycleStartMs, cycleEndMs, closesAtMs, hasBegun };
+  return { meterId, accountId, provider, agreementId, feature, ...span };
+}
+
+/** Where and when the totals of a meter may go. Copies of our own are kept by cycle, so there no total can go to another one. */
+export async function placeOf(
+  ctx: Pick<QueryCtx, "db">,
+  meter: Doc<"meters">,
+  account: Doc<"accounts">,
+): Promise<Place> {
+  const { _id, agreementId, cycleStartMs } = meter;
+  const place = { agreementId, closesAtMs: await closingOf(ctx, meter) };
+  const hasBegun = (await reportStateOf(ctx, _id)).confirmed !== null;
+  if (hasBegun || agreementId === null || !isAtProvider(account))
+    return { ...place, opensAtMs: cycleStartMs };
+  const fromMs = (await findAgreement(ctx, agreementId))?.fromMs ?? 0;
+  // The first agreement of an account is taken to be as old as time.
+  return { ...place, opensAtMs: opensAtMs(cycleStartMs, Math.max(fromMs, account._creationTime)) };
+}

@@ -1,0 +1,61 @@
+import type { LateOutcome } from "../../../../lib/ledger/late-usage";
+import { must } from "../../../../lib/shared/assert";
+import { checkUnits } from "../../../../lib/shared/units";
+import { lastingGap, withGapAdopted } from "../../../../lib/stripe/comparison";
+import { resumed } from "../../../../lib/stripe/outbox";
+import type { Outbox } from "../../../../lib/stripe/validators";
+import type { Doc } from "../../../_generated/dataModel";
+import type { MutationCtx } from "../../../_generated/server";
+import { refuse } from "../../../lib/functions";
+import { markMeter } from "../../ledger/ledger";
+import { loadStripeMeter, saveOutbox, type StripeMeter } from "./outbox";
+
+export const isStripeReview = ({ kind }: Doc<"reviews">): boolean =>
+  kind === "stripe_paused" || kind === "stripe_mismatch";
+
+/** Applies an accepted review. `billedUnits` is Stripe's total, as the operator confirms it. */
+export async function applyStripeDecision(
+  ctx: MutationCtx,
+  review: Doc<"reviews">,
+  billedUnits: number | undefined,
+  nowMs: number,
+): Promise<LateOutcome> {
+  if (billedUnits !== undefined && checkUnits("billedUnits", billedUnits, { minimum: 0 }) !== null)
+    refuse("invalid", "billedUnits must be a whole number of at least 0");
+  const meterId = must(ctx.db.normalizeId("meters", review.subject), `${review.subject} is not a meter id`);
+  const stripe = await loadStripeMeter(ctx, meterId);
+  const outbox =
+    review.kind === "stripe_paused"
+      ? afterPause(stripe, billedUnits, nowMs)
+      : afterMismatch(stripe, billedUnits);
+  if (typeof outbox === "string") return { kind: "refused", code: "numbers_changed", message: outbox };
+  await saveOutbox(ctx, stripe, outbox, nowMs);
+  await markMeter(ctx, meterId, nowMs);
+  return { kind: "decided", lateUnits: stripe.outbox.acceptedUnits - outbox.acceptedUnits, entries: [] };
+}
+
+function afterPause({ outbox, to }: StripeMeter, billedUnits: number | undefined, nowMs: number): Outbox {
+  const { reading } = outbox;
+  // A reading that came back with a backup says nothing about what was sent after it.
+  const isUsable = reading !== null && reading.isSettled && reading.atMs >= to.restoredAtMs;
+  const totalUnits =
+    billedUnits ??
+    (isUsable
+      ? reading.totalUnits
+      : refuse(
+          "invalid",
+          "Stripe's total is not known yet. Send it as billedUnits, or reconcile an hour after the pause",
+        ));
+  return resumed(outbox, to, totalUnits, nowMs);
+}
+
+/** Returns the reason if the decision no longer fits the last reading. */
+function afterMismatch({ outbox, to }: StripeMeter, billedUnits: number | undefined): Outbox | string {
+  const gapUnits = lastingGap(outbox, to.span);
+  if (gapUnits === null) return "The last reading includes recent events. Reconcile again in an hour";
+  if (billedUnits === undefined) return { ...outbox, gapSinceMs: null, toleratedUnits: gapUnits };
+  const totalUnits = outbox.reading?.totalUnits;
+  return billedUnits === totalUnits
+    ? withGapAdopted(outbox, gapUnits)
+    : `Stripe's summary shows ${totalUnits}, not ${billedUnits}. Reload the review`;
+}

@@ -1,0 +1,49 @@
+import type { MeterProviderName } from "../../../../lib/billing/provider";
+import type { Destination } from "../../../../lib/stripe/outbox";
+import { restoredAtMs } from "../../../../lib/stripe/settings";
+import type { Doc, Id } from "../../../_generated/dataModel";
+import type { QueryCtx } from "../../../_generated/server";
+import { findFeature } from "../../catalog/features";
+import { findAgreement } from "../../ledger/meterState";
+
+type Reader = Pick<QueryCtx, "db">;
+
+/** The provider that counts a meter: its agreement's, or else its account's. */
+export async function providerOfMeter(
+  ctx: Reader,
+  meter: Doc<"meters">,
+  account: Doc<"accounts">,
+): Promise<{ provider: MeterProviderName }> {
+  return { provider: (await destinationOf(ctx, meter)) === null ? account.provider : "stripe" };
+}
+
+/** Null unless the meter's agreement is with Stripe and its feature had an event name before the meter closed. */
+export async function destinationOf(ctx: Reader, meter: Doc<"meters">): Promise<Destination | null> {
+  const { _id: meterId, agreementId, cycleStartMs, cycleEndMs } = meter;
+  // The prefix saves a read for every other meter.
+  const agreement = agreementId?.startsWith("stripe:") ? await findAgreement(ctx, agreementId) : null;
+  if (agreement?.stripeCustomerId === undefined) return null;
+  const startMs = Math.max(cycleStartMs, agreement.fromMs);
+  const endMs = Math.min(cycleEndMs, agreement.untilMs ?? Infinity);
+  const stripe = (await findFeature(ctx, meter.feature))?.stripe;
+  // A meter that has started to report finishes its cycle, even if the feature's event name is removed.
+  const eventName =
+    stripe !== undefined && stripe.sinceMs <= Math.min(endMs, cycleEndMs - 1)
+      ? stripe.eventName
+      : (await findOutbox(ctx, meterId))?.state.eventName;
+  if (eventName === undefined) return null;
+  return {
+    meterId,
+    customerId: agreement.stripeCustomerId,
+    eventName,
+    span: { startMs, endMs, cycleEndMs },
+    restoredAtMs: restoredAtMs(process.env),
+  };
+}
+
+export function findOutbox(ctx: Reader, meterId: Id<"meters">): Promise<Doc<"stripeOutboxes"> | null> {
+  return ctx.db
+    .query("stripeOutboxes")
+    .withIndex("by_meter", (q) => q.eq("meterId", meterId))
+    .unique();
+}

@@ -1,0 +1,142 @@
+import { v } from "convex/values";
+import { afterReading, lastingGap, mayRead, planComparison } from "../../../../lib/stripe/comparison";
+import { lastDeltaMs } from "../../../../lib/stripe/span";
+import { comparisonValidator } from "../../../../lib/stripe/validators";
+import { must } from "../../../../lib/shared/assert";
+import type { Reading } from "../../../../lib/ledger/report-outcome";
+import type { Doc } from "../../../_generated/dataModel";
+import { internalMutation, type MutationCtx } from "../../../_generated/server";
+import { markMeter } from "../../ledger/ledger";
+import { withdraw } from "../../ledger/meterReviews";
+import { ledgerUnitsOf } from "../../ledger/meterState";
+import { openReview } from "../../records/reviews";
+import { findOutbox } from "./destination";
+import { loadStripeMeter, saveOutbox, type StripeMeter } from "./outbox";
+
+/* The reconciler's transactions for a Stripe meter. The rules are in lib/stripe/comparison.ts. */
+
+/** Takes one read from the meter's allowance. If none is left, the last reading stands. */
+export const startRead = internalMutation({
+  args: { meterId: v.id("meters") },
+  returns: v.union(
+    v.object({ kind: v.literal("stored"), totalUnits: v.number() }),
+    v.object({
+      kind: v.literal("read"),
+      comparison: comparisonValidator,
+      customerId: v.string(),
+      eventName: v.string(),
+      stripeMeterId: v.union(v.string(), v.null()),
+    }),
+  ),
+  handler: async (ctx, { meterId }) => {
+    const nowMs = Date.now();
+    const stripe = await loadStripeMeter(ctx, meterId);
+    const { outbox, to } = stripe;
+    if (outbox.reading !== null && !mayRead(outbox, to.span, nowMs))
+      return { kind: "stored" as const, totalUnits: outbox.reading.totalUnits };
+    const eventName = outbox.acceptedUnits === 0 && outbox.pending === null ? to.eventName : outbox.eventName;
+    await saveOutbox(ctx, stripe, { ...outbox, eventName, reads: outbox.reads + 1 }, nowMs);
+    const stripeMeterId = (await findOutbox(ctx, meterId))?.stripeMeterId ?? null;
+    const comparison = planComparison(outbox, to, nowMs);
+    return { kind: "read" as const, comparison, customerId: outbox.customerId, eventName, stripeMeterId };
+  },
+});
+
+export const finishRead = internalMutation({
+  args: {
+    meterId: v.id("meters"),
+    comparison: comparisonValidator,
+    stripeMeterId: v.string(),
+    totalUnits: v.number(),
+  },
+  returns: v.null(),
+  handler: async (ctx, { meterId, comparison, stripeMeterId, totalUnits }): Promise<null> => {
+    const nowMs = Date.now();
+    const stripe = await loadStripeMeter(ctx, meterId);
+    const { meter, to } = stripe;
+    const outbox = afterReading(stripe.outbox, to, comparison, totalUnits, nowMs);
+    if (outbox === stripe.outbox) return null;
+    await saveOutbox(ctx, stripe, outbox, nowMs);
+    await ctx.db.patch(must(await findOutbox(ctx, meterId), "the outbox is missing")._id, { stripeMeterId });
+    if (outbox.pause !== null) return null;
+    await withdraw(ctx, meter, "stripe_paused", "delivered", nowMs);
+    if (outbox.gapSinceMs === null) await withdraw(ctx, meter, "stripe_mismatch", "summary", nowMs);
+    const gapUnits = lastingGap(outbox, to.span);
+    if (gapUnits !== null) {
+      const detail =
+        `${meter.feature} ${meter.cycle} of ${to.customerId}: Stripe's summary shows ${totalUnits}, which is ` +
+        `${Math.abs(gapUnits)} ${gapUnits < 0 ? "fewer" : "more"} than the ${comparison.expectedUnits} units it accepted.`;
+      await openReview(ctx, {
+        kind: "stripe_mismatch",
+        subject: meterId,
+        accountId: meter.accountId,
+        detail,
+        nowMs,
+      });
+    }
+    return null;
+  },
+});
+
+type Finding = Omit<Doc<"evidence">, "_id" | "_creationTime" | "accountId" | "meterId">;
+
+/** The evidence for the last reading. It compares the ledger, the accepted total and Stripe's summary. */
+export async function stripeFinding(
+  ctx: MutationCtx,
+  stripe: StripeMeter,
+  read: Reading,
+  rebuiltUnits: number,
+  nowMs: number,
+): Promise<Finding> {
+  const { meter, outbox } = stripe;
+  const currentUnits = await ledgerUnitsOf(ctx, meter._id);
+  if (currentUnits !== outbox.acceptedUnits && outbox.pause === null) await markMeter(ctx, meter._id, nowMs);
+  const reading = read.kind === "read" ? outbox.reading : null;
+  // The total of a checkpoint is what the ledger showed at that time.
+  const ledgerUnits = reading?.isPartial ? reading.expectedUnits : currentUnits;
+  const facts = { ledgerUnits, counterUnits: ledgerUnits - rebuiltUnits, readBackUnits: null };
+  if (reading === null) {
+    const error = read.kind === "unreadable" ? read.error : "The accepted total changed during the read";
+    const unread = { verdict: "unreadable", status: "unreadable", cause: null, providerUnits: null } as const;
+    return { ...facts, ...unread, sentUnits: outbox.acceptedUnits, error, atMs: nowMs };
+  }
+  const { totalUnits: providerUnits, expectedUnits: sentUnits, atMs } = reading;
+  const verdict =
+    providerUnits === ledgerUnits ? "match" : providerUnits < ledgerUnits ? "under_billed" : "over_billed";
+  const explained = explain(stripe, reading, ledgerUnits, nowMs);
+  return { ...facts, providerUnits, sentUnits, verdict, ...explained, error: null, atMs };
+}
+
+function explain(
+  { outbox, to }: StripeMeter,
+  { totalUnits, expectedUnits, isPartial, isSettled, endMs }: NonNullable<StripeMeter["outbox"]["reading"]>,
+  ledgerUnits: number,
+  nowMs: number,
+): Pick<Finding, "status" | "cause"> {
+  if (outbox.pause !== null) return { status: "needs_review", cause: "Reporting to Stripe is paused." };
+  if (totalUnits !== expectedUnits) {
+    if (lastingGap(outbox, to.span) !== null || totalUnits - expectedUnits === outbox.toleratedUnits)
+      return { status: "needs_review", cause: "Stripe's summary differs from the total that it accepted." };
+    const cause = isSettled
+      ? "Stripe's summary differs from the total that it accepted. A review opens if this lasts a day."
+      : "Stripe's summary can lag behind events from the last hour.";
+    return { status: "waiting", cause };
+  }
+  if (totalUnits === ledgerUnits) {
+    const until = new Date(endMs).toISOString().slice(0, 16).replace("T", " ");
+    return {
+      status: "proven",
+      cause: isPartial ? `Compared with Stripe's summary up to ${until} UTC.` : null,
+    };
+  }
+  if (nowMs >= lastDeltaMs(to.span))
+    return {
+      status: "needs_review",
+      cause: "The cycle closed before this difference could be sent to Stripe.",
+    };
+  const cause =
+    totalUnits < ledgerUnits
+      ? "The remaining usage has not been sent to Stripe yet."
+      : "Stripe is ahead of the ledger, for example after a refund. Later usage absorbs the difference.";
+  return { status: "waiting", cause };
+}

@@ -1,0 +1,52 @@
+import { type Infer, v } from "convex/values";
+
+import type { AuditAction } from "../../../lib/shared/audit-actions";
+import { internal } from "../../_generated/api";
+import type { Doc, Id } from "../../_generated/dataModel";
+import { type ActionCtx, internalMutation, type MutationCtx } from "../../_generated/server";
+
+export interface Act {
+  /** Who did it: a signed-in user's id, "operator key", or the name of the worker that repaired something. */
+  readonly actor: string;
+  readonly action: AuditAction;
+  readonly accountId: Id<"accounts"> | null;
+  readonly details: Doc<"audit">["details"];
+  readonly nowMs: number;
+}
+
+/** Appends a line to the audit table, in the transaction of the act itself. */
+export async function recordAct(ctx: MutationCtx, act: Act): Promise<void> {
+  const { actor, action, accountId, details, nowMs } = act;
+  await ctx.db.insert("audit", { actor, action, accountId, details, atMs: nowMs });
+}
+
+const runValidator = v.union(
+  v.literal("meters_reconciled"),
+  v.literal("totals_reported"),
+  v.literal("drift_checked"),
+  v.literal("leases_swept"),
+);
+
+/** Who has a worker run, for one account or for all, is told before it changes anything. */
+export async function noteRun(
+  ctx: Pick<ActionCtx, "runMutation"> & { readonly actor: string },
+  action: Infer<typeof runValidator>,
+  accountId: Id<"accounts"> | null,
+): Promise<void> {
+  const { actor } = ctx;
+  await ctx.runMutation(internal.model.records.auditLog.recordRun, { actor, action, accountId });
+}
+
+/** For actions, which have no transaction of their own. */
+export const recordRun = internalMutation({
+  args: {
+    actor: v.string(),
+    action: runValidator,
+    accountId: v.union(v.id("accounts"), v.null()),
+  },
+  returns: v.null(),
+  handler: async (ctx, act) => {
+    await recordAct(ctx, { ...act, details: {}, nowMs: Date.now() });
+    return null;
+  },
+});

@@ -1,0 +1,175 @@
+import { type Infer, type ObjectType, v } from "convex/values";
+import { lastDueMs } from "../../../../lib/shared/due";
+import { MINUTE_MS, SECOND_MS } from "../../../../lib/shared/durations";
+import { endAttempt, giveUp, policyOf, startAttempt } from "../../../../lib/webhooks/delivery";
+import { internal } from "../../../_generated/api";
+import type { Doc, Id } from "../../../_generated/dataModel";
+import type { MutationCtx } from "../../../_generated/server";
+import { recordAct } from "../auditLog";
+import { wakeSender } from "./queue";
+
+/** The sender's transaction: it records results, holds the sender's lease and starts the attempts that are due. */
+
+/** Per destination, so that one that hangs delays no other. */
+const IN_FLIGHT_MAX = 10;
+/** The sender polls every second, and renews the lease when half of it has passed. */
+const SENDER_LEASE_MS = 10 * SECOND_MS;
+/** Convex ends an action after ten minutes. A sender hands over to a new one and finishes its open requests. */
+const SENDER_TERM_MS = MINUTE_MS;
+
+const endpointIdValidator = v.id("webhookEndpoints");
+
+const attemptValidator = v.object({
+  id: v.id("alerts"),
+  kind: v.string(),
+  subject: v.string(),
+  detail: v.string(),
+  createdAtMs: v.number(),
+  attempt: v.number(),
+  /** Absent for an alert to HOLDFAST_ALERT_URL. */
+  endpoint: v.optional(v.object({ id: endpointIdValidator, url: v.string(), secret: v.string() })),
+});
+export type Attempt = Infer<typeof attemptValidator>;
+
+const resultValidator = v.object({
+  alertId: v.id("alerts"),
+  attempt: v.number(),
+  error: v.union(v.string(), v.null()),
+  /** The endpoint's URL, if it responded with 410. */
+  goneUrl: v.optional(v.string()),
+});
+export type AttemptResult = Infer<typeof resultValidator>;
+
+export const pollArgs = {
+  /** Null once the caller has stopped being the sender, and only has results to record. */
+  senderId: v.union(v.string(), v.null()),
+  results: v.array(resultValidator),
+  /** The endpoint of each open request, or null for an alert. */
+  inFlight: v.array(v.union(endpointIdValidator, v.null())),
+};
+
+export const pollReturns = v.object({ attempts: v.array(attemptValidator), isSender: v.boolean() });
+export type PollResult = Infer<typeof pollReturns>;
+
+type Destination = Id<"webhookEndpoints"> | undefined;
+
+/** The lease is released in the transaction that finds nothing due, so no delivery is left without a sender. */
+export async function pollDeliveries(
+  ctx: MutationCtx,
+  { senderId, results, inFlight }: ObjectType<typeof pollArgs>,
+  nowMs: number,
+): Promise<PollResult> {
+  for (const result of results) await recordResult(ctx, result, nowMs);
+  const stop = { attempts: [], isSender: false };
+  if (senderId === null) return stop;
+  // Distances are absolute, because the clock may have been set back.
+  const ageMs = (atMs: number): number => Math.abs(nowMs - atMs);
+  const lease = await ctx.db.query("webhookSenders").first();
+  const own = lease?.senderId === senderId ? lease : null;
+  if (lease !== null && own === null && ageMs(lease.renewedAtMs) < SENDER_LEASE_MS) return stop;
+  if (own !== null && ageMs(own.startedAtMs) >= SENDER_TERM_MS) {
+    await ctx.db.delete(own._id);
+    await wakeSender(ctx);
+    return stop;
+  }
+
+  const attempts: Attempt[] = [];
+  let isBusy = inFlight.length > 0;
+  for (const endpointId of await destinations(ctx)) {
+    const free = IN_FLIGHT_MAX - inFlight.filter((id) => id === (endpointId ?? null)).length;
+    const started = await startAttempts(ctx, endpointId, free, nowMs);
+    attempts.push(...started.attempts);
+    isBusy ||= started.hasChanged;
+  }
+
+  if (lease !== null && (own === null || !isBusy)) await ctx.db.delete(lease._id);
+  if (!isBusy) return stop;
+  if (own === null)
+    await ctx.db.insert("webhookSenders", { senderId, startedAtMs: nowMs, renewedAtMs: nowMs });
+  else if (ageMs(own.renewedAtMs) >= SENDER_LEASE_MS / 2) await ctx.db.patch(own._id, { renewedAtMs: nowMs });
+  return { attempts, isSender: true };
+}
+
+/** The alert URL, and every endpoint with pending deliveries, including deleted ones. */
+async function destinations(ctx: MutationCtx): Promise<Destination[]> {
+  const found: Destination[] = [undefined];
+  for (;;) {
+    const next = await ctx.db
+      .query("alerts")
+      .withIndex("by_status_endpoint_due", (q) => q.eq("status", "waiting").gt("endpointId", found.at(-1)))
+      .first();
+    if (next === null) return found;
+    found.push(next.endpointId);
+  }
+}
+
+async function startAttempts(
+  ctx: MutationCtx,
+  endpointId: Destination,
+  free: number,
+  nowMs: number,
+): Promise<{ attempts: Attempt[]; hasChanged: boolean }> {
+  const pending = (fromMs: number, untilMs: number, count: number): Promise<Doc<"alerts">[]> =>
+    count <= 0
+      ? Promise.resolve([])
+      : ctx.db
+          .query("alerts")
+          .withIndex("by_status_endpoint_due", (q) =>
+            q
+              .eq("status", "waiting")
+              .eq("endpointId", endpointId)
+              .gt("nextAttemptAtMs", fromMs)
+              .lte("nextAttemptAtMs", untilMs),
+          )
+          .take(count);
+
+  const row = endpointId === undefined ? undefined : await ctx.db.get(endpointId);
+  if (row === null || row?.disabled !== undefined) {
+    const error =
+      row === null
+        ? "The endpoint was deleted, and its pending deliveries will not be sent"
+        : "The endpoint was disabled. Enable it and replay this delivery";
+    for (const { _id } of await pending(0, Number.MAX_VALUE, IN_FLIGHT_MAX))
+      await ctx.db.patch(_id, giveUp(error));
+    return { attempts: [], hasChanged: true };
+  }
+
+  const due = await pending(0, nowMs, free);
+  // These were postponed by a clock that has since been set back.
+  due.push(...(await pending(lastDueMs(nowMs), Number.MAX_VALUE, free - due.length)));
+  const endpoint = row && { id: row._id, url: row.url, secret: row.secret };
+  const attempts: Attempt[] = [];
+  for (const delivery of due) {
+    const { _id: id, kind, subject, detail, createdAtMs } = delivery;
+    const change = startAttempt(delivery, policyOf(delivery), nowMs);
+    await ctx.db.patch(id, change);
+    if (change.attempts !== undefined)
+      attempts.push({ id, kind, subject, detail, createdAtMs, attempt: change.attempts, endpoint });
+  }
+  return { attempts, hasChanged: due.length > 0 };
+}
+
+async function recordResult(ctx: MutationCtx, result: AttemptResult, nowMs: number): Promise<void> {
+  const { alertId, goneUrl } = result;
+  const delivery = await ctx.db.get(alertId);
+  if (delivery === null) return;
+  const { endpointId } = delivery;
+  const endpoint = goneUrl === undefined || endpointId === undefined ? null : await ctx.db.get(endpointId);
+  // A 410 from a URL that has since been replaced is an ordinary failure.
+  const isGone = endpoint !== null && endpoint.url === goneUrl;
+  const policy = policyOf(delivery);
+  const change = endAttempt(delivery, isGone ? { ...policy, attemptsMax: 1 } : policy, result, nowMs);
+  if (change === null) return;
+  await ctx.db.patch(alertId, change);
+  if (typeof change.nextAttemptAtMs === "number")
+    await ctx.scheduler.runAt(change.nextAttemptAtMs, internal.alerts.send, { alertId });
+  if (!isGone || endpoint.disabled !== undefined) return;
+  await ctx.db.patch(endpoint._id, { disabled: { reason: "gone", atMs: nowMs } });
+  await recordAct(ctx, {
+    actor: "webhook sender",
+    action: "webhook_endpoint_disabled",
+    accountId: null,
+    details: { endpointId: endpoint._id, status: 410 },
+    nowMs,
+  });
+}

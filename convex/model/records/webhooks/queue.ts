@@ -1,0 +1,82 @@
+import { newDelivery } from "../../../../lib/webhooks/delivery";
+import type { TEST_EVENT, WebhookEvent } from "../../../../lib/webhooks/events";
+import { internal } from "../../../_generated/api";
+import type { Doc, Id } from "../../../_generated/dataModel";
+import type { MutationCtx, QueryCtx } from "../../../_generated/server";
+
+/** Runs in the transaction that opens the review. Without a destination, no alert is sent or stored. */
+export async function raiseAlert(
+  ctx: MutationCtx,
+  { kind, subject, detail, nowMs }: { kind: string; subject: string; detail: string; nowMs: number },
+): Promise<void> {
+  if ((process.env.HOLDFAST_ALERT_URL ?? "") === "") return;
+  const fields = { kind, subject, detail, createdAtMs: nowMs, ...newDelivery(nowMs) };
+  await ctx.db.insert("alerts", fields);
+  await wakeSender(ctx);
+}
+
+/** Reads nothing, so queueing a delivery never conflicts with the sender. */
+export async function wakeSender(ctx: MutationCtx): Promise<void> {
+  await ctx.scheduler.runAfter(0, internal.alerts.sendAll, { alertIds: [] });
+}
+
+/** Alerts that are still to be sent, due or not. */
+export function waitingAlerts(ctx: Pick<QueryCtx, "db">) {
+  return ctx.db.query("alerts").withIndex("by_status", (q) => q.eq("status", "waiting"));
+}
+
+/** Each event writes one row per endpoint, and one transaction can expire 50 jobs. */
+export const ENDPOINTS_MAX = 10;
+
+export function allEndpoints(ctx: Pick<QueryCtx, "db">): Promise<Doc<"webhookEndpoints">[]> {
+  return ctx.db.query("webhookEndpoints").take(ENDPOINTS_MAX);
+}
+
+/** The endpoints that can receive an account's events. Lab and test accounts have none. */
+export async function endpointsOf(
+  ctx: Pick<QueryCtx, "db">,
+  account: Doc<"accounts"> | null,
+): Promise<Doc<"webhookEndpoints">[]> {
+  return account?.source === "lab" || account?.muteWebhooks ? [] : await allEndpoints(ctx);
+}
+
+/**
+ * Queues an event in the transaction that causes it, for its subscribers or for the given endpoints. Disabled endpoints
+ * are included: the sender marks their deliveries as failed, so they can be replayed.
+ */
+export async function queueWebhook(
+  ctx: MutationCtx,
+  {
+    type,
+    account,
+    data,
+    nowMs,
+  }: { type: WebhookEvent | typeof TEST_EVENT; account: Doc<"accounts"> | null; data: object; nowMs: number },
+  endpoints?: readonly Doc<"webhookEndpoints">[],
+): Promise<Id<"alerts">[]> {
+  const owner = { customer: account?.externalId ?? null, accountId: account?._id ?? null };
+  const detail = JSON.stringify({
+    type,
+    timestamp: new Date(nowMs).toISOString(),
+    data: { ...owner, ...data },
+  });
+  const alertIds: Id<"alerts">[] = [];
+  const receivers =
+    endpoints ??
+    (await endpointsOf(ctx, account)).filter(({ events }) => events.some((event) => event === type));
+  for (const { _id: endpointId } of receivers) {
+    alertIds.push(
+      await ctx.db.insert("alerts", {
+        endpointId,
+        kind: type,
+        subject: owner.accountId ?? "",
+        detail,
+        createdAtMs: nowMs,
+        ...newDelivery(nowMs),
+      }),
+    );
+  }
+  // One scheduled function per event: Convex allows a transaction 1,000.
+  if (alertIds.length > 0) await wakeSender(ctx);
+  return alertIds;
+}

@@ -1,0 +1,77 @@
+import { exchange } from "../../../../lib/kinde/http";
+import { SECOND_MS } from "../../../../lib/shared/durations";
+import { policyOf } from "../../../../lib/webhooks/delivery";
+import {
+  alertBody,
+  parseWebhookSecret,
+  signedHeaders,
+  webhookUrlError,
+} from "../../../../lib/webhooks/request";
+import { internal } from "../../../_generated/api";
+import type { ActionCtx } from "../../../_generated/server";
+import type { Attempt, AttemptResult, PollResult } from "./attempts";
+
+/**
+ * One action sends every due delivery, so receivers that hang occupy one of the scheduler's slots however many events
+ * they have. Any other action that is started meanwhile returns at once.
+ */
+
+/** While requests are in flight, a new delivery waits this long at most. */
+const POLL_MS = SECOND_MS;
+
+/** Sends until nothing is due or its term ends. Returns the number of attempts. */
+export async function sendDue(ctx: Pick<ActionCtx, "runMutation">): Promise<number> {
+  const inFlight = new Map<Attempt, Promise<void>>();
+  const results: AttemptResult[] = [];
+  let senderId: string | null = crypto.randomUUID();
+  let attemptCount = 0;
+  while (senderId !== null || inFlight.size > 0 || results.length > 0) {
+    const { attempts, isSender }: PollResult = await ctx.runMutation(internal.alerts.poll, {
+      senderId,
+      results: results.splice(0),
+      inFlight: [...inFlight.keys()].map(({ endpoint }) => endpoint?.id ?? null),
+    });
+    if (!isSender) senderId = null;
+    attemptCount += attempts.length;
+    for (const attempt of attempts) {
+      const sent = send(attempt).then((outcome) => {
+        inFlight.delete(attempt);
+        results.push({ alertId: attempt.id, attempt: attempt.attempt, ...outcome });
+      });
+      inFlight.set(attempt, sent);
+    }
+    if (inFlight.size > 0 && results.length === 0)
+      await Promise.race([...inFlight.values(), ...(isSender ? [nextPoll()] : [])]);
+  }
+  return attemptCount;
+}
+
+/** The timer is never cleared, for the reason given at `exchange`. */
+function nextPoll(): Promise<void> {
+  return new Promise((resolve) => {
+    setTimeout(resolve, POLL_MS);
+  });
+}
+
+/** Errors never quote the URL or the secret. */
+async function send(attempt: Attempt): Promise<Pick<AttemptResult, "error" | "goneUrl">> {
+  const { id, kind, detail, endpoint } = attempt;
+  const { url = "", secret } = endpoint ?? {
+    url: process.env.HOLDFAST_ALERT_URL,
+    secret: process.env.HOLDFAST_ALERT_SECRET,
+  };
+  const urlError = url === "" ? "is no longer set" : webhookUrlError(url);
+  if (urlError !== null) return { error: `${endpoint ? "The URL" : "HOLDFAST_ALERT_URL"} ${urlError}` };
+  const key = parseWebhookSecret(secret);
+  if (key === null)
+    return { error: `${endpoint ? "The secret" : "HOLDFAST_ALERT_SECRET"} is missing or invalid` };
+
+  const body = endpoint === undefined ? alertBody(attempt) : detail;
+  const headers = await signedHeaders(id, body, key, Date.now());
+  const { timeoutMs } = policyOf({ endpointId: endpoint?.id, kind });
+  const outcome = await exchange(fetch, { method: "POST", url: new URL(url), headers, body }, timeoutMs);
+  if (outcome.kind === "lost") return { error: outcome.reason };
+  if (outcome.status >= 200 && outcome.status < 300) return { error: null };
+  const error = `the endpoint returned HTTP ${outcome.status}`;
+  return outcome.status === 410 && endpoint !== undefined ? { error, goneUrl: url } : { error };
+}
