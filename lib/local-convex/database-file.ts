@@ -4,6 +4,7 @@ import Database from "better-sqlite3";
 import { makeCheckpointsDurable } from "../shared/durable-commits.ts";
 import { closeDatabaseToOthers, PRIVATE_FILE_MODE } from "../shared/private-files.ts";
 import { StorageError } from "./errors.ts";
+import { flushRecordPath, readFlushRecord } from "./flush-record.ts";
 import { PACKS_TABLE } from "./packs.ts";
 
 /** "HOLD": marks the file as ours, so that a foreign database is never written to. */
@@ -37,8 +38,8 @@ export function openFile<T>(
 ): T {
   let db: Database.Database | null = null;
   try {
-    if (!existsSync(file) || statSync(file).size === 0) createFile(file);
-    else checkFile(file);
+    if (isNewDatabase(file)) createFile(file);
+    else checkFile(file, "start");
     closeDatabaseToOthers(file);
     db = new Database(file, { timeout: 0, fileMustExist: true });
     db.pragma("locking_mode = EXCLUSIVE");
@@ -60,6 +61,21 @@ export function openFile<T>(
     db?.close();
     throw describe(error, file);
   }
+}
+
+/**
+ * Whether the database has yet to be created.
+ * @param wasUsed the caller's own evidence that there has been one
+ * @throws StorageError if it has been deleted or emptied
+ */
+export function isNewDatabase(file: string, wasUsed = false): boolean {
+  const size = statSync(file, { throwIfNoEntry: false })?.size;
+  if (size !== undefined && size > 0) return false;
+  if (size === undefined && !wasUsed && ![flushRecordPath(file), `${file}-wal`].some(existsSync)) return true;
+  throw new StorageError(
+    "lost",
+    `${file} is ${size === 0 ? "empty" : "missing"}, but this directory has been used before. Recover the data with holdfast restore --replace. To start afresh instead, move the directory away or choose another --data-dir.`,
+  );
 }
 
 /** Builds the file beside its place and moves it there whole: a crash leaves no half-made database. */
@@ -87,9 +103,9 @@ function createFile(file: string): void {
 
 /**
  * Looks before anything is opened for writing, so that a file that is not ours keeps every byte. Throws StorageError when it
- * is no database of ours, or a damaged one.
+ * is no database of ours, is damaged or has lost commits. A start must be quick, so it reads only small files whole.
  */
-export function checkFile(file: string): void {
+export function checkFile(file: string, occasion: "start" | "copy"): void {
   const header = readHeader(file);
   if (header.length < HEADER_BYTES || header.toString("latin1", 0, SQLITE_MAGIC.length) !== SQLITE_MAGIC) {
     throw new StorageError("not_a_database", `${file} is not a Holdfast database. The file was not changed.`);
@@ -110,14 +126,31 @@ export function checkFile(file: string): void {
   // A reader never moves the log into the file, so a damaged file stays as it was found.
   const db = new Database(file, { timeout: 0, readonly: true });
   try {
-    const pages = db.pragma("page_count", { simple: true }) as number;
-    const check =
-      statSync(file).size > CHECK_BYTES_MAX ? null : db.pragma("quick_check(1)", { simple: true });
-    if (pages === 0 || (check !== null && check !== "ok"))
-      throw new StorageError("corrupt", `${file} is damaged (${String(check)}). The file was not changed.`);
+    checkLastCommit(db, file);
+    if (occasion === "start" && statSync(file).size > CHECK_BYTES_MAX) return;
+    const check = db.pragma(occasion === "start" ? "quick_check(1)" : "integrity_check(1)", { simple: true });
+    if (check !== "ok") {
+      const fault = String(check).replaceAll("\n", " ");
+      throw new StorageError("corrupt", `${file} is damaged (${fault}). The file was not changed.`);
+    }
+  } catch (error) {
+    throw describe(error, file);
   } finally {
     db.close();
   }
+}
+
+function checkLastCommit(db: Database.Database, file: string): void {
+  const flushed = readFlushRecord(file);
+  const row = db.prepare<[], string>("SELECT value FROM meta WHERE name = 'last_ts'").pluck().get();
+  const stored = BigInt(row ?? 0);
+  if (stored >= flushed) return;
+  const time = (nanoseconds: bigint): string => new Date(Number(nanoseconds / 1_000_000n)).toISOString();
+  const from = stored === 0n ? "its creation" : time(stored);
+  throw new StorageError(
+    "lost",
+    `${file} has lost the acknowledged writes from ${from} to ${time(flushed)}: its write-ahead log is damaged or missing, or the file is an older copy. Nothing was changed. Recover the data with holdfast restore --replace, or accept the loss by deleting ${flushRecordPath(file)}.`,
+  );
 }
 
 function readHeader(file: string): Buffer {

@@ -40,6 +40,7 @@ export class StorageError extends Error {
       | "wrong_version"
       | "locked"
       | "corrupt"
+      | "lost"
       | "full"
       | "io",
     message: string,

@@ -80,6 +80,7 @@ export class Executor {
       beforeCommit: () => {
         storage.setMeta("last_ts", this.lastTs.toString());
         this.counts.flushes++;
+        return this.lastTs;
       },
       onFailure: (cause) => this.fail(storage.explain(cause)),
     });

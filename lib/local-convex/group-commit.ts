@@ -18,8 +18,8 @@ export interface GroupCommitOptions {
   readonly storage: Storage;
   /** Whether queued transactions are about to join the open group. */
   readonly hasWaitingWork: () => boolean;
-  /** Adds the last writes to a group that has commits. */
-  readonly beforeCommit: () => void;
+  /** Adds the last writes to a group that has commits, and returns the timestamp of its last commit. */
+  readonly beforeCommit: () => bigint;
   /** Returns the error that the group's callers get. */
   readonly onFailure: (cause: unknown) => Error;
 }
@@ -93,11 +93,11 @@ export class GroupCommit {
     const { host, storage, beforeCommit, onFailure } = this.options;
     this.filling = null;
     try {
-      if (group.hasWrites) beforeCommit();
+      const timestamp = group.hasWrites ? beforeCommit() : null;
       storage.commit();
-      if (!group.hasWrites) return;
+      if (timestamp === null) return;
       this.flushing = group;
-      await storage.flush(host);
+      await storage.flush(host, timestamp);
       group.resolve();
     } catch (error) {
       group.reject(onFailure(error));

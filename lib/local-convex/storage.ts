@@ -12,6 +12,7 @@ import type Database from "better-sqlite3";
 import { must } from "../shared/assert.ts";
 import { describe, describeFlush, openFile } from "./database-file.ts";
 import { StorageError } from "./errors.ts";
+import { FlushRecord } from "./flush-record.ts";
 import type { EngineHost } from "./host.ts";
 import { isPackReference, PACK_ROWS, Packs } from "./packs.ts";
 import { CACHED_SCAN_ROWS_MAX, ReadCache, type Scan } from "./read-cache.ts";
@@ -50,6 +51,7 @@ export class Storage {
   private readonly db: Database.Database;
   /** SQLite keeps the same log file until the connection closes, and holds no lock on it. */
   private logDescriptor: number | null;
+  private readonly flushRecord: FlushRecord;
   private readonly statements;
   private readonly trees: Trees;
   private readonly packs: Packs;
@@ -67,12 +69,13 @@ export class Storage {
     this.packs = new Packs(db);
     // SQLite puts the log beside the target of a symbolic link.
     this.logDescriptor = openSync(`${realpathSync(file)}-wal`, "r+");
+    this.flushRecord = new FlushRecord(file);
   }
 
   /**
    * Opens or creates the database file.
    * @param pagesMax refuses to grow past this many pages of 4 KiB (a full disk in miniature)
-   * @throws StorageError when the file is foreign, damaged, of another version or in use
+   * @throws StorageError when the file is foreign, damaged, lost, of another version or in use
    */
   static open(file: string, options: { pagesMax?: number } = {}): Storage {
     return openFile(file, options, (db) => new Storage(db, file));
@@ -223,10 +226,11 @@ export class Storage {
     }
   }
 
-  /** Resolves when every commit so far is on disk. @throws StorageError */
-  async flush(host: Pick<EngineHost, "flushFile">): Promise<void> {
+  /** Resolves when every commit so far is on disk. `timestamp` is that of the last one. @throws StorageError */
+  async flush(host: Pick<EngineHost, "flushFile">, timestamp: bigint): Promise<void> {
     try {
       await host.flushFile(must(this.logDescriptor, "the database is closed"));
+      if (this.logDescriptor !== null) this.flushRecord.write(timestamp);
     } catch (error) {
       throw describeFlush(error, this.file);
     }
@@ -289,7 +293,9 @@ export class Storage {
   close(): void {
     this.cache.clear();
     this.db.close();
-    if (this.logDescriptor !== null) closeSync(this.logDescriptor);
+    if (this.logDescriptor === null) return;
+    closeSync(this.logDescriptor);
+    this.flushRecord.close();
     this.logDescriptor = null;
   }
 

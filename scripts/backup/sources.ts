@@ -7,6 +7,7 @@ import { text as textOf } from "node:stream/consumers";
 import { StateFileError, Storage as EmulatorStorage } from "../../lib/kinde-emulator/storage.ts";
 import { StorageError } from "../../lib/local-convex/errors.ts";
 import { checkFile } from "../../lib/local-convex/database-file.ts";
+import { flushRecordPath } from "../../lib/local-convex/flush-record.ts";
 import { Storage as EngineStorage } from "../../lib/local-convex/storage.ts";
 import { type Lock, type LockOwner, takeLock } from "../../lib/shared/file-lock.ts";
 import { EMULATOR_FILE, ENGINE_FILE } from "./files.ts";
@@ -30,23 +31,31 @@ export interface Sources {
 export function openSources(dataDir: string): Sources {
   const outcome = takeLock(join(dataDir, "supervisor.lock"));
   if (outcome.kind === "contended") throw new CliError(`cannot lock ${dataDir}; try again`);
-  if (outcome.kind === "taken") return checking(stopped(dataDir, outcome.lock));
+  if (outcome.kind === "taken") return checking(dataDir, stopped(dataDir, outcome.lock));
   // A stack says where its databases answer. Without that a copy would lack them and look whole.
   if (!isStack(outcome.owner)) throw beingCopied(dataDir, outcome.owner);
-  return checking(running(dataDir, outcome.owner));
+  return checking(dataDir, running(dataDir, outcome.owner));
 }
 
 /** Looks at the copy here: a large one takes a while, for which the running engine would answer nobody. */
-function checking(sources: Sources): Sources {
+function checking(dataDir: string, sources: Sources): Sources {
   return {
     ...sources,
-    copyEngine: async (file) => (await sources.copyEngine(file)) && (await explained(() => checkCopy(file))),
+    async copyEngine(file) {
+      const isCopied = await sources.copyEngine(file);
+      if (isCopied) checkCopy(file, join(dataDir, ENGINE_FILE));
+      return isCopied;
+    },
   };
 }
 
-function checkCopy(file: string): void {
+/** Reads every page, whatever the size. Throws CliError, which calls the database that was copied `source`. */
+function checkCopy(file: string, source: string): void {
   try {
-    checkFile(file);
+    checkFile(file, "copy");
+  } catch (cause) {
+    if (!(cause instanceof StorageError)) throw cause;
+    throw new CliError(cause.message.replace(file, source), { cause });
   } finally {
     // Also a reader makes them.
     for (const suffix of ["-wal", "-shm"]) rmSync(`${file}${suffix}`, { force: true });
@@ -80,7 +89,7 @@ function stopped(dataDir: string, lock: Lock): Sources {
     isRunning: false,
     async copyEngine(file) {
       const source = join(dataDir, ENGINE_FILE);
-      if (!existsSync(source)) return false;
+      if (!existsSync(source) && !existsSync(flushRecordPath(source))) return false;
       return await explained(async () => {
         const storage = EngineStorage.open(source);
         try {

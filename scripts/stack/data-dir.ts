@@ -1,13 +1,16 @@
 import { existsSync, lstatSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { isNewDatabase } from "../../lib/local-convex/database-file.ts";
+import { StorageError } from "../../lib/local-convex/errors.ts";
 import type { LockOwner } from "../../lib/shared/file-lock.ts";
 import { closeToOthers, PRIVATE_FILE_MODE, PRIVATE_FOLDER_MODE } from "../../lib/shared/private-files.ts";
 import { CliError } from "../support/cli.mjs";
+import { ENGINE_FILE } from "../backup/files.ts";
 import { contentsOf } from "../backup/replace-data.ts";
 
 /** What the parts keep in a data directory. Nothing else in the folder is touched. */
 const OWN_FILE =
-  /^(?:(?:convex|kinde)\.sqlite(?:-wal|-shm|-journal)?|clock\.json|convex-dev\.env|supervisor\.lock|server-secret|operator-key|kinde-(?:client-secret|m2m-secret|control-key))$/;
+  /^(?:(?:convex|kinde)\.sqlite(?:-wal|-shm|-journal)?|convex\.flushed|clock\.json|convex-dev\.env|supervisor\.lock|server-secret|operator-key|kinde-(?:client-secret|m2m-secret|control-key))$/;
 const SPOOL = "spool";
 const STICKY = 0o1000;
 /** More than one block, so that a disk without room shows. */
@@ -82,6 +85,18 @@ function probe(path: string, write: typeof writeFileSync): void {
     write(path, Buffer.alloc(PROBE_BYTES), { mode: PRIVATE_FILE_MODE, flush: true });
   } finally {
     rmSync(path, { force: true });
+  }
+}
+
+/**
+ * Whether the engine will create its database. Throws CliError if the database has been lost. Earlier releases left no
+ * flush record, but every web server leaves a spool. In development, that server may have used a Convex deployment.
+ */
+export function needsNewDatabase({ dataDir, dev }: { dataDir: string; dev: boolean }): boolean {
+  try {
+    return isNewDatabase(join(dataDir, ENGINE_FILE), !dev && existsSync(join(dataDir, SPOOL)));
+  } catch (cause) {
+    throw cause instanceof StorageError ? new CliError(cause.message, { cause }) : cause;
   }
 }
 

@@ -13,7 +13,7 @@ import { devSetupError } from "./convex-dev.ts";
 import { keepRunning } from "./restart.ts";
 import { requirePort } from "./ports.ts";
 import { requireBuildPackages, requireSqlite } from "./preflight.ts";
-import { beingCopied, isStack, openDataDir } from "./data-dir.ts";
+import { beingCopied, isStack, needsNewDatabase, openDataDir } from "./data-dir.ts";
 import { openSecretsFor, type Secrets } from "./secrets.ts";
 import { bundleProcesses } from "../build/serve-bundle.ts";
 import {
@@ -177,6 +177,7 @@ async function startStack(options: SupervisorOptions, starting: Starting): Promi
     throw new CliError(`a restore into ${options.dataDir} was interrupted; run it again with --replace`);
   }
   if (dropDraft(options.dataDir)) console.log("discarded an interrupted restore; the data is unchanged");
+  if (options.convexUrl === null) needsNewDatabase(options);
   const secrets = openSecretsFor(options.convexUrl, options.dataDir, process.env);
   requireOwnSettings(process.env);
   const kinde = planKinde({ ...options, env: process.env, secrets });

@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
 import {
+  existsSync,
   mkdtempSync,
   readFileSync,
   rmSync,
@@ -57,6 +58,7 @@ const FILES: [name: string, make: () => Promise<void>, says: RegExp][] = [
     async () => writeFileSync(dataFile, "hello ".repeat(2_000)),
     /is not a Holdfast database/,
   ],
+  ["that is empty", async () => writeFileSync(dataFile, ""), /is empty.*holdfast restore.*start afresh/],
   ["of a few bytes", async () => writeFileSync(dataFile, "hi"), /is not a Holdfast database/],
   [
     "of another program",
@@ -123,6 +125,52 @@ describe("the engine refuses and leaves as it is a file", () => {
     expect(hash()).toBe(before);
   });
 });
+
+test("a deleted database is not replaced by a new one", async () => {
+  await makeDatabase(1);
+  rmSync(dataFile);
+  await expect(localBackend({ functionsDir: FUNCTIONS, dataFile })).rejects.toThrow(
+    /is missing.*holdfast restore.*start afresh/,
+  );
+  expect(existsSync(dataFile)).toBe(false);
+});
+
+test.each([
+  { fault: "one changed byte", harm: (log) => flipByte(log, Math.floor(statSync(log).size * 0.8)) },
+  { fault: "a changed header", harm: (log) => flipByte(log, 20) },
+  { fault: "deletion", harm: (log) => rmSync(log) },
+] as { fault: string; harm: (log: string) => void }[])(
+  "after a kill and $fault of the log, the engine names the loss until it is accepted",
+  async ({ harm }) => {
+    await makeDatabase(1);
+    const engine = await startEngineProcess({ "data-file": dataFile, functions: FUNCTIONS });
+    const client = new ConvexHttpClient(engine.url);
+    for (let i = 0; i < 50; i++) await client.mutation(addNote, { text: String(i) });
+    await engine.kill();
+    harm(`${dataFile}-wal`);
+
+    const before = hash();
+    const open = () => localBackend({ functionsDir: FUNCTIONS, dataFile });
+    const record = join(folder, "data.flushed");
+    await expect(open()).rejects.toThrow(/lost the acknowledged writes from 20\S+Z to 20\S+Z/);
+    await expect(open()).rejects.toThrow(`accept the loss by deleting ${record}`);
+    expect(hash()).toBe(before);
+
+    rmSync(record);
+    const accepted = await open();
+    const notes = await accepted.query<string[]>("faults:notes");
+    await accepted.close();
+    expect(notes.length).toBeGreaterThan(0);
+    expect(notes.length).toBeLessThan(51);
+    await (await open()).close();
+  },
+);
+
+function flipByte(file: string, position: number): void {
+  const bytes = readFileSync(file);
+  bytes[position]! ^= 1;
+  writeFileSync(file, bytes);
+}
 
 test("a process that refuses its file says one line and exits with 1", async () => {
   writeFileSync(dataFile, "hello ".repeat(2_000));

@@ -1,5 +1,6 @@
-import { copyFileSync } from "node:fs";
+import { copyFileSync, rmSync } from "node:fs";
 import { expect, test } from "vitest";
+import { flushRecordPath } from "../../lib/local-convex/flush-record.ts";
 import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
 import { openStripe } from "../helpers/stripe.ts";
 
@@ -116,7 +117,10 @@ test("after a restore nothing is sent until a review sets the total, and identif
   for (const id of ["acme", "idle"]) await use(id, 50);
   await pass(MINUTE_MS);
   const restored = { HOLDFAST_RESTORED_AT: new Date(world.backend().nowMs()).toISOString() };
-  await restart(restored, () => copyFileSync(`${dataFile}.backup`, dataFile));
+  await restart(restored, () => {
+    copyFileSync(`${dataFile}.backup`, dataFile);
+    rmSync(flushRecordPath(dataFile));
+  });
 
   // The developer replays the lost usage. The backup has no meter for `idle`.
   await use("idle", 50);

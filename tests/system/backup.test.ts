@@ -1,7 +1,17 @@
-import { mkdtempSync, openSync, readdirSync, rmSync, statSync, writeSync, closeSync } from "node:fs";
+import {
+  mkdtempSync,
+  openSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeSync,
+  closeSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import Database from "better-sqlite3";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { createApiClient, mustCall } from "../../scripts/support/api-client.mjs";
 import { startTempStack, type TempStack } from "../../scripts/support/temp/stack.ts";
@@ -23,8 +33,8 @@ afterEach(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-async function start(dir: string): Promise<TempStack> {
-  const stack = await startTempStack(dir);
+async function start(dir: string, ...more: string[]): Promise<TempStack> {
+  const stack = await startTempStack(dir, { more });
   stacks.push(stack);
   return stack;
 }
@@ -89,6 +99,39 @@ test(
   },
   TIMEOUT_MS,
 );
+
+test("damaged pages fail the backup of a database that is too large to check at start", async () => {
+  await (await start(dataDir, "--api-only")).stop();
+  const database = join(dataDir, "convex.sqlite");
+  const db = new Database(database);
+  db.exec("PRAGMA journal_mode = OFF; CREATE TABLE large (x); INSERT INTO large VALUES (zeroblob(270e6))");
+  db.close();
+  const file = openSync(database, "r+");
+  writeSync(file, Buffer.alloc(8_192, 0xa5), 0, 8_192, 100e6);
+  closeSync(file);
+
+  const running = await start(dataDir, "--api-only");
+  const refusal = { status: 1, stderr: expect.stringContaining(`backup: ${database} is damaged`) };
+  expect(await backUp("copy")).toMatchObject(refusal);
+  await running.stop();
+  expect(await backUp("copy")).toMatchObject(refusal);
+  expect(readdirSync(folder)).toEqual(["data"]);
+}, 120_000);
+
+test("a start refuses an emptied or deleted database, and a restore brings it back", async () => {
+  await (await start(dataDir, "--api-only")).stop();
+  await backUp("copy");
+  const database = join(dataDir, "convex.sqlite");
+  truncateSync(database);
+  await expect(start(dataDir, "--api-only")).rejects.toThrow(/is empty.*holdfast restore.*start afresh/);
+  rmSync(database);
+  expect(await backUp("other")).toMatchObject({ status: 1, stderr: expect.stringContaining("is missing") });
+  // As an earlier release left it.
+  rmSync(join(dataDir, "convex.flushed"));
+  await expect(start(dataDir, "--api-only")).rejects.toThrow(/is missing.*holdfast restore.*start afresh/);
+  expect(await restore("copy", "data", "--replace")).toMatchObject({ status: 0 });
+  await start(dataDir, "--api-only");
+}, 120_000);
 
 test("a backup that was changed, or is none, is refused before anything is touched", async () => {
   await (await start(dataDir)).stop();
