@@ -1,4 +1,11 @@
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { onTestFinished } from "vitest";
+
 import first from "./89bf7d2.json" with { type: "json" };
+import third from "./99a81782.json" with { type: "json" };
 import second from "./dd609f6e.json" with { type: "json" };
 
 type Lists = Readonly<Record<string, string>>;
@@ -18,9 +25,34 @@ interface Release {
   readonly flags: Lists;
   readonly variables?: readonly string[];
   readonly sdkExports?: Lists;
+  /** The methods of the SDK's client, such as `customers.upsert`. */
+  readonly sdkMethods?: readonly string[];
+  /** The type and labels of each Prometheus metric. */
+  readonly metrics?: Lists;
+  /** The fields of each webhook's body, by event type. */
+  readonly webhooks?: Lists;
 }
 
 export const RELEASES: readonly Release[] = [
   { commit: "89bf7d2", ...first },
   { commit: "dd609f6e", ...second },
+  { commit: "99a81782", ...third },
 ];
+
+export const missing = (released: readonly string[], current: readonly string[]): string[] =>
+  released.filter((name) => !current.includes(name));
+
+/** Unpacks an archive of this folder until the end of the test, and returns where it is. */
+export function unpack(archive: string): string {
+  const folder = mkdtempSync(join(tmpdir(), "holdfast-release-"));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  execFileSync("tar", ["-xzf", join(import.meta.dirname, archive), "-C", folder]);
+  return folder;
+}
+
+/** The path of every value in an object. The items of a list share the list's path. */
+export function pathsOf(value: unknown, path = ""): string[] {
+  if (Array.isArray(value)) return [...new Set(value.flatMap((item) => pathsOf(item, path)))];
+  if (typeof value !== "object" || value === null) return [];
+  return Object.entries(value).flatMap(([key, child]) => [path + key, ...pathsOf(child, `${path}${key}.`)]);
+}

@@ -1,7 +1,4 @@
-// The tarball is `npm pack ./lib/sdk` at dd609f6e: what a backend that has not updated its SDK still runs.
-import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+// Each tarball is `npm pack ./lib/sdk` at a release: what a backend that has not updated its SDK still runs.
 import { join } from "node:path";
 import { createOpenAICompatible } from "@ai-sdk/openai-compatible";
 import { streamText, wrapLanguageModel } from "ai";
@@ -11,66 +8,72 @@ import type * as Sdk from "../../lib/sdk/index.ts";
 import { openReceiver, statuses } from "../helpers/product.ts";
 import { startHoldfast } from "../sdk/holdfast-server.ts";
 import { startModel, WORD } from "../sdk/model-server.ts";
+import { unpack } from "./releases.ts";
 
-test("the packed SDK of dd609f6e works against the current server", async () => {
-  const folder = mkdtempSync(join(tmpdir(), "holdfast-released-sdk-"));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  execFileSync("tar", ["-xzf", join(import.meta.dirname, "dd609f6e-sdk.tgz"), "-C", folder]);
-  const sdk = (await import(join(folder, "package/dist/index.js"))) as typeof Sdk;
-  const { holdfastMiddleware } = (await import(join(folder, "package/dist/ai/index.js"))) as typeof AiSdk;
-  const [server, modelServer, receiver] = await Promise.all([startHoldfast(), startModel(), openReceiver()]);
-  onTestFinished(() => server.close());
-  onTestFinished(() => modelServer.close());
-  const endpoint = { url: receiver.url, events: ["usage.threshold_reached"], thresholds: [80] };
-  const { secret } = await server.operator<{ secret: string }>("POST", "/webhook-endpoints", endpoint);
+test.each(["dd609f6e", "99a81782"])(
+  "the packed SDK of %s works against the current server",
+  async (commit) => {
+    const folder = unpack(`${commit}-sdk.tgz`);
+    const sdk = (await import(join(folder, "package/dist/index.js"))) as typeof Sdk;
+    const { holdfastMiddleware } = (await import(join(folder, "package/dist/ai/index.js"))) as typeof AiSdk;
+    const [server, modelServer, receiver] = await Promise.all([
+      startHoldfast(),
+      startModel(),
+      openReceiver(),
+    ]);
+    onTestFinished(() => server.close());
+    onTestFinished(() => modelServer.close());
+    const endpoint = { url: receiver.url, events: ["usage.threshold_reached"], thresholds: [80] };
+    const { secret } = await server.operator<{ secret: string }>("POST", "/webhook-endpoints", endpoint);
 
-  const errors: unknown[] = [];
-  const { baseUrl, apiKey } = server;
-  const client = new sdk.Holdfast({ baseUrl, apiKey, onError: (error) => errors.push(error) });
-  const customer = "team_42";
-  await client.customers.upsert(customer, { name: "Team", limits: { tokens: 1000 } });
-  expect(await client.customers.list()).toMatchObject({
-    customers: [{ externalId: customer, name: "Team" }],
-  });
+    const errors: unknown[] = [];
+    const { baseUrl, apiKey } = server;
+    const client = new sdk.Holdfast({ baseUrl, apiKey, onError: (error) => errors.push(error) });
+    const customer = "team_42";
+    await client.customers.upsert(customer, { name: "Team", limits: { tokens: 1000 } });
+    expect(await client.customers.list()).toMatchObject({
+      customers: [{ externalId: customer, name: "Team" }],
+    });
 
-  // The second charge extends the hold.
-  await client.run({ customer, units: 100 }, async (job) => [await job.charge(80), await job.charge(70)]);
-  const model = wrapLanguageModel({
-    model: createOpenAICompatible({ name: "test", baseURL: modelServer.url, includeUsage: true })("tiny"),
-    middleware: holdfastMiddleware({ client, customer }),
-  });
-  expect(await streamText({ model, prompt: "Hello", maxOutputTokens: 100 }).text).toBe(WORD.repeat(30));
-  await client.flush();
-  expect(await client.jobs.list({ customer })).toMatchObject({
-    jobs: [50, 150].map((usedUnits) => ({ status: "completed", usedUnits })),
-  });
+    // The second charge extends the hold.
+    await client.run({ customer, units: 100 }, async (job) => [await job.charge(80), await job.charge(70)]);
+    const model = wrapLanguageModel({
+      model: createOpenAICompatible({ name: "test", baseURL: modelServer.url, includeUsage: true })("tiny"),
+      middleware: holdfastMiddleware({ client, customer }),
+    });
+    expect(await streamText({ model, prompt: "Hello", maxOutputTokens: 100 }).text).toBe(WORD.repeat(30));
+    await client.flush();
+    expect(await client.jobs.list({ customer })).toMatchObject({
+      jobs: [50, 150].map((usedUnits) => ({ status: "completed", usedUnits })),
+    });
 
-  const event = { customer, key: "import", units: 700, metadata: { member: "u1" } };
-  const over = { customer, key: "over", units: 101, enforce: true };
-  expect(statuses(await client.events.record([event, over]))).toEqual(["recorded", "refused"]);
-  expect(statuses(await client.events.record([event]))).toEqual(["duplicate"]);
-  expect(await client.usage.get({ customer })).toMatchObject({
-    usedUnits: 900,
-    heldUnits: 0,
-    freeUnits: 100,
-  });
-  expect(await client.usage.summary({ customer, groupBy: "metadata.member" })).toMatchObject({
-    groups: [{ key: "u1", units: 700 }],
-  });
-  const refusal = await client.start({ customer, units: 101 }).catch((error: unknown) => error);
-  expect(sdk.isApiError(refusal, "limit_reached")).toBe(true);
-  expect(refusal).toMatchObject({ status: 402, problem: { freeUnits: 100 } });
+    const event = { customer, key: "import", units: 700, metadata: { member: "u1" } };
+    const over = { customer, key: "over", units: 101, enforce: true };
+    expect(statuses(await client.events.record([event, over]))).toEqual(["recorded", "refused"]);
+    expect(statuses(await client.events.record([event]))).toEqual(["duplicate"]);
+    expect(await client.usage.get({ customer })).toMatchObject({
+      usedUnits: 900,
+      heldUnits: 0,
+      freeUnits: 100,
+    });
+    expect(await client.usage.summary({ customer, groupBy: "metadata.member" })).toMatchObject({
+      groups: [{ key: "u1", units: 700 }],
+    });
+    const refusal = await client.start({ customer, units: 101 }).catch((error: unknown) => error);
+    expect(sdk.isApiError(refusal, "limit_reached")).toBe(true);
+    expect(refusal).toMatchObject({ status: 402, problem: { freeUnits: 100 } });
 
-  await expect.poll(() => receiver.requests).toHaveLength(1);
-  const delivery = { ...receiver.requests[0]!, secret, nowMs: server.backend.nowMs() };
-  expect(await sdk.verifyWebhook(delivery)).toMatchObject({
-    data: { customer, threshold: 80, usedUnits: 900 },
-  });
+    await expect.poll(() => receiver.requests).toHaveLength(1);
+    const delivery = { ...receiver.requests[0]!, secret, nowMs: server.backend.nowMs() };
+    expect(await sdk.verifyWebhook(delivery)).toMatchObject({
+      data: { customer, threshold: 80, usedUnits: 900 },
+    });
 
-  const { link } = await client.links.create({ customer, target: "https://example.com/" });
-  await client.links.update(link.id, { customer, title: "Home" });
-  expect(await client.links.list({ customer })).toMatchObject({ links: [{ id: link.id, title: "Home" }] });
-  await client.customers.delete(customer);
-  await expect(client.customers.get(customer)).rejects.toMatchObject({ code: "not_found" });
-  expect(errors).toEqual([]);
-});
+    const { link } = await client.links.create({ customer, target: "https://example.com/" });
+    await client.links.update(link.id, { customer, title: "Home" });
+    expect(await client.links.list({ customer })).toMatchObject({ links: [{ id: link.id, title: "Home" }] });
+    await client.customers.delete(customer);
+    await expect(client.customers.get(customer)).rejects.toMatchObject({ code: "not_found" });
+    expect(errors).toEqual([]);
+  },
+);

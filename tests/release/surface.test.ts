@@ -4,13 +4,13 @@ import { join } from "node:path";
 import { describe, expect, expectTypeOf, test } from "vitest";
 
 import type * as ai from "../../lib/sdk/ai/index.ts";
-import type * as sdk from "../../lib/sdk/index.ts";
+import * as sdk from "../../lib/sdk/index.ts";
 import { openApiDocument } from "../../lib/server/api/router.ts";
 import { PROBLEMS } from "../../lib/shared/problem.ts";
 import manifest from "../../package.json" with { type: "json" };
 import { ROOT } from "../../scripts/support/root.ts";
 import { apiFields } from "./api-fields.ts";
-import { RELEASES } from "./releases.ts";
+import { missing, pathsOf, RELEASES } from "./releases.ts";
 
 interface Registered {
   readonly isPublic?: true;
@@ -20,7 +20,7 @@ interface Registered {
   exportArgs(): string;
 }
 
-const modules = import.meta.glob<Record<string, Registered>>("../../convex/*.ts");
+const modules = import.meta.glob<Record<string, Registered>>("../../convex/**/*.ts");
 
 async function load(path: string): Promise<Registered> {
   const [file, name = ""] = path.split(":");
@@ -34,9 +34,6 @@ const readSources = (folder: string): string[] =>
   readdirSync(join(ROOT, folder), { recursive: true, encoding: "utf8" })
     .filter((file) => file.endsWith(".ts"))
     .map((file) => readFileSync(join(ROOT, folder, file), "utf8"));
-
-const missing = (released: readonly string[], current: readonly string[]): string[] =>
-  released.filter((name) => !current.includes(name));
 
 async function expectSignature(path: string, signature: string): Promise<void> {
   const [kind, ...names] = signature.split(" ");
@@ -109,7 +106,18 @@ describe.each(RELEASES.filter((release) => "fields" in release))("release $commi
   });
 });
 
-// The type check fails when the SDK stops exporting one of the types of dd609f6e.
+test("the SDK's client keeps its methods", () => {
+  const client = new sdk.Holdfast({ baseUrl: "http://127.0.0.1:9", apiKey: "unused" });
+  const current = [...pathsOf(client), ...Object.getOwnPropertyNames(sdk.Holdfast.prototype)];
+  expect(
+    missing(
+      RELEASES.flatMap(({ sdkMethods = [] }) => sdkMethods),
+      current,
+    ),
+  ).toEqual([]);
+});
+
+// The type check fails when the SDK stops exporting a released type.
 expectTypeOf<
   [
     sdk.Refusal,
@@ -168,6 +176,14 @@ expectTypeOf<
     sdk.JobOptions,
     sdk.WebhookDelivery,
     sdk.WebhookEvent,
+    sdk.CapWindow,
+    sdk.Grant,
+    sdk.CustomerStatement,
+    sdk.ApiKey,
+    sdk.JobRunningProblem,
+    sdk.PlanInUseProblem,
+    sdk.TypedWebhookEvent,
+    sdk.WebhookEventData,
     ai.MiddlewareOptions,
     ai.ModelUsage,
   ]

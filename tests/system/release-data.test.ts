@@ -1,16 +1,15 @@
 // Each archive was written by its release on a test clock, with throw-away secrets. It holds a data directory whose stack was
 // killed with two clicks in the spool, a backup of that directory, and the API's responses from just before the kill.
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 
 import { MINUTE_MS } from "../../lib/shared/durations.ts";
-import { startTempStack } from "../../scripts/support/temp/stack.ts";
+import { startTempStack, type TempStack } from "../../scripts/support/temp/stack.ts";
 import { clockFile, replaceClock } from "../../scripts/stack/test-clock.ts";
 import { openReceiver, statuses } from "../helpers/product.ts";
-import { RELEASES } from "../release/releases.ts";
+import { missing, RELEASES, unpack } from "../release/releases.ts";
 import { recordedReferrers } from "../scripts/clicking.ts";
 
 type Responses = Readonly<Record<string, object>>;
@@ -33,7 +32,7 @@ interface Recorded {
   readonly accounts: object;
   /** Jobs, reminders and billing events, by API path. */
   readonly responses: Responses;
-  /** Since dd609f6e. */
+  /** Only in dd609f6e. `tests/release/billing.test.ts` checks the local customers of 99a81782. */
   readonly product?: Product;
 }
 
@@ -41,13 +40,12 @@ interface Recorded {
 const EXPECTED: Readonly<Record<string, { limitUnits: number; headClicks: null[] }>> = {
   "89bf7d2": { limitUnits: 100_000, headClicks: [] },
   dd609f6e: { limitUnits: 10_000, headClicks: [null] },
+  "99a81782": { limitUnits: 100_000, headClicks: [null] },
 };
 const REFERRERS = ["recorded", "spooled-1", "spooled-2"].map((name) => `https://${name}.example.com/`);
 
-async function unpack(commit: string, source: string): Promise<Recorded & { dataDir: string }> {
-  const folder = mkdtempSync(join(tmpdir(), "holdfast-release-"));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  execFileSync("tar", ["-xzf", join(import.meta.dirname, `../release/${commit}-data.tar.gz`), "-C", folder]);
+function readArchive(commit: string, source: string): Recorded & { dataDir: string } {
+  const folder = unpack(`${commit}-data.tar.gz`);
   const dataDir = join(folder, source === "backup" ? "restored" : "data");
   if (source === "backup") {
     const flags = [`--from=${join(folder, "backup")}`, `--data-dir=${dataDir}`];
@@ -85,13 +83,23 @@ async function expectProduct(call: Call, operatorKey: string, product: Product):
   });
 }
 
+/** Each metric of a scrape, with its type and the labels of its first sample. */
+async function readMetrics({ url, operatorKey }: TempStack): Promise<Record<string, string[]>> {
+  const headers = { accept: "text/plain", authorization: `Bearer ${operatorKey}` };
+  const text = await (await fetch(`${url}/api/metrics`, { headers })).text();
+  const families = [...text.matchAll(/^# TYPE (\w+) (\w+)\n(.*)/gm)];
+  return Object.fromEntries(
+    families.map(([, name, type, sample]) => [name, [type, ...(sample!.match(/\w+(?==")/g) ?? [])]]),
+  );
+}
+
 test.each(
   RELEASES.flatMap(({ commit }) => ["data directory", "backup"].map((source) => [source, commit] as const)),
 )(
   "a %s of %s opens whole and its pending work completes",
   { timeout: 10 * MINUTE_MS },
   async (source, commit) => {
-    const { dataDir, stoppedAtMs, apiKey, code, runningJobId, accounts, responses, product } = await unpack(
+    const { dataDir, stoppedAtMs, apiKey, code, runningJobId, accounts, responses, product } = readArchive(
       commit,
       source,
     );
@@ -155,5 +163,9 @@ test.each(
     expect(await call("/usage")).toMatchObject({
       limit: { limitUnits, readAtMs: stoppedAtMs + 30 * MINUTE_MS },
     });
+
+    const metrics = await readMetrics(stack);
+    for (const [name, shape] of RELEASES.flatMap((release) => Object.entries(release.metrics ?? {})))
+      expect.soft([name, missing(shape.split(" "), metrics[name] ?? [])]).toEqual([name, []]);
   },
 );

@@ -21,5 +21,5 @@ test.each([...commands])("%s keeps its released flags", async (command) => {
 test("holdfast keeps its released commands", async () => {
   const { stdout } = await runScript(["scripts/holdfast.mjs", "--help"]);
   const released = RELEASES.flatMap(({ subcommands = [] }) => subcommands);
-  expect(stdout.match(/(?<=^ {2})\w+/gm)).toEqual(expect.arrayContaining(released));
+  expect(stdout.match(/(?<=^ {2})[\w-]+/gm)).toEqual(expect.arrayContaining(released));
 });

@@ -1,0 +1,147 @@
+// Opens each release's database with today's functions. 99a81782 recorded its own statements, wrong amounts included:
+// a cycle that closed before the upgrade has been invoiced, so corrected rules must not change it.
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { systemHost } from "../../lib/local-convex/host.ts";
+import { DAY_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
+import { openProduct } from "../helpers/product.ts";
+import { StripeDouble } from "../helpers/stripe-double.ts";
+import { STRIPE_ENV } from "../helpers/stripe.ts";
+import { unpack } from "./releases.ts";
+
+// oxlint-disable-next-line typescript/no-explicit-any -- recorded JSON responses
+type Fields = Record<string, any>;
+
+/** Projections and the state of reporting change with time, so they are left out. */
+function billOf({ currency, amount, lines }: Fields): object {
+  const billed = lines.map(
+    ({ projectedUnits: _a, projectedAmount: _b, reconciliation: _c, providerUnits: _d, ...line }: Fields) =>
+      line,
+  );
+  return { currency, amount, lines: billed };
+}
+
+/** Starts the upgraded product `afterMs` after the release stopped. Only Stripe and the webhook receiver respond. */
+async function upgrade(commit: string, afterMs = 0) {
+  const folder = unpack(`${commit}-data.tar.gz`);
+  const recorded = JSON.parse(readFileSync(join(folder, "recorded.json"), "utf8"));
+  const startMs = recorded.stoppedAtMs + afterMs;
+  const stripe = new StripeDouble(() => startMs);
+  stripe.addMeter("api_tokens");
+  stripe.events = recorded.billing?.stripeEvents ?? [];
+  const webhooks: Fields[] = [];
+  const respond: typeof fetch = async (input, init) => {
+    const request = new Request(input, { ...init, signal: null });
+    if (request.url.startsWith(`${STRIPE_ENV.HOLDFAST_STRIPE_URL}/v1/`)) return await stripe.fetch(request);
+    if (!request.url.endsWith("/hook")) return new Response(null, { status: 503 });
+    webhooks.push(await request.json());
+    return new Response();
+  };
+  const dataFile = join(folder, "data/convex.sqlite");
+  const product = await openProduct({
+    dataFile,
+    startMs,
+    env: STRIPE_ENV,
+    host: { ...systemHost, fetch: respond },
+  });
+  const statement = (accountId: string, cycle: string) =>
+    product.operator(`GET /accounts/${accountId}/statement?cycle=${cycle}`);
+  const as = (customer: string) => product.client(product.secret, customer);
+  return { ...product, recorded, stripe, webhooks, statement, as };
+}
+
+test("89bf7d2, which had no statements: a closed cycle shows the usage that it recorded", async () => {
+  const { recorded, statement } = await upgrade("89bf7d2", 32 * DAY_MS);
+  const { id } = recorded.accounts.accounts.find(({ provider }: Fields) => provider === "kinde");
+  const { isOpen, lines } = await statement(id, "2026-12");
+  expect(isOpen).toBe(false);
+  expect(lines.filter(({ feature }: Fields) => feature === "tokens")).toMatchObject([{ units: 250 }]);
+});
+
+test("dd609f6e: a closed statement keeps its amounts", async () => {
+  const { recorded, operator, as } = await upgrade("dd609f6e", 32 * DAY_MS);
+  await operator("PUT /plans/pro", { name: "Pro", limits: {}, currency: "EUR", prices: { images: "9" } });
+  expect(await as("acme")("GET /usage/statement?cycle=2026-12")).toMatchObject({
+    ...billOf(recorded.product.customerResponses["/usage/statement"]),
+    isOpen: false,
+    amount: "52.56",
+  });
+});
+
+test("99a81782: statements keep their amounts, and closed ones also after later edits", async () => {
+  const { recorded, backend, operator, service, statement, webhooks } = await upgrade("99a81782");
+  const expectUnchanged = async (statements: [string, Fields][]): Promise<void> => {
+    for (const [name, released] of statements)
+      expect
+        .soft(await statement(released.accountId, released.cycle.name), name)
+        .toMatchObject(billOf(released));
+  };
+  const statements = Object.entries<Fields>(recorded.billing.statements);
+  await expectUnchanged(statements);
+
+  for (const { key, name } of (await operator("GET /plans")).plans) {
+    const plan = {
+      name,
+      limits: { tokens: null },
+      currency: "USD",
+      prices: { tokens: "7" },
+      included: { tokens: 1 },
+    };
+    expect(await operator(`PUT /plans/${key}`, plan)).toMatchObject({ status: 200 });
+  }
+  for (const customer of ["backdated", "repriced", "stripped", "carried", "stripe"])
+    expect(await service(`PUT /customers/${customer}`, { plan: "free" })).toMatchObject({ status: 200 });
+  await backend.advanceMs(3 * MINUTE_MS);
+  const closed = statements.filter(([, { isOpen }]) => !isOpen);
+  expect(closed).toHaveLength(17);
+  await expectUnchanged(closed);
+  expect(webhooks).toEqual([]);
+});
+
+test("99a81782: its records open whole, and its job, review and Stripe event complete", async () => {
+  const { recorded, backend, operator, service, as, stripe, webhooks } = await upgrade("99a81782");
+  const { operatorResponses, serviceResponses, teamUsage, heldJobId } = recorded.billing;
+  for (const [path, response] of Object.entries<Fields>(operatorResponses))
+    expect(await operator(`GET ${path}`)).toMatchObject(response);
+  for (const [path, response] of Object.entries<Fields>(serviceResponses))
+    expect(await service(`GET ${path}`)).toMatchObject(response);
+  const team = as("team");
+  expect(await team("GET /usage")).toMatchObject(teamUsage);
+
+  // The job holds the last 100 included units, a grant of 500 and 200 billable units, in two cap windows.
+  await team(`POST /jobs/${heldJobId}/settle`, { outcome: "completed", usedUnits: 700, fence: 1 });
+  expect(await team("GET /usage/statement")).toMatchObject({
+    amount: "1",
+    lines: [{ units: 100, includedUnits: 1000, prepaidUnits: 500 }],
+  });
+  expect(await team("GET /usage")).toMatchObject({
+    heldUnits: 0,
+    prepaidUnits: 0,
+    caps: [
+      { key: "daily", usedUnits: 1600, heldUnits: 0 },
+      { key: "seat", value: null, usedUnits: 0 },
+      { key: "seat", value: "ann", usedUnits: 1100, heldUnits: 0 },
+    ],
+  });
+
+  const { reviews } = await operator("GET /ops/reviews?status=open");
+  const { id } = reviews.find(({ externalId }: Fields) => externalId === "undecided");
+  await operator(`POST /ops/reviews/${id}/decide`, { decision: "write_off" });
+  expect(await team("POST /usage/refunds", { eventKey: "refunded" })).toMatchObject({ replayed: true });
+  await as("backdated")("POST /usage/refunds", { eventKey: "on-metered" });
+  // Stripe has the last 50 units, but its response was lost.
+  await as("stripe")("POST /usage/events", { events: [{ key: "upgraded", units: 7 }] });
+  await backend.advanceMs(5 * MINUTE_MS);
+  expect(stripe.total("cus_released", Date.UTC(2026, 11))).toBe(457);
+  const corrections = webhooks.map(({ data }) => [
+    data.customer,
+    data.revision,
+    data.amount,
+    data.difference.amount,
+  ]);
+  expect(corrections.toSorted((a, b) => a[0].localeCompare(b[0]))).toEqual([
+    ["backdated", 2, "5", "-5"],
+    ["undecided", 3, "2", "-3"],
+  ]);
+});

@@ -1,0 +1,47 @@
+import { expect, test } from "vitest";
+import { systemHost } from "../../lib/local-convex/host.ts";
+import { DAY_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
+import { openProduct } from "../helpers/product.ts";
+import { missing, pathsOf, RELEASES } from "./releases.ts";
+
+const ALERT_URL = "http://127.0.0.1:9/alerts";
+
+test("webhooks and alerts keep their released fields", async () => {
+  const bodies: Record<string, object[]> = {};
+  const receive: typeof fetch = async (input, init) => {
+    const request = new Request(input, { ...init, signal: null });
+    const body = await request.json();
+    (bodies[request.url === ALERT_URL ? "alert" : body.type] ??= []).push(body);
+    return new Response();
+  };
+  const { backend, operator, service, customer } = await openProduct({
+    env: { HOLDFAST_ALERT_URL: ALERT_URL, HOLDFAST_ALERT_SECRET: `whsec_${btoa("s".repeat(32))}` },
+    host: { ...systemHost, fetch: receive },
+  });
+  const startMs = backend.nowMs();
+  const { endpoint } = await operator("POST /webhook-endpoints", { url: "http://127.0.0.1:9/hook" });
+  await operator(`POST /webhook-endpoints/${endpoint.id}/test`);
+  await operator("PUT /plans/pro", {
+    name: "Pro",
+    limits: { tokens: 100 },
+    currency: "USD",
+    prices: { tokens: "0.01" },
+    caps: [{ key: "seat", units: 130, per: "day", by: "member" }],
+  });
+  const acme = await customer("acme", {});
+  await service("PUT /customers/acme", { plan: "pro" });
+  await service("PUT /customers/acme/grants/top-up", { units: 50 });
+  await acme("POST /usage/events", { events: [{ key: "used", units: 130 }] });
+  await acme("POST /jobs", { key: "over the cap", units: 10 });
+  await acme("POST /jobs", { key: "expires", units: 10, metadata: { member: "ann" } });
+  await acme("POST /reminders", { key: "due", text: "Hello", dueAtMs: startMs + MINUTE_MS });
+  await backend.advanceMs(3 * MINUTE_MS);
+
+  backend.clock.setMs(startMs + 32 * DAY_MS);
+  await backend.advanceMs(3 * MINUTE_MS);
+  await acme("POST /usage/events", { events: [{ key: "late", units: 10, atMs: startMs + DAY_MS }] });
+  await backend.advanceMs(3 * MINUTE_MS);
+
+  for (const [type, fields] of RELEASES.flatMap(({ webhooks = {} }) => Object.entries(webhooks)))
+    expect.soft([type, missing(fields.split(" "), pathsOf(bodies[type]))]).toEqual([type, []]);
+});
