@@ -12,8 +12,8 @@ services:
       - data:/data
     init: true
     restart: unless-stopped
-    # The supervisor gives each of its processes five seconds.
-    stop_grace_period: 20s
+    # --drain-seconds (30) for running model calls, and up to 30 more for the processes to stop.
+    stop_grace_period: 60s
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
     # Rotates logs, which would otherwise fill the disk.
@@ -28,6 +28,8 @@ services:
       - ./Caddyfile:/etc/caddy/Caddyfile:ro
       - certificates:/data
     restart: unless-stopped
+    # Caddy relays the calls that Holdfast is draining.
+    stop_grace_period: 60s
     logging: { driver: local }
 
 volumes:

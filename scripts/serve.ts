@@ -4,7 +4,7 @@
 import { createServer } from "node:http";
 import { parseTrustedProxies, proxyFaults } from "../lib/server/rate-limit/client-address.ts";
 import { apiOnlyRoutes, createFrontDoor, fastRoutes } from "../lib/server/http/fast-path.ts";
-import { flushGateway } from "../lib/server/gateway/route.ts";
+import { DRAIN_SECONDS_DEFAULT, processDrain } from "../lib/server/drain.ts";
 import { guardedPaths } from "../lib/server/rate-limit/guarded-paths.ts";
 import { createWebServer } from "../lib/server/http/node-http.ts";
 import { setStackStatus, type StackStatus } from "../lib/server/observability/stack-status.ts";
@@ -16,6 +16,7 @@ import { answerPolicy } from "../lib/server/http/content-security.ts";
 import { securityHeaders } from "../lib/server/http/security-headers.ts";
 import { standaloneRoutes } from "../lib/server/http/standalone-routes.ts";
 import { isStandalone } from "../lib/server/site.ts";
+import { SECOND_MS } from "../lib/shared/durations.ts";
 import { CliError, parseOptions, runMain } from "./support/cli.mjs";
 import { ROOT } from "./support/root.ts";
 
@@ -23,14 +24,25 @@ const OPTIONS = {
   hostname: { type: "string", default: "127.0.0.1", help: "address to listen on" },
   port: { type: "integer", minimum: 1, maximum: 65_535, default: 3000, help: "port to listen on" },
   "api-only": { type: "boolean", help: "serve the API and redirects without Next.js" },
+  "drain-seconds": {
+    type: "integer",
+    minimum: 0,
+    default: DRAIN_SECONDS_DEFAULT,
+    help: "time for model calls to finish",
+  },
 } as const;
 
-/** Together shorter than the five seconds that the supervisor gives a part to end in. What is not written by then is in the spool. */
+/** After the drain. The supervisor allows for both. What is not written by then is in the spool. */
 const ANSWERS_WAIT_MS = 2_000;
 const FLUSH_WAIT_MS = 2_000;
 
 await runMain("serve", async (argv) => {
-  const { hostname, port, "api-only": isApiOnly } = parseOptions(OPTIONS, argv);
+  const {
+    hostname,
+    port,
+    "api-only": isApiOnly,
+    "drain-seconds": drainSeconds,
+  } = parseOptions(OPTIONS, argv);
   const trustedProxies = parseTrustedProxies(process.env.HOLDFAST_TRUSTED_PROXIES);
   if (trustedProxies === null) {
     throw new CliError(
@@ -40,6 +52,9 @@ await runMain("serve", async (argv) => {
     );
   }
   process.on("message", (status) => setStackStatus(status as StackStatus));
+  // Without the supervisor the engine stops too, so calls could not be settled after a drain.
+  const orphaned = new AbortController();
+  process.once("disconnect", () => orphaned.abort());
   process.channel?.unref();
   // Now and not at the first click: clicks of a process that was killed are written at the start.
   const redirects = processRedirects();
@@ -66,8 +81,15 @@ await runMain("serve", async (argv) => {
     }),
     { siteUrl, upgrades },
   );
+  const drain = processDrain();
+  const drainAndStop = async (): Promise<void> => {
+    if (drain.isDraining) return;
+    const calls = await drain.run(drainSeconds * SECOND_MS, orphaned.signal);
+    if (calls > 0) logLine({ event: "model_calls_cut", calls, drainSeconds });
+    stop.abort();
+  };
   // Each time: the supervisor's may not be the only one, and a signal that nobody listens to cuts the answers off.
-  for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => stop.abort());
+  for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => void drainAndStop());
   await runServer(server, {
     hostname,
     port,
@@ -75,7 +97,7 @@ await runMain("serve", async (argv) => {
     answersWaitMs: ANSWERS_WAIT_MS,
     log: logLine,
   });
-  await Promise.all([redirects.close(FLUSH_WAIT_MS), flushGateway(FLUSH_WAIT_MS)]);
+  await Promise.all([redirects.close(FLUSH_WAIT_MS), drain.wait(FLUSH_WAIT_MS)]);
   await app?.close();
   return 0;
 });

@@ -11,6 +11,7 @@ import { ROOT } from "./support/root.ts";
 import { onStopSignal } from "./stack/stop-signals.ts";
 import { supervise, type SupervisorOptions } from "./stack/supervisor.ts";
 import { normalizedOrigins } from "../lib/kinde/environment.ts";
+import { DRAIN_SECONDS_DEFAULT } from "../lib/server/drain.ts";
 
 const OPTIONS = {
   port: { type: "integer", minimum: 1, maximum: 65_535, default: 3000, help: "app port" },
@@ -42,6 +43,13 @@ const OPTIONS = {
   "spool-fsync": {
     type: "boolean",
     help: "flush each click to disk before redirecting, so clicks survive a power failure",
+  },
+  "drain-seconds": {
+    type: "integer",
+    minimum: 0,
+    maximum: 3_600,
+    default: DRAIN_SECONDS_DEFAULT,
+    help: "how long running model calls may delay a stop",
   },
   "exit-with-parent": { type: "boolean", help: "exit when stdin closes; for use from a parent script" },
   dev: { type: "boolean", help: "run next dev with hot reload instead of the production build" },
@@ -105,6 +113,7 @@ function supervisorOptions(options: Parsed<typeof OPTIONS>): SupervisorOptions {
     kindePort: options["kinde-port"],
     testClock: options["test-clock"],
     spoolFsync: options["spool-fsync"],
+    drainSeconds: options["drain-seconds"],
     dev: options.dev,
     apiOnly: options["api-only"],
     standalone: options.standalone,

@@ -10,6 +10,8 @@ export interface ChildSpec {
   readonly env?: Readonly<Record<string, string>>;
   /** Opens an IPC channel for `send`. */
   readonly takesMessages?: boolean;
+  /** Added to the time between SIGTERM and SIGKILL. */
+  readonly extraStopMs?: number;
 }
 
 export interface ChildExit {
@@ -31,6 +33,7 @@ interface Running {
   readonly position: number;
   readonly process: ChildProcess;
   readonly exit: Promise<ChildExit>;
+  readonly graceMs: number;
 }
 
 export class Children {
@@ -75,7 +78,8 @@ export class Children {
       // "close" comes after the last line of output, "exit" may come before it.
       child.once("close", (code, signal) => resolve({ name: spec.name, code, signal }));
     });
-    const running: Running = { name: spec.name, position, process: child, exit };
+    const graceMs = STOP_GRACE_MS + (spec.extraStopMs ?? 0);
+    const running: Running = { name: spec.name, position, process: child, exit, graceMs };
     this.#running.add(running);
     void exit.then(() => this.#running.delete(running));
     return exit;
@@ -102,7 +106,7 @@ export class Children {
   }
 
   /**
-   * Ends every child: SIGTERM, five seconds, SIGKILL. One after the other, the last started first: what was started
+   * Ends every child: SIGTERM, its grace period, SIGKILL. One after the other, the last started first: what was started
    * later uses what was started before, and may have something to hand over. Returns when all are gone.
    */
   stopAll(): Promise<void> {
@@ -116,10 +120,10 @@ export class Children {
   }
 }
 
-async function endOne({ process, exit }: Running): Promise<void> {
+async function endOne({ process, exit, graceMs }: Running): Promise<void> {
   signalGroup(process, "SIGTERM");
   const timer = new AbortController();
-  const late = await Promise.race([exit.then(() => false), sleepUnless(STOP_GRACE_MS, timer.signal)]);
+  const late = await Promise.race([exit.then(() => false), sleepUnless(graceMs, timer.signal)]);
   timer.abort();
   if (late) signalGroup(process, "SIGKILL");
   await exit;

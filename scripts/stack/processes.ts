@@ -2,6 +2,8 @@
 import { createHmac } from "node:crypto";
 import type { ChildSpec } from "./children.ts";
 import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
+import { DRAIN_SECONDS_DEFAULT } from "../../lib/server/drain.ts";
+import { SECOND_MS } from "../../lib/shared/durations.ts";
 import type { Secrets } from "./secrets.ts";
 import { ENGINE_BUNDLE, SERVE_FILE } from "../build/serve-bundle.ts";
 import { resolve } from "node:path";
@@ -95,14 +97,19 @@ export function webSpec(options: {
   clockFile: string | null;
   dev: boolean;
   apiOnly?: boolean;
+  drainSeconds?: number;
 }): ChildSpec {
+  const { drainSeconds = DRAIN_SECONDS_DEFAULT } = options;
   return {
     name: WEB,
     takesMessages: !options.dev,
+    // Calls that are cut after the drain need a few seconds to settle.
+    extraStopMs: options.dev ? 0 : (drainSeconds + 5) * SECOND_MS,
     args: [
       ...EXIT_WITH_PARENT,
       ...(options.dev ? ["node_modules/next/dist/bin/next", "dev"] : ["--enable-source-maps", SERVE_FILE]),
       ...flags({ hostname: options.host, port: options.port }),
+      ...(options.dev ? [] : flags({ "drain-seconds": drainSeconds })),
       ...(options.apiOnly ? ["--api-only"] : []),
     ],
     env: {

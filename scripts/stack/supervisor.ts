@@ -44,6 +44,8 @@ export interface SupervisorOptions {
   readonly testClock: boolean;
   /** Answers of redirects wait for the disk. */
   readonly spoolFsync: boolean;
+  /** How long running model calls may delay a stop. */
+  readonly drainSeconds: number;
   readonly dev: boolean;
   readonly apiOnly: boolean;
   /** Operators sign in with the operator key, and customers do not sign in. */
@@ -213,6 +215,7 @@ async function startStack(options: SupervisorOptions, starting: Starting): Promi
     clockFile,
     dev,
     apiOnly,
+    drainSeconds: options.drainSeconds,
   };
   const clicks = { spoolDir: join(options.dataDir, "spool"), spoolFsync: options.spoolFsync };
   // Not the health check, which also fails while the engine restarts.

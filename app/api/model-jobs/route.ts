@@ -1,11 +1,21 @@
 import { after } from "next/server";
+import { processDrain, ServerStopping } from "../../../lib/server/drain.ts";
 import { toResponse } from "../../../lib/server/http/messages.ts";
 import { handleModelJob } from "../../../lib/server/model-jobs/handler.ts";
 import { modelSettingsOf } from "../../../lib/server/model-jobs/settings.ts";
 import { guarded } from "../../../lib/server/with-deps.ts";
 
 export async function POST(request: Request): Promise<Response> {
-  const context = { settings: modelSettingsOf(process.env), signal: request.signal, waitUntil: after };
+  const drain = processDrain();
+  if (drain.isDraining) return toResponse(new ServerStopping().toResponse());
+  const context = {
+    settings: modelSettingsOf(process.env),
+    signal: drain.startCall(request.signal, new Promise<void>((closed) => after(closed))),
+    waitUntil(work: Promise<unknown>): void {
+      drain.track(work);
+      after(work);
+    },
+  };
   const handle = guarded((plain, deps) => handleModelJob(plain, deps, context));
   return toResponse(await handle(request));
 }

@@ -30,7 +30,7 @@ export interface BilledCall extends Pick<ModelCall, "job" | "allowedTokens" | "o
   end(outcome: Outcome, usage?: ReportedUsage): Promise<void>;
   /** Ends a call that got no response. */
   endUnanswered(error: unknown): Promise<void>;
-  /** Ends a call that the model server rejected, which is free. */
+  /** Ends a call that the model server rejected or that a shutdown cut before any response, which is free. */
   endRejected(): Promise<void>;
   /** Calls `stop` if the job is capped or cancelled. An outage does not stop an answer that its hold already bounds. */
   onStopped(stop: (reason: HoldfastError) => void): void;

@@ -14,6 +14,7 @@ import { invalidBody, parseBody, readBodyText } from "../api/body.ts";
 import { errorResponse } from "../api/router.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import type { LogEvent, ServerDeps } from "../deps.ts";
+import { ServerStopping } from "../drain.ts";
 import type { Answer, PlainRequest, PlainResponse } from "../http/messages.ts";
 import { requestIdOf } from "../observability/request-id.ts";
 import { holdCall } from "./billing.ts";
@@ -51,7 +52,8 @@ export interface GatewayContext {
   /** How long a model server may send nothing. */
   readonly silenceMs: number;
   readonly chargeEveryMs: number;
-  /** Called once the caller is authenticated. The signal aborts when it disconnects. */
+  readonly isDraining: () => boolean;
+  /** Called once the caller is authenticated. The signal aborts when it disconnects, or with `ServerStopping`. */
   readonly accept: () => AbortSignal;
   /** Receives the settlement, which can outlive the response. */
   readonly waitUntil: (work: Promise<unknown>) => void;
@@ -71,6 +73,7 @@ export async function handleGateway(
   let answer: Answer;
   try {
     if (endpoint === undefined) throw unknownRoute(path);
+    if (context.isDraining()) throw new ServerStopping();
     const caller = readGatewayCaller(request.headers, context.settings);
     const { api, isFree } = endpoint;
     answer = await (api === undefined
@@ -100,10 +103,11 @@ interface ModelCallRequest {
 async function callModel(
   { api, isFree, path, caller, request }: ModelCallRequest,
   deps: ServerDeps,
-  { settings, silenceMs, chargeEveryMs, accept, waitUntil }: GatewayContext,
+  { settings, silenceMs, chargeEveryMs, isDraining, accept, waitUntil }: GatewayContext,
 ): Promise<Answer> {
   const { text, body, name } = await readRequest(request);
   const payer = await resolvePayer(caller, name, settings, deps);
+  if (isDraining()) throw new ServerStopping();
   const signal = accept();
   const { model } = payer;
   if ((model.protocol === "anthropic") !== (api === "messages")) {
@@ -128,6 +132,7 @@ async function callModel(
   const { allowedTokens } = call;
   let upstream;
   try {
+    if (signal.reason instanceof ServerStopping) throw signal.reason;
     if (signal.aborted) throw invalidBody("The client disconnected before the model was called.");
     upstream = send(plan.bodyWithin(allowedTokens));
   } catch (error) {

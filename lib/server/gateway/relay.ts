@@ -5,6 +5,7 @@ import { ResponseReader } from "../../gateway/response.ts";
 import { HoldfastError } from "../../sdk/errors.ts";
 import type { Outcome } from "../../sdk/job.ts";
 import type { ServerDeps } from "../deps.ts";
+import { ServerStopping } from "../drain.ts";
 import type { Answer, PlainResponse } from "../http/messages.ts";
 import type { BilledCall } from "./billing.ts";
 import { errorBody, type GatewayError, gatewayError } from "./errors.ts";
@@ -23,7 +24,7 @@ export interface Relay {
   readonly hidesUsageChunk: boolean;
   /** Added to the response. */
   readonly headers: Readonly<Record<string, string>>;
-  /** Aborts when the client disconnects. */
+  /** Aborts when the client disconnects, or with `ServerStopping`. */
   readonly signal: AbortSignal;
   readonly chargeEveryMs: number;
   readonly log: ServerDeps["log"];
@@ -33,9 +34,15 @@ class ClientLeft extends Error {
   override readonly name = "ClientLeft";
 }
 
+function cancelOnAbort({ cancel }: UpstreamCall, signal: AbortSignal): void {
+  signal.addEventListener("abort", () =>
+    cancel(signal.reason instanceof ServerStopping ? signal.reason : new ClientLeft()),
+  );
+}
+
 export async function relayCall(relay: Relay): Promise<Answer> {
   const { api, call, upstream, signal, log } = relay;
-  signal.addEventListener("abort", () => upstream.cancel(new ClientLeft()));
+  cancelOnAbort(upstream, signal);
   call.onStopped(upstream.cancel);
   const reader = new ResponseReader(api, call.output);
   let response: UpstreamResponse | undefined;
@@ -57,6 +64,8 @@ export async function relayCall(relay: Relay): Promise<Answer> {
     return { status: response.status, headers, text: reader.hasFailed ? response.redact(text) : text };
   } catch (error) {
     if (error instanceof ClientLeft) await call.end("cancelled");
+    // The client received nothing, through no fault of its own.
+    else if (error instanceof ServerStopping) await call.endRejected();
     else await (response === undefined ? call.endUnanswered(error) : call.end("failed"));
     return gatewayError(failureOf(error, log), relay.headers);
   }
@@ -68,7 +77,7 @@ export async function relayFreeCall(
   signal: AbortSignal,
   log: ServerDeps["log"],
 ): Promise<PlainResponse> {
-  signal.addEventListener("abort", () => upstream.cancel(new ClientLeft()));
+  cancelOnAbort(upstream, signal);
   try {
     const response = await upstream.response;
     if (response.status >= 300) return await rejectionOf(response, log);
@@ -103,6 +112,7 @@ function failureOf(error: unknown, log: ServerDeps["log"]): GatewayError {
   // nginx's status for a client that left. Only the metrics see it.
   if (error instanceof ClientLeft)
     return { status: 499, code: "cancelled", message: "The client disconnected." };
+  if (error instanceof ServerStopping) return { status: 503, code: error.code, message: error.message };
   if (error instanceof HoldfastError) return { status: 402, code: error.code, message: error.message };
   const failure = upstreamFailure(error);
   log({ event: "gateway_upstream_failed", code: failure.code, message: failure.message });

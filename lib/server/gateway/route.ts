@@ -1,8 +1,8 @@
 import { MINUTE_MS, SECOND_MS } from "../../shared/durations.ts";
-import { sleep } from "../../sdk/transport.ts";
+import { type Drain, processDrain } from "../drain.ts";
 import type { FastRoute } from "../http/fast-path.ts";
 import { BodyRoom } from "../rate-limit/buffer-budget.ts";
-import type { KeyGuard } from "../rate-limit/guards.ts";
+import type { KeyGuard, Visit } from "../rate-limit/guards.ts";
 import { guarded } from "../with-deps.ts";
 import { withBearerKey } from "./caller.ts";
 import { inClientFormat } from "./errors.ts";
@@ -16,32 +16,32 @@ const CHARGE_EVERY_MS = 5 * SECOND_MS;
 
 let settings: GatewaySettings | undefined;
 const processSettings = (): GatewaySettings => (settings ??= gatewaySettingsOf(process.env));
-const settlements = new Set<Promise<unknown>>();
 
-function track(settlement: Promise<unknown>): void {
-  settlements.add(settlement);
-  void settlement.finally(() => settlements.delete(settlement));
+/** What a request needs from its connection and its process. A serverless host passes its `waitUntil`. */
+export function callContext(
+  { keepOpen, closed }: Visit,
+  drain: Drain,
+  waitUntil: GatewayContext["waitUntil"] = (work) => drain.track(work),
+): Pick<GatewayContext, "isDraining" | "accept" | "waitUntil"> {
+  return {
+    waitUntil,
+    isDraining: () => drain.isDraining,
+    accept() {
+      // The model server's timeout comes first, so that the client gets an error instead of a closed connection.
+      const clientLeft = keepOpen?.(SILENCE_MS_MAX + MINUTE_MS) ?? new AbortController().signal;
+      return closed === undefined ? clientLeft : drain.startCall(clientLeft, closed());
+    },
+  };
 }
 
-/** Waits for the calls of this process to be billed, before it exits. */
-export async function flushGateway(waitMs: number): Promise<void> {
-  const done = new AbortController();
-  await Promise.race([Promise.all(settlements), sleep(waitMs, done.signal)]);
-  done.abort();
-}
-
-/** The handler with the dependencies of this process. A serverless host passes its `waitUntil`. */
-export function gatewayHandler(waitUntil: GatewayContext["waitUntil"] = track): FastRoute["handle"] {
+/** The handler with the dependencies of this process. */
+export function gatewayHandler(waitUntil?: GatewayContext["waitUntil"]): FastRoute["handle"] {
   return (request, visit) => {
     const context: GatewayContext = {
       settings: processSettings(),
       silenceMs: SILENCE_MS_MAX,
       chargeEveryMs: CHARGE_EVERY_MS,
-      waitUntil,
-      accept() {
-        // The model server's timeout comes first, so that the client gets an error instead of a closed connection.
-        return visit.keepOpen?.(SILENCE_MS_MAX + MINUTE_MS) ?? new AbortController().signal;
-      },
+      ...callContext(visit, processDrain(), waitUntil),
     };
     return guarded((plain, deps) => handleGateway(plain, deps, context))(request);
   };

@@ -1,5 +1,6 @@
 import { randomUUID } from "node:crypto";
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
+import { finished } from "node:stream";
 import { codeInSegment } from "../../links/code.ts";
 import { BODY_BYTES_MAX as WEBHOOK_BYTES_MAX } from "../../inbox/verify.ts";
 import { ApiProblem, problemResponse } from "../api/answers.ts";
@@ -155,6 +156,7 @@ export function createFrontDoor(options: FrontDoorOptions): RequestListener {
     nowMs: elapsedMs,
     hasLeft: () => outgoing.req.socket.destroyed,
     keepOpen: (silenceMs) => keepOpen(outgoing, silenceMs),
+    closed: () => new Promise((resolve) => finished(outgoing, resolve)),
   });
   return (incoming, outgoing) => {
     // A connection that breaks is no news here; the body stream and the answer see it themselves.

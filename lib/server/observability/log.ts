@@ -11,6 +11,7 @@ const LEVELS: Readonly<Record<string, Level>> = {
   clicks_without_spool: "warn",
   clients_not_told_apart: "warn",
   limit_refresh_failed: "warn",
+  model_calls_cut: "warn",
   session_not_renewed: "warn",
   spool_left: "warn",
   target_refused: "warn",

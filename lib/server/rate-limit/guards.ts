@@ -33,6 +33,8 @@ export interface Visit {
   readonly assignBody?: (owner: string) => void;
   /** Lets the connection stay silent for this long. The signal aborts if the client leaves before the response ends. */
   readonly keepOpen?: (silenceMs: number) => AbortSignal;
+  /** Resolves when the response has been sent or its connection is lost. */
+  readonly closed?: () => Promise<unknown>;
 }
 
 /** The right to be looked at. */

@@ -225,6 +225,21 @@ test.each<[string, Script, number]>([
   },
 );
 
+test.each<[CallName, string, Script, object]>([
+  ["chat", "before its response", () => undefined, { usedUnits: 0 }],
+  ["chat", "during its response", (response) => response.write("{"), { usedUnits: 0 }],
+  ["chatStream", "before its response", () => undefined, { usedUnits: 0 }],
+  ["chatStream", "during its response", stream([CHUNK], "hang"), { usedUnits: 15, estimated: true }],
+])("%s that outlasts the drain is cut %s with an error", async (call, _when, script, bill) => {
+  const gateway = await openGateway();
+  gateway.upstream.script = script;
+  const failure = CALLS[call](gateway).catch((error: unknown) => error);
+  await expect.poll(() => gateway.upstream.requests.length).toBe(1);
+  expect(await gateway.drain.run(200)).toBe(1);
+  expect(await failure).toMatchObject({ code: "unavailable" });
+  expect(await gateway.billed()).toMatchObject({ status: "failed", ...bill });
+});
+
 test("a stream is charged while it runs, and its customer cannot settle it", async () => {
   const gateway = await openGateway({ chargeEveryMs: 20 });
   gateway.upstream.script = stream([CHUNK, CHUNK, CHUNK], "hang");

@@ -9,8 +9,9 @@ import { expect, onTestFinished } from "vitest";
 import { createKeyOwners } from "../../../lib/server/auth/key-owners.ts";
 import { BackendError, type ConvexGateway } from "../../../lib/server/backend/convex.ts";
 import type { LogEvent, ServerDeps } from "../../../lib/server/deps.ts";
+import { Drain } from "../../../lib/server/drain.ts";
 import { handleGateway } from "../../../lib/server/gateway/handler.ts";
-import { gatewayRoute } from "../../../lib/server/gateway/route.ts";
+import { callContext, gatewayRoute } from "../../../lib/server/gateway/route.ts";
 import { gatewaySettingsOf } from "../../../lib/server/gateway/settings.ts";
 import { createFrontDoor, type FastRoute } from "../../../lib/server/http/fast-path.ts";
 import { createWebServer } from "../../../lib/server/http/node-http.ts";
@@ -102,6 +103,7 @@ export async function openGateway(options: Options = {}) {
     log: (event) => void logged.push(event),
     answered: () => undefined,
   };
+  const drain = new Drain();
   const settlements: Promise<unknown>[] = [];
   const settings = gatewaySettingsOf({
     HOLDFAST_UPSTREAM_TEST_URL: upstreamUrl,
@@ -115,8 +117,7 @@ export async function openGateway(options: Options = {}) {
         settings,
         silenceMs,
         chargeEveryMs,
-        waitUntil: (work) => void settlements.push(work),
-        accept: () => visit.keepOpen!(silenceMs * 2),
+        ...callContext(visit, drain, (work) => void settlements.push(work)),
       }),
   };
   const door = createFrontDoor({ routes: [route], siteUrl: undefined, headers: {} });
@@ -141,6 +142,7 @@ export async function openGateway(options: Options = {}) {
     upstreamUrl,
     database,
     logged,
+    drain,
     putModel,
     acme,
     key,
