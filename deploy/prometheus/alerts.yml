@@ -39,6 +39,13 @@ groups:
         annotations:
           summary: The data disk has less than 10% or 512 MiB free.
 
+      - alert: HoldfastSpoolDown
+        expr: holdfast_spool_up == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Clicks cannot be spooled, so redirects depend on the database. Check the data disk.
+
       - alert: HoldfastRestarting
         expr: increase(holdfast_process_restarts_total[30m]) > 2
         labels: { severity: warning }

@@ -93,6 +93,17 @@ test.for([
         .poll(async () => samplesOf(await stack.scrape()), WAIT)
         .toMatchObject({ holdfast_clicks_written_total: outage, holdfast_clicks_lost_total: 0 });
     }
+
+    disk.fill(stack);
+    process.kill(stack.pids("--hostname")[0]!, "SIGKILL");
+    const metrics = async () => samplesOf(await stack.scrape());
+    await expect
+      .poll(metrics, WAIT)
+      .toMatchObject({ 'holdfast_process_restarts_total{process="web"}': 1, holdfast_spool_up: 0 });
+    disk.free(stack);
+    await expect.poll(metrics, WAIT).toMatchObject({ holdfast_database_up: 1, holdfast_spool_up: 1 });
+    expect(await click()).toBe(302);
+    expect(await metrics()).toMatchObject({ holdfast_clicks_spooled_total: 1 });
     expect(await stack.stop()).toBe(0);
   },
 );

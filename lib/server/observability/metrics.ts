@@ -41,6 +41,8 @@ interface TrafficMetrics {
   readonly batches: BatchCounts;
   /** Null before the first click where only Next.js runs. */
   readonly clicks: ReturnType<Redirects["metrics"]> | null;
+  /** Null without a spool. */
+  readonly isSpoolUp: boolean | null;
   readonly linkCache: ReturnType<Redirects["links"]["stats"]> | null;
   /** Incoming billing webhooks. Null before the first one. */
   readonly webhooks: WebhookCounts | null;
@@ -98,11 +100,13 @@ async function readDatabase(
 
 function readTraffic(): TrafficMetrics {
   const redirects = openRedirects();
+  const spool = redirects?.spoolState() ?? null;
   return {
     ...(stackStatus().isWarmingUp
       ? { api: new RequestCounts(), refusals: NO_REFUSALS, batches: NO_BATCHES }
       : { api: processRequestCounts(), refusals: refusalCounts(), batches: batchCounts() }),
     clicks: redirects?.metrics() ?? null,
+    isSpoolUp: spool && spool.status === "ok",
     linkCache: redirects?.links.stats() ?? null,
     webhooks: webhookCounts(),
     heldBack: heldBackCounts(),

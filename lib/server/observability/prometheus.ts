@@ -165,8 +165,9 @@ function backlogFamilies({ backlog }: Metrics): Family[] {
   ];
 }
 
-function resourceFamilies({ disk, databaseBytes, processes }: Metrics): Family[] {
+function resourceFamilies({ disk, databaseBytes, processes, isSpoolUp }: Metrics): Family[] {
   return [
+    ["spool_up", "1 if clicks can be written to the spool.", isSpoolUp],
     ["disk_free_bytes", "Available space on the disk of the data directory.", disk?.freeBytes],
     ["disk_size_bytes", "Size of the disk of the data directory.", disk?.sizeBytes],
     ["database_size_bytes", "Size of the embedded database and its write-ahead log.", databaseBytes],

@@ -72,6 +72,8 @@ export interface ClickWriter {
    * answer, and the click is given up. Never rejects.
    */
   record(click: Click): Promise<boolean>;
+  /** Starts using a spool that could not be opened at first. */
+  useSpool(spool: Spool): void;
   metrics(): ClickMetrics;
   /**
    * Call it when no request is under way any more. Resolves when every click is written or in the spool for the next
@@ -82,7 +84,8 @@ export interface ClickWriter {
 
 /** Makes the writer of a process. What the spool has taken over from ended processes is written first. */
 export function createClickWriter(options: ClickWriterOptions): ClickWriter {
-  const { spool, after, log } = options;
+  const { after, log } = options;
+  let { spool } = options;
   const queuedMax = options.queuedMax ?? QUEUED_MAX;
   const queuedBytesMax = options.queuedBytesMax ?? QUEUED_BYTES_MAX;
   const counts = { recorded: 0, written: 0, refused: 0, lost: 0, turnedAway: 0, queued: 0, queuedBytes: 0 };
@@ -233,6 +236,10 @@ export function createClickWriter(options: ClickWriterOptions): ClickWriter {
   return {
     record,
     close,
+    useSpool(opened) {
+      spool = opened;
+      loadCold();
+    },
     metrics: () => {
       const { segments = 0, damaged = 0, replayed = 0, spooled = 0, failures = 0 } = spool?.stats() ?? {};
       const spoolMetrics = { segments, damaged, replayed, spooled, spoolFailures: failures };

@@ -5,7 +5,7 @@ import { createRedirectHandler, type RedirectDeps, type RedirectRequest } from "
 import { createLinkCache, type LinkCache } from "./link-cache.ts";
 import type { ReadLink } from "./link.ts";
 import type { PlainResponse } from "../http/messages.ts";
-import { Spool, type SpoolState } from "./spool.ts";
+import { RETRY_DISK_MS, Spool, type SpoolState } from "./spool.ts";
 import type { After } from "./timers.ts";
 import { createClickThrottle, type ThrottleOptions } from "./click-throttle.ts";
 
@@ -41,7 +41,7 @@ export interface Redirects {
   readonly handle: (request: RedirectRequest, client?: string) => Promise<PlainResponse>;
   readonly links: Pick<LinkCache, "forget" | "has" | "stats">;
   metrics(): ClickMetrics;
-  /** Whether clicks can be appended, as far as the last one showed; null where no disk was named. */
+  /** Whether clicks can be appended; null where no disk was named. */
   spoolState(): SpoolState | null;
   /** When no request is under way any more: see `ClickWriter.close`. */
   close(waitMs?: number): Promise<void>;
@@ -51,7 +51,9 @@ export interface Redirects {
 export function createRedirects(options: RedirectsOptions): Redirects {
   const { nowMs, elapsedMs, after, random, log, newKey } = options;
   const links = createLinkCache({ read: options.readLink, nowMs, elapsedMs, after, log });
-  const spool = openSpool(options);
+  let cancelReopen: (() => void) | undefined;
+  const openSpool = spoolOpener(options);
+  let spool = openSpool();
   const maySpeculate = options.spool === null && options.allowsLoss === true;
   const writer = createClickWriter({
     write: options.writeClicks,
@@ -62,6 +64,15 @@ export function createRedirects(options: RedirectsOptions): Redirects {
     random,
     log,
   });
+  const reopenLater = (): void => {
+    cancelReopen = after(RETRY_DISK_MS, () => {
+      spool = openSpool();
+      if (spool === null) return reopenLater();
+      log({ event: "spool_works_again" });
+      writer.useSpool(spool);
+    });
+  };
+  if (options.spool !== null && spool === null) reopenLater();
   const throttle = createClickThrottle({ ...options.throttle, elapsedMs, after, log });
   const handle = createRedirectHandler({
     resolve: (code) => links.resolve(code),
@@ -80,19 +91,26 @@ export function createRedirects(options: RedirectsOptions): Redirects {
     spoolState: () =>
       options.spool === null ? null : (spool?.state() ?? { status: "down", code: "unusable" }),
     async close(waitMs) {
+      cancelReopen?.();
       await Promise.all([writer.close(waitMs), throttle.close()]);
     },
   };
 }
 
-/** A folder that cannot be used leaves the redirects working, each answered once its click is in the ledger. */
-function openSpool({ spool, newKey, nowMs, log }: RedirectsOptions): Spool | null {
-  if (spool === null) return null;
-  try {
-    return Spool.open({ ...spool, spoolId: newKey(), nowMs, log });
-  } catch (error) {
-    const message = error instanceof Error ? error.message : String(error);
-    log({ event: "spool_unusable", folder: spool.folder, message });
-    return null;
-  }
+/** While the folder cannot be used, each redirect waits for the ledger. Only the first failure is logged. */
+function spoolOpener({ spool, newKey, nowMs, log }: RedirectsOptions): () => Spool | null {
+  if (spool === null) return () => null;
+  // One id for all attempts, because each can leave an empty file on a full disk.
+  const spoolId = newKey();
+  let hasFailed = false;
+  return () => {
+    try {
+      return Spool.open({ ...spool, spoolId, nowMs, log });
+    } catch (error) {
+      const message = error instanceof Error ? error.message : String(error);
+      if (!hasFailed) log({ event: "spool_unusable", folder: spool.folder, message });
+      hasFailed = true;
+      return null;
+    }
+  };
 }

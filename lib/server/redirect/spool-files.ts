@@ -42,7 +42,11 @@ export interface Claim {
  * apart by pid and start time, so a folder must not be shared between machines or pid namespaces. Files that are left to
  * another process are told about, so that clicks which wait for one that is none of ours do not wait unseen.
  */
-export function claimAbandoned(folder: string, ownId: string, log: (event: LogEvent) => void): Claim[] {
+export function* claimAbandoned(
+  folder: string,
+  ownId: string,
+  log: (event: LogEvent) => void,
+): Generator<Claim> {
   const byId = new Map<string, string[]>();
   for (const name of readdirSync(folder).toSorted()) {
     const spoolId = (SEGMENT_NAME.exec(name) ?? LOCK_NAME.exec(name))?.[1];
@@ -51,16 +55,14 @@ export function claimAbandoned(folder: string, ownId: string, log: (event: LogEv
     if (SEGMENT_NAME.test(name)) paths.push(join(folder, name));
     byId.set(spoolId, paths);
   }
-  const claims: Claim[] = [];
   for (const [spoolId, paths] of byId) {
     const outcome = takeLock(lockPath(folder, spoolId));
     if (outcome.kind !== "taken") {
       const pid = outcome.kind === "held" ? outcome.owner.pid : undefined;
       if (paths.length > 0) log({ event: "spool_left", spoolId, files: paths.length, pid });
-    } else if (paths.length > 0) claims.push({ paths, lock: outcome.lock });
+    } else if (paths.length > 0) yield { paths, lock: outcome.lock };
     else outcome.lock.release();
   }
-  return claims;
 }
 
 /** Writes a file so that it is there whole or not at all, also after a loss of power. The same content again is fine. */
@@ -81,6 +83,17 @@ export type WriteBytes = (fd: number, bytes: Buffer, offset: number) => number;
 /** A write may take less than it is given. Throws what the system says, with any part of the bytes written. */
 export function writeAll(fd: number, bytes: Buffer, write: WriteBytes): void {
   for (let offset = 0; offset < bytes.length;) offset += write(fd, bytes, offset);
+}
+
+/** Throws unless a new file can be written. Leaves nothing behind. */
+export function probe(path: string, write: WriteBytes): void {
+  const fd = openSync(path, "w", FILE_MODE);
+  try {
+    writeAll(fd, Buffer.from("\n"), write);
+  } finally {
+    closeSync(fd);
+    removeFile(path);
+  }
 }
 
 export function removeFile(path: string): void {

@@ -17,7 +17,7 @@ import { Segment } from "./spool-segment.ts";
 export const SEGMENT_RECORDS_MAX = 1_000;
 const SEGMENT_BYTES_MAX = 512 * 1024;
 /** After a failed write nothing is tried on the disk for this long. */
-const RETRY_DISK_MS = SECOND_MS;
+export const RETRY_DISK_MS = SECOND_MS;
 
 export interface SpoolOptions {
   /** Its folder, on a disk of this machine. Made when it is not there. */
@@ -90,8 +90,14 @@ export class Spool {
     const outcome = takeLock(files.lockPath(options.folder, options.spoolId));
     assert(outcome.kind === "taken", `the spool id ${options.spoolId} is in use`);
     const spool = new Spool(options, outcome.lock);
-    for (const claim of files.claimAbandoned(options.folder, options.spoolId, options.log))
-      spool.#adopt(claim);
+    try {
+      for (const claim of files.claimAbandoned(options.folder, options.spoolId, options.log))
+        spool.#adopt(claim);
+    } catch (error) {
+      // A lock of this live process would keep the next attempt from claiming its files.
+      spool.#unlock();
+      throw error;
+    }
     return spool;
   }
 
@@ -140,8 +146,9 @@ export class Spool {
     appendFileSync(path, clicks.map(encodeRecord).join(""), { mode: files.FILE_MODE });
   }
 
-  /** As of the last append. */
+  /** After a failure this tests the disk, so that the state recovers without waiting for a click. */
   state(): SpoolState {
+    if (this.#brokenAtMs !== null && !this.#isResting()) this.#probe();
     return this.#brokenAtMs === null ? { status: "ok" } : { status: "down", code: this.#brokenCode };
   }
 
@@ -153,6 +160,10 @@ export class Spool {
   async close(): Promise<void> {
     while (this.#flushing) await this.#flushing;
     this.#sealOpen();
+    this.#unlock();
+  }
+
+  #unlock(): void {
     for (const lock of this.#claims) lock.release();
     this.#claims = [];
     this.#lock.release();
@@ -201,21 +212,37 @@ export class Spool {
   }
 
   #write(run: readonly Pending[]): AppendOutcome {
-    const { nowMs, log, write = writeSync } = this.#options;
-    const brokenForMs = this.#brokenAtMs === null ? null : nowMs() - this.#brokenAtMs;
-    if (brokenForMs !== null && brokenForMs >= 0 && brokenForMs < RETRY_DISK_MS) {
-      return { kind: "failed", code: "broken" };
-    }
+    const { write = writeSync } = this.#options;
+    if (this.#isResting()) return { kind: "failed", code: "broken" };
     try {
       const segment = this.#segmentFor(run[0]?.keepsCopy === true);
       segment.append(Buffer.from(run.map(({ line }) => line).join("")), run.length, write);
-      if (brokenForMs !== null) log({ event: "spool_works_again" });
-      this.#brokenAtMs = null;
+      this.#worked();
       this.#stats.spooled += run.length;
       return { kind: "appended", segment };
     } catch (error) {
       return this.#failed(error);
     }
+  }
+
+  #isResting(): boolean {
+    const brokenForMs = this.#brokenAtMs === null ? Infinity : this.#options.nowMs() - this.#brokenAtMs;
+    return brokenForMs >= 0 && brokenForMs < RETRY_DISK_MS;
+  }
+
+  #probe(): void {
+    const { folder, spoolId, write = writeSync } = this.#options;
+    try {
+      files.probe(join(folder, `${spoolId}.probe`), write);
+      this.#worked();
+    } catch (error) {
+      this.#failed(error);
+    }
+  }
+
+  #worked(): void {
+    if (this.#brokenAtMs !== null) this.#options.log({ event: "spool_works_again" });
+    this.#brokenAtMs = null;
   }
 
   async #synced(outcome: AppendOutcome): Promise<AppendOutcome> {

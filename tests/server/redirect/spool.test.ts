@@ -303,7 +303,7 @@ describe("a disk that refuses", () => {
     expect(await Promise.all(recording)).toEqual([false, false, false, false, false]);
   });
 
-  test("is what its state says, until a write works again", async () => {
+  test("is what its state says, until the disk works again, even without a click", async () => {
     let isFull = true;
     const spool = openSpool({ write: (...args) => (isFull ? full(...args) : writeSync(...args)) });
     expect(spool.state()).toEqual({ status: "ok" });
@@ -311,8 +311,8 @@ describe("a disk that refuses", () => {
     expect(spool.state()).toEqual({ status: "down", code: "ENOSPC" });
     isFull = false;
     await time.pass(1_000);
-    await spool.append(makeClick(), true);
     expect(spool.state()).toEqual({ status: "ok" });
+    expect(names(".probe")).toEqual([]);
   });
 });
 
