@@ -4,6 +4,7 @@
  *
  *   npm run chaos -- --kills 20 --seed 7
  */
+import { checkReplicaUrl } from "./backup/replica.ts";
 import { tableOf } from "./chaos/report.ts";
 import { runChaos } from "./chaos/run.ts";
 import { runCommand } from "./support/cli.mjs";
@@ -19,6 +20,10 @@ const OPTIONS = {
   },
   quiet: { type: "boolean", help: "do not log each kill" },
   "keep-data": { type: "boolean", help: "keep the data directory even if the run passes" },
+  "replica-url": {
+    type: "string",
+    help: "replicate to this empty replica, kill Litestream too, and check the replica",
+  },
   ...RESULT_OPTIONS,
 } as const;
 
@@ -34,6 +39,7 @@ await runCommand("chaos", USAGE, OPTIONS, async (options) => {
     kills: options.kills,
     seed: options.seed,
     keepsData: options["keep-data"],
+    replicaUrl: options["replica-url"] && checkReplicaUrl(options["replica-url"]),
     say: options.quiet ? () => undefined : (line) => console.log(line),
   });
   console.log(tableOf(result));

@@ -1,46 +1,90 @@
-// `npm run restore -- --from FOLDER`: puts a backup in the place of a data directory. The next start audits it.
+// `npm run restore`: puts a backup in the place of a data directory, or a replica in the place of its database.
+import { existsSync } from "node:fs";
 import { chmod, copyFile, mkdir, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { type Lock, lockOwner, takeLock } from "../lib/shared/file-lock.ts";
 import { PRIVATE_FILE_MODE, PRIVATE_FOLDER_MODE } from "../lib/shared/private-files.ts";
-import { checkBackup, type Manifest } from "./backup/files.ts";
+import { checkBackup, ENGINE_FILE } from "./backup/files.ts";
+import { checkReplicaUrl, describeReplica, downloadReplica } from "./backup/replica.ts";
+import { checkCopy } from "./backup/sources.ts";
+import { readEnvFile } from "./stack/env-file.ts";
 import { CliError, runCommand, usageError } from "./support/cli.mjs";
 import { beingCopied, errorCode, folderFault, isStack, openDataDir } from "./stack/data-dir.ts";
-import { contentsOf, draftIn, dropDraft, exchange } from "./backup/replace-data.ts";
+import { contentsOf, databaseFilesOf, draftIn, dropDraft, exchange } from "./backup/replace-data.ts";
 import { removedAfter } from "./support/interrupts.ts";
 import { RESTORED_AT_FILE } from "./backup/restored-at.ts";
 
 const OPTIONS = {
   from: { type: "string", help: "backup directory to restore" },
+  "replica-url": { type: "string", help: "Litestream replica to restore, instead of a backup" },
+  "env-file": { type: "string", help: "load variables, such as the replica's credentials, from this file" },
   "data-dir": { type: "string", default: ".holdfast", help: "data directory to restore into" },
   replace: { type: "boolean", help: "move existing data aside first" },
 } as const;
 
 const USAGE = `npm run restore -- --from FOLDER [options]: restores a backup into a data directory.
-Stop Holdfast first. Every file is verified against the manifest before any change. Replaced data is kept in a
+With --replica-url instead, it restores the database from a replica, and keeps the directory's secrets and spool.
+Stop Holdfast first. Everything is verified before any change. Replaced data is kept in a
 before-restore-… subdirectory. The next npm start audits the budgets and reports any repairs.`;
 
 await runCommand("restore", USAGE, OPTIONS, async (options) => {
-  if (options.from === undefined) throw usageError("--from is required: the backup directory to restore");
-  const from = resolve(options.from);
+  const { from, "replica-url": replicaUrl } = options;
+  if (from === undefined && replicaUrl === undefined)
+    throw usageError("--from is required: the backup directory to restore; or use --replica-url");
+  if (from !== undefined && replicaUrl !== undefined)
+    throw usageError("--from cannot be combined with --replica-url");
+  if (options["env-file"] !== undefined) Object.assign(process.env, readEnvFile(options["env-file"]));
   const dataDir = resolve(options["data-dir"]);
   // A large backup takes its time to be proven; who has to stop the stack first is told now.
   requireStopped(dataDir);
-  const manifest = await checkBackup(from);
+  const source =
+    from === undefined ? replicaSource(checkReplicaUrl(replicaUrl!)) : await backupSource(resolve(from));
   openDataDir(dataDir);
   const lock = lockDataDir(dataDir);
   try {
     const aside = `before-restore-${new Date().toISOString().replaceAll(":", "-")}`;
-    const wasEmpty = await putIn(dataDir, { from, manifest, aside, replaces: options.replace });
+    const wasEmpty = await putIn(dataDir, { source, aside, replaces: options.replace });
     if (!wasEmpty) console.log(`previous data: ${join(dataDir, aside)}`);
   } finally {
     lock.release();
   }
-  console.log(
-    `${dataDir}: restored the backup from ${manifest.madeAt}, ${manifest.files.length} files. The next start audits the budgets.`,
-  );
+  console.log(`${dataDir}: restored ${source.description}. The next start audits the budgets.`);
+  if (!existsSync(join(dataDir, "operator-key")))
+    console.log(`Copy operator-key and server-secret into ${dataDir}, or the next start creates new ones.`);
   return 0;
 });
+
+interface Source {
+  readonly description: string;
+  /** The names in a data directory that it replaces. */
+  readonly replacedIn: (dataDir: string) => string[];
+  readonly copyTo: (draft: string) => Promise<void>;
+}
+
+async function backupSource(from: string): Promise<Source> {
+  const { madeAt, files } = await checkBackup(from);
+  return {
+    description: `the backup from ${madeAt}, ${files.length} files`,
+    replacedIn: contentsOf,
+    async copyTo(draft) {
+      for (const { path } of files) await copyClosed(join(from, path), join(draft, path));
+    },
+  };
+}
+
+function replicaSource(url: string): Source {
+  const description = `the replica ${describeReplica(url)}`;
+  return {
+    description,
+    replacedIn: databaseFilesOf,
+    async copyTo(draft) {
+      await mkdir(draft, { mode: PRIVATE_FOLDER_MODE });
+      await downloadReplica(url, draft);
+      await chmod(join(draft, ENGINE_FILE), PRIVATE_FILE_MODE);
+      checkCopy(join(draft, ENGINE_FILE), description);
+    },
+  };
+}
 
 function requireStopped(dataDir: string): void {
   const owner = lockOwner(lockPath(dataDir));
@@ -62,16 +106,15 @@ function lockPath(dataDir: string): string {
 }
 
 interface Restoring {
-  readonly from: string;
-  readonly manifest: Manifest;
+  readonly source: Source;
   readonly aside: string;
   readonly replaces: boolean;
 }
 
 /** Returns whether the directory was empty. */
-async function putIn(dataDir: string, { from, manifest, aside, replaces }: Restoring): Promise<boolean> {
+async function putIn(dataDir: string, { source, aside, replaces }: Restoring): Promise<boolean> {
   const isEmpty = (): boolean => {
-    const empty = contentsOf(dataDir).length === 0;
+    const empty = source.replacedIn(dataDir).length === 0;
     if (empty || replaces) return empty;
     throw new CliError(
       `${dataDir} is not empty; choose another --data-dir, or use --replace to move its contents aside`,
@@ -82,14 +125,14 @@ async function putIn(dataDir: string, { from, manifest, aside, replaces }: Resto
   dropDraft(dataDir);
   return await removedAfter(draft, async () => {
     try {
-      for (const { path } of manifest.files) await copyClosed(join(from, path), join(draft, path));
+      await source.copyTo(draft);
       await writeFile(join(draft, RESTORED_AT_FILE), `${new Date().toISOString()}\n`, {
         mode: PRIVATE_FILE_MODE,
         flush: true,
       });
       // Copying took its time, and not everybody asks for the lock.
       const wasEmpty = isEmpty();
-      exchange(dataDir, aside);
+      exchange(dataDir, aside, source.replacedIn(dataDir));
       return wasEmpty;
     } catch (cause) {
       if (errorCode(cause) === undefined) throw cause;

@@ -4,6 +4,7 @@ import { resolve } from "node:path";
 import { type Parsed, runCommand, usageError } from "./support/cli.mjs";
 import { readEnvFile, unknownVariableWarnings } from "./stack/env-file.ts";
 import { isPrebuilt } from "./build/stamp.ts";
+import { checkReplicaUrl } from "./backup/replica.ts";
 import { devEnvironment } from "./stack/convex-dev.ts";
 import { hasTenant } from "./stack/kinde.ts";
 import { watchNpmParent } from "./stack/npm-parent.ts";
@@ -38,6 +39,10 @@ const OPTIONS = {
   },
   offline: { type: "boolean", help: "make no outgoing connections; for inspecting a copy of the data" },
   "data-dir": { type: "string", default: ".holdfast", help: "directory for data and secrets" },
+  "replica-url": {
+    type: "string",
+    help: "replicate the database continuously with Litestream, for example to s3://bucket/path",
+  },
   "env-file": { type: "string", help: "load variables from this file; they override the environment" },
   "test-clock": { type: "boolean", help: "use a clock that `npm run clock` can advance; for test data only" },
   "spool-fsync": {
@@ -104,6 +109,11 @@ function supervisorOptions(options: Parsed<typeof OPTIONS>): SupervisorOptions {
   if (options.offline && convexUrl !== null) {
     throw usageError("--offline cannot stop a Convex deployment from sending; unset CONVEX_URL");
   }
+  const replicaUrl = options["replica-url"] === undefined ? null : checkReplicaUrl(options["replica-url"]);
+  if (replicaUrl !== null && options.offline)
+    throw usageError("--offline cannot be combined with --replica-url");
+  if (replicaUrl !== null && convexUrl !== null)
+    throw usageError("--replica-url requires the embedded engine; unset CONVEX_URL");
   return {
     root: ROOT,
     dataDir: resolve(options["data-dir"]),
@@ -119,6 +129,7 @@ function supervisorOptions(options: Parsed<typeof OPTIONS>): SupervisorOptions {
     standalone: options.standalone,
     offline: options.offline,
     convexUrl,
+    replicaUrl,
   };
 }
 

@@ -46,6 +46,13 @@ groups:
         annotations:
           summary: Clicks cannot be spooled, so redirects depend on the database. Check the data disk.
 
+      - alert: HoldfastReplicaLag
+        expr: holdfast_replica_lag_seconds > 60
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: The replica is over a minute behind, and a disk failure would lose those writes. See Litestream's log.
+
       - alert: HoldfastRestarting
         expr: increase(holdfast_process_restarts_total[30m]) > 2
         labels: { severity: warning }

@@ -28,37 +28,75 @@ const CACHE_KIB = 128 * 1024;
 /** Files up to this size are checked page by page at start (a second or two at most). */
 const CHECK_BYTES_MAX = 256 * 1024 * 1024;
 /** Pages the log holds before they are moved into the file: 16 MiB. */
-const CHECKPOINT_PAGES = 4_000;
+export const CHECKPOINT_PAGES = 4_000;
+/** How long loading a schema waits for Litestream's write lock. Transactions wait without blocking the thread. */
+const SHARED_WAIT_MS = 15_000;
 
-/** Opens the file exclusively and passes it to `use`. If either step fails, the file is closed again. */
-export function openFile<T>(
-  file: string,
-  options: { pagesMax?: number },
-  use: (db: Database.Database) => T,
-): T {
+export interface OpenOptions {
+  /** Refuses to grow past this many pages of 4 KiB (a full disk in miniature). */
+  readonly pagesMax?: number | undefined;
+  /** Lets Litestream open the file too. The caller takes `lockWriter` first, and sees to checkpoints. */
+  readonly isShared?: boolean;
+}
+
+/** Opens the file and passes it to `use`. If either step fails, the file is closed again. */
+export function openFile<T>(file: string, options: OpenOptions, use: (db: Database.Database) => T): T {
   let db: Database.Database | null = null;
   try {
     if (isNewDatabase(file)) createFile(file);
     else checkFile(file, "start");
     closeDatabaseToOthers(file);
     db = new Database(file, { timeout: 0, fileMustExist: true });
-    db.pragma("locking_mode = EXCLUSIVE");
+    if (options.isShared) db.pragma(`busy_timeout = ${SHARED_WAIT_MS}`);
+    else db.pragma("locking_mode = EXCLUSIVE");
     db.pragma("journal_mode = WAL");
     makeCheckpointsDurable(db);
     db.pragma(`cache_size = -${CACHE_KIB}`);
     db.pragma("temp_store = MEMORY");
-    db.pragma(`wal_autocheckpoint = ${CHECKPOINT_PAGES}`);
+    db.pragma(`wal_autocheckpoint = ${options.isShared ? 0 : CHECKPOINT_PAGES}`);
     // Taking the write lock now makes a second opener fail at once instead of at its first write.
     db.exec("BEGIN IMMEDIATE; COMMIT");
     if (db.pragma("user_version", { simple: true }) !== FORMAT_VERSION)
       db.exec(`BEGIN; ${PACKS_TABLE}; PRAGMA user_version = ${FORMAT_VERSION}; COMMIT`);
     // After a crash or a failed flush, the log can hold commits that are only in the page cache. They reach the disk here,
     // before anything reads them. So does a new format version, which an older release reads from the file's header.
-    db.pragma("wal_checkpoint(TRUNCATE)");
+    // A running Litestream can prevent this, so `Storage` flushes a shared log as well.
+    withoutWaiting(db, (open) => open.pragma("wal_checkpoint(TRUNCATE)"));
     if (options.pagesMax !== undefined) db.pragma(`max_page_count = ${options.pagesMax}`);
     return use(db);
   } catch (error) {
     db?.close();
+    throw describe(error, file);
+  }
+}
+
+/** Runs `work` so that a lock held by another process gives SQLITE_BUSY at once. */
+export function withoutWaiting(db: Database.Database, work: (db: Database.Database) => unknown): void {
+  db.exec("PRAGMA busy_timeout = 0");
+  try {
+    work(db);
+  } finally {
+    db.exec(`PRAGMA busy_timeout = ${SHARED_WAIT_MS}`);
+  }
+}
+
+/** Opens a read transaction. Until it ends, `db` sees one state, and nobody can overwrite the log. */
+export function beginSnapshot(db: Database.Database): Database.Database {
+  return db.exec("BEGIN; SELECT count(*) FROM meta");
+}
+
+/**
+ * Keeps a second engine away from a shared database, until the result is closed or the process ends. The lock is the
+ * operating system's, on an empty SQLite file. An engine that opens the database exclusively is stopped by SQLite itself.
+ */
+export function lockWriter(file: string): Database.Database {
+  let lock: Database.Database | null = null;
+  try {
+    lock = new Database(`${file}-lock`, { timeout: 0 });
+    closeDatabaseToOthers(`${file}-lock`);
+    return lock.exec("PRAGMA journal_mode = MEMORY; BEGIN EXCLUSIVE");
+  } catch (error) {
+    lock?.close();
     throw describe(error, file);
   }
 }

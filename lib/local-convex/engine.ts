@@ -16,6 +16,7 @@ import { nextTurn, sleep, systemHost, type EngineHost } from "./host.ts";
 import { loadModules, type LoadedModules, type SchemaExport } from "./modules.ts";
 import { QueryCache } from "./query-cache.ts";
 import { seededRandom } from "./random.ts";
+import { ReplicatedLog } from "./replicated-log.ts";
 import { Runtime, type CallResult, type ReportSink } from "./runtime.ts";
 import { sandboxGlobals } from "./sandbox.ts";
 import { JOBS_TABLE } from "./scheduled-jobs.ts";
@@ -52,6 +53,8 @@ export interface EngineOptions {
   handlerStuckMs?: number;
   /** Refuses to grow the file past this many pages of 4 KiB. */
   pagesMax?: number;
+  /** Shares the file with the Litestream that listens, or will listen, on this control socket. */
+  litestreamSocket?: string;
   onReport?: ReportSink;
   /** Called once when the database can no longer be written. */
   onFatal?: (error: Error) => void;
@@ -72,15 +75,15 @@ export class Engine {
   private constructor(
     readonly runtime: Runtime,
     private readonly options: EngineOptions,
+    private readonly replicatedLog: ReplicatedLog | null,
   ) {}
 
   static async create(options: EngineOptions): Promise<Engine> {
     const { clock = systemClock, host = systemHost } = options;
-    const storage = Storage.open(
-      options.dataFile,
-      options.pagesMax === undefined ? {} : { pagesMax: options.pagesMax },
-    );
+    const { dataFile: file, pagesMax, litestreamSocket: socket } = options;
+    const storage = Storage.open(file, { pagesMax, isShared: socket !== undefined });
     let runtime: Runtime | null = null;
+    let replicatedLog: ReplicatedLog | null = null;
     try {
       const catalog = new Catalog(storage);
       const random = seededRandom(options.seed ?? (Math.random() * 2 ** 32) >>> 0);
@@ -115,7 +118,16 @@ export class Engine {
         options,
         new InternalIds(storage, catalog.tableNumbers, random),
       );
-      const engine = new Engine(runtime, options);
+      const { executor } = runtime;
+      if (socket !== undefined) {
+        replicatedLog = new ReplicatedLog({
+          file,
+          socket,
+          whilePaused: (work) => executor.exclusive(work),
+          onFailure: (cause) => executor.readFailed(storage.explain(cause)),
+        });
+      }
+      const engine = new Engine(runtime, options, replicatedLog);
       await engine.load();
       await runtime.scheduler.start();
       await runtime.crons.start();
@@ -123,6 +135,7 @@ export class Engine {
     } catch (error) {
       runtime?.timers.stop();
       runtime?.stuck.stop();
+      await replicatedLog?.close();
       storage.close();
       throw error;
     }
@@ -266,6 +279,7 @@ export class Engine {
     this.startNothing();
     runtime.timers.stop();
     await runtime.executor.close();
+    await this.replicatedLog?.close();
     runtime.stuck.stop();
     runtime.storage.close();
   }

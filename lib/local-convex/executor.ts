@@ -24,6 +24,8 @@ export const CALL_RETRIES_MAX = 4;
  * be long ago: such a one runs again, so that no row appears among those that are older than a minute and were read.
  */
 const AGE_MS_MAX = 30_000;
+/** Litestream holds the write lock for a few milliseconds. */
+const LOCK_RETRY_MS = 1;
 const BACKOFF_FIRST_MS = 100;
 const BACKOFF_MAX_MS = 2_000;
 
@@ -174,20 +176,24 @@ export class Executor {
     this.failed ??= new RequestError(503, "ShuttingDown", "The engine is shutting down.");
   }
 
-  /** A read found the database damaged or unreadable: the same end as a failed write. */
+  /** A read or a checkpoint found the database damaged or unreadable: the same end as a failed write. */
   readFailed(error: Error): void {
     this.fail(error);
   }
 
   private lastConflict = "";
 
-  private begin(): Transaction {
+  private openGroup(): boolean {
     if (this.failed !== null) throw this.failed;
     try {
-      this.groups.open();
+      return this.groups.open();
     } catch (error) {
       throw this.fail(this.options.storage.explain(error));
     }
+  }
+
+  private begin(): Transaction {
+    this.openGroup();
     const tx = this.options.beginTransaction();
     this.log.begin(tx);
     return tx;
@@ -218,6 +224,7 @@ export class Executor {
     const tx = this.begin();
     try {
       const value = await work(tx);
+      while (tx.hasWrites && !this.openGroup()) await sleep(this.options.host, LOCK_RETRY_MS);
       tx.validate();
       const isTooOld = tx.hasWrites && this.options.nowMs() - tx.nowMs > AGE_MS_MAX;
       if (isTooOld || this.options.injectConflict?.() === true) {
@@ -247,9 +254,8 @@ export class Executor {
   /** Adds the writes to the open group. */
   private commit(tx: Transaction): void {
     const { storage, nowMs } = this.options;
-    if (this.failed !== null) throw this.failed;
     try {
-      this.groups.openForWrite();
+      this.groups.markWritten();
       const written = tx.apply();
       const wallTs = BigInt(Math.floor(nowMs() * 1_000)) * 1_000n;
       this.lastTs = wallTs > this.lastTs ? wallTs : this.lastTs + 1n;

@@ -56,19 +56,19 @@ export class GroupCommit {
 
   /**
    * Reads open a group too: outside a SQLite transaction, each would take and release the lock, which costs several times
-   * the read.
+   * the read. Returns false while Litestream holds the write lock: reads can go ahead, and writes must wait.
    */
-  open(): void {
-    if (this.filling !== null) return;
+  open(): boolean {
+    if (this.filling !== null) return true;
     const { host, storage } = this.options;
-    storage.begin();
+    if (!storage.tryBegin()) return false;
     this.filling = new Group(host.elapsedMs());
     if (this.flushing === null) this.commitSoon();
+    return true;
   }
 
-  /** Call before writing to storage. */
-  openForWrite(): void {
-    this.open();
+  /** Call before writing to storage, in the same turn as a successful `open`. */
+  markWritten(): void {
     this.filling!.hasWrites = true;
   }
 

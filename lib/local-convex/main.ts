@@ -36,6 +36,7 @@ function readOptions() {
       functions: { type: "string", default: "convex" },
       "test-clock": { type: "string" },
       "pages-max": { type: "string" },
+      "litestream-socket": { type: "string" },
       "exit-with-parent": { type: "boolean", default: false },
       "stuck-ms": { type: "string", default: String(STUCK_MS) },
       watch: { type: "boolean", default: false },
@@ -73,6 +74,7 @@ async function main(): Promise<void> {
     env: { ...env, CONVEX_CLOUD_URL: url, CONVEX_SITE_URL: siteUrl },
     ...(options["test-clock"] === undefined ? {} : { clock: fileClock(options["test-clock"]) }),
     ...(options["pages-max"] === undefined ? {} : { pagesMax: Number(options["pages-max"]) }),
+    litestreamSocket: options["litestream-socket"],
     onReport: (source, text) => writeSync(2, `${source}: ${text}\n`),
     // The callers of the failed batch get their answer first.
     onFatal: (error) => setTimeout(() => end(`${error.message} Stopping.`), 100),

@@ -6,11 +6,19 @@
  *
  * Not responsible for: what a document means, transactions of user functions, schema.
  */
-import { chmodSync, closeSync, openSync, realpathSync, renameSync, rmSync } from "node:fs";
+import { chmodSync, closeSync, fdatasyncSync, openSync, realpathSync, renameSync, rmSync } from "node:fs";
 import { open } from "node:fs/promises";
-import type Database from "better-sqlite3";
+import Database from "better-sqlite3";
 import { must } from "../shared/assert.ts";
-import { describe, describeFlush, openFile } from "./database-file.ts";
+import {
+  beginSnapshot,
+  describe,
+  describeFlush,
+  lockWriter,
+  openFile,
+  type OpenOptions,
+  withoutWaiting,
+} from "./database-file.ts";
 import { StorageError } from "./errors.ts";
 import { FlushRecord } from "./flush-record.ts";
 import type { EngineHost } from "./host.ts";
@@ -62,23 +70,31 @@ export class Storage {
   private constructor(
     db: Database.Database,
     readonly file: string,
+    /** Null unless the file is shared with Litestream. */
+    private readonly writerLock: Database.Database | null,
   ) {
     this.db = db;
-    this.statements = prepare(db);
+    this.statements = prepare(db, writerLock !== null);
     this.trees = new Trees(db);
     this.packs = new Packs(db);
     // SQLite puts the log beside the target of a symbolic link.
     this.logDescriptor = openSync(`${realpathSync(file)}-wal`, "r+");
+    if (writerLock !== null) fdatasyncSync(this.logDescriptor);
     this.flushRecord = new FlushRecord(file);
   }
 
   /**
    * Opens or creates the database file.
-   * @param pagesMax refuses to grow past this many pages of 4 KiB (a full disk in miniature)
    * @throws StorageError when the file is foreign, damaged, lost, of another version or in use
    */
-  static open(file: string, options: { pagesMax?: number } = {}): Storage {
-    return openFile(file, options, (db) => new Storage(db, file));
+  static open(file: string, options: OpenOptions = {}): Storage {
+    const writerLock = options.isShared ? lockWriter(file) : null;
+    try {
+      return openFile(file, options, (db) => new Storage(db, file, writerLock));
+    } catch (error) {
+      writerLock?.close();
+      throw error;
+    }
   }
 
   /** Told when a read finds the file damaged or unreadable; the read itself throws the same error. */
@@ -216,6 +232,18 @@ export class Storage {
     this.statements.begin.run();
   }
 
+  /** False while Litestream holds the write lock. */
+  tryBegin(): boolean {
+    try {
+      if (this.writerLock === null) this.begin();
+      else withoutWaiting(this.db, () => this.begin());
+      return true;
+    } catch (error) {
+      if (error instanceof Database.SqliteError && error.code.startsWith("SQLITE_BUSY")) return false;
+      throw error;
+    }
+  }
+
   /** Writes everything since `begin` to the log. It survives a crash of this process, and a power loss after `flush`. */
   commit(): void {
     try {
@@ -250,7 +278,8 @@ export class Storage {
    * Copies the database into a new file while it is read and written: what is committed meanwhile is in the copy too.
    * There is a step in each turn of the event loop, and `onStep` is called after it; one that met an open transaction
    * (`isInTheWay`) has copied nothing, and the first may not meet one. Whoever asked looks at it with `checkFile`: that
-   * takes longer than anybody here should wait.
+   * takes longer than anybody here should wait. A shared file is copied as it is now, through a connection of its own,
+   * because each write by Litestream would start the copy again.
    * @param flushed resolves when the commits in the copy are on disk in the original too; only then does `file` appear
    * @throws StorageError when the copy cannot be written; nothing is left of it then
    */
@@ -262,11 +291,13 @@ export class Storage {
     const draft = `${file}.part`;
     let unflushedPages = 0;
     let isFlushing = false;
+    let source = this.db;
     try {
-      await this.db.backup(draft, {
+      if (this.writerLock !== null) source = beginSnapshot(new Database(this.file, { readonly: true }));
+      await source.backup(draft, {
         progress: () => {
           if (isFlushing) return 0;
-          onStep(this.db.inTransaction);
+          onStep(source === this.db && this.db.inTransaction);
           unflushedPages += COPY_PAGES;
           if (unflushedPages <= UNFLUSHED_PAGES_MAX) return COPY_PAGES;
           unflushedPages = 0;
@@ -281,6 +312,7 @@ export class Storage {
     } catch (error) {
       throw describe(error, draft);
     } finally {
+      if (source !== this.db) source.close();
       for (const suffix of ["", "-journal", "-wal", "-shm"]) rmSync(`${draft}${suffix}`, { force: true });
     }
   }
@@ -293,6 +325,7 @@ export class Storage {
   close(): void {
     this.cache.clear();
     this.db.close();
+    this.writerLock?.close();
     if (this.logDescriptor === null) return;
     closeSync(this.logDescriptor);
     this.flushRecord.close();
@@ -330,11 +363,12 @@ export class Storage {
   }
 }
 
-function prepare(db: Database.Database) {
+function prepare(db: Database.Database, isShared: boolean) {
   return {
     getMeta: db.prepare("SELECT value FROM meta WHERE name = ?").raw(),
     setMeta: db.prepare("INSERT OR REPLACE INTO meta (name, value) VALUES (?, ?)"),
-    begin: db.prepare("BEGIN"),
+    // A transaction that has read cannot write once Litestream has written.
+    begin: db.prepare(isShared ? "BEGIN IMMEDIATE" : "BEGIN"),
     commit: db.prepare("COMMIT"),
     rollback: db.prepare("ROLLBACK"),
   };

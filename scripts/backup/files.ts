@@ -9,6 +9,8 @@ import { CliError } from "../support/cli.mjs";
 export const ENGINE_FILE = "convex.sqlite";
 export const EMULATOR_FILE = "kinde.sqlite";
 export const SPOOL_FOLDER = "spool";
+/** Litestream's configuration and its position in the replica. */
+export const REPLICA_FOLDER = "litestream";
 export const MANIFEST = "manifest.json";
 
 /** Copied as they are: nobody changes them while the stack runs, or a reader finds the old or the new one whole. */

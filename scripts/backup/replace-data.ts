@@ -3,10 +3,13 @@
 import { existsSync, mkdirSync, readdirSync, renameSync, rmdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { PRIVATE_FOLDER_MODE } from "../../lib/shared/private-files.ts";
+import { ENGINE_FILE } from "./files.ts";
 
 const DRAFT = "restore.part";
 /** Out first and in last: while it is missing beside a draft, the exchange is not done. */
 const LAST = "server-secret";
+/** All that a replica replaces. */
+const DATABASE = /^(?:convex\.(?:sqlite.*|flushed)|litestream|restored-at)$/;
 /** What is no part of an installation: locks, what tries them, earlier contents, and what a file system keeps for itself. */
 const STAYS =
   /^(?:(?:supervisor|build)\.lock(?:\..+)?|write-test\..+|restore\.part|before-restore-.+|lost\+found)$/;
@@ -17,6 +20,9 @@ export const draftIn = (dataDir: string): string => join(dataDir, DRAFT);
 /** The names of what a data directory holds. */
 export const contentsOf = (dataDir: string): string[] =>
   readdirSync(dataDir).filter((name) => !STAYS.test(name));
+
+export const databaseFilesOf = (dataDir: string): string[] =>
+  readdirSync(dataDir).filter((name) => DATABASE.test(name));
 
 /** Whether a process was killed, or the power went, while the contents were exchanged. */
 export const isHalfExchanged = (dataDir: string): boolean =>
@@ -30,9 +36,9 @@ export function dropDraft(dataDir: string): boolean {
   return isThere;
 }
 
-/** Moves the contents into the folder `aside` of the directory, and the draft into their place: all of it, or nothing. */
-export function exchange(dataDir: string, aside: string): void {
-  const old = contentsOf(dataDir).toSorted(lastToEnd).toReversed();
+/** Moves `replaced` into the folder `aside` of the directory, and the draft into its place: all of it, or nothing. */
+export function exchange(dataDir: string, aside: string, replaced = contentsOf(dataDir)): void {
+  const old = replaced.toSorted(lastToEnd).toReversed();
   const fresh = readdirSync(draftIn(dataDir)).toSorted(lastToEnd);
   const asidePath = join(dataDir, aside);
   if (old.length > 0) mkdirSync(asidePath, { mode: PRIVATE_FOLDER_MODE });
@@ -47,7 +53,9 @@ export function exchange(dataDir: string, aside: string): void {
   }
 }
 
-const lastToEnd = (a: string, b: string): number => Number(a === LAST) - Number(b === LAST);
+/** Then the database, so that it is never in place without its log or the time of its restore. */
+const rank = (name: string): number => [ENGINE_FILE, LAST].indexOf(name);
+const lastToEnd = (a: string, b: string): number => rank(a) - rank(b);
 
 type Move = readonly [from: string, to: string];
 

@@ -50,7 +50,7 @@ function checking(dataDir: string, sources: Sources): Sources {
 }
 
 /** Reads every page, whatever the size. Throws CliError, which calls the database that was copied `source`. */
-function checkCopy(file: string, source: string): void {
+export function checkCopy(file: string, source: string): void {
   try {
     checkFile(file, "copy");
   } catch (cause) {

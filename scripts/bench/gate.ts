@@ -7,7 +7,8 @@ import { assert } from "../../lib/shared/assert.ts";
 import { rounded } from "../support/statistics.mjs";
 import { join } from "node:path";
 import { readOperatorKey } from "../support/api-client.mjs";
-import { type Parsed, runCommand } from "../support/cli.mjs";
+import { type Parsed, runCommand, usageError } from "../support/cli.mjs";
+import { withServers } from "../stack/servers.ts";
 import { RESULT_OPTIONS } from "../support/results.ts";
 import { openEngine, withTempFolder } from "../support/temp/engine.ts";
 import { startTempStack } from "../support/temp/stack.ts";
@@ -37,10 +38,15 @@ const OPTIONS = {
   },
   "operator-key": { type: "string", help: "with --url: the server's operator key" },
   "skip-http": { type: "boolean", help: "measure only the engine, in this process" },
+  "replica-url": {
+    type: "string",
+    help: "compare a server that replicates to this empty replica with one that does not",
+  },
   ...RESULT_OPTIONS,
 } as const;
 
 type Options = Parsed<typeof OPTIONS>;
+type Callers = Awaited<ReturnType<typeof createCallers>>;
 
 const ACCOUNTS = 200;
 const ARRIVALS_PER_SECOND = 200;
@@ -48,9 +54,13 @@ const ARRIVALS_PER_SECOND = 200;
 const USAGE = "npm run bench:gate -- [options]: compares the gate with one on PostgreSQL";
 
 await runCommand("bench:gate", USAGE, OPTIONS, async (options) => {
-  const figures = await withTempFolder((folder) =>
-    options["skip-http"] ? benchEngine(folder, options) : benchHttp(folder, options),
-  );
+  const replicaUrl = options["replica-url"];
+  if (replicaUrl !== undefined && (options["skip-http"] || options.url !== undefined))
+    throw usageError("--replica-url cannot be combined with --skip-http or --url");
+  const figures = await withTempFolder((folder) => {
+    if (replicaUrl !== undefined) return benchReplication(folder, replicaUrl, options.rounds);
+    return options["skip-http"] ? benchEngine(folder, options) : benchHttp(folder, options);
+  });
   reportBench("gate", figures, options);
   return 0;
 });
@@ -76,7 +86,10 @@ async function benchHttp(folder: string, options: Options): Promise<object> {
       stack?.operatorKey ??
       readOperatorKey({ operatorKey: options["operator-key"], dataDir: options["data-dir"] });
     const callers = await createCallers(url, key, ACCOUNTS);
-    const jobs = await withBaseline((baseline) => compareJobs(callers, baseline, options.rounds));
+    const jobs = await withBaseline((accounts) => {
+      const baseline = accounts && { postgres: { accounts, customers: accounts } };
+      return compareJobs({ holdfast: callers, ...baseline }, options.rounds);
+    });
     return {
       ...jobs,
       "recorded/s, one account": await compareRecording(url, callers.customers[0]!, options.rounds),
@@ -84,6 +97,17 @@ async function benchHttp(folder: string, options: Options): Promise<object> {
   } finally {
     await stack?.stop();
   }
+}
+
+function benchReplication(folder: string, replicaUrl: string, rounds: number): Promise<object> {
+  return withServers(async (started) => {
+    const open = async (name: string, ...more: string[]): Promise<Callers> => {
+      const stack = await started(startTempStack(join(folder, name), { more: ["--api-only", ...more] }));
+      return await createCallers(stack.url, stack.operatorKey, ACCOUNTS);
+    };
+    const replicated = await open("replicated", "--replica-url", replicaUrl);
+    return await compareJobs({ replicated, plain: await open("plain") }, rounds);
+  });
 }
 
 function withBaseline(work: (baseline: Send[] | null) => Promise<object>): Promise<object> {
@@ -101,29 +125,28 @@ function withBaseline(work: (baseline: Send[] | null) => Promise<object>): Promi
   });
 }
 
-async function compareJobs(
-  { accounts, customers }: { accounts: Send[]; customers: Send[] },
-  baseline: Send[] | null,
-  rounds: number,
-): Promise<object> {
-  const compare = async (callers: Send[], measure: (callers: Send[]) => Promise<number>): Promise<object> => {
-    const holdfast = (): Promise<number> => measure(callers);
+/** The ratio is that of the first side to the second. */
+async function compareJobs(sides: Record<string, Callers>, rounds: number): Promise<object> {
+  const compare = async (measure: (callers: Callers) => Promise<number>): Promise<object> => {
+    const measures = Object.fromEntries(
+      Object.entries(sides).map(([name, side]) => [name, () => measure(side)]),
+    );
     // The first round of each side warms it up.
-    await holdfast();
-    if (baseline === null) return await inRounds(rounds, { holdfast });
-    const postgres = (): Promise<number> => measure(baseline.slice(0, callers.length));
-    await postgres();
-    const medians = await inRounds(rounds, { holdfast, postgres });
-    return { ...medians, ratio: rounded(medians.holdfast / medians.postgres) };
+    await inRounds(1, measures);
+    const medians = await inRounds(rounds, measures);
+    const [first = 0, second] = Object.values(medians);
+    return second === undefined ? medians : { ...medians, ratio: rounded(first / second) };
   };
   const rate = (callers: Send[]): Promise<number> => throughput(AT_A_TIME, () => lifeCycle(callers));
   return {
-    "life cycles/s, one account": await compare(accounts.slice(0, 1), rate),
-    [`life cycles/s, ${ACCOUNTS} accounts`]: await compare(accounts, rate),
-    [`life cycles/s, one service key, ${ACCOUNTS} customers`]: await compare(customers, rate),
-    "lone admission, median ms": await compare(customers, loneLatencyMs),
-    [`admission at ${ARRIVALS_PER_SECOND} jobs/s, p99 ms`]: await compare(customers, (callers) =>
-      p99LatencyMs(callers, ARRIVALS_PER_SECOND),
+    "life cycles/s, one account": await compare(({ accounts }) => rate(accounts.slice(0, 1))),
+    [`life cycles/s, ${ACCOUNTS} accounts`]: await compare(({ accounts }) => rate(accounts)),
+    [`life cycles/s, one service key, ${ACCOUNTS} customers`]: await compare(({ customers }) =>
+      rate(customers),
+    ),
+    "lone admission, median ms": await compare(({ customers }) => loneLatencyMs(customers)),
+    [`admission at ${ARRIVALS_PER_SECOND} jobs/s, p99 ms`]: await compare(({ customers }) =>
+      p99LatencyMs(customers, ARRIVALS_PER_SECOND),
     ),
   };
 }

@@ -2,18 +2,19 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Chance } from "../../lib/simulator/chance.ts";
 import { CliError } from "../support/cli.mjs";
-import { type ChaosStack, PARTS, type PartName } from "./stack.ts";
+import type { ChaosStack, PartName } from "./stack.ts";
 
 /** How often each kind of kill comes. */
 const WEIGHTS = { engine: 4, web: 4, emulator: 2, "engine and web": 1, everything: 2, worker: 3 } as const;
-type Aim = keyof typeof WEIGHTS;
+const REPLICATED_WEIGHTS = { ...WEIGHTS, litestream: 4 } as const;
+type Aim = keyof typeof REPLICATED_WEIGHTS;
 
-const VICTIMS: Readonly<Record<Exclude<Aim, "worker">, readonly PartName[]>> = {
+const VICTIMS: Readonly<Record<Exclude<Aim, "worker" | "everything">, readonly PartName[]>> = {
   engine: ["engine"],
   web: ["web"],
   emulator: ["emulator"],
   "engine and web": ["engine", "web"],
-  everything: PARTS,
+  litestream: ["litestream"],
 };
 
 /** How often what was killed is killed once more while it comes up. */
@@ -51,12 +52,14 @@ export async function killAndRestart(options: KillerOptions): Promise<readonly K
   while (done.length < kills) {
     await sleep(chance.between(BEFORE_KILL_MS.first, BEFORE_KILL_MS.last));
     requireAlive(stack);
-    const aim = chance.weighted(WEIGHTS);
+    const aim = stack.names.includes("litestream")
+      ? chance.weighted(REPLICATED_WEIGHTS)
+      : chance.weighted(WEIGHTS);
     if (aim === "worker") {
       if (killWorker(chance)) note(aim, 1);
       continue;
     }
-    const victims = VICTIMS[aim];
+    const victims = aim === "everything" ? stack.names : VICTIMS[aim];
     await stack.kill(victims);
     note(aim, victims.length);
     await stack.respawned(victims);

@@ -31,6 +31,7 @@ export async function withStack<Result>(
   try {
     stack.start(PARTS);
     await stack.ready(PARTS);
+    if (options.replicaUrl !== undefined) stack.start(["litestream"]);
     const result = await work(stack);
     isKept = keepsData(result);
     return result;

@@ -6,6 +6,7 @@ import { Chance } from "../../lib/simulator/chance.ts";
 import type { Load } from "./client.ts";
 import { followLinks } from "./clicks.ts";
 import { compare } from "./compare.ts";
+import { compareReplica } from "./compare-replica.ts";
 import { makeEvents } from "./events.ts";
 import { runJobs } from "./jobs.ts";
 import { emptyJournal } from "./journal.ts";
@@ -30,12 +31,14 @@ export interface ChaosOptions {
   readonly seed: number;
   /** Leaves the data folder when nothing is wrong, too. */
   readonly keepsData: boolean;
+  /** An empty replica. Litestream is then killed too, and in the end the replica must equal the database. */
+  readonly replicaUrl?: string;
   /** A line for the person who watches. */
   readonly say: (line: string) => void;
 }
 
 /** Throws CliError when the stack does not start, does not start again, or a part of it ends by itself. */
-export function runChaos({ kills, seed, keepsData, say }: ChaosOptions): Promise<ChaosResult> {
+export function runChaos({ kills, seed, keepsData, replicaUrl, say }: ChaosOptions): Promise<ChaosResult> {
   const isKept = ({ findings }: Pick<ChaosResult, "findings">): boolean => keepsData || findings.length > 0;
   const run = async (stack: ChaosStack): Promise<ChaosResult> => {
     const { dataDir } = stack;
@@ -47,7 +50,10 @@ export function runChaos({ kills, seed, keepsData, say }: ChaosOptions): Promise
     const seconds = (performance.now() - startedMs) / 1_000;
     await stack.stop();
     const remains = readRemains(dataDir);
-    const findings = compare(journal, remains, lastWords);
+    const findings = [
+      ...compare(journal, remains, lastWords),
+      ...(replicaUrl === undefined ? [] : await compareReplica(dataDir, replicaUrl)),
+    ];
     if (isKept({ findings }))
       writeFileSync(join(dataDir, "journal.json"), JSON.stringify(journal, journalValue, 2));
     return {
@@ -61,7 +67,7 @@ export function runChaos({ kills, seed, keepsData, say }: ChaosOptions): Promise
       findings,
     };
   };
-  return withStack("chaos", {}, run, isKept);
+  return withStack("chaos", { replicaUrl }, run, isKept);
 }
 
 /** The load and the kills, until the kills are done and the load has ended what it began. */

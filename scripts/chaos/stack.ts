@@ -5,11 +5,12 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type ChildExit, type ChildSpec, signalGroup } from "../stack/children.ts";
 import { keepRunning } from "../stack/restart.ts";
+import { prepareReplica, type Replica } from "../backup/replica.ts";
 import { planKinde } from "../stack/kinde.ts";
 import { ROOT } from "../support/root.ts";
 import { openDataDir } from "../stack/data-dir.ts";
 import { openSecrets, type Secrets } from "../stack/secrets.ts";
-import { emulatorSpec, engineSpec, webSpec } from "../stack/processes.ts";
+import { emulatorSpec, engineSpec, litestreamSpec, webSpec } from "../stack/processes.ts";
 import { freePorts, type Ports } from "../support/temp/stack.ts";
 import { prepareClock } from "../stack/test-clock.ts";
 import { waitHealthy } from "../stack/wait-healthy.ts";
@@ -22,7 +23,7 @@ const STOP_GRACE_MS = 15_000;
 /** Real time per time that webhooks wait for their next attempt: 5 s, 30 s, 2 min become 50 ms, 300 ms, 1.2 s. */
 const WEBHOOK_TIME_SCALE = "0.01";
 
-export type PartName = "engine" | "web" | "emulator";
+export type PartName = "engine" | "web" | "emulator" | "litestream";
 export const PARTS: readonly PartName[] = ["emulator", "engine", "web"];
 
 interface Part {
@@ -35,6 +36,8 @@ interface Part {
 export interface StackOptions {
   /** Runs on a clock that `Pace` can move. */
   readonly hasTestClock?: boolean;
+  /** Replicates the database to this empty replica. */
+  readonly replicaUrl?: string;
   /** Added to the environment of every process. */
   readonly env?: Readonly<Record<string, string>>;
 }
@@ -46,6 +49,8 @@ export class ChaosStack {
   readonly kindeUrl: string;
   readonly secrets: Secrets;
   readonly dataDir: string;
+  /** In the order of stopping. */
+  readonly names: readonly PartName[];
   readonly #parts: Readonly<Record<PartName, Part>>;
   readonly #logDir: string;
   readonly #env: StackOptions["env"];
@@ -53,8 +58,8 @@ export class ChaosStack {
   readonly #killed = new WeakSet<ChildProcess>();
   readonly #dead = new Set<PartName>();
 
-  private constructor(dataDir: string, ports: Ports, options: StackOptions) {
-    openDataDir(dataDir);
+  private constructor(dataDir: string, ports: Ports, options: StackOptions, replica: Replica | null) {
+    this.names = [...PARTS.toReversed(), ...(replica === null ? [] : ["litestream" as const])];
     const clockFile = prepareClock(dataDir, options.hasTestClock === true, Date.now());
     this.#env = options.env;
     const { port, convexPort, kindePort } = ports;
@@ -78,7 +83,9 @@ export class ChaosStack {
         kindeEnv: kinde.functionsEnv,
         shortUrl,
         watch: false,
+        replica,
       }),
+      litestream: litestreamSpec(replica?.configFile ?? ""),
       web: webSpec({
         host: HOST,
         port,
@@ -107,12 +114,17 @@ export class ChaosStack {
       engine: part("engine", `${convexUrl}/version`),
       // Not its health, which is also that of the engine: a web process without one is up all the same.
       web: part("web", `${this.url}/api/v1/openapi.json`),
+      // Nothing waits for it.
+      litestream: part("litestream", `${convexUrl}/version`),
     };
   }
 
   /** Prepares a stack on free ports. Nothing runs yet. */
   static async prepare(dataDir: string, options: StackOptions): Promise<ChaosStack> {
-    return new ChaosStack(dataDir, await freePorts(), options);
+    openDataDir(dataDir);
+    const { replicaUrl } = options;
+    const replica = replicaUrl === undefined ? null : await prepareReplica(dataDir, replicaUrl, true);
+    return new ChaosStack(dataDir, await freePorts(), options, replica);
   }
 
   /** Starts parts without waiting for them. */
@@ -159,7 +171,7 @@ export class ChaosStack {
   /** Kills everything for good. */
   async abort(): Promise<void> {
     this.#stopping.abort();
-    await this.kill(PARTS);
+    await this.kill(this.names);
   }
 
   /** SIGKILL to all of them at one instant, with whatever they started. Resolves when they are gone. */
@@ -180,7 +192,7 @@ export class ChaosStack {
   /** Ends everything as Ctrl-C does, the web process first, so that it can hand its clicks over. */
   async stop(): Promise<void> {
     this.#stopping.abort();
-    for (const name of PARTS.toReversed()) {
+    for (const name of this.names) {
       const { process: child, ended } = this.#parts[name];
       signalGroup(child, "SIGTERM");
       const timer = setTimeout(() => signalGroup(child, "SIGKILL"), STOP_GRACE_MS);
@@ -193,7 +205,7 @@ export class ChaosStack {
     const part = this.#parts[name];
     const { spec } = part;
     const log = openSync(join(this.#logDir, `${spec.name}.log`), "a", 0o600);
-    const child = spawn(process.execPath, spec.args, {
+    const child = spawn(spec.program ?? process.execPath, spec.args, {
       cwd: ROOT,
       env: { ...process.env, ...this.#env, ...spec.env },
       // Stdin is a pipe that closes with us: no part outlives its run, however that ended.

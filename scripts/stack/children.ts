@@ -5,8 +5,11 @@ import { copyLines, prefixOf } from "./log-prefix.ts";
 
 export interface ChildSpec {
   readonly name: string;
-  /** Arguments for this very Node. */
+  /** Default: this very Node. */
+  readonly program?: string;
   readonly args: readonly string[];
+  /** Outlives the children that were started before it, too. */
+  readonly stopsLast?: boolean;
   readonly env?: Readonly<Record<string, string>>;
   /** Opens an IPC channel for `send`. */
   readonly takesMessages?: boolean;
@@ -57,7 +60,7 @@ export class Children {
    */
   start(spec: ChildSpec): Promise<ChildExit> {
     if (this.stopping) return Promise.resolve({ name: spec.name, code: null, signal: "SIGTERM" });
-    const child = spawn(process.execPath, spec.args, {
+    const child = spawn(spec.program ?? process.execPath, spec.args, {
       cwd: this.#folder,
       env: { ...process.env, ...spec.env },
       stdio: ["pipe", "pipe", "pipe", ...(spec.takesMessages ? (["ipc"] as const) : [])],
@@ -79,7 +82,13 @@ export class Children {
       child.once("close", (code, signal) => resolve({ name: spec.name, code, signal }));
     });
     const graceMs = STOP_GRACE_MS + (spec.extraStopMs ?? 0);
-    const running: Running = { name: spec.name, position, process: child, exit, graceMs };
+    const running: Running = {
+      name: spec.name,
+      position: spec.stopsLast ? -1 : position,
+      process: child,
+      exit,
+      graceMs,
+    };
     this.#running.add(running);
     void exit.then(() => this.#running.delete(running));
     return exit;
@@ -88,6 +97,10 @@ export class Children {
   /** Null while no child of that name is running. */
   pidOf(name: string): number | null {
     return this.#find(name)?.pid ?? null;
+  }
+
+  kill(name: string): void {
+    signalGroup(this.#find(name) ?? null, "SIGKILL");
   }
 
   /** Does nothing unless the child is running and takes messages. A failed send means that it is exiting. */

@@ -5,12 +5,12 @@ import { StorageError } from "../../lib/local-convex/errors.ts";
 import type { LockOwner } from "../../lib/shared/file-lock.ts";
 import { closeToOthers, PRIVATE_FILE_MODE, PRIVATE_FOLDER_MODE } from "../../lib/shared/private-files.ts";
 import { CliError } from "../support/cli.mjs";
-import { ENGINE_FILE } from "../backup/files.ts";
+import { ENGINE_FILE, REPLICA_FOLDER } from "../backup/files.ts";
 import { contentsOf } from "../backup/replace-data.ts";
 
 /** What the parts keep in a data directory. Nothing else in the folder is touched. */
 const OWN_FILE =
-  /^(?:(?:convex|kinde)\.sqlite(?:-wal|-shm|-journal)?|convex\.flushed|clock\.json|convex-dev\.env|supervisor\.lock|server-secret|operator-key|kinde-(?:client-secret|m2m-secret|control-key))$/;
+  /^(?:(?:convex|kinde)\.sqlite(?:-wal|-shm|-journal|-lock)?|convex\.flushed|clock\.json|convex-dev\.env|supervisor\.lock|server-secret|operator-key|kinde-(?:client-secret|m2m-secret|control-key))$/;
 const SPOOL = "spool";
 const STICKY = 0o1000;
 /** More than one block, so that a disk without room shows. */
@@ -65,7 +65,9 @@ function makeFolder(dataDir: string): void {
  */
 function closeFolder(dataDir: string): void {
   const names = readdirSync(dataDir);
-  const isOurs = contentsOf(dataDir).every((name) => name === SPOOL || OWN_FILE.test(name));
+  const isOurs = contentsOf(dataDir).every(
+    (name) => name === SPOOL || name === REPLICA_FOLDER || OWN_FILE.test(name),
+  );
   const isShared = (statSync(dataDir).mode & STICKY) !== 0;
   if (isOurs && !isShared) closeToOthers(dataDir, PRIVATE_FOLDER_MODE);
   for (const name of names) if (OWN_FILE.test(name)) closeFile(join(dataDir, name));

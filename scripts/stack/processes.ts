@@ -6,12 +6,14 @@ import { DRAIN_SECONDS_DEFAULT } from "../../lib/server/drain.ts";
 import { SECOND_MS } from "../../lib/shared/durations.ts";
 import type { Secrets } from "./secrets.ts";
 import { ENGINE_BUNDLE, SERVE_FILE } from "../build/serve-bundle.ts";
+import type { Replica } from "../backup/replica.ts";
 import { resolve } from "node:path";
 
 /** Named in the log lines and in the line that says which part ended. */
 export const ENGINE = "local-convex";
 export const EMULATOR = "kinde";
 export const WEB = "web";
+export const LITESTREAM = "litestream";
 
 const EXIT_WITH_PARENT = ["--import", "./scripts/stack/exit-with-parent.mjs"];
 
@@ -26,6 +28,7 @@ export function engineSpec(options: {
   shortUrl: string;
   /** Load the functions again when one of their files changes. */
   watch: boolean;
+  replica?: Replica | null;
 }): ChildSpec {
   return {
     name: ENGINE,
@@ -36,6 +39,7 @@ export function engineSpec(options: {
       ...flags({ "data-file": options.dataFile, port: options.port, functions: "convex" }),
       "--exit-with-parent",
       ...(options.watch ? ["--watch"] : []),
+      ...(options.replica ? flags({ "litestream-socket": options.replica.socket }) : []),
       ...(options.clockFile === null ? [] : flags({ "test-clock": options.clockFile })),
     ],
     env: {
@@ -47,6 +51,18 @@ export function engineSpec(options: {
       LOCAL_CONVEX_BACKUP_KEY: backupKeyOf(options.secrets),
       ...options.kindeEnv,
     },
+  };
+}
+
+/** Litestream does not watch its stdin, so a subshell does, and ends the process group when it closes. */
+export function litestreamSpec(configFile: string): ChildSpec {
+  const script = `exec 3<&0; (cat <&3; kill 0) >/dev/null 2>&1 & umask 077; exec litestream "$@"`;
+  return {
+    name: LITESTREAM,
+    program: "sh",
+    args: ["-c", script, "sh", "replicate", "-no-expand-env", "-config", configFile],
+    // It uploads the engine's last commits.
+    stopsLast: true,
   };
 }
 

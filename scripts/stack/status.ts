@@ -12,7 +12,7 @@ export class StatusFeed {
 
   constructor(children: Children, databaseFile: string | null) {
     this.#children = children;
-    this.#conditions = { databaseFile, diskFault: null, isWarmingUp: true };
+    this.#conditions = { databaseFile, diskFault: null, isWarmingUp: true, replicatedAtMs: null };
   }
 
   /** Starts a process and resolves when it exits. Each start after its first counts as a restart. */

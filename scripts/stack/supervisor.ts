@@ -10,6 +10,7 @@ import { runAudit } from "../support/convex-call.ts";
 import { dropDraft, isHalfExchanged } from "../backup/replace-data.ts";
 import { hasTenant, type KindeStack, planKinde, requireOwnSettings } from "./kinde.ts";
 import { devSetupError } from "./convex-dev.ts";
+import { keepReplicating } from "./replication.ts";
 import { keepRunning } from "./restart.ts";
 import { requirePort } from "./ports.ts";
 import { requireBuildPackages, requireSqlite } from "./preflight.ts";
@@ -21,6 +22,8 @@ import {
   emulatorSpec,
   ENGINE,
   engineSpec,
+  LITESTREAM,
+  litestreamSpec,
   localUrl,
   offlineSpec,
   WEB,
@@ -32,6 +35,7 @@ import { prepareClock } from "./test-clock.ts";
 import { waitHealthy } from "./wait-healthy.ts";
 import { warmUp } from "./warm-up.ts";
 import { ENGINE_FILE } from "../backup/files.ts";
+import { describeReplica, prepareReplica, type Replica } from "../backup/replica.ts";
 import { restoredAtEnv } from "../backup/restored-at.ts";
 
 export interface SupervisorOptions {
@@ -54,6 +58,8 @@ export interface SupervisorOptions {
   readonly offline: boolean;
   /** A Convex deployment that runs elsewhere: then no local-convex is started. */
   readonly convexUrl: string | null;
+  /** Where Litestream replicates the embedded database. */
+  readonly replicaUrl: string | null;
 }
 
 const LOOPBACK = "127.0.0.1";
@@ -179,11 +185,13 @@ async function startStack(options: SupervisorOptions, starting: Starting): Promi
     throw new CliError(`a restore into ${options.dataDir} was interrupted; run it again with --replace`);
   }
   if (dropDraft(options.dataDir)) console.log("discarded an interrupted restore; the data is unchanged");
-  if (options.convexUrl === null) needsNewDatabase(options);
+  const isNew = options.convexUrl === null && needsNewDatabase(options);
   const secrets = openSecretsFor(options.convexUrl, options.dataDir, process.env);
   requireOwnSettings(process.env);
   const kinde = planKinde({ ...options, env: process.env, secrets });
   await requirePorts(options, kinde, starting.graceMs);
+  const { replicaUrl } = options;
+  const replica = replicaUrl === null ? null : await prepareReplica(options.dataDir, replicaUrl, isNew);
   if (options.dev) requireBuildPackages(options.root);
   else if (options.apiOnly) bundleProcesses(options.root);
   else await ensureBuilt(options.root, starting.children);
@@ -193,8 +201,10 @@ async function startStack(options: SupervisorOptions, starting: Starting): Promi
     options.convexUrl === null ? prepareClock(options.dataDir, options.testClock, Date.now()) : null;
   await startEmulator(options, kinde, clockFile, starting);
   if (signal.aborted) return;
-  const convexUrl = await startConvex(options, { secrets, kinde, clockFile }, starting);
+  const convexUrl = await startConvex(options, { secrets, kinde, clockFile, replica }, starting);
   if (signal.aborted) return;
+  // Only now: a database that the engine refuses must not replace the replica.
+  if (replica !== null) startReplication(replica, starting);
   const audit = await runAudit(convexUrl, secrets, signal).catch((cause: unknown) => {
     throw options.dev && options.convexUrl !== null
       ? devSetupError(options.dataDir, secrets, kinde, cause)
@@ -260,10 +270,30 @@ async function startEmulator(
   await waitHealthy(EMULATOR, readyUrl, waiting);
 }
 
+function startReplication(replica: Replica, { children, status, signal }: Starting): void {
+  const onSynced = (replicatedAtMs: number): void => status.publish({ replicatedAtMs });
+  onSynced(Date.now());
+  void keepReplicating({
+    start: () => status.run(litestreamSpec(replica.configFile)),
+    kill: () => children.kill(LITESTREAM),
+    socket: replica.socket,
+    onSynced,
+    signal,
+    log,
+  });
+}
+
+interface EngineSetup {
+  readonly secrets: Secrets;
+  readonly kinde: KindeStack;
+  readonly clockFile: string | null;
+  readonly replica: Replica | null;
+}
+
 /** The URL of the Convex deployment, once it answers. */
 async function startConvex(
   options: SupervisorOptions,
-  { secrets, kinde, clockFile }: { secrets: Secrets; kinde: KindeStack; clockFile: string | null },
+  { secrets, kinde, clockFile, replica }: EngineSetup,
   starting: Starting,
 ): Promise<string> {
   const { signal } = starting;
@@ -286,6 +316,7 @@ async function startConvex(
       kindeEnv: { ...kinde.functionsEnv, ...restoredAtEnv(options.dataDir, process.env) },
       shortUrl: kinde.shortUrl,
       watch: options.dev,
+      replica,
     }),
     `${url}/version`,
   );
@@ -322,6 +353,7 @@ function welcome(options: SupervisorOptions, { convexUrl, webUrl, secrets, kinde
         ]
       : []),
     `  data          ${options.dataDir}`,
+    ...(options.replicaUrl === null ? [] : [`  replica       ${describeReplica(options.replicaUrl)}`]),
     `  operator key  in ${secrets.operatorKeyFile}`,
     ...(options.offline ? ["  offline       on; no webhook, alert, meter write or model call is sent"] : []),
     ...(options.testClock ? ["  test clock    on; advance it with: npm run clock -- --advance 10m"] : []),

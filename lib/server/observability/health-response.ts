@@ -2,7 +2,7 @@ import { jsonResponse } from "../api/answers.ts";
 import { checkHealth, type HealthReport } from "./health.ts";
 import { readDisk } from "./resources.ts";
 import { installationId } from "./server-setup.ts";
-import { stackStatus } from "./stack-status.ts";
+import { replicaLagSeconds, stackStatus } from "./stack-status.ts";
 import type { PlainResponse } from "../http/messages.ts";
 import { processClock } from "../process-clock.ts";
 import { openRedirects } from "../redirect/deps.ts";
@@ -23,6 +23,7 @@ export async function currentHealth(): Promise<HealthReport> {
     backlog: clicks && { queuedClicks: clicks.queued, files: clicks.segments },
     freeDiskBytes: readDisk(process.env.HOLDFAST_SPOOL_DIR)?.freeBytes,
     diskFault: stackStatus().diskFault,
+    replicaLagSeconds: replicaLagSeconds(stackStatus()),
     nowMs: () => processClock().nowMs(),
     elapsedMs: () => performance.now(),
     uptimeSeconds: () => process.uptime(),

@@ -20,6 +20,8 @@ const CLOCK_OFF_MS = 10 * SECOND_MS;
 
 /** Enough for the database's log and several hours of spooled clicks. */
 const DISK_LOW_BYTES = 512 * 1024 * 1024;
+/** Normally the lag is a second or two. */
+const REPLICA_LATE_SECONDS = 60;
 /** A spool file holds up to 1,000 clicks, and memory holds ten files' worth. */
 const BACKLOG_FILES_MAX = 50;
 
@@ -63,6 +65,8 @@ export interface HealthReport {
     readonly spool: SpoolPart & { readonly backlog?: Backlog };
     /** The disk of the spool, which is also that of the embedded database. Absent without a spool. */
     readonly disk?: { readonly status: "ok" | "degraded"; readonly freeBytes: number };
+    /** Absent without a replica. */
+    readonly replica?: { readonly status: "ok" | "degraded"; readonly lagSeconds: number };
   } & Readonly<Record<WorkerName, RunPart | { readonly status: "unknown" }>>;
 }
 
@@ -73,6 +77,7 @@ export interface HealthDeps {
   readonly spool: SpoolState | null;
   readonly backlog?: Backlog;
   readonly freeDiskBytes?: number;
+  readonly replicaLagSeconds?: number | null;
   /** Why the supervisor keeps the database stopped, if it does. */
   readonly diskFault?: string | null;
   /** When the oldest click happened that is not in the ledger yet; null when none waits. */
@@ -90,6 +95,7 @@ export async function checkHealth(deps: HealthDeps): Promise<HealthReport> {
   const web = { status: "ok", uptimeSeconds: Math.floor(deps.uptimeSeconds()) } as const;
   const spool = { ...spoolPart(deps), backlog: deps.backlog };
   const disk = diskPart(deps.freeDiskBytes);
+  const replica = replicaPart(deps.replicaLagSeconds ?? null);
   const down = (reason: string): HealthReport => ({
     status: "down",
     atMs: deps.nowMs(),
@@ -98,6 +104,7 @@ export async function checkHealth(deps: HealthDeps): Promise<HealthReport> {
       convex: { status: "down", latencyMs: null, reason },
       spool,
       disk,
+      replica,
       ...eachWorker(() => ({ status: "unknown" as const })),
     },
   });
@@ -118,6 +125,7 @@ export async function checkHealth(deps: HealthDeps): Promise<HealthReport> {
   const isDegraded =
     clockFault !== null ||
     disk?.status === "degraded" ||
+    replica?.status === "degraded" ||
     spool.status === "down" ||
     spool.status === "degraded" ||
     Object.values(workers).some(({ status }) => isTroubled(status));
@@ -129,6 +137,7 @@ export async function checkHealth(deps: HealthDeps): Promise<HealthReport> {
       convex: { status: "ok", latencyMs },
       spool,
       disk,
+      replica,
       ...workers,
     },
   };
@@ -151,6 +160,11 @@ function faultOfClock(askedAtMs: number, backendMs: number, answeredAtMs: number
 function diskPart(freeBytes: number | undefined): HealthReport["parts"]["disk"] {
   if (freeBytes === undefined) return undefined;
   return { status: freeBytes < DISK_LOW_BYTES ? "degraded" : "ok", freeBytes };
+}
+
+function replicaPart(lagSeconds: number | null): HealthReport["parts"]["replica"] {
+  if (lagSeconds === null) return undefined;
+  return { status: lagSeconds > REPLICA_LATE_SECONDS ? "degraded" : "ok", lagSeconds };
 }
 
 /** A process without a spool has clicks that wait as well, in memory. */

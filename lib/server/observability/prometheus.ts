@@ -165,12 +165,19 @@ function backlogFamilies({ backlog }: Metrics): Family[] {
   ];
 }
 
-function resourceFamilies({ disk, databaseBytes, processes, isSpoolUp }: Metrics): Family[] {
+function resourceFamilies({
+  disk,
+  databaseBytes,
+  replicaLagSeconds,
+  processes,
+  isSpoolUp,
+}: Metrics): Family[] {
   return [
     ["spool_up", "1 if clicks can be written to the spool.", isSpoolUp],
     ["disk_free_bytes", "Available space on the disk of the data directory.", disk?.freeBytes],
     ["disk_size_bytes", "Size of the disk of the data directory.", disk?.sizeBytes],
     ["database_size_bytes", "Size of the embedded database and its write-ahead log.", databaseBytes],
+    ["replica_lag_seconds", "Time since the replica was last up to date.", replicaLagSeconds],
     [
       "process_resident_memory_bytes",
       "Resident memory of each process.",

@@ -1,5 +1,5 @@
 import { readFileSync, statfsSync, statSync } from "node:fs";
-import type { StackStatus } from "./stack-status.ts";
+import { replicaLagSeconds, type StackStatus } from "./stack-status.ts";
 
 export interface Disk {
   readonly freeBytes: number;
@@ -19,18 +19,19 @@ export interface Resources {
   readonly disk: Disk | null;
   /** Null with a Convex deployment. */
   readonly databaseBytes: number | null;
+  /** Null without a replica. */
+  readonly replicaLagSeconds: number | null;
   readonly processes: readonly ProcessUsage[];
 }
 
 /** Reads the operating system only, so it works while the engine is down. */
-export function readResources(
-  { processes, databaseFile }: StackStatus,
-  spoolDir: string | undefined,
-): Resources {
+export function readResources(status: StackStatus, spoolDir: string | undefined): Resources {
+  const { processes, databaseFile } = status;
   const { web, ...others } = processes;
   return {
     disk: readDisk(spoolDir),
     databaseBytes: databaseFile === null ? null : sizeOf(databaseFile) + sizeOf(`${databaseFile}-wal`),
+    replicaLagSeconds: replicaLagSeconds(status),
     processes: [
       { process: "web", memoryBytes: process.memoryUsage.rss(), restarts: web?.restarts ?? null },
       ...Object.entries(others).map(([name, { pid, restarts }]) => ({

@@ -1,3 +1,4 @@
+import { SECOND_MS } from "../../shared/durations.ts";
 import { batchCounts, NO_BATCHES } from "../backend/gate-batches.ts";
 import { processValue } from "../process-value.ts";
 import { resetRequestCounts } from "./request-counts.ts";
@@ -11,14 +12,27 @@ export interface StackStatus {
   /** Why the data directory cannot be written, while the engine waits for it. */
   readonly diskFault: string | null;
   readonly isWarmingUp: boolean;
+  /** When the replica was last up to date, or before that when replication began. Null without a replica. */
+  readonly replicatedAtMs: number | null;
 }
 
-const UNSUPERVISED: StackStatus = { processes: {}, databaseFile: null, diskFault: null, isWarmingUp: false };
+const UNSUPERVISED: StackStatus = {
+  processes: {},
+  databaseFile: null,
+  diskFault: null,
+  isWarmingUp: false,
+  replicatedAtMs: null,
+};
 
 const kept = processValue<StackStatus>("stack-status");
 
 export function stackStatus(): StackStatus {
   return kept.get() ?? UNSUPERVISED;
+}
+
+/** By the machine's clock, which a test clock does not move. Null without a replica. */
+export function replicaLagSeconds({ replicatedAtMs }: StackStatus): number | null {
+  return replicatedAtMs === null ? null : Math.abs(Date.now() - replicatedAtMs) / SECOND_MS;
 }
 
 /** Counters restart when the warm-up ends, so that its jobs do not appear as traffic. */

@@ -1,0 +1,101 @@
+/**
+ * Decides when the log may start over while Litestream copies it.
+ *
+ * Litestream 0.5.10 copies the log and then checkpoints it without blocking writers, so a commit in between never reaches
+ * the replica. It also checkpoints while a snapshot is still reading the log. Either corrupts the replica. So a reader
+ * here pins the log, which makes those checkpoints harmless, and lets go only while the engine is paused and Litestream
+ * has copied everything.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import Database from "better-sqlite3";
+import { makeCheckpointsDurable } from "../shared/durable-commits.ts";
+import { SECOND_MS } from "../shared/durations.ts";
+import { beginSnapshot, CHECKPOINT_PAGES } from "./database-file.ts";
+import { callLitestream } from "./litestream-control.ts";
+
+const CHECK_EVERY_MS = 50;
+const RETRY_MS = SECOND_MS;
+/** For each call to Litestream. A pause makes at most three. */
+const CALL_TIMEOUT_MS = SECOND_MS;
+/** 64 MiB. If Litestream is absent, the engine empties a log of this size, and Litestream later uploads a full copy. */
+const UNREPLICATED_PAGES_MAX = 4 * CHECKPOINT_PAGES;
+
+export interface ReplicatedLogOptions {
+  readonly file: string;
+  /** Litestream's control socket. */
+  readonly socket: string;
+  /** Runs `work` while no transaction is open. */
+  readonly whilePaused: <T>(work: () => Promise<T>) => Promise<T>;
+  readonly onFailure: (cause: unknown) => void;
+}
+
+export class ReplicatedLog {
+  private readonly pin: Database.Database;
+  /** Outside any transaction, as a checkpoint requires. */
+  private readonly log: Database.Database;
+  private readonly running: Promise<void>;
+  private isClosing = false;
+
+  constructor(private readonly options: ReplicatedLogOptions) {
+    this.pin = new Database(options.file, { readonly: true });
+    this.log = new Database(options.file, { timeout: 0, fileMustExist: true });
+    makeCheckpointsDurable(this.log);
+    beginSnapshot(this.pin);
+    this.running = this.run().catch(options.onFailure);
+  }
+
+  async close(): Promise<void> {
+    this.isClosing = true;
+    await this.running;
+    this.pin.close();
+    this.log.close();
+  }
+
+  private async run(): Promise<void> {
+    let retryAtMs = 0;
+    while (!this.isClosing) {
+      if (performance.now() >= retryAtMs && this.pages() >= CHECKPOINT_PAGES) {
+        await this.restartLog();
+        if (this.pages() >= CHECKPOINT_PAGES) retryAtMs = performance.now() + RETRY_MS;
+      }
+      await sleep(CHECK_EVERY_MS);
+    }
+  }
+
+  private pages(): number {
+    return (this.log.pragma("wal_checkpoint(NOOP)") as [{ log: number }])[0].log;
+  }
+
+  private async restartLog(): Promise<void> {
+    const { file, whilePaused } = this.options;
+    const sync = (): Promise<string | null> => this.call("/sync", { path: file });
+    if (await this.isSnapshotting()) return;
+    // This waits for the same lock as a sync, so the engine does not pause for a Litestream that is busy.
+    const isReady = (await this.call("/list")) !== null;
+    if (!isReady && this.pages() < UNREPLICATED_PAGES_MAX) return;
+    await whilePaused(async () => {
+      const isCopied = isReady && (await sync()) !== null;
+      if (isReady && (await this.isSnapshotting())) return;
+      // Litestream checkpoints at the end of a sync, because it is configured with the same threshold.
+      if (isCopied) await this.unpinned(sync);
+      // TRUNCATE does nothing while Litestream holds its read lock, and leaves no old frames to mislead it later.
+      else if (this.pages() >= UNREPLICATED_PAGES_MAX)
+        await this.unpinned(() => this.log.pragma("wal_checkpoint(TRUNCATE)"));
+    });
+  }
+
+  private async unpinned(work: () => unknown): Promise<void> {
+    this.pin.exec("ROLLBACK");
+    await work();
+    beginSnapshot(this.pin);
+  }
+
+  /** Only Litestream's stack traces show a snapshot in progress. */
+  private async isSnapshotting(): Promise<boolean> {
+    return (await this.call("/debug/pprof/goroutine?debug=1"))?.includes("(*DB).Snapshot") === true;
+  }
+
+  private call(path: string, body?: object): Promise<string | null> {
+    return callLitestream(this.options.socket, path, { body, timeoutMs: CALL_TIMEOUT_MS });
+  }
+}

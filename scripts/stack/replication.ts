@@ -1,0 +1,64 @@
+// Keeps Litestream running. Unlike the other processes it never stops the stack: its faults show as replication lag.
+import { setTimeout as sleep } from "node:timers/promises";
+import { z } from "zod";
+import { callLitestream } from "../../lib/local-convex/litestream-control.ts";
+import { backoffMs } from "../../lib/shared/backoff.ts";
+import { MINUTE_MS, SECOND_MS } from "../../lib/shared/durations.ts";
+import { type ChildExit, describeExit } from "./children.ts";
+
+const POLL_MS = SECOND_MS;
+/** A frozen Litestream could keep the database's write lock, so it is killed after this many polls without a response. */
+const MISSED_POLLS_MAX = 5;
+const DELAY_FIRST_MS = 100;
+const DELAY_MAX_MS = 10 * SECOND_MS;
+
+const listShape = z.object({ databases: z.array(z.object({ last_sync_at: z.string().optional() })) });
+
+export interface Replication {
+  /** Starts Litestream and resolves when it exits. */
+  readonly start: () => Promise<ChildExit>;
+  readonly kill: () => void;
+  readonly socket: string;
+  /** Gets the time at which the replica was last up to date. */
+  readonly onSynced: (atMs: number) => void;
+  readonly signal: AbortSignal;
+  readonly log: (line: string) => void;
+}
+
+/** Resolves once `signal` has aborted and Litestream has exited. */
+export async function keepReplicating(replication: Replication): Promise<void> {
+  const { start, signal, log } = replication;
+  for (let crashes = 1; !signal.aborted; crashes++) {
+    const startedAtMs = performance.now();
+    const exited = new AbortController();
+    const [exit] = await Promise.all([
+      start().finally(() => exited.abort()),
+      poll(replication, AbortSignal.any([signal, exited.signal])),
+    ]);
+    if (signal.aborted) return;
+    if (performance.now() - startedAtMs > MINUTE_MS) crashes = 1;
+    const delayMs = backoffMs(crashes, DELAY_FIRST_MS, DELAY_MAX_MS);
+    log(`${exit.name} crashed (${describeExit(exit)}); restarting in ${delayMs} ms`);
+    await pause(delayMs, signal);
+  }
+}
+
+async function poll({ socket, kill, onSynced, log }: Replication, signal: AbortSignal): Promise<void> {
+  const call = (path: string): Promise<string | null> => callLitestream(socket, path, { timeoutMs: POLL_MS });
+  for (let missed = 0; await pause(POLL_MS, signal);) {
+    // Unlike /list, this does not wait for a sync in progress.
+    missed = (await call("/info")) === null ? missed + 1 : 0;
+    if (missed >= MISSED_POLLS_MAX && !signal.aborted) {
+      log("litestream is not responding; killing it");
+      return kill();
+    }
+    const list = missed === 0 ? await call("/list") : null;
+    const syncedAt = list && listShape.safeParse(JSON.parse(list)).data?.databases[0]?.last_sync_at;
+    if (syncedAt) onSynced(Date.parse(syncedAt));
+  }
+}
+
+/** False if `signal` aborted it. */
+function pause(ms: number, signal: AbortSignal): Promise<boolean> {
+  return sleep(ms, true, { signal }).catch(() => false);
+}

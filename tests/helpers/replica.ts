@@ -1,0 +1,39 @@
+import { spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished } from "vitest";
+import { freePort } from "../../scripts/stack/ports.ts";
+import { tempFolder } from "./running-stack.ts";
+
+/** CI installs both, so there a missing one fails instead of skipping. */
+export const hasReplicaTools =
+  Boolean(process.env["CI"]) ||
+  ["litestream", "rclone"].every((tool) => spawnSync(tool, ["version"]).status === 0);
+
+/** Made up. With these and an endpoint in the URL, the AWS library contacts no other address. */
+export const S3_ENV = {
+  AWS_ACCESS_KEY_ID: "test-access-key",
+  AWS_SECRET_ACCESS_KEY: "test-secret-key",
+  AWS_EC2_METADATA_DISABLED: "true",
+  // Litestream 0.5.10 fails if this is set, and the bucket is served without TLS.
+  AWS_CA_BUNDLE: "",
+};
+
+/** An S3-compatible server on loopback with one bucket, until the end of the test. */
+export async function startBucket() {
+  const folder = tempFolder();
+  mkdirSync(join(folder, "bucket"));
+  const address = `127.0.0.1:${await freePort()}`;
+  const key = `${S3_ENV.AWS_ACCESS_KEY_ID},${S3_ENV.AWS_SECRET_ACCESS_KEY}`;
+  const server = spawn("rclone", ["serve", "s3", folder, "--addr", address, "--auth-key", key], {
+    stdio: "ignore",
+  });
+  const ended = once(server, "close");
+  onTestFinished(async () => {
+    server.kill("SIGKILL");
+    await ended;
+  });
+  await expect.poll(() => fetch(`http://${address}`).then(Boolean, () => false)).toBe(true);
+  return { server, url: `s3://bucket/holdfast?endpoint=http://${address}&region=us-east-1` };
+}

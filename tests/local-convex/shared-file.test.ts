@@ -1,0 +1,81 @@
+// The engine beside another process that opens its file, as Litestream does. tests/system/replica.test.ts uses the real one.
+import { once } from "node:events";
+import { mkdtempSync, rmSync, statSync } from "node:fs";
+import { createServer } from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import Database from "better-sqlite3";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { localBackend } from "../helpers/local-backend.ts";
+
+const MIB = 1024 * 1024;
+
+async function openShared() {
+  const folder = mkdtempSync(join(tmpdir(), "shared-"));
+  const dataFile = join(folder, "data.sqlite");
+  const options = { functionsDir: join(import.meta.dirname, "functions"), dataFile };
+  const litestreamSocket = join(folder, "control.sock");
+  const onFatal = vi.fn<(error: Error) => void>();
+  const backend = await localBackend({ ...options, litestreamSocket, onFatal });
+  const other = new Database(dataFile, { timeout: 0 });
+  onTestFinished(async () => {
+    other.close();
+    await backend.close();
+    rmSync(folder, { recursive: true });
+    expect(onFatal).not.toHaveBeenCalled();
+  });
+  const write = async (mib: number) => {
+    for (let b = 0; b < mib * 2; b++)
+      await backend.mutation("sync:add", { owner: "a", b, text: "x".repeat(MIB / 2) });
+  };
+  return { options, litestreamSocket, backend, other, write };
+}
+
+test("a second engine is refused, whether or not it shares the file", async () => {
+  const { options, litestreamSocket } = await openShared();
+  await expect(localBackend({ ...options, litestreamSocket })).rejects.toThrow(/in use by another process/);
+  await expect(localBackend(options)).rejects.toThrow(/in use by another process/);
+});
+
+test("while another process holds the write lock, queries run and mutations wait", async () => {
+  const { backend, other } = await openShared();
+  await backend.mutation("faults:addNote", { text: "first" });
+  await vi.waitFor(() => other.exec("BEGIN IMMEDIATE; CREATE TABLE theirs (x)"));
+  expect(await backend.query("faults:notes")).toEqual(["first"]);
+  const mutation = backend.mutation("faults:addNote", { text: "second" });
+  expect(await Promise.race([mutation, sleep(100, "waiting")])).toBe("waiting");
+  other.exec("COMMIT");
+  await mutation;
+  expect(await backend.query("faults:notes")).toEqual(["first", "second"]);
+});
+
+test("without Litestream the log stays bounded", async () => {
+  const { options, write } = await openShared();
+  await write(66);
+  await expect.poll(() => statSync(`${options.dataFile}-wal`).size).toBeLessThan(16 * MIB);
+});
+
+test("a checkpoint takes effect only after a sync with the engine paused, and not during a snapshot", async () => {
+  const { litestreamSocket, other, write } = await openShared();
+  const checkpoint = () => {
+    const [{ log, checkpointed }] = other.pragma("wal_checkpoint(PASSIVE)") as [
+      { log: number; checkpointed: number },
+    ];
+    return log === checkpointed ? "complete" : "held back";
+  };
+  const syncs: string[] = [];
+  let stacks = "litestream.(*DB).Snapshot+0x4c";
+  const server = createServer(({ url }, response) => {
+    if (url === "/sync") syncs.push(checkpoint());
+    response.end(stacks);
+  });
+  await once(server.listen(litestreamSocket), "listening");
+  onTestFinished(() => void server.close());
+
+  await write(17);
+  await sleep(200);
+  expect([checkpoint(), ...syncs]).toEqual(["held back"]);
+  stacks = "";
+  await expect.poll(() => syncs.slice(0, 2)).toEqual(["held back", "complete"]);
+});

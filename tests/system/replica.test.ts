@@ -1,0 +1,230 @@
+import { spawnSync } from "node:child_process";
+import { randomUUID } from "node:crypto";
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { expect, test } from "vitest";
+import { samplesOf } from "../helpers/prometheus.ts";
+import { hasReplicaTools, S3_ENV, startBucket } from "../helpers/replica.ts";
+import { type RunningStack, runStack, tempFolder } from "../helpers/running-stack.ts";
+import { runScript } from "../scripts/run-script.ts";
+
+const TIMEOUT_MS = 5 * 60_000;
+const BATCH = 20;
+
+const start = (dataDir: string, url: string, env = {}) =>
+  runStack(dataDir, ["--api-only", "--replica-url", url], { ...S3_ENV, ...env });
+const script = (name: string, ...args: string[]) =>
+  runScript(["--import", "tsx", "--", `scripts/${name}.ts`, ...args], {
+    AWS_CA_BUNDLE: "",
+    AWS_EC2_METADATA_DISABLED: "true",
+  });
+const metric = async (stack: RunningStack, name: string) =>
+  samplesOf(await stack.scrape())[`holdfast_${name}`];
+const restarts = (stack: RunningStack, name: string) =>
+  metric(stack, `process_restarts_total{process="${name}"}`);
+
+function restore(dataDir: string, url: string, ...more: string[]) {
+  const file = join(tempFolder(), "s3.env");
+  writeFileSync(
+    file,
+    Object.entries(S3_ENV)
+      .map((pair) => `${pair.join("=")}\n`)
+      .join(""),
+  );
+  return script("restore", "--data-dir", dataDir, "--replica-url", url, "--env-file", file, ...more);
+}
+
+async function call(stack: RunningStack, key: string, path: string, body?: object) {
+  const headers = { authorization: `Bearer ${key}`, "content-type": "application/json" };
+  const response = await fetch(`${stack.url}/api/v1${path}`, {
+    headers,
+    ...(body && { method: "POST", body: JSON.stringify(body) }),
+  });
+  if (!response.ok) throw new Error(await response.text());
+  return await response.json();
+}
+
+/** Records events of one unit until it is stopped, and notes when each batch was acknowledged. */
+async function startLoad(stack: RunningStack) {
+  const { account } = await call(stack, stack.operatorKey, "/accounts", {
+    name: "Load",
+    limitUnits: 1e9,
+    jobsPerMinute: 1e7,
+  });
+  const { secret } = await call(stack, stack.operatorKey, `/accounts/${account.id}/keys`, {});
+  const acknowledged: { atMs: number; events: object[] }[] = [];
+  const failures: unknown[] = [];
+  const stopped = new AbortController();
+  const lanes = Array.from({ length: 4 }, async () => {
+    while (!stopped.signal.aborted && failures.length === 0) {
+      const events = Array.from({ length: BATCH }, () => ({ key: randomUUID(), units: 1 }));
+      await call(stack, secret, "/usage/events", { events }).then(
+        () => acknowledged.push({ atMs: Date.now(), events }),
+        (error: unknown) => failures.push(error),
+      );
+    }
+  });
+  return {
+    secret,
+    acknowledged,
+    failures,
+    async goesOn(batches: number) {
+      const target = acknowledged.length + batches;
+      await expect.poll(() => acknowledged.length >= target || failures, { timeout: 90_000 }).toBe(true);
+    },
+    async stop() {
+      stopped.abort();
+      await Promise.all(lanes);
+    },
+  };
+}
+
+const logSalt = (dataDir: string) => readFileSync(join(dataDir, "convex.sqlite-wal")).readUInt32BE(16);
+
+test.skipIf(!hasReplicaTools)(
+  "after the data directory is lost under load, the replica lacks at most the last five seconds",
+  async () => {
+    const { url } = await startBucket();
+    const dataDir = join(tempFolder(), "data");
+    const first = await start(dataDir, url);
+    const load = await startLoad(first);
+    const [startedAtMs, salt] = [Date.now(), logSalt(dataDir)];
+    // The salt counts the restarts of the log, at which commits could miss the replica.
+    while (logSalt(dataDir) < salt + 3 || Date.now() < startedAtMs + 8_000) await load.goesOn(20);
+
+    const pids = [first.pid, ...first.pids()];
+    const lostAtMs = Date.now();
+    for (const pid of pids) process.kill(pid, "SIGKILL");
+    await load.stop();
+    rmSync(dataDir, { recursive: true, maxRetries: 5 });
+
+    await expect(start(dataDir, url)).rejects.toThrow(/already has data.*holdfast restore --replica-url/);
+    expect(existsSync(join(dataDir, "convex.sqlite"))).toBe(false);
+    expect(await restore(dataDir, url)).toMatchObject({ status: 0, stderr: "" });
+    // This pauses Stripe meters.
+    expect(Date.parse(readFileSync(join(dataDir, "restored-at"), "utf8").trim())).toBeGreaterThan(lostAtMs);
+
+    const second = await start(dataDir, url);
+    const { usedUnits } = await call(second, load.secret, "/usage");
+    const older = load.acknowledged
+      .filter(({ atMs }) => atMs < lostAtMs - 5_000)
+      .flatMap(({ events }) => events);
+    expect(older.length).toBeGreaterThan(0);
+    for (let from = 0; from < older.length; from += 100)
+      await call(second, load.secret, "/usage/events", { events: older.slice(from, from + 100) });
+    await call(second, load.secret, "/usage/events", { events: [{ key: "after", units: 1 }] });
+    expect(await call(second, load.secret, "/usage")).toMatchObject({ usedUnits: usedUnits + 1 });
+
+    // The restored server continues the replica, and an orderly stop leaves nothing out.
+    expect(await second.stop()).toBe(0);
+    expect(await restore(dataDir, url)).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining("--replace"),
+    });
+    expect(await restore(dataDir, url, "--replace")).toMatchObject({ status: 0, stderr: "" });
+    const third = await start(dataDir, url);
+    expect(third.operatorKey).toBe(second.operatorKey);
+    expect(await call(third, load.secret, "/usage")).toMatchObject({ usedUnits: usedUnits + 1 });
+  },
+  TIMEOUT_MS,
+);
+
+test.skipIf(!hasReplicaTools)(
+  "requests and backups go on while Litestream is killed or frozen or the bucket is silent, and the replica catches up",
+  async () => {
+    const { url, server } = await startBucket();
+    const dataDir = join(tempFolder(), "data");
+    const stack = await start(dataDir, url);
+    const load = await startLoad(stack);
+    for (const [count, signal] of (["SIGKILL", "SIGSTOP"] as const).entries()) {
+      await load.goesOn(100);
+      process.kill(stack.pids("litestream replicate")[0]!, signal);
+      await expect
+        .poll(() => restarts(stack, "litestream"), { timeout: 60_000, interval: 500 })
+        .toBe(count + 1);
+    }
+    await expect
+      .poll(() => metric(stack, "replica_lag_seconds"), { timeout: 60_000, interval: 500 })
+      .toBeLessThan(5);
+    server.kill("SIGSTOP");
+    expect(await script("backup", "--data-dir", dataDir, "--to", join(tempFolder(), "copy"))).toMatchObject({
+      status: 0,
+    });
+    await expect.poll(() => metric(stack, "replica_lag_seconds"), { interval: 500 }).toBeGreaterThan(6);
+    await load.goesOn(20);
+    server.kill("SIGCONT");
+    await load.stop();
+    await expect
+      .poll(() => metric(stack, "replica_lag_seconds"), { timeout: 60_000, interval: 500 })
+      .toBeLessThan(5);
+    expect({ failures: load.failures, restarts: await restarts(stack, "local-convex") }).toEqual({
+      failures: [],
+      restarts: 0,
+    });
+
+    await stack.stop();
+    const copy = join(tempFolder(), "data");
+    expect(await restore(copy, url)).toMatchObject({
+      status: 0,
+      stdout: expect.stringContaining("Copy operator-key"),
+    });
+    const restored = await runStack(copy, ["--api-only"]);
+    expect(await call(restored, load.secret, "/usage")).toMatchObject({
+      usedUnits: BATCH * load.acknowledged.length,
+    });
+  },
+  TIMEOUT_MS,
+);
+
+test.skipIf(!hasReplicaTools)(
+  "no database is created unless the replica is known to be empty",
+  async () => {
+    const { url } = await startBucket();
+    const dataDir = join(tempFolder(), "data");
+    const cases: [url: string, env: object, says: RegExp][] = [
+      [
+        url,
+        { AWS_SECRET_ACCESS_KEY: "wrong" },
+        /cannot verify that the replica s3:\/\/bucket\/holdfast is empty.*403/,
+      ],
+      [`file://${dataDir}/unmounted`, {}, /the folder does not exist/],
+      [url, { PATH: tempFolder() }, /needs litestream on PATH; install/],
+      ["file:///mnt/my replica", {}, /without spaces/],
+      ["bucket/holdfast", {}, /must be a Litestream URL/],
+    ];
+    for (const [replicaUrl, env, says] of cases)
+      await expect(start(dataDir, replicaUrl, env)).rejects.toThrow(says);
+    expect(await restore(dataDir, url)).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining("cannot restore from"),
+    });
+    expect(readdirSync(dataDir).filter((name) => name.startsWith("convex"))).toEqual([]);
+  },
+  TIMEOUT_MS,
+);
+
+test.skipIf(!hasReplicaTools)(
+  "Litestream ends with a killed supervisor, no secret is replicated, and another database cannot take the replica",
+  async () => {
+    const replica = tempFolder();
+    const url = pathToFileURL(replica).href;
+    // Too long for a socket.
+    const dataDir = join(tempFolder(), "d".repeat(100));
+    const stack = await start(dataDir, url);
+    await expect.poll(() => readdirSync(replica)).toEqual(["ltx"]);
+    const [litestream] = stack.pids("litestream replicate");
+    process.kill(stack.pid, "SIGKILL");
+    await expect
+      .poll(() => spawnSync("ps", ["-o", "stat=", "-p", String(litestream)], { encoding: "utf8" }).stdout)
+      .toMatch(/^Z|^$/);
+
+    expect(await restore(dataDir, url, "--replace")).toMatchObject({ status: 0 });
+    const database = readFileSync(join(dataDir, "convex.sqlite"), "latin1");
+    for (const secret of ["operator-key", "server-secret"])
+      expect(database.includes(readFileSync(join(dataDir, secret), "utf8").trim())).toBe(false);
+    rmSync(join(dataDir, "litestream"), { recursive: true });
+    await expect(start(dataDir, url)).rejects.toThrow(/already has data, which this database would replace/);
+  },
+  TIMEOUT_MS,
+);
