@@ -7,6 +7,7 @@ import type { Doc } from "./_generated/dataModel";
 import { type ActionCtx, internalMutation, internalQuery, type MutationCtx } from "./_generated/server";
 import { internalAction } from "./lib/conflictRetry";
 import { operatorAction } from "./lib/functions";
+import { findRun, noteIdleRun } from "./lib/runs";
 import {
   applyChanges,
   type Changes,
@@ -14,6 +15,7 @@ import {
   firstCursors,
   hasChanges,
   readChanges,
+  restartAfterClockChange,
   sweepPage,
 } from "./model/dashboard/changes";
 import {
@@ -27,11 +29,12 @@ import { findRollupState } from "./model/records/customerIndex";
 
 /** The worker behind the overview and the customer list. Every step checks what it read, so runs may overlap. */
 
+const NAME = "rollup";
 /** Ends before the cron's next run, which continues the work. */
 const RUN_MS = 100 * SECOND_MS;
 const REFRESH_MS = 10 * SECOND_MS;
 
-/** An idle deployment pays for this one call, which reads one row. */
+/** An idle deployment pays for this one call, which reads two rows. */
 export const wake = internalMutation({
   args: {},
   returns: v.null(),
@@ -42,8 +45,10 @@ export const wake = internalMutation({
       state.sweep !== null ||
       (await dueRollups(ctx, nowMs, 1)).length > 0 ||
       (await hasChanges(ctx, state.cursors));
-    if (hasWork) await ctx.scheduler.runAfter(0, internal.rollups.run, {});
-    else await ctx.db.patch(state._id, { asOfMs: nowMs });
+    if (!hasWork) return await markCurrent(ctx, state, nowMs);
+    await ctx.scheduler.runAfter(0, internal.rollups.run, {});
+    // A rollup that never catches up becomes late, counted from here.
+    if ((await findRun(ctx, NAME)) === null) await noteIdleRun(ctx, NAME, nowMs);
     return null;
   },
 });
@@ -75,9 +80,11 @@ async function rollUp(
     while (await step()) if (Date.now() - startedAtMs > share * durationMs) return false;
     return true;
   };
+  let readUntilMs = startedAtMs;
   const isSwept = await drain(0.25, () => ctx.runMutation(rollups.sweep, {}));
   const isRead = await drain(0.5, async () => {
     const changes: Changes = await ctx.runQuery(rollups.changes, { nowMs: Date.now() });
+    readUntilMs = changes.readUntilMs;
     return !(await ctx.runMutation(rollups.advance, { changes })) || changes.hasMore;
   });
   const isComputed = await drain(1, async () => {
@@ -86,14 +93,18 @@ async function rollUp(
     return computed.length > 0;
   });
   const isComplete = isSwept && isRead && isComputed;
-  if (isComplete) await ctx.runMutation(rollups.finish, { asOfMs: startedAtMs });
+  if (isComplete) await ctx.runMutation(rollups.finish, { asOfMs: Math.min(startedAtMs, readUntilMs) });
   return isComplete;
 }
 
 /** The first call starts the sweep that rolls up the data of earlier releases. */
 async function openState(ctx: MutationCtx): Promise<Doc<"rollupState">> {
   const found = await findRollupState(ctx);
-  if (found !== null) return found;
+  if (found !== null) {
+    const restart = restartAfterClockChange(found, Date.now());
+    if (restart !== null) await ctx.db.patch(found._id, restart);
+    return { ...found, ...restart };
+  }
   const id = await ctx.db.insert("rollupState", {
     totals: NO_TOTALS,
     cursors: firstCursors(Date.now()),
@@ -102,6 +113,13 @@ async function openState(ctx: MutationCtx): Promise<Doc<"rollupState">> {
     asOfMs: null,
   });
   return must(await ctx.db.get(id), "the rollup's state is missing");
+}
+
+/** In health, the worker's last good run is the time of its figures. */
+async function markCurrent(ctx: MutationCtx, state: Doc<"rollupState">, asOfMs: number): Promise<null> {
+  await ctx.db.patch(state._id, { asOfMs });
+  await noteIdleRun(ctx, NAME, asOfMs);
+  return null;
 }
 
 export const sweep = internalMutation({
@@ -141,8 +159,5 @@ export const store = internalMutation({
 export const finish = internalMutation({
   args: { asOfMs: v.number() },
   returns: v.null(),
-  handler: async (ctx, { asOfMs }) => {
-    await ctx.db.patch((await openState(ctx))._id, { asOfMs });
-    return null;
-  },
+  handler: async (ctx, { asOfMs }) => await markCurrent(ctx, await openState(ctx), asOfMs),
 });

@@ -31,6 +31,11 @@ export const WORKER_WORDS: Record<WorkerName, { does: string; late: string; href
     does: "Announces closed and corrected statements",
     late: "statement webhooks may be delayed",
   },
+  rollup: {
+    does: "Updates the overview and the customer list",
+    late: "their figures are out of date",
+    href: "/ops",
+  },
   audit: {
     does: "Recomputes used and held units",
     late: "incorrect balances are not detected",

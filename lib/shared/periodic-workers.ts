@@ -18,6 +18,7 @@ export const PERIODIC_WORKERS = [
   { name: "reminders", everyMs: MINUTE_MS, lateAfterMs: 5 * MINUTE_MS, failsAtOnce: false },
   { name: "alerts", everyMs: MINUTE_MS, lateAfterMs: 5 * MINUTE_MS, failsAtOnce: false },
   { name: "statements", everyMs: MINUTE_MS, lateAfterMs: 15 * MINUTE_MS, failsAtOnce: false },
+  { name: "rollup", everyMs: 2 * MINUTE_MS, lateAfterMs: 10 * MINUTE_MS, failsAtOnce: false },
   { name: "audit", everyMs: HOUR_MS, lateAfterMs: 2 * HOUR_MS, failsAtOnce: false },
   // A failed run is tried three times within the hour.
   { name: "drift", everyMs: HOUR_MS, lateAfterMs: 2 * HOUR_MS, failsAtOnce: false },

@@ -65,7 +65,7 @@ function useItems({ counts, asOfMs }: Props): Item[] | undefined {
     count === 0 ? [] : [[`${countOf(count, noun)}${count >= waiting.countedMax ? " or more" : ""}`, href]];
   const customers = (key: string, state: string, href: string): Item[] =>
     key in counts ? [[`${countOf(Number(counts[key]), "customer")} ${state}`, href]] : [];
-  const isOld = typeof asOfMs === "number" && nowMs - asOfMs > AGE_MS_MAX;
+  const isOld = typeof asOfMs === "number" && Math.abs(nowMs - asOfMs) > AGE_MS_MAX;
   return [
     ...open(troubled.length, "failing worker", "/ops/health"),
     ...open(waiting.openReviews, "open review", "/ops/reviews"),

@@ -36,6 +36,8 @@ export const changesValidator = v.object({
   from: cursorsValidator,
   to: cursorsValidator,
   hasMore: v.boolean(),
+  /** The time of the oldest row that did not fit on the page, or the present. */
+  readUntilMs: v.number(),
   accountIds: v.array(v.id("accounts")),
   days: v.array(usageDayValidator),
   recentDays: v.array(usageDayValidator),
@@ -67,17 +69,41 @@ export async function hasChanges(ctx: Reader, cursors: Cursors): Promise<boolean
   return false;
 }
 
+/**
+ * Creation times never go back, so after the clock is set back they stay in the future and would not age. No older row can
+ * follow them. Limits are dated by the clock itself.
+ */
+async function settledBeforeMs({ db }: Reader, source: Source, nowMs: number): Promise<number> {
+  const newest = source === "limits" ? null : await db.query(source).order("desc").first();
+  return newest !== null && isInFuture(newest._creationTime, nowMs) ? Infinity : nowMs - SETTLED_AGE_MS;
+}
+
+const isInFuture = (atMs: number, nowMs: number): boolean => atMs > nowMs + SETTLED_AGE_MS;
+
+/** Figures from a clock that has since been set back may show a later window or cycle, so all are computed again. */
+export function restartAfterClockChange(
+  { asOfMs, cursors }: Doc<"rollupState">,
+  nowMs: number,
+): Pick<Doc<"rollupState">, "asOfMs" | "cursors" | "sweep"> | null {
+  if (!isInFuture(Math.max(asOfMs ?? 0, cursors.limits), nowMs)) return null;
+  const limits = nowMs - SETTLED_AGE_MS;
+  return { asOfMs: null, cursors: { ...cursors, limits }, sweep: { after: 0, planKeys: null } };
+}
+
 export async function readChanges(ctx: Reader, from: Cursors, nowMs: number): Promise<Changes> {
-  const isSettled = (row: Doc<Source>): boolean => timeOf(row) < nowMs - SETTLED_AGE_MS;
   const to = { ...from };
   const rows: Doc<Source>[] = [];
   let hasMore = false;
+  let readUntilMs = nowMs;
   for (const source of SOURCES) {
+    const beforeMs = await settledBeforeMs(ctx, source, nowMs);
+    const isSettled = (row: Doc<Source>): boolean => timeOf(row) < beforeMs;
     const end = rows.length + (source === "entries" ? ENTRIES_PAGE : OTHERS_PAGE);
     for await (const row of rowsAfter(ctx, source, from[source])) {
       // Rows with the same time stay on one page.
       if (rows.length >= end && timeOf(row) !== to[source]) {
         hasMore ||= isSettled(row);
+        readUntilMs = Math.min(readUntilMs, Math.floor(timeOf(row)));
         break;
       }
       rows.push(row);
@@ -93,9 +119,10 @@ export async function readChanges(ctx: Reader, from: Cursors, nowMs: number): Pr
     from,
     to,
     hasMore,
+    readUntilMs,
     accountIds: [...new Set(rows.flatMap(({ accountId }) => accountId ?? []))],
-    days: daysOf(shown.filter(isSettled)),
-    recentDays: daysOf(shown.filter((entry) => !isSettled(entry))),
+    days: daysOf(shown.filter((entry) => timeOf(entry) <= to.entries)),
+    recentDays: daysOf(shown.filter((entry) => timeOf(entry) > to.entries)),
   };
 }
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { sumByKey } from "../../../lib/business/totals.ts";
-import { DAY_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
+import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { SERVER_SECRET } from "../../helpers/backend.ts";
 import { screensOf } from "../../helpers/business.ts";
 import { openPriced } from "../../helpers/pricing.ts";
@@ -124,6 +124,51 @@ test("time alone ends a cap's window, a grant and the cycle", async () => {
   await jumpTo("2026-11-10T12:00Z");
   expect(await overview()).toEqual(expect.objectContaining({ charges: {}, top: [], days: [] }));
   expect(await backend.readAll("customerRollups")).toMatchObject([{ dueAtMs: null }]);
+});
+
+async function recordEvents({ service }: Awaited<ReturnType<typeof open>>, customer: string, count: number) {
+  for (let from = 0; from < count; from += 200) {
+    const events = Array.from({ length: 200 }, (_, index) => ({
+      key: `${from + index}`,
+      customer,
+      units: 1,
+    }));
+    await service("POST /usage/events", { events });
+  }
+}
+
+test("after the clock jumps an hour ahead and back, the figures catch up", async () => {
+  const product = await open({ ...PRO, limits: { tokens: null } });
+  const { backend, customer, grant, query } = product;
+  const realMs = backend.nowMs() + MINUTE_MS;
+  await grant("trial", 50, { expiresAtMs: realMs + HOUR_MS / 2 });
+  for (const id of ["busy", "late"]) await customer(id, { plan: "pro" });
+  await backend.advanceMs(HOUR_MS);
+  Object.assign(backend.clock, { currentMs: realMs });
+  // With a real clock, the crons notice within 30 seconds.
+  await backend.engine.runtime.crons.start();
+
+  await recordEvents(product, "busy", 1_000);
+  await recordEvents(product, "late", 200);
+  await backend.advanceMs(4 * MINUTE_MS);
+  expect(await query("screensOverview:business")).toMatchObject({
+    charges: { USD: "12" },
+    days: [{ units: { tokens: "1200" } }],
+    prepaid: { tokens: "50" },
+  });
+  expect(await query("screensOverview:asOf")).toBe(backend.nowMs());
+});
+
+test("figures that omit the newest entries are dated before them, in health too", async () => {
+  const product = await open({ ...PRO, limits: { tokens: null } });
+  const { backend, query, refresh } = product;
+  const recordedAtMs = backend.nowMs();
+  await recordEvents(product, "acme", 1_000);
+  await backend.advanceMs(MINUTE_MS / 2);
+  await refresh();
+  expect(await query("screensOverview:asOf")).toBe(recordedAtMs);
+  const { runs } = await query("health:forOperators");
+  expect(runs).toContainEqual(expect.objectContaining({ name: "rollup", lastGoodAtMs: recordedAtMs }));
 });
 
 test("a plan's new limit, a pause and a missing price reach the overview", async () => {

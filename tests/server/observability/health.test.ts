@@ -115,6 +115,7 @@ describe("the health check", () => {
     ["reporter", 300_000],
     ["reminders", 300_000],
     ["alerts", 300_000],
+    ["rollup", 600_000],
     ["audit", 7_200_000],
     ["drift", 7_200_000],
     ["retention", 10_800_000],
