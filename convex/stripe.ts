@@ -11,11 +11,18 @@ import { operatorAction } from "./lib/functions";
 
 /** Every call to Stripe. They are separate actions so that no other function loads the `stripe` package. */
 
+/** A rejection, such as that of an invalid key, usually lasts until an operator acts. `error` never contains the key. */
+function logRejection(error: string): void {
+  // oxlint-disable-next-line no-console -- The console is the function log on Convex.
+  console.error(`stripe_request_rejected: ${error}`);
+}
+
 export const send = internalAction({
   args: { meterId: v.id("meters"), event: meterEventValidator },
   returns: deliveryValidator,
   handler: async (ctx, { meterId, event }): Promise<Delivery> => {
     const delivery = await deliver(() => connectStripe(process.env), event);
+    if (delivery.kind === "rejected") logRejection(delivery.error);
     await ctx.runMutation(internal.model.providers.stripe.outbox.settle, {
       meterId,
       identifier: event.identifier,
@@ -58,6 +65,7 @@ export const read = internalAction({
       };
     } catch (thrown) {
       const { kind, error: reason, retryAfterMs } = failureOf(thrown);
+      if (kind === "rejected") logRejection(reason);
       return { kind: "failed", reason, retryAfterMs, committed: "no", isRefused: kind === "rejected" };
     }
     await ctx.runMutation(finishRead, { meterId, comparison, ...summary });

@@ -15,7 +15,9 @@ export async function openStripe() {
   const stripe = new StripeDouble(() => product.backend.nowMs());
   stripe.addMeter("api_tokens");
   const dataFile = join(folder, "data.sqlite");
-  const options = { dataFile, env: STRIPE_ENV, host: { ...systemHost, fetch: stripe.fetch } };
+  const logged: string[] = [];
+  const onReport = (_source: string, text: string) => void logged.push(text);
+  const options = { dataFile, env: STRIPE_ENV, host: { ...systemHost, fetch: stripe.fetch }, onReport };
   let product = await openProduct(options);
   const operator: typeof product.operator = (...args) => product.operator(...args);
   const service: typeof product.service = (...args) => product.service(...args);
@@ -34,6 +36,7 @@ export async function openStripe() {
   return {
     stripe,
     dataFile,
+    logged,
     operator,
     service,
     as,

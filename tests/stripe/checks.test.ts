@@ -110,3 +110,13 @@ test.each([
   expect(steps.find(({ name }) => name === "summary lag")?.detail).toContain("15 s");
   expect([steps.length, deleted.length]).toEqual([6, 4]);
 });
+
+test("a key that Stripe rejects is logged, without the key", async () => {
+  const { link, use, restart, pass, logged } = await openStripe();
+  await link("acme");
+  await restart({ HOLDFAST_STRIPE_KEY: "sk_test_wrong" });
+  await use("acme", 5);
+  await pass(60_000);
+  expect(logged).toContainEqual(expect.stringMatching(/stripe_request_rejected.*401/));
+  expect(logged.join()).not.toContain("sk_test_wrong");
+});
