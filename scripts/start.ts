@@ -7,6 +7,7 @@ import { isPrebuilt } from "./build/stamp.ts";
 import { checkReplicaUrl } from "./backup/replica.ts";
 import { devEnvironment } from "./stack/convex-dev.ts";
 import { hasTenant } from "./stack/kinde.ts";
+import { withJsonConsole } from "./stack/log-format.ts";
 import { watchNpmParent } from "./stack/npm-parent.ts";
 import { ROOT } from "./support/root.ts";
 import { onStopSignal } from "./stack/stop-signals.ts";
@@ -79,7 +80,8 @@ async function main(options: Parsed<typeof OPTIONS>): Promise<number> {
   if (options["exit-with-parent"]) followStdin(() => stop.abort());
   const script = process.env.npm_lifecycle_event;
   const endWatch = watchNpmParent({ script, parentPid: () => process.ppid }, () => stop.abort());
-  return supervise(supervisorOptions(options), stop).finally(endWatch);
+  const checked = supervisorOptions(options);
+  return withJsonConsole(() => supervise(checked, stop)).finally(endWatch);
 }
 
 /** A pipe closes when whoever holds its other end is gone, however that went. */

@@ -1,7 +1,8 @@
 // The processes of the stack: started, watched and ended together. Knows nothing about what they are.
 import { spawn, type ChildProcess, type ChildProcessWithoutNullStreams } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
-import { copyLines, prefixOf } from "./log-prefix.ts";
+import { lineFormat } from "./log-format.ts";
+import { copyLines } from "./log-prefix.ts";
 
 export interface ChildSpec {
   readonly name: string;
@@ -74,8 +75,8 @@ export class Children {
     });
     if (!this.#names.includes(spec.name)) this.#names.push(spec.name);
     const position = this.#names.indexOf(spec.name);
-    copyLines(child.stdout, process.stdout, prefixOf(spec.name, position, process.stdout.isTTY));
-    copyLines(child.stderr, process.stderr, prefixOf(spec.name, position, process.stderr.isTTY));
+    copyLines(child.stdout, process.stdout, lineFormat(spec.name, position, "stdout"));
+    copyLines(child.stderr, process.stderr, lineFormat(spec.name, position, "stderr"));
     const exit = new Promise<ChildExit>((resolve) => {
       child.once("error", () => resolve({ name: spec.name, code: -1, signal: null }));
       // "close" comes after the last line of output, "exit" may come before it.

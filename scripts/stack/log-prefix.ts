@@ -7,10 +7,10 @@ const LINE_CHARS_MAX = 64 * 1024;
 const COLOURS = [36, 35, 33, 32, 34];
 const NAME_WIDTH = 12;
 
-/** How a child's lines begin: its name in a colour of its own on a terminal, plain elsewhere. */
-export function prefixOf(name: string, position: number, colour: boolean): string {
+/** How a child's lines begin: its name in a colour of its own. */
+export function prefixOf(name: string, position: number): string {
   const label = name.padEnd(NAME_WIDTH);
-  return colour ? `\u001B[${COLOURS[position % COLOURS.length]}m${label}\u001B[0m | ` : `${label} | `;
+  return `\u001B[${COLOURS[position % COLOURS.length]}m${label}\u001B[0m | `;
 }
 
 /** Takes chunks of text and gives whole lines, without their line ends. `end` gives what is left. */
@@ -34,12 +34,12 @@ export class LineSplitter {
   }
 }
 
-/** Copies a child's output line by line, each line begun with `prefix`. Empty lines are left out. */
-export function copyLines(from: Readable, to: Writable, prefix: string): void {
+/** Copies a child's output line by line, each line through `format`. Empty lines are left out. */
+export function copyLines(from: Readable, to: Writable, format: (line: string) => string): void {
   const decoder = new StringDecoder("utf8");
   const splitter = new LineSplitter();
   const write = (lines: string[]) => {
-    for (const line of lines) if (line.trim() !== "") to.write(`${prefix}${line}\n`);
+    for (const line of lines) if (line.trim() !== "") to.write(`${format(line)}\n`);
   };
   from.on("data", (chunk: Buffer) => write(splitter.push(decoder.write(chunk))));
   from.on("end", () => write([...splitter.push(decoder.end()), ...splitter.end()]));

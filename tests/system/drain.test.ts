@@ -9,7 +9,7 @@ import { bearer } from "../kinde-emulator/calls.ts";
 const DRAIN_SECONDS = 6;
 
 test(
-  "SIGTERM refuses new model calls, lets a running one finish and cuts one that is late",
+  "SIGTERM refuses new model calls, lets a running one finish and cuts one that is late, with JSON logs",
   { timeout: 180_000 },
   async () => {
     const upstream: ServerResponse[] = [];
@@ -49,5 +49,17 @@ test(
     expect((await bearer(`${stack.url}/api/v1`, secret)("/usage")).json.usedUnits).toBe(42);
     expect(await late.text()).toMatch(/event: error\n.*"code":"unavailable"/);
     expect(await stopped).toBe(0);
+
+    const lines = stack
+      .output()
+      .trim()
+      .split("\n")
+      .map((line) => JSON.parse(line));
+    expect(new Set(lines.map((line) => line.process))).toEqual(
+      new Set(["supervisor", "local-convex", "web"]),
+    );
+    const requestId = late.headers.get("x-request-id");
+    expect(lines).toContainEqual(expect.objectContaining({ requestId, accountId: account.id, model: "m" }));
+    expect(lines).toContainEqual(expect.objectContaining({ event: "model_calls_cut", calls: 1 }));
   },
 );

@@ -13,7 +13,7 @@ test("deleting the operator key's file rotates that key and no other", { timeout
 
   const after = await runStack(dataDir, ["--api-only"]);
   const api = `${after.url}/api/v1`;
-  expect(after.output()).toMatch(/^warm-up: \d+ jobs$/m);
+  expect(after.output()).toMatch(/"warm-up: \d+ jobs"/);
   expect((await after.operator("/accounts")).status).toBe(200);
   expect((await bearer(api, before.operatorKey)("/accounts")).status).toBe(403);
   expect((await bearer(api, secret)("/customers")).status).toBe(200);

@@ -385,8 +385,7 @@ describe("secrets", () => {
     await stack.stop();
     const output = stack.output();
     // The lines of every part are there to be searched.
-    for (const part of ["local-convex", "kinde", "web"])
-      expect(output).toMatch(new RegExp(`^${part}\\s+\\| `, "m"));
+    for (const part of ["local-convex", "kinde", "web"]) expect(output).toContain(`"process":"${part}"`);
     const { operatorKeyFile: _file, ...kept } = secrets;
     const named = { ...kept, ...PLANTED, apiKey, backupKey: backupKeyOf(secrets), alertSecret: ALERT_SECRET };
     const found = Object.entries(named).filter(([, secret]) => output.includes(secret));

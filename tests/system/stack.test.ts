@@ -201,7 +201,7 @@ describe("the stack", () => {
       output += String(chunk);
       if (output.includes("Holdfast runs.")) npm.kill("SIGTERM");
     }
-    expect(lastLine(output)).toBe("stopped");
+    expect(JSON.parse(lastLine(output))).toMatchObject({ message: "stopped" });
     for (const port of Object.values(ports)) expect(await probePort("127.0.0.1", port)).toBe("free");
   });
 

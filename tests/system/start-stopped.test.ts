@@ -56,7 +56,7 @@ test(
     const { ended } = start({ KINDE_EMULATOR_STRICT: "maybe" });
     expect(await ended).toEqual({
       code: 1,
-      output: expect.stringMatching(/\nholdfast: kinde .*\(exit code 1\).*\n$/),
+      output: expect.stringMatching(/"holdfast: kinde .*\(exit code 1\).*\n$/),
     });
     await expectNothingRuns();
   },
@@ -90,7 +90,7 @@ test.each([
     const { child, ended } = start({ NODE_OPTIONS: `--require ${hold}` }, "--exit-with-parent");
     while (!existsSync(held)) await sleep(20);
     end(child);
-    expect(await ended).toEqual({ code: 0, output: expect.stringMatching(/(^|\n)stopped\n$/) });
+    expect(await ended).toEqual({ code: 0, output: expect.stringMatching(/"stopped"\}\n$/) });
     await expectNothingRuns();
   },
   TIMEOUT_MS,

@@ -1,0 +1,38 @@
+// The stack's log lines: prefixed text on a terminal, and one JSON object per line anywhere else.
+import { format, stripVTControlCharacters } from "node:util";
+import { parseJson } from "../../lib/shared/json.ts";
+import { prefixOf } from "./log-prefix.ts";
+
+const SUPERVISOR = "supervisor";
+
+/** Formats the lines that a child writes to `stream`. */
+export function lineFormat(
+  name: string,
+  position: number,
+  stream: "stdout" | "stderr",
+): (line: string) => string {
+  if (!process[stream].isTTY) return (line) => jsonLine(name, stream === "stdout" ? "info" : "error", line);
+  const prefix = prefixOf(name, position);
+  return (line) => prefix + line;
+}
+
+/** Adds `process` to a line that is a log event already. Any other text becomes the `message` of an `output` event. */
+export function jsonLine(name: string, level: "info" | "error", text: string): string {
+  const parsed = text.startsWith("{") ? parseJson(text) : undefined;
+  const isEvent = typeof parsed === "object" && parsed !== null && "event" in parsed;
+  const fields = isEvent ? parsed : { event: "output", message: stripVTControlCharacters(text).trim() };
+  return JSON.stringify({ level, time: new Date().toISOString(), process: name, ...fields });
+}
+
+/** Formats this process's own console output in the same way while `work` runs. */
+export async function withJsonConsole<Result>(work: () => Promise<Result>): Promise<Result> {
+  const { log, error } = console;
+  if (!process.stdout.isTTY) console.log = (...parts) => log(jsonLine(SUPERVISOR, "info", format(...parts)));
+  if (!process.stderr.isTTY)
+    console.error = (...parts) => error(jsonLine(SUPERVISOR, "error", format(...parts)));
+  try {
+    return await work();
+  } finally {
+    Object.assign(console, { log, error });
+  }
+}
