@@ -64,14 +64,15 @@ export const resolve = accountMutation({
   args: { name: v.string() },
   returns: v.object({
     accountId: v.string(),
+    externalId: v.optional(v.string()),
     keyMetadata: v.optional(metadataValidator),
     model: v.union(modelValidator, v.null()),
   }),
   handler: async (ctx, { name }) => {
     if ((await ctx.auth.getUserIdentity()) !== null) refuse("forbidden", "The gateway requires an API key");
-    const { accountId, keyMetadata } = ctx.principal;
+    const { accountId, account, keyMetadata } = ctx.principal;
     const model = await findModel(ctx, name);
-    return { accountId, keyMetadata, model: model && viewModel(model) };
+    return { accountId, externalId: account.externalId, keyMetadata, model: model && viewModel(model) };
   },
 });
 

@@ -3,6 +3,7 @@ import { retryForCaller } from "../backend/conflict-retry.ts";
 import { BackendError, type Caller } from "../backend/convex.ts";
 import type { LogEvent, ServerDeps } from "../deps.ts";
 import type { Answer, PlainRequest, PlainResponse } from "../http/messages.ts";
+import type { RequestDetails } from "../observability/request-counts.ts";
 import { requestIdOf, withRequestId } from "../observability/request-id.ts";
 import { ApiProblem, jsonResponse, problemResponse } from "./answers.ts";
 import { BODY_BYTES_MAX, readJsonBody } from "./body.ts";
@@ -101,15 +102,19 @@ export function openApiDocument(): Record<string, unknown> {
 export async function handleApi(request: PlainRequest, deps: ServerDeps): Promise<Answer> {
   const startedAtMs = deps.elapsedMs();
   const requestId = requestIdOf(request.headers, deps.newId);
-  const own = { ...deps, log: (event: LogEvent) => deps.log({ ...event, requestId }) };
+  const details: RequestDetails = {};
+  const own = { ...deps, log: (event: LogEvent) => deps.log({ ...event, requestId, ...details }) };
   const found = findRoute(request);
   let answer: Answer =
     "status" in found
       ? found
-      : await dispatch(found, request, own).catch((error: unknown) => errorResponse(error, own, found.route));
+      : await dispatch(found, request, own, details).catch((error: unknown) =>
+          errorResponse(error, own, found.route),
+        );
   if (request.method === "HEAD") answer = await withoutBody(answer);
   const operation = "status" in found ? "none" : found.route.operationId;
-  deps.answered({ requestId, operation, status: answer.status, elapsedMs: deps.elapsedMs() - startedAtMs });
+  const elapsedMs = deps.elapsedMs() - startedAtMs;
+  deps.answered({ requestId, operation, status: answer.status, elapsedMs, details });
   return withRequestId(answer, requestId);
 }
 
@@ -137,11 +142,14 @@ async function dispatch(
   { route, params: encoded, searchParams }: Found,
   request: PlainRequest,
   deps: ServerDeps,
+  details: RequestDetails,
 ): Promise<Answer> {
   const caller = readCaller(route, request, deps);
   const params = Object.fromEntries(
     Object.entries(encoded).map(([name, value]) => [name, percentDecoded(name, value)]),
   );
+  details.customer = params.externalId ?? (caller.kind === "key" ? caller.customer : undefined);
+  details.accountId = params.accountId;
   const query = validate(route.query, readQuery(searchParams));
   const body = route.body ? validate(route.body, await readRouteBody(route, request)) : {};
   const { headers } = request;

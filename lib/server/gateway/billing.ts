@@ -21,6 +21,7 @@ const RECOVER_FOR_MS = HOUR_MS;
 
 export interface Payer {
   readonly accountId: string;
+  readonly customer: string | undefined;
   readonly model: Model;
   readonly metadata: Metadata;
 }

@@ -68,7 +68,7 @@ export async function resolvePayer(
 ): Promise<Payer> {
   const { resolve, enroll } = convexApi.gateway;
   const ask = () => retryForCaller(() => deps.convex.mutation(resolve, { name }, key), deps);
-  const { accountId, model, keyMetadata } = await ask().catch(async (error: unknown) => {
+  const { accountId, externalId, model, keyMetadata } = await ask().catch(async (error: unknown) => {
     const isUnknown = error instanceof BackendError && error.refusedCode === "not_found";
     if (!isUnknown || defaultPlan === undefined || key.customer === undefined) throw error;
     const customer = { externalId: key.customer, plan: defaultPlan };
@@ -80,5 +80,5 @@ export async function resolvePayer(
     throw new ApiProblem("not_found", message, { errors: [{ path: "model", message }] });
   }
   // Caps count by these labels, so a caller can replace neither the model nor those of its key.
-  return { accountId, model, metadata: { ...metadata, model: name, ...keyMetadata } };
+  return { accountId, customer: externalId, model, metadata: { ...metadata, model: name, ...keyMetadata } };
 }

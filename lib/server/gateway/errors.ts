@@ -37,8 +37,11 @@ export function problemError(problem: Problem, headers: PlainResponse["headers"]
   const error = { ...details, message, param: errors?.[0]?.path || null };
   // Clients do not retry a 402. Calls usually end long before their leases do, so the wait is short.
   if (problem.code === "held_by_running_jobs")
-    return gatewayError({ ...error, status: 429 }, { "retry-after": "1", "x-should-retry": "true" });
-  if (problem.status === 402) return gatewayError(error, { "x-should-retry": "false" });
+    return gatewayError(
+      { ...error, status: 429 },
+      { ...headers, "retry-after": "1", "x-should-retry": "true" },
+    );
+  if (problem.status === 402) return gatewayError(error, { ...headers, "x-should-retry": "false" });
   if (typeof retryAfterMs !== "number") return gatewayError(error, headers);
   return gatewayError(error, {
     ...headers,

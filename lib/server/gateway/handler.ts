@@ -16,7 +16,8 @@ import { convexApi } from "../backend/convex-functions.ts";
 import type { LogEvent, ServerDeps } from "../deps.ts";
 import { ServerStopping } from "../drain.ts";
 import type { Answer, PlainRequest, PlainResponse } from "../http/messages.ts";
-import { requestIdOf } from "../observability/request-id.ts";
+import type { RequestDetails } from "../observability/request-counts.ts";
+import { requestIdOf, withRequestId } from "../observability/request-id.ts";
 import { holdCall } from "./billing.ts";
 import { type GatewayCaller, readGatewayCaller, resolvePayer } from "./caller.ts";
 import { problemError } from "./errors.ts";
@@ -67,29 +68,35 @@ export async function handleGateway(
 ): Promise<Answer> {
   const startedAtMs = deps.elapsedMs();
   const requestId = requestIdOf(request.headers, deps.newId);
-  const own = withRequestLog(deps, requestId);
+  const details: RequestDetails = {};
+  const own = withRequestLog(deps, requestId, details);
   const path = new URL(request.url).pathname.slice(GATEWAY_PREFIX.length);
   const endpoint = ENDPOINTS.get(`${request.method} ${path}`);
   let answer: Answer;
+  let isUpstreamError = false;
   try {
     if (endpoint === undefined) throw unknownRoute(path);
     if (context.isDraining()) throw new ServerStopping();
     const caller = readGatewayCaller(request.headers, context.settings);
+    details.customer = caller.key.customer;
     const { api, isFree } = endpoint;
     answer = await (api === undefined
       ? listModels(caller, own)
-      : callModel({ api, isFree, path, caller, request }, own, context));
+      : callModel({ api, isFree, path, caller, request, details }, own, context));
+    // Our own failures are thrown, except for a call that a shutdown cuts.
+    isUpstreamError = answer.status >= 500 && !context.isDraining();
   } catch (error) {
     answer = refusalOf(error, own);
   }
   const operation = endpoint?.operation ?? "none";
-  deps.answered({ requestId, operation, status: answer.status, elapsedMs: deps.elapsedMs() - startedAtMs });
-  return answer;
+  const elapsedMs = deps.elapsedMs() - startedAtMs;
+  deps.answered({ requestId, operation, status: answer.status, elapsedMs, details, isUpstreamError });
+  return withRequestId(answer, requestId);
 }
 
 /** A function of its own, so that the logger of a long stream does not keep the request in memory. */
-function withRequestLog(deps: ServerDeps, requestId: string): ServerDeps {
-  return { ...deps, log: (event: LogEvent) => deps.log({ ...event, requestId }) };
+function withRequestLog(deps: ServerDeps, requestId: string, details: RequestDetails): ServerDeps {
+  return { ...deps, log: (event: LogEvent) => deps.log({ ...event, requestId, ...details }) };
 }
 
 interface ModelCallRequest {
@@ -98,15 +105,19 @@ interface ModelCallRequest {
   readonly path: string;
   readonly caller: GatewayCaller;
   readonly request: PlainRequest;
+  /** Filled in as the call proceeds. */
+  readonly details: RequestDetails;
 }
 
 async function callModel(
-  { api, isFree, path, caller, request }: ModelCallRequest,
+  { api, isFree, path, caller, request, details }: ModelCallRequest,
   deps: ServerDeps,
   { settings, silenceMs, chargeEveryMs, isDraining, accept, waitUntil }: GatewayContext,
 ): Promise<Answer> {
   const { text, body, name } = await readRequest(request);
+  details.model = name;
   const payer = await resolvePayer(caller, name, settings, deps);
+  Object.assign(details, { accountId: payer.accountId, customer: payer.customer });
   if (isDraining()) throw new ServerStopping();
   const signal = accept();
   const { model } = payer;
@@ -152,6 +163,7 @@ async function callModel(
     signal,
     chargeEveryMs,
     log: deps.log,
+    details,
   });
 }
 

@@ -7,6 +7,7 @@ import type { Outcome } from "../../sdk/job.ts";
 import type { ServerDeps } from "../deps.ts";
 import { ServerStopping } from "../drain.ts";
 import type { Answer, PlainResponse } from "../http/messages.ts";
+import type { RequestDetails } from "../observability/request-counts.ts";
 import type { BilledCall } from "./billing.ts";
 import { errorBody, type GatewayError, gatewayError } from "./errors.ts";
 import { readText, type UpstreamCall, upstreamFailure, type UpstreamResponse } from "./upstream.ts";
@@ -28,6 +29,7 @@ export interface Relay {
   readonly signal: AbortSignal;
   readonly chargeEveryMs: number;
   readonly log: ServerDeps["log"];
+  readonly details: RequestDetails;
 }
 
 class ClientLeft extends Error {
@@ -48,6 +50,7 @@ export async function relayCall(relay: Relay): Promise<Answer> {
   let response: UpstreamResponse | undefined;
   try {
     response = await upstream.response;
+    relay.details.upstreamRequestId = response.headers["x-request-id"] ?? response.headers["request-id"];
     const headers = { ...response.headers, ...relay.headers };
     if (response.status >= 300) {
       const [rejection] = await Promise.all([rejectionOf(response, log), call.endRejected()]);
@@ -92,6 +95,7 @@ async function rejectionOf(
   { status, headers, body, redact }: UpstreamResponse,
   log: ServerDeps["log"],
 ): Promise<PlainResponse> {
+  if (status >= 500) log({ event: "gateway_upstream_failed", status });
   if (status >= 400 && status !== 401) return { status, headers, text: redact(await readText(body)) };
   body.destroy();
   const [code, message] =

@@ -9,6 +9,7 @@ import { BodyRoom } from "../rate-limit/buffer-budget.ts";
 import { answerBrowserToken } from "../auth/browser-token.ts";
 import { createKeyOwners } from "../auth/key-owners.ts";
 import { clientOf, clientReader, parseTrustedProxies } from "../rate-limit/client-address.ts";
+import { GATEWAY_PREFIX } from "../gateway/handler.ts";
 import { gatewayRoute } from "../gateway/route.ts";
 import { currentDeps, guarded } from "../with-deps.ts";
 import type { GuardedPaths } from "../rate-limit/guarded-paths.ts";
@@ -218,7 +219,7 @@ export function throttled(handle: FastRoute["handle"]): (request: Request) => Pr
   };
 }
 
-const OF_API = new RegExp(`^${API_PREFIX}(?:[/?]|$)`);
+const OF_API = new RegExp(`^(?:${API_PREFIX}|${GATEWAY_PREFIX})(?:[/?]|$)`);
 
 /** Before anybody looks at it: refusals of the door, answers of the handler and lines of the log all have this id. */
 function nameRequest(incoming: IncomingMessage, { headers }: PlainRequest): string {

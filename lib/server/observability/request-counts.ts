@@ -6,12 +6,24 @@ import { processValue } from "../process-value.ts";
 /** Upper bounds in milliseconds; what takes longer than the last is counted in all but none of them. */
 const BUCKETS_MS = [5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 5_000, 10_000] as const;
 
+/** What is known about a request so far, for its log lines. */
+export interface RequestDetails {
+  accountId?: string;
+  /** The customer's external id. */
+  customer?: string;
+  model?: string;
+  upstreamRequestId?: string;
+}
+
 export interface AnsweredRequest {
   readonly requestId: string;
   /** The operation of the API description; `none` where no route was found. */
   readonly operation: string;
   readonly status: number;
   readonly elapsedMs: number;
+  readonly details?: RequestDetails;
+  /** The status is a 5xx that a model server sent or caused. */
+  readonly isUpstreamError?: boolean;
 }
 
 /** Requests of the API since the start of the process: how many ended how, and how long they took. */
@@ -30,8 +42,14 @@ export class RequestCounts {
     buckets: [...BUCKETS_MS],
     registers: [this.registry],
   });
+  private readonly upstreamErrors = new Counter({
+    name: "holdfast_gateway_upstream_errors_total",
+    help: "Gateway requests that got a 5xx because of their model server.",
+    registers: [this.registry],
+  });
 
-  add({ operation, status, elapsedMs }: AnsweredRequest): void {
+  add({ operation, status, elapsedMs, isUpstreamError }: AnsweredRequest): void {
+    if (isUpstreamError) this.upstreamErrors.inc();
     this.requests.inc({ operation, status });
     this.durations.observe({ operation }, elapsedMs);
   }
@@ -85,6 +103,13 @@ export function resetRequestCounts(): void {
 }
 
 /** The line of a log that has one for each request. */
-export function requestLine({ requestId, operation, status, elapsedMs }: AnsweredRequest): LogEvent {
-  return { event: "request", requestId, operation, status, elapsedMs: Math.round(elapsedMs * 10) / 10 };
+export function requestLine({ requestId, operation, status, elapsedMs, details }: AnsweredRequest): LogEvent {
+  return {
+    event: "request",
+    requestId,
+    ...details,
+    operation,
+    status,
+    elapsedMs: Math.round(elapsedMs * 10) / 10,
+  };
 }

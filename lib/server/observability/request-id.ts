@@ -11,12 +11,12 @@ export function requestIdOf(headers: PlainRequest["headers"], newId: () => strin
   return sent !== null && PLAIN_ID.test(sent) ? sent : newId();
 }
 
-/** Handlers of the API have named theirs already when the door does. */
+/** An answer keeps the id that it has: its handler's, or a model server's. */
 export function withRequestId(answer: Answer, requestId: string): Answer {
   if (!(answer instanceof Response)) {
-    if (answer.headers[REQUEST_ID_HEADER] === requestId) return answer;
+    if (REQUEST_ID_HEADER in answer.headers) return answer;
     return { ...answer, headers: { ...answer.headers, [REQUEST_ID_HEADER]: requestId } };
   }
-  answer.headers.set(REQUEST_ID_HEADER, requestId);
+  if (!answer.headers.has(REQUEST_ID_HEADER)) answer.headers.set(REQUEST_ID_HEADER, requestId);
   return answer;
 }

@@ -91,6 +91,7 @@ export async function openGateway(options: Options = {}) {
         : product.convex.mutation(...call),
   };
   const logged: LogEvent[] = [];
+  const answered: Parameters<ServerDeps["answered"]>[0][] = [];
   const deps: ServerDeps = {
     convex,
     serverSecret: "unused",
@@ -101,7 +102,7 @@ export async function openGateway(options: Options = {}) {
     elapsedMs: () => 0,
     newId: () => "id",
     log: (event) => void logged.push(event),
-    answered: () => undefined,
+    answered: (request) => void answered.push(request),
   };
   const drain = new Drain();
   const settlements: Promise<unknown>[] = [];
@@ -142,6 +143,7 @@ export async function openGateway(options: Options = {}) {
     upstreamUrl,
     database,
     logged,
+    answered,
     drain,
     putModel,
     acme,

@@ -314,3 +314,41 @@ test.each([
   expect([...upstreamKeys.keys()]).toEqual(origins);
   expect(Object.keys(problems)).toEqual(origins.length > 0 ? [] : ["HOLDFAST_UPSTREAM_A_URL"]);
 });
+
+test.each<[status: number, body: object, headers: object, isUpstreamError: boolean]>([
+  [401, {}, { authorization: "Bearer hf_live_unknown" }, false],
+  [400, { store: true }, {}, false],
+  [402, { messages: [{ role: "user", content: "word ".repeat(5_000) }] }, {}, false],
+  [404, { model: "unknown" }, {}, false],
+  [500, {}, {}, true],
+])(
+  "a %i has the request's id, and counts as the model server's only if it is",
+  async (status, body, headers, isUpstreamError) => {
+    const { post, upstream, answered } = await openGateway({ limit: 1_000 });
+    upstream.script = json({}, 500);
+    const sent = { model: "gpt", messages: HI, ...body };
+    const response = await post("/chat/completions", sent, { "x-request-id": "mine", ...headers });
+    expect([response.status, response.headers.get("x-request-id")]).toEqual([status, "mine"]);
+    expect(answered.at(-1)).toMatchObject({ requestId: "mine", isUpstreamError });
+  },
+);
+
+test("a model server's failure is logged with both request ids, the customer and the model", async () => {
+  const { post, upstream, logged, acme } = await openGateway();
+  upstream.script = json({}, 503, { "x-request-id": "theirs" });
+  const response = await post(
+    "/chat/completions",
+    { model: "gpt", messages: HI },
+    { "x-request-id": "mine" },
+  );
+  expect(response.headers.get("x-request-id")).toBe("theirs");
+  expect(logged).toMatchObject([
+    {
+      requestId: "mine",
+      upstreamRequestId: "theirs",
+      customer: "acme",
+      accountId: acme.accountId,
+      model: "gpt",
+    },
+  ]);
+});
