@@ -18,12 +18,22 @@ groups:
 
       - alert: HoldfastServerErrors
         expr: >
-          sum without (operation, status) (rate(holdfast_api_requests_total{status=~"5.."}[5m]))
+          (sum without (operation, status) (rate(holdfast_api_requests_total{status=~"5.."}[5m]))
+          - rate(holdfast_gateway_upstream_errors_total[5m]))
           / sum without (operation, status) (rate(holdfast_api_requests_total[5m])) > 0.05
         for: 5m
         labels: { severity: critical }
         annotations:
           summary: More than 5% of API requests are failing.
+
+      - alert: HoldfastModelServerErrors
+        expr: >
+          rate(holdfast_gateway_upstream_errors_total[5m])
+          / sum without (operation, status) (rate(holdfast_api_requests_total{operation=~"gateway.+"}[5m])) > 0.05
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: More than 5% of gateway requests are failing at their model server.
 
       - alert: HoldfastLimitsUnknown
         expr: increase(holdfast_refusals_total{code="limit_unknown"}[5m]) > 0
@@ -88,7 +98,10 @@ groups:
           summary: Deliveries to {{ $labels.endpoint }} have been pending for over 15 minutes.
 
       - alert: HoldfastDeliveriesFailed
-        expr: delta(holdfast_deliveries_failed[1h]) > 0
+        # The count stops at 100, and the timestamp misses an older delivery that fails after a newer one.
+        expr: >
+          delta(holdfast_deliveries_failed[1h]) > 0
+          or delta(holdfast_deliveries_newest_failed_timestamp_seconds[1h]) > 0
         labels: { severity: warning }
         annotations:
           summary: Deliveries to {{ $labels.endpoint }} have failed and are no longer retried.

@@ -13,6 +13,7 @@ const CASES: [alert: string, series: string, healthy: string, faulty: string][] 
   ["Unreachable", 'up{job="holdfast"}', "1x28 0 1", "0x30"],
   ["DatabaseDown", "holdfast_database_up", "1x29 0", "0x30"],
   ["ServerErrors", 'holdfast_api_requests_total{status="503"}', "0+1x30", "0+10x30"],
+  ["ModelServerErrors", "holdfast_gateway_upstream_errors_total", "0x30", "0+50x30"],
   ["LimitsUnknown", 'holdfast_refusals_total{code="limit_unknown"}', "0x25 9x4", "0+1x30"],
   ["DiskLow", "holdfast_disk_free_bytes", "2e10x30", "9e9x30"],
   ["SpoolDown", "holdfast_spool_up", "1x28 0 0", "0x30"],
@@ -23,6 +24,12 @@ const CASES: [alert: string, series: string, healthy: string, faulty: string][] 
   ["ReviewOpen", "holdfast_reviews_open", "0x25 1x4", "1x30"],
   ["DeliveriesDelayed", 'holdfast_deliveries_oldest_pending_seconds{endpoint="a"}', "60x30", "0+60x30"],
   ["DeliveriesFailed", 'holdfast_deliveries_failed{endpoint="a"}', "3x30", "3x15 4x14"],
+  [
+    "DeliveriesFailed",
+    'holdfast_deliveries_newest_failed_timestamp_seconds{endpoint="a"}',
+    "7x30",
+    "7x15 9x14",
+  ],
   ["EndpointGone", 'holdfast_deliveries_endpoint_gone{endpoint="a"}', "0x30", "0x25 1x4"],
   ["ReportingLag", "holdfast_reporting_lag_seconds", "55x30", "0+60x30"],
 ];
@@ -31,11 +38,17 @@ const BACKGROUND = [
   { series: "holdfast_disk_size_bytes", values: "1e11x30" },
 ];
 
-function scenario(faultyAlert: string) {
-  const series = CASES.map(([alert, name, healthy, faulty]) => ({
+function scenario([faultyAlert, faultySeries]: readonly string[]) {
+  const series = CASES.map(([, name, healthy, faulty]) => ({
     series: name,
-    values: alert === faultyAlert ? faulty : healthy,
+    values: name === faultySeries ? faulty : healthy,
   }));
+  // A model server's errors are also counted as requests.
+  const relayed = series.find(({ series: name }) => name.includes("upstream_errors"))!.values;
+  series.push({
+    series: 'holdfast_api_requests_total{operation="gatewayChat",status="500"}',
+    values: relayed,
+  });
   const firing = faultyAlert === "" ? [] : [{ labels: `{alertname="Holdfast${faultyAlert}"}`, value: 1 }];
   return {
     interval: "1m",
@@ -47,11 +60,11 @@ function scenario(faultyAlert: string) {
 }
 
 test.skipIf(!hasPromtool)("each alert rule fires for its fault and for no other", async () => {
-  const alerts = CASES.map(([alert]) => alert);
+  const alerts = [...new Set(CASES.map(([alert]) => alert))];
   expect(readFileSync(RULES, "utf8").match(/(?<=alert: Holdfast)\w+/g)).toEqual(alerts);
   await withTempFolder(async (folder) => {
     const file = join(folder, "tests.yml");
-    writeFileSync(file, JSON.stringify({ rule_files: [RULES], tests: ["", ...alerts].map(scenario) }));
+    writeFileSync(file, JSON.stringify({ rule_files: [RULES], tests: [[""], ...CASES].map(scenario) }));
     for (const args of [
       ["check", "rules", "--lint-fatal", RULES],
       ["test", "rules", file],

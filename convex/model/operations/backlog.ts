@@ -16,6 +16,8 @@ const deliveriesValidator = v.object({
   pending: v.number(),
   oldestPendingAgeMs: v.number(),
   failed: v.number(),
+  /** When the newest failed delivery was created, or 0. Unlike the count, it has no maximum. */
+  newestFailedAtMs: v.number(),
   /** The endpoint was disabled by its own 410 response, and not by an operator. */
   isGone: v.boolean(),
 });
@@ -53,6 +55,7 @@ async function readDeliveries(
     ctx.db
       .query("alerts")
       .withIndex("by_endpoint_status", (q) => q.eq("endpointId", endpoint?._id).eq("status", status))
+      .order(status === "waiting" ? "asc" : "desc")
       .take(COUNTED_MAX);
   const [pending, failed] = await Promise.all([withStatus("waiting"), withStatus("given_up")]);
   return {
@@ -60,6 +63,7 @@ async function readDeliveries(
     pending: pending.length,
     oldestPendingAgeMs: ageMs(pending[0]?.createdAtMs, nowMs),
     failed: failed.length,
+    newestFailedAtMs: failed[0]?.createdAtMs ?? 0,
     isGone: endpoint?.disabled?.reason === "gone",
   };
 }

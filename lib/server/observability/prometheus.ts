@@ -155,6 +155,11 @@ function backlogFamilies({ backlog }: Metrics): Family[] {
       labelled("endpoint", deliveries, (each) => each.failed),
     ],
     [
+      "deliveries_newest_failed_timestamp_seconds",
+      "Unix time at which the newest failed delivery was created, or 0.",
+      labelled("endpoint", deliveries, (each) => each.newestFailedAtMs / SECOND_MS),
+    ],
+    [
       "deliveries_endpoint_gone",
       "1 if the endpoint is disabled because it responded with 410.",
       labelled("endpoint", deliveries, (each) => each.isGone),

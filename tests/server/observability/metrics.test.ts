@@ -63,7 +63,14 @@ test("an idle server exports zeros, and a failing endpoint shows until it recove
   const other = await customer("other", { limits: { images: 10 } });
   await other("POST /usage/events", { events: [{ key: "a", feature: "images", units: 10 }] });
   await backend.advanceMs(MINUTE_MS);
-  expect(await scrape(convex)).toMatchObject({ [gone]: 1, [`holdfast_deliveries_failed${label}`]: 1 });
+  expect(await scrape(convex)).toMatchObject({
+    [gone]: 1,
+    [`holdfast_deliveries_failed${label}`]: 1,
+    [`holdfast_deliveries_newest_failed_timestamp_seconds${label}`]: expect.closeTo(
+      (backend.nowMs() - MINUTE_MS) / 1000,
+      0,
+    ),
+  });
 });
 
 test("a provider that keeps failing shows as reporting lag and then as a review", async () => {
