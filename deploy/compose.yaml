@@ -32,6 +32,11 @@ services:
     stop_grace_period: 60s
     logging: { driver: local }
 
+networks:
+  default:
+    # Otherwise Docker gives every IPv6 client the bridge's address, and they share one rate limit.
+    enable_ipv6: true
+
 volumes:
   data:
   certificates:

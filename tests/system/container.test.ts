@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { REQUEST_TIMES } from "../../lib/server/http/node-http.ts";
 import { freePort } from "../../scripts/stack/ports.ts";
 import { runStack, tempFolder } from "../helpers/running-stack.ts";
 import { send } from "../kinde-emulator/calls.ts";
@@ -16,6 +17,15 @@ const [HEALTH_CHECK, COMMAND] = Array.from(
   readFileSync("Dockerfile", "utf8").matchAll(/CMD (\[.*)/g),
   ([, json]) => JSON.parse(json!) as string[],
 );
+
+test.skipIf(!hasCaddy)("Caddy gives up an idle connection before Holdfast closes it", () => {
+  const { stdout } = spawnSync("caddy", ["adapt", "--config", "deploy/Caddyfile"], {
+    encoding: "utf8",
+    env: { ...process.env, DOMAIN: "localhost" },
+  });
+  const idleNs = Number(/"idle_timeout":(\d+)/.exec(stdout)?.[1]);
+  expect(idleNs / 1e6).toBeLessThan(REQUEST_TIMES.keepAliveTimeout);
+});
 
 test.skipIf(!hasCaddy)(
   "the image's command behind its Caddyfile passes the health check and the doctor",
