@@ -1,11 +1,10 @@
 import "../lib/server/auth/sign-in-environment.ts";
 import { headers } from "next/headers";
 import { grantsOperator } from "../lib/kinde/permissions.ts";
-import { signedOperatorToken } from "../lib/server/auth/operator-session.ts";
+import { findSessionOperator } from "../lib/server/auth/operator-session.ts";
 import { readSessionToken } from "../lib/server/auth/session-token.ts";
 import { processDeps } from "../lib/server/process-deps.ts";
 import { isStandalone } from "../lib/server/site.ts";
-import { OPERATOR_KEY_ACTOR } from "../lib/shared/operator-token.ts";
 
 /** Who is signed in, for pages behind proxy.ts, which has renewed and checked the tokens of this request. */
 export interface Session {
@@ -14,6 +13,7 @@ export interface Session {
   readonly name: string;
   readonly email: string | null;
   readonly isOperator: boolean;
+  readonly isReadOnly: boolean;
   readonly accessToken: string;
 }
 
@@ -22,9 +22,10 @@ export async function readSession(): Promise<Session | null> {
   // Read first: it tells the build that the page depends on the request.
   const token = readSessionToken({ headers: await headers() });
   if (!isStandalone(process.env)) return await readKindeSession();
-  const accessToken = await signedOperatorToken(token, processDeps());
-  if (accessToken === null) return null;
-  return { userId: OPERATOR_KEY_ACTOR, name: "Operator", email: null, isOperator: true, accessToken };
+  const operator = await findSessionOperator(token, processDeps());
+  if (token === null || operator === null) return null;
+  const { actor: userId, name = "Operator", role } = operator;
+  return { userId, name, email: null, isOperator: true, isReadOnly: role !== "admin", accessToken: token };
 }
 
 async function readKindeSession(): Promise<Session | null> {
@@ -43,6 +44,7 @@ async function readKindeSession(): Promise<Session | null> {
     name: name === "" ? (user.email ?? "Customer") : name,
     email: user.email,
     isOperator: grantsOperator(claims.permissions),
+    isReadOnly: false,
     accessToken,
   };
 }

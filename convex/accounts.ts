@@ -196,6 +196,7 @@ export const setCycleAnchor = operatorMutation({
 });
 
 export const get = operatorQuery({
+  allowReadOnly: true,
   args: { accountId: v.string() },
   returns: v.union(accountValidator, v.null()),
   handler: async (ctx, { accountId }) => {
@@ -207,6 +208,7 @@ export const get = operatorQuery({
 
 /** Customers, the newest first. What a merge left behind is none, so a page may be short and still have a next one. */
 export const list = operatorQuery({
+  allowReadOnly: true,
   args: { cursor: v.union(v.string(), v.null()), limit: v.number() },
   returns: v.object({ accounts: v.array(accountValidator), cursor: v.union(v.string(), v.null()) }),
   handler: async (ctx, { cursor, limit }) => {

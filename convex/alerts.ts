@@ -88,6 +88,7 @@ const alertValidator = v.object({
 
 /** Newest first; with a status only those. */
 export const list = operatorQuery({
+  allowReadOnly: true,
   args: {
     status: v.optional(statusValidator),
     cursor: v.union(v.string(), v.null()),

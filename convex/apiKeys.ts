@@ -72,6 +72,7 @@ export const createOwn = accountMutation({
 });
 
 export const list = operatorQuery({
+  allowReadOnly: true,
   args: { accountId: v.string() },
   returns: v.union(
     v.object({ kind: v.literal("listed"), apiKeys: v.array(apiKeyValidator) }),
@@ -183,6 +184,7 @@ export const createService = operatorMutation({
 });
 
 export const listService = operatorQuery({
+  allowReadOnly: true,
   args: {},
   returns: v.object({ serviceKeys: v.array(serviceKeyValidator) }),
   handler: async (ctx) => ({

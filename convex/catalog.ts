@@ -38,6 +38,7 @@ export const putFeature = operatorMutation({
 });
 
 export const features = operatorQuery({
+  allowReadOnly: true,
   args: {},
   returns: v.object({ features: v.array(configuredValidator) }),
   handler: async (ctx) => ({ features: await configuredFeatures(ctx) }),
@@ -66,6 +67,7 @@ export const removePlan = operatorMutation({
 });
 
 export const plans = operatorQuery({
+  allowReadOnly: true,
   args: {},
   returns: v.object({ plans: v.array(planValidator) }),
   handler: async (ctx) => ({ plans: await listPlans(ctx) }),

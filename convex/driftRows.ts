@@ -197,6 +197,7 @@ const evidenceValidator = v.object({
 
 /** Newest first; of one account or of all. */
 export const list = operatorQuery({
+  allowReadOnly: true,
   args: { accountId: v.optional(v.string()), cursor: v.union(v.string(), v.null()), limit: v.number() },
   returns: v.object({ evidence: v.array(evidenceValidator), cursor: v.union(v.string(), v.null()) }),
   handler: async (ctx, { accountId, cursor, limit }) => {

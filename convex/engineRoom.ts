@@ -50,6 +50,7 @@ export const start = operatorMutation({
 
 /** One run, live. Null for one that is not there, or not any more. */
 export const get = operatorQuery({
+  allowReadOnly: true,
   args: { runId: v.string() },
   returns: v.union(runViewValidator, v.null()),
   handler: async (ctx, { runId }) => {
@@ -61,6 +62,7 @@ export const get = operatorQuery({
 
 /** The newest run, live. */
 export const latest = operatorQuery({
+  allowReadOnly: true,
   args: {},
   returns: v.union(runViewValidator, v.null()),
   handler: async (ctx) => {

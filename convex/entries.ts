@@ -62,6 +62,7 @@ export const why = accountQuery({
 
 /** The same of any account, for an operator whom its customer asks why. */
 export const whyForOperator = operatorQuery({
+  allowReadOnly: true,
   args: { entryId: v.string() },
   returns: whyReturns,
   handler: async (ctx, { entryId }) => {
@@ -72,6 +73,7 @@ export const whyForOperator = operatorQuery({
 
 /** Whose link a code is: for an operator who only knows the code. Null when nobody ever had it. */
 export const ownerOfCode = operatorQuery({
+  allowReadOnly: true,
   args: { code: v.string() },
   returns: v.union(v.object({ accountId: v.string(), linkId: v.string() }), v.null()),
   handler: async (ctx, { code }) => {

@@ -37,6 +37,7 @@ const evidenceValidator = v.object({
 
 /** Of one account, newest first. An account that there is not has none. */
 export const list = operatorQuery({
+  allowReadOnly: true,
   args: { accountId: v.string(), cursor: v.union(v.string(), v.null()), limit: v.number() },
   returns: v.object({ evidence: v.array(evidenceValidator), cursor: v.union(v.string(), v.null()) }),
   handler: async (ctx, { accountId, cursor, limit }) => {

@@ -38,6 +38,7 @@ export const removeModel = operatorMutation({
 });
 
 export const models = operatorQuery({
+  allowReadOnly: true,
   args: {},
   returns: v.array(modelValidator),
   handler: async (ctx) => (await allModels(ctx)).map(viewModel),

@@ -23,10 +23,16 @@ const healthValidator = v.object({
 /** The state of every periodic worker. `nowMs` is this side's clock, so that ages need no other. */
 export const get = serverQuery({ args: afterArgs, returns: healthValidator, handler: readHealth });
 
-export const forOperators = operatorQuery({ args: afterArgs, returns: healthValidator, handler: readHealth });
+export const forOperators = operatorQuery({
+  allowReadOnly: true,
+  args: afterArgs,
+  returns: healthValidator,
+  handler: readHealth,
+});
 
 /** Separate from `forOperators`, which screens subscribe to: these rows change with every job. */
 export const backlog = operatorQuery({
+  allowReadOnly: true,
   args: afterArgs,
   returns: backlogValidator,
   handler: (ctx): Promise<Backlog> => readBacklog(ctx, Date.now()),

@@ -40,6 +40,7 @@ export const list = accountQuery({
 
 /** All events, or those of one status; newest first. */
 export const listAll = operatorQuery({
+  allowReadOnly: true,
   args: { ...listArgs, status: v.optional(eventStatusValidator) },
   returns: pageValidator,
   handler: async (ctx, { cursor, limit, status }) => {
@@ -54,6 +55,7 @@ export const listAll = operatorQuery({
 
 /** One event with its body and its newest receipts. */
 export const get = operatorQuery({
+  allowReadOnly: true,
   args: { id: v.string() },
   returns: v.union(detailValidator, v.null()),
   handler: async (ctx, { id }) => {

@@ -102,6 +102,7 @@ export const start = operatorMutation({
 });
 
 export const get = operatorQuery({
+  allowReadOnly: true,
   args: { labRunId: v.string() },
   returns: v.union(labRunValidator, v.null()),
   handler: async (ctx, { labRunId }) => {
@@ -116,6 +117,7 @@ const RECORD_MAX = 2 * (LAB_STEPS_OF_ALL_MAX + 2 * LAB_JOBS_MAX);
 
 /** The record of a run, in the order of its commits. Empty for a run that was made before there were records. */
 export const record = operatorQuery({
+  allowReadOnly: true,
   args: { labRunId: v.string() },
   returns: v.array(v.object(labStepFields)),
   handler: async (ctx, args) => {
@@ -134,6 +136,7 @@ const PAGE = 10;
 
 /** Past runs, the newest first. */
 export const list = operatorQuery({
+  allowReadOnly: true,
   args: { cursor: v.union(v.string(), v.null()) },
   returns: v.object({ runs: v.array(labSummaryValidator), cursor: v.union(v.string(), v.null()) }),
   handler: async (ctx, { cursor }) => {

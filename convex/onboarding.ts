@@ -12,6 +12,7 @@ const CUSTOMERS_CHECKED_MAX = 10;
 
 /** Which steps of the first-run checklist are done. It reads no row that a job writes after the first. */
 export const progress = operatorQuery({
+  allowReadOnly: true,
   args: {},
   returns: v.object({
     /** The newest plan, and a feature that it allows. */

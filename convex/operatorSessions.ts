@@ -1,47 +1,53 @@
 import { v } from "convex/values";
 
-import { internalQuery } from "./_generated/server";
-import {
-  operatorMutation,
-  operatorQuery,
-  operatorSessionId,
-  refuse,
-  requireOperatorSession,
-} from "./lib/functions";
+import { OPERATOR_SESSION_MS } from "../lib/shared/operator-token";
+import { equalInConstantTime } from "../lib/shared/secrets";
+import { operatorMutation, operatorQuery, refuse } from "./lib/functions";
+import { operatorSessionId } from "./lib/operators";
+import { recordAct } from "./model/records/auditLog";
 
 /** Sessions that expired without a sign-out are removed as newer ones push them past this number. */
 const SESSIONS_MAX = 100;
 
-/** Needs the operator key itself, so a session cannot prolong itself. */
+/** Needs an operator key itself, so a session cannot prolong itself. */
 export const open = operatorMutation({
+  allowReadOnly: true,
   args: {},
   returns: v.id("operatorSessions"),
   handler: async (ctx) => {
-    if (ctx.keyHash === null) refuse("forbidden", "The operator key is required");
-    const sessions = await ctx.db.query("operatorSessions").order("desc").take(SESSIONS_MAX);
-    const oldest = sessions[SESSIONS_MAX - 1];
-    if (oldest !== undefined) await ctx.db.delete(oldest._id);
-    return await ctx.db.insert("operatorSessions", { keyHash: ctx.keyHash });
+    const { actor, role, keyHash } = ctx;
+    if (keyHash === null) refuse("forbidden", "The operator key is required");
+    const nowMs = Date.now();
+    const sessions = await ctx.db.query("operatorSessions").take(SESSIONS_MAX);
+    if (sessions.length === SESSIONS_MAX) {
+      // An expired session or one of the same key goes first, so that one operator cannot sign out the others.
+      const spare = sessions.find(
+        (each) =>
+          each._creationTime < nowMs - OPERATOR_SESSION_MS || equalInConstantTime(each.keyHash, keyHash),
+      );
+      await ctx.db.delete((spare ?? sessions[0]!)._id);
+    }
+    await recordAct(ctx, { actor, action: "operator_signed_in", accountId: null, details: { role }, nowMs });
+    return await ctx.db.insert("operatorSessions", { keyHash });
   },
 });
 
 /** Throws unless the caller is an operator. */
-export const verify = operatorQuery({ args: {}, returns: v.null(), handler: () => null });
+export const verify = operatorQuery({
+  allowReadOnly: true,
+  args: {},
+  returns: v.null(),
+  handler: () => null,
+});
 
 /** Ends the caller's own session. */
 export const close = operatorMutation({
+  allowReadOnly: true,
   args: {},
   returns: v.null(),
   handler: async (ctx) => {
-    const sessionId = await operatorSessionId(ctx);
-    if (sessionId !== null) await ctx.db.delete(await requireOperatorSession(ctx, sessionId));
+    const id = ctx.db.normalizeId("operatorSessions", (await operatorSessionId(ctx)) ?? "");
+    if (id !== null) await ctx.db.delete(id);
     return null;
   },
-});
-
-/** For actions, which cannot read the database. */
-export const requireOpen = internalQuery({
-  args: { sessionId: v.string() },
-  returns: v.id("operatorSessions"),
-  handler: (ctx, { sessionId }) => requireOperatorSession(ctx, sessionId),
 });

@@ -96,6 +96,7 @@ export const startRun = operatorMutation({
 });
 
 export const getRun = operatorQuery({
+  allowReadOnly: true,
   args: { runId: v.string() },
   returns: v.union(runViewValidator, v.null()),
   handler: async (ctx, { runId }): Promise<RunView | null> => {
@@ -106,6 +107,7 @@ export const getRun = operatorQuery({
 });
 
 export const auditLog = operatorQuery({
+  allowReadOnly: true,
   args: auditPageArgs,
   returns: auditPageValidator,
   handler: (ctx, args): Promise<AuditPage> => readAuditPage(ctx, args),

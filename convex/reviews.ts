@@ -27,6 +27,7 @@ async function viewForApi(
 
 /** Newest first. */
 export const list = operatorQuery({
+  allowReadOnly: true,
   args: {
     status: reviewStatusValidator,
     cursor: v.union(v.string(), v.null()),

@@ -47,6 +47,7 @@ const summaryFields = {
 };
 
 export const list = operatorQuery({
+  allowReadOnly: true,
   args: {
     only: v.optional(v.union(v.literal("overdue"), v.literal("deleted"), v.literal("lab"))),
     /** Part of the name, the email or an id. What names an account exactly finds it at once (idSearch.ts). */
@@ -85,6 +86,7 @@ export const list = operatorQuery({
 });
 
 export const get = operatorQuery({
+  allowReadOnly: true,
   args: { accountId: v.string(), ...afterArgs },
   returns: v.union(
     v.object({
@@ -160,6 +162,7 @@ async function freeUnitsUnder(
 
 /** The running jobs behind what an account holds: the 100 whose lease ends first. */
 export const holds = operatorQuery({
+  allowReadOnly: true,
   args: { accountId: v.string() },
   returns: v.array(jobViewValidator),
   handler: async (ctx, { accountId }) => {

@@ -53,6 +53,7 @@ async function requireOpenAccount(ctx: QueryCtx, accountId: string): Promise<Doc
 }
 
 export const list = operatorQuery({
+  allowReadOnly: true,
   args: { ...listArgs, isExport: v.optional(v.boolean()) },
   returns: v.object({ customers: v.array(customerRowValidator), cursor: nullableString }),
   handler: (ctx, { isExport, ...args }) => listCustomers(ctx, args, isExport ? EXPORT_PAGE : PAGE),
@@ -60,6 +61,7 @@ export const list = operatorQuery({
 
 /** Computed now, by the same rules as the list's rolled-up status. */
 export const standing = operatorQuery({
+  allowReadOnly: true,
   args: { ...accountArg, ...afterArgs },
   returns: v.union(
     v.object({
@@ -121,6 +123,7 @@ export const removeOverride = operatorMutation({
 });
 
 export const grants = operatorQuery({
+  allowReadOnly: true,
   args: { ...accountArg, cursor: nullableString, ...afterArgs },
   returns: v.object({ grants: v.array(grantValidator), cursor: nullableString }),
   handler: async (ctx, { accountId, cursor }) => {
@@ -152,6 +155,7 @@ export const revoke = operatorMutation({
 });
 
 export const refundable = operatorQuery({
+  allowReadOnly: true,
   args: { ...accountArg, cycle: v.string(), key: v.string() },
   returns: v.array(refundableValidator),
   handler: async (ctx, { accountId, ...filter }) =>

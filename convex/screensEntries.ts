@@ -16,6 +16,7 @@ export const firstCycle = accountQuery({
 
 /** The same of any account. */
 export const firstCycleOfAccount = operatorQuery({
+  allowReadOnly: true,
   args: { accountId: v.string() },
   returns: v.union(v.string(), v.null()),
   handler: async (ctx, { accountId }) => {
@@ -38,6 +39,7 @@ export const recent = accountQuery({
 
 /** The same of any account, for an operator whom its customer asks why. */
 export const ofAccount = operatorQuery({
+  allowReadOnly: true,
   args: { accountId: v.string(), ...filterArgs },
   returns: v.object({ entries: v.array(entryViewValidator), cursor: v.union(v.string(), v.null()) }),
   handler: async (ctx, { accountId, ...filter }) => {

@@ -35,6 +35,7 @@ const text = v.optional(v.string());
 const reviewKindValidator = schema.tables.reviews.validator.fields.kind;
 
 export const reviews = operatorQuery({
+  allowReadOnly: true,
   args: {
     status: reviewStatusValidator,
     kind: v.optional(reviewKindValidator),
@@ -123,6 +124,7 @@ async function readSince(
 }
 
 export const events = operatorQuery({
+  allowReadOnly: true,
   args: { status: v.optional(eventStatusValidator), text, cursor: cursorValidator },
   returns: v.object({
     events: v.array(v.object({ ...eventViewValidator.fields, account: ownerValidator })),
@@ -174,6 +176,7 @@ const auditLineValidator = v.object({
 });
 
 export const audit = operatorQuery({
+  allowReadOnly: true,
   args: { action: v.optional(v.string()), text, cursor: cursorValidator },
   returns: v.object({ lines: v.array(auditLineValidator), cursor: cursorValidator }),
   handler: async (ctx, { action, text: part, cursor }) => {
@@ -244,6 +247,7 @@ const differenceFields = {
 };
 
 export const drift = operatorQuery({
+  allowReadOnly: true,
   args: {
     outcome: v.optional(v.union(v.literal("repaired"), v.literal("gone"))),
     text,
@@ -299,6 +303,7 @@ export const drift = operatorQuery({
 
 /** Differences that were seen once; nothing is believed before the second reading. */
 export const sightings = operatorQuery({
+  allowReadOnly: true,
   args: {},
   returns: v.array(v.object({ ...differenceFields, planKey: v.string() })),
   handler: async (ctx) => {

@@ -14,6 +14,7 @@ import { findRollupState } from "./model/records/customerIndex";
 /** The overview of the business, and the numbers of items that need attention. */
 
 export const business = operatorQuery({
+  allowReadOnly: true,
   args: {},
   returns: overviewValidator,
   handler: (ctx) => readOverview(ctx),
@@ -21,12 +22,14 @@ export const business = operatorQuery({
 
 /** The rolled-up figures include every change before this time. Null until the first rollup has finished. */
 export const asOf = operatorQuery({
+  allowReadOnly: true,
   args: {},
   returns: v.union(v.number(), v.null()),
   handler: async (ctx) => (await findRollupState(ctx))?.asOfMs ?? null,
 });
 
 export const refusals = operatorQuery({
+  allowReadOnly: true,
   args: {},
   returns: v.array(recentRefusalValidator),
   handler: (ctx) => readRecentRefusals(ctx),
@@ -36,6 +39,7 @@ export const refusals = operatorQuery({
 const COUNTED_MAX = 100;
 
 export const waiting = operatorQuery({
+  allowReadOnly: true,
   args: {},
   returns: v.object({
     /** A number as high as this one stands for that many or more. */

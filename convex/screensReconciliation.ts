@@ -31,6 +31,7 @@ const accountValidator = v.object({ ...accountFields, meters: v.array(meterStand
 
 /** Accounts that have a meter, the newest first. */
 export const accounts = operatorQuery({
+  allowReadOnly: true,
   args: {
     /** `trouble`: somebody should look at it. `unproven`: not read since the ledger went on. */
     only: v.optional(v.union(v.literal("trouble"), v.literal("unproven"), v.literal("repaired"))),
@@ -93,6 +94,7 @@ function isWanted(
 
 /** One account with its meters; null when there is none. */
 export const account = operatorQuery({
+  allowReadOnly: true,
   args: { accountId: v.string() },
   returns: v.union(accountValidator, v.null()),
   handler: async (ctx, { accountId }) => {
@@ -113,6 +115,7 @@ const countsValidator = v.record(v.string(), v.number());
 
 /** The run under way, if there is one, and how the last ones ended, the newest first. */
 export const runs = operatorQuery({
+  allowReadOnly: true,
   args: { name: v.union(v.literal("reconciler"), v.literal("drift"), v.literal("audit")) },
   returns: v.object({
     running: v.union(
@@ -153,6 +156,7 @@ function progressOf({ lastStartedAtMs: startedAtMs, progressAtMs = startedAtMs, 
 
 /** How many accounts a whole run goes through; null for more than are counted here. */
 export const accountCount = operatorQuery({
+  allowReadOnly: true,
   args: {},
   returns: v.union(v.number(), v.null()),
   handler: async (ctx) => {

@@ -44,6 +44,7 @@ export const recent = accountQuery({
 
 /** The same of any account, for an operator whom its customer asks why. */
 export const ofAccount = operatorQuery({
+  allowReadOnly: true,
   args: { accountId: v.string(), cursor: v.union(v.string(), v.null()) },
   returns: pageReturns,
   handler: async (ctx, { accountId, cursor }) => {

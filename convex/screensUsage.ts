@@ -49,6 +49,7 @@ export const byDay = accountQuery({
 
 /** The same for any account. */
 export const byDayOfAccount = operatorQuery({
+  allowReadOnly: true,
   args: { accountId: v.string(), ...spanArgs },
   returns: daysValidator,
   handler: async (ctx, { accountId, ...span }) => {

@@ -13,6 +13,7 @@ const settingsValidator = v.object({
 });
 
 export const get = operatorQuery({
+  allowReadOnly: true,
   args: {},
   returns: settingsValidator,
   handler: async (ctx) => ({ overdueBlockDays: (await findSettings(ctx))?.overdueBlockDays ?? null }),

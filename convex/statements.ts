@@ -25,6 +25,7 @@ const PAGE = 100;
 const PAGES_MAX = 50;
 
 export const list = operatorOrServiceQuery({
+  allowReadOnly: true,
   args: { ...cycleArgs, cursor: cursorValidator, limit: v.number() },
   returns: v.object({ statements: v.array(customerStatementValidator), cursor: cursorValidator }),
   handler: (ctx, args) => {
@@ -34,6 +35,7 @@ export const list = operatorOrServiceQuery({
 });
 
 export const ofAccount = operatorOrServiceQuery({
+  allowReadOnly: true,
   args: { ...cycleArgs, accountId: v.string() },
   returns: customerStatementValidator,
   handler: async (ctx, { accountId, cycle }) => {

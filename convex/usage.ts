@@ -51,6 +51,7 @@ export const statement = accountQuery({
 });
 
 export const ofAccount = operatorQuery({
+  allowReadOnly: true,
   args: { accountId: v.string(), ...afterArgs },
   returns: v.array(featureUsageValidator),
   handler: async (ctx, { accountId }) => {

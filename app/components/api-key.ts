@@ -5,7 +5,7 @@ const PREFIX_LENGTH = 12;
 
 /** Makes an API key with the browser's own cryptography. Only its hash and the prefix are sent anywhere. */
 export async function makeApiKey(
-  start: "hf_live_" | "hf_svc_" = "hf_live_",
+  start: "hf_live_" | "hf_svc_" | "hf_op_" = "hf_live_",
 ): Promise<{ secret: string; keyHash: string; prefix: string }> {
   const bytes = crypto.getRandomValues(new Uint8Array(KEY_BYTES));
   const text = btoa(String.fromCodePoint(...bytes))

@@ -6,16 +6,18 @@ import { AccountGate, OperatorGate } from "../components/account-gate.tsx";
 import { AppShell } from "../components/app-shell.tsx";
 import { Live } from "../components/live.tsx";
 import type { NavSection } from "../components/nav-links.tsx";
+import { Notice } from "../components/notice.tsx";
 import { readSession } from "../session.ts";
 
 export const metadata: Metadata = { title: "Dashboard" };
 
-const SECTIONS: readonly (NavSection & { readonly needsKinde?: true })[] = [
+const SECTIONS: readonly (NavSection & { readonly needsKinde?: true; readonly needsAdmin?: true })[] = [
   { group: "Business", href: "/ops", name: "Overview", icon: "gauge" },
   { group: "Business", href: "/ops/accounts", name: "Customers", icon: "users" },
   { group: "Business", href: "/ops/product", name: "Plans", icon: "card" },
   { group: "Developers", href: "/ops/start", name: "Get started", icon: "play" },
-  { group: "Developers", href: "/ops/webhooks", name: "Webhooks", icon: "bell" },
+  { group: "Developers", href: "/ops/webhooks", name: "Webhooks", icon: "bell", needsAdmin: true },
+  { group: "Developers", href: "/ops/keys", name: "Operator keys", icon: "key", needsAdmin: true },
   { group: "Developers", href: "/ops/settings", name: "Settings", icon: "settings" },
   { group: "Operations", href: "/ops/health", name: "Health", icon: "activity" },
   { group: "Operations", href: "/ops/reconciliation", name: "Reconciliation", icon: "scale" },
@@ -35,15 +37,24 @@ export default async function OperatorLayout({ children }: { children: ReactNode
   if (!session.isOperator) notFound();
   const hasAccount = !isStandalone(process.env);
   const hasKinde = (process.env.KINDE_ISSUER_URL ?? "") !== "";
-  const sections = SECTIONS.filter(({ needsKinde }) => hasKinde || !needsKinde);
-  const { name, email } = session;
+  const { name, email, isReadOnly } = session;
+  const sections = SECTIONS.filter(
+    ({ needsKinde, needsAdmin }) => (hasKinde || !needsKinde) && !(needsAdmin && isReadOnly),
+  );
   return (
     <Live convexUrl={browserConvexUrl(process.env) ?? ""}>
       <AppShell name={name} email={email} hasBothAreas={hasAccount} current="ops" sections={sections}>
         {hasAccount ? (
           <AccountGate home="/ops">{children}</AccountGate>
         ) : (
-          <OperatorGate>{children}</OperatorGate>
+          <OperatorGate>
+            {isReadOnly && (
+              <Notice tone="info" title="Read-only access">
+                Changes need an operator key with the admin role.
+              </Notice>
+            )}
+            {children}
+          </OperatorGate>
         )}
       </AppShell>
     </Live>

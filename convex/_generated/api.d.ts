@@ -14,6 +14,7 @@ import type {
   FunctionReference,
 } from "convex/server";
 import type * as access_keys from "../access/keys.js";
+import type * as access_operatorKeys from "../access/operatorKeys.js";
 import type * as accountDeletion from "../accountDeletion.js";
 import type * as accounts from "../accounts.js";
 import type * as agreements from "../agreements.js";
@@ -48,6 +49,7 @@ import type * as lib_accountRunner from "../lib/accountRunner.js";
 import type * as lib_conflictRetry from "../lib/conflictRetry.js";
 import type * as lib_functions from "../lib/functions.js";
 import type * as lib_lookups from "../lib/lookups.js";
+import type * as lib_operators from "../lib/operators.js";
 import type * as lib_pagination from "../lib/pagination.js";
 import type * as lib_runs from "../lib/runs.js";
 import type * as limits from "../limits.js";
@@ -57,6 +59,7 @@ import type * as model_accounts_allowances from "../model/accounts/allowances.js
 import type * as model_accounts_apiKeys from "../model/accounts/apiKeys.js";
 import type * as model_accounts_credits from "../model/accounts/credits.js";
 import type * as model_accounts_merge from "../model/accounts/merge.js";
+import type * as model_accounts_operatorKeys from "../model/accounts/operatorKeys.js";
 import type * as model_accounts_organizations from "../model/accounts/organizations.js";
 import type * as model_accounts_reminders from "../model/accounts/reminders.js";
 import type * as model_accounts_softDelete from "../model/accounts/softDelete.js";
@@ -244,6 +247,7 @@ import type * as webhooks from "../webhooks.js";
  */
 declare const fullApi: ApiFromModules<{
   "access/keys": typeof access_keys;
+  "access/operatorKeys": typeof access_operatorKeys;
   accountDeletion: typeof accountDeletion;
   accounts: typeof accounts;
   agreements: typeof agreements;
@@ -278,6 +282,7 @@ declare const fullApi: ApiFromModules<{
   "lib/conflictRetry": typeof lib_conflictRetry;
   "lib/functions": typeof lib_functions;
   "lib/lookups": typeof lib_lookups;
+  "lib/operators": typeof lib_operators;
   "lib/pagination": typeof lib_pagination;
   "lib/runs": typeof lib_runs;
   limits: typeof limits;
@@ -287,6 +292,7 @@ declare const fullApi: ApiFromModules<{
   "model/accounts/apiKeys": typeof model_accounts_apiKeys;
   "model/accounts/credits": typeof model_accounts_credits;
   "model/accounts/merge": typeof model_accounts_merge;
+  "model/accounts/operatorKeys": typeof model_accounts_operatorKeys;
   "model/accounts/organizations": typeof model_accounts_organizations;
   "model/accounts/reminders": typeof model_accounts_reminders;
   "model/accounts/softDelete": typeof model_accounts_softDelete;

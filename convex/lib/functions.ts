@@ -10,22 +10,16 @@ import {
   OPERATOR_PERMISSION,
 } from "../../lib/kinde/permissions";
 import { MINUTE_MS } from "../../lib/shared/durations";
-import { OPERATOR_ISSUER, OPERATOR_KEY_ACTOR } from "../../lib/shared/operator-token";
+import { OPERATOR_ISSUER } from "../../lib/shared/operator-token";
 import { equalInConstantTime } from "../../lib/shared/secrets";
 import type { Metadata } from "../../lib/usage/metadata";
 
 import { internal } from "../_generated/api";
 import type { Doc, Id } from "../_generated/dataModel";
-import {
-  action,
-  type ActionCtx,
-  mutation,
-  type MutationCtx,
-  query,
-  type QueryCtx,
-} from "../_generated/server";
+import { action, mutation, type MutationCtx, query, type QueryCtx } from "../_generated/server";
 import { withConflictRetry } from "./conflictRetry";
 import { findAccountOfUser, findCustomerAccount, findOrganization, findSurvivor } from "./lookups";
+import { findOperator, findSessionOperator, type Operator, operatorSessionId } from "./operators";
 import type { Scope } from "../tables/validators";
 
 /**
@@ -34,8 +28,9 @@ import type { Scope } from "../tables/validators";
  * - `server*`: our own server alone, which proves itself with the server secret.
  * - `account*`: on behalf of one account. Either our server vouches for an API key, or a signed-in customer calls
  *   with the token of the sign-in provider; both end in the same principal and the same owner checks.
- * - `operator*`: on behalf of an operator. Either our server vouches for the operator key, or the caller's token
- *   carries the permission `operate:holdfast`, or it belongs to an open session of the operator key.
+ * - `operator*`: on behalf of an operator. Either our server vouches for an operator key, or the caller's token
+ *   carries the permission `operate:holdfast`, or it belongs to an open session of such a key. A read-only key is
+ *   refused unless the function sets `allowReadOnly`.
  * - `service*`: the developer's backend, with a service key. With `onBehalfOf` that key also calls `account*`.
  * - `signedInAction`: anybody with a valid token, for the one call that makes the account.
  *
@@ -76,6 +71,10 @@ interface NeedsScope {
   readonly scope: Scope | null;
   /** Members of a team need the billing permission for this. */
   readonly needsBilling?: boolean;
+}
+
+interface NeedsRole {
+  readonly allowReadOnly?: true;
 }
 
 const serverArgs = { serverSecret: v.string() };
@@ -131,50 +130,31 @@ async function requireSignedIn(ctx: Pick<QueryCtx, "auth">): Promise<SignedIn> {
   };
 }
 
-export function isOperatorKey(keyHash: string): boolean {
-  const expected = process.env.HOLDFAST_OPERATOR_KEY_HASH ?? "";
-  return expected !== "" && equalInConstantTime(expected, keyHash);
-}
-
-/** The session that the caller's token names, if the token was issued for the operator key. */
-export async function operatorSessionId(ctx: Pick<QueryCtx, "auth">): Promise<string | null> {
-  const identity = await ctx.auth.getUserIdentity();
-  return identity?.issuer === OPERATOR_ISSUER ? identity.subject : null;
-}
-
-/** Throws `unauthorized` after a sign-out, or once the operator key has been replaced. */
-export async function requireOperatorSession(
-  ctx: Pick<QueryCtx, "db">,
-  sessionId: string,
-): Promise<Id<"operatorSessions">> {
-  const id = ctx.db.normalizeId("operatorSessions", sessionId);
-  const session = id === null ? null : await ctx.db.get(id);
-  if (session === null || !isOperatorKey(session.keyHash))
-    refuse("unauthorized", "Your session has ended. Sign in again");
-  return session._id;
-}
-
-interface Operator {
-  readonly actor: string;
-  /** Null when the caller has a session instead of the key. */
-  readonly keyHash: string | null;
-}
-
-async function checkOperator(ctx: QueryCtx | ActionCtx, args: Vouched): Promise<Operator> {
-  const keyHash = vouchedKey(args);
-  if (keyHash !== null) {
-    if (!isOperatorKey(keyHash)) refuse("forbidden", "The operator key is required");
-    return { actor: OPERATOR_KEY_ACTOR, keyHash };
-  }
+async function identifyOperator(ctx: QueryCtx, keyHash: string | null): Promise<Operator> {
+  if (keyHash !== null)
+    return (await findOperator(ctx, keyHash)) ?? refuse("forbidden", "The operator key is required");
   const sessionId = await operatorSessionId(ctx);
-  if (sessionId !== null) {
-    if ("db" in ctx) await requireOperatorSession(ctx, sessionId);
-    else await ctx.runQuery(internal.operatorSessions.requireOpen, { sessionId });
-    return { actor: OPERATOR_KEY_ACTOR, keyHash };
-  }
+  if (sessionId !== null)
+    return (
+      (await findSessionOperator(ctx, sessionId)) ??
+      refuse("unauthorized", "Your session has ended. Sign in again")
+    );
   const signedIn = await requireSignedIn(ctx);
   if (!signedIn.isOperator) refuse("forbidden", `The ${OPERATOR_PERMISSION} permission is required`);
-  return { actor: signedIn.kindeUserId, keyHash };
+  return { actor: signedIn.kindeUserId, role: "admin" };
+}
+
+/** `keyHash` is null when the caller has a session instead of a key. */
+export async function requireOperator(
+  ctx: QueryCtx,
+  args: Vouched,
+  { allowReadOnly }: NeedsRole,
+): Promise<Operator & { keyHash: string | null }> {
+  const keyHash = vouchedKey(args);
+  const operator = await identifyOperator(ctx, keyHash);
+  if (operator.role !== "admin" && !allowReadOnly)
+    refuse("forbidden", "This operator key is read-only. Use one with the admin role");
+  return { ...operator, keyHash };
 }
 
 /** The key with this hash, revoked or not. */
@@ -185,17 +165,27 @@ export async function findApiKey(ctx: Pick<QueryCtx, "db">, keyHash: string): Pr
     .unique();
 }
 
-export async function requireLiveKey(ctx: Pick<QueryCtx, "db">, keyHash: string): Promise<Doc<"apiKeys">> {
+async function requireLiveKey(ctx: Pick<QueryCtx, "db">, keyHash: string): Promise<Doc<"apiKeys">> {
+  return (
+    (await requireKeyUnlessOperator(ctx, keyHash)) ??
+    refuse("unauthorized", "This route needs a service key or an account's API key, not the operator key")
+  );
+}
+
+/** Null for an operator key. */
+export async function requireKeyUnlessOperator(
+  ctx: Pick<QueryCtx, "db">,
+  keyHash: string,
+): Promise<Doc<"apiKeys"> | null> {
   const apiKey = await findApiKey(ctx, keyHash);
   if (apiKey !== null && apiKey.revokedAtMs === null) return apiKey;
-  if (isOperatorKey(keyHash))
-    refuse("unauthorized", "This route needs a service key or an account's API key, not the operator key");
+  if ((await findOperator(ctx, keyHash)) !== null) return null;
   return refuse("unauthorized", "The API key is invalid or has been revoked");
 }
 
 export async function requireServiceKey(ctx: Pick<QueryCtx, "db">, args: Vouched): Promise<Doc<"apiKeys">> {
   const keyHash = vouchedKey(args) ?? refuse("unauthorized", "A service key is required");
-  const apiKey = isOperatorKey(keyHash) ? null : await requireLiveKey(ctx, keyHash);
+  const apiKey = await requireKeyUnlessOperator(ctx, keyHash);
   return apiKey?.accountId === null
     ? apiKey
     : refuse("forbidden", "This route needs a service key. Create one with POST /api/v1/service-keys");
@@ -312,20 +302,20 @@ export const serverMutation = customMutation(mutation, {
 
 export const operatorQuery = customQuery(query, {
   args: vouchedArgs,
-  input: async (ctx, args) => ({ ctx: await checkOperator(ctx, args), args: {} }),
+  input: async (ctx, args, needs: NeedsRole) => ({ ctx: await requireOperator(ctx, args, needs), args: {} }),
 });
 
 export const operatorMutation = customMutation(mutation, {
   args: vouchedArgs,
-  input: async (ctx, args) => ({ ctx: await checkOperator(ctx, args), args: {} }),
+  input: async (ctx, args, needs: NeedsRole) => ({ ctx: await requireOperator(ctx, args, needs), args: {} }),
 });
 
 export const operatorAction = customAction(action, {
   args: vouchedArgs,
-  input: async (ctx, args) => ({
-    ctx: { ...(await checkOperator(ctx, args)), ...withConflictRetry(ctx) },
-    args: {},
-  }),
+  input: async (ctx, args) => {
+    const actor: string = await ctx.runQuery(internal.access.operatorKeys.adminActorOf, args);
+    return { ctx: { actor, ...withConflictRetry(ctx) }, args: {} };
+  },
 });
 
 export const accountQuery = customQuery(query, {
@@ -369,9 +359,10 @@ export const serviceQuery = customQuery(query, {
 /** For reads that an operator and the developer's backend both make. */
 export const operatorOrServiceQuery = customQuery(query, {
   args: vouchedArgs,
-  input: async (ctx, args) => {
+  input: async (ctx, args, needs: NeedsRole) => {
     const keyHash = vouchedKey(args);
-    if (keyHash === null || isOperatorKey(keyHash)) await checkOperator(ctx, args);
+    if (keyHash === null || (await findOperator(ctx, keyHash)) !== null)
+      await requireOperator(ctx, args, needs);
     else await requireServiceKey(ctx, args);
     return { ctx: {}, args: {} };
   },

@@ -1,10 +1,25 @@
 import { defineTable } from "convex/server";
 import { v } from "convex/values";
 
+export const operatorRoleValidator = v.union(v.literal("admin"), v.literal("read_only"));
+
 export const sessionTables = {
-  /** Sign-ins with the operator key. A token is accepted only while its row exists. Written by operatorSessions.ts. */
+  /** Sign-ins with an operator key. A token is accepted only while its row exists. Written by operatorSessions.ts. */
   operatorSessions: defineTable({
-    /** The operator key that opened the session, so that replacing the key ends it. */
+    /** The key that opened the session, so that revoking or replacing the key ends it. */
     keyHash: v.string(),
   }),
+
+  /** Named operator keys. The installation's own key is in its environment instead. Written by access/operatorKeys.ts. */
+  operatorKeys: defineTable({
+    keyHash: v.string(),
+    prefix: v.string(),
+    name: v.string(),
+    role: operatorRoleValidator,
+    createdBy: v.string(),
+    createdAtMs: v.number(),
+    revokedAtMs: v.union(v.number(), v.null()),
+  })
+    .index("by_key_hash", ["keyHash"])
+    .index("by_revoked", ["revokedAtMs"]),
 };

@@ -81,6 +81,7 @@ export const RETENTION = {
     "customer records; lab accounts are removed with their runs, and the warm-up account at the next start",
   ),
   apiKeys: forEver("the audit log refers to them, and a revoked key must stay revoked"),
+  operatorKeys: forEver("the audit log refers to them, and a revoked key must stay revoked"),
   operatorSessions: bounded("100"),
   billing: bounded("one per account"),
   providerTokens: bounded("one per provider"),

@@ -1,6 +1,12 @@
+import { HOUR_MS } from "./durations.ts";
+
 /** The claims by which Convex recognizes an operator's token in standalone mode. The issuer is a name and is never fetched. */
 export const OPERATOR_ISSUER = "https://operator.holdfast.invalid";
 export const OPERATOR_AUDIENCE = "convex";
+export const OPERATOR_SESSION_MS = 12 * HOUR_MS;
 
-/** The audit log's name for anyone who has the operator key, on the screens or over the API. */
+/** The audit log's name for the installation's own operator key. A named key adds its name. */
 export const OPERATOR_KEY_ACTOR = "operator key";
+
+export const OPERATOR_KEY_NAME = /^(?! )[^\p{C}]{1,64}(?<! )$/u;
+export const OPERATOR_KEY_NAME_RULE = "must have 1 to 64 printable characters, without a space at either end";

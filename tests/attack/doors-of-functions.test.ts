@@ -195,6 +195,52 @@ describe("a session of the operator key", () => {
   });
 });
 
+describe("a named operator key", () => {
+  /** Webhook URLs often contain tokens. */
+  const PRIVATE_READS = /^(?:webhooks:|access\/operatorKeys:list$)/;
+  const create = async (name: string, role: string, digit: string) => {
+    const keys = { serverSecret: SERVER_SECRET, keyHash: digit.repeat(64) };
+    const { operatorKey } = await world.inside.mutation<{ operatorKey: { id: string } }>(
+      "access/operatorKeys:create",
+      { ...OPERATOR_KEYS, name, role, keyHashNew: keys.keyHash, prefix: "hf_op_test" },
+    );
+    const sessionId = await world.inside.mutation<string>("operatorSessions:open", keys);
+    return { id: operatorKey.id, keys, token: await signOperatorToken(SERVER_SECRET, sessionId, Date.now()) };
+  };
+  let reader: Awaited<ReturnType<typeof create>>;
+  let revoked: typeof reader;
+  beforeAll(async () => {
+    [reader, revoked] = [await create("reader", "read_only", "1"), await create("gone", "admin", "2")];
+    await world.inside.mutation("access/operatorKeys:revoke", { ...OPERATOR_KEYS, keyId: revoked.id });
+  });
+
+  test.each(through("operator", "operatorOrService"))(
+    "calls %s only to read if it is read-only, and not at all once revoked",
+    async (path, fn) => {
+      expect(await refusalOf(fn, revoked.keys)).toMatch(/^(?:forbidden|unauthorized)$/);
+      expect(await refusalOf(fn, {}, revoked.token)).toBe("unauthorized");
+      if (path.startsWith("operatorSessions:")) return;
+      const isDenied = fn.kind !== "query" || PRIVATE_READS.test(path);
+      for (const answer of [await refusalOf(fn, reader.keys), await refusalOf(fn, {}, reader.token)])
+        expect(answer === "forbidden").toBe(isDenied);
+    },
+  );
+
+  test.each(through("account", "service"))("cannot call %s", async (_path, fn) => {
+    expect(await refusalOf(fn, reader.keys)).toBe(fn.door === "service" ? "forbidden" : "unauthorized");
+  });
+
+  test("has its sign-ins logged, and cannot end another's session by signing in often", async () => {
+    const other = await create("other", "admin", "3");
+    for (let count = 0; count < 105; count++)
+      await world.inside.mutation("operatorSessions:open", reader.keys);
+    const { body } = await world.call("query", "ops:auditLog", { cursor: null, limit: 1 }, other.token);
+    expect(body.value).toMatchObject({
+      entries: [{ action: "operator_signed_in", actor: "operator key reader" }],
+    });
+  });
+});
+
 describe("functions of whoever signed in", () => {
   test.each(through("signedIn"))("%s", async (_path, fn) => {
     expect(await refusalOf(fn, {})).toBe("unauthorized");

@@ -70,6 +70,7 @@ const VALUES: Record<string, unknown> = {
   events: [{ key: "k", units: 1 }],
   url: "http://127.0.0.1/hook",
   externalId: "x",
+  role: "admin",
   endpointId: "a".repeat(32),
   deliveryId: "a".repeat(32),
   fromMs: Date.UTC(2026, 9, 9),

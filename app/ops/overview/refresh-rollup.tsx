@@ -11,11 +11,12 @@ import { useServerNow } from "../use-server-now.ts";
 
 const showFailure = (): void => toast.failed("Could not refresh", "The request failed. Try again.");
 
-/** The age of the rolled-up figures. They are refreshed when the screen opens, and on request. */
+/** The age of the rolled-up figures. An admin refreshes them by opening the screen, and on request. */
 export function RefreshRollup(): ReactNode {
   const asOfMs = useQuery(api.screensOverview.asOf, {});
   const nowMs = useServerNow(useQuery(api.health.forOperators, {})?.nowMs);
   const refresh = useAction(api.rollups.refresh);
+  const isAdmin = useQuery(api.access.operatorKeys.me, {})?.role === "admin";
   const [isBusy, setIsBusy] = useState(true);
   const refreshNow = useCallback(
     () =>
@@ -27,7 +28,9 @@ export function RefreshRollup(): ReactNode {
         .finally(() => setIsBusy(false)),
     [refresh],
   );
-  useEffect(() => void refreshNow(), [refreshNow]);
+  useEffect(() => {
+    if (isAdmin) void refreshNow();
+  }, [isAdmin, refreshNow]);
 
   async function onRefresh(): Promise<void> {
     setIsBusy(true);
@@ -44,8 +47,8 @@ export function RefreshRollup(): ReactNode {
           </>
         )}
       </span>
-      <Button isBusy={isBusy} onClick={() => void onRefresh()}>
-        {!isBusy && <RefreshCw aria-hidden className="size-4" />}Refresh
+      <Button isBusy={isBusy && isAdmin} disabled={!isAdmin} onClick={() => void onRefresh()}>
+        {!(isBusy && isAdmin) && <RefreshCw aria-hidden className="size-4" />}Refresh
       </Button>
     </div>
   );

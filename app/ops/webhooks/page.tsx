@@ -1,12 +1,15 @@
 import type { Metadata } from "next";
+import { notFound } from "next/navigation";
 import type { ReactNode } from "react";
 
 import { ScreenHead } from "../../components/panel.tsx";
+import { readSession } from "../../session.ts";
 import { EndpointsPanel } from "./endpoints-panel.tsx";
 
 export const metadata: Metadata = { title: "Webhooks" };
 
-export default function WebhooksPage(): ReactNode {
+export default async function WebhooksPage(): Promise<ReactNode> {
+  if ((await readSession())?.isReadOnly) notFound();
   return (
     <>
       <ScreenHead title="Webhooks" docs="webhooks">

@@ -4,6 +4,7 @@ import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { recordAct } from "../records/auditLog";
 import { findApiKey, refuse } from "../../lib/functions";
 import { findLiveKeys } from "../../lib/lookups";
+import { findNamedKey } from "../../lib/operators";
 import type { Scope } from "../../tables/validators";
 
 /** Live keys of one account; revoked ones do not count. */
@@ -112,12 +113,13 @@ async function findKey(
 }
 
 /** A hash that exists already would make one of two keys answer for the other's account. */
-async function checkSecret(ctx: Pick<QueryCtx, "db">, { keyHashNew, prefix }: Secret): Promise<void> {
+export async function checkSecret(ctx: Pick<QueryCtx, "db">, { keyHashNew, prefix }: Secret): Promise<void> {
   if (!/^[0-9a-f]{64}$/.test(keyHashNew)) {
     refuse("invalid", "keyHashNew must be a SHA-256 digest in lower-case hex");
   }
   if (!/^hf_[\w-]{1,30}$/.test(prefix)) refuse("invalid", "prefix must be the beginning of an hf_ key");
-  if ((await findApiKey(ctx, keyHashNew)) !== null) refuse("invalid", "keyHashNew belongs to another key");
+  if (((await findApiKey(ctx, keyHashNew)) ?? (await findNamedKey(ctx, keyHashNew))) !== null)
+    refuse("invalid", "keyHashNew belongs to another key");
 }
 
 export function viewKey(key: Doc<"apiKeys">) {

@@ -74,7 +74,11 @@ export function buildOpenApi(routes: readonly Route[], prefix: string): Json {
           scheme: "bearer",
           description: "A service key that acts for any of your customers, hf_svc_…",
         },
-        operatorKey: { type: "http", scheme: "bearer", description: "The operator key of this installation" },
+        operatorKey: {
+          type: "http",
+          scheme: "bearer",
+          description: "The installation's operator key, or a named one",
+        },
         portalToken: {
           type: "http",
           scheme: "bearer",

@@ -20,6 +20,7 @@ import { linkDataRoutes } from "./link-data-routes.ts";
 import { linkRoutes } from "./link-routes.ts";
 import { ledgerOpsRoutes } from "./ledger-ops-routes.ts";
 import { modelRoutes } from "./model-routes.ts";
+import { operatorKeyRoutes } from "./operator-key-routes.ts";
 import { operatorRoutes } from "./operator-routes.ts";
 import { portalRoutes } from "./portal-routes.ts";
 import { reminderRoutes } from "./reminder-routes.ts";
@@ -66,6 +67,7 @@ export const routes: readonly Route[] = [
   ...entryRoutes,
   ...reminderRoutes,
   ...eventRoutes,
+  ...operatorKeyRoutes,
   ...operatorRoutes,
   ...runRoutes,
   ...ledgerOpsRoutes,

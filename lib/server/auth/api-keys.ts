@@ -31,6 +31,10 @@ export function createServiceKey(): NewApiKey {
   return createKey("hf_svc_", randomBytes);
 }
 
+export function createOperatorKey(): NewApiKey {
+  return createKey("hf_op_", randomBytes);
+}
+
 function createKey(start: string, random: (size: number) => Uint8Array): NewApiKey {
   const secret = `${start}${Buffer.from(random(KEY_BYTES)).toString("base64url")}`;
   return { secret, keyHash: hashApiKey(secret), prefix: secret.slice(0, PREFIX_LENGTH) };

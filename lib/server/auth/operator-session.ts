@@ -1,4 +1,4 @@
-import { convexApi } from "../backend/convex-functions.ts";
+import { type Answered, convexApi } from "../backend/convex-functions.ts";
 import { BackendError } from "../backend/convex.ts";
 import type { ServerDeps } from "../deps.ts";
 import { isOperatorToken } from "./operator-token.ts";
@@ -8,17 +8,23 @@ export async function signedOperatorToken(token: string | null, deps: ServerDeps
   return token !== null && (await isOperatorToken(deps.serverSecret, token, deps.nowMs())) ? token : null;
 }
 
-/** Whether the token belongs to an open session of the operator key. Throws `BackendError` if the database cannot tell. */
-export async function hasOperatorSession(token: string | null, deps: ServerDeps): Promise<boolean> {
+/** The operator whose open session the token belongs to, or null. Throws `BackendError` if the database cannot tell. */
+export async function findSessionOperator(
+  token: string | null,
+  deps: ServerDeps,
+): Promise<Answered<typeof convexApi.access.operatorKeys.me> | null> {
   const accessToken = await signedOperatorToken(token, deps);
-  if (accessToken === null) return false;
+  if (accessToken === null) return null;
   try {
-    await deps.convex.query(convexApi.operatorSessions.verify, {}, { kind: "session", accessToken });
-    return true;
+    return await deps.convex.query(convexApi.access.operatorKeys.me, {}, { kind: "session", accessToken });
   } catch (error) {
-    if (isRefusal(error)) return false;
+    if (isRefusal(error)) return null;
     throw error;
   }
+}
+
+export async function hasOperatorSession(token: string | null, deps: ServerDeps): Promise<boolean> {
+  return (await findSessionOperator(token, deps)) !== null;
 }
 
 export const isRefusal = (error: unknown): boolean =>

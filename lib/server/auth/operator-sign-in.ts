@@ -6,6 +6,7 @@ import { stringifySetCookie } from "cookie";
 import { z } from "zod";
 import { convexApi } from "../backend/convex-functions.ts";
 import { SECOND_MS } from "../../shared/durations.ts";
+import { OPERATOR_SESSION_MS } from "../../shared/operator-token.ts";
 import { problemResponse } from "../api/answers.ts";
 import { errorResponse } from "../api/router.ts";
 import { BackendError } from "../backend/convex.ts";
@@ -16,7 +17,7 @@ import { readSmallBody } from "../http/small-body.ts";
 import { isHttpSite, OPERATOR_SIGN_IN_PATH } from "../site.ts";
 import { hashApiKey } from "./api-keys.ts";
 import { hasOperatorSession, isRefusal, signedOperatorToken } from "./operator-session.ts";
-import { OPERATOR_SESSION_MS, signOperatorToken } from "./operator-token.ts";
+import { signOperatorToken } from "./operator-token.ts";
 import { isOwnAct, isOwnRequest } from "./session-token.ts";
 
 const signInBody = z.object({ key: z.string().trim().min(1) });

@@ -4,10 +4,8 @@
  */
 import { createECDH, hkdfSync } from "node:crypto";
 import { errors, type JWK, jwtVerify, SignJWT } from "jose";
-import { HOUR_MS, SECOND_MS } from "../../shared/durations.ts";
-import { OPERATOR_AUDIENCE, OPERATOR_ISSUER } from "../../shared/operator-token.ts";
-
-export const OPERATOR_SESSION_MS = 12 * HOUR_MS;
+import { SECOND_MS } from "../../shared/durations.ts";
+import { OPERATOR_AUDIENCE, OPERATOR_ISSUER, OPERATOR_SESSION_MS } from "../../shared/operator-token.ts";
 
 const KEY_ID = "operator";
 

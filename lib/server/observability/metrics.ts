@@ -1,3 +1,5 @@
+import { LRUCache } from "lru-cache";
+import { MINUTE_MS } from "../../shared/durations.ts";
 import { equalInConstantTime } from "../../shared/secrets.ts";
 import { ApiProblem, jsonResponse } from "../api/answers.ts";
 import { readKeyCaller } from "../api/caller.ts";
@@ -52,7 +54,7 @@ interface TrafficMetrics {
 
 export type Metrics = DatabaseMetrics & TrafficMetrics & Resources;
 
-/** `GET /api/metrics`, for the operator key: JSON, or Prometheus text. Each web process has its own counters. */
+/** `GET /api/metrics`, for any operator key: JSON, or Prometheus text. Each web process has its own counters. */
 export async function metricsResponse(request: PlainRequest, deps: ServerDeps): Promise<Answer> {
   try {
     const metrics: Metrics = {
@@ -73,7 +75,10 @@ export async function metricsResponse(request: PlainRequest, deps: ServerDeps): 
   }
 }
 
-/** Also authenticates the key: the database decides, and while it is down HOLDFAST_OPERATOR_KEY_HASH does. */
+/** Keys that are scraping regularly. The database cannot confirm a named key during the outage that it must report. */
+const scrapers = new LRUCache<string, true>({ max: 100, ttl: 10 * MINUTE_MS, updateAgeOnGet: true });
+
+/** Also authenticates the key: the database decides, and while it is down HOLDFAST_OPERATOR_KEY_HASH and `scrapers` do. */
 async function readDatabase(
   caller: Extract<Caller, { kind: "key" }>,
   { convex, log }: ServerDeps,
@@ -84,6 +89,7 @@ async function readDatabase(
     convex.query(convexApi.health.backlog, { afterMs }, caller),
   ]);
   if (health.status === "fulfilled") {
+    scrapers.set(caller.keyHash, true);
     const { nowMs: atMs, runs } = health.value;
     if (backlog.status === "fulfilled") return { atMs, isDatabaseUp: true, runs, backlog: backlog.value };
     log({ event: "backlog_not_read", message: String(backlog.reason) });
@@ -91,9 +97,10 @@ async function readDatabase(
   }
   const error: unknown = health.reason;
   const operatorKeyHash = process.env.HOLDFAST_OPERATOR_KEY_HASH ?? "";
-  if (operatorKeyHash === "" || !(error instanceof BackendError) || error.refusedCode === "forbidden")
-    throw error;
-  if (!equalInConstantTime(operatorKeyHash, caller.keyHash))
+  const isRefused = error instanceof BackendError && error.refusedCode === "forbidden";
+  if (isRefused) scrapers.delete(caller.keyHash);
+  if (isRefused || operatorKeyHash === "" || !(error instanceof BackendError)) throw error;
+  if (!equalInConstantTime(operatorKeyHash, caller.keyHash) && !scrapers.get(caller.keyHash))
     throw new ApiProblem("forbidden", "The operator key is required.");
   return { atMs: afterMs, isDatabaseUp: false, runs: [], backlog: null };
 }

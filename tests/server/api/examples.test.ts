@@ -85,6 +85,7 @@ test("every example of the API reference succeeds, and its sample has the fields
     getPortalUsage: () => ({ PORTAL_TOKEN: new URL(responses["createPortalSession"].url).hash.slice(1) }),
     rotateServiceKey: keyOf("createServiceKey"),
     revokeServiceKey: keyOf("rotateServiceKey"),
+    revokeOperatorKey: () => ({ KEY_ID: responses["createOperatorKey"].operatorKey.id }),
     async putModel() {
       await acme("POST /usage/events", { events: [{ key: "image-2", feature: "images", units: 400 }] });
       await backend.advanceMs(0);

@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import { catalogRoutes } from "../../../lib/server/api/catalog-routes.ts";
 import { modelRoutes } from "../../../lib/server/api/model-routes.ts";
 import { grantRoutes } from "../../../lib/server/api/grant-routes.ts";
+import { operatorKeyRoutes } from "../../../lib/server/api/operator-key-routes.ts";
 import { portalRoutes } from "../../../lib/server/api/portal-routes.ts";
 import { customerRoutes } from "../../../lib/server/api/customer-routes.ts";
 import { usageRoutes } from "../../../lib/server/api/usage-routes.ts";
@@ -465,6 +466,7 @@ describe("a good request makes one Convex call and its answer has the documented
           ![
             ...usageRoutes,
             ...modelRoutes,
+            ...operatorKeyRoutes,
             ...linkDataRoutes,
             ...customerRoutes,
             ...grantRoutes,

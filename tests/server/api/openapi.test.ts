@@ -108,7 +108,9 @@ test("every path parameter is declared, and every declared one is in its path", 
 test("every route but the description asks for a key, operator routes for the operator's", () => {
   for (const { path, operation } of operations) {
     const scheme = operation.security.map((requirement) => Object.keys(requirement)).flat();
-    const isOperators = /^\/(?:accounts|ops|features|plans|models|service-keys|webhook)\b/.test(path);
+    const isOperators = /^\/(?:accounts|ops|features|plans|models|service-keys|operator-keys|webhook)\b/.test(
+      path,
+    );
     const expected =
       path === "/openapi.json"
         ? []

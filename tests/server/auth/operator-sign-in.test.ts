@@ -5,16 +5,13 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { startServer } from "../../../lib/local-convex/server.ts";
 import { hashApiKey } from "../../../lib/server/auth/api-keys.ts";
 import { hasOperatorSession } from "../../../lib/server/auth/operator-session.ts";
-import {
-  OPERATOR_SESSION_MS,
-  operatorJwks,
-  signOperatorToken,
-} from "../../../lib/server/auth/operator-token.ts";
+import { operatorJwks, signOperatorToken } from "../../../lib/server/auth/operator-token.ts";
 import { createFrontDoor } from "../../../lib/server/http/fast-path.ts";
 import { standaloneRoutes } from "../../../lib/server/http/standalone-routes.ts";
 import { processDeps } from "../../../lib/server/process-deps.ts";
 import { operatorReturnPath } from "../../../lib/server/site.ts";
 import { withTempFolder } from "../../../scripts/support/temp/engine.ts";
+import { OPERATOR_SESSION_MS } from "../../../lib/shared/operator-token.ts";
 import { SERVER_SECRET } from "../../helpers/backend.ts";
 import { foldersTogether } from "../../helpers/functions-folder.ts";
 import { localBackend } from "../../helpers/local-backend.ts";

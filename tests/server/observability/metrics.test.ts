@@ -1,6 +1,6 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { hashApiKey } from "../../../lib/server/auth/api-keys.ts";
-import { type ConvexGateway, createConvexGateway } from "../../../lib/server/backend/convex.ts";
+import { BackendError, type ConvexGateway, createConvexGateway } from "../../../lib/server/backend/convex.ts";
 import { toResponse } from "../../../lib/server/http/messages.ts";
 import { metricsResponse } from "../../../lib/server/observability/metrics.ts";
 import { resetRequestCounts } from "../../../lib/server/observability/request-counts.ts";
@@ -140,4 +140,21 @@ test.each([
   expect(samples["status"]).toBe(status);
   expect(samples["holdfast_database_up"]).toBe(status === 200 ? 0 : undefined);
   expect(samples["holdfast_reviews_open"]).toBeUndefined();
+});
+
+test("a read-only key collects metrics, also during an outage, until it is revoked", async () => {
+  const { operator, convex } = await openProduct();
+  const { secret, operatorKey } = await operator("POST /operator-keys", {
+    name: "Prometheus",
+    role: "read_only",
+  });
+  vi.stubEnv("HOLDFAST_OPERATOR_KEY_HASH", hashApiKey(OPERATOR));
+  const down = { ...convex, query: () => Promise.reject(new BackendError("unreachable", "down")) };
+  expect(await scrape(convex, secret)).toMatchObject({ holdfast_database_up: 1, holdfast_reviews_open: 0 });
+  expect(await scrape(down, secret)).toMatchObject({ holdfast_database_up: 0 });
+  await operator(`DELETE /operator-keys/${operatorKey.id}`);
+  expect([await scrape(convex, secret), await scrape(down, secret)]).toEqual([
+    { status: 403 },
+    { status: 403 },
+  ]);
 });

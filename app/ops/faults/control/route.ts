@@ -34,7 +34,8 @@ async function answer(
 ): Promise<Response> {
   // proxy.ts has answered 403 to others already; this is the second door.
   const session = await readSession();
-  if (session === null || !session.isOperator || !isOwnPage(request.headers)) return refuse(403, "forbidden");
+  if (session === null || !session.isOperator || session.isReadOnly || !isOwnPage(request.headers))
+    return refuse(403, "forbidden");
   const control = emulatorControl(process.env);
   if (control === null) return refuse(404, "no_emulator");
   const outcome = await act(control);

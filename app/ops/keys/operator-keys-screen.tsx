@@ -1,0 +1,144 @@
+"use client";
+
+import { useMutation, useQuery } from "convex/react";
+import type { FunctionReturnType } from "convex/server";
+import { KeyRound } from "lucide-react";
+import { type ReactNode, useState } from "react";
+import { api } from "../../../convex/_generated/api";
+import { SecretDialog } from "../../app/keys/secret-dialog.tsx";
+import { useMadeKeys } from "../../app/keys/use-made-keys.ts";
+import { makeApiKey } from "../../components/api-key.ts";
+import { Badge } from "../../components/badge.tsx";
+import { Button } from "../../components/button.tsx";
+import { ConfirmDialog } from "../../components/dialog.tsx";
+import { SelectField, TextField } from "../../components/field.tsx";
+import { FormDialog, formText } from "../../components/form-dialog.tsx";
+import { Panel, ScreenHead } from "../../components/panel.tsx";
+import { Empty, Loading } from "../../components/states.tsx";
+import { type Column, Table } from "../../components/table.tsx";
+import { Instant } from "../../components/time.tsx";
+import { toast } from "../../components/toast.tsx";
+import { useKept } from "../../components/use-kept.ts";
+import { Actor } from "../actor.tsx";
+
+type Key = FunctionReturnType<typeof api.access.operatorKeys.list>["operatorKeys"][number];
+
+const ROLES: Readonly<Record<Key["role"], string>> = { read_only: "Read-only", admin: "Admin" };
+
+const columnsOf = (onRevoke: (key: Key) => void): readonly Column<Key>[] => [
+  {
+    name: "Key",
+    cell: ({ name, prefix }) => (
+      <span className="wrap-anywhere">
+        <span className="font-medium">{name}</span>{" "}
+        <code className="font-mono text-xs text-muted">{prefix}…</code>
+      </span>
+    ),
+  },
+  { name: "Role", cell: ({ role }) => ROLES[role] },
+  { name: "Created", cell: ({ createdAtMs }) => <Instant ms={createdAtMs} /> },
+  { name: "Created by", cell: ({ createdBy }) => <Actor actor={createdBy} account={null} /> },
+  {
+    name: "Status",
+    cell: ({ revokedAtMs }) =>
+      revokedAtMs === null ? (
+        <Badge tone="good">Active</Badge>
+      ) : (
+        <span className="text-muted">
+          Revoked <Instant ms={revokedAtMs} />
+        </span>
+      ),
+  },
+  {
+    name: "Actions",
+    isActions: true,
+    cell: (key) =>
+      key.revokedAtMs === null && (
+        <Button size="sm" look="danger" onClick={() => onRevoke(key)}>
+          Revoke<span className="sr-only"> {key.name}</span>
+        </Button>
+      ),
+  },
+];
+
+export function OperatorKeysScreen(): ReactNode {
+  const keys = useQuery(api.access.operatorKeys.list, {})?.operatorKeys;
+  const create = useMutation(api.access.operatorKeys.create);
+  const revoke = useMutation(api.access.operatorKeys.revoke);
+  const [isCreating, setIsCreating] = useState(false);
+  const [revoking, setRevoking] = useState<Key>();
+  const shown = useKept(revoking);
+  const { made, show, close } = useMadeKeys();
+
+  async function submit(form: FormData): Promise<null> {
+    const name = formText(form, "name");
+    const { secret, keyHash, prefix } = await makeApiKey("hf_op_");
+    await create({ name, role: formText(form, "role") as Key["role"], keyHashNew: keyHash, prefix });
+    show({ name, secret, isRotated: false });
+    return null;
+  }
+
+  async function onRevoke(): Promise<void> {
+    if (revoking === undefined) return;
+    await revoke({ keyId: revoking.id });
+    toast.done(`${revoking.name} revoked`);
+  }
+
+  return (
+    <>
+      <ScreenHead title="Operator keys" docs="operations#give-each-operator-a-key">
+        Give each person and tool its own key. The audit log names the key behind every change.
+      </ScreenHead>
+      <Panel
+        id="operator-keys"
+        title="Named keys"
+        about="The key in the data directory is not listed, and always has full access."
+        aside={<Button onClick={() => setIsCreating(true)}>Create operator key</Button>}
+      >
+        {keys === undefined ? (
+          <Loading what="operator keys" />
+        ) : keys.length === 0 ? (
+          <Empty icon={KeyRound} title="No named keys" />
+        ) : (
+          <Table label="Operator keys" columns={columnsOf(setRevoking)} rows={keys} keyOf={({ id }) => id} />
+        )}
+      </Panel>
+      <FormDialog
+        title="Create operator key"
+        isOpen={isCreating}
+        onClose={() => setIsCreating(false)}
+        submit={submit}
+      >
+        <TextField
+          label="Name"
+          name="name"
+          required
+          maxLength={64}
+          placeholder="Prometheus"
+          autoComplete="off"
+        />
+        <SelectField
+          label="Role"
+          name="role"
+          hint="A read-only key can view the dashboard and collect metrics."
+        >
+          {Object.entries(ROLES).map(([role, label]) => (
+            <option key={role} value={role}>
+              {label}
+            </option>
+          ))}
+        </SelectField>
+      </FormDialog>
+      <SecretDialog made={made} onClose={close} />
+      <ConfirmDialog
+        isOpen={revoking !== undefined}
+        onClose={() => setRevoking(undefined)}
+        title={`Revoke ${shown?.name ?? ""}?`}
+        confirm="Revoke key"
+        act={onRevoke}
+      >
+        <p>The key and its dashboard sessions stop working immediately. Keys that it created stay active.</p>
+      </ConfirmDialog>
+    </>
+  );
+}

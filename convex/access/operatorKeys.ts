@@ -1,0 +1,48 @@
+import { v } from "convex/values";
+import { internalQuery } from "../_generated/server";
+import { operatorMutation, operatorQuery, requireOperator, vouchedArgs } from "../lib/functions";
+import { operatorValidator } from "../lib/operators";
+import {
+  createOperatorKey,
+  listOperatorKeys,
+  newOperatorKeyArgs,
+  operatorKeyValidator,
+  revokeOperatorKey,
+} from "../model/accounts/operatorKeys";
+
+const result = v.object({ operatorKey: operatorKeyValidator });
+
+/** The caller makes the key, and sends only its hash and prefix. */
+export const create = operatorMutation({
+  args: newOperatorKeyArgs,
+  returns: result,
+  handler: async (ctx, key) => ({ operatorKey: await createOperatorKey(ctx, key, ctx.actor, Date.now()) }),
+});
+
+export const list = operatorQuery({
+  args: {},
+  returns: v.object({ operatorKeys: v.array(operatorKeyValidator) }),
+  handler: async (ctx) => ({ operatorKeys: await listOperatorKeys(ctx) }),
+});
+
+export const revoke = operatorMutation({
+  args: { keyId: v.string() },
+  returns: result,
+  handler: async (ctx, { keyId }) => ({
+    operatorKey: await revokeOperatorKey(ctx, keyId, ctx.actor, Date.now()),
+  }),
+});
+
+export const me = operatorQuery({
+  allowReadOnly: true,
+  args: {},
+  returns: operatorValidator,
+  handler: ({ actor, role, name }) => ({ actor, role, name }),
+});
+
+/** For actions, which cannot read the database. */
+export const adminActorOf = internalQuery({
+  args: vouchedArgs,
+  returns: v.string(),
+  handler: async (ctx, args) => (await requireOperator(ctx, args, {})).actor,
+});
