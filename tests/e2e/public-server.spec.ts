@@ -219,6 +219,34 @@ test("in standalone mode, an operator goes from the sign-in to a customer's host
       await open(page, "Reconciliation");
       await press("Run now");
       await expect(page.getByText("Reconciliation complete")).toBeVisible();
+
+      await open(page, "Operator keys");
+      await press("Create operator key");
+      await field("Name").fill("Support");
+      await press("Save");
+      const readOnlyKey = await page.getByRole("dialog").locator("code").innerText();
+      await press("Done");
+      await expect(page.getByRole("dialog")).toHaveCount(0);
+      await expectAccessible(page, "operator keys");
+      const reader = await browser.newPage({ ignoreHTTPSErrors: true });
+      const readerErrors = collectErrors(reader.context());
+      await reader.goto(`${siteUrl}/ops`);
+      await reader.getByLabel("Operator key").fill(readOnlyKey);
+      await reader.getByRole("button", { name: "Sign in" }).click();
+      await expect(reader.getByText("Read-only access")).toBeVisible();
+      await expect(reader.getByRole("link", { name: "Operator keys" })).toHaveCount(0);
+      await reader
+        .getByRole("region", { name: "Top customers" })
+        .getByRole("link", { name: "First customer" })
+        .click();
+      await expect(reader.getByRole("region", { name: "Statement" })).toContainText("$0.25");
+      await open(reader, "Audit");
+      await expect(reader.getByText("operator key Support")).toBeVisible();
+      expect(readerErrors).toEqual([]);
+      await press("Revoke Support");
+      await press("Revoke key");
+      await expect(reader.getByText("Your session has ended")).toBeVisible();
+      await reader.close();
       expect(errors).toEqual([]);
 
       const cookies = await context.cookies();
