@@ -4,7 +4,8 @@ import { accountMutation, accountQuery, operatorQuery } from "./lib/functions";
 import { findAccount } from "./lib/lookups";
 import { transaction } from "./model/gate/calls";
 import { refundArgs, refundResultValidator, refundUsage } from "./model/usage/refunds";
-import { eventResultValidator, recordEvents, usageEventValidator } from "./model/usage/events";
+import { recordEventsWithinRate } from "./model/usage/overLimit";
+import { eventResultValidator, usageEventValidator } from "./model/usage/events";
 import { featureUsageValidator, usageOfAllFeatures } from "./model/usage/featureUsage";
 import { advanceCheckpoint, readSummaryPage, summaryPageValidator } from "./model/ledger/summaries";
 import { afterArgs, refreshNeededValidator, refreshPendingValidator } from "./tables/validators";
@@ -20,7 +21,7 @@ export const record = accountMutation({
     refreshNeededValidator,
     refreshPendingValidator,
   ),
-  handler: transaction(recordEvents),
+  handler: transaction(recordEventsWithinRate),
 });
 
 export const refund = accountMutation({

@@ -190,6 +190,7 @@ import type * as model_usage_clickUsage from "../model/usage/clickUsage.js";
 import type * as model_usage_events from "../model/usage/events.js";
 import type * as model_usage_featureUsage from "../model/usage/featureUsage.js";
 import type * as model_usage_lateUsage from "../model/usage/lateUsage.js";
+import type * as model_usage_overLimit from "../model/usage/overLimit.js";
 import type * as model_usage_refundable from "../model/usage/refundable.js";
 import type * as model_usage_refunds from "../model/usage/refunds.js";
 import type * as onboarding from "../onboarding.js";
@@ -423,6 +424,7 @@ declare const fullApi: ApiFromModules<{
   "model/usage/events": typeof model_usage_events;
   "model/usage/featureUsage": typeof model_usage_featureUsage;
   "model/usage/lateUsage": typeof model_usage_lateUsage;
+  "model/usage/overLimit": typeof model_usage_overLimit;
   "model/usage/refundable": typeof model_usage_refundable;
   "model/usage/refunds": typeof model_usage_refunds;
   onboarding: typeof onboarding;

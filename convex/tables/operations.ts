@@ -122,6 +122,8 @@ export const operationTables = {
     count: v.number(),
     /** Start of the last window in which a refusal was recorded: one row a window is enough. */
     refusedWindowStartMs: v.union(v.number(), v.null()),
+    /** The window of events beyond the limit. Written by model/usage/overLimit.ts. */
+    overLimitEvents: v.optional(v.object({ windowStartMs: v.number(), count: v.number() })),
   }).index("by_account", ["accountId"]),
 
   /** The provider's machine token, because functions keep no state of their own. Written by kinde.ts; never public. */

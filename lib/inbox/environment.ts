@@ -2,6 +2,7 @@ import type { SettingsFault } from "../kinde/environment.ts";
 import { parseWebhookSecret, webhookUrlError } from "../webhooks/request.ts";
 import { parseAllowances, REMINDERS_OF_PERIOD_MAX } from "./allowance.ts";
 import { parseSilenceHours } from "./silence.ts";
+import { OVER_LIMIT_EVENTS_RULE, parseOverLimitEvents } from "../usage/over-limit.ts";
 import { hasCents } from "../billing/money.ts";
 
 /** The settings of the inbox as environment variables, judged once at start. Each may be left out. */
@@ -21,6 +22,8 @@ export function inboxFaults(env: Environment): SettingsFault[] {
   if (parseSilenceHours(env["HOLDFAST_WEBHOOK_SILENCE_HOURS"]) === null) {
     note("HOLDFAST_WEBHOOK_SILENCE_HOURS", "must be a whole number of hours from 1 to 8760");
   }
+  if (parseOverLimitEvents(env["HOLDFAST_OVER_LIMIT_EVENTS_PER_MINUTE"]) === null)
+    note("HOLDFAST_OVER_LIMIT_EVENTS_PER_MINUTE", OVER_LIMIT_EVENTS_RULE);
   if (!["", "user", "organization"].includes(env["HOLDFAST_CUSTOMER_TYPE"] ?? "")) {
     note("HOLDFAST_CUSTOMER_TYPE", "must be user or organization");
   }

@@ -16,6 +16,7 @@ export type ContractCode =
   | "key_conflict"
   | "job_running"
   | "plan_in_use"
+  | "too_many_requests"
   | "unavailable";
 
 /** The data of a thrown contract error. The caller matches on the code, never on the message. */

@@ -31,7 +31,7 @@ export const PROBLEMS = {
   too_large: { status: 413, title: "The request body is too large" },
   unsupported_encoding: { status: 415, title: "The content encoding is not supported" },
   rate_limited: { status: 429, title: "Job rate limit exceeded" },
-  too_many_requests: { status: 429, title: "Too many requests from this IP address" },
+  too_many_requests: { status: 429, title: "Too many requests" },
   internal: { status: 500, title: "Internal server error" },
   limit_unknown: { status: 503, title: "The usage limit is temporarily unavailable" },
   busy: { status: 503, title: "Too many concurrent requests" },

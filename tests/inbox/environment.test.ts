@@ -30,6 +30,7 @@ test.each<[variable: string, value: string | undefined, message: string]>([
   ["HOLDFAST_ALLOWANCES", "my_free_plan", "my_free_plan"],
   ["HOLDFAST_ALLOWANCES", "a=1,a=2", "twice"],
   ["HOLDFAST_ALLOWANCES", "a=1,b=3001", "b more than the monthly maximum of 3000 credits"],
+  ["HOLDFAST_OVER_LIMIT_EVENTS_PER_MINUTE", "1,000", "whole number"],
   ["HOLDFAST_WEBHOOK_SILENCE_HOURS", "0", "from 1 to 8760"],
   ["HOLDFAST_WEBHOOK_SILENCE_HOURS", "1.5", "from 1 to 8760"],
   ["HOLDFAST_WEBHOOK_SILENCE_HOURS", "8761", "from 1 to 8760"],

@@ -317,9 +317,10 @@ function refusedCallResponse(error: BackendError, deps: ServerDeps): PlainRespon
     case "job_running":
     case "plan_in_use":
       return problemResponse(error.refusedCode, sentence(error.message, "The request was refused"));
+    case "too_many_requests":
     case "unavailable":
-      return problemResponse("unavailable", sentence(error.message, "Try again later"), {
-        retryAfterMs: UNAVAILABLE_RETRY_AFTER_MS,
+      return problemResponse(error.refusedCode, sentence(error.message, "Try again later"), {
+        retryAfterMs: error.retryAfterMs ?? UNAVAILABLE_RETRY_AFTER_MS,
       });
     case "invalid": {
       const message = sentence(error.message, "The request was refused");

@@ -27,11 +27,17 @@ export class BackendError extends Error {
   override readonly name = "BackendError";
   readonly fault: BackendFault;
   readonly refusedCode: string | undefined;
+  readonly retryAfterMs: number | undefined;
 
-  constructor(fault: BackendFault, message: string, options: { refusedCode?: string } = {}) {
+  constructor(
+    fault: BackendFault,
+    message: string,
+    options: { refusedCode?: string; retryAfterMs?: number } = {},
+  ) {
     super(message);
     this.fault = fault;
     this.refusedCode = options.refusedCode;
+    this.retryAfterMs = options.retryAfterMs;
   }
 }
 
@@ -158,13 +164,14 @@ async function explain<V>(serverSecret: string, call: Promise<V>): Promise<V> {
   } catch (error) {
     if (error instanceof BackendError) throw error;
     if (error instanceof ConvexError) {
-      const data = error.data as { code?: unknown; message?: unknown; paginationError?: unknown } | null;
+      const data = error.data as Record<string, unknown> | null;
       // A cursor of another query, or of none, comes back as an error of Convex itself.
       const code = asText(data?.code) || asText(data?.paginationError);
       const message = withoutSecrets(asText(data?.message), serverSecret);
       // Nothing the caller shows is at fault when the backend refuses this server.
       if (code === "server_refused") throw new BackendError("failed", message, { refusedCode: code });
-      throw new BackendError("refused", message, { refusedCode: code });
+      const retryAfterMs = typeof data?.retryAfterMs === "number" ? data.retryAfterMs : undefined;
+      throw new BackendError("refused", message, { refusedCode: code, retryAfterMs });
     }
     // A body that is not JSON is no answer of Convex either.
     const noAnswer = error instanceof NoAnswerError || error instanceof SyntaxError;

@@ -41,7 +41,7 @@ const NEXT: Record<ProblemCode, string> = {
   unsupported_encoding: "Send the body without a content encoding.",
   rate_limited: "Retry after the delay in the `Retry-After` header.",
   too_many_requests:
-    "Too many requests from your IP address failed. Retry after the delay in the `Retry-After` header.",
+    "Too many requests from your IP address failed, too many uploads are in progress, or a customer recorded too many usage events beyond its limit. Retry after the delay in the `Retry-After` header.",
   internal: "Retry if the request is idempotent. Search the server log for the response's request ID.",
   limit_unknown:
     "The limit could not be fetched from the provider. Retry after the delay in the `Retry-After` header.",

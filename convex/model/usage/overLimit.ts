@@ -1,0 +1,68 @@
+import { ConvexError } from "convex/values";
+import { cycleAt } from "../../../lib/billing/cycle";
+import { NO_PLAN } from "../../../lib/billing/provider";
+import { must } from "../../../lib/shared/assert";
+import { contractError } from "../../../lib/shared/errors";
+import { eventTimeMs, type UsageEvent } from "../../../lib/usage/event";
+import {
+  countOverLimit,
+  decideOverLimit,
+  OVER_LIMIT_EVENTS_DEFAULT,
+  parseOverLimitEvents,
+} from "../../../lib/usage/over-limit";
+import type { Principal } from "../../lib/functions";
+import type { UnitOfWork } from "../gate/unitOfWork";
+import { recordEvents } from "./events";
+
+/** Records a batch. If a customer's own events beyond the limit exceed their rate, it throws, which undoes the transaction. */
+export async function recordEventsWithinRate(
+  unit: UnitOfWork,
+  principal: Principal,
+  batch: Parameters<typeof recordEvents>[2],
+): ReturnType<typeof recordEvents> {
+  const outcome = await recordEvents(unit, principal, batch);
+  if (principal.isService || outcome.kind !== "processed") return outcome;
+  const recorded = batch.events.filter((_event, index) => outcome.results[index]?.status === "recorded");
+  const count = await countEventsOverLimit(unit, recorded);
+  if (count === 0) return outcome;
+
+  const limit =
+    parseOverLimitEvents(process.env.HOLDFAST_OVER_LIMIT_EVENTS_PER_MINUTE) ?? OVER_LIMIT_EVENTS_DEFAULT;
+  const billing = must(await unit.billing(), `account ${unit.account._id} has no rate row`);
+  const decision = decideOverLimit(billing.overLimitEvents, count, limit, unit.nowMs);
+  if (decision.kind === "closed") {
+    const message = `A customer's keys can record ${limit} events a minute that exceed its limit or have no units. Retry the whole batch later`;
+    throw new ConvexError({
+      ...contractError("too_many_requests", message),
+      retryAfterMs: decision.retryAfterMs,
+    });
+  }
+  await unit.ctx.db.patch(billing._id, { overLimitEvents: decision.after });
+  return outcome;
+}
+
+async function countEventsOverLimit(unit: UnitOfWork, recorded: readonly UsageEvent[]): Promise<number> {
+  let count = 0;
+  for (const feature of new Set(recorded.map((event) => event.feature))) {
+    const events = recorded.filter((event) => event.feature === feature);
+    count += countOverLimit(events.map(({ units }) => units), await addedOverdraftUnits(unit, feature, events));
+  }
+  return count;
+}
+
+/** How far this transaction took the feature's budgets beyond the limit. Units that grants paid are not in a budget. */
+async function addedOverdraftUnits(unit: UnitOfWork, feature: string, events: readonly UsageEvent[]): Promise<number> {
+  const { account, nowMs } = unit;
+  const row = await unit.limitRow(feature);
+  const limitUnits = row?.limitUnits ?? (row?.refreshFailure === NO_PLAN ? 0 : Infinity);
+  let overUnits = 0;
+  const times = new Set([nowMs, ...events.map((event) => eventTimeMs(event, account.createdAtMs, nowMs))]);
+  for (const cycle of new Set([...times].map((atMs) => cycleAt(account.cycleAnchorMs, atMs).name))) {
+    const budget = await unit.budget(feature, cycle);
+    if (budget.usedUnits <= limitUnits) continue;
+    // The unit of work has not written yet, so the stored row is the one from before the batch.
+    const before = budget._id === null ? null : await unit.ctx.db.get(budget._id);
+    overUnits += budget.usedUnits - Math.max(limitUnits, before?.usedUnits ?? 0);
+  }
+  return overUnits;
+}

@@ -1,0 +1,44 @@
+import { decideRate } from "../gate/rate.ts";
+
+/** The rate of events that a customer's own key records beyond its limit. Events are kept forever, so they need a bound. */
+
+export const OVER_LIMIT_EVENTS_DEFAULT = 1_000;
+export const OVER_LIMIT_EVENTS_RULE = "must be a whole number from 1 to 1000000000";
+
+export interface OverLimitWindow {
+  readonly windowStartMs: number;
+  readonly count: number;
+}
+
+/** Reads HOLDFAST_OVER_LIMIT_EVENTS_PER_MINUTE. Null if it is invalid. */
+export function parseOverLimitEvents(text = ""): number | null {
+  if (text.trim() === "") return OVER_LIMIT_EVENTS_DEFAULT;
+  return /^\s*[1-9]\d*\s*$/.test(text) && Number(text) <= 1e9 ? Number(text) : null;
+}
+
+/**
+ * How many of a feature's new events are beyond the limit: the last ones, which added `overUnits` to the overdraft. An event
+ * without units always counts, because no limit would ever stop it.
+ */
+export function countOverLimit(eventUnits: readonly number[], overUnits: number): number {
+  let count = 0;
+  for (const units of eventUnits.toReversed()) {
+    if (units === 0 || overUnits > 0) count += 1;
+    overUnits -= units;
+  }
+  return count;
+}
+
+/** The window after `count` more events, or how long to wait. A new window takes any batch, so that every retry can succeed. */
+export function decideOverLimit(
+  window: OverLimitWindow | undefined,
+  count: number,
+  limitPerMinute: number,
+  nowMs: number,
+): { kind: "open"; after: OverLimitWindow } | { kind: "closed"; retryAfterMs: number } {
+  const withBatch = window && { ...window, count: window.count + count - 1, limitPerMinute };
+  const decision = decideRate(withBatch ?? null, nowMs);
+  if (decision.kind === "closed") return { kind: "closed", retryAfterMs: decision.refusal.retryAfterMs };
+  const { windowStartMs, count: total } = decision.after;
+  return { kind: "open", after: { windowStartMs, count: Math.max(count, total) } };
+}
