@@ -1,7 +1,7 @@
 // The processes of the stack: started, watched and ended together. Knows nothing about what they are.
 import { spawn, type ChildProcess, type ChildProcessWithoutNullStreams } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
-import { lineFormat } from "./log-format.ts";
+import { type LineFormat, textFormat } from "./log-format.ts";
 import { copyLines } from "./log-prefix.ts";
 
 export interface ChildSpec {
@@ -42,13 +42,15 @@ interface Running {
 
 export class Children {
   readonly #folder: string;
+  readonly #format: LineFormat;
   readonly #running = new Set<Running>();
   /** In the order of their first start, which a restart does not change. */
   readonly #names: string[] = [];
   #stopped: Promise<void> | null = null;
 
   /** `folder`: where the children work. */
-  constructor(folder: string) {
+  constructor(folder: string, format: LineFormat = textFormat) {
+    this.#format = format;
     this.#folder = folder;
   }
 
@@ -75,8 +77,8 @@ export class Children {
     });
     if (!this.#names.includes(spec.name)) this.#names.push(spec.name);
     const position = this.#names.indexOf(spec.name);
-    copyLines(child.stdout, process.stdout, lineFormat(spec.name, position, "stdout"));
-    copyLines(child.stderr, process.stderr, lineFormat(spec.name, position, "stderr"));
+    copyLines(child.stdout, process.stdout, this.#format(spec.name, position, "stdout"));
+    copyLines(child.stderr, process.stderr, this.#format(spec.name, position, "stderr"));
     const exit = new Promise<ChildExit>((resolve) => {
       child.once("error", () => resolve({ name: spec.name, code: -1, signal: null }));
       // "close" comes after the last line of output, "exit" may come before it.

@@ -6,15 +6,21 @@ import { prefixOf } from "./log-prefix.ts";
 const SUPERVISOR = "supervisor";
 
 /** Formats the lines that a child writes to `stream`. */
-export function lineFormat(
+export type LineFormat = (
   name: string,
   position: number,
   stream: "stdout" | "stderr",
-): (line: string) => string {
-  if (!process[stream].isTTY) return (line) => jsonLine(name, stream === "stdout" ? "info" : "error", line);
-  const prefix = prefixOf(name, position);
+) => (line: string) => string;
+
+export const textFormat: LineFormat = (name, position, stream) => {
+  const prefix = prefixOf(name, position, process[stream].isTTY);
   return (line) => prefix + line;
-}
+};
+
+export const logFormat: LineFormat = (name, position, stream) =>
+  process[stream].isTTY
+    ? textFormat(name, position, stream)
+    : (line) => jsonLine(name, stream === "stdout" ? "info" : "error", line);
 
 /** Adds `process` to a line that is a log event already. Any other text becomes the `message` of an `output` event. */
 export function jsonLine(name: string, level: "info" | "error", text: string): string {

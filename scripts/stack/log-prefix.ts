@@ -7,10 +7,10 @@ const LINE_CHARS_MAX = 64 * 1024;
 const COLOURS = [36, 35, 33, 32, 34];
 const NAME_WIDTH = 12;
 
-/** How a child's lines begin: its name in a colour of its own. */
-export function prefixOf(name: string, position: number): string {
+/** How a child's lines begin: its name in a colour of its own on a terminal, plain elsewhere. */
+export function prefixOf(name: string, position: number, colour: boolean): string {
   const label = name.padEnd(NAME_WIDTH);
-  return `\u001B[${COLOURS[position % COLOURS.length]}m${label}\u001B[0m | `;
+  return colour ? `\u001B[${COLOURS[position % COLOURS.length]}m${label}\u001B[0m | ` : `${label} | `;
 }
 
 /** Takes chunks of text and gives whole lines, without their line ends. `end` gives what is left. */

@@ -12,6 +12,7 @@ import { hasTenant, type KindeStack, planKinde, requireOwnSettings } from "./kin
 import { devSetupError } from "./convex-dev.ts";
 import { keepReplicating } from "./replication.ts";
 import { keepRunning } from "./restart.ts";
+import { logFormat } from "./log-format.ts";
 import { requirePort } from "./ports.ts";
 import { requireBuildPackages, requireSqlite } from "./preflight.ts";
 import { beingCopied, isStack, needsNewDatabase, openDataDir } from "./data-dir.ts";
@@ -89,7 +90,7 @@ export async function supervise(options: SupervisorOptions, stop: AbortControlle
     throw new CliError(`cannot acquire the lock ${lockPath}; delete it if its process has exited`);
   }
   const { lock } = outcome;
-  const children = new Children(options.root);
+  const children = new Children(options.root, logFormat);
   stop.signal.addEventListener("abort", () => void children.stopAll(), { once: true });
   let failure: string | null = null;
   let hasStarted = false;

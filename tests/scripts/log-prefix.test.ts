@@ -5,15 +5,16 @@ import { jsonLine } from "../../scripts/stack/log-format.ts";
 import { copyLines, LineSplitter, prefixOf } from "../../scripts/stack/log-prefix.ts";
 
 describe("lines of a child", () => {
-  test("begin with its name in colour on a terminal", () => {
-    expect(prefixOf("next", 0)).toContain("\u001B[36mnext");
+  test("begin with its name, in colour only on a terminal", () => {
+    expect(prefixOf("next", 0, false)).toBe("next         | ");
+    expect(prefixOf("next", 0, true)).toContain("\u001B[36mnext");
   });
 
   test.each([
     ['{"level":"warn","event":"late","ms":3}', { level: "warn", event: "late", ms: 3 }],
     ['\u001B[31msaid "no"\u001B[0m', { level: "error", event: "output", message: 'said "no"' }],
     ['{"event":', { level: "error", event: "output", message: '{"event":' }],
-  ])("are JSON elsewhere: %j", (line, fields) => {
+  ])("can be JSON: %j", (line, fields) => {
     expect(JSON.parse(jsonLine("web", "error", line))).toEqual({
       time: expect.any(String),
       process: "web",

@@ -45,13 +45,20 @@ async function countEventsOverLimit(unit: UnitOfWork, recorded: readonly UsageEv
   let count = 0;
   for (const feature of new Set(recorded.map((event) => event.feature))) {
     const events = recorded.filter((event) => event.feature === feature);
-    count += countOverLimit(events.map(({ units }) => units), await addedOverdraftUnits(unit, feature, events));
+    count += countOverLimit(
+      events.map(({ units }) => units),
+      await addedOverdraftUnits(unit, feature, events),
+    );
   }
   return count;
 }
 
 /** How far this transaction took the feature's budgets beyond the limit. Units that grants paid are not in a budget. */
-async function addedOverdraftUnits(unit: UnitOfWork, feature: string, events: readonly UsageEvent[]): Promise<number> {
+async function addedOverdraftUnits(
+  unit: UnitOfWork,
+  feature: string,
+  events: readonly UsageEvent[],
+): Promise<number> {
   const { account, nowMs } = unit;
   const row = await unit.limitRow(feature);
   const limitUnits = row?.limitUnits ?? (row?.refreshFailure === NO_PLAN ? 0 : Infinity);
