@@ -169,11 +169,12 @@ export class Executor {
     }
   }
 
-  /** Ends after the transactions that arrived before; later ones are refused. */
+  /** Ends after the transactions that arrived before; later ones are refused, because a long action keeps adding more. */
   async close(): Promise<void> {
-    while (this.queue.length > 0 || this.running > 0 || !this.groups.isIdle)
-      await nextTurn(this.options.host);
-    this.failed ??= new RequestError(503, "ShuttingDown", "The engine is shutting down.");
+    await this.inSlot(() => Promise.resolve());
+    await this.exclusive(() => {
+      this.failed ??= new RequestError(503, "ShuttingDown", "The engine is shutting down.");
+    });
   }
 
   /** A read or a checkpoint found the database damaged or unreadable: the same end as a failed write. */

@@ -20,6 +20,8 @@ export function spareAnswers(server: Server): void {
     // Node tells nobody which ones rest, but it closes them by this method.
     for (const socket of sending) socket.destroy = () => socket;
     closeIdle();
+    // Node counts a connection as busy until its first request. Browsers open spare ones, and so does fetch after an abort.
+    for (const socket of connections) if (socket.bytesRead === 0) socket.destroy();
     for (const socket of sending) Reflect.deleteProperty(socket, "destroy");
   };
 }

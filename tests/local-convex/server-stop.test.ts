@@ -37,3 +37,13 @@ test("an engine that stops does not wait for a client who was refused and stays 
   await expect(sync.stopServer()).resolves.toBeUndefined();
   socket.destroy();
 });
+
+test("an engine that stops does not wait for work that keeps starting transactions", async () => {
+  const { backend } = sync;
+  const lanes = Array.from({ length: 8 }, async () => {
+    for (;;) await backend.mutation("faults:addNote", { text: "again" });
+  });
+  const ended = Promise.allSettled(lanes);
+  await backend.engine.close();
+  expect(await ended).toMatchObject(lanes.map(() => ({ reason: { code: "ShuttingDown" } })));
+});
