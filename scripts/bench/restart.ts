@@ -15,13 +15,20 @@ import { AT_A_TIME } from "./measure.ts";
 import { reportBench, ROUNDS_OPTION } from "./results.ts";
 
 const OPTIONS = {
-  customers: { type: "integer", minimum: 1, maximum: 1_000_000, default: 20_000, help: "number of customers" },
+  customers: {
+    type: "integer",
+    minimum: 1,
+    maximum: 1_000_000,
+    default: 20_000,
+    help: "number of customers",
+  },
   rounds: { ...ROUNDS_OPTION, default: 5 },
   "data-dir": { type: "string", help: "keep the customers here, and reuse them in the next run" },
   ...RESULT_OPTIONS,
 } as const;
 
-const USAGE = "npm run bench:restart -- [options]: measures the time from SIGTERM to the restarted server's first job";
+const USAGE =
+  "npm run bench:restart -- [options]: measures the time from SIGTERM to the restarted server's first job";
 const RETRY_MS = 25;
 const WAIT_MS_MAX = 5 * 60_000;
 
@@ -37,7 +44,9 @@ async function measure(dataDir: string, { customers, rounds }: Parsed<typeof OPT
   let stack = await startTempStack(dataDir, { more });
   try {
     const { url, ports, operatorKey } = stack;
-    const { secret } = await sender(url, operatorKey)<{ secret: string }>("/service-keys", { name: "Benchmark" });
+    const { secret } = await sender(url, operatorKey)<{ secret: string }>("/service-keys", {
+      name: "Benchmark",
+    });
     const customer = (index: number): Send => sender(url, secret, `customer-${index}`);
     await inParallel(isFilled ? 0 : customers, AT_A_TIME, async (index) => {
       const send = customer(index);

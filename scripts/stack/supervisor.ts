@@ -1,5 +1,6 @@
 // From a data directory and two ports to a running stack, and back to nothing. scripts/start.ts is its command line.
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { forDeployment, forShell, setVariable } from "../../lib/doctor/convex-commands.ts";
 import { isLoopbackHost } from "../../lib/kinde-emulator/loopback.ts";
 import { type LockOwner, takeLock } from "../../lib/shared/file-lock.ts";
@@ -67,6 +68,7 @@ const LOOPBACK = "127.0.0.1";
 const HEALTHY_TIMEOUT_MS = 60_000;
 /** `next dev` compiles before its first answer. */
 const HEALTHY_TIMEOUT_DEV_MS = 180_000;
+const AUDIT_WAIT_MS = 5_000;
 const ENGINE_IS_SLOW_AFTER_MS = 15_000;
 const ENGINE_IS_SLOW = `waiting for ${ENGINE}; it may be indexing a large table after an upgrade`;
 /** The children of a supervisor that was killed notice within moments; their ports come free then. */
@@ -202,44 +204,79 @@ async function startStack(options: SupervisorOptions, starting: Starting): Promi
     options.convexUrl === null ? prepareClock(options.dataDir, options.testClock, Date.now()) : null;
   await startEmulator(options, kinde, clockFile, starting);
   if (signal.aborted) return;
-  const convexUrl = await startConvex(options, { secrets, kinde, clockFile, replica }, starting);
+  const setup = { secrets, kinde, clockFile, replica };
+  const isEmbedded = options.convexUrl === null;
+  const convexUrl = options.convexUrl ?? startEngine(options, setup, starting);
+  // The web server loads while the engine does. With a new database it waits, or its spool could suggest a lost one.
+  if (isNew) await waitForEngine(convexUrl, signal);
+  if (!isEmbedded) await checkDeployment(options, convexUrl, setup, signal);
+  if (signal.aborted) return;
+  const webUrl = startWeb(options, convexUrl, setup, starting);
+  if (isEmbedded) await waitForEngine(convexUrl, signal);
   if (signal.aborted) return;
   // Only now: a database that the engine refuses must not replace the replica.
   if (replica !== null) startReplication(replica, starting);
-  const audit = await runAudit(convexUrl, secrets, signal).catch((cause: unknown) => {
-    throw options.dev && options.convexUrl !== null
-      ? devSetupError(options.dataDir, secrets, kinde, cause)
-      : cause;
-  });
-  console.log(`audit: ${audit.budgets} open budgets checked, ${audit.repaired} repaired`);
 
-  const { host, port, dev, apiOnly } = options;
-  const webUrl = localUrl(host, port);
-  const { serverSecret, operatorKey } = secrets;
-  const web = {
+  const timeoutMs = options.dev ? HEALTHY_TIMEOUT_DEV_MS : HEALTHY_TIMEOUT_MS;
+  if (!(await waitHealthy("the app", `${webUrl}/api/health`, { timeoutMs, signal }))) return;
+  if (!options.dev) console.log(`warm-up: ${await warmUp({ webUrl, convexUrl, secrets, signal })}`);
+  starting.status.publish({ isWarmingUp: false });
+  if (isEmbedded) await auditWhileServing(convexUrl, secrets, signal);
+  if (signal.aborted) return;
+  console.log(welcome(options, { convexUrl, webUrl, secrets, kinde }));
+}
+
+async function audit(convexUrl: string, secrets: Secrets, signal: AbortSignal): Promise<void> {
+  const { budgets, repaired } = await runAudit(convexUrl, secrets, signal);
+  console.log(`audit: ${budgets} open budgets checked, ${repaired} repaired`);
+}
+
+/** The audit takes up to a minute with many customers. It does not hold up requests, and the start waits only briefly. */
+async function auditWhileServing(convexUrl: string, secrets: Secrets, signal: AbortSignal): Promise<void> {
+  const audited = audit(convexUrl, secrets, signal).catch((error: Error) => {
+    if (!signal.aborted) log(`${error.message}; the hourly audit will check the budgets`);
+  });
+  await Promise.race([audited, sleep(AUDIT_WAIT_MS, undefined, { ref: false })]);
+}
+
+/** The audit also shows whether a Convex deployment accepts this server's secrets. */
+async function checkDeployment(
+  { dev, dataDir }: SupervisorOptions,
+  url: string,
+  { secrets, kinde }: Setup,
+  signal: AbortSignal,
+): Promise<void> {
+  const waiting = { timeoutMs: HEALTHY_TIMEOUT_MS, signal };
+  // A developer should hear at once that it is not running, which the audit reports.
+  if (!dev && !(await waitHealthy("the Convex deployment in CONVEX_URL", `${url}/version`, waiting))) return;
+  await audit(url, secrets, signal).catch((cause: unknown) => {
+    throw dev ? devSetupError(dataDir, secrets, kinde, cause) : cause;
+  });
+}
+
+/** Returns its URL at once. */
+function startWeb(options: SupervisorOptions, convexUrl: string, setup: Setup, starting: Starting): string {
+  const { host, port, dev, apiOnly, drainSeconds, spoolFsync } = options;
+  const { secrets, kinde, clockFile } = setup;
+  const url = localUrl(host, port);
+  const spec = webSpec({
     host,
     port,
     convexUrl,
-    serverSecret,
-    operatorKey,
+    serverSecret: secrets.serverSecret,
+    operatorKey: secrets.operatorKey,
     kindeEnv: kinde.webEnv,
+    shortUrl: kinde.shortUrl,
+    spoolDir: join(options.dataDir, "spool"),
+    spoolFsync,
     clockFile,
     dev,
     apiOnly,
-    drainSeconds: options.drainSeconds,
-  };
-  const clicks = { spoolDir: join(options.dataDir, "spool"), spoolFsync: options.spoolFsync };
+    drainSeconds,
+  });
   // Not the health check, which also fails while the engine restarts.
-  void starting.watch(
-    webSpec({ ...web, ...clicks, shortUrl: kinde.shortUrl }),
-    `${webUrl}/api/v1/openapi.json`,
-  );
-  const timeoutMs = dev ? HEALTHY_TIMEOUT_DEV_MS : HEALTHY_TIMEOUT_MS;
-  if (!(await waitHealthy("the app", `${webUrl}/api/health`, { timeoutMs, signal }))) return;
-  if (!dev) console.log(`warm-up: ${await warmUp({ webUrl, convexUrl, secrets, signal })}`);
-  starting.status.publish({ isWarmingUp: false });
-  if (signal.aborted) return;
-  console.log(welcome(options, { convexUrl, webUrl, secrets, kinde }));
+  void starting.watch(spec, `${url}/api/v1/openapi.json`);
+  return url;
 }
 
 async function requirePorts(options: SupervisorOptions, kinde: KindeStack, graceMs: number): Promise<void> {
@@ -284,27 +321,19 @@ function startReplication(replica: Replica, { children, status, signal }: Starti
   });
 }
 
-interface EngineSetup {
+interface Setup {
   readonly secrets: Secrets;
   readonly kinde: KindeStack;
   readonly clockFile: string | null;
   readonly replica: Replica | null;
 }
 
-/** The URL of the Convex deployment, once it answers. */
-async function startConvex(
+/** Returns its URL at once. */
+function startEngine(
   options: SupervisorOptions,
-  { secrets, kinde, clockFile, replica }: EngineSetup,
+  { secrets, kinde, clockFile, replica }: Setup,
   starting: Starting,
-): Promise<string> {
-  const { signal } = starting;
-  if (options.convexUrl !== null) {
-    // A developer should hear at once that it is not running, which the audit reports.
-    if (options.dev) return options.convexUrl;
-    const waiting = { timeoutMs: HEALTHY_TIMEOUT_MS, signal };
-    await waitHealthy("the Convex deployment in CONVEX_URL", `${options.convexUrl}/version`, waiting);
-    return options.convexUrl;
-  }
+): string {
   requireSqlite();
   const dataFile = join(options.dataDir, ENGINE_FILE);
   const url = `http://${LOOPBACK}:${options.convexPort}`;
@@ -321,11 +350,14 @@ async function startConvex(
     }),
     `${url}/version`,
   );
+  return url;
+}
+
+async function waitForEngine(url: string, signal: AbortSignal): Promise<void> {
   const slow = setTimeout(() => console.log(ENGINE_IS_SLOW), ENGINE_IS_SLOW_AFTER_MS);
   // As long as it lives: its end ends the waiting. Cut off after a time, it would begin again at the next start.
   await waitHealthy(ENGINE, `${url}/version`, { timeoutMs: Infinity, signal });
   clearTimeout(slow);
-  return url;
 }
 
 interface Running {

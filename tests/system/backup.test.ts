@@ -76,7 +76,10 @@ test(
     expect(await restore("copy", "restored")).toMatchObject({ status: 0, stderr: "" });
 
     const second = await start(join(folder, "restored"));
-    expect(second.output()).toMatch(/audit: [1-9]\d* open budgets checked, 0 repaired/);
+    // Jobs are served before the audit, which takes long with many customers.
+    expect(second.output()).toMatch(
+      /warm-up: [1-9]\d* jobs[^]*audit: [1-9]\d* open budgets checked, 0 repaired/,
+    );
     const recorded = await recordedReferrers(second.url, secret, before);
     expect(before.filter((referer) => !recorded.includes(referer))).toEqual([]);
     expect(new Set(recorded).size).toBe(recorded.length);
