@@ -11,6 +11,8 @@ const config: NextConfig = {
   poweredByHeader: false,
   // The API answers in small JSON bodies on one machine; a proxy in front compresses better than this process does.
   compress: false,
+  // `npm run types` checks the same files, and the build would spend a third of its time repeating that.
+  typescript: { ignoreBuildErrors: true },
   // A tree above this one may hold another lockfile; the root is this folder whatever is around it.
   turbopack: { root: import.meta.dirname },
   outputFileTracingRoot: import.meta.dirname,

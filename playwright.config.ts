@@ -17,6 +17,9 @@ function chromiumPath(): string {
 /** These mostly wait for leases and tokens to expire, so they get a worker of their own. */
 const TIMER_SPECS = ["jobs.spec.ts", "short-tokens.spec.ts"];
 
+// The workers and their stacks inherit this.
+process.env["HOLDFAST_TEST_WARM_UP_JOBS"] = "5";
+
 export default defineConfig({
   testDir: "tests/e2e",
   testMatch: "*.spec.ts",

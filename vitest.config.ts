@@ -1,4 +1,5 @@
 import { configDefaults, defineConfig, type TestProjectConfiguration } from "vitest/config";
+import { BaseSequencer, type TestSpecification } from "vitest/node";
 import { ENGINE_ONLY } from "./tests/helpers/engine-only.ts";
 
 const isMock = process.env["HOLDFAST_TEST_BACKEND"] === "convex-test";
@@ -18,6 +19,18 @@ const ISOLATED = `tests/{${[
   "{shared/file-lock-ps,scripts/restart}",
 ].join(",")}}.test.ts`;
 
+/** Short files that run for long. Vitest would start them last, by size, and the other workers would be idle. */
+const SLOW = /\/system\/(?:chaos-run|soak-run|release-data|simulator|container)\.test\.ts$/;
+
+class SlowFirst extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    // oxlint-disable-next-line unicorn/no-array-sort -- not an array
+    const sorted = await super.sort(files);
+    const isSlow = ({ moduleId }: TestSpecification): boolean => SLOW.test(moduleId);
+    return [...sorted.filter(isSlow), ...sorted.filter((file) => !isSlow(file))];
+  }
+}
+
 const setupFiles = ["tests/helpers/skip-fsync.ts", "tests/helpers/reset-process.ts"];
 const unsupported = isMock ? ENGINE_ONLY : [];
 
@@ -25,6 +38,7 @@ interface ProjectOptions {
   readonly exclude?: readonly string[];
   readonly setupFiles?: string[];
   readonly isolate?: boolean;
+  readonly env?: Record<string, string>;
 }
 
 function project(
@@ -58,10 +72,11 @@ export default defineConfig({
         exclude: [UNIT, SYSTEM, ISOLATED, ...unsupported],
       }),
       project("isolated", ISOLATED, { setupFiles, exclude: unsupported, isolate: true }),
-      project("system", SYSTEM, { isolate: true }),
+      project("system", SYSTEM, { isolate: true, env: { HOLDFAST_TEST_WARM_UP_JOBS: "5" } }),
     ],
     globalSetup: ["tests/helpers/global-setup.ts"],
     // Many tests wait for a timer or a process, so three workers keep two cores busy.
     maxWorkers: 3,
+    sequence: { sequencer: SlowFirst },
   },
 });

@@ -21,8 +21,8 @@ const reportTo = (name: string): string[] => [
 ];
 const BROWSER_REPORT = "test-reports/e2e.json";
 const SIMULATOR_REPORT = "test-reports/simulator.json";
-/** Fixed seeds, and then fresh ones for the rest of the time. With a failure to shrink it stays under five minutes. */
-const SIMULATOR = `--seeds 1..10 --for-seconds 60 --workers 2 --report ${SIMULATOR_REPORT}`;
+/** Fixed seeds that the system tests do not run, and then fresh ones for the rest of the time. With a failure to shrink it stays under five minutes. */
+const SIMULATOR = `--seeds 4..9 --for-seconds 60 --workers 2 --report ${SIMULATOR_REPORT}`;
 
 /** Cheap ones first. The build comes before the system tests, which start it. */
 const STEPS: readonly Step[] = [

@@ -7,7 +7,8 @@ import type { CallerSecrets } from "./secrets.ts";
 
 /** Jobs at a time, jobs in all (each is five requests), and how long they may take together. */
 const LANES = 50;
-const JOBS_MAX = 240;
+// Tests start hundreds of stacks and measure none, so they ask for fewer.
+const JOBS_MAX = Number(process.env["HOLDFAST_TEST_WARM_UP_JOBS"] ?? 240);
 const TIME_MAX_MS = 3_000;
 
 export interface WarmUpOptions {
