@@ -4,6 +4,7 @@ import { z } from "zod";
 import { callLitestream } from "../../lib/local-convex/litestream-control.ts";
 import { backoffMs } from "../../lib/shared/backoff.ts";
 import { MINUTE_MS, SECOND_MS } from "../../lib/shared/durations.ts";
+import { parseJson } from "../../lib/shared/json.ts";
 import { type ChildExit, describeExit } from "./children.ts";
 
 const POLL_MS = SECOND_MS;
@@ -53,7 +54,7 @@ async function poll({ socket, kill, onSynced, log }: Replication, signal: AbortS
       return kill();
     }
     const list = missed === 0 ? await call("/list") : null;
-    const syncedAt = list && listShape.safeParse(JSON.parse(list)).data?.databases[0]?.last_sync_at;
+    const syncedAt = list && listShape.safeParse(parseJson(list)).data?.databases[0]?.last_sync_at;
     if (syncedAt) onSynced(Date.parse(syncedAt));
   }
 }

@@ -1,4 +1,5 @@
 // From a data directory and two ports to a running stack, and back to nothing. scripts/start.ts is its command line.
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { forDeployment, forShell, setVariable } from "../../lib/doctor/convex-commands.ts";
@@ -104,7 +105,9 @@ export async function supervise(options: SupervisorOptions, stop: AbortControlle
     const reason = await keepRunning({
       start: () => status.run(options.offline ? offlineSpec(spec, peerUrls(options)) : spec),
       readyUrl,
-      mayRestart: () => hasStarted,
+      // After the data directory has been wiped, a restarted engine would create a database without the checks of a start.
+      mayRestart: () =>
+        hasStarted && (spec.name !== ENGINE || existsSync(join(options.dataDir, ENGINE_FILE))),
       // The web process must answer while the disk is full.
       waitForCause: spec.name === WEB ? undefined : () => waitForDisk(spec, options, status, stop.signal),
       signal: stop.signal,

@@ -15,6 +15,7 @@ import Database from "better-sqlite3";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { createApiClient, mustCall } from "../../scripts/support/api-client.mjs";
 import { startTempStack, type TempStack } from "../../scripts/support/temp/stack.ts";
+import { runStack } from "../helpers/running-stack.ts";
 import { recordedReferrers, startClicking } from "../scripts/clicking.ts";
 import { runScript } from "../scripts/run-script.ts";
 
@@ -133,7 +134,13 @@ test("a start refuses an emptied or deleted database, and a restore brings it ba
   rmSync(join(dataDir, "convex.flushed"));
   await expect(start(dataDir, "--api-only")).rejects.toThrow(/is missing.*holdfast restore.*start afresh/);
   expect(await restore("copy", "data", "--replace")).toMatchObject({ status: 0 });
-  await start(dataDir, "--api-only");
+
+  // Nor does the supervisor restart an engine whose files have all gone.
+  const stack = await runStack(dataDir, ["--api-only"]);
+  for (const name of readdirSync(dataDir)) rmSync(join(dataDir, name), { recursive: true });
+  process.kill(stack.pids("local-convex")[0]!, "SIGKILL");
+  expect(await stack.ended).toBe(1);
+  expect(readdirSync(dataDir)).not.toContain("convex.sqlite");
 }, 120_000);
 
 test("a backup that was changed, or is none, is refused before anything is touched", async () => {
