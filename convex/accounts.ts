@@ -3,7 +3,7 @@ import { JOBS_PER_MINUTE_DEFAULT } from "../lib/gate/rate";
 import { internalQuery } from "./_generated/server";
 import { checkPageSize } from "./lib/pagination";
 import { requireFeature } from "./model/catalog/features";
-import { readRate } from "./model/terms/terms";
+import { readRate } from "./model/terms/rate";
 import { recordAct } from "./model/records/auditLog";
 import { setAnchor } from "./model/ledger/cycleAnchor";
 import { operatorMutation, operatorQuery, refuse, sessionOwner } from "./lib/functions";

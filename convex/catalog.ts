@@ -1,7 +1,15 @@
 import { type Infer, v } from "convex/values";
 import { operatorMutation, operatorQuery, refuse, signedInQuery } from "./lib/functions";
 import { listFeatures, saveFeature } from "./model/catalog/features";
-import { deletePlan, listPlans, planArgs, planValidator, savePlan } from "./model/catalog/plans";
+import { patchPlan, planPatchArgs } from "./model/catalog/planPatch";
+import {
+  deletePlan,
+  listPlans,
+  planArgs,
+  planValidator,
+  savedPlanValidator,
+  savePlan,
+} from "./model/catalog/plans";
 import { listSentFeatures, setEventName } from "./model/stripe/eventNames";
 import type { QueryCtx } from "./_generated/server";
 
@@ -53,8 +61,14 @@ export const featureNames = signedInQuery({
 
 export const putPlan = operatorMutation({
   args: planArgs,
-  returns: v.object({ plan: planValidator }),
-  handler: async (ctx, change) => ({ plan: await savePlan(ctx, change, ctx.actor, Date.now()) }),
+  returns: savedPlanValidator,
+  handler: (ctx, change) => savePlan(ctx, change, ctx.actor, Date.now()),
+});
+
+export const updatePlan = operatorMutation({
+  args: planPatchArgs,
+  returns: savedPlanValidator,
+  handler: (ctx, patch) => patchPlan(ctx, patch, ctx.actor, Date.now()),
 });
 
 export const removePlan = operatorMutation({

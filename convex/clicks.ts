@@ -2,7 +2,10 @@ import { v } from "convex/values";
 import { FEATURE_CLICKS } from "../lib/billing/features";
 import { type CheckedClick, CLICKS_MAX, checkClick } from "../lib/links/click";
 import { serverMutation } from "./lib/functions";
-import { meteredAccount, recordNewEntries, unbooked } from "./model/ledger/ledger";
+import { withNewKeys } from "./model/ledger/entries";
+import { recordUsage } from "./model/ledger/ledger";
+import { meteredAccount } from "./model/ledger/meters";
+import { AccountReader } from "./model/terms/reader";
 import { survivorOf } from "./lib/lookups";
 import { refused, findLink, headOf, countClicks } from "./model/links/clicks";
 import { randomShard } from "./model/links/counters";
@@ -49,10 +52,9 @@ export const record = serverMutation({
       if (click === null) return refused("the batch contains an invalid click or a click on another link");
       clicks.push(click);
     }
-    const metered = await meteredAccount(ctx, account);
-    const head = headOf(metered, clicks);
-    const entries = await countClicks(ctx, link, await unbooked(ctx, head));
-    await recordNewEntries(ctx, account, metered, FEATURE_CLICKS, entries, Date.now());
+    const reader = new AccountReader(ctx, account, Date.now());
+    const head = headOf(await meteredAccount(ctx, account, () => reader.agreements()), clicks);
+    await recordUsage(reader, FEATURE_CLICKS, await countClicks(ctx, link, await withNewKeys(ctx, head)));
     return { kind: "written" as const, count: head.length };
   },
 });

@@ -27,7 +27,7 @@ import {
   lastSignedAtMs,
   lastArrivalMs,
 } from "./model/inbox/driftFindings";
-import { recordProviderPrices } from "./model/terms/prices";
+import { recordProviderPrices } from "./model/terms/providerPrices";
 import { entitlementsValidator } from "./tables/validators";
 
 /** The transactions of the drift check: what a reading means for an account, and what the readings say of webhooks. */

@@ -6,8 +6,7 @@ import { operatorQuery, refuse } from "./lib/functions";
 import { livePage } from "./lib/pagination";
 import schema from "./schema";
 import { evidenceStatusValidator, verdictValidator } from "./tables/validators";
-import { isAtProvider } from "../lib/billing/provider";
-import { providerOfMeter } from "./model/providers/stripe/destination";
+import { isMeterAtProvider } from "./model/providers/meters";
 
 /** What the reconciler found, as it is kept: one row for each result that said something new about its meter. */
 
@@ -65,7 +64,7 @@ export const list = operatorQuery({
       const seenAtMs = row.seenAtMs ?? row.atMs;
       const meter = (await ctx.db.get(row.meterId))!;
       const place = {
-        isAtProvider: account !== null && isAtProvider(await providerOfMeter(ctx, meter, account)),
+        isAtProvider: account !== null && (await isMeterAtProvider(ctx, meter, account)),
       };
       const { feature, cycle, agreementId } = meter;
       evidence.push({ id: _id, feature, cycle, agreementId, ...place, meterUnits, ...fields, seenAtMs });

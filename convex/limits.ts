@@ -14,7 +14,8 @@ import { must } from "../lib/shared/assert";
 import { internal } from "./_generated/api";
 import { internalMutation } from "./_generated/server";
 import { requireFeature } from "./model/catalog/features";
-import { currentLimit, invalidateLimits, storeOtherLimits } from "./model/terms/limits";
+import { invalidateLimits, storeOtherLimits } from "./model/terms/limits";
+import { currentLimit } from "./model/terms/terms";
 import { learnAnchor } from "./model/ledger/cycleAnchor";
 import { accountAction } from "./lib/functions";
 import { internalAction } from "./lib/conflictRetry";
@@ -29,7 +30,7 @@ import {
   writeOwnLease,
 } from "./model/providers/limitRefresh";
 import { isAtProvider } from "../lib/billing/provider";
-import { recordProviderPrices } from "./model/terms/prices";
+import { recordProviderPrices } from "./model/terms/providerPrices";
 
 /** The refresh of a cached limit: an action reads the provider, mutations store what it answered. */
 

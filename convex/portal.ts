@@ -6,6 +6,7 @@ import { isAtProvider } from "../lib/billing/provider";
 import type { Doc } from "./_generated/dataModel";
 import type { QueryCtx } from "./_generated/server";
 import { accountQuery, requireCustomer, serviceQuery } from "./lib/functions";
+import { accountSubject } from "./model/catalog/history";
 import { findLocalPlan, findPlanOf } from "./model/catalog/plans";
 import { listFeatures } from "./model/catalog/features";
 import { firstCycleOf } from "./model/statements/entrySearch";
@@ -64,8 +65,8 @@ const PLAN_CHANGES_READ_MAX = 50;
 
 async function earlierPlans(ctx: QueryCtx, account: Doc<"accounts">): Promise<(Doc<"plans"> | null)[]> {
   const periods = await ctx.db
-    .query("planPeriods")
-    .withIndex("by_account", (q) => q.eq("accountId", account._id))
+    .query("priceTerms")
+    .withIndex("by_subject", (q) => q.eq("subject", accountSubject(account._id)))
     .order("desc")
     .take(PLAN_CHANGES_READ_MAX);
   const keys = new Set(periods.flatMap(({ planKey }) => planKey ?? []));

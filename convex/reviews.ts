@@ -8,8 +8,7 @@ import { operatorMutation, operatorQuery, refuse } from "./lib/functions";
 import { nextCursor } from "./lib/lookups";
 import { notFoundValidator, reviewStatusValidator } from "./tables/validators";
 import { reviewValidator, viewReview } from "./model/records/reviews";
-import { decisionValidator, decideOther, decideLate } from "./model/metering/reviewDecisions";
-import { applyStripeDecision, isStripeReview } from "./model/providers/stripe/decisions";
+import { applyDecision, decisionArgs } from "./model/metering/reviewDecisions";
 
 /** What a person must look at, and what the person decides. */
 
@@ -53,15 +52,7 @@ export const list = operatorQuery({
  * that it was seen, with a note of what was done about it.
  */
 export const decide = operatorMutation({
-  args: {
-    reviewId: v.string(),
-    decision: decisionValidator,
-    /** For late usage: what the closed meter is billed as. Left out where there is only one such number. For a Stripe review: Stripe's total. */
-    billedUnits: v.optional(v.number()),
-    /** For late usage: the ledger's units as the person saw them. Refused when there are others by now. */
-    ledgerUnits: v.optional(v.number()),
-    note: v.optional(v.string()),
-  },
+  args: { reviewId: v.string(), ...decisionArgs },
   returns: v.union(
     v.object({ kind: v.literal("decided"), review: apiReviewValidator, entries: v.number() }),
     v.object({ kind: v.literal("refused"), code: v.string(), message: v.string() }),
@@ -80,13 +71,10 @@ export const decide = operatorMutation({
       refuse("invalid", `note must have at most ${NOTE_LENGTH_MAX} characters`);
     }
     const nowMs = Date.now();
-    let decided =
-      review.late === null
-        ? decideOther(review, args.decision, note)
-        : await decideLate(ctx, review, review.late, args, nowMs);
-    if (decided.kind === "decided" && isStripeReview(review))
-      decided = await applyStripeDecision(ctx, review, args.billedUnits, nowMs);
+    const decided = await applyDecision(ctx, review, args, nowMs);
     if (decided.kind === "refused") return decided;
+    const entries =
+      decided.kind === "decided" ? decided.removed.length + Number(args.decision === "carry_over") : 0;
     if (decided.kind === "decided") {
       const { decision } = args;
       const signed = { status: "decided" as const, decision, decidedBy: ctx.actor, decidedAtMs: nowMs, note };
@@ -100,13 +88,12 @@ export const decide = operatorMutation({
           kind: review.kind,
           decision,
           units: decided.lateUnits,
-          entries: decided.entries.length,
+          entries,
           note,
         },
         nowMs,
       });
     }
-    const entries = decided.kind === "decided" ? decided.entries.length : 0;
     return {
       kind: "decided" as const,
       review: await viewForApi(ctx, (await ctx.db.get(review._id))!),

@@ -125,7 +125,7 @@ async function markCurrent(ctx: MutationCtx, state: Doc<"rollupState">, asOfMs: 
 export const sweep = internalMutation({
   args: {},
   returns: v.boolean(),
-  handler: async (ctx) => await sweepPage(ctx, await openState(ctx), Date.now()),
+  handler: async (ctx) => await sweepPage(ctx, await openState(ctx)),
 });
 
 export const changes = internalQuery({

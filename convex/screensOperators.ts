@@ -7,7 +7,7 @@ import type { QueryCtx } from "./_generated/server";
 import { accountsNamed, eventsNamed, reviewsNamed } from "./model/records/idSearch";
 import { operatorQuery } from "./lib/functions";
 import { livePage } from "./lib/pagination";
-import { meteredAccount } from "./model/ledger/ledger";
+import { meteredAccount } from "./model/ledger/meters";
 import { actorReader, ownerReader, ownerValidator } from "./model/records/displayNames";
 import { hasPart } from "./lib/lookups";
 import schema from "./schema";

@@ -15,7 +15,11 @@ import { readStatement, statementValidator } from "./model/statements/statement"
 
 export const record = accountMutation({
   scope: "jobs:write",
-  args: { events: v.array(usageEventValidator), skipRefresh: v.optional(v.boolean()) },
+  args: {
+    events: v.array(usageEventValidator),
+    skipRefresh: v.optional(v.boolean()),
+    allowPartial: v.optional(v.boolean()),
+  },
   returns: v.union(
     v.object({ kind: v.literal("processed"), results: v.array(eventResultValidator) }),
     refreshNeededValidator,

@@ -10,7 +10,7 @@ import { eventsDue } from "./model/inbox/worker";
 import { remindersDue } from "./model/accounts/reminders";
 import { isClosingSoon } from "./model/metering/flushes";
 import { startReport } from "./model/metering/reportRounds";
-import { metersDue } from "./model/metering/reports";
+import { dueMeters } from "./model/metering/dueMeters";
 import { findRun, noteIdleRun, save } from "./lib/runs";
 import { jobsDue, jobsLeasedTooLong } from "./model/gate/sweep";
 import { hasUnfinishedRun, timesAfterIdleCheck } from "./model/operations/idleChecks";
@@ -37,7 +37,7 @@ const WORKERS = {
   reporter: {
     run: internal.reporter.run,
     isWanted: async (ctx: MutationCtx) =>
-      (await metersDue(ctx, Date.now(), 1)).length > 0 || (await isClosingSoon(ctx, Date.now())),
+      (await dueMeters(ctx, Date.now(), 1)).length > 0 || (await isClosingSoon(ctx, Date.now())),
   },
   reminders: {
     run: internal.reminders.run,

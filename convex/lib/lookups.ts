@@ -224,3 +224,18 @@ export function hasPart(texts: readonly (string | null | undefined)[], part: str
   const wanted = part.toLowerCase();
   return texts.some((text) => text?.toLowerCase().includes(wanted) === true);
 }
+
+/** Each plan change at a provider, and each link to one, makes an agreement. */
+const AGREEMENTS_MAX = 1_000;
+
+/** Newest first. */
+export function agreementsOf(
+  ctx: Pick<QueryCtx, "db">,
+  accountId: Id<"accounts">,
+): Promise<Doc<"agreements">[]> {
+  return ctx.db
+    .query("agreements")
+    .withIndex("by_account", (q) => q.eq("accountId", accountId))
+    .order("desc")
+    .take(AGREEMENTS_MAX);
+}

@@ -30,17 +30,40 @@ export const catalogTables = {
     ...priceFields,
     ...pricingFields,
     jobsPerMinute: v.optional(v.number()),
+    /** The revision of its newest row in `priceTerms`. */
+    priceRevision: v.optional(v.number()),
+    /** When its limits, included units, caps or prices last changed. */
+    termsSinceMs: v.optional(v.number()),
   }).index("by_key", ["key"]),
 
-  /** The prices of agreements over time. Append only; see model/terms/prices.ts. */
+  /** The terms that a plan or a customer had before an edit, for backdated usage. Written by model/catalog/history.ts. */
+  earlierTerms: defineTable({
+    subject: v.string(),
+    fromMs: v.number(),
+    untilMs: v.number(),
+    limits: limitsValidator,
+    ...pricingFields,
+    prices: priceFields.prices,
+    priceRevision: v.optional(v.number()),
+  })
+    .index("by_subject", ["subject", "untilMs"])
+    .index("by_until", ["untilMs"]),
+
+  /** The prices of plans, and the plans of customers, over time. Append only; written by model/catalog/history.ts. */
   priceTerms: defineTable({
     subject: v.string(),
     fromMs: v.number(),
     planKey: v.union(v.string(), v.null()),
     ...priceFields,
-  }).index("by_subject", ["subject", "fromMs"]),
+    /** Counts a subject's rows from 1. Absent on a provider's prices, and on rows from version 0.2 and earlier. */
+    revision: v.optional(v.number()),
+    /** The features that had included units just before or after this change. */
+    includedFeatures: v.optional(v.array(v.string())),
+  })
+    .index("by_subject", ["subject", "fromMs"])
+    .index("by_revision", ["subject", "revision", "fromMs"]),
 
-  /** A customer's time on a local plan that it has left, with the usage of that cycle. Written by model/ledger/planPeriods.ts. */
+  /** How version 0.2 divided meters between plans. No longer written; read by model/ledger/olderLines.ts. */
   planPeriods: defineTable({
     accountId: v.id("accounts"),
     planKey: v.union(v.string(), v.null()),

@@ -75,7 +75,9 @@ export const gateTables = {
     expiresAtMs: v.union(v.number(), v.null()),
     revokedAtMs: v.union(v.number(), v.null()),
     createdAtMs: v.number(),
-    /** Derived, so that one index range lists the open grants in the order of payment. */
+    /** After its end: unspent units that have been matched by jobs left without a payer. */
+    shortfallUnits: v.optional(v.number()),
+    /** Derived by `grantIndexFields` of lib/gate/grants.ts. */
     isUsedUp: v.boolean(),
     endsAtMs: v.number(),
     notified: v.optional(v.array(v.string())),

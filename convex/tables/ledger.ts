@@ -7,6 +7,7 @@ import {
   entryOriginValidator,
   evidenceStatusValidator,
   groupValidator,
+  meterLineValidator,
   reportStateValidator,
   unbilledFields,
   verdictValidator,
@@ -46,6 +47,8 @@ export const ledgerTables = {
     cycleEndMs: v.number(),
     /** Its entries are all in an announced statement. Written by model/statements/closing.ts, cleared by a late entry. */
     isAnnounced: v.optional(v.literal(true)),
+    /** Its usage by plan and price. Absent on meters from version 0.2 and earlier. */
+    lines: v.optional(v.array(meterLineValidator)),
   })
     .index("by_announced", ["isAnnounced", "cycleEndMs"])
     .index("by_account_feature_cycle", ["accountId", "feature", "cycle", "agreementId"])
@@ -60,6 +63,8 @@ export const ledgerTables = {
     meterId: v.id("meters"),
     /** The counter of the meter that took the units. */
     shard: v.number(),
+    /** The index of its line in the meter. Absent on entries from version 0.2 and earlier. */
+    line: v.optional(v.number()),
     feature: v.string(),
     /** The cycle of the meter, in which the entry is booked. */
     cycle: v.string(),
@@ -131,6 +136,15 @@ export const ledgerTables = {
   })
     .index("by_meter", ["meterId"])
     .index("by_lease", ["leaseExpiresAtMs"]),
+
+  /**
+   * What a total that was sent to a provider consists of: the meter's entries created before this row. A meter keeps the
+   * confirmed one and the newest. Written by model/ledger/unreported.ts.
+   */
+  reportSnapshots: defineTable({ meterId: v.id("meters"), unitsByLine: v.array(v.number()) }).index(
+    "by_meter",
+    ["meterId"],
+  ),
 
   /** What a meter has sent to Stripe, and its one unconfirmed delta. Written by model/providers/stripe. */
   stripeOutboxes: defineTable({

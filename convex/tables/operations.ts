@@ -44,8 +44,10 @@ export const operationTables = {
     stripeCustomerId: v.optional(v.string()),
     /** The key of a row of `plans`. */
     localPlanKey: v.optional(v.string()),
-    /** The end of its newest row in `planPeriods`. */
+    /** When `localPlanKey` last changed. Older releases did not always set it. */
     planChangedAtMs: v.optional(v.number()),
+    /** When its own limits, included units or caps last changed. */
+    termsSinceMs: v.optional(v.number()),
     /** The customer's own settings, which override the plan's. */
     ...pricingFields,
     /** Grants ever created, by feature. The gate looks for grants only where there are some. */
@@ -177,9 +179,19 @@ export const operationTables = {
     decidedBy: v.union(v.string(), v.null()),
     decidedAtMs: v.union(v.number(), v.null()),
     note: v.union(v.string(), v.null()),
+    /** The usage that its decision took out of the meter and that has not been refunded. See model/ledger/reversals.ts. */
+    removed: v.optional(
+      v.object({
+        /** Usage recorded before this time had been reported, so it was not removed. */
+        reportedBeforeMs: v.number(),
+        /** `line` is null for a decision from version 0.2 or earlier, which covers every line. */
+        lines: v.array(v.object({ line: v.union(v.number(), v.null()), units: v.number() })),
+      }),
+    ),
   })
     .index("by_kind_subject_status", ["kind", "subject", "status"])
     .index("by_account", ["accountId"])
+    .index("by_account_decision", ["accountId", "decision", "decidedAtMs"])
     .index("by_subject", ["subject"])
     .index("by_status", ["status"]),
 

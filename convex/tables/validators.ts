@@ -52,6 +52,15 @@ export const planShareValidator = v.object({
   lateUnits: v.number(),
   correctionUnits: v.number(),
 });
+/** `MeterLine` of lib/ledger/lines.ts. */
+export const meterLineValidator = v.object({
+  planKey: nullableString,
+  priceRevision: v.number(),
+  sinceMs: v.number(),
+  parts: v.union(v.object(partsFields), v.null()),
+  lateUnits: v.number(),
+  correctionUnits: v.number(),
+});
 export const cycleValidator = v.object({ name: v.string(), startMs: v.number(), endMs: v.number() });
 export const groupValidator = v.object({
   key: v.string(),

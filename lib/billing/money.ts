@@ -18,6 +18,15 @@ export function times(unitPrice: string, units: number): string {
   return fromScaled(toScaled(unitPrice) * BigInt(units));
 }
 
+export function isZeroPrice(unitPrice: string): boolean {
+  return Number(unitPrice) === 0;
+}
+
+/** Equal for equal prices, such as "0.05" and "0.050". Unknown prices count as equal. */
+export function priceKey(price: Price | null): string {
+  return price === null ? "unknown" : `${times(price.unitPrice, 1)} ${price.currency}`;
+}
+
 export function sum(amounts: readonly string[]): string {
   return fromScaled(amounts.reduce((total, amount) => total + toScaled(amount), 0n));
 }

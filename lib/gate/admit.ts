@@ -48,7 +48,7 @@ export function decideAdmission(
   if (rate.kind === "closed") return { kind: "refused", refusal: rate.refusal };
   const hold = decideHold(request, state);
   if (hold.kind !== "hold") return hold;
-  return { ...hold, job: newJob(request, sumUnits(hold.portions), state), rate: rate.after };
+  return { ...hold, job: newJob(request, hold, state), rate: rate.after };
 }
 
 /** The check that admissions, extensions and enforced events share. */
@@ -61,13 +61,13 @@ export function decideHold(request: QuotaRequest, { limit, sources, cycle }: Hol
     : { kind: "hold", portions: decision.portions, limit: limit.limit };
 }
 
-function newJob(request: AdmissionRequest, heldUnits: number, { cycle, nowMs, sources }: HoldState): Job {
+function newJob(request: AdmissionRequest, { portions, limit }: Hold, { cycle, nowMs }: HoldState): Job {
   const { units, acceptUnits: _acceptUnits, isAuto: _isAuto, ...copied } = request;
   return {
     fingerprint: fingerprintOf(request),
     status: "running",
     requestedUnits: units,
-    heldUnits,
+    heldUnits: sumUnits(portions),
     usedUnits: 0,
     overCapUnits: 0,
     step: 0,
@@ -77,7 +77,7 @@ function newJob(request: AdmissionRequest, heldUnits: number, { cycle, nowMs, so
     cycle: cycle.name,
     startedAtMs: nowMs,
     endedAtMs: null,
-    includedLimitUnits: sources.includedUnits ?? undefined,
+    admittedLimitUnits: limit.limitUnits ?? undefined,
     // Last, because V8 is slow to add fields after a leading spread.
     ...copied,
   };

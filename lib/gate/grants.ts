@@ -1,15 +1,36 @@
+import type { Balance } from "./types.ts";
+
 /** An admission reads all open grants of its feature. */
 export const OPEN_GRANTS_MAX = 100;
 /** `endsAtMs` of a grant without an expiry, so that it sorts last. */
-export const NEVER_MS = Number.MAX_SAFE_INTEGER;
+const NEVER_MS = Number.MAX_SAFE_INTEGER;
 
 export const GRANT_STATUSES = ["active", "used_up", "expired", "revoked"] as const;
 
-export function grantStatus(
-  grant: { readonly isUsedUp: boolean; readonly endsAtMs: number; readonly revokedAtMs: number | null },
-  nowMs: number,
-): (typeof GRANT_STATUSES)[number] {
+interface Grant extends Balance {
+  readonly units: number;
+  readonly expiresAtMs: number | null;
+  readonly revokedAtMs: number | null;
+}
+
+/** A revoked grant ends at 0, so that it pays for no backdated event and a clock that is set back cannot reopen it. */
+export function grantEndMs({ expiresAtMs, revokedAtMs }: Grant): number {
+  return revokedAtMs === null ? (expiresAtMs ?? NEVER_MS) : 0;
+}
+
+export function grantStatus(grant: Grant, nowMs: number): (typeof GRANT_STATUSES)[number] {
   if (grant.revokedAtMs !== null) return "revoked";
-  if (grant.endsAtMs <= nowMs) return "expired";
-  return grant.isUsedUp ? "used_up" : "active";
+  if (grantEndMs(grant) <= nowMs) return "expired";
+  return grant.usedUnits >= grant.units ? "used_up" : "active";
+}
+
+/**
+ * The stored fields that let one index range list the grants that an admission needs: those that can pay, and those that
+ * are held for more than they have left, even after their end.
+ */
+export function grantIndexFields(grant: Grant): { isUsedUp: boolean; endsAtMs: number } {
+  const isOverheld = grant.heldUnits > Math.max(0, grant.units - grant.usedUnits);
+  return isOverheld
+    ? { isUsedUp: false, endsAtMs: NEVER_MS }
+    : { isUsedUp: grant.usedUnits >= grant.units, endsAtMs: grantEndMs(grant) };
 }

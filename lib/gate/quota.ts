@@ -7,6 +7,8 @@ import type { Balance, Budget, Cap, CapView, GrantId, QuotaNumbers, Slice, Windo
 export interface GrantBalance extends Balance {
   readonly id: GrantId;
   readonly units: number;
+  /** False for a grant that has ended, but is still held for more than it has left. */
+  readonly isOpen: boolean;
 }
 
 /** The current window of one cap, for one metadata value. */
@@ -26,7 +28,7 @@ export interface Sources {
   /** Units per cycle that are not billed. Null if the plan and the customer set none. */
   readonly includedUnits: number | null;
   readonly isPriced: boolean;
-  /** Open grants: soonest expiry first, then oldest. */
+  /** Soonest expiry first, then oldest. */
   readonly grants: readonly GrantBalance[];
   readonly windows: readonly CapWindow[];
 }
@@ -36,7 +38,7 @@ export interface Quota extends Sources {
   readonly limitUnits: number | null;
 }
 
-/** Units from one payer: a grant, or else the budget. */
+/** Units that are reserved in one row: a grant, or else the budget. */
 export type Portion = Pick<Slice, "units" | "grantId">;
 
 /** The caller adds `earliestLeaseExpiresAtMs` to `held_by_running_jobs`, because that needs another read. */
@@ -61,16 +63,30 @@ export function remainingUnits(units: number, { usedUnits, heldUnits }: Balance)
   return Math.max(0, units - usedUnits - heldUnits);
 }
 
+/** What settlement can draw on. It ignores holds. */
+export function unspentUnits(units: number, { usedUnits }: Balance): number {
+  return Math.max(0, units - usedUnits);
+}
+
+/** Held units that the row no longer has, because other usage has spent them. Their jobs need room elsewhere. */
+function excessUnits(units: number, balance: Balance): number {
+  return Math.max(0, balance.heldUnits - unspentUnits(units, balance));
+}
+
 /** The largest request that would be granted. Null if nothing restricts it. */
 export function freeUnitsOf(quota: Quota): number | null {
   return quota.limitUnits === null && quota.windows.length === 0 ? null : available(quota);
 }
 
-export function prepaidUnitsOf(grants: readonly Omit<GrantBalance, "id">[]): number {
-  return Math.min(
-    UNITS_MAX,
-    sumUnits(grants.map((grant) => ({ units: remainingUnits(grant.units, grant) }))),
+export function prepaidUnitsOf(grants: readonly GrantBalance[]): number {
+  const netUnits = sumUnits(
+    grants.map((grant) => ({ units: freeInGrant(grant) - excessUnits(grant.units, grant) })),
   );
+  return Math.max(0, Math.min(UNITS_MAX, netUnits));
+}
+
+function freeInGrant(grant: GrantBalance): number {
+  return grant.isOpen ? remainingUnits(grant.units, grant) : 0;
 }
 
 /** Whether a cap counts units from this payer. */
@@ -102,50 +118,58 @@ export function decideQuota(quota: Quota, request: QuotaRequest, nextCycleStartM
   return { kind: "refused", refusal };
 }
 
-/**
- * The payers of usage that has already happened, so that nothing can refuse it. Caps that count everything are ignored,
- * because they would move units from a grant to the bill. What no payer covers overdraws the budget.
- */
-export function allocateUnenforced(quota: Quota, units: number): Portion[] {
-  const windows = quota.windows.filter(({ cap }) => cap.counts === "plan");
-  const portions = allocate({ ...quota, windows }, units);
-  const excessUnits = units - sumUnits(portions);
-  return excessUnits === 0 ? portions : [...portions, { units: excessUnits }];
-}
-
 export function viewCap({ cap, value, units, usedUnits, heldUnits }: CapWindow): CapView {
   const { key, per, by, counts = "all" } = cap;
   return { key, per, counts, ...(by !== undefined && { by, value }), units, usedUnits, heldUnits };
 }
 
-/** Up to `units`, in the order of payment: included units, grants, then the rest of the limit. */
+/** Reserves up to `units` in the order of payment: included units, grants, then the rest of the limit. */
 function allocate(quota: Quota, units: number): Portion[] {
+  const { budget, grants } = quota;
+  const limitUnits = quota.limitUnits ?? UNITS_MAX;
   let wantedUnits = units;
-  let budgetUnits = remainingUnits(quota.limitUnits ?? UNITS_MAX, quota.budget);
+  let budgetUnits = remainingUnits(limitUnits, budget);
+  let heldExcessUnits = excessUnits(limitUnits, budget);
   for (const window of quota.windows) {
     const freeUnits = remainingUnits(window.units, window);
-    if (window.cap.counts === "plan") budgetUnits = Math.min(budgetUnits, freeUnits);
-    else wantedUnits = Math.min(wantedUnits, freeUnits);
+    if (window.cap.counts === "plan") {
+      budgetUnits = Math.min(budgetUnits, freeUnits);
+      heldExcessUnits = Math.max(heldExcessUnits, excessUnits(window.units, window));
+    } else wantedUnits = Math.min(wantedUnits, freeUnits);
   }
-  const firstUnits = Math.min(budgetUnits, unitsBeforeGrants(quota));
-  const payers: Portion[] = [
+  for (const grant of grants) heldExcessUnits += excessUnits(grant.units, grant);
+  const firstUnits = Math.min(budgetUnits, unitsBeforeGrants(quota, budget.heldUnits));
+  const rows: Portion[] = [
     { units: firstUnits },
-    ...quota.grants.map((grant) => ({ units: remainingUnits(grant.units, grant), grantId: grant.id })),
+    ...grants.map((grant) => ({ units: freeInGrant(grant), grantId: grant.id })),
     { units: budgetUnits - firstUnits },
   ];
-  const portions: Portion[] = [];
-  for (const payer of payers) {
-    const takenUnits = Math.min(wantedUnits, payer.units);
-    if (takenUnits > 0) portions.push({ ...payer, units: takenUnits });
-    wantedUnits -= takenUnits;
-  }
-  return portions;
+  return takeInOrder(rows, Math.min(wantedUnits, sumUnits(rows) - heldExcessUnits));
 }
 
-/** The part of the limit that costs the customer nothing. */
-function unitsBeforeGrants({ includedUnits, limitUnits, isPriced, budget }: Quota): number {
+/** Up to `units` from the rows, emptying each before the next. */
+export function takeInOrder<Row extends { readonly units: number }>(
+  rows: readonly Row[],
+  units: number,
+): Row[] {
+  const taken: Row[] = [];
+  let wantedUnits = units;
+  for (const row of rows) {
+    const takenUnits = Math.min(wantedUnits, row.units);
+    if (takenUnits <= 0) continue;
+    taken.push({ ...row, units: takenUnits });
+    wantedUnits -= takenUnits;
+  }
+  return taken;
+}
+
+/** The part of the limit that costs the customer nothing, and so is used before grants. */
+export function unitsBeforeGrants(
+  { includedUnits, limitUnits, isPriced, budget }: Omit<Quota, "grants" | "windows">,
+  heldUnits: number = 0,
+): number {
   if (includedUnits === null) return limitUnits === null || isPriced ? 0 : limitUnits;
-  return Math.max(0, includedUnits - (budget.includedUnits ?? 0) - budget.heldUnits);
+  return Math.max(0, includedUnits - (budget.includedUnits ?? 0) - heldUnits);
 }
 
 function available(quota: Quota): number {

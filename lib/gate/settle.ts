@@ -1,5 +1,4 @@
 import type { EndedStatus } from "../billing/job-status.ts";
-import { makeParts, type Parts } from "../ledger/parts.ts";
 import { addUnits } from "../shared/units.ts";
 import { sumUnits } from "./audit.ts";
 import { slicesOf, sumSlices } from "./slices.ts";
@@ -15,26 +14,13 @@ export interface JobEnd {
 
 /**
  * Every outcome settles the same way. A report never lowers what was charged and never exceeds the hold; the excess
- * goes to `overCapUnits`. The limit is not read, so lowering it never stops a job from ending.
+ * goes to `overCapUnits`.
  */
 export function decideEnd(job: Job, status: EndedStatus, reportedUnits: number, nowMs: number): JobEnd {
   const claimedUnits = Math.max(job.usedUnits, reportedUnits);
   const usedUnits = Math.min(claimedUnits, job.heldUnits);
   const overCapUnits = addUnits(job.overCapUnits, claimedUnits - usedUnits);
   return { status, usedUnits, overCapUnits, endedAtMs: nowMs };
-}
-
-/**
- * Splits usage into billable, included and prepaid units. Units that the budget pays are included until the budget has
- * given `includedLimitUnits`. This is decided at settlement, so an unused hold never causes a charge.
- */
-export function splitUsage(
-  usage: { readonly usedUnits: number; readonly budgetUnits: number; readonly includedLimitUnits?: number },
-  budget: Budget,
-): Parts {
-  const { usedUnits, budgetUnits, includedLimitUnits = 0 } = usage;
-  const includedUnits = Math.min(budgetUnits, Math.max(0, includedLimitUnits - (budget.includedUnits ?? 0)));
-  return makeParts(budgetUnits - includedUnits, includedUnits, usedUnits - budgetUnits);
 }
 
 /** Why the stored rows make it impossible to end a job, or null. Rows can be damaged between two transactions. */

@@ -1,11 +1,11 @@
 import type { Balance, BalanceId, Job, Slice } from "./types.ts";
 
-/** A hold is a list of slices. Each names its payer and the cap windows that it counts against. */
+/** A hold is a list of slices. Each reserves units in a grant or the budget, and in the cap windows that count them. */
 
 /** Bounds the job's row. It is above the most that one admission can take: every open grant, and the budget twice. */
 export const SLICES_MAX = 256;
 
-/** A job stores no slices while the budget pays for its whole hold and no cap applies. */
+/** A job stores no slices while its whole hold is in the budget and no cap applies. */
 export function slicesOf({ slices, heldUnits }: Pick<Job, "slices" | "heldUnits">): readonly Slice[] {
   return slices ?? [{ units: heldUnits }];
 }
@@ -28,7 +28,7 @@ export interface SliceTotals {
   readonly balances: ReadonlyMap<BalanceId, Balance>;
 }
 
-/** What the slices hold in each row, and what each row pays when `usedUnits` consume them in order. */
+/** What the slices hold in each row, and each row's part of `usedUnits` if they fill the slices in order. */
 export function sumSlices(slices: readonly Slice[], usedUnits = 0): SliceTotals {
   let budget: Balance = { usedUnits: 0, heldUnits: 0 };
   const balances = new Map<BalanceId, Balance>();

@@ -77,7 +77,7 @@ export const capViewValidator = v.object({
 
 export const balanceIdValidator = v.union(v.id("grants"), v.id("capWindows"));
 
-/** A part of a hold. Without a grant, the budget pays for it. */
+/** A part of a hold. Without a grant, it is held in the budget. */
 export const sliceValidator = v.object({
   units: v.number(),
   grantId: v.optional(v.id("grants")),
@@ -93,7 +93,7 @@ const publicJobFields = {
   /** The size of the hold. It keeps its value after the job ends. */
   heldUnits: v.number(),
   usedUnits: v.number(),
-  /** Units reported beyond the hold. They are not billed. */
+  /** Units reported beyond the hold, or left without a payer by a grant's end. They are not billed. */
   overCapUnits: v.number(),
   /** The last charged step, or 0. */
   step: v.number(),
@@ -120,9 +120,11 @@ export const jobFields = {
   fingerprint: v.string(),
   /** The amount of the last charge, for replaying it. */
   lastStepUnits: v.number(),
-  /** Absent if the budget pays for the whole hold and no cap applies. */
+  /** Absent if the whole hold is in the budget and no cap applies. */
   slices: v.optional(v.array(sliceValidator)),
-  /** The included units per cycle when the job was admitted. */
+  /** The highest limit under which the job got a hold. Absent if that was unlimited. */
+  admittedLimitUnits: v.optional(v.number()),
+  /** Only on jobs from version 0.2, and no longer read. */
   includedLimitUnits: v.optional(v.number()),
 };
 

@@ -1,172 +1,142 @@
+import { type Price, priceKey } from "../billing/money.ts";
 import { assert } from "../shared/assert.ts";
-import { meterKey, type Meter } from "./meter.ts";
 import type { LateUsage } from "./report.ts";
+import { netByPrice, type UnreportedLine } from "./unreported.ts";
 
 /*
- * What a person may do about a meter that closed with another total than the ledger's:
+ * An operator's decision about a meter that closed with a total other than the ledger's:
  *
- *   carry_over   the difference leaves the closed meter and is billed in the current one, if there is an agreement
- *   write_off    it leaves the closed meter and is billed nowhere
- *   accept       nothing is booked; the difference stays as it is, seen and signed
- *
- * After the first two the ledger of the closed meter says what the provider was sent.
+ *   carry_over   the difference leaves the closed meter and is billed in the current one, at the same price
+ *   write_off    unreported usage leaves the closed meter and is not billed
+ *   accept       nothing is recorded, and the difference stays
  */
 
 export type LateDecision = "carry_over" | "write_off" | "accept";
 
 export interface LateReview {
-  readonly reviewId: string;
-  readonly meter: Meter;
-  /** The end of the meter. */
   readonly closedAtMs: number;
-  /** The numbers that the person was shown. */
+  /** The totals that the operator saw. */
   readonly late: LateUsage;
-  /** What was decided before; null while the review is open. */
+  /** Null while the review is open. */
   readonly decision: LateDecision | null;
 }
 
 export interface LateRequest {
   readonly decision: LateDecision;
-  /**
-   * What the closed meter is billed as: the last confirmed total, or the one that was sent without an answer. Has to be
-   * said where there is such a one, because booking on a wrong guess bills twice or not at all.
-   */
+  /** The total that the provider has: the last confirmed one, or one that was sent without a response. */
   readonly billedUnits: number;
 }
 
-/** A row that settles late usage. It belongs to the review, not to one entry, and to no budget. */
-export interface LateEntry {
-  readonly key: string;
-  readonly meter: Meter;
-  readonly units: number;
-  readonly atMs: number;
-  readonly reviewId: string;
-  readonly reason: Exclude<LateDecision, "accept">;
+/** Read in the transaction of the decision. */
+export interface LateState {
+  readonly nowMs: number;
+  readonly ledgerUnits: number;
+  /** The closed meter's lines, less `billedUnits`. */
+  readonly unreported: readonly UnreportedLine[];
+  /** False if the usage was under no agreement. It has no price of its own, so it can be carried to any. */
+  readonly hasAgreement: boolean;
+  /** The meter and price of new usage. Null if there is no agreement now. */
+  readonly current: { readonly ledgerUnits: number; readonly price: Price | null } | null;
 }
 
-export type LateOutcome =
-  /** Book the entries, mark the current meter if it got one, close the review and write the audit line. */
-  | { readonly kind: "decided"; readonly lateUnits: number; readonly entries: readonly LateEntry[] }
-  /** The same was decided before: answer so and book nothing. */
-  | { readonly kind: "already_decided" }
-  | {
-      readonly kind: "refused";
-      readonly code:
-        | "decided_otherwise"
-        | "reopened"
-        | "numbers_changed"
-        | "billed_unknown"
-        | "not_late"
-        | "no_agreement"
-        | "too_much_back";
-      readonly message: string;
-    };
+type RefusalCode =
+  | "decided_otherwise"
+  | "reopened"
+  | "numbers_changed"
+  | "billed_unknown"
+  | "not_late"
+  | "no_agreement"
+  | "price_differs"
+  | "too_much_back";
 
-/**
- * Decides a review. `current` is the meter that carries on, with its ledger total; `ledgerUnits` the closed meter's
- * total; both are read in the same transaction. All rows together change the account's units by nothing, or by what is
- * written off.
- */
-export function decideLateUsage(
-  review: LateReview,
-  request: LateRequest,
-  now: {
-    readonly ledgerUnits: number;
-    readonly current: { meter: Meter; ledgerUnits: number };
-    readonly nowMs: number;
-  },
-): LateOutcome {
+export type LateOutcome =
+  /** `removed` leaves the closed meter. For a carry-over, `lateUnits` enter the current one. */
+  | { readonly kind: "decided"; readonly lateUnits: number; readonly removed: readonly UnreportedLine[] }
+  /** The same decision was made before. */
+  | { readonly kind: "already_decided" }
+  | { readonly kind: "refused"; readonly code: RefusalCode; readonly message: string };
+
+export function decideLateUsage(review: LateReview, request: LateRequest, state: LateState): LateOutcome {
   const { late } = review;
   if (review.decision !== null) {
     return review.decision === request.decision
       ? { kind: "already_decided" }
       : refused("decided_otherwise", `The review is already resolved: ${review.decision}`);
   }
-  // Its agreement goes on after all: what is late here is about to be sent.
-  if (now.nowMs < review.closedAtMs)
+  if (state.nowMs < review.closedAtMs)
     return refused("reopened", "The meter has reopened, and its total will be reported normally");
-  if (now.ledgerUnits !== late.ledgerUnits) {
-    const message = `The ledger total changed from ${late.ledgerUnits} to ${now.ledgerUnits}. Reload the review`;
+  if (state.ledgerUnits !== late.ledgerUnits) {
+    const message = `The ledger total changed from ${late.ledgerUnits} to ${state.ledgerUnits}. Reload the review`;
     return refused("numbers_changed", message);
   }
   const possible = late.maybeSentUnits === null ? [late.sentUnits] : [late.sentUnits, late.maybeSentUnits];
-  if (!possible.includes(request.billedUnits)) {
+  if (!possible.includes(request.billedUnits))
     return refused("billed_unknown", `The closed meter's billed total must be ${possible.join(" or ")}`);
-  }
-  const lateUnits = now.ledgerUnits - request.billedUnits;
-  if (request.decision === "accept") return { kind: "decided", lateUnits, entries: [] };
+  const lateUnits = state.ledgerUnits - request.billedUnits;
+  if (request.decision === "accept") return { kind: "decided", lateUnits, removed: [] };
+  const lines = netByPrice(state.unreported);
+  assert(
+    sumOf(lines) === lateUnits,
+    `the lines have ${sumOf(lines)} unreported units, and the meter ${lateUnits}`,
+  );
   if (lateUnits === 0)
     return refused("not_late", "The closed meter has no missing usage. Accept the review instead");
-  return request.decision === "write_off"
-    ? writeOff(review, lateUnits)
-    : carryOver(review, lateUnits, now.current, now.nowMs);
+  return request.decision === "write_off" ? writeOff(lines) : carryOver(lines, state);
 }
 
-function writeOff(review: LateReview, lateUnits: number): LateOutcome {
-  // Below zero the customer was billed too much, which is not ours to forget.
-  if (lateUnits < 0)
-    return refused(
-      "too_much_back",
-      `${-lateUnits} units were overbilled. Carry them over or accept the review`,
-    );
-  return { kind: "decided", lateUnits, entries: [closingRow(review, lateUnits, "write_off")] };
+/** Overbilled units are owed to the customer, so they stay for a review of their own. */
+function writeOff(lines: readonly UnreportedLine[]): LateOutcome {
+  const removed = lines.filter(({ units }) => units > 0);
+  if (removed.length > 0) return { kind: "decided", lateUnits: sumOf(removed), removed };
+  return refused(
+    "too_much_back",
+    `${-sumOf(lines)} units were overbilled. Carry them over or accept the review`,
+  );
 }
 
-function carryOver(
-  review: LateReview,
-  lateUnits: number,
-  current: { readonly meter: Meter; readonly ledgerUnits: number },
-  nowMs: number,
-): LateOutcome {
-  if (current.meter.agreementId === null) {
+function carryOver(removed: readonly UnreportedLine[], { current, hasAgreement }: LateState): LateOutcome {
+  const lateUnits = sumOf(removed);
+  if (current === null) {
     const message = "There is no active agreement to bill the usage under. Write it off or accept the review";
     return refused("no_agreement", message);
   }
-  assert(meterKey(current.meter) !== meterKey(review.meter), "late usage carried over to its own meter");
-  assert(
-    current.meter.feature === review.meter.feature,
-    `${review.meter.feature} carried over to another feature`,
-  );
+  const other = removed.find(({ price }) => priceKey(price) !== priceKey(current.price));
+  if (hasAgreement && other !== undefined) {
+    const prices = `its price is ${priceKey(other.price)}, and the current price is ${priceKey(current.price)}`;
+    const alternatives =
+      lateUnits > 0
+        ? "Write it off, or accept the review and invoice it yourself"
+        : "Accept the review and refund the amount yourself";
+    return refused("price_differs", `This usage cannot be carried over: ${prices}. ${alternatives}`);
+  }
   if (lateUnits < 0 && current.ledgerUnits + lateUnits < 0) {
     const message = `The current meter has only ${current.ledgerUnits} units, so ${-lateUnits} cannot be credited`;
     return refused("too_much_back", message);
   }
-  const opening: LateEntry = {
-    key: carriedKey(review.reviewId),
-    meter: current.meter,
-    units: lateUnits,
-    atMs: nowMs,
-    reviewId: review.reviewId,
-    reason: "carry_over",
-  };
-  return { kind: "decided", lateUnits, entries: [closingRow(review, lateUnits, "carry_over"), opening] };
+  return { kind: "decided", lateUnits, removed };
 }
 
-/** In the last instant of the meter, so that it lies in its cycle. */
-function closingRow(review: LateReview, lateUnits: number, reason: LateEntry["reason"]): LateEntry {
-  const { reviewId, meter, closedAtMs } = review;
-  return { key: closingKey(reviewId), meter, units: -lateUnits, atMs: closedAtMs - 1, reviewId, reason };
-}
-
+/** The key of the first entry that a decision adds to the closed meter. Further ones start with it. */
 export function closingKey(reviewId: string): string {
   return `late:${reviewId}:out`;
 }
 
-/**
- * Whether an entry is the row that settled a closed meter. It belongs to that meter and to no instant: whatever is
- * learnt of agreements afterwards, this meter was sent what the person saw.
- */
+export function carriedKey(reviewId: string): string {
+  return `late:${reviewId}:in`;
+}
+
+/** Such an entry belongs to its meter and not to an instant, so it stays there when agreements change. */
 export function settlesClosedMeter(
   key: string,
   origin: { readonly kind: string; readonly reviewId?: string },
 ): boolean {
-  return origin.reviewId !== undefined && key === closingKey(origin.reviewId);
+  return origin.reviewId !== undefined && key.startsWith(closingKey(origin.reviewId));
 }
 
-function refused(code: Extract<LateOutcome, { kind: "refused" }>["code"], message: string): LateOutcome {
+function sumOf(lines: readonly UnreportedLine[]): number {
+  return lines.reduce((sum, { units }) => sum + units, 0);
+}
+
+function refused(code: RefusalCode, message: string): LateOutcome {
   return { kind: "refused", code, message };
-}
-
-export function carriedKey(reviewId: string): string {
-  return `late:${reviewId}:in`;
 }

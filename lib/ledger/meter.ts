@@ -1,93 +1,62 @@
-import { MINUTE_MS } from "../shared/durations.ts";
 import { type Cycle, cycleAt } from "../billing/cycle.ts";
+import { MINUTE_MS } from "../shared/durations.ts";
 
-/** What the provider counts on its own: an agreement, a feature and a cycle. Named by these four and nothing else. */
+/** A total that a provider counts separately. These four fields identify it. */
 export interface Meter {
   readonly accountId: string;
-  /** Null while the account has no agreement: counted here all the same, and sent nowhere. */
+  /** Null for usage under no agreement, which is recorded but not reported. */
   readonly agreementId: string | null;
   readonly feature: string;
-  /** The name of the cycle: "2026-10". */
+  /** Such as "2026-10". */
   readonly cycle: string;
 }
 
-/** When an agreement was in force: from its first instant up to but not including `untilMs`. */
+/** An agreement is active from `fromMs` up to, but not including, `untilMs`. */
 export interface AgreementSpan {
   readonly agreementId: string;
   readonly fromMs: number;
-  /** Null while it is in force. */
   readonly untilMs: number | null;
-  /** It starts after the last read, by our own clock, that found none in force: what came before is not its first. */
+  /** Its start is the last read that found no agreement. That is by Holdfast's clock, so it needs no tolerance. */
   readonly isStartRead?: true;
 }
 
-/** What of an account decides the meter of an entry. */
+/** The parts of an account that decide which meter an entry belongs to. */
 export interface MeteredAccount {
   readonly accountId: string;
   readonly anchorMs: number | null;
   readonly agreements: readonly AgreementSpan[];
 }
 
-/** Equal for equal meters, different for different ones. */
+/** The meter of usage at `atMs`. A job also passes its start. Throws `RangeError` for an invalid instant. */
+export type MeterOf = (atMs: number, sinceMs?: number) => Meter;
+
+/** Agreements start by the provider's clock, and usage is dated by Holdfast's. */
+const CLOCK_SKEW_MS = MINUTE_MS;
+
 export function meterKey({ accountId, agreementId, feature, cycle }: Meter): string {
   return JSON.stringify([accountId, agreementId, feature, cycle]);
 }
 
 /**
- * The agreement in force at an instant, null when there was none. A provider replaces an agreement by a new one, and
- * the end of the old may be learnt later than the start of the new: of several in force the one that started last
- * counts, and of those that started together the one with the greater id, so that every order of learning agrees.
+ * The agreement that is active at an instant, or null. A new agreement can be known before the end of the old one, so the
+ * latest start wins, then the greater id. The result does not depend on the order of the list.
  */
 export function agreementAt(agreements: readonly AgreementSpan[], atMs: number): string | null {
   let found: AgreementSpan | null = null;
   for (const span of agreements) {
-    if (atMs < span.fromMs || (span.untilMs !== null && atMs >= span.untilMs)) continue;
+    if (atMs < span.fromMs || atMs >= (span.untilMs ?? Infinity)) continue;
     if (found === null || isLater(span, found)) found = span;
   }
   return found?.agreementId ?? null;
 }
 
-/**
- * The provider says by its clock when an agreement starts, and usage has its instant by ours. Usage that comes before the
- * start of an agreement by up to this much, while no other is in force, is taken for its first.
- */
-const CLOCKS_APART_MS_MAX = MINUTE_MS;
-
-/**
- * The instant that usage of this instant counts at: the start of an agreement that the provider's clock had reached while
- * ours had not. What took from `sinceMs` on, as a job does, counts in the last moment in which an agreement was in force
- * meanwhile: nobody gets work for nothing by cancelling before it ends. Else its own.
- */
-function countedAtMs(agreements: readonly AgreementSpan[], atMs: number, sinceMs: number): number {
-  if (agreementAt(agreements, atMs) !== null) return atMs;
-  const starts = agreements
-    .filter(({ fromMs, untilMs }) => fromMs > atMs && (untilMs === null || untilMs > fromMs))
-    .filter(({ isStartRead }) => isStartRead !== true)
-    .map(({ fromMs }) => fromMs);
-  const nextMs = Math.min(...starts);
-  if (nextMs - atMs <= CLOCKS_APART_MS_MAX) return nextMs;
-  const ends = agreements.flatMap(({ fromMs, untilMs }) =>
-    untilMs !== null && untilMs > Math.max(fromMs, sinceMs) && untilMs <= atMs ? untilMs : [],
-  );
-  return ends.length === 0 ? atMs : Math.max(...ends) - 1;
-}
-
-/** The first instant of which entries may belong to another meter when the agreements from `changedMs` on are others. */
+/** When the agreements change from `changedMs` on, entries from this instant on may have to move. */
 export function movableFromMs(changedMs: number): number {
-  return changedMs - CLOCKS_APART_MS_MAX;
+  return changedMs - CLOCK_SKEW_MS;
 }
 
-/** The meter of what was used at an instant, or from `sinceMs` up to it. */
-export type MeterOf = (atMs: number, sinceMs?: number) => Meter;
-
-/** The meter that an entry of this instant belongs to. Throws RangeError for an instant outside the span of dates. */
-export function meterAt(account: MeteredAccount, feature: string, atMs: number): Meter {
-  return meterFinder(account, feature)(atMs);
-}
-
-/** `meterAt` for many instants. Those of one batch mostly share a cycle, and finding it is most of the work. */
-export function meterFinder(account: MeteredAccount, feature: string): MeterOf {
-  const { accountId, agreements, anchorMs } = account;
+/** The finder remembers the last cycle, because computing it is most of the work and a batch usually shares one. */
+export function meterFinder({ accountId, agreements, anchorMs }: MeteredAccount, feature: string): MeterOf {
   let cycle: Cycle | null = null;
   return (atMs, sinceMs = atMs) => {
     const countedMs = countedAtMs(agreements, atMs, sinceMs);
@@ -95,6 +64,23 @@ export function meterFinder(account: MeteredAccount, feature: string): MeterOf {
       cycle = cycleAt(anchorMs, countedMs);
     return { accountId, agreementId: agreementAt(agreements, countedMs), feature, cycle: cycle.name };
   };
+}
+
+/**
+ * Usage under no agreement counts at the start of one that begins within the clock skew. Failing that, a job counts at
+ * the end of the last agreement that was active while it ran, so that cancelling does not make it free.
+ */
+function countedAtMs(agreements: readonly AgreementSpan[], atMs: number, sinceMs: number): number {
+  if (agreementAt(agreements, atMs) !== null) return atMs;
+  const starts = agreements.flatMap(({ fromMs, untilMs, isStartRead }) =>
+    fromMs > atMs && fromMs < (untilMs ?? Infinity) && !isStartRead ? fromMs : [],
+  );
+  const nextStartMs = Math.min(...starts);
+  if (nextStartMs - atMs <= CLOCK_SKEW_MS) return nextStartMs;
+  const ends = agreements.flatMap(({ fromMs, untilMs }) =>
+    untilMs !== null && untilMs > Math.max(fromMs, sinceMs) && untilMs <= atMs ? untilMs : [],
+  );
+  return ends.length === 0 ? atMs : Math.max(...ends) - 1;
 }
 
 function isLater(one: AgreementSpan, other: AgreementSpan): boolean {

@@ -141,7 +141,9 @@ function originText(facts: WhyFacts, formatTime: (instantMs: number) => string):
         "its own cycle. A matching entry has the opposite sign."
       );
     case "write_off":
-      return `Review ${origin.reviewId} wrote off usage that was not reported in its cycle.`;
+      return facts.entry.units > 0
+        ? `Usage that review ${origin.reviewId} wrote off was refunded. This entry reverses the write-off, so the refund returns no money.`
+        : `Review ${origin.reviewId} wrote off usage that was not reported in its cycle.`;
     default:
       return unreachable(origin);
   }

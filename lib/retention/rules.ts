@@ -46,6 +46,7 @@ export const RETENTION = {
   usageSummaries: bounded("32 per budget with thousands of entries"),
   marks: bounded("one per meter"),
   reports: bounded("one per meter"),
+  reportSnapshots: bounded("two per meter"),
   stripeOutboxes: bounded("one per meter"),
   fixedTotals: bounded("one per meter"),
   evidence: removed(
@@ -90,6 +91,11 @@ export const RETENTION = {
   alerts: removed(90, "sent and permanently failed alerts", "the related review is kept"),
   features: bounded("32"),
   priceTerms: forEver("earlier statements keep their prices"),
+  earlierTerms: removed(
+    40,
+    "all, counted from the edit that replaced them",
+    "usage can be backdated by 35 days at most",
+  ),
   planPeriods: forEver("earlier statements keep their plans"),
   closedStatements: forEver("a correction is the difference from them"),
   plans: bounded("200"),

@@ -56,3 +56,8 @@ export function eventEntryKey(accountId: string, isService: boolean, key: string
 export function eventKeyOf(entryKey: string): string {
   return entryKey.split(":").slice(2).join(":");
 }
+
+/** The key of the service's event that records a job's usage after its lease has expired. */
+export function lateEventKey(jobId: string): string {
+  return `job:${jobId}`;
+}

@@ -40,6 +40,7 @@ const BOUNDS: Readonly<Record<string, { readonly by: string; readonly each: numb
   entrySums: { by: "entries", each: 1 },
   marks: { by: "meters", each: 1 },
   reports: { by: "meters", each: 1 },
+  reportSnapshots: { by: "meters", each: 2 },
   stripeOutboxes: { by: "meters", each: 1 },
   fixedTotals: { by: "meters", each: 1 },
   linkTotals: { by: "links", each: 64 },

@@ -27,6 +27,7 @@ const AGE_RULES: Readonly<Record<string, AgeRule>> = {
       (status === "applied" || status === "ignored") && !String(eventId).startsWith("event_lab"),
   },
   evidence: { since: "supersededAtMs", keptMs: RETENTION.evidence.keptMs },
+  earlierTerms: { since: "untilMs", keptMs: RETENTION.earlierTerms.keptMs },
   labRuns: { since: "startedAtMs", keptMs: RETENTION.labRuns.keptMs, keptCount: LAB_RUNS_KEPT },
   engineRoomRuns: { since: "startedAtMs", keptMs: RETENTION.engineRoomRuns.keptMs, keptCount: LAB_RUNS_KEPT },
   _scheduled_functions: { since: "completedTime", keptMs: 7 * DAY_MS },

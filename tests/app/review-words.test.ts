@@ -2,9 +2,6 @@ import { expect, test } from "vitest";
 import { consequenceOf, notSignedText } from "../../app/ops/reviews/words.ts";
 import { decideLateUsage, type LateDecision } from "../../lib/ledger/late-usage.ts";
 
-const closed = { accountId: "account-1", agreementId: "agreement-1", feature: "tokens", cycle: "2026-10" };
-const current = { ...closed, cycle: "2026-11" };
-
 test.each(
   (["carry_over", "write_off", "accept"] as const).flatMap((decision) =>
     [5, 10, 25].flatMap((ledgerUnits) =>
@@ -20,7 +17,6 @@ test.each(
       number,
       boolean,
     ] = asked;
-    const meter = isAgreementInForce ? current : { ...current, agreementId: null };
     const late = {
       ledgerUnits,
       sentUnits: billedUnits,
@@ -28,9 +24,15 @@ test.each(
       lateUnits: ledgerUnits - billedUnits,
     };
     const outcome = decideLateUsage(
-      { reviewId: "review-1", meter: closed, closedAtMs: 1_000, late, decision: null },
+      { closedAtMs: 1_000, late, decision: null },
       { decision, billedUnits },
-      { ledgerUnits, current: { meter, ledgerUnits: 100 }, nowMs: 2_000 },
+      {
+        nowMs: 2_000,
+        ledgerUnits,
+        unreported: [{ line: 0, units: late.lateUnits, price: null }],
+        hasAgreement: true,
+        current: isAgreementInForce ? { ledgerUnits: 100, price: null } : null,
+      },
     );
     const text = consequenceOf(decision, ledgerUnits, billedUnits, isAgreementInForce);
     expect(text.startsWith("Unavailable")).toBe(outcome.kind === "refused");

@@ -2,14 +2,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { sumUnits } from "../../lib/gate/audit.ts";
 import { capsError, windowAt } from "../../lib/gate/caps.ts";
-import {
-  allocateUnenforced,
-  capCounts,
-  decideQuota,
-  freeUnitsOf,
-  type Quota,
-  remainingUnits,
-} from "../../lib/gate/quota.ts";
+import { capCounts, decideQuota, freeUnitsOf, type Quota, remainingUnits } from "../../lib/gate/quota.ts";
 import type { Cap, GrantId } from "../../lib/gate/types.ts";
 import { makeSources } from "./fixtures.ts";
 
@@ -31,6 +24,18 @@ test.each([
   });
 });
 
+test.each([
+  ["a grant that is held for more than it has left", { usedUnits: 95, heldUnits: 8, isOpen: true }, 7],
+  ["the same after the grant has ended", { usedUnits: 95, heldUnits: 8, isOpen: false }, 7],
+  ["an overdrawn grant without holds", { usedUnits: 130, heldUnits: 0, isOpen: true }, 10],
+  ["an ended grant with units left", { usedUnits: 0, heldUnits: 0, isOpen: false }, 10],
+])(
+  "of 10 free units in the budget, %s leaves those that its jobs do not need",
+  (_title, grant, freeUnits) => {
+    expect(freeUnitsOf({ ...quota, grants: [{ id: "g" as GrantId, units: 100, ...grant }] })).toBe(freeUnits);
+  },
+);
+
 test("a request is granted exactly when it is free, and never overdraws a budget, grant or window", () => {
   const amount = fc.nat(60);
   const row = { units: amount, usedUnits: fc.nat(30), heldUnits: fc.nat(30) };
@@ -41,7 +46,7 @@ test("a request is granted exactly when it is free, and never overdraws a budget
     isPriced: fc.boolean(),
     budget: fc.record({ usedUnits: fc.nat(30), heldUnits: fc.nat(30) }),
     grants: fc
-      .array(fc.record(row), { maxLength: 3 })
+      .array(fc.record({ ...row, isOpen: fc.boolean() }), { maxLength: 3 })
       .map((rows) => rows.map((each, index) => ({ ...each, id: `g${index}` as GrantId }))),
     windows: fc.array(
       fc
@@ -52,7 +57,6 @@ test("a request is granted exactly when it is free, and never overdraws a budget
   });
   fc.assert(
     fc.property(quotas, amount, (state, units) => {
-      expect(sumUnits(allocateUnenforced(state, units))).toBe(units);
       const decision = decideQuota(state, { units }, 0);
       expect(decision.kind).toBe(units <= (freeUnitsOf(state) ?? Infinity) ? "granted" : "refused");
       const portions = decision.kind === "granted" ? decision.portions : [];

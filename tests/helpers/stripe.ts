@@ -42,6 +42,8 @@ export async function openStripe() {
     as,
     report,
     backend: () => product.backend,
+    secret: () => product.secret,
+    client: (key: string) => product.client(key),
     convex: () => product.convex,
     link: (id: string, fields: object = {}) =>
       service(`PUT /customers/${id}`, { plan: "pro", stripeCustomerId: `cus_${id}`, ...fields }),

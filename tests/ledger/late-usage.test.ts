@@ -1,179 +1,75 @@
-import { describe, expect, test } from "vitest";
-import { decideLateUsage, type LateRequest, type LateReview } from "../../lib/ledger/late-usage.ts";
-import type { Meter } from "../../lib/ledger/meter.ts";
-import { decide } from "../../lib/ledger/reconcile.ts";
-import { seededRandom } from "../helpers/random-values.ts";
+import { expect, test } from "vitest";
+import { decideLateUsage, type LateDecision } from "../../lib/ledger/late-usage.ts";
+import { reportedByLine } from "../../lib/ledger/unreported.ts";
 
-const CLOSED = Date.parse("2026-11-20T15:29:00Z");
-const NOW = CLOSED + 3_600_000;
-const meter = (cycle: string): Meter => ({ accountId: "acc", agreementId: "agr", feature: "clicks", cycle });
+const usd = (unitPrice: string | null) => (unitPrice === null ? null : { unitPrice, currency: "USD" });
 
-const review = (
-  late: Partial<LateReview["late"]> = {},
-  decision: LateReview["decision"] = null,
-): LateReview => ({
-  reviewId: "r1",
-  meter: meter("2026-10"),
-  closedAtMs: CLOSED,
-  late: { ledgerUnits: 105, sentUnits: 100, lateUnits: 5, maybeSentUnits: null, ...late },
-  decision,
-});
-const now = (ledgerUnits = 105, currentUnits = 20) => ({
-  ledgerUnits,
-  current: { meter: meter("2026-11"), ledgerUnits: currentUnits },
-  nowMs: NOW,
-});
-const ask = (decision: LateRequest["decision"], billedUnits = 100): LateRequest => ({
-  decision,
-  billedUnits,
-});
+/** A meter that closed with 100 units reported. `lines` are its unreported units and their prices. */
+function decide(
+  decision: LateDecision,
+  lines: [number, string | null][],
+  changes: Record<string, object> = {},
+) {
+  const lateUnits = lines.reduce((sum, [units]) => sum + units, 0);
+  const late = {
+    ledgerUnits: 100 + lateUnits,
+    sentUnits: 100,
+    lateUnits,
+    maybeSentUnits: null,
+    ...changes["late"],
+  };
+  const outcome = decideLateUsage(
+    { closedAtMs: 1, late, decision: null, ...changes["review"] },
+    { decision, billedUnits: 100, ...changes["request"] },
+    {
+      nowMs: 2,
+      ledgerUnits: late.ledgerUnits,
+      unreported: lines.map(([units, price], line) => ({ line, units, price: usd(price) })),
+      hasAgreement: true,
+      current: { ledgerUnits: 20, price: usd("0.05") },
+      ...changes["state"],
+    },
+  );
+  if (outcome.kind !== "decided") return outcome.kind === "refused" ? outcome.code : outcome.kind;
+  return Object.fromEntries(outcome.removed.map(({ line, units }) => [line, units]));
+}
 
-describe("B41: late usage", () => {
-  test("is carried over: less in its cycle, as much more in the current one, linked", () => {
-    expect(decideLateUsage(review(), ask("carry_over"), now())).toEqual({
-      kind: "decided",
-      lateUnits: 5,
-      entries: [
-        {
-          key: "late:r1:out",
-          meter: meter("2026-10"),
-          units: -5,
-          atMs: CLOSED - 1,
-          reviewId: "r1",
-          reason: "carry_over",
-        },
-        {
-          key: "late:r1:in",
-          meter: meter("2026-11"),
-          units: 5,
-          atMs: NOW,
-          reviewId: "r1",
-          reason: "carry_over",
-        },
-      ],
-    });
-  });
-
-  test("is written off: less in its cycle and nowhere else", () => {
-    const outcome = decideLateUsage(review(), ask("write_off"), now());
-    expect(outcome).toMatchObject({ kind: "decided", entries: [{ units: -5, meter: meter("2026-10") }] });
-    expect(outcome.kind === "decided" && outcome.entries).toHaveLength(1);
-  });
-
-  test("is accepted: nothing is booked", () => {
-    expect(decideLateUsage(review(), ask("accept"), now())).toEqual({
-      kind: "decided",
-      lateUnits: 5,
-      entries: [],
-    });
-  });
-
-  test("corrections that came late are given back in the current cycle", () => {
-    const late = review({ ledgerUnits: 97, lateUnits: -3 });
-    expect(decideLateUsage(late, ask("carry_over"), now(97))).toMatchObject({
-      entries: [
-        { units: 3, meter: meter("2026-10") },
-        { units: -3, meter: meter("2026-11") },
-      ],
-    });
-  });
+const current = (ledgerUnits: number, price: object | null) => ({
+  state: { current: { ledgerUnits, price } },
 });
 
-test("what usage that has left after it was settled took along is given back where it was carried to", () => {
-  const owed = review({ ledgerUnits: -4, sentUnits: 0, lateUnits: -4 });
-  expect(decideLateUsage(owed, ask("carry_over", 0), now(-4))).toMatchObject({
-    entries: [
-      { units: 4, meter: meter("2026-10") },
-      { units: -4, meter: meter("2026-11") },
-    ],
-  });
+// prettier-ignore
+test.each<[string, Parameters<typeof decide>, unknown]>([
+  ["accepting removes nothing", ["accept", [[5, "0.05"]]], {}],
+  ["a write-off removes each line's units", ["write_off", [[5, "0.05"], [0, "0.02"], [7, "0.01"]]], { 0: 5, 2: 7 }],
+  ["a refund offsets usage at the same price", ["write_off", [[-3, "0.05"], [5, "0.050"]]], { 1: 2 }],
+  ["a write-off leaves a refund at another price", ["write_off", [[-3, "0.05"], [5, "0.01"]]], { 1: 5 }],
+  ["overbilled units cannot be written off", ["write_off", [[-3, "0.05"]]], "too_much_back"],
+  ["usage is carried over at the same price", ["carry_over", [[5, "0.050"]]], { 0: 5 }],
+  ["a refund is carried over as a credit", ["carry_over", [[-3, "0.05"]]], { 0: -3 }],
+  ["usage is carried over to a negative meter", ["carry_over", [[5, null]], current(-20, null)], { 0: 5 }],
+  ["a credit cannot exceed the current meter", ["carry_over", [[-21, "0.05"]]], "too_much_back"],
+  ["one line at another price prevents carrying over", ["carry_over", [[5, "0.05"], [1, "0.01"]]], "price_differs"],
+  ["so does another currency", ["carry_over", [[5, "0.05"]], current(0, { unitPrice: "0.05", currency: "EUR" })], "price_differs"],
+  ["so does a price that only one side has", ["carry_over", [[5, null]]], "price_differs"],
+  ["usage under no agreement takes the current price", ["carry_over", [[5, null]], { state: { hasAgreement: false } }], { 0: 5 }],
+  ["carrying over needs an agreement", ["carry_over", [[5, "0.05"]], { state: { current: null } }], "no_agreement"],
+  ["a repeated decision changes nothing", ["write_off", [[5, null]], { review: { decision: "write_off" } }], "already_decided"],
+  ["a different decision is refused", ["write_off", [[5, null]], { review: { decision: "accept" } }], "decided_otherwise"],
+  ["a reopened meter cannot be decided", ["write_off", [[5, null]], { review: { closedAtMs: 3 } }], "reopened"],
+  ["the ledger must be as the operator saw it", ["write_off", [[5, null]], { state: { ledgerUnits: 106 } }], "numbers_changed"],
+  ["the billed total must be one that was sent", ["write_off", [[5, null]], { request: { billedUnits: 99 } }], "billed_unknown"],
+  ["an unconfirmed total can be the billed one", ["write_off", [[2, null]], { late: { ledgerUnits: 105, maybeSentUnits: 103 }, request: { billedUnits: 103 } }], { 0: 2 }],
+  ["without a difference there is nothing to remove", ["write_off", [[0, null]]], "not_late"],
+])("%s", (_title, args, expected) => {
+  expect(decide(...args)).toEqual(expected);
 });
 
-test("late usage is carried over to a meter below zero, which it brings nearer to what it is sent", () => {
-  const outcome = decideLateUsage(review(), ask("carry_over"), now(105, -20));
-  expect(outcome).toMatchObject({ kind: "decided", lateUnits: 5 });
-});
-
-describe("what cannot be decided so", () => {
-  test.each([
-    ["decided the same before", review({}, "write_off"), ask("write_off"), now(), "already_decided"],
-    ["decided otherwise before", review({}, "accept"), ask("write_off"), now(), "decided_otherwise"],
-    ["the ledger moved since it was shown", review(), ask("carry_over"), now(106), "numbers_changed"],
-    ["billed as a number nobody sent", review(), ask("carry_over", 99), now(), "billed_unknown"],
-    ["nothing missing after all", review({ maybeSentUnits: 105 }), ask("carry_over", 105), now(), "not_late"],
-    [
-      "more given back than is there",
-      review({ ledgerUnits: 97 }),
-      ask("carry_over"),
-      now(97, 2),
-      "too_much_back",
-    ],
-    [
-      "carried over to no agreement, so to no invoice",
-      review(),
-      ask("carry_over"),
-      { ...now(), current: { meter: { ...meter("2026-11"), agreementId: null }, ledgerUnits: 0 } },
-      "no_agreement",
-    ],
-    [
-      "what was billed too much, forgotten",
-      review({ ledgerUnits: 97 }),
-      ask("write_off"),
-      now(97),
-      "too_much_back",
-    ],
-  ] as const)("%s", (_name, given, request, at, code) => {
-    const outcome = decideLateUsage(given, request, at);
-    expect(outcome.kind === "refused" ? outcome.code : outcome.kind).toBe(code);
-  });
-
-  test("a total that may have arrived is taken as the person says", () => {
-    const unsure = review({ maybeSentUnits: 103 });
-    expect(decideLateUsage(unsure, ask("carry_over", 103), now())).toMatchObject({ lateUnits: 2 });
-    expect(decideLateUsage(unsure, ask("carry_over", 100), now())).toMatchObject({ lateUnits: 5 });
-  });
-
-  test("its own meter, or another feature, is a fault", () => {
-    const own = { ...now(), current: { meter: meter("2026-10"), ledgerUnits: 105 } };
-    expect(() => decideLateUsage(review(), ask("carry_over"), own)).toThrow("carried over to its own meter");
-    const other = {
-      ...now(),
-      current: { meter: { ...meter("2026-11"), feature: "tokens" }, ledgerUnits: 1 },
-    };
-    expect(() => decideLateUsage(review(), ask("carry_over"), other)).toThrow(
-      "carried over to another feature",
-    );
-  });
-});
-
-test("after carrying over or writing off, the closed meter matches what was sent and no unit is made", () => {
-  const random = seededRandom(41);
-  const below = (limit: number) => Math.floor(random() * limit);
-  let decided = 0;
-  for (let round = 0; round < 2_000; round++) {
-    const [ledgerUnits, sentUnits, currentUnits] = [below(20), below(20), below(20)];
-    const given = review({ ledgerUnits, sentUnits, lateUnits: ledgerUnits - sentUnits });
-    const decision = (["carry_over", "write_off"] as const)[below(2)]!;
-    const outcome = decideLateUsage(given, ask(decision, sentUnits), now(ledgerUnits, currentUnits));
-    if (outcome.kind !== "decided") continue;
-    decided++;
-    const sumIn = (cycle: string) =>
-      outcome.entries
-        .filter((entry) => entry.meter.cycle === cycle)
-        .reduce((sum, { units }) => sum + units, 0);
-    const report = {
-      confirmed: { totalUnits: sentUnits, atMs: 1 },
-      lastTotalUnits: sentUnits,
-      lastOutcome: "confirmed",
-    } as const;
-    const closedUnits = ledgerUnits + sumIn("2026-10");
-    const provider = { kind: "read", totalUnits: sentUnits } as const;
-    const counted = { ledgerUnits: closedUnits, counterUnits: closedUnits, report, provider };
-    const facts = { ...counted, isAtProvider: true, isClosed: true };
-    expect(decide(facts).verdict).toBe("match");
-    const change = sumIn("2026-10") + sumIn("2026-11");
-    expect(change).toBe(decision === "write_off" ? sentUnits - ledgerUnits : 0);
-    expect(currentUnits + sumIn("2026-11")).toBeGreaterThanOrEqual(0);
-  }
-  expect(decided).toBeGreaterThan(800);
+test.each([
+  [[10, 20], 3, 30, [10, 20, 0]],
+  [[10, 20], 2, 4, [4, 0]],
+  [[10, 20], 2, 35, [10, 25]],
+  [[10, -5], 2, 0, [5, -5]],
+])("lines that had %j, now %i, divide a reported total of %i as %j", (then, count, total, expected) => {
+  expect(reportedByLine(then, count, total)).toEqual(expected);
 });

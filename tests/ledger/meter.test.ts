@@ -5,12 +5,15 @@ import {
   agreementAt,
   type AgreementSpan,
   type Meter,
-  meterAt,
+  type MeteredAccount,
   meterFinder,
   meterKey,
 } from "../../lib/ledger/meter.ts";
 import { addToShard, chooseShard, SHARDS, totalOfShards } from "../../lib/ledger/shard.ts";
 import { seededRandom } from "../helpers/random-values.ts";
+
+const meterAt = (account: MeteredAccount, feature: string, atMs: number) =>
+  meterFinder(account, feature)(atMs);
 
 const at = (iso: string): number => Date.parse(iso);
 const span = (agreementId: string, fromMs: number, untilMs: number | null = null): AgreementSpan => ({

@@ -35,7 +35,6 @@ test("Stripe's totals equal the ledger for 200 customers across a cycle end, wit
     for (const { meterId } of marks.filter(() => random(4) === 0)) {
       const { event } = await backend().mutation<{ event?: MeterEvent }>("model/metering/reports:claim", {
         meterId,
-        learnt: null,
       });
       if (event !== undefined && random(2) === 0)
         await Promise.allSettled([createMeterEvent(connectStripe(STRIPE_ENV), event)]);

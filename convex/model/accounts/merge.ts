@@ -2,7 +2,7 @@ import { assert } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { ownLimits } from "../terms/limits";
-import { ownRateOf } from "../terms/terms";
+import { ownRateOf } from "../terms/rate";
 import { recordAct } from "../records/auditLog";
 import { findBilling } from "../../lib/lookups";
 import { buryAccount, dropSighting, ERASED } from "./softDelete";

@@ -9,7 +9,7 @@ import { recordAct } from "../records/auditLog";
 import { checkKeyAndName, meteredFeatures, requireFeature } from "./features";
 import { changed, checkPricing, isSameValue, pricingArgs, pricingDetails } from "./pricing";
 import { CURRENCY_PATTERN, CURRENCY_RULE, PRICE_PATTERN, PRICE_RULE } from "../../../lib/billing/money";
-import { planSubject, recordTerms } from "../terms/prices";
+import { keepEarlierTerms, planSubject, recordRevision } from "./history";
 import { markPlanChanged } from "../records/customerIndex";
 
 const PLANS_MAX = 200;
@@ -25,6 +25,12 @@ export const planValidator = v.object({
 export type LocalPlan = Infer<typeof planValidator>;
 
 export const planArgs = { ...planValidator.fields, ...pricingArgs };
+
+export const savedPlanValidator = v.object({
+  plan: planValidator,
+  warnings: v.array(v.object({ code: v.literal("price_removed"), feature: v.string(), message: v.string() })),
+});
+export type SavedPlan = Infer<typeof savedPlanValidator>;
 
 export function findLocalPlan(ctx: Pick<QueryCtx, "db">, key: string): Promise<Doc<"plans"> | null> {
   return ctx.db
@@ -45,7 +51,12 @@ export async function findPlanOf(
 
 export async function listPlans(ctx: Pick<QueryCtx, "db">): Promise<LocalPlan[]> {
   const rows = await ctx.db.query("plans").withIndex("by_key").take(PLANS_MAX);
-  return rows.map(({ _id, _creationTime, ...plan }) => plan);
+  return rows.map(viewPlan);
+}
+
+export function viewPlan(row: Doc<"plans">): LocalPlan {
+  const { _id, _creationTime, priceRevision: _revision, termsSinceMs: _sinceMs, ...plan } = row;
+  return plan;
 }
 
 /** Throws `invalid` with the known keys. */
@@ -61,7 +72,7 @@ export async function savePlan(
   change: ObjectType<typeof planArgs>,
   actor: string,
   nowMs: number,
-): Promise<LocalPlan> {
+): Promise<SavedPlan> {
   checkKeyAndName(change);
   await checkPricing(ctx, change);
   const row = await findLocalPlan(ctx, change.key);
@@ -73,13 +84,11 @@ export async function savePlan(
   };
   await checkLimits(ctx, plan.limits);
   await checkPrices(ctx, plan);
-  if (row !== null) await ctx.db.replace(row._id, plan);
-  else if ((await listPlans(ctx)).length < PLANS_MAX) await ctx.db.insert("plans", plan);
-  else refuse("invalid", `An installation can have at most ${PLANS_MAX} plans`);
-  if (row === null || !isSameValue(row, { _id: row._id, _creationTime: row._creationTime, ...plan }))
-    await markPlanChanged(ctx, plan.key);
+  if (row === null && (await listPlans(ctx)).length >= PLANS_MAX)
+    refuse("invalid", `An installation can have at most ${PLANS_MAX} plans`);
+  // Every request of the plan's customers reads its row, so a repeated save must not write it.
+  if (row === null || !isSameValue(viewPlan(row), plan)) await writePlan(ctx, row, plan, nowMs);
   const { currency, prices } = plan;
-  await recordTerms(ctx, planSubject(plan.key), { planKey: plan.key, currency, prices }, nowMs);
   const details = {
     key: plan.key,
     name: plan.name,
@@ -88,7 +97,41 @@ export async function savePlan(
     ...pricingDetails(plan),
   };
   await recordAct(ctx, { actor, action: "plan_saved", accountId: null, details, nowMs });
-  return plan;
+  return { plan, warnings: removedPrices(row, plan) };
+}
+
+async function writePlan(
+  ctx: MutationCtx,
+  row: Doc<"plans"> | null,
+  plan: LocalPlan,
+  nowMs: number,
+): Promise<void> {
+  const { key: planKey, currency, prices } = plan;
+  const subject = planSubject(planKey);
+  const included = [row, plan].flatMap((each) => Object.entries(each?.included ?? {}));
+  const includedFeatures = [...new Set(included.flatMap(([feature, units]) => (units > 0 ? feature : [])))];
+  const priceRevision = await recordRevision(
+    ctx,
+    subject,
+    { planKey, currency, prices, includedFeatures },
+    nowMs,
+  );
+  const revised = { ...plan, priceRevision };
+  if (row === null) await ctx.db.insert("plans", { ...revised, termsSinceMs: nowMs });
+  else {
+    const termsSinceMs = await keepEarlierTerms(ctx, subject, row, revised, nowMs);
+    await ctx.db.replace(row._id, { ...revised, termsSinceMs });
+  }
+  await markPlanChanged(ctx, planKey);
+}
+
+function removedPrices(before: LocalPlan | null, { prices = {} }: LocalPlan): SavedPlan["warnings"] {
+  const removed = Object.entries(before?.prices ?? {}).filter(([feature]) => !Object.hasOwn(prices, feature));
+  return removed.map(([feature, price]) => ({
+    code: "price_removed",
+    feature,
+    message: `The price of ${feature} (${price} ${before?.currency}) was removed. Usage so far keeps it, and new usage has no price`,
+  }));
 }
 
 /** Earlier statements keep their prices, which are stored apart from the plan. */
@@ -103,6 +146,7 @@ export async function deletePlan(ctx: MutationCtx, key: string, actor: string, n
       "plan_in_use",
       `Move the plan's customers to another plan first, such as ${JSON.stringify(customer.externalId)}`,
     );
+  await keepEarlierTerms(ctx, planSubject(key), plan, null, nowMs);
   await ctx.db.delete(plan._id);
   await recordAct(ctx, { actor, action: "plan_deleted", accountId: null, details: { key }, nowMs });
 }

@@ -7,24 +7,22 @@ import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
-import { findBilling, findCustomerAccount, findLimit } from "../../lib/lookups";
+import { agreementsOf, findBilling, findCustomerAccount, findLimit } from "../../lib/lookups";
 import { providerValidator } from "../../../lib/gate/validators";
 import { limitsValidator, pricingFields } from "../../tables/validators";
 import { queueWebhook } from "../records/webhooks/queue";
 import { checkLimits, type LocalPlan, requirePlan } from "../catalog/plans";
 import { changed, checkPricing, isSameValue, pricingArgs, pricingDetails } from "../catalog/pricing";
 import { ownLimits } from "../terms/limits";
-import { ownRateOf } from "../terms/terms";
-import { agreementsOf } from "../ledger/ledger";
+import { ownRateOf } from "../terms/rate";
 import { recordAct } from "../records/auditLog";
-import { endPlanPeriod } from "../ledger/planPeriods";
 import { setAnchor } from "../ledger/cycleAnchor";
 import { anchorFrom, insertAccount } from "../accounts/accounts";
 import { obstaclesOf } from "./deletion";
 import { type KindeOwner, linkOwner } from "./linkOwner";
 import { hasUsage, mergeAccounts } from "../accounts/merge";
 import { buryAccount } from "../accounts/softDelete";
-import { accountSubject, recordTerms } from "../terms/prices";
+import { accountSubject, keepEarlierTerms, recordRevision } from "../catalog/history";
 import { linkStripeCustomer } from "../providers/stripe/links";
 import { indexCustomer } from "../records/customerIndex";
 
@@ -131,7 +129,16 @@ export async function saveCustomer(
   const { name = (known ?? stored).name, email = known?.email ?? stored.email } = change;
   const localPlanKey = plan === undefined ? stored.localPlanKey : (plan ?? undefined);
   const included = changed(stored.included, change.included);
-  const fields = { externalId, name, email, localPlanKey, included, caps: changed(stored.caps, change.caps) };
+  const caps = changed(stored.caps, change.caps);
+  const subject = accountSubject(accountId);
+  const isPlanChanged = localPlanKey !== stored.localPlanKey;
+  const planChangedAtMs = isPlanChanged ? nowMs : stored.planChangedAtMs;
+  const own = { limits: limits ?? before?.limits ?? {}, included, caps };
+  const termsSinceMs =
+    before === null
+      ? stored.termsSinceMs
+      : await keepEarlierTerms(ctx, subject, { ...stored, limits: before.limits }, own, nowMs);
+  const fields = { externalId, name, email, localPlanKey, planChangedAtMs, included, caps, termsSinceMs };
   const account = { ...stored, ...fields };
   // Every request of the customer reads this row, so a repeated upsert must not write it.
   if (!isSameValue(account, stored)) {
@@ -139,8 +146,7 @@ export async function saveCustomer(
     await indexCustomer(ctx, accountId);
   }
   if (change.jobsPerMinute !== undefined) await setOwnRate(ctx, accountId, change.jobsPerMinute);
-  if (localPlanKey !== stored.localPlanKey)
-    await recordTerms(ctx, accountSubject(accountId), { planKey: localPlanKey ?? null }, nowMs);
+  if (isPlanChanged) await recordRevision(ctx, subject, { planKey: localPlanKey ?? null }, nowMs);
   if (limits !== undefined) await replaceLimits(ctx, accountId, limits, nowMs);
 
   const stripeCustomerId = await linkStripeCustomer(ctx, stored, change.stripeCustomerId, nowMs);
@@ -154,8 +160,7 @@ export async function saveCustomer(
     };
     await recordAct(ctx, { actor, action: "customer_saved", accountId, details, nowMs });
   }
-  if (known !== null && localPlanKey !== stored.localPlanKey) {
-    await endPlanPeriod(ctx, stored, localPlanKey ?? null, nowMs);
+  if (known !== null && isPlanChanged) {
     const data = { plan: localPlanKey ?? null, previousPlan: stored.localPlanKey ?? null };
     await queueWebhook(ctx, { type: "plan.changed", account, data, nowMs });
   }

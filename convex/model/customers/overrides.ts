@@ -3,7 +3,7 @@ import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { findBilling } from "../../lib/lookups";
 import { ownLimits } from "../terms/limits";
-import { ownRateOf } from "../terms/terms";
+import { ownRateOf } from "../terms/rate";
 import { recordAct } from "../records/auditLog";
 import { type CustomerChange, saveCustomer, setOwnRate } from "./customers";
 import { capValidator } from "../../../lib/gate/validators";

@@ -7,7 +7,6 @@ import {
   usageDayValidator,
 } from "../../../lib/business/totals";
 import { usageOf } from "../../../lib/ledger/parts";
-import { DAY_MS } from "../../../lib/shared/durations";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { cursorsValidator } from "../../tables/business";
@@ -28,7 +27,6 @@ type Source = keyof Cursors;
 const ENTRIES_PAGE = 800;
 const OTHERS_PAGE = 200;
 const SWEEP_PAGE = 100;
-const CYCLE_MS_MAX = 31 * DAY_MS;
 
 const SOURCES: readonly Source[] = ["entries", "refusals", "audit", "planChanges", "limits"];
 
@@ -169,11 +167,7 @@ export async function applyChanges(
 }
 
 /** One page of the sweep. Returns whether there are more. */
-export async function sweepPage(
-  ctx: MutationCtx,
-  state: Doc<"rollupState">,
-  nowMs: number,
-): Promise<boolean> {
+export async function sweepPage(ctx: MutationCtx, state: Doc<"rollupState">): Promise<boolean> {
   if (state.sweep === null) return false;
   const { planKeys } = state.sweep;
   let { after } = state.sweep;
@@ -181,7 +175,7 @@ export async function sweepPage(
   const accounts = ctx.db
     .query("accounts")
     .withIndex("by_creation_time", (q) => q.gt("_creationTime", after));
-  for await (const { _id, _creationTime, localPlanKey = "", planChangedAtMs = -Infinity } of accounts) {
+  for await (const { _id, _creationTime, localPlanKey = "" } of accounts) {
     if (count >= SWEEP_PAGE && _creationTime !== after) {
       await ctx.db.patch(state._id, { sweep: { after, planKeys } });
       return true;
@@ -189,9 +183,7 @@ export async function sweepPage(
     count += 1;
     after = _creationTime;
     if (planKeys === null) await indexCustomer(ctx, _id);
-    // A customer that left the plan in this cycle still pays its price for the earlier usage.
-    else if (planKeys.includes(localPlanKey) || planChangedAtMs > nowMs - CYCLE_MS_MAX)
-      await markChanged(ctx, _id);
+    else if (planKeys.includes(localPlanKey)) await markChanged(ctx, _id);
   }
   await ctx.db.patch(state._id, { sweep: null });
   return false;

@@ -15,8 +15,7 @@ import { usageOf } from "../../../lib/ledger/parts";
 import type { figureFields } from "../../tables/business";
 import { readBilledStatement } from "../statements/statement";
 import { gatedFeatures } from "../catalog/features";
-import type { GateState } from "../gate/state";
-import { hasGrants } from "../terms/terms";
+import { type GateState, grantCountOf } from "../gate/state";
 import { featureUsage } from "../usage/featureUsage";
 import { closedStatusOf } from "../records/customerIndex";
 
@@ -46,7 +45,7 @@ export async function readStanding(state: GateState): Promise<Standing> {
       usedUnits,
       prepaidUsedUnits,
       prepaidLeftUnits: sumUnits(grants.map((grant) => ({ units: grant.units - grant.usedUnits }))),
-      hadGrants: hasGrants(account, feature),
+      hadGrants: grantCountOf(account, feature) > 0,
       caps: caps.map(({ freeUnits: _free, resetsAtMs: _resets, ...cap }) => cap),
     });
     endsMs.push(

@@ -1,5 +1,6 @@
 import { type Infer, v } from "convex/values";
 import { capIdentity } from "../../../lib/gate/caps";
+import { grantIndexFields } from "../../../lib/gate/grants";
 import { slicesOf, sumSlices } from "../../../lib/gate/slices";
 import type { Balance, BalanceId } from "../../../lib/gate/types";
 import { balanceIdValidator } from "../../../lib/gate/validators";
@@ -8,9 +9,10 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "../../_generated/server";
 import { findRunningJobs, nextCursor } from "../../lib/lookups";
 import { findPlanOf } from "../catalog/plans";
-import { ENTRIES_MAX, shorten, TAIL_MAX, unitsOf } from "../ledger/entrySums";
+import { catchUpSum, ENTRIES_MAX, sumEntries, TAIL_MAX } from "../ledger/entrySums";
 import { recordAct } from "../records/auditLog";
 import { openReview } from "../records/reviews";
+import { isGrant } from "./state";
 
 /** Audits grants and open cap windows: held units against running jobs, and used units against draws. */
 
@@ -37,7 +39,6 @@ export async function checkBalances(
   isTimeUp: () => boolean,
 ): Promise<{ repaired: number; isWhole: boolean }> {
   const { compare, repair } = internal.model.gate.balanceCheck;
-  const watch = { isTimeUp, onRows: () => Promise.resolve() };
   const nowMs = Date.now();
   let repaired = 0;
   for (const group of groups) {
@@ -45,7 +46,8 @@ export async function checkBalances(
     do {
       const page: ComparedPage = await ctx.runQuery(compare, { accountId, group, nowMs, cursor });
       for (const balanceId of page.suspects) {
-        if (!(await shorten(ctx, { kind: "balance", balanceId }, watch))) return { repaired, isWhole: false };
+        if (!(await catchUpSum(ctx, { kind: "balance", balanceId }, { isTimeUp })))
+          return { repaired, isWhole: false };
         if (await ctx.runMutation(repair, { balanceId })) repaired += 1;
       }
       ({ cursor } = page);
@@ -116,11 +118,11 @@ export const repair = internalMutation({
     if (!differs(row, expected)) return false;
     await ctx.db.patch(balanceId, {
       ...expected,
-      ...("key" in row && { isUsedUp: expected.usedUnits >= row.units }),
+      ...(isGrant(row) && grantIndexFields({ ...row, ...expected })),
     });
     const details = {
       feature,
-      ...("key" in row ? { grant: row.key } : { cap: row.cap.trim() }),
+      ...(isGrant(row) ? { grant: row.key } : { cap: row.cap.trim() }),
       usedBefore: row.usedUnits,
       usedAfter: expected.usedUnits,
       heldBefore: row.heldUnits,
@@ -138,7 +140,7 @@ async function recompute(
   running: readonly Doc<"jobs">[],
   drawsMax: number,
 ): Promise<Balance | null> {
-  const drawn = await unitsOf(ctx, { kind: "balance", balanceId }, drawsMax);
+  const drawn = await sumEntries(ctx, { kind: "balance", balanceId }, drawsMax);
   if (drawn === null || running.length === TAIL_MAX) return null;
   const heldUnits = sumSlices(running.flatMap(slicesOf)).balances.get(balanceId)?.heldUnits ?? 0;
   return { usedUnits: drawn.units, heldUnits };

@@ -8,7 +8,7 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "../../_generated/server";
 import { gatedFeatures } from "../catalog/features";
 import { recordAct } from "../records/auditLog";
-import { ENTRIES_MAX, shorten, TAIL_MAX, unitsOf } from "../ledger/entrySums";
+import { catchUpSum, ENTRIES_MAX, sumEntries, TAIL_MAX } from "../ledger/entrySums";
 import { openReview } from "../records/reviews";
 import { findBudget, findRunningJobs } from "../../lib/lookups";
 import { type BalanceGroup, balanceGroupsOf, balanceGroupValidator, checkBalances } from "./balanceCheck";
@@ -40,7 +40,6 @@ export async function checkBudgets(
   which: Which,
   isTimeUp: () => boolean,
 ): Promise<BudgetsChecked> {
-  const watch = { isTimeUp, onRows: () => Promise.resolve() };
   let budgets = 0;
   let repaired = 0;
   // The first look names the other features.
@@ -58,7 +57,7 @@ export async function checkBudgets(
       groups ??= look.groups;
       for (const other of look.features) features.add(other);
       for (const cycle of look.unsure) {
-        const isShort = await shorten(ctx, { kind: "budget", accountId, feature, cycle }, watch);
+        const isShort = await catchUpSum(ctx, { kind: "budget", accountId, feature, cycle }, { isTimeUp });
         if (!isShort) return { budgets, repaired, isWhole: false };
         const isRepaired: boolean = await ctx.runMutation(internal.model.gate.budgetCheck.repair, {
           accountId,
@@ -114,7 +113,7 @@ export const look = internalQuery({
       if (budgets === CYCLES_MAX || entries >= ENTRIES_ENOUGH)
         return { features, groups, budgets, unsure, next: cycle };
       const stored = await findBudget(ctx, accountId, feature, cycle);
-      const counted = await unitsOf(ctx, { kind: "budget", accountId, feature, cycle });
+      const counted = await sumEntries(ctx, { kind: "budget", accountId, feature, cycle });
       const isRight =
         counted !== null &&
         running.length < TAIL_MAX &&
@@ -191,7 +190,7 @@ export const repair = internalMutation({
     const nowMs = Date.now();
     const stored = await findBudget(ctx, accountId, feature, cycle);
     const running = await findRunningJobs(ctx, accountId, TAIL_MAX);
-    const counted = await unitsOf(ctx, { kind: "budget", accountId, feature, cycle }, TAIL_MAX);
+    const counted = await sumEntries(ctx, { kind: "budget", accountId, feature, cycle }, TAIL_MAX);
     if (counted === null || running.length === TAIL_MAX) {
       const subject = `${accountId}/${cycle}`;
       const detail = `check skipped: more than ${TAIL_MAX} running jobs or new entries`;

@@ -35,7 +35,9 @@ export async function extendJob(
   }
 
   const slices = [...slicesOf(job), ...(await unit.hold(feature, job.cycle, decision.portions, metadata))];
-  const patch = { heldUnits: sumUnits(slices), slices: packSlices(slices) };
+  const limitUnits = Math.max(job.admittedLimitUnits ?? Infinity, decision.limit.limitUnits ?? Infinity);
+  const admittedLimitUnits = limitUnits === Infinity ? undefined : limitUnits;
+  const patch = { heldUnits: sumUnits(slices), slices: packSlices(slices), admittedLimitUnits };
   await ctx.db.patch(jobId, patch);
   return { kind: "extended", job: viewJob(jobId, { ...job, ...patch }) };
 }

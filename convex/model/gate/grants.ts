@@ -1,5 +1,11 @@
 import { type Infer, type ObjectType, v } from "convex/values";
-import { GRANT_STATUSES, grantStatus, NEVER_MS, OPEN_GRANTS_MAX } from "../../../lib/gate/grants";
+import {
+  GRANT_STATUSES,
+  grantEndMs,
+  grantIndexFields,
+  grantStatus,
+  OPEN_GRANTS_MAX,
+} from "../../../lib/gate/grants";
 import { remainingUnits } from "../../../lib/gate/quota";
 import { checkUnits } from "../../../lib/shared/units";
 import type { Doc, Id } from "../../_generated/dataModel";
@@ -8,8 +14,7 @@ import { refuse } from "../../lib/functions";
 import { nextCursor } from "../../lib/lookups";
 import { requireFeature } from "../catalog/features";
 import { recordAct } from "../records/auditLog";
-import { GateState } from "./state";
-import { grantCountOf } from "../terms/terms";
+import { GateState, grantCountOf } from "./state";
 
 /** Prepaid units. The gate spends them; this module creates, shows and revokes them. */
 
@@ -53,6 +58,12 @@ export function viewGrant(grant: Doc<"grants">, nowMs: number): GrantView {
   };
 }
 
+/** In the order of payment. */
+export async function activeGrants(state: GateState, feature: string): Promise<GrantView[]> {
+  const grants = (await state.grants(feature)).map((grant) => viewGrant(grant, state.nowMs));
+  return grants.filter(({ status }) => status === "active");
+}
+
 /** Creates a grant once per key. A repeat returns it unchanged, even after it has expired or been revoked. */
 export async function saveGrant(
   ctx: MutationCtx,
@@ -79,18 +90,11 @@ export async function saveGrant(
   if (error !== null) refuse("invalid", error.message);
   if (expiresAtMs !== null && !(expiresAtMs > nowMs))
     refuse("invalid", "expiresAtMs must be in the future, as a Unix time in milliseconds");
-  if ((await new GateState(ctx, account, nowMs).grants(feature)).length >= OPEN_GRANTS_MAX)
+  if ((await activeGrants(new GateState(ctx, account, nowMs), feature)).length >= OPEN_GRANTS_MAX)
     refuse("customer_conflict", `A customer can have at most ${OPEN_GRANTS_MAX} active grants per feature`);
 
-  const unused = { usedUnits: 0, heldUnits: 0, isUsedUp: false, revokedAtMs: null };
-  const fields = {
-    accountId,
-    key,
-    ...wanted,
-    ...unused,
-    endsAtMs: expiresAtMs ?? NEVER_MS,
-    createdAtMs: nowMs,
-  };
+  const unused = { ...wanted, usedUnits: 0, heldUnits: 0, revokedAtMs: null };
+  const fields = { accountId, key, ...unused, ...grantIndexFields(unused), createdAtMs: nowMs };
   const _id = await ctx.db.insert("grants", fields);
   await ctx.db.patch(accountId, {
     grantCounts: { ...account.grantCounts, [feature]: grantCountOf(account, feature) + 1 },
@@ -108,9 +112,8 @@ export async function revokeGrant(
   nowMs: number,
 ): Promise<GrantView> {
   const grant = await requireGrant(ctx, accountId, key);
-  if (grant.endsAtMs <= nowMs) return viewGrant(grant, nowMs);
-  // 0, not the current time: a clock that is set back must not reopen it.
-  const patch = { revokedAtMs: nowMs, endsAtMs: 0 };
+  if (grantEndMs(grant) <= nowMs) return viewGrant(grant, nowMs);
+  const patch = { revokedAtMs: nowMs, ...grantIndexFields({ ...grant, revokedAtMs: nowMs }) };
   await ctx.db.patch(grant._id, patch);
   const view = viewGrant({ ...grant, ...patch }, nowMs);
   const details = { key, feature: view.feature, freeUnits: view.freeUnits, heldUnits: view.heldUnits };

@@ -1,13 +1,14 @@
 import type { EndedStatus } from "../../../lib/billing/job-status";
+import { sumUnits } from "../../../lib/gate/audit";
 import { EXPIRE_BATCH_MAX } from "../../../lib/gate/expire";
 import { viewJob } from "../../../lib/gate/job-view";
 import { decideEnd } from "../../../lib/gate/settle";
-import { slicesOf } from "../../../lib/gate/slices";
 import { UNITS_MAX } from "../../../lib/shared/units";
 import type { Doc } from "../../_generated/dataModel";
 import { findLapsedJobs } from "../../lib/lookups";
 import { queueWebhook } from "../records/webhooks/queue";
 import { openReview } from "../records/reviews";
+import { damageOf, releaseAndCharge } from "./payment";
 import type { UnitOfWork } from "./unitOfWork";
 
 /** Every job ends here, whatever its outcome. */
@@ -25,21 +26,20 @@ export async function endJob(
   reportedUnits: number,
   changes: Partial<Doc<"jobs">> = {},
 ): Promise<Doc<"jobs">> {
-  const { _id: jobId, feature, cycle, includedLimitUnits, startedAtMs: sinceMs } = job;
-  const damage = await unit.damageOf({ ...job, ...changes });
+  const { _id: jobId, feature, cycle, startedAtMs: sinceMs } = job;
+  const damage = await damageOf(unit, { ...job, ...changes });
   if (damage !== null) throw new BrokenJobError(`job ${jobId}: ${damage}`);
   const end = decideEnd({ ...job, ...changes }, status, reportedUnits, unit.nowMs);
-  const patch = { ...changes, ...end, runnerStepId: null };
+  const charge = await releaseAndCharge(unit, job, end.usedUnits);
+  const usedUnits = charge === null ? 0 : charge.budgetUnits + sumUnits(charge.grants);
+  const overCapUnits = Math.min(UNITS_MAX, end.overCapUnits + (end.usedUnits - usedUnits));
+  const patch = { ...changes, ...end, usedUnits, overCapUnits, runnerStepId: null };
   await unit.ctx.db.patch(jobId, patch);
 
-  const { usedUnits } = end;
-  const entry = { key: jobId, atMs: unit.nowMs, sinceMs, origin: { kind: "job" as const, jobId } };
-  await unit.spend(
-    { feature, cycle, usedUnits, includedLimitUnits, slices: slicesOf(job) },
-    usedUnits > 0 ? entry : null,
-  );
+  if (charge !== null && usedUnits > 0)
+    await unit.spend(charge, { key: jobId, atMs: unit.nowMs, sinceMs, origin: { kind: "job", jobId } });
   const budget = await unit.budget(feature, cycle);
-  unit.tally(budget, "overCapUnits", end.overCapUnits);
+  unit.tally(budget, "overCapUnits", overCapUnits);
   if (cycle !== unit.cycle.name) unit.tally(budget, "nextCycleUnits", usedUnits);
   return { ...job, ...patch };
 }
@@ -55,7 +55,7 @@ export async function expireNow(unit: UnitOfWork, job: Doc<"jobs">): Promise<Doc
 /** The same for callers that must go on: a damaged job opens a review instead. Returns whether the job ended. */
 export async function expireOrReport(unit: UnitOfWork, job: Doc<"jobs">): Promise<boolean> {
   const { ctx, nowMs } = unit;
-  const detail = await unit.damageOf(job);
+  const detail = await damageOf(unit, job);
   if (detail === null) await expireNow(unit, job);
   else
     await openReview(ctx, { kind: "broken_job", subject: job._id, accountId: job.accountId, detail, nowMs });

@@ -1,10 +1,11 @@
 import { hoursOf } from "../../../lib/gate/caps";
+import { grantEndMs } from "../../../lib/gate/grants";
 import { hasReached, type WebhookEvent } from "../../../lib/webhooks/events";
 import type { Doc } from "../../_generated/dataModel";
 import { endpointsOf, queueWebhook } from "../records/webhooks/queue";
 import type { RefusedRequest } from "./refusals";
-import type { BudgetRow } from "./state";
-import { capsOf, grantCountOf } from "../terms/terms";
+import { type BudgetRow, grantCountOf } from "./state";
+import { termsAt } from "../terms/terms";
 import type { UnitOfWork } from "./unitOfWork";
 
 /** The webhooks that follow from usage and refusals. Each row remembers which of its events were queued. */
@@ -27,8 +28,8 @@ export async function notifyBudget(unit: UnitOfWork, budget: BudgetRow): Promise
 
 /** Queues `grant.threshold_reached` once per grant and percentage. */
 export async function notifyGrant(unit: UnitOfWork, grant: Doc<"grants">): Promise<void> {
-  const { feature, key, units, usedUnits, expiresAtMs, endsAtMs } = grant;
-  if (usedUnits === 0 || endsAtMs <= unit.nowMs) return;
+  const { feature, key, units, usedUnits, expiresAtMs } = grant;
+  if (usedUnits === 0 || grantEndMs(grant) <= unit.nowMs) return;
   await notifyThresholds(unit, grant, "grant.threshold_reached", units, {
     feature,
     key,
@@ -64,7 +65,7 @@ export async function notifyLimitReached(
   } = refusal;
   const numbers = { usedUnits, heldUnits, limitUnits, requestedUnits, resetsAtMs };
   const data = { feature, cycle: budget.cycle, ...numbers, cap };
-  const definition = capsOf(unit.account, await unit.plan(), feature).find(({ key }) => key === cap?.key);
+  const definition = (await termsAt(unit, feature)).caps.find(({ key }) => key === cap?.key);
   if (definition === undefined) {
     const name = `limit of ${limitUnits} with ${grantCountOf(unit.account, feature)} grants`;
     return await notifyOnce(unit, budget, name, type, data, endpoints);

@@ -3,6 +3,7 @@ import { decideAdmission } from "../../../lib/gate/admit";
 import { freeUnitsOf } from "../../../lib/gate/quota";
 import type { RequestInput } from "../../../lib/gate/types";
 import { findBlock } from "../records/settings";
+import { assumeExpiries } from "./payment";
 import { completeRefusal } from "./refusals";
 import { readRequest } from "./requests";
 import type { previewReturns } from "./results";
@@ -19,7 +20,7 @@ export async function previewJob(
   const block = await findBlock(state.ctx, state.account, state.nowMs);
   if (block !== null) return { kind: "would_refuse", refusal: { ...block, feature } };
 
-  await state.assumeExpiries();
+  await assumeExpiries(state);
   const now = await state.holdStateWithoutRefresh(feature, metadata);
   const decision = decideAdmission(request, now, await state.rate());
   if (decision.kind === "refused")

@@ -1,23 +1,25 @@
-import { capIdentity, capValue } from "../../../lib/gate/caps";
+import { capValue } from "../../../lib/gate/caps";
+import { grantIndexFields } from "../../../lib/gate/grants";
 import { emptyLimitRow, grantRefresh } from "../../../lib/gate/limit-cache";
-import { capCounts, type CapWindow, type Portion } from "../../../lib/gate/quota";
+import { capCounts, type Portion } from "../../../lib/gate/quota";
 import { JOBS_PER_MINUTE_DEFAULT, type RateWindow } from "../../../lib/gate/rate";
 import { sumSlices } from "../../../lib/gate/slices";
 import type { Slice, WindowId } from "../../../lib/gate/types";
 import type { Parts } from "../../../lib/ledger/parts";
-import { must } from "../../../lib/shared/assert";
-import { addUnits, UNITS_MAX } from "../../../lib/shared/units";
+import { UNITS_MAX } from "../../../lib/shared/units";
 import type { Metadata } from "../../../lib/usage/metadata";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { freezeAnchor } from "../ledger/cycleAnchor";
-import { type EntryInput, meteredAccount, recordNewEntries } from "../ledger/ledger";
+import { type EntryInput, recordUsage, type UsageEntry } from "../ledger/ledger";
 import { scheduleSummary } from "../ledger/summaries";
 import { notifyBudget, notifyGrant, notifyLimitReached } from "./notifications";
 import { grantRefreshLease, type RefreshAnswer } from "./refreshLease";
 import { type RefusedRequest, storeRefusals } from "./refusals";
-import { type BudgetRow, type Draw, GateState, type Usage, windowName } from "./state";
-import { capsOf } from "../terms/terms";
+import { applyCharge, type Charge, type Draw } from "./payment";
+import { type BudgetRow, GateState, isGrant, type NewWindow } from "./state";
+import { cachedLimitName } from "../terms/limits";
+import { termsAt } from "../terms/terms";
 
 /** Runs `work` and then writes what it changed. Every write of the gate goes through here. */
 export async function inUnitOfWork<Result>(
@@ -37,7 +39,7 @@ export async function inUnitOfWork<Result>(
  * written once, however many calls changed it. Job rows are written directly, because their ids are needed at once.
  */
 export class UnitOfWork extends GateState<MutationCtx> {
-  private readonly entries = new Map<BudgetRow, EntryInput[]>();
+  private readonly entries = new Map<BudgetRow, UsageEntry[]>();
   private readonly refusals: RefusedRequest[] = [];
   private newRate: RateWindow | null = null;
   private freezesAnchor = false;
@@ -52,7 +54,7 @@ export class UnitOfWork extends GateState<MutationCtx> {
     this.freezesAnchor ||= freezesAnchor;
   }
 
-  /** Holds the portions in their payers and in the windows that count them. */
+  /** Reserves the portions in their rows, and in the windows that count them. */
   async hold(
     feature: string,
     cycle: string,
@@ -60,7 +62,7 @@ export class UnitOfWork extends GateState<MutationCtx> {
     metadata?: Metadata,
   ): Promise<Slice[]> {
     const budget = await this.budget(feature, cycle);
-    const caps = capsOf(this.account, await this.plan(), feature);
+    const { caps } = await termsAt(this, feature);
     const slices: Slice[] = [];
     for (const portion of portions) {
       const windowIds: WindowId[] = [];
@@ -69,19 +71,17 @@ export class UnitOfWork extends GateState<MutationCtx> {
       slices.push(windowIds.length === 0 ? portion : { ...portion, windowIds });
     }
     const totals = sumSlices(slices);
-    budget.heldUnits = addUnits(budget.heldUnits, totals.budget.heldUnits);
-    this.changedBudgets.add(budget);
+    this.addToBudget(budget, { units: 0 }, totals.budget.heldUnits);
     for (const [id, { heldUnits }] of totals.balances) await this.addToBalance(id, 0, heldUnits);
     return slices;
   }
 
-  /** Turns a hold into usage and releases the rest. `entry` is null for a job that used nothing. */
-  async spend(usage: Usage, entry: Omit<EntryInput, keyof Parts> | null): Promise<void> {
-    const { parts, draws } = await this.consume(usage);
-    if (entry === null) return;
-    const budget = await this.budget(usage.feature, usage.cycle);
+  /** Counts a charge in its payers, and queues its ledger entry. */
+  async spend(charge: Charge, entry: Omit<EntryInput, keyof Parts>): Promise<void> {
+    const { budget, terms } = charge;
+    const { parts, draws } = await applyCharge(this, charge);
     const entries = this.entries.get(budget) ?? [];
-    entries.push({ ...entry, ...parts, budgetCycle: usage.cycle });
+    entries.push({ terms, budgetCycle: budget.cycle, ...entry, ...parts });
     this.entries.set(budget, entries);
     await this.insertDraws(entry.key, draws);
   }
@@ -108,19 +108,8 @@ export class UnitOfWork extends GateState<MutationCtx> {
   async requestRefresh(feature: string): Promise<RefreshAnswer> {
     const row = (await this.limitRow(feature)) ?? emptyLimitRow(this.account.provider);
     const granted = grantRefresh(row, this.nowMs);
-    this.remember(`limit ${feature}`, granted);
+    this.remember(cachedLimitName(feature), granted);
     return await grantRefreshLease(this.ctx, this.account._id, feature, granted);
-  }
-
-  /** The row of a window, inserted if this is its first use. */
-  async openWindow({ id, cap, value, startMs, endMs }: CapWindow): Promise<Doc<"capWindows">> {
-    if (id !== null) return must(await this.balance(id), `cap window ${id} is missing`) as Doc<"capWindows">;
-    const identity = { accountId: this.account._id, feature: cap.feature, cap: capIdentity(cap), value };
-    const fields = { ...identity, startMs, endMs, usedUnits: 0, heldUnits: 0 };
-    const _id = await this.ctx.db.insert("capWindows", fields);
-    const row = await this.track({ _id, _creationTime: this.nowMs, ...fields });
-    this.remember(windowName(cap, value), row);
-    return row;
   }
 
   /** Adds a name to a row's `notified`, so that its webhook is queued once. */
@@ -136,13 +125,13 @@ export class UnitOfWork extends GateState<MutationCtx> {
     await this.flushEntries();
     for (const refused of this.refusals) await notifyLimitReached(this, refused);
     for (const row of this.changedBalances) {
-      if ("key" in row) await notifyGrant(this, row);
+      if (isGrant(row)) await notifyGrant(this, row);
       const { _id, usedUnits, heldUnits, notified } = row;
       await ctx.db.patch(_id, {
         usedUnits,
         heldUnits,
         notified,
-        ...("key" in row && { isUsedUp: usedUnits >= row.units }),
+        ...(isGrant(row) && { shortfallUnits: row.shortfallUnits, ...grantIndexFields(row) }),
       });
     }
     for (const { _id, ...fields } of this.changedBudgets) {
@@ -150,6 +139,10 @@ export class UnitOfWork extends GateState<MutationCtx> {
       else await ctx.db.replace(_id, fields);
     }
     if (this.refusals.length > 0) await storeRefusals(ctx, this.account._id, this.refusals, this.nowMs);
+  }
+
+  protected override insertWindow(fields: NewWindow): Promise<WindowId> {
+    return this.ctx.db.insert("capWindows", fields);
   }
 
   private async flushRate(): Promise<void> {
@@ -166,8 +159,7 @@ export class UnitOfWork extends GateState<MutationCtx> {
     const account = this.freezesAnchor ? await freezeAnchor(ctx, this.account, nowMs) : this.account;
     for (const [budget, entries] of this.entries) {
       const { accountId, feature, cycle, entryCount: countBefore = 0 } = budget;
-      const metered = await this.once("agreements", () => meteredAccount(ctx, account));
-      await recordNewEntries(ctx, account, metered, feature, entries, nowMs);
+      await recordUsage(this, feature, entries, account);
       budget.entryCount = countBefore + entries.length;
       if (account.source !== "lab")
         await scheduleSummary(ctx, { accountId, feature, cycle }, countBefore, budget.entryCount);

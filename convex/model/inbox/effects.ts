@@ -10,7 +10,7 @@ import { queueWebhook } from "../records/webhooks/queue";
 import { invalidateLimits } from "../terms/limits";
 import { rebookFrom } from "../ledger/agreements";
 import { insertCredit } from "../accounts/credits";
-import { markReopened } from "../ledger/ledger";
+import { markReopened } from "../ledger/meters";
 import { findAgreement } from "../ledger/meterState";
 import { openReview, wasTold } from "../records/reviews";
 import { findAccountOfUser } from "../../lib/lookups";

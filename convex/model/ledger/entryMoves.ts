@@ -1,10 +1,13 @@
 import { type EntryRow, pairsThatMove } from "../../../lib/ledger/corrections";
 import { settlesClosedMeter } from "../../../lib/ledger/late-usage";
+import { NO_LOCAL_PLAN } from "../../../lib/ledger/lines";
 import { meterFinder } from "../../../lib/ledger/meter";
 import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
-import { correctionsOf, meteredAccount, openMeter, recordInMeter } from "./ledger";
+import { correctionsOf } from "./entries";
+import { recordInMeter } from "./ledger";
+import { meteredAccount, openMeter } from "./meters";
 
 /**
  * Moves what of these entries of an account lies in another meter than it belongs to by now. What was used in an account
@@ -20,7 +23,9 @@ export async function moveFamilies(
   const meterOf = meterFinder(await meteredAccount(ctx, owner), feature);
   const meters = new Map<Id<"meters">, Doc<"meters">>();
   const rows: EntryRow[] = [];
+  const carried = new Set<string>();
   for (const first of await firstsOf(ctx, account._id, entries)) {
+    if (first.origin.kind === "carry_over") carried.add(first._id);
     const corrections = await correctionsOf(ctx, first._id);
     for (const entry of [first, ...corrections]) {
       const { meterId } = entry;
@@ -36,8 +41,14 @@ export async function moveFamilies(
       const isOwn = meter.accountId === owner._id;
       const holder = isOwn ? owner : await accountOf(ctx, meter.accountId as Id<"accounts">);
       const place = await openMeter(ctx, holder, meter);
-      const input = { ...moved, origin: { kind: "move" as const }, correctsEntryId };
-      await recordInMeter(ctx, place, input, nowMs);
+      const entry = { ...moved, origin: { kind: "move" as const }, correctsEntryId };
+      // Only a provider's agreements are discovered late, and its customers have no local plan.
+      await recordInMeter(
+        ctx,
+        place._id,
+        { entry, line: NO_LOCAL_PLAN, isCorrection: carried.has(corrected) },
+        nowMs,
+      );
     }
   }
 }

@@ -1,5 +1,4 @@
 import { type Infer, v } from "convex/values";
-
 import { FEATURE_TOKENS } from "../../../lib/billing/features";
 import { balanceIdValidator } from "../../../lib/gate/validators";
 import { makeParts, type Parts, sumParts } from "../../../lib/ledger/parts";
@@ -9,22 +8,19 @@ import type { Doc } from "../../_generated/dataModel";
 import { type ActionCtx, internalMutation, type QueryCtx } from "../../_generated/server";
 
 /**
- * Adds up the entries of a counter or a budget, or the draws of a grant or cap window, of which there may be more than one function, or one run, can read.
- *
- * Entries are never changed, and those that are a minute old are followed by none that is older. So the sum up to such
- * an entry stays right however busy counter and budget are. It is kept: the next one goes on behind it, whatever became
- * of this one, and the rest is short enough to be read together with what it is compared with.
+ * Sums the entries of a counter or budget, or the draws of a grant or cap window, when there are more than one function
+ * can read. Those rows never change, so the sum of the older ones is stored as a checkpoint. The rest is then short enough
+ * to be read in the same snapshot as the total that it is compared with.
  */
 
-/** A transaction that began before this long ago has committed or failed: no entry can appear behind a sum. */
+/** Every transaction that began this long ago has ended, so no older row can still appear. */
 export const SETTLED_AGE_MS = MINUTE_MS;
-/** Of at most 4 KB each: below the 16 MiB that a function may read, and added up well within its second. */
+/** Entries have at most 4 KB each, so this many fit a function's 16 MiB and its one second. */
 export const ENTRIES_MAX = 2_000;
-/** For a repair: below the 32,000 documents that a function may read, for new entries and for running jobs each. */
+/** For a repair. New entries and running jobs together stay below the 32,000 documents that a function can read. */
 export const TAIL_MAX = 12_000;
 
-/** Whose entries. */
-export const partValidator = v.union(
+const sumTargetValidator = v.union(
   v.object({ kind: v.literal("counter"), meterId: v.id("meters"), shard: v.number() }),
   v.object({
     kind: v.literal("budget"),
@@ -34,100 +30,109 @@ export const partValidator = v.union(
   }),
   v.object({ kind: v.literal("balance"), balanceId: balanceIdValidator }),
 );
-export type Part = Infer<typeof partValidator>;
+type SumTarget = Infer<typeof sumTargetValidator>;
 
-/** How one that adds up is held back and followed. */
-export interface Watch {
+type Reader = Pick<QueryCtx, "db">;
+
+export interface Progress {
   isTimeUp(): boolean;
-  onRows(rows: number): Promise<void>;
+  onRows?(rows: number): Promise<void>;
 }
 
-/**
- * Adds up what one function cannot read, until the rest is short or all of it is new. False when the time is up: the
- * next try goes on from here.
- */
-export async function shorten(ctx: ActionCtx, part: Part, watch: Watch): Promise<boolean> {
-  while (!watch.isTimeUp()) {
-    const added: number = await ctx.runMutation(internal.model.ledger.entrySums.addUp, { part });
-    if (added === 0) return true;
-    await watch.onRows(added);
+/** The target's total, and how many rows were read for it. Null if more than `rowsMax` follow the checkpoint. */
+export async function sumEntries(
+  ctx: Reader,
+  target: SumTarget,
+  rowsMax: number = ENTRIES_MAX,
+): Promise<(Parts & { rows: number }) | null> {
+  const checkpoint = await findCheckpoint(ctx, target);
+  const rows = await rowsAfter(ctx, target, checkpoint, rowsMax + 1);
+  return rows.length > rowsMax
+    ? null
+    : { ...sumParts([checkpoint ?? { units: 0 }, ...rows]), rows: rows.length };
+}
+
+/** Advances the checkpoint until the remaining rows are few or recent. Returns false if the time ran out first. */
+export async function catchUpSum(ctx: ActionCtx, target: SumTarget, progress: Progress): Promise<boolean> {
+  while (!progress.isTimeUp()) {
+    const rows: number = await ctx.runMutation(internal.model.ledger.entrySums.advance, { target });
+    if (rows === 0) return true;
+    await progress.onRows?.(rows);
   }
   return false;
 }
 
-/** One step of it. Returns how many rows it added to the sum. */
-export const addUp = internalMutation({
-  args: { part: partValidator },
+/** Adds one page to the checkpoint. Returns how many rows that was. */
+export const advance = internalMutation({
+  args: { target: sumTargetValidator },
   returns: v.number(),
-  handler: async (ctx, { part }) => {
-    const sum = await findSum(ctx, part);
-    const rows: Summed[] = await entriesBehind(ctx, part, sum).take(ENTRIES_MAX + 1);
-    if (rows.length <= ENTRIES_MAX) return 0;
-    // There may be more rows of the last creation time.
-    const beforeMs = Math.min(rows.at(-1)!._creationTime, Date.now() - SETTLED_AGE_MS);
+  handler: async (ctx, { target }) => {
+    const checkpoint = await findCheckpoint(ctx, target);
+    const rows = await rowsAfter(ctx, target, checkpoint, ENTRIES_MAX + 1);
+    const firstOfNextPage = rows[ENTRIES_MAX];
+    if (firstOfNextPage === undefined) return 0;
+    // Rows with the same creation time stay on one side of the checkpoint.
+    const beforeMs = Math.min(firstOfNextPage._creationTime, Date.now() - SETTLED_AGE_MS);
     const settled = rows.filter((row) => row._creationTime < beforeMs);
     const last = settled.at(-1);
     if (last === undefined) return 0;
-    const { units, includedUnits, prepaidUnits } = sumParts([sum ?? { units: 0 }, ...settled]);
-    const next = {
+    const { units, includedUnits, prepaidUnits } = sumParts([checkpoint ?? { units: 0 }, ...settled]);
+    const position = {
       accountId: last.accountId,
-      part: nameOf(part),
+      part: storedName(target),
       untilCreationTime: last._creationTime,
-      ...makeParts(units, includedUnits, prepaidUnits),
     };
-    if (sum !== null) await ctx.db.replace(sum._id, next);
-    else await ctx.db.insert("entrySums", next);
+    const next = { ...position, ...makeParts(units, includedUnits, prepaidUnits) };
+    if (checkpoint === null) await ctx.db.insert("entrySums", next);
+    else await ctx.db.replace(checkpoint._id, next);
     return settled.length;
   },
 });
 
-type Summed = Doc<"entries"> | Doc<"draws">;
-type Reader = Pick<QueryCtx, "db">;
-
-/** All units of a part, and how many rows were read for them; null when there are more than may be. */
-export async function unitsOf(
-  ctx: Reader,
-  part: Part,
-  rowsMax = ENTRIES_MAX,
-): Promise<(Parts & { rows: number }) | null> {
-  const sum = await findSum(ctx, part);
-  const rows = await entriesBehind(ctx, part, sum).take(rowsMax + 1);
-  if (rows.length > rowsMax) return null;
-  return { ...sumParts([sum ?? { units: 0 }, ...rows]), rows: rows.length };
-}
-
-function findSum(ctx: Reader, part: Part): Promise<Doc<"entrySums"> | null> {
+function findCheckpoint(ctx: Reader, target: SumTarget): Promise<Doc<"entrySums"> | null> {
   return ctx.db
     .query("entrySums")
-    .withIndex("by_part", (q) => q.eq("part", nameOf(part)))
+    .withIndex("by_part", (q) => q.eq("part", storedName(target)))
     .unique();
 }
 
-function nameOf(part: Part): string {
-  if (part.kind === "balance") return part.balanceId;
-  if (part.kind === "counter") return `${part.meterId}/${part.shard}`;
-  // Stored sums of the default feature do not name it.
-  return `${part.accountId}/${part.cycle}${part.feature === FEATURE_TOKENS ? "" : `/${part.feature}`}`;
+/** Stored names of the default feature's budgets do not include the feature. */
+function storedName(target: SumTarget): string {
+  if (target.kind === "balance") return target.balanceId;
+  if (target.kind === "counter") return `${target.meterId}/${target.shard}`;
+  return `${target.accountId}/${target.cycle}${target.feature === FEATURE_TOKENS ? "" : `/${target.feature}`}`;
 }
 
-function entriesBehind(ctx: Reader, part: Part, sum: Doc<"entrySums"> | null) {
-  const entries = ctx.db.query("entries");
-  const afterTime = sum?.untilCreationTime ?? 0;
-  if (part.kind === "balance") {
-    return ctx.db
-      .query("draws")
-      .withIndex("by_balance", (q) => q.eq("balanceId", part.balanceId).gt("_creationTime", afterTime));
+function rowsAfter(
+  { db }: Reader,
+  target: SumTarget,
+  checkpoint: Doc<"entrySums"> | null,
+  count: number,
+): Promise<(Doc<"entries"> | Doc<"draws">)[]> {
+  const afterTime = checkpoint?.untilCreationTime ?? 0;
+  switch (target.kind) {
+    case "balance":
+      return db
+        .query("draws")
+        .withIndex("by_balance", (q) => q.eq("balanceId", target.balanceId).gt("_creationTime", afterTime))
+        .take(count);
+    case "counter":
+      return db
+        .query("entries")
+        .withIndex("by_meter_shard", (q) =>
+          q.eq("meterId", target.meterId).eq("shard", target.shard).gt("_creationTime", afterTime),
+        )
+        .take(count);
+    case "budget":
+      return db
+        .query("entries")
+        .withIndex("by_account_feature_budgetCycle", (q) =>
+          q
+            .eq("accountId", target.accountId)
+            .eq("feature", target.feature)
+            .eq("budgetCycle", target.cycle)
+            .gt("_creationTime", afterTime),
+        )
+        .take(count);
   }
-  if (part.kind === "counter") {
-    return entries.withIndex("by_meter_shard", (q) =>
-      q.eq("meterId", part.meterId).eq("shard", part.shard).gt("_creationTime", afterTime),
-    );
-  }
-  return entries.withIndex("by_account_feature_budgetCycle", (q) =>
-    q
-      .eq("accountId", part.accountId)
-      .eq("feature", part.feature)
-      .eq("budgetCycle", part.cycle)
-      .gt("_creationTime", afterTime),
-  );
 }

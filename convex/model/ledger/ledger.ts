@@ -1,22 +1,26 @@
-import { cycleByName } from "../../../lib/billing/cycle";
-import { correctionKeyPrefix } from "../../../lib/ledger/corrections";
-import { type Meter, meterFinder, type MeteredAccount } from "../../../lib/ledger/meter";
+import {
+  indexOfLine,
+  type LineKey,
+  type MeterLine,
+  newLine,
+  withEntry,
+  withOpenLine,
+} from "../../../lib/ledger/lines";
+import type { Meter } from "../../../lib/ledger/meter";
 import { isEmpty, makeParts, type Parts, sumParts } from "../../../lib/ledger/parts";
+import { closesAtMs } from "../../../lib/ledger/report";
 import { addToShard, chooseShard } from "../../../lib/ledger/shard";
 import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
-import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { addToPeriods } from "./planPeriods";
-import { freezeAnchor, isAnchorOpen } from "./cycleAnchor";
-import { metersOfAccount } from "./meterState";
+import type { MutationCtx } from "../../_generated/server";
+import type { AccountReader } from "../terms/reader";
+import { type Terms, termsAt } from "../terms/terms";
+import { findEntryByKey } from "./entries";
+import { linesOf } from "./lines";
+import { meterFinderOf, openMeter } from "./meters";
+import { closingOf, ledgerPartsOf, markMeter } from "./meterState";
 
-/**
- * The one writer of the ledger. An entry, its counter and the mark that says "this meter may be behind" are written
- * in one transaction, and a key that is there already adds nothing.
- */
-
-/** Agreements of one account: a plan change makes one. */
-const AGREEMENTS_MAX = 1_000;
+/** The only writer of the ledger. Entries, their meter's counter and lines, and its mark are written in one transaction. */
 
 export interface EntryInput extends Parts {
   readonly key: string;
@@ -27,230 +31,118 @@ export interface EntryInput extends Parts {
   readonly correctsEntryId?: Id<"entries">;
 }
 
-/** What of an account decides the meter of an instant. */
-export async function meteredAccount(
-  ctx: Pick<QueryCtx, "db">,
-  account: Doc<"accounts">,
-): Promise<MeteredAccount> {
-  // What the lab does is counted and never sent, whatever agreements its account may have. And what no cycle of the
-  // provider is known for yet waits under none.
-  const isUnmetered = account.source === "lab" || isAnchorOpen(account);
-  const agreements = isUnmetered ? [] : await agreementsOf(ctx, account._id);
-  return { accountId: account._id, anchorMs: account.cycleAnchorMs, agreements };
-}
+/** Without `terms`, the terms of its `atMs` apply. */
+export type UsageEntry = EntryInput & { readonly terms?: Terms };
 
-export async function agreementsOf(
-  ctx: Pick<QueryCtx, "db">,
-  accountId: Id<"accounts">,
-): Promise<Doc<"agreements">[]> {
-  return await ctx.db
-    .query("agreements")
-    .withIndex("by_account", (q) => q.eq("accountId", accountId))
-    .order("desc")
-    .take(AGREEMENTS_MAX);
+/** An entry and its line. The line of today's terms becomes the meter's open line. */
+interface Posting {
+  readonly entry: EntryInput;
+  readonly line: LineKey & { readonly isCurrent?: boolean };
+  /** The entry writes usage off, carries it between cycles, or reverses either. */
+  readonly isCorrection?: boolean;
 }
 
 /**
- * Books entries that belong to the meters of their instants. Returns the entries that were new, in order. Entries of
- * one call that fall into one meter share a shard, so a batch of one meter touches one counter.
+ * Records usage in the meters and lines of its terms. The caller has checked in this transaction that the keys are new.
+ * `account` is the reader's account, with its cycle anchor as it is now.
  */
-export async function recordEntries(
-  ctx: MutationCtx,
-  account: Doc<"accounts">,
+export async function recordUsage(
+  reader: AccountReader<MutationCtx>,
   feature: string,
-  inputs: readonly EntryInput[],
-  nowMs: number,
-): Promise<EntryInput[]> {
-  const added = await unbooked(ctx, inputs);
-  await recordNewEntries(ctx, account, await meteredAccount(ctx, account), feature, added, nowMs);
-  return added;
-}
-
-/** Those whose key is not there yet, of several with one key the first. */
-export async function unbooked<T extends { readonly key: string }>(
-  ctx: Pick<QueryCtx, "db">,
-  inputs: readonly T[],
-): Promise<T[]> {
-  const found = new Map<string, T>();
-  for (const input of inputs) {
-    if (!found.has(input.key) && !(await isBooked(ctx, input.key))) found.set(input.key, input);
-  }
-  return [...found.values()];
-}
-
-/** `recordEntries` for whoever has asked `unbooked` in this very transaction. */
-export async function recordNewEntries(
-  ctx: MutationCtx,
-  account: Doc<"accounts">,
-  metered: MeteredAccount,
-  feature: string,
-  inputs: readonly EntryInput[],
-  nowMs: number,
+  entries: readonly UsageEntry[],
+  account: Doc<"accounts"> = reader.account,
 ): Promise<void> {
-  const meters = new Map<string, { meter: Doc<"meters">; added: EntryInput[]; shard: number }>();
-  const meterOf = meterFinder(metered, feature);
-  for (const input of inputs) {
-    const wanted = meterOf(input.atMs, input.sinceMs);
-    const name = `${wanted.agreementId} ${wanted.cycle}`;
-    let place = meters.get(name);
-    if (place === undefined) {
-      const meter = await openMeter(ctx, account, wanted);
-      place = { meter, added: [], shard: chooseShard(Math.random()) };
-      meters.set(name, place);
-    }
-    await insertEntry(ctx, place.meter, place.shard, input);
-    place.added.push(input);
+  const { ctx, nowMs } = reader;
+  const finderFor = await meterFinderOf(reader, account, feature);
+  const batches = new Map<string, { meter: Meter; postings: Posting[] }>();
+  for (const entry of entries) {
+    const terms = entry.terms ?? (await termsAt(reader, feature, entry.atMs));
+    const meter = finderFor(terms)(entry.terms?.atMs ?? entry.atMs, entry.sinceMs);
+    const name = `${meter.agreementId} ${meter.cycle}`;
+    const batch = batches.get(name) ?? { meter, postings: [] };
+    batch.postings.push({ entry, line: terms });
+    batches.set(name, batch);
   }
-  for (const { meter, added, shard } of meters.values()) {
-    await addToMeter(ctx, meter, shard, sumParts(added), nowMs);
-    await addToPeriods(ctx, account, meter, added, nowMs);
+  for (const { meter, postings } of batches.values()) {
+    const row = await openMeter(ctx, account, meter);
+    const agreements = row.agreementId === null ? [] : await reader.agreements();
+    const untilMs = agreements.find(({ agreementId }) => agreementId === row.agreementId)?.untilMs ?? null;
+    const isLate = nowMs >= closesAtMs(row.cycleEndMs, untilMs);
+    await post(ctx, row, postings, { isLate, sinceMs: account.planChangedAtMs ?? 0, nowMs });
   }
 }
 
-/** Books one entry into a meter that is given, as corrections and decided reviews do. False when its key is there. */
+/** Records a refund, move or review decision in a given meter. Returns false if its key is already in the ledger. */
 export async function recordInMeter(
   ctx: MutationCtx,
-  meter: Doc<"meters">,
-  input: EntryInput,
+  meterId: Id<"meters">,
+  posting: Posting,
   nowMs: number,
 ): Promise<boolean> {
-  if (await isBooked(ctx, input.key)) return false;
-  const shard = chooseShard(Math.random());
-  await insertEntry(ctx, meter, shard, input);
-  await addToMeter(ctx, meter, shard, input, nowMs);
+  if ((await findEntryByKey(ctx, posting.entry.key)) !== null) return false;
+  const meter = must(await ctx.db.get(meterId), `meter ${meterId} is missing`);
+  await post(ctx, meter, [posting], { isLate: nowMs >= (await closingOf(ctx, meter)), sinceMs: 0, nowMs });
   return true;
 }
 
-/** Counts new entries, and flags the meter for the reporter and, after its cycle, for a corrected statement. */
-async function addToMeter(
+/** The postings share one counter, so a batch conflicts with as few others as possible. */
+async function post(
   ctx: MutationCtx,
   meter: Doc<"meters">,
-  shard: number,
-  parts: Parts,
-  nowMs: number,
+  postings: readonly Posting[],
+  { isLate, sinceMs, nowMs }: { isLate: boolean; sinceMs: number; nowMs: number },
 ): Promise<void> {
-  await addUnits(ctx, meter._id, shard, parts);
-  await markMeter(ctx, meter._id, nowMs);
-  if (meter.isAnnounced) await ctx.db.patch(meter._id, { isAnnounced: undefined });
-}
-
-/** The row of a meter, made when it is the first time that something is booked in it. */
-export async function openMeter(
-  ctx: MutationCtx,
-  account: Doc<"accounts">,
-  { agreementId, feature, cycle }: Meter,
-): Promise<Doc<"meters">> {
-  const found = await ctx.db
-    .query("meters")
-    .withIndex("by_account_feature_cycle", (q) =>
-      q.eq("accountId", account._id).eq("feature", feature).eq("cycle", cycle).eq("agreementId", agreementId),
-    )
-    .unique();
-  if (found !== null) return found;
-  const span = must(cycleByName(account.cycleAnchorMs, cycle), `${cycle} is not a cycle of ${account._id}`);
-  const { startMs: cycleStartMs, endMs: cycleEndMs } = span;
-  const fields = { accountId: account._id, agreementId, feature, cycle, cycleStartMs, cycleEndMs };
-  const meterId = await ctx.db.insert("meters", fields);
-  // What is sent goes by the anchor that its meter was made with. What no agreement has is sent nowhere, and is moved once
-  // one is learnt, by the anchor that is known then.
-  if (agreementId !== null) await freezeAnchor(ctx, account, Date.now());
-  return (await ctx.db.get(meterId))!;
-}
-
-/** Says that a meter may be behind. One mark is enough; an earlier due time wins. */
-export async function markMeter(ctx: MutationCtx, meterId: Id<"meters">, dueAtMs: number): Promise<void> {
-  const mark = await ctx.db
-    .query("marks")
-    .withIndex("by_meter", (q) => q.eq("meterId", meterId))
-    .unique();
-  if (mark === null) await ctx.db.insert("marks", { meterId, dueAtMs });
-  else if (dueAtMs < mark.dueAtMs) await ctx.db.patch(mark._id, { dueAtMs });
-}
-
-/** An agreement that goes on after its end opens its meters again, which may be behind since. */
-export async function markReopened(
-  ctx: MutationCtx,
-  { accountId, agreementId, untilMs: endedMs }: Doc<"agreements">,
-  untilMs: number | null,
-  nowMs: number,
-): Promise<void> {
-  if (endedMs === null || (untilMs !== null && untilMs <= endedMs)) return;
-  const meters = await metersOfAccount(ctx, accountId);
-  for (const meter of meters) {
-    const isOfIt = meter.agreementId === agreementId && meter.cycleEndMs > endedMs;
-    if (isOfIt) await markMeter(ctx, meter._id, nowMs);
+  const shard = chooseShard(Math.random());
+  let lines: readonly MeterLine[] = await linesOf(ctx, meter, nowMs);
+  for (const { line } of postings) {
+    if (indexOfLine(lines, line) < 0) lines = [...lines, newLine(line, sinceMs, lines.length === 0)];
+    const index = indexOfLine(lines, line);
+    if (line.isCurrent && lines[index]?.parts !== null)
+      lines = withOpenLine(lines, await ledgerPartsOf(ctx, meter._id), index);
   }
-}
-
-async function isBooked(ctx: Pick<QueryCtx, "db">, key: string): Promise<boolean> {
-  return (await findEntryByKey(ctx, key)) !== null;
-}
-
-export function findEntryByKey(ctx: Pick<QueryCtx, "db">, key: string): Promise<Doc<"entries"> | null> {
-  return ctx.db
-    .query("entries")
-    .withIndex("by_key", (q) => q.eq("key", key))
-    .first();
-}
-
-/**
- * The corrections of an entry, oldest first: two for each time it was moved. They are found by key, because an index on
- * `correctsEntryId` would add a row for every click.
- */
-export async function correctionsOf(
-  ctx: Pick<QueryCtx, "db">,
-  entryId: Id<"entries">,
-): Promise<Doc<"entries">[]> {
-  const prefix = correctionKeyPrefix(entryId);
-  const rows = await ctx.db
-    .query("entries")
-    .withIndex("by_key", (q) => q.gt("key", prefix).lt("key", `${prefix}~`))
-    .collect();
-  return rows.toSorted((a, b) => a._creationTime - b._creationTime);
-}
-
-/** The row that last moved an entry into another meter. Null if it is still where it was recorded. */
-export async function findLastMove(
-  ctx: Pick<QueryCtx, "db">,
-  entryId: Id<"entries">,
-): Promise<Doc<"entries"> | null> {
-  return (await correctionsOf(ctx, entryId)).findLast(({ key }) => key.endsWith(":in")) ?? null;
+  for (const { entry, line, isCorrection = false } of postings) {
+    const index = indexOfLine(lines, line);
+    lines = withEntry(lines, index, entry, { isLate, isCorrection });
+    await insertEntry(ctx, meter, shard, index, entry);
+  }
+  await addToCounter(ctx, meter._id, shard, sumParts(postings.map(({ entry }) => entry)));
+  await markMeter(ctx, meter._id, nowMs);
+  // A change after the cycle's statement was announced needs a corrected one.
+  if (lines !== meter.lines || meter.isAnnounced)
+    await ctx.db.patch(meter._id, { lines: [...lines], isAnnounced: undefined });
 }
 
 async function insertEntry(
   ctx: MutationCtx,
-  meter: Doc<"meters">,
+  { _id: meterId, accountId, feature, cycle }: Doc<"meters">,
   shard: number,
-  {
-    key,
-    units,
-    includedUnits,
-    prepaidUnits,
-    atMs,
-    sinceMs,
-    origin,
-    budgetCycle,
-    correctsEntryId,
-  }: EntryInput,
+  line: number,
+  entry: EntryInput,
 ): Promise<void> {
-  const { accountId, feature, cycle } = meter;
+  const { key, atMs, sinceMs, origin } = entry;
   await ctx.db.insert("entries", {
     accountId,
-    meterId: meter._id,
+    meterId,
     shard,
+    line,
     feature,
     cycle,
     key,
-    ...makeParts(units, includedUnits, prepaidUnits),
+    ...makeParts(entry.units, entry.includedUnits, entry.prepaidUnits),
     atMs,
     ...(sinceMs === undefined ? {} : { sinceMs }),
     origin,
-    budgetCycle: budgetCycle ?? null,
-    correctsEntryId: correctsEntryId ?? null,
+    budgetCycle: entry.budgetCycle ?? null,
+    correctsEntryId: entry.correctsEntryId ?? null,
   });
 }
 
-async function addUnits(ctx: MutationCtx, meterId: Id<"meters">, shard: number, added: Parts): Promise<void> {
+async function addToCounter(
+  ctx: MutationCtx,
+  meterId: Id<"meters">,
+  shard: number,
+  added: Parts,
+): Promise<void> {
   if (isEmpty(added)) return;
   const counter = await ctx.db
     .query("shards")

@@ -1,106 +1,95 @@
 import type { LateUsage } from "../../../lib/ledger/report";
-import { MINUTE_MS } from "../../../lib/shared/durations";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { recordAct } from "../records/auditLog";
-import { findAgreement } from "./meterState";
 import { openReview } from "../records/reviews";
+import { findAgreement } from "./meterState";
 
-/** What a person is asked about a meter that has closed, and when there is nothing to ask any more. */
+/** Opens reviews about a meter, and withdraws them when their cause is gone. */
 
-/** Why nobody has to decide any more. */
-export const WITHDRAWN = {
-  matches: "the ledger now matches the reported total",
-  reopened: "the meter has reopened, and its total will be reported normally",
-  accepted: "the ledger is back at the previously accepted total",
-  agrees: "a new reading of the closed meter matches the ledger",
-  sent: "the meter's total has since been reported",
-  over: "the meter has no usage left to report",
-  replaced: "another review of this meter replaces it",
-  delivered: "Stripe's summary includes the unconfirmed usage",
-  summary: "Stripe's summary no longer shows this difference",
-} as const;
+export interface Withdrawal {
+  readonly actor: "reporter" | "reconciler";
+  readonly note: string;
+}
 
-export async function reviewLate(
+export const WITHDRAWALS = {
+  totalsMatch: { actor: "reporter", note: "the ledger now matches the reported total" },
+  reopened: { actor: "reporter", note: "the meter has reopened, and its total will be reported normally" },
+  alreadyAccepted: { actor: "reporter", note: "the ledger is back at the previously accepted total" },
+  reported: { actor: "reporter", note: "the meter's total has since been reported" },
+  nothingToReport: { actor: "reporter", note: "the meter has no usage left to report" },
+  replaced: { actor: "reporter", note: "another review of this meter replaces it" },
+  readingMatches: { actor: "reconciler", note: "a new reading of the closed meter matches the ledger" },
+} as const satisfies Record<string, Withdrawal>;
+
+/** Opens or updates the review of a difference between the ledger and the reported total. */
+export async function reviewLateUsage(
   ctx: MutationCtx,
   meter: Doc<"meters">,
   late: LateUsage,
   nowMs: number,
 ): Promise<void> {
   const decided = await newestReview(ctx, meter, "late_usage", "decided");
-  // Accepted with this very total: it stays different, which somebody has signed.
-  if (decided?.decision === "accept" && decided.late?.ledgerUnits === late.ledgerUnits) {
-    await withdraw(ctx, meter, "late_usage", "accepted", nowMs);
-    return;
-  }
-  const maybe =
-    late.maybeSentUnits === null ? "" : ` (or ${late.maybeSentUnits}, which was sent but not confirmed)`;
-  const owed = late.ledgerUnits < 0 ? ": previously settled usage now belongs to another meter" : "";
+  if (decided?.decision === "accept" && decided.late?.ledgerUnits === late.ledgerUnits)
+    return await withdrawReview(ctx, meter, "late_usage", WITHDRAWALS.alreadyAccepted, nowMs);
+  const { ledgerUnits, sentUnits, maybeSentUnits } = late;
+  const unconfirmed =
+    maybeSentUnits === null ? "" : ` (or ${maybeSentUnits}, which was sent but not confirmed)`;
+  const totals =
+    meter.agreementId === null
+      ? `${meter.feature} ${meter.cycle} has ${ledgerUnits} unbilled units under no known agreement`
+      : `${await describeMeter(ctx, meter)} closed with ${sentUnits} sent${unconfirmed}; the ledger has ${ledgerUnits}`;
+  const detail =
+    ledgerUnits < 0 ? `${totals}: previously settled usage now belongs to another meter` : totals;
   await openReview(ctx, {
     kind: "late_usage",
     subject: meter._id,
     accountId: meter.accountId,
-    detail:
-      meter.agreementId === null
-        ? `${meter.feature} ${meter.cycle} has ${late.ledgerUnits} unbilled units under no known agreement${owed}`
-        : `${await nameOf(ctx, meter)} closed with ${late.sentUnits} sent${maybe}; ` +
-          `the ledger has ${late.ledgerUnits}${owed}`,
+    detail,
     late,
     nowMs,
   });
 }
 
-/** A decision on numbers that are gone would book what nobody owes. The review stays, with the reason. */
-export async function withdraw(
+/**
+ * Opens a review of a closed meter whose total at the provider differs from the ledger. There is none if a late-usage
+ * review covers that total. A resolved one is opened again only for a new finding.
+ */
+export async function reviewClosedDrift(
+  ctx: MutationCtx,
+  meter: Doc<"meters">,
+  {
+    ledgerUnits,
+    sentUnits,
+    providerUnits,
+  }: Pick<Doc<"evidence">, "ledgerUnits" | "sentUnits" | "providerUnits">,
+  isNewFinding: boolean,
+  nowMs: number,
+): Promise<void> {
+  const open = (await newestReview(ctx, meter, "late_usage", "open"))?.late;
+  if (open && [open.sentUnits, open.maybeSentUnits].includes(providerUnits)) return;
+  const decided = (await newestReview(ctx, meter, "late_usage", "decided"))?.late;
+  if (decided?.ledgerUnits === ledgerUnits && providerUnits === (sentUnits ?? 0)) return;
+  const kind = "closed_cycle_drift";
+  const detail = `${await describeMeter(ctx, meter)} has closed: the meter shows ${providerUnits}, the ledger ${ledgerUnits}`;
+  // Compared with stored text: rewording the detail would reopen resolved reviews.
+  if (!isNewFinding && (await newestReview(ctx, meter, kind, "decided"))?.detail === detail) return;
+  await openReview(ctx, { kind, subject: meter._id, accountId: meter.accountId, detail, nowMs });
+}
+
+/** A decision on outdated totals would record usage that nobody owes. The review is kept, with the reason. */
+export async function withdrawReview(
   ctx: MutationCtx,
   meter: Doc<"meters">,
   kind: Doc<"reviews">["kind"],
-  why: keyof typeof WITHDRAWN,
+  { actor, note }: Withdrawal,
   nowMs: number,
 ): Promise<void> {
   const open = await newestReview(ctx, meter, kind, "open");
   if (open === null) return;
-  const isReconciled = kind === "closed_cycle_drift" || ["agrees", "delivered", "summary"].includes(why);
-  const actor = isReconciled ? "reconciler" : "reporter";
-  const note = WITHDRAWN[why];
   await ctx.db.patch(open._id, { status: "withdrawn", decidedBy: actor, decidedAtMs: nowMs, note });
   const details = { reviewId: open._id, kind, note };
   await recordAct(ctx, { actor, action: "review_withdrawn", accountId: meter.accountId, details, nowMs });
-}
-
-/**
- * A closed meter is never written, so a person is told what it shows, unless late usage has told that number or somebody
- * has signed it. What was decided is asked again only when it is news.
- */
-export async function reviewDrift(
-  ctx: MutationCtx,
-  meter: Doc<"meters">,
-  found: Pick<Doc<"evidence">, "ledgerUnits" | "sentUnits" | "providerUnits">,
-  isNews: boolean,
-  nowMs: number,
-): Promise<void> {
-  const { ledgerUnits, sentUnits, providerUnits } = found;
-  const late = (await newestReview(ctx, meter, "late_usage", "open"))?.late ?? null;
-  if (late !== null && [late.sentUnits, late.maybeSentUnits].includes(providerUnits)) return;
-  // With the signature the closed meter counts as sent what the person said that it was billed as.
-  const signed = (await newestReview(ctx, meter, "late_usage", "decided"))?.late ?? null;
-  if (signed?.ledgerUnits === ledgerUnits && providerUnits === (sentUnits ?? 0)) return;
-  const kind = "closed_cycle_drift";
-  const detail = `${await nameOf(ctx, meter)} has closed: the meter shows ${providerUnits}, the ledger ${ledgerUnits}`;
-  // Compared with stored text: rewording the detail would reopen resolved reviews.
-  if (!isNews && (await newestReview(ctx, meter, kind, "decided"))?.detail === detail) return;
-  await openReview(ctx, { kind, subject: meter._id, accountId: meter.accountId, detail, nowMs });
-}
-
-/** Of several meters of one cycle, as a change of the plan makes them, the one that is meant. */
-async function nameOf(ctx: MutationCtx, meter: Doc<"meters">): Promise<string> {
-  const { feature, cycle, cycleEndMs, agreementId } = meter;
-  const agreement = agreementId === null ? null : await findAgreement(ctx, agreementId);
-  const untilMs = agreement?.untilMs ?? null;
-  if (agreement === null || untilMs === null || untilMs >= cycleEndMs) return `${feature} ${cycle}`;
-  const until = new Date(Math.floor(untilMs / MINUTE_MS) * MINUTE_MS).toISOString().slice(0, 16);
-  const plan = agreement.planKey ?? agreement.agreementId;
-  return `${feature} ${cycle}, of ${plan} until ${until.replace("T", " ")} UTC,`;
 }
 
 export function newestReview(
@@ -116,4 +105,16 @@ export function newestReview(
     )
     .order("desc")
     .first();
+}
+
+/** A cycle has several meters if an agreement ended within it. Those are told apart by plan and end. */
+async function describeMeter(
+  ctx: MutationCtx,
+  { feature, cycle, cycleEndMs, agreementId }: Doc<"meters">,
+): Promise<string> {
+  const agreement = agreementId === null ? null : await findAgreement(ctx, agreementId);
+  const untilMs = agreement?.untilMs ?? cycleEndMs;
+  if (untilMs >= cycleEndMs) return `${feature} ${cycle}`;
+  const until = new Date(untilMs).toISOString().slice(0, 16).replace("T", " ");
+  return `${feature} ${cycle}, of ${agreement?.planKey ?? agreementId} until ${until} UTC,`;
 }

@@ -2,6 +2,7 @@ import { type Parts, sumParts } from "../../../lib/ledger/parts";
 import { closesAtMs } from "../../../lib/ledger/report";
 import { NEVER_REPORTED, type ReportState } from "../../../lib/ledger/report-state";
 import { SHARDS, sumOfShards, totalOfShards } from "../../../lib/ledger/shard";
+import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 
@@ -119,4 +120,20 @@ function findReport(ctx: Reader, meterId: Id<"meters">): Promise<Doc<"reports"> 
     .query("reports")
     .withIndex("by_meter", (q) => q.eq("meterId", meterId))
     .unique();
+}
+
+/** Flags a meter for the reporter. A meter has one mark, and the earlier due time wins. */
+export async function markMeter(ctx: MutationCtx, meterId: Id<"meters">, dueAtMs: number): Promise<void> {
+  const mark = await findMark(ctx, meterId);
+  if (mark === null) await ctx.db.insert("marks", { meterId, dueAtMs });
+  else if (dueAtMs < mark.dueAtMs) await ctx.db.patch(mark._id, { dueAtMs });
+}
+
+export async function meterAndAccount(
+  ctx: Reader,
+  meterId: Id<"meters">,
+): Promise<{ meter: Doc<"meters">; account: Doc<"accounts"> }> {
+  const meter = must(await ctx.db.get(meterId), `meter ${meterId} is missing`);
+  const account = must(await ctx.db.get(meter.accountId), `account ${meter.accountId} is missing`);
+  return { meter, account };
 }

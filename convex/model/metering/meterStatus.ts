@@ -2,15 +2,16 @@ import { type Infer, v } from "convex/values";
 
 import { lastSent } from "../../../lib/ledger/report-state";
 import { type LastReading, STANDINGS, standingOf } from "../../../lib/ledger/standing";
-import { DAY_MS } from "../../../lib/shared/durations";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { meteredFeatures } from "../catalog/features";
 import { findAgreement, ledgerUnitsOf, reportStateOf } from "../ledger/meterState";
 import { evidenceStatusValidator, verdictValidator } from "../../tables/validators";
-import { isAtProvider } from "../../../lib/billing/provider";
-import { lastPlanOf, priceOf } from "../terms/prices";
-import { providerOfMeter } from "../providers/stripe/destination";
+import { pricedLinesOf } from "../ledger/lines";
+import { lastEvidence } from "./evidence";
+import { RECONCILED_FOR_MS } from "./reconcileScope";
+import { AccountReader } from "../terms/reader";
+import { isMeterAtProvider, PROVIDER_REVIEW_KINDS } from "../providers/meters";
 
 /** A meter with its three numbers and what can be said of it now (lib/ledger/standing.ts), for operators. */
 
@@ -18,8 +19,6 @@ type Reader = Pick<QueryCtx, "db">;
 
 /** Newest first, of each feature: the cycle under way, those that may still be late, and plan changes between. */
 const METERS_OF_FEATURE_MAX = 6;
-/** As long as the reconciler looks at a meter that has closed. */
-const CLOSED_SPAN_MS = 62 * DAY_MS;
 
 /** The total that was sent last (lib/ledger/report-state.ts), and when the provider confirmed it, if it did. */
 export const lastSentValidator = v.union(
@@ -82,7 +81,7 @@ export async function proofOf(
   ledgerUnits: number,
 ): Promise<Infer<typeof meterProofValidator>> {
   const account = await ctx.db.get(meter.accountId);
-  const isThere = account !== null && isAtProvider(await providerOfMeter(ctx, meter, account));
+  const isThere = account !== null && (await isMeterAtProvider(ctx, meter, account));
   const place = { isAtProvider: isThere };
   const { standing, found, reading } = await stand(ctx, meter, isThere, ledgerUnits);
   // A copy of ours is no reading of the provider.
@@ -105,14 +104,16 @@ export async function metersOf(
       .withIndex("by_account_feature_cycle", (q) => q.eq("accountId", accountId).eq("feature", feature))
       .order("desc")
       .take(METERS_OF_FEATURE_MAX);
-    meters.push(...rows.filter(({ cycleEndMs }) => cycleEndMs > nowMs - CLOSED_SPAN_MS));
+    meters.push(...rows.filter(({ cycleEndMs }) => cycleEndMs > nowMs - RECONCILED_FOR_MS));
   }
   const newestFirst = meters.toSorted((a, b) => b.cycleEndMs - a.cycleEndMs);
-  return await Promise.all(newestFirst.map((meter) => view(ctx, meter, account)));
+  const reader = new AccountReader(ctx, account, nowMs);
+  return await Promise.all(newestFirst.map((meter) => view(reader, meter)));
 }
 
-async function view(ctx: Reader, meter: Doc<"meters">, account: Doc<"accounts">): Promise<MeterStanding> {
-  const isThere = isAtProvider(await providerOfMeter(ctx, meter, account));
+async function view(reader: AccountReader, meter: Doc<"meters">): Promise<MeterStanding> {
+  const { ctx, account } = reader;
+  const isThere = await isMeterAtProvider(ctx, meter, account);
   const { _id: id, feature, cycle, cycleEndMs, agreementId } = meter;
   const ledgerUnits = await ledgerUnitsOf(ctx, id);
   const { standing, found, reading, sent, sendError } = await stand(ctx, meter, isThere, ledgerUnits);
@@ -120,13 +121,7 @@ async function view(ctx: Reader, meter: Doc<"meters">, account: Doc<"accounts">)
   const agreement = agreementId === null ? null : await findAgreement(ctx, agreementId);
   const planKey = agreement?.planKey ?? null;
   const identity = { id, feature, cycle, cycleEndMs, agreementId, planKey, isAtProvider: isThere };
-  const { price } = await priceOf(
-    ctx,
-    account,
-    agreement,
-    meter,
-    await lastPlanOf(ctx, account, agreement, meter),
-  );
+  const price = (await pricedLinesOf(reader, meter)).at(-1)?.price ?? null;
   return { ...identity, price, ledgerUnits, sent, sendError, reading: shown, standing };
 }
 
@@ -140,11 +135,7 @@ async function stand(
   const report = await reportStateOf(ctx, meterId);
   const { confirmed, error, lastOutcome } = report;
   const sendError = lastOutcome === "failed" || lastOutcome === "unknown" ? (error ?? "no response") : null;
-  const found = await ctx.db
-    .query("evidence")
-    .withIndex("by_meter", (q) => q.eq("meterId", meterId))
-    .order("desc")
-    .first();
+  const found = await lastEvidence(ctx, meterId);
   const reading = found === null ? null : readingOf(found);
   const standing = standingOf({
     isMetered: agreementId !== null,
@@ -173,7 +164,7 @@ function shownReading({ verdict, error }: Doc<"evidence">, reading: LastReading)
 /** Whether a person has decided on what differs, and nothing new has been put before one. */
 async function isDecided(ctx: Reader, subject: string): Promise<boolean> {
   let isSigned = false;
-  for (const kind of ["late_usage", "closed_cycle_drift", "stripe_paused", "stripe_mismatch"] as const) {
+  for (const kind of ["late_usage", "closed_cycle_drift", ...PROVIDER_REVIEW_KINDS] as const) {
     const open = await ctx.db
       .query("reviews")
       .withIndex("by_kind_subject_status", (q) =>

@@ -6,9 +6,10 @@ import type { Id } from "../../_generated/dataModel";
 import type { ActionCtx } from "../../_generated/server";
 import type { Run } from "../../lib/accountRunner";
 import { evidenceStatusValidator, verdictValidator } from "../../tables/validators";
-import { lookAtTotal, readTotal } from "../providers/providers";
+import { readTotal } from "../providers/providers";
 import type { MeterTarget } from "../providers/meterTarget";
-import type { Judged, Result } from "./reconcile";
+import type { Result } from "./evidence";
+import type { Compared } from "./reconcile";
 import { attemptWrite } from "./reportRun";
 
 /** A meter with a report in flight is polled at this interval until the report's lease would have expired. */
@@ -48,9 +49,9 @@ export async function reconcileMeter(
   health: ProviderHealth,
 ): Promise<void> {
   const { ctx } = run;
-  const { look, judge } = internal.model.metering.reconcile;
+  const { inspect, compare } = internal.model.metering.reconcile;
   for (let waitedMs = 0; waitedMs < SEND_LEASE_MS; waitedMs += POLL_MS) {
-    const snapshot = await ctx.runQuery(look, { nowMs: Date.now(), meterId });
+    const snapshot = await ctx.runQuery(inspect, { nowMs: Date.now(), meterId });
     const { target, version, isClosed } = snapshot;
     if (target.agreementId === null) {
       await ctx.runMutation(internal.model.metering.unbilledUsage.review, { meterId });
@@ -62,21 +63,22 @@ export async function reconcileMeter(
       return run.count("match");
     }
     if (!snapshot.isBusy) {
-      const { reading, fault } = await lookAtTotal(ctx, target, isClosed);
-      const judged: Judged = await ctx.runMutation(judge, {
+      const { reading, fault } = await readTotal(ctx, target, isClosed);
+      const compared: Compared = await ctx.runMutation(compare, {
         meterId,
         version,
         wasClosed: isClosed,
         rebuiltUnits,
         reading,
       });
-      if (judged.kind !== "moved") {
+      if (compared.kind !== "changed") {
         // A retry cannot help with a deleted customer or a closed meter without a total, so these do not fail the run.
-        const isFinal = fault === null || fault === "untold" || (fault === "refused" && snapshot.isGone);
+        const isFinal =
+          fault === null || fault === "no_total" || (fault === "rejected" && snapshot.isCustomerDeleted);
         if (!isFinal) run.count("unread");
-        if (fault === "no_answer") health.unanswered += 1;
+        if (fault === "no_response") health.unanswered += 1;
         else if (isAtProvider(target)) health.answered += 1;
-        const result = judged.kind === "judged" ? judged.result : await repair(ctx, target, judged);
+        const result = compared.kind === "recorded" ? compared.result : await repair(ctx, target, compared);
         return record(run, target, snapshot.accountName, result);
       }
     }
@@ -89,13 +91,13 @@ export async function reconcileMeter(
 async function repair(
   ctx: ActionCtx,
   target: MeterTarget,
-  { facts, totalUnits, version, startBeforeMs }: Extract<Judged, { kind: "repair" }>,
+  { comparison, totalUnits, version, startBeforeMs }: Extract<Compared, { kind: "repair" }>,
 ): Promise<Result> {
   const { outcome } = await attemptWrite(ctx, target, totalUnits, startBeforeMs);
   const mayBeApplied = outcome.kind === "confirmed" || outcome.kind === "unknown";
   const readSentAtMs = Date.now();
-  const reading = mayBeApplied ? await readTotal(ctx, target, false) : null;
-  const args = { meterId: target.meterId, version, totalUnits, facts, outcome, readSentAtMs, reading };
+  const reading = mayBeApplied ? (await readTotal(ctx, target, false)).reading : null;
+  const args = { meterId: target.meterId, version, totalUnits, comparison, outcome, readSentAtMs, reading };
   return await ctx.runMutation(internal.model.metering.reconcile.settleRepair, args);
 }
 

@@ -11,7 +11,7 @@ import {
   type ProviderHealth,
   reconcileMeter,
 } from "./reconcileMeter";
-import { checkShards, FIRST_SHARD, shardsPlaceValidator } from "./shardCheck";
+import { checkShards, FIRST_SHARD, shardCursorValidator } from "./shardCheck";
 
 /** The run stops after this many unanswered reads, because the remaining meters would each wait for a timeout. */
 const UNANSWERED_MAX = 10;
@@ -27,7 +27,7 @@ export type Reconciled = Infer<typeof reconciledValidator>;
 const pendingValidator = v.object({
   accountId: v.id("accounts"),
   /** The meter and shard to resume at, or null for the first. */
-  at: v.union(v.object({ meterId: v.id("meters"), shards: shardsPlaceValidator }), v.null()),
+  at: v.union(v.object({ meterId: v.id("meters"), shards: shardCursorValidator }), v.null()),
 });
 type PendingAccount = Infer<typeof pendingValidator>;
 
@@ -94,7 +94,7 @@ async function scan(run: Run<MeterResult>, checkpoint: Checkpoint): Promise<Scan
       const start = { left: checkpoint.left, cursor: checkpoint.cursor, counts: { ...counts } };
       let { left: accounts, cursor } = start;
       if (accounts.length === 0) {
-        const page = await ctx.runQuery(internal.model.metering.reconcile.listAccounts, { cursor });
+        const page = await ctx.runQuery(internal.model.metering.reconcileScope.listAccounts, { cursor });
         accounts = page.accountIds.map((accountId) => ({ accountId, at: null }));
         cursor = page.cursor;
       }
@@ -127,7 +127,7 @@ async function reconcileAccount(
   showProgress: () => Promise<void>,
 ): Promise<PendingAccount | null> {
   const { ctx, isTimeUp } = run;
-  const { listMeters, noteBroken } = internal.model.metering.reconcile;
+  const { listMeters } = internal.model.metering.reconcileScope;
   const onRows = (rows: number): Promise<void> => {
     run.count("rows", rows);
     return showProgress();
@@ -137,7 +137,7 @@ async function reconcileAccount(
   for (const meterId of meterIds.slice(first)) {
     try {
       const from = at?.meterId === meterId ? at.shards : FIRST_SHARD;
-      const { rebuilt, place: shards } = await checkShards(ctx, meterId, from, { isTimeUp, onRows });
+      const { rebuilt, cursor: shards } = await checkShards(ctx, meterId, from, { isTimeUp, onRows });
       run.count("rebuilt", rebuilt);
       if (shards.shard !== null) return { accountId, at: { meterId, shards } };
       await reconcileMeter(run, meterId, shards.rebuiltUnits, health);
@@ -145,7 +145,7 @@ async function reconcileAccount(
       // The other meters are still checked. A write conflict needs only the run's retry, not a review.
       run.count("errors");
       if (isLostConflict(error)) continue;
-      await ctx.runMutation(noteBroken, {
+      await ctx.runMutation(internal.model.metering.brokenMeters.review, {
         meterId,
         detail: error instanceof Error ? error.message : String(error),
       });

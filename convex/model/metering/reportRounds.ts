@@ -4,7 +4,7 @@ import type { Id } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
 import { findRun, markFinished, markRunning, type RunCounts, save } from "../../lib/runs";
 import { planFlushes } from "./flushes";
-import { metersDue } from "./reports";
+import { dueMeters } from "./dueMeters";
 
 /* The reporter's bookkeeping, in as few function calls as possible: on Convex each one is billed. */
 
@@ -18,7 +18,7 @@ export async function startReport(ctx: MutationCtx, isPeriodic: boolean, nowMs: 
   if (isPeriodic) await planFlushes(ctx, nowMs);
   const hadFailed = (await findRun(ctx, NAME))?.status === "failed";
   await markRunning(ctx, NAME, nowMs);
-  return { due: await metersDue(ctx, nowMs, MARKS_PER_ROUND), hadFailed };
+  return { due: await dueMeters(ctx, nowMs, MARKS_PER_ROUND), hadFailed };
 }
 
 export const start = internalMutation({
@@ -38,7 +38,7 @@ export const next = internalMutation({
   },
   returns: v.array(v.id("meters")),
   handler: async (ctx, { counts, hadFailed, hasError, dueAtMs }): Promise<Id<"meters">[]> => {
-    const due = dueAtMs === null ? [] : await metersDue(ctx, dueAtMs, MARKS_PER_ROUND);
+    const due = dueAtMs === null ? [] : await dueMeters(ctx, dueAtMs, MARKS_PER_ROUND);
     if (due.length > 0 || hasError) await save(ctx, NAME, { counts, progressAtMs: Date.now() });
     else await markFinished(ctx, NAME, await statusOf(ctx, counts, hadFailed), counts, Date.now());
     return due;

@@ -1,205 +1,186 @@
-import { type TotalWrite, isAtProvider } from "../../../lib/billing/provider";
+import { isAtProvider } from "../../../lib/billing/provider";
 import { outcomeOf, type SendOutcome } from "../../../lib/ledger/report-outcome";
 import { RUN_MS, SENDS_AT_ONCE } from "../../../lib/ledger/report-state";
+import { atOnce } from "../../../lib/shared/at-once";
 import { internal } from "../../_generated/api";
 import type { Id } from "../../_generated/dataModel";
 import type { ActionCtx } from "../../_generated/server";
-import { prefetch } from "../providers/prefetch";
+import { finishRun } from "../../lib/runs";
 import { type Learnt, learnAgreements } from "../providers/learnAgreements";
+import { sendDelta } from "../providers/meters";
+import type { MeterTarget } from "../providers/meterTarget";
+import { prefetch } from "../providers/prefetch";
 import { readTotal, writeTotal } from "../providers/providers";
 import type { Started } from "./reportRounds";
-import type { Claimed } from "./reports";
-import { finishRun } from "../../lib/runs";
+import type { Claim } from "./reports";
 
-const NAME = "reporter";
+/** The reporter's action. It claims each due meter, calls its provider and records the response. */
 
-export interface ReportCounts extends Record<string, number> {
-  /** Meters that were looked at. */
-  readonly meters: number;
-  /** Totals that a provider has confirmed. */
-  readonly sent: number;
-  /** Totals of accounts without a customer at a provider: written to our own copy, which proves nothing of a provider. */
-  readonly keptHere: number;
-  readonly failed: number;
-  /** Of those that failed, the ones that the provider answered and would not have. */
-  readonly refused: number;
-  /** Attempts without an answer. */
-  readonly unknown: number;
-  readonly readBack: number;
-  readonly waiting: number;
-  readonly unmetered: number;
-  readonly reviews: number;
-}
-
-const NO_COUNTS: ReportCounts = {
-  meters: 0,
-  sent: 0,
-  keptHere: 0,
-  failed: 0,
-  refused: 0,
-  unknown: 0,
-  readBack: 0,
-  waiting: 0,
-  unmetered: 0,
-  reviews: 0,
+export type ReportCounts = {
+  /** Meters that were examined. */
+  meters: number;
+  /** Reports that a provider confirmed. */
+  sent: number;
+  /** Totals written to Holdfast's own copy, for accounts without a provider. */
+  keptHere: number;
+  failed: number;
+  /** The failed reports that the provider received and rejected. */
+  refused: number;
+  /** Reports without a response. */
+  unknown: number;
+  readBack: number;
+  waiting: number;
+  unmetered: number;
+  reviews: number;
 };
 
-/** One run for all accounts. */
+interface Round {
+  readonly counts: ReportCounts;
+  readonly hasError: boolean;
+  /** Null when the run's time is up. */
+  readonly dueAtMs: number | null;
+}
+
+/** One run over all accounts. */
 export async function report(ctx: ActionCtx, started?: Started): Promise<ReportCounts> {
   const { start, next } = internal.model.metering.reportRounds;
   const { due, hadFailed }: Started = started ?? (await ctx.runMutation(start, { isPeriodic: false }));
   try {
-    return await sendRounds(ctx, due, (round) => ctx.runMutation(next, { ...round, hadFailed }));
+    return await new Reporter(ctx).run(due, (round) => ctx.runMutation(next, { ...round, hadFailed }));
   } catch (error) {
-    await finishRun(ctx, NAME, "failed", {});
+    await finishRun(ctx, "reporter", "failed", {});
     throw error;
   }
 }
 
-/** For one account, or for all between two runs. It leaves the run's row alone, so that a backlog stays visible. */
+/** Reports one account, or all of them between two runs. It does not record a run, so a backlog stays visible. */
 export async function reportOne(ctx: ActionCtx, accountId: Id<"accounts"> | null): Promise<ReportCounts> {
   const list = async (nowMs: number | null): Promise<Id<"meters">[]> =>
-    nowMs === null ? [] : await ctx.runQuery(internal.model.metering.reports.listDue, { nowMs, accountId });
-  return await sendRounds(ctx, await list(Date.now()), ({ dueAtMs }) => list(dueAtMs));
+    nowMs === null ? [] : await ctx.runQuery(internal.model.metering.dueMeters.list, { nowMs, accountId });
+  return await new Reporter(ctx).run(await list(Date.now()), ({ dueAtMs }) => list(dueAtMs));
 }
 
-type Count = Exclude<keyof ReportCounts, number>;
-
-async function sendRounds(
-  ctx: ActionCtx,
-  first: Id<"meters">[],
-  next: (round: {
-    counts: ReportCounts;
-    hasError: boolean;
-    dueAtMs: number | null;
-  }) => Promise<Id<"meters">[]>,
-): Promise<ReportCounts> {
-  const startMs = performance.now();
-  const isTimeLeft = (): boolean => performance.now() - startMs < RUN_MS;
-  const counts: Record<string, number> & ReportCounts = { ...NO_COUNTS };
-  const sender = new Sender(ctx, (name) => {
-    (counts as Record<string, number>)[name] = (counts[name] ?? 0) + 1;
-  });
-  // A meter that cannot be handled keeps its mark; it is left to the next run, and keeps no other from its turn.
-  const broken = new Map<Id<"meters">, unknown>();
-  let meterIds = first;
-  do {
-    const queue = meterIds.values();
-    const work = async (): Promise<void> => {
-      for (const meterId of queue) {
-        if (!isTimeLeft()) return;
-        await sender.handle(meterId).catch(async (error: unknown) => {
-          broken.set(meterId, error);
-          await ctx
-            .runMutation(internal.model.metering.reports.noteBelowZero, { meterId })
-            .catch(() => undefined);
-        });
-      }
-    };
-    await Promise.all(Array.from({ length: SENDS_AT_ONCE }, work));
-    const due = await next({ counts, hasError: broken.size > 0, dueAtMs: isTimeLeft() ? Date.now() : null });
-    meterIds = due.filter((meterId) => !broken.has(meterId));
-  } while (meterIds.length > 0);
-  // If any meter threw, the run fails with the first error.
-  for (const error of broken.values()) throw error;
-  return counts;
-}
-
-/** Takes meters one by one and remembers of whose agreements it has asked the provider in this run. */
-class Sender {
-  private readonly learnt = new Map<Id<"accounts">, Promise<Learnt>>();
-
-  constructor(
-    private readonly ctx: ActionCtx,
-    private readonly count: (name: Count) => void,
-  ) {}
-
-  async handle(meterId: Id<"meters">): Promise<void> {
-    this.count("meters");
-    let claimed: Claimed = await this.ctx.runMutation(internal.model.metering.reports.claim, {
-      meterId,
-      learnt: null,
-    });
-    if (claimed.kind === "learn") {
-      const learnt = await this.learnOnce(claimed.accountId);
-      claimed = await this.ctx.runMutation(internal.model.metering.reports.claim, { meterId, learnt });
-    }
-    switch (claimed.kind) {
-      case "send":
-        return await this.send(claimed);
-      case "send_delta":
-        return await this.sendDelta(claimed);
-      case "read_back":
-        return await this.readBack(claimed);
-      case "wait":
-        return this.count("waiting");
-      case "unmetered":
-        return this.count("unmetered");
-      case "review":
-        return this.count("reviews");
-      case "done":
-      case "learn":
-        return;
-    }
-  }
-
-  private async send(claimed: Extract<Claimed, { kind: "send" }>): Promise<void> {
-    const { target, totalUnits, version, startBeforeMs } = claimed;
-    prefetch(this.ctx, { token: claimed.token });
-    const { outcome, isRefused } = await attemptWrite(this.ctx, target, totalUnits, startBeforeMs);
-    await this.ctx.runMutation(internal.model.metering.reports.settleSend, {
-      meterId: target.meterId,
-      version,
-      outcome,
-    });
-    if (outcome.kind === "confirmed") this.count(isAtProvider(target) ? "sent" : "keptHere");
-    else this.count(outcome.kind === "unknown" ? "unknown" : "failed");
-    if (isRefused) this.count("refused");
-    // What the provider will not have may be under an agreement that has ended: learnt now, it is moved or put before
-    // a person; not learnt, it would be refused for ever.
-    if (isRefused) await this.learnOnce(target.accountId);
-  }
-
-  private async sendDelta({ meterId, event }: Extract<Claimed, { kind: "send_delta" }>): Promise<void> {
-    const delivery = await this.ctx.runAction(internal.stripe.send, { meterId, event });
-    this.count(({ accepted: "sent", rejected: "failed", unknown: "unknown" } as const)[delivery.kind]);
-    if (delivery.kind === "rejected" && delivery.isInvalid) this.count("refused");
-  }
-
-  private async readBack({ target, version }: Extract<Claimed, { kind: "read_back" }>): Promise<void> {
-    const sentAtMs = Date.now();
-    const reading = await readTotal(this.ctx, target, false);
-    const args = { meterId: target.meterId, version, sentAtMs, reading };
-    await this.ctx.runMutation(internal.model.metering.reports.settleReadBack, args);
-    this.count("readBack");
-  }
-
-  private learnOnce(accountId: Id<"accounts">): Promise<Learnt> {
-    const learning = this.learnt.get(accountId) ?? learnAgreements(this.ctx, accountId);
-    this.learnt.set(accountId, learning);
-    return learning;
-  }
-}
-
-/** One write, and what is known of it afterwards. The reconciler repairs through it as well. */
+/** Writes a total once, unless it is too late to start. The reconciler repairs through it too. */
 export async function attemptWrite(
   ctx: ActionCtx,
-  target: Extract<Claimed, { kind: "send" }>["target"],
+  target: MeterTarget,
   totalUnits: number,
   startBeforeMs: number,
 ): Promise<{ outcome: SendOutcome; isRefused: boolean }> {
   if (Date.now() >= startBeforeMs) return { outcome: { kind: "not_started" }, isRefused: false };
   const write = await writeTotal(ctx, target, totalUnits, startBeforeMs);
-  const outcome = outcomeOf(answerOf(write));
-  const isRefused = write.kind === "failed" && write.isRefused;
-  const isZeroRejected = isRefused && totalUnits === 0 && outcome.kind === "failed";
-  return { outcome: isZeroRejected ? { ...outcome, isZeroRejected } : outcome, isRefused };
+  if (write.kind === "set") return { outcome: { kind: "confirmed" }, isRefused: false };
+  const failure = { committed: "no", retryAfterMs: null, isRefused: false, ...write } as const;
+  const outcome = outcomeOf({ ...failure, kind: "failed", message: write.reason });
+  const isZeroRejected = failure.isRefused && totalUnits === 0 && outcome.kind === "failed";
+  return { outcome: isZeroRejected ? { ...outcome, isZeroRejected } : outcome, isRefused: failure.isRefused };
 }
 
-function answerOf(write: TotalWrite): Parameters<typeof outcomeOf>[0] {
-  if (write.kind === "set") return { kind: "written" };
-  const { reason: message } = write;
-  if (write.kind === "no_meter") return { kind: "failed", committed: "no", retryAfterMs: null, message };
-  const { committed, retryAfterMs } = write;
-  return { kind: "failed", committed, retryAfterMs, message };
+class Reporter {
+  private readonly counts: ReportCounts = {
+    meters: 0,
+    sent: 0,
+    keptHere: 0,
+    failed: 0,
+    refused: 0,
+    unknown: 0,
+    readBack: 0,
+    waiting: 0,
+    unmetered: 0,
+    reviews: 0,
+  };
+  /** Each account's agreements are read at most once per run. */
+  private readonly agreementReads = new Map<Id<"accounts">, Promise<Learnt>>();
+
+  constructor(private readonly ctx: ActionCtx) {}
+
+  /** A meter that throws keeps its mark for the next run and delays no other. The run then fails with the first error. */
+  async run(
+    first: Id<"meters">[],
+    nextRound: (round: Round) => Promise<Id<"meters">[]>,
+  ): Promise<ReportCounts> {
+    const { ctx, counts } = this;
+    const startMs = performance.now();
+    const hasTime = (): boolean => performance.now() - startMs < RUN_MS;
+    const errors = new Map<Id<"meters">, unknown>();
+    let meterIds = first;
+    do {
+      await atOnce(meterIds, SENDS_AT_ONCE, async (meterId) => {
+        try {
+          if (hasTime()) await this.reportMeter(meterId);
+        } catch (error) {
+          errors.set(meterId, error);
+          await ctx
+            .runMutation(internal.model.metering.brokenMeters.review, { meterId })
+            .catch((cause: unknown) =>
+              errors.set(meterId, new AggregateError([error, cause], String(error))),
+            );
+        }
+      });
+      const due = await nextRound({
+        counts,
+        hasError: errors.size > 0,
+        dueAtMs: hasTime() ? Date.now() : null,
+      });
+      meterIds = due.filter((meterId) => !errors.has(meterId));
+    } while (meterIds.length > 0);
+    for (const error of errors.values()) throw error;
+    return counts;
+  }
+
+  private async reportMeter(meterId: Id<"meters">): Promise<void> {
+    const { ctx, counts } = this;
+    const { claim, settleReadBack } = internal.model.metering.reports;
+    counts.meters += 1;
+    let claimed: Claim = await ctx.runMutation(claim, { meterId });
+    if (claimed.kind === "read_agreements") {
+      const areAgreementsRead = await this.readAgreements(claimed.accountId);
+      claimed = await ctx.runMutation(claim, { meterId, areAgreementsRead });
+    }
+    if (claimed.kind === "send") await this.sendTotal(claimed);
+    else if (claimed.kind === "send_delta") this.countAttempt(await sendDelta(ctx, claimed), "sent");
+    else if (claimed.kind === "read_back") {
+      const sentAtMs = Date.now();
+      const { reading } = await readTotal(ctx, claimed.target, false);
+      await ctx.runMutation(settleReadBack, { meterId, version: claimed.version, sentAtMs, reading });
+      counts.readBack += 1;
+    } else if (claimed.kind === "wait") counts.waiting += 1;
+    else if (claimed.kind === "unmetered") counts.unmetered += 1;
+    else if (claimed.kind === "review") counts.reviews += 1;
+  }
+
+  private async sendTotal(claimed: Extract<Claim, { kind: "send" }>): Promise<void> {
+    const { ctx } = this;
+    const { target, totalUnits, version, startBeforeMs, token } = claimed;
+    prefetch(ctx, { token });
+    const { outcome, isRefused } = await attemptWrite(ctx, target, totalUnits, startBeforeMs);
+    await ctx.runMutation(internal.model.metering.reports.settleSend, {
+      meterId: target.meterId,
+      version,
+      outcome,
+    });
+    this.countAttempt({ kind: outcome.kind, isRefused }, isAtProvider(target) ? "sent" : "keptHere");
+    // The agreement may have ended. Unless that is discovered, every retry is rejected too.
+    if (isRefused) await this.readAgreements(target.accountId);
+  }
+
+  private countAttempt(
+    attempt: { kind: SendOutcome["kind"]; isRefused: boolean },
+    success: "sent" | "keptHere",
+  ): void {
+    const names = {
+      confirmed: success,
+      unknown: "unknown",
+      failed: "failed",
+      not_started: "failed",
+    } as const;
+    this.counts[names[attempt.kind]] += 1;
+    if (attempt.isRefused) this.counts.refused += 1;
+  }
+
+  private async readAgreements(accountId: Id<"accounts">): Promise<boolean> {
+    const read = this.agreementReads.get(accountId) ?? learnAgreements(this.ctx, accountId);
+    this.agreementReads.set(accountId, read);
+    return (await read) === "learnt";
+  }
 }

@@ -1,96 +1,135 @@
-import { type Infer, v } from "convex/values";
-import { decideLateUsage, type LateOutcome } from "../../../lib/ledger/late-usage";
-import { meterAt, meterKey } from "../../../lib/ledger/meter";
+import { type ObjectType, v } from "convex/values";
+import {
+  carriedKey,
+  closingKey,
+  decideLateUsage,
+  type LateDecision,
+  type LateOutcome,
+  type LateState,
+} from "../../../lib/ledger/late-usage";
 import type { ReportState } from "../../../lib/ledger/report-state";
 import { must } from "../../../lib/shared/assert";
-import type { Doc } from "../../_generated/dataModel";
+import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
-import { settleLateShares } from "../ledger/planPeriods";
-import { meteredAccount, openMeter, recordInMeter } from "../ledger/ledger";
-import { closingOf, ledgerUnitsOf, reportStateOf, saveReportState } from "../ledger/meterState";
-import { destinationOf } from "../providers/stripe/destination";
+import { recordInMeter } from "../ledger/ledger";
+import { meterFinderOf, openMeter } from "../ledger/meters";
+import {
+  closingOf,
+  ledgerUnitsOf,
+  meterAndAccount,
+  reportStateOf,
+  saveReportState,
+} from "../ledger/meterState";
+import { reportedBeforeMs, unreportedLinesOf } from "../ledger/unreported";
+import { decideProviderReview, isMeterAtProvider } from "../providers/meters";
+import { priceOfLine } from "../terms/prices";
+import { AccountReader } from "../terms/reader";
+import { type Terms, termsAt } from "../terms/terms";
 
-export const decisionValidator = v.union(
-  v.literal("carry_over"),
-  v.literal("write_off"),
-  v.literal("accept"),
-);
+/** Applies an operator's decision about a review. The rules for late usage are in lib/ledger/late-usage.ts. */
 
-export function decideOther(review: Doc<"reviews">, decision: string, note: string | null): LateOutcome {
+const decisionValidator = v.union(v.literal("carry_over"), v.literal("write_off"), v.literal("accept"));
+
+export const decisionArgs = {
+  decision: decisionValidator,
+  /** The provider's total. Late usage needs it only if the last report had no response. */
+  billedUnits: v.optional(v.number()),
+  /** For late usage: the ledger total that the operator saw. The decision is refused if it has changed. */
+  ledgerUnits: v.optional(v.number()),
+  note: v.optional(v.string()),
+};
+type DecisionArgs = ObjectType<typeof decisionArgs>;
+
+export async function applyDecision(
+  ctx: MutationCtx,
+  review: Doc<"reviews">,
+  args: DecisionArgs,
+  nowMs: number,
+): Promise<LateOutcome> {
+  if (review.late !== null) return await decideLate(ctx, review, review.late, args, nowMs);
   if (review.status === "decided") return { kind: "already_decided" };
-  if (decision !== "accept") {
+  if (args.decision !== "accept") {
     const message = `A ${review.kind} review has no usage to adjust and can only be accepted`;
     return { kind: "refused", code: "not_late", message };
   }
-  if (note === null || note.trim() === "")
-    refuse("invalid", "note must describe how the review was resolved");
-  return { kind: "decided", lateUnits: 0, entries: [] };
+  if ((args.note ?? "").trim() === "") refuse("invalid", "note must describe how the review was resolved");
+  const outcome = await decideProviderReview(ctx, review, args.billedUnits, nowMs);
+  return outcome ?? { kind: "decided", lateUnits: 0, removed: [] };
 }
 
-export async function decideLate(
+async function decideLate(
   ctx: MutationCtx,
   review: Doc<"reviews">,
   late: NonNullable<Doc<"reviews">["late"]>,
-  args: { decision: Infer<typeof decisionValidator>; billedUnits?: number; ledgerUnits?: number },
+  args: DecisionArgs,
   nowMs: number,
 ): Promise<LateOutcome> {
   const meterId = must(ctx.db.normalizeId("meters", review.subject), `${review.subject} is not a meter id`);
-  const meter = must(await ctx.db.get(meterId), `meter ${meterId} is gone`);
-  const account = must(await ctx.db.get(meter.accountId), `account ${meter.accountId} is gone`);
-  // Two numbers are possible only where the last write had no answer; then the person has to say which.
-  if (args.billedUnits === undefined && late.maybeSentUnits !== null && review.status === "open") {
+  const { meter, account } = await meterAndAccount(ctx, meterId);
+  const isOpen = review.status === "open";
+  // A wrong guess would bill the units twice or not at all.
+  if (isOpen && args.billedUnits === undefined && late.maybeSentUnits !== null)
     refuse("invalid", `billedUnits must be ${late.sentUnits} or ${late.maybeSentUnits}`);
-  }
-  const billedUnits = args.billedUnits ?? late.sentUnits;
-  const current = meterAt(await meteredAccount(ctx, account), meter.feature, nowMs);
-  const isCarried = args.decision === "carry_over" && current.agreementId !== null;
-  const currentRow = isCarried ? await openMeter(ctx, account, current) : null;
-  const leavesStripe =
-    currentRow !== null &&
-    (await destinationOf(ctx, meter)) !== null &&
-    (await destinationOf(ctx, currentRow)) === null;
-  if (leavesStripe && review.status === "open")
-    refuse(
-      "invalid",
-      "This usage is no longer sent to Stripe, so it cannot be carried over. Write it off or accept the review",
-    );
-  const currentUnits = currentRow === null ? 0 : await ledgerUnitsOf(ctx, currentRow._id);
+  const { decision, billedUnits = late.sentUnits, ledgerUnits = late.ledgerUnits } = args;
+  const reader = new AccountReader(ctx, account, nowMs);
+  const current = isOpen && decision === "carry_over" ? await openCurrentLine(reader, meter) : null;
+  const unreported = await unreportedLinesOf(reader, meter, billedUnits);
+  const hasAgreement = meter.agreementId !== null;
+  // A meter without an agreement is never reported, so its review need not wait for the cycle to end.
+  const closedAtMs = hasAgreement ? await closingOf(ctx, meter) : Math.min(nowMs, meter.cycleEndMs);
   const outcome = decideLateUsage(
-    {
-      reviewId: review._id,
-      meter,
-      // A meter without an agreement is never sent, so its review need not wait for the cycle to end.
-      closedAtMs:
-        meter.agreementId === null ? Math.min(nowMs, meter.cycleEndMs) : await closingOf(ctx, meter),
-      late: { ...late, ledgerUnits: args.ledgerUnits ?? late.ledgerUnits },
-      decision: review.decision as Infer<typeof decisionValidator> | null,
-    },
-    { decision: args.decision, billedUnits },
-    {
-      ledgerUnits: await ledgerUnitsOf(ctx, meterId),
-      current: { meter: current, ledgerUnits: currentUnits },
-      nowMs,
-    },
+    { closedAtMs, late: { ...late, ledgerUnits }, decision: review.decision as LateDecision | null },
+    { decision, billedUnits },
+    { nowMs, ledgerUnits: await ledgerUnitsOf(ctx, meterId), unreported, hasAgreement, current },
   );
   if (outcome.kind !== "decided") return outcome;
-  for (const entry of outcome.entries) {
-    const origin = { kind: entry.reason, reviewId: review._id };
-    const { key, units, atMs } = entry;
-    const place = meterKey(entry.meter) === meterKey(meter) ? meter : currentRow;
-    await recordInMeter(
-      ctx,
-      must(place, "carried over without a current meter"),
-      { key, units, atMs, origin },
-      nowMs,
-    );
-  }
-  await settleLateShares(ctx, meter, outcome.entries.length > 0);
   await saveReportState(ctx, meterId, billedAs(await reportStateOf(ctx, meterId), billedUnits, nowMs));
+  if (decision === "accept") return outcome;
+
+  const origin = { kind: decision, reviewId: review._id };
+  for (const [position, { line, units }] of outcome.removed.entries()) {
+    const key = closingKey(review._id) + (position === 0 ? "" : `:${line}`);
+    // The meter's last instant keeps the entry in its cycle.
+    const entry = { key, units: -units, atMs: closedAtMs - 1, origin };
+    const { of } = must(unreported[line], `meter ${meterId} has no line ${line}`);
+    await recordInMeter(ctx, meterId, { entry, line: of, isCorrection: true }, nowMs);
+  }
+  if (current !== null) {
+    const entry = { key: carriedKey(review._id), units: outcome.lateUnits, atMs: nowMs, origin };
+    await recordInMeter(ctx, current.meterId, { entry, line: current.terms, isCorrection: true }, nowMs);
+  }
+  const lines = outcome.removed.map(({ line, units }) => ({ line, units }));
+  await ctx.db.patch(review._id, {
+    removed: { reportedBeforeMs: await reportedBeforeMs(ctx, meter), lines },
+  });
   return outcome;
 }
 
-/** From now on the closed meter counts as billed with what the person said, and no attempt is open any more. */
+interface CurrentLine extends NonNullable<LateState["current"]> {
+  readonly meterId: Id<"meters">;
+  readonly terms: Terms;
+}
+
+/** Where usage of the closed meter's feature goes now. Null without an agreement. */
+async function openCurrentLine(
+  reader: AccountReader<MutationCtx>,
+  closed: Doc<"meters">,
+): Promise<CurrentLine | null> {
+  const { ctx, account, nowMs } = reader;
+  const terms = await termsAt(reader, closed.feature);
+  const wanted = (await meterFinderOf(reader, account, closed.feature))(terms)(nowMs);
+  if (wanted.agreementId === null) return null;
+  const meter = await openMeter(ctx, account, wanted);
+  if ((await isMeterAtProvider(ctx, closed, account)) && !(await isMeterAtProvider(ctx, meter, account))) {
+    const cause = "This usage is no longer sent to its provider, so it cannot be carried over";
+    refuse("invalid", `${cause}. Write it off or accept the review`);
+  }
+  const { price } = await priceOfLine(reader, meter, terms);
+  return { meterId: meter._id, terms, price, ledgerUnits: await ledgerUnitsOf(ctx, meter._id) };
+}
+
+/** The closed meter counts as reported with the operator's total, and no attempt is open any more. */
 function billedAs(state: ReportState, totalUnits: number, nowMs: number): ReportState {
   const isUnsent = state.confirmed === null && totalUnits === 0;
   const confirmed =

@@ -1,166 +1,149 @@
 import { type Infer, v } from "convex/values";
-
 import { sumUnits } from "../../../lib/gate/audit";
 import { SHARDS } from "../../../lib/ledger/shard";
 import { internal } from "../../_generated/api";
-import type { Doc, Id } from "../../_generated/dataModel";
-import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "../../_generated/server";
+import type { Id } from "../../_generated/dataModel";
+import { type ActionCtx, internalMutation, internalQuery } from "../../_generated/server";
+import { catchUpSum, ENTRIES_MAX, type Progress, sumEntries } from "../ledger/entrySums";
 import { recordAct } from "../records/auditLog";
-import { ENTRIES_MAX, shorten, unitsOf, type Watch } from "../ledger/entrySums";
 import { openReview } from "../records/reviews";
 
-/**
- * Checks the counters of a meter against its rows and rebuilds one that differs. A counter is compared with its rows in
- * one snapshot; of one that has more than a function may read the older ones are added up first (entrySums.ts).
- */
+/** Compares each counter of a meter with its entries in one snapshot, and rebuilds those that differ. */
 
-const PAGE_TRIES = 3;
-/** Rows of small shards that are read together. A meter of few rows takes one function in all. */
-const SMALL_ROWS = 500;
+/** A query that timed out on a busy machine is safe to repeat. */
+const READ_ATTEMPTS = 3;
+/** Small shards are read together, so a meter with few entries takes one query. */
+const SMALL_SHARDS_ROWS = 500;
 
-/** How far the check of a meter has come. */
-export const shardsPlaceValidator = v.object({
-  /** The next one to look at; null when all were. */
+/** Stored in the arguments of scheduled functions. */
+export const shardCursorValidator = v.object({
+  /** The next shard to check, or null after the last. */
   shard: v.union(v.number(), v.null()),
-  /** What the rebuilding added to the sum of the counters. */
+  /** What rebuilding has added to the meter's total so far. */
   rebuiltUnits: v.number(),
 });
-export type ShardsPlace = Infer<typeof shardsPlaceValidator>;
+type ShardCursor = Infer<typeof shardCursorValidator>;
 
-export const FIRST_SHARD: ShardsPlace = { shard: 0, rebuiltUnits: 0 };
-
-const pageValidator = v.object({
-  rows: v.number(),
-  /** Shards whose counter is not the sum of their rows, or that have too many rows to tell it here. */
-  unsure: v.array(v.number()),
-  /** The first shard is one of the latter, and the only one of this page. */
-  isLong: v.boolean(),
-  nextShard: v.union(v.number(), v.null()),
-});
-type Page = Infer<typeof pageValidator>;
-
-/** Checks the counters of a meter from a place on, until all were looked at or the time is up. */
-export async function checkShards(
-  ctx: ActionCtx,
-  meterId: Id<"meters">,
-  from: ShardsPlace,
-  watch: Watch,
-): Promise<{ rebuilt: number; place: ShardsPlace }> {
-  let { shard, rebuiltUnits } = from;
-  let rebuilt = 0;
-  while (shard !== null && !watch.isTimeUp()) {
-    const page = await readPage(ctx, meterId, shard);
-    await watch.onRows(page.rows);
-    if (page.isLong && !(await shorten(ctx, { kind: "counter", meterId, shard }, watch))) break;
-    for (const unsure of page.unsure) {
-      const args = { meterId, shard: unsure };
-      const done: { rows: number; changedUnits: number } = await ctx.runMutation(
-        internal.model.metering.shardCheck.rebuild,
-        args,
-      );
-      if (page.isLong) await watch.onRows(done.rows);
-      if (done.changedUnits !== 0) rebuilt += 1;
-      rebuiltUnits += done.changedUnits;
-    }
-    shard = page.nextShard;
-  }
-  return { rebuilt, place: { shard, rebuiltUnits } };
-}
-
-/** Reading changes nothing, so what a busy machine made too slow is read again. */
-async function readPage(ctx: ActionCtx, meterId: Id<"meters">, shard: number): Promise<Page> {
-  for (let triesLeft = PAGE_TRIES - 1; triesLeft > 0; triesLeft -= 1) {
-    try {
-      return await ctx.runQuery(internal.model.metering.shardCheck.page, { meterId, shard });
-    } catch {
-      continue;
-    }
-  }
-  return await ctx.runQuery(internal.model.metering.shardCheck.page, { meterId, shard });
-}
+export const FIRST_SHARD: ShardCursor = { shard: 0, rebuiltUnits: 0 };
 
 const shardArgs = { meterId: v.id("meters"), shard: v.number() };
 
-/** Compares a shard, and then the shards behind it as long as they are small. */
-export const page = internalQuery({
+const pageValidator = v.object({
+  rows: v.number(),
+  /** Shards whose counter differs from their entries, or that have too many to compare here. */
+  suspects: v.array(v.number()),
+  /** The page's only shard has too many entries. */
+  needsCheckpoint: v.boolean(),
+  nextShard: v.number(),
+});
+type Page = Infer<typeof pageValidator>;
+
+/** Continues from `from` until every shard is checked or the time is up. */
+export async function checkShards(
+  ctx: ActionCtx,
+  meterId: Id<"meters">,
+  from: ShardCursor,
+  progress: Required<Progress>,
+): Promise<{ rebuilt: number; cursor: ShardCursor }> {
+  let { shard, rebuiltUnits } = from;
+  let rebuilt = 0;
+  while (shard !== null && !progress.isTimeUp()) {
+    const page = await readPage(ctx, meterId, shard, READ_ATTEMPTS);
+    await progress.onRows(page.rows);
+    if (page.needsCheckpoint && !(await catchUpSum(ctx, { kind: "counter", meterId, shard }, progress)))
+      break;
+    for (const suspect of page.suspects) {
+      const result: Rebuilt = await ctx.runMutation(internal.model.metering.shardCheck.rebuild, {
+        meterId,
+        shard: suspect,
+      });
+      if (page.needsCheckpoint) await progress.onRows(result.rows);
+      if (result.addedUnits !== 0) rebuilt += 1;
+      rebuiltUnits += result.addedUnits;
+    }
+    shard = page.nextShard < SHARDS ? page.nextShard : null;
+  }
+  return { rebuilt, cursor: { shard, rebuiltUnits } };
+}
+
+async function readPage(
+  ctx: ActionCtx,
+  meterId: Id<"meters">,
+  shard: number,
+  attempts: number,
+): Promise<Page> {
+  try {
+    return await ctx.runQuery(internal.model.metering.shardCheck.compare, { meterId, shard });
+  } catch (error) {
+    if (attempts === 1) throw error;
+    return await readPage(ctx, meterId, shard, attempts - 1);
+  }
+}
+
+/** Compares one shard, and as many of the following ones as fit in `SMALL_SHARDS_ROWS`. */
+export const compare = internalQuery({
   args: shardArgs,
   returns: pageValidator,
   handler: async (ctx, { meterId, shard: first }): Promise<Page> => {
-    const counters = await countersFrom(ctx, meterId, first);
-    const isRight = (shard: number, units: number): boolean => units === (counters.get(shard) ?? 0);
-    const counted = await unitsOf(ctx, { kind: "counter", meterId, shard: first });
-    if (counted === null) {
-      return { rows: 0, unsure: [first], isLong: true, nextShard: first + 1 < SHARDS ? first + 1 : null };
+    const counters = await ctx.db
+      .query("shards")
+      .withIndex("by_meter_shard", (q) => q.eq("meterId", meterId).gte("shard", first))
+      .take(SHARDS);
+    const summed = await sumEntries(ctx, { kind: "counter", meterId, shard: first });
+    if (summed === null) return { rows: 0, suspects: [first], needsCheckpoint: true, nextShard: first + 1 };
+
+    // Entries are spread evenly, so after a large shard the next one is not tried.
+    const rowsMax = Math.max(0, SMALL_SHARDS_ROWS - summed.rows);
+    const following = await ctx.db
+      .query("entries")
+      .withIndex("by_meter_shard", (q) => q.eq("meterId", meterId).gt("shard", first))
+      .take(rowsMax);
+    // If the read was cut off, its last shard may be incomplete.
+    const nextShard = following.length < rowsMax ? SHARDS : (following.at(-1)?.shard ?? first + 1);
+    const complete = following.filter(({ shard }) => shard < nextShard);
+    const suspects: number[] = [];
+    for (let shard = first; shard < nextShard; shard += 1) {
+      const units =
+        shard === first ? summed.units : sumUnits(complete.filter((entry) => entry.shard === shard));
+      if (units !== (counters.find((counter) => counter.shard === shard)?.units ?? 0)) suspects.push(shard);
     }
-    const unsure = isRight(first, counted.units) ? [] : [first];
-    const small = await smallShardsBehind(ctx, meterId, first, SMALL_ROWS - counted.rows);
-    let { rows } = counted;
-    for (const [shard, its] of small.rows) {
-      rows += its.length;
-      if (!isRight(shard, sumUnits(its))) unsure.push(shard);
-    }
-    const nextShard = small.nextShard < SHARDS ? small.nextShard : null;
-    return { rows, unsure, isLong: false, nextShard };
+    return { rows: summed.rows + complete.length, suspects, needsCheckpoint: false, nextShard };
   },
 });
 
-/** Compares in its own snapshot and writes the counter where it differs. Returns by how much it did. */
+const rebuiltValidator = v.object({ rows: v.number(), addedUnits: v.number() });
+type Rebuilt = Infer<typeof rebuiltValidator>;
+
+/** Compares again in its own snapshot, and corrects the counter if it still differs. */
 export const rebuild = internalMutation({
   args: shardArgs,
-  returns: v.object({ rows: v.number(), changedUnits: v.number() }),
-  handler: async (ctx, { meterId, shard }) => {
-    const meter = await ctx.db.get(meterId);
-    const accountId = meter?.accountId ?? null;
+  returns: rebuiltValidator,
+  handler: async (ctx, { meterId, shard }): Promise<Rebuilt> => {
     const nowMs = Date.now();
-    const counted = await unitsOf(ctx, { kind: "counter", meterId, shard });
-    if (counted === null) {
-      const subject = `${meterId}/${shard}`;
+    const accountId = (await ctx.db.get(meterId))?.accountId ?? null;
+    const summed = await sumEntries(ctx, { kind: "counter", meterId, shard });
+    if (summed === null) {
       const detail = `check skipped: more than ${ENTRIES_MAX} new entries in counter ${shard}`;
-      await openReview(ctx, { kind: "audit_too_large", subject, accountId, detail, nowMs });
-      return { rows: 0, changedUnits: 0 };
+      await openReview(ctx, {
+        kind: "audit_too_large",
+        subject: `${meterId}/${shard}`,
+        accountId,
+        detail,
+        nowMs,
+      });
+      return { rows: 0, addedUnits: 0 };
     }
-    const { units, rows } = counted;
+    const { units, rows } = summed;
     const counter = await ctx.db
       .query("shards")
       .withIndex("by_meter_shard", (q) => q.eq("meterId", meterId).eq("shard", shard))
       .unique();
     const before = counter?.units ?? 0;
-    if (units === before) return { rows, changedUnits: 0 };
+    if (units === before) return { rows, addedUnits: 0 };
     if (counter === null) await ctx.db.insert("shards", { meterId, shard, units });
     else await ctx.db.patch(counter._id, { units });
     const details = { meterId, shard, before, after: units };
     await recordAct(ctx, { actor: "reconciler", action: "counter_rebuilt", accountId, details, nowMs });
-    return { rows, changedUnits: units - before };
+    return { rows, addedUnits: units - before };
   },
 });
-
-type Reader = Pick<QueryCtx, "db">;
-
-async function countersFrom(ctx: Reader, meterId: Id<"meters">, shard: number): Promise<Map<number, number>> {
-  const counters = await ctx.db
-    .query("shards")
-    .withIndex("by_meter_shard", (q) => q.eq("meterId", meterId).gte("shard", shard))
-    .take(SHARDS);
-  return new Map(counters.map((counter) => [counter.shard, counter.units]));
-}
-
-/** The rows of the shards behind one, as many whole shards as come with `rowsMax` rows, and the first that is not among them. */
-async function smallShardsBehind(
-  ctx: Reader,
-  meterId: Id<"meters">,
-  shard: number,
-  rowsMax: number,
-): Promise<{ rows: ReadonlyMap<number, readonly Doc<"entries">[]>; nextShard: number }> {
-  // Entries fall into shards at random, so where the first was large the next one is not tried.
-  if (rowsMax <= 0) return { rows: new Map(), nextShard: shard + 1 };
-  const found = await ctx.db
-    .query("entries")
-    .withIndex("by_meter_shard", (q) => q.eq("meterId", meterId).gt("shard", shard))
-    .take(rowsMax);
-  // There may be more rows of the last one.
-  const nextShard = found.length < rowsMax ? SHARDS : found.at(-1)!.shard;
-  const rows = new Map<number, Doc<"entries">[]>();
-  for (let each = shard + 1; each < nextShard; each += 1) rows.set(each, []);
-  for (const row of found) rows.get(row.shard)?.push(row);
-  return { rows, nextShard };
-}

@@ -4,8 +4,8 @@ import { agreementAt } from "../../../lib/ledger/meter";
 import { must } from "../../../lib/shared/assert";
 import type { Doc } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
-import { agreementsOf } from "../ledger/ledger";
-import { newestReview, reviewLate, withdraw } from "../ledger/meterReviews";
+import { agreementsOf } from "../../lib/lookups";
+import { newestReview, reviewLateUsage, WITHDRAWALS, withdrawReview } from "../ledger/meterReviews";
 import { ledgerUnitsOf } from "../ledger/meterState";
 
 /*
@@ -41,8 +41,9 @@ export async function refreshUnbilledReview(
 
 async function reviewUnbilled(ctx: MutationCtx, meter: Doc<"meters">, nowMs: number): Promise<void> {
   const ledgerUnits = await ledgerUnitsOf(ctx, meter._id);
-  if (ledgerUnits === 0) return await withdraw(ctx, meter, "late_usage", "over", nowMs);
-  await reviewLate(
+  if (ledgerUnits === 0)
+    return await withdrawReview(ctx, meter, "late_usage", WITHDRAWALS.nothingToReport, nowMs);
+  await reviewLateUsage(
     ctx,
     meter,
     { ledgerUnits, sentUnits: 0, lateUnits: ledgerUnits, maybeSentUnits: null },

@@ -15,9 +15,10 @@ export const sweepValidator = v.union(
   v.literal("sentAlerts"),
   v.literal("givenUpAlerts"),
   v.literal("evidence"),
+  v.literal("earlierTerms"),
 );
 type Sweep = Infer<typeof sweepValidator>;
-const SWEEPS: readonly Sweep[] = ["refusals", "receipts", "sentAlerts", "givenUpAlerts", "evidence"];
+const SWEEPS: readonly Sweep[] = sweepValidator.members.map(({ value }) => value);
 
 export async function removeAll(ctx: ActionCtx): Promise<Record<string, number>> {
   const counts: Record<string, number> = {};
@@ -70,6 +71,11 @@ export function oldRows({ db }: Pick<MutationCtx, "db">, sweep: Sweep, nowMs: nu
         )
         .take(ROWS_AT_ONCE);
     }
+    case "earlierTerms":
+      return db
+        .query("earlierTerms")
+        .withIndex("by_until", (q) => q.lt("untilMs", nowMs - RETENTION.earlierTerms.keptMs))
+        .take(ROWS_AT_ONCE);
     case "evidence":
       return db
         .query("evidence")

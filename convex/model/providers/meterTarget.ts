@@ -6,7 +6,7 @@ import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { providerValidator } from "../../../lib/gate/validators";
 import { closingOf, findAgreement, reportStateOf } from "../ledger/meterState";
-import { providerOfMeter } from "./stripe/destination";
+import { providerOfMeter } from "./meters";
 
 /** Where the totals of a meter go. */
 export const meterTargetValidator = v.object({
@@ -30,7 +30,7 @@ export async function meterTarget(
 ): Promise<MeterTarget> {
   const { _id: meterId, accountId, agreementId, feature, cycle, cycleStartMs, cycleEndMs } = meter;
   const closesAtMs = await closingOf(ctx, meter);
-  const { provider } = await providerOfMeter(ctx, meter, account);
+  const provider = await providerOfMeter(ctx, meter, account);
   const hasBegun = (await reportStateOf(ctx, meterId)).confirmed !== null;
   const span = { cycle, cycleStartMs, cycleEndMs, closesAtMs, hasBegun };
   return { meterId, accountId, provider, agreementId, feature, ...span };

@@ -80,6 +80,6 @@ export const reviewValidator = v.object({
 type ReviewView = Infer<typeof reviewValidator>;
 
 export function viewReview(review: Doc<"reviews">): ReviewView {
-  const { _id: id, _creationTime, ...fields } = review;
+  const { _id: id, _creationTime, removed: _removed, ...fields } = review;
   return { id, ...fields };
 }

@@ -5,7 +5,7 @@ import { AssertionError, must } from "../../../lib/shared/assert";
 import { eventKeyOf } from "../../../lib/usage/event";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
-import { findLastMove } from "../ledger/ledger";
+import { findLastMove } from "../ledger/entries";
 import { findAgreement, ledgerSumOf, reportStateOf } from "../ledger/meterState";
 import { meterProofValidator, proofOf } from "../metering/meterStatus";
 import { endedStatusValidator, metadataValidator } from "../../../lib/gate/validators";

@@ -5,7 +5,7 @@ import { internal } from "../../_generated/api";
 import { internalMutation, internalQuery, type MutationCtx, type QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { findFeature } from "../catalog/features";
-import { markMeter } from "../ledger/ledger";
+import { markMeter } from "../ledger/meterState";
 import { recordAct } from "../records/auditLog";
 import { destinationOf } from "../providers/stripe/destination";
 import { requireStripe } from "../providers/stripe/links";

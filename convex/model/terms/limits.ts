@@ -2,39 +2,45 @@ import { FEATURE_TOKENS, FEATURES_MAX } from "../../../lib/billing/features";
 import { isAtProvider, NO_PLAN } from "../../../lib/billing/provider";
 import { applyRead, emptyLimitRow, type LimitRow } from "../../../lib/gate/limit-cache";
 import { type Entitlement, limitOf } from "../../../lib/billing/entitlements";
+import { ownValue } from "../../../lib/shared/own-value";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { findFixedLimit, findLimit } from "../../lib/lookups";
 import { gatedFeatures } from "../catalog/features";
-import { findPlanOf } from "../catalog/plans";
+import type { OwnTerms } from "../catalog/history";
+import type { AccountReader } from "./reader";
+
+/** The name under which a transaction remembers a cached limit. */
+export const cachedLimitName = (feature: string): string => `limit ${feature}`;
 
 /**
- * The limit that the gate checks: the customer's own, else the cached one from the provider, else the local plan's.
- * Local limits are read in the caller's transaction, so they are never stale.
+ * The customer's own limit, else the cached one from the provider, else the local plan's. Local limits are read in the
+ * caller's transaction, so they are never stale. `earlier` is the customer's own terms, if they have been edited since.
  */
-export async function currentLimit(
-  ctx: Pick<QueryCtx, "db">,
-  account: Doc<"accounts">,
+export async function limitUnder(
+  reader: AccountReader,
   feature: string,
-  nowMs: number,
-  readPlan = (): Promise<Doc<"plans"> | null> => findPlanOf(ctx, account),
+  planKey: string | null,
+  plan: OwnTerms | null,
+  earlier: OwnTerms | null,
 ): Promise<LimitRow | null> {
+  const { ctx, account, nowMs } = reader;
   // The token limit of an operator-created account is cached too: the API promises that it outlives its removal.
   const isCached = account.externalId === undefined && (isAtProvider(account) || feature === FEATURE_TOKENS);
-  const own = isCached ? null : await findFixedLimit(ctx, account._id, feature);
-  if (own !== null) return localLimit(own.limitUnits, null, nowMs);
-  if (isCached || isAtProvider(account)) return await findLimit(ctx, account._id, feature);
-  return planLimit(await readPlan(), feature, nowMs);
-}
-
-function planLimit(plan: Doc<"plans"> | null, feature: string, nowMs: number): LimitRow {
+  if (!isCached) {
+    const ownUnits =
+      earlier === null
+        ? (await reader.once(`own limit ${feature}`, () => findFixedLimit(ctx, account._id, feature)))
+            ?.limitUnits
+        : ownValue(earlier.limits, feature);
+    if (ownUnits !== undefined) return localLimit(ownUnits, null, nowMs);
+  }
+  if (isCached || isAtProvider(account))
+    return await reader.once(cachedLimitName(feature), () => findLimit(ctx, account._id, feature));
   if (plan === null) return { ...emptyLimitRow("fixed"), refreshFailedAtMs: nowMs, refreshFailure: NO_PLAN };
   // As with Kinde, a plan that omits a feature does not include it.
-  return localLimit(
-    Object.hasOwn(plan.limits, feature) ? (plan.limits[feature] ?? null) : 0,
-    plan.key,
-    nowMs,
-  );
+  const planUnits = ownValue(plan.limits, feature);
+  return localLimit(planUnits === undefined ? 0 : planUnits, planKey, nowMs);
 }
 
 function localLimit(limitUnits: number | null, planKey: string | null, nowMs: number): LimitRow {
@@ -94,4 +100,9 @@ export function ownLimits(
     .query("fixedLimits")
     .withIndex("by_account_feature", (q) => q.eq("accountId", accountId))
     .take(FEATURES_MAX);
+}
+
+/** The limit as last read, however long ago. It is 0 without a plan, and null if unlimited or never read. */
+export function lastKnownUnits(row: LimitRow | null): number | null {
+  return row?.limitUnits ?? (row?.refreshFailure === NO_PLAN ? 0 : null);
 }

@@ -1,112 +1,103 @@
-import type { Infer } from "convex/values";
-import { KEY_PATTERN } from "../../../lib/billing/features";
-import { hasCents, type Price, priceFromNumber } from "../../../lib/billing/money";
+import { type Price, priceKey } from "../../../lib/billing/money";
 import { isAtProvider } from "../../../lib/billing/provider";
+import type { LineKey } from "../../../lib/ledger/lines";
+import { ownValue } from "../../../lib/shared/own-value";
 import type { Doc } from "../../_generated/dataModel";
-import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import type { entitlementsValidator } from "../../tables/validators";
-import { markChanged } from "../records/customerIndex";
+import { accountSubject, lastUnnumberedRow, planSubject, type PriceRow } from "../catalog/history";
+import { providerSubject } from "./providerPrices";
+import type { AccountReader } from "./reader";
 
-/*
- * The price history of agreements. It has its own table because every click and settlement reads the agreement's row,
- * and because the provider may report a plan's prices before the agreement. There are three kinds of subject.
- */
-
-/** What the provider charges one customer under one plan. */
-const providerSubject = (account: Doc<"accounts">, planKey: string): string =>
-  `customer ${account.customerId} ${planKey}`;
-/** Which local plan an account is on. */
-export const accountSubject = (accountId: string): string => `account ${accountId}`;
-/** What a local plan charges, so that a price change is one write however many customers it has. */
-export const planSubject = (planKey: string): string => `plan ${planKey}`;
-
-type Reader = Pick<QueryCtx, "db">;
-type Terms = Pick<Doc<"priceTerms">, "planKey" | "currency" | "prices">;
-
-/** Appends terms unless they are already current. Returns whether they were new. */
-export async function recordTerms(
-  ctx: MutationCtx,
-  subject: string,
-  terms: Terms,
-  nowMs: number,
-): Promise<boolean> {
-  const current = await termsBefore(ctx, subject, Number.MAX_SAFE_INTEGER);
-  if (current !== null && fingerprint(current) === fingerprint(terms)) return false;
-  await ctx.db.insert("priceTerms", { subject, fromMs: Math.max(nowMs, current?.fromMs ?? 0), ...terms });
-  return true;
-}
-
-/** Kinde states prices in cents and names no currency, so without `HOLDFAST_CURRENCY` they are unknown. */
-export async function recordProviderPrices(
-  ctx: MutationCtx,
-  account: Doc<"accounts">,
-  { planKey, entitlements }: { planKey: string | null; entitlements: Infer<typeof entitlementsValidator> },
-  nowMs: number,
-): Promise<void> {
-  const currency = process.env.HOLDFAST_CURRENCY ?? "";
-  if (planKey === null || account.customerId === null || !hasCents(currency)) return;
-  const prices = entitlements.flatMap(({ featureKey, unitCents }) => {
-    // Several prices for one feature mean tiers, or two overlapping plans.
-    const isAmbiguous = entitlements.some(
-      (other) => other.featureKey === featureKey && other.unitCents !== unitCents,
-    );
-    const price = unitCents === undefined || isAmbiguous ? null : priceFromNumber(unitCents, 2);
-    return price === null || !KEY_PATTERN.test(featureKey) ? [] : [[featureKey, price] as const];
-  });
-  const terms = { planKey, currency, prices: Object.fromEntries(prices) };
-  if (await recordTerms(ctx, providerSubject(account, planKey), terms, nowMs))
-    await markChanged(ctx, account._id);
-}
-
-/** The last plan of a meter. */
-export async function lastPlanOf(
-  ctx: Reader,
-  account: Doc<"accounts">,
-  agreement: Doc<"agreements"> | null,
-  meter: Doc<"meters">,
-): Promise<string | null> {
-  const terms = isAtProvider(account)
-    ? agreement
-    : await termsBefore(ctx, accountSubject(account._id), meter.cycleEndMs);
-  return terms?.planKey ?? null;
+export interface LinePrice {
+  /** The local plan, or the plan of the provider's agreement. */
+  readonly plan: string | null;
+  readonly price: Price | null;
+  /** There was no local plan, or one without any prices. */
+  readonly isFree: boolean;
 }
 
 /**
- * A plan's last price before the meter's cycle ended, or before the provider's agreement did. `isFree`: there was no
- * local plan, or one without any prices.
+ * The price of a meter's line. It starts as the price at the time of the usage, and follows the plan's later edits while
+ * the cycle is open and the customer is still billed under that plan.
  */
-export async function priceOf(
-  ctx: Reader,
-  account: Doc<"accounts">,
-  agreement: Doc<"agreements"> | null,
-  { feature, cycleEndMs }: Doc<"meters">,
-  planKey: string | null,
-): Promise<{ price: Price | null; isFree: boolean }> {
-  const isLocal = !isAtProvider(account);
-  if (planKey === null) return { price: null, isFree: isLocal };
-  const terms = isLocal
-    ? await termsBefore(ctx, planSubject(planKey), cycleEndMs)
-    : await termsBefore(
-        ctx,
-        providerSubject(account, planKey),
-        Math.min(cycleEndMs, agreement?.untilMs ?? Infinity),
-      );
-  const { currency, prices = {} } = terms ?? {};
-  const unitPrice = Object.hasOwn(prices, feature) ? prices[feature] : undefined;
-  return {
-    price: unitPrice === undefined || currency === undefined ? null : { unitPrice, currency },
-    isFree: isLocal && Object.keys(prices).length === 0,
-  };
+export async function priceOfLine(
+  reader: AccountReader,
+  meter: Pick<Doc<"meters">, "feature" | "agreementId" | "cycleEndMs">,
+  { planKey, priceRevision }: LineKey,
+): Promise<LinePrice> {
+  const { ctx, account } = reader;
+  const { feature, cycleEndMs } = meter;
+  const agreement = (await reader.agreements()).find((each) => each.agreementId === meter.agreementId);
+  const endMs = Math.min(cycleEndMs, agreement?.untilMs ?? Infinity);
+  if (isAtProvider(account)) {
+    const plan = agreement?.planKey ?? null;
+    const row = plan === null ? null : await lastUnnumberedRow(ctx, providerSubject(account, plan), endMs);
+    return { plan, price: priceIn(row, feature), isFree: false };
+  }
+  if (planKey === null) return { plan: null, price: null, isFree: true };
+
+  const { first, edits } = await priceRowsFrom(reader, planKey, priceRevision, cycleEndMs);
+  let price = priceIn(first, feature);
+  let last = first;
+  for (const [index, edit] of edits.entries()) {
+    if (edit.fromMs >= Math.min(endMs, account.deletedAtMs ?? Infinity)) break;
+    if (!(await wasOnPlan(reader, edit))) continue;
+    const listed = priceIn(edit, feature);
+    // An edit to another feature's price must not bring in a change that the customer was away for.
+    const newPrice =
+      priceKey(listed) === priceKey(priceIn(edits[index - 1] ?? first, feature)) ? null : listed;
+    // The usage could not draw on included units under that price, so it stays free.
+    if (price === null && newPrice !== null && edit.includedFeatures?.includes(feature))
+      return { plan: planKey, price: { ...newPrice, unitPrice: "0" }, isFree: false };
+    price = newPrice ?? price;
+    last = edit;
+  }
+  return { plan: planKey, price, isFree: price === null && Object.keys(last?.prices ?? {}).length === 0 };
 }
 
-function termsBefore(ctx: Reader, subject: string, endMs: number): Promise<Doc<"priceTerms"> | null> {
-  return ctx.db
-    .query("priceTerms")
-    .withIndex("by_subject", (q) => q.eq("subject", subject).lt("fromMs", endMs))
-    .order("desc")
-    .first();
+/** The plan's prices at a revision, and its edits until the cycle's end. Revision 0 is the last unnumbered row. */
+function priceRowsFrom(
+  reader: AccountReader,
+  planKey: string,
+  revision: number,
+  cycleEndMs: number,
+): Promise<{ first: PriceRow | null; edits: PriceRow[] }> {
+  const subject = planSubject(planKey);
+  return reader.once(`prices ${subject} ${revision} ${cycleEndMs}`, async () => {
+    let first = revision === 0 ? await lastUnnumberedRow(reader.ctx, subject, cycleEndMs) : null;
+    const edits: PriceRow[] = [];
+    const rows = reader.ctx.db
+      .query("priceTerms")
+      .withIndex("by_revision", (q) => q.eq("subject", subject).gte("revision", revision));
+    for await (const row of rows) {
+      if (row.revision === revision) first = row;
+      else if (row.fromMs < cycleEndMs) edits.push(row);
+      else break;
+    }
+    return { first, edits };
+  });
 }
 
-function fingerprint({ planKey, currency, prices = {} }: Terms): string {
-  return JSON.stringify([planKey, currency, Object.entries(prices).map(String).toSorted()]);
+function priceIn(row: PriceRow | null, feature: string): Price | null {
+  const unitPrice = ownValue(row?.prices, feature);
+  return unitPrice === undefined || row?.currency === undefined
+    ? null
+    : { unitPrice, currency: row.currency };
+}
+
+/** Whether the customer was on the plan when it was edited. */
+async function wasOnPlan(reader: AccountReader, edit: PriceRow): Promise<boolean> {
+  const { _id, localPlanKey, planChangedAtMs = Infinity } = reader.account;
+  if (planChangedAtMs < edit.fromMs) return localPlanKey === edit.planKey;
+  return await reader.once(`on plan at ${edit._id}`, async () => {
+    const changes = reader.ctx.db
+      .query("priceTerms")
+      .withIndex("by_subject", (q) => q.eq("subject", accountSubject(_id)).lte("fromMs", edit.fromMs))
+      .order("desc");
+    for await (const change of changes) {
+      // The creation time orders a plan change and an edit in the same millisecond.
+      if (change.fromMs < edit.fromMs || change._creationTime < edit._creationTime)
+        return change.planKey === edit.planKey;
+    }
+    return false;
+  });
 }

@@ -1,62 +1,110 @@
+import { isZeroPrice } from "../../../lib/billing/money";
 import { isAtProvider } from "../../../lib/billing/provider";
 import { effectiveCaps } from "../../../lib/gate/caps";
-import { JOBS_PER_MINUTE_DEFAULT } from "../../../lib/gate/rate";
+import type { LimitRow } from "../../../lib/gate/limit-cache";
 import type { Cap } from "../../../lib/gate/types";
+import type { LineKey } from "../../../lib/ledger/lines";
+import { agreementAt } from "../../../lib/ledger/meter";
+import { ownValue } from "../../../lib/shared/own-value";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
-import { findBilling, findLimit } from "../../lib/lookups";
-import { findPlanOf } from "../catalog/plans";
+import { findLimit } from "../../lib/lookups";
 import { findFeature } from "../catalog/features";
+import type { OwnTerms } from "../catalog/history";
+import { earlierOwnTerms, planKeyAt, planTermsAt, removedPlanOf } from "./earlier";
+import { limitUnder } from "./limits";
+import { AccountReader } from "./reader";
 
-/** How a customer's own settings combine with its local plan. The customer's take precedence. */
-
-type Reader = Pick<QueryCtx, "db">;
-type Plan = Doc<"plans"> | null;
-
-function valueFor<Value>(values: Record<string, Value> | undefined, feature: string): Value | undefined {
-  return values !== undefined && Object.hasOwn(values, feature) ? values[feature] : undefined;
+/**
+ * What a customer may use of one feature at one instant, and what that costs. One instant decides everything about a
+ * unit. A customer's own settings override its plan's.
+ */
+export interface Terms extends LineKey {
+  readonly feature: string;
+  readonly atMs: number;
+  /** Whether the plan and its prices are still those of today. */
+  readonly isCurrent: boolean;
+  readonly includedUnits: number | null;
+  readonly caps: readonly Cap[];
+  /** The local plan's price is 0, so the usage is sent to no provider. */
+  readonly isZeroPriced: boolean;
+  /** These two can cost a read, which most settlements do not need. A provider's limit has no history. */
+  limit(): Promise<LimitRow | null>;
+  /** Whether usage costs money. Until a provider's prices have been read, it is assumed to. */
+  isPriced(): Promise<boolean>;
 }
 
-export function includedUnitsOf(account: Doc<"accounts">, plan: Plan, feature: string): number | null {
-  return valueFor(account.included, feature) ?? valueFor(plan?.included, feature) ?? null;
+/** The terms of now need no history. */
+export function termsAt(reader: AccountReader, feature: string, atMs: number = reader.nowMs): Promise<Terms> {
+  const read = async (instantMs: number): Promise<Terms> =>
+    await readTerms(reader, feature, instantMs, await planKeyAt(reader, instantMs), instantMs);
+  return atMs < reader.nowMs ? read(atMs) : reader.once(`terms ${feature}`, () => read(reader.nowMs));
 }
 
-export function capsOf(account: Doc<"accounts">, plan: Plan, feature: string): Cap[] {
-  return effectiveCaps(feature, plan?.caps, account.caps);
+/** The terms of now. If the job's plan was removed while it ran, that plan applies, so cancelling does not make it free. */
+export async function termsOfJob(reader: AccountReader, job: Doc<"jobs">): Promise<Terms> {
+  const removed = await removedPlanOf(reader, job);
+  if (removed === null) return await termsAt(reader, job.feature);
+  return await readTerms(reader, job.feature, reader.nowMs, removed.planKey, removed.untilMs);
 }
 
-export function hasGrants(account: Doc<"accounts">, feature: string): boolean {
-  return grantCountOf(account, feature) > 0;
-}
-
-export function grantCountOf(account: Doc<"accounts">, feature: string): number {
-  return valueFor(account.grantCounts, feature) ?? 0;
-}
-
-/** Whether usage of the feature costs money. Until the provider's prices have been read, it is assumed to. */
-export async function isPriced(
-  ctx: Reader,
+export async function currentLimit(
+  ctx: Pick<QueryCtx, "db">,
   account: Doc<"accounts">,
-  plan: Plan,
   feature: string,
+  nowMs: number,
+): Promise<LimitRow | null> {
+  return await (await termsAt(new AccountReader(ctx, account, nowMs), feature)).limit();
+}
+
+async function readTerms(
+  reader: AccountReader,
+  feature: string,
+  atMs: number,
+  planKey: string | null,
+  planAtMs: number,
+): Promise<Terms> {
+  const { account } = reader;
+  const plan = planKey === null ? null : await planTermsAt(reader, planKey, planAtMs);
+  const earlier = await earlierOwnTerms(reader, atMs);
+  const own = earlier ?? account;
+  const price = ownValue(plan?.prices, feature);
+  const priceRevision = plan?.priceRevision ?? 0;
+  const current = await reader.plan();
+  return {
+    feature,
+    atMs,
+    planKey,
+    priceRevision,
+    isCurrent: planKey === (current?.key ?? null) && priceRevision === (current?.priceRevision ?? 0),
+    includedUnits: ownValue(own.included, feature) ?? ownValue(plan?.included, feature) ?? null,
+    caps: effectiveCaps(feature, plan?.caps, own.caps),
+    isZeroPriced: price !== undefined && isZeroPrice(price),
+    limit: () => limitUnder(reader, feature, planKey, plan, earlier),
+    isPriced: () => isPriced(reader, feature, atMs, plan),
+  };
+}
+
+async function isPriced(
+  reader: AccountReader,
+  feature: string,
+  atMs: number,
+  plan: OwnTerms | null,
 ): Promise<boolean> {
-  if (isAtProvider(account)) return (await findLimit(ctx, account._id, feature))?.isPriced ?? true;
-  if (Number(valueFor(plan?.prices, feature) ?? 0) > 0) return true;
-  return account.stripeCustomerId !== undefined && (await findFeature(ctx, feature))?.stripe !== undefined;
+  const { ctx, account } = reader;
+  if (isAtProvider(account))
+    return (
+      (await reader.once(`price ${feature}`, () => findLimit(ctx, account._id, feature)))?.isPriced ?? true
+    );
+  const price = ownValue(plan?.prices, feature);
+  if (price !== undefined) return !isZeroPrice(price);
+  // Without a price here, usage that is sent to a provider's meter has one there.
+  if (!(await isLinkedAt(reader, atMs))) return false;
+  return (await reader.once(`feature row ${feature}`, () => findFeature(ctx, feature)))?.stripe !== undefined;
 }
 
-/** The rate that was set for the account itself. Older rows show it only by differing from the default. */
-export function ownRateOf(billing: Doc<"billing"> | null): number | undefined {
-  if (billing === null) return undefined;
-  return billing.isOwnRate || billing.limitPerMinute !== JOBS_PER_MINUTE_DEFAULT
-    ? billing.limitPerMinute
-    : undefined;
-}
-
-export function rateOf(billing: Doc<"billing"> | null, plan: Plan): number {
-  return ownRateOf(billing) ?? plan?.jobsPerMinute ?? JOBS_PER_MINUTE_DEFAULT;
-}
-
-export async function readRate(ctx: Reader, account: Doc<"accounts">): Promise<number> {
-  return rateOf(await findBilling(ctx, account._id), await findPlanOf(ctx, account));
+async function isLinkedAt(reader: AccountReader, atMs: number): Promise<boolean> {
+  if (atMs >= reader.nowMs) return reader.account.stripeCustomerId !== undefined;
+  const links = (await reader.agreements()).filter(({ provider }) => provider !== undefined);
+  return agreementAt(links, atMs) !== null;
 }

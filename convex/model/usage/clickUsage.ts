@@ -3,8 +3,8 @@ import { cycleAt } from "../../../lib/billing/cycle";
 import { FEATURE_CLICKS } from "../../../lib/billing/features";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
-import { correctionsByMeter } from "../statements/statement";
-import { ledgerUnitsOf, metersOfCycle } from "../ledger/meterState";
+import { countedLinesOf } from "../ledger/lines";
+import { metersOfCycle } from "../ledger/meterState";
 import type { featureUsageValidator } from "./featureUsage";
 
 /** Billable clicks of the current cycle, without usage carried over into it. Clicks have meters, but no budget or limit. */
@@ -15,9 +15,11 @@ export async function clickUsage(
 ): Promise<Infer<typeof featureUsageValidator>> {
   const { name, startMs, endMs } = cycleAt(account.cycleAnchorMs, nowMs);
   const meters = await metersOfCycle(ctx, account._id, FEATURE_CLICKS, name);
-  const corrections = meters.length === 0 ? null : await correctionsByMeter(ctx, account._id);
   let usedUnits = 0;
-  for (const { _id } of meters) usedUnits += (await ledgerUnitsOf(ctx, _id)) - (corrections?.get(_id) ?? 0);
+  for (const meter of meters) {
+    for (const { parts, correctionUnits } of await countedLinesOf(ctx, meter, nowMs))
+      usedUnits += parts.units - correctionUnits;
+  }
   return {
     feature: FEATURE_CLICKS,
     cycle: { name, startMs, endMs },

@@ -1,8 +1,8 @@
 import { type Infer, v } from "convex/values";
-import { cycleAt } from "../../../lib/billing/cycle";
 import { isAtProvider } from "../../../lib/billing/provider";
 import { decideHold } from "../../../lib/gate/admit";
-import { allocateUnenforced, decideQuota, type Portion, type QuotaRefusal } from "../../../lib/gate/quota";
+import { decideQuota, type QuotaRefusal } from "../../../lib/gate/quota";
+import { decideRate } from "../../../lib/gate/rate";
 import { sumUnits } from "../../../lib/gate/audit";
 import type { Refusal } from "../../../lib/gate/types";
 import { metadataValidator, refusalValidator } from "../../../lib/gate/validators";
@@ -19,14 +19,19 @@ import {
 } from "../../../lib/usage/event";
 import { type Principal, refuse, withKeyMetadata } from "../../lib/functions";
 import { expireLapsedJobs } from "../gate/jobEnds";
+import { type Charge, chargeEvent } from "../gate/payment";
 import type { RefreshAnswer } from "../gate/refreshLease";
 import { completeRefusal, earliestLeaseEndMs } from "../gate/refusals";
 import { readFeatureError } from "../gate/requests";
 import type { UnitOfWork } from "../gate/unitOfWork";
-import { findEntryByKey } from "../ledger/ledger";
+import { findEntryByKey } from "../ledger/entries";
 import { findBlock } from "../records/settings";
+import { type Terms, termsAt } from "../terms/terms";
 
-/** Usage without a job. An event is a hold that is spent at once. */
+/** Usage without a job. */
+
+/** Leaves room in a function's 4,096 reads for the batch's keys and for writing the ledger. */
+const READS_BEFORE_PAUSE = 2_400;
 
 export const usageEventValidator = v.object({
   key: v.string(),
@@ -43,18 +48,24 @@ export const eventResultValidator = v.union(
   v.object({ status: v.literal("refused"), refusal: refusalValidator }),
 );
 type EventResult = Infer<typeof eventResultValidator>;
-type Payment =
-  | { readonly kind: "granted"; readonly portions: Portion[] }
-  | { readonly kind: "refused"; readonly refusal: Refusal | QuotaRefusal };
+
+export interface EventBatch {
+  readonly events: readonly UsageEvent[];
+  /** For a caller that has run out of time to refresh a limit. */
+  readonly skipRefresh?: boolean;
+  /** Lets a batch that touches too many cap windows return fewer results. The caller sends the other events again. */
+  readonly allowPartial?: boolean;
+}
 
 /**
- * If a limit must be read first, nothing is recorded and the caller refreshes it, as for an admission. A caller that has
- * run out of time passes `skipRefresh`.
+ * If a limit must be read first, nothing is recorded and the caller refreshes it, as for an admission. `lateTerms` are
+ * those of the job whose late usage the events are.
  */
 export async function recordEvents(
   unit: UnitOfWork,
   principal: Principal,
-  { events, skipRefresh = false }: { events: readonly UsageEvent[]; skipRefresh?: boolean },
+  { events, skipRefresh = false, allowPartial = false }: EventBatch,
+  lateTerms?: Terms,
 ): Promise<{ kind: "processed"; results: EventResult[] } | RefreshAnswer> {
   if (events.length > EVENTS_MAX) refuse("invalid", `A batch can have at most ${EVENTS_MAX} events`);
   const entryKeyOf = ({ key }: UsageEvent): string =>
@@ -75,9 +86,12 @@ export async function recordEvents(
   const results: EventResult[] = [];
   for (const event of events.map((sent) => withKeyMetadata(principal, sent))) {
     const key = entryKeyOf(event);
-    const result = await recordEvent(unit, key, event, recorded.get(key) ?? null);
+    const result =
+      (await checkEvent(unit, event, recorded.get(key) ?? null)) ??
+      (await recordEvent(unit, principal, key, event, lateTerms));
     if (result.status === "recorded") recorded.set(key, event);
     results.push(result);
+    if (allowPartial && unit.readCount > READS_BEFORE_PAUSE) break;
   }
   return { kind: "processed", results };
 }
@@ -97,15 +111,13 @@ async function refreshIfNeeded(
   return limit.kind === "refresh" ? await unit.requestRefresh(feature) : null;
 }
 
-async function recordEvent(
+/** The result of an event that is invalid or repeats a key. Null for a new, valid one. */
+async function checkEvent(
   unit: UnitOfWork,
-  key: string,
   event: UsageEvent,
   earlier: UsageEvent | null,
-): Promise<EventResult> {
-  const { account, nowMs } = unit;
-  const { feature, units, metadata } = event;
-  const unknownFeature = await readFeatureError(unit, feature);
+): Promise<EventResult | null> {
+  const unknownFeature = await readFeatureError(unit, event.feature);
   if (unknownFeature !== null) return { status: "invalid", reason: unknownFeature };
   // Checked before the event's age, so that a very late retry is still a duplicate.
   if (earlier !== null) {
@@ -116,63 +128,77 @@ async function recordEvent(
       reason: `This key was used for a different event: ${differences.join(", ")}`,
     };
   }
-  const reason = eventError(event, nowMs);
-  if (reason !== null) return { status: "invalid", reason };
+  const reason = eventError(event, unit.nowMs);
+  return reason === null ? null : { status: "invalid", reason };
+}
 
-  const atMs = eventTimeMs(event, account.createdAtMs, nowMs);
-  const cycle = (atMs >= unit.cycle.startMs ? unit.cycle : cycleAt(account.cycleAnchorMs, atMs)).name;
-  const payment = await (event.enforce ? payEnforced : payUnenforced)(unit, event, cycle);
-  if (payment.kind === "refused") {
-    // Events change no lease, so one read serves the whole batch.
-    const readLeaseEnd = () => unit.once(`lease end ${feature}`, () => earliestLeaseEndMs(unit, feature));
-    const refusal = await completeRefusal(unit, feature, payment.refusal, readLeaseEnd);
-    if (event.enforce)
-      unit.addRefusal({
-        source: "event",
-        key: event.key,
-        kind: "event",
-        feature,
-        requestedUnits: units,
-        refusal,
-      });
-    return { status: "refused", refusal };
-  }
-  const slices = await unit.hold(feature, cycle, payment.portions, metadata);
-  const includedLimitUnits = (await unit.includedUnits(feature)) ?? undefined;
-  const origin = { kind: "event" as const, metadata, reportedAtMs: event.atMs };
-  await unit.spend({ feature, cycle, slices, usedUnits: units, includedLimitUnits }, { key, atMs, origin });
+/**
+ * Dating must not open the gate. An enforced event has the terms of now, and only the service's unenforced events reach
+ * expired grants and earlier cap windows.
+ */
+async function recordEvent(
+  unit: UnitOfWork,
+  { isService }: Principal,
+  key: string,
+  event: UsageEvent,
+  lateTerms?: Terms,
+): Promise<EventResult> {
+  const { account, nowMs } = unit;
+  const { feature, metadata, enforce } = event;
+  const datedMs = eventTimeMs(event, account.createdAtMs, nowMs);
+  const terms = lateTerms ?? (await termsAt(unit, feature, enforce ? nowMs : datedMs));
+  const charge = await chargeEvent(unit, terms, event, isService ? terms.atMs : nowMs);
+  const refused = await (enforce ? checkEnforced(unit, event, datedMs) : checkCountable(unit, charge));
+  if (refused !== null) return await refuseEvent(unit, event, refused);
+  // A provider's entries follow its agreements by their time, so there the time must be that of the terms.
+  const atMs = isAtProvider(account) ? terms.atMs : datedMs;
+  await unit.spend(charge, { key, atMs, origin: { kind: "event", metadata, reportedAtMs: event.atMs } });
   return { status: "recorded" };
 }
 
-async function payEnforced(
+async function refuseEvent(
   unit: UnitOfWork,
-  { feature, units, metadata }: UsageEvent,
-  cycle: string,
-): Promise<Payment> {
-  const block = await unit.once("block", () => findBlock(unit.ctx, unit.account, unit.nowMs));
-  if (block !== null) return { kind: "refused", refusal: block };
-  if (cycle !== unit.cycle.name) return { kind: "refused", refusal: { code: "cycle_ended", cycle } };
-  const decision = decideHold({ units }, await unit.holdStateWithoutRefresh(feature, metadata));
-  if (decision.kind === "hold") return { kind: "granted", portions: decision.portions };
-  return decision.kind === "refused"
-    ? decision
-    : { kind: "refused", refusal: { code: "limit_unknown", retryAfterMs: SECOND_MS } };
+  { key, feature, units: requestedUnits, enforce }: UsageEvent,
+  refused: Refusal | QuotaRefusal,
+): Promise<EventResult> {
+  // Events change no lease, so one read serves the whole batch.
+  const readLeaseEnd = () => unit.once(`lease end ${feature}`, () => earliestLeaseEndMs(unit, feature));
+  const refusal = await completeRefusal(unit, feature, refused, readLeaseEnd);
+  if (enforce) unit.addRefusal({ source: "event", key, kind: "event", feature, requestedUnits, refusal });
+  return { status: "refused", refusal };
 }
 
-/** Refuses only units that the budget could not count. */
-async function payUnenforced(
+async function checkEnforced(
   unit: UnitOfWork,
   { feature, units, metadata }: UsageEvent,
-  cycle: string,
-): Promise<Payment> {
-  const sources = await unit.sources(feature, metadata, cycle);
-  // A limit that was never read is null, like no limit. Grants then pay first.
-  const limitUnits = (await unit.limitRow(feature))?.limitUnits ?? null;
-  const portions = allocateUnenforced({ ...sources, limitUnits }, units);
-  const budgetUnits = sumUnits(portions.filter(({ grantId }) => grantId === undefined));
-  const unlimited = { ...sources, limitUnits: null, grants: [], windows: [] };
-  const counted = decideQuota(unlimited, { units: budgetUnits }, unit.cycle.endMs);
-  return counted.kind === "refused" ? counted : { kind: "granted", portions };
+  datedMs: number,
+): Promise<Refusal | QuotaRefusal | null> {
+  const block = await unit.once("block", () => findBlock(unit.ctx, unit.account, unit.nowMs));
+  if (block !== null) return block;
+  // Events do not count toward the job rate, but a rate of 0 pauses the customer.
+  const rate = decideRate({ ...(await unit.rate()), count: 0 }, unit.nowMs);
+  if (rate.kind === "closed") return rate.refusal;
+  if (datedMs < unit.cycle.startMs) return { code: "cycle_ended", cycle: unit.cycleAt(datedMs).name };
+  const decision = decideHold({ units }, await unit.holdStateWithoutRefresh(feature, metadata));
+  if (decision.kind === "hold") return null;
+  return decision.kind === "refused" ? decision.refusal : { code: "limit_unknown", retryAfterMs: SECOND_MS };
+}
+
+/** Refuses only units that the budget could not count, including those of jobs whose grants the event spends. */
+async function checkCountable(unit: UnitOfWork, charge: Charge): Promise<QuotaRefusal | null> {
+  const { budget, budgetUnits, grants, terms } = charge;
+  const held = (await unit.grants(terms.feature)).map(({ heldUnits }) => ({ units: heldUnits }));
+  const units = budgetUnits + Math.min(sumUnits(grants), sumUnits(held));
+  const unlimited = {
+    budget,
+    limitUnits: null,
+    includedUnits: null,
+    isPriced: true,
+    grants: [],
+    windows: [],
+  };
+  const counted = decideQuota(unlimited, { units }, unit.cycle.endMs);
+  return counted.kind === "refused" ? counted.refusal : null;
 }
 
 async function findRecorded({ ctx }: UnitOfWork, key: string): Promise<UsageEvent | null> {

@@ -13,7 +13,8 @@ import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { cycleValidator, limitStateValidator } from "../../tables/validators";
 import { gatedFeatures } from "../catalog/features";
-import { grantValidator, viewGrant } from "../gate/grants";
+import { activeGrants, grantValidator } from "../gate/grants";
+import { assumeExpiries } from "../gate/payment";
 import { GateState } from "../gate/state";
 
 const nullableNumber = v.union(v.number(), v.null());
@@ -46,7 +47,7 @@ type FeatureUsage = Infer<typeof featureUsageValidator>;
 /** The current cycle of one feature. `freeUnits` is the account's, so caps with `by` do not lower it. */
 export async function featureUsage(state: GateState, feature: string): Promise<FeatureUsage> {
   const { nowMs, cycle } = state;
-  await state.assumeExpiries();
+  await assumeExpiries(state);
   const { limit: judged, sources } = await state.holdStateWithoutRefresh(feature);
   const limit = judged.kind === "use" ? judged.limit : null;
   const hasNoPlan = judged.kind === "unknown" && judged.refusal.code === "no_plan";
@@ -75,7 +76,7 @@ export async function featureUsage(state: GateState, feature: string): Promise<F
         : { units: sources.includedUnits, usedUnits: budget.includedUnits ?? 0 },
     prepaidUnits: prepaidUnitsOf(sources.grants),
     prepaidUsedUnits: budget.prepaidUnits ?? 0,
-    grants: (await state.grants(feature)).map((grant) => viewGrant(grant, nowMs)),
+    grants: await activeGrants(state, feature),
     caps: windows.flat().map((window) => ({
       ...viewCap(window),
       freeUnits: remainingUnits(window.units, window),

@@ -1,10 +1,12 @@
 import type { ObjectType } from "convex/values";
 import { must } from "../../../lib/shared/assert";
+import { lateEventKey } from "../../../lib/usage/event";
 import { type Principal, refuse } from "../../lib/functions";
 import { findOwnJob } from "../../lib/lookups";
 import { settle, type settleArgs } from "../gate/calls";
 import { addLateUnits } from "../gate/jobEnds";
 import type { UnitOfWork } from "../gate/unitOfWork";
+import { termsOfJob } from "../terms/terms";
 import { recordEvents } from "./events";
 
 /**
@@ -22,8 +24,13 @@ export async function settleOrRecord(
   const job = must(await findOwnJob(unit.ctx, principal.accountId, args.jobId), "a settled job exists");
   const { feature, metadata, lateUnits: units = 0 } = job;
   if (units === 0) return null;
-  const events = [{ key: `job:${job._id}`, feature, units, metadata }];
-  const recorded = await recordEvents(unit, principal, { events, skipRefresh: true });
+  const events = [{ key: lateEventKey(job._id), feature, units, metadata }];
+  const recorded = await recordEvents(
+    unit,
+    principal,
+    { events, skipRefresh: true },
+    await termsOfJob(unit, job),
+  );
   const status = recorded.kind === "processed" ? recorded.results[0]?.status : recorded.kind;
   if (status !== "recorded" && status !== "duplicate") refuse("invalid", `The usage event is ${status}`);
   await addLateUnits(unit, job, -units);

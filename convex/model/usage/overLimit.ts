@@ -1,6 +1,5 @@
 import { ConvexError } from "convex/values";
 import { cycleAt } from "../../../lib/billing/cycle";
-import { NO_PLAN } from "../../../lib/billing/provider";
 import { must } from "../../../lib/shared/assert";
 import { contractError } from "../../../lib/shared/errors";
 import { eventTimeMs, type UsageEvent } from "../../../lib/usage/event";
@@ -12,6 +11,7 @@ import {
 } from "../../../lib/usage/over-limit";
 import type { Principal } from "../../lib/functions";
 import type { UnitOfWork } from "../gate/unitOfWork";
+import { lastKnownUnits } from "../terms/limits";
 import { recordEvents } from "./events";
 
 /** Records a batch. If a customer's own events beyond the limit exceed their rate, it throws, which undoes the transaction. */
@@ -60,8 +60,7 @@ async function addedOverdraftUnits(
   events: readonly UsageEvent[],
 ): Promise<number> {
   const { account, nowMs } = unit;
-  const row = await unit.limitRow(feature);
-  const limitUnits = row?.limitUnits ?? (row?.refreshFailure === NO_PLAN ? 0 : Infinity);
+  const limitUnits = lastKnownUnits(await unit.limitRow(feature)) ?? Infinity;
   let overUnits = 0;
   const times = new Set([nowMs, ...events.map((event) => eventTimeMs(event, account.createdAtMs, nowMs))]);
   for (const cycle of new Set([...times].map((atMs) => cycleAt(account.cycleAnchorMs, atMs).name))) {

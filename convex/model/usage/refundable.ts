@@ -5,7 +5,7 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { findJobByKey } from "../../lib/lookups";
 import { gatedFeatures } from "../catalog/features";
-import { correctionsOf, findEntryByKey } from "../ledger/ledger";
+import { correctionsOf, findEntryByKey } from "../ledger/entries";
 
 /** The jobs and events that an operator can choose from for a refund. */
 

@@ -1,14 +1,13 @@
 import { type Infer, type ObjectType, v } from "convex/values";
-import { correctionKeyPrefix } from "../../../lib/ledger/corrections";
 import { negateParts, type Parts, sumParts, usageOf } from "../../../lib/ledger/parts";
 import { must } from "../../../lib/shared/assert";
-import { eventEntryKey } from "../../../lib/usage/event";
+import { eventEntryKey, lateEventKey } from "../../../lib/usage/event";
 import type { Doc } from "../../_generated/dataModel";
 import { type Principal, refuse } from "../../lib/functions";
 import { findOwnJob } from "../../lib/lookups";
-import { addToPeriods } from "../ledger/planPeriods";
 import type { UnitOfWork } from "../gate/unitOfWork";
-import { findEntryByKey, findLastMove, recordInMeter } from "../ledger/ledger";
+import { recordRefund } from "../ledger/reversals";
+import { findEntryByKey } from "../ledger/entries";
 import { recordAct } from "../records/auditLog";
 
 export const refundArgs = { jobId: v.optional(v.string()), eventKey: v.optional(v.string()) };
@@ -44,10 +43,16 @@ export async function refundUsage(
     refuse("not_found", "Job not found in this account");
   if (job.status === "running")
     refuse("job_running", "The job has not been settled yet. Settle it, then refund it");
-  const entry = await findEntryByKey(unit.ctx, job._id);
-  // A job that used nothing has no entry.
-  if (entry === null) return { refund: viewRefund(job.feature, job.cycle, { units: 0 }), replayed: false };
-  return await reverseEntry(unit, entry, actor);
+  // A job that used nothing has no entry, and one that outlived its lease can have a second.
+  const results: RefundResult[] = [];
+  for (const key of [job._id, eventEntryKey(unit.account._id, true, lateEventKey(job._id))]) {
+    const entry = await findEntryByKey(unit.ctx, key);
+    if (entry !== null) results.push(await reverseEntry(unit, entry, actor));
+  }
+  return {
+    refund: viewRefund(job.feature, job.cycle, sumParts(results.map(({ refund }) => refund))),
+    replayed: results.length > 0 && results.every(({ replayed }) => replayed),
+  };
 }
 
 export async function reverseEntry(
@@ -56,30 +61,19 @@ export async function reverseEntry(
   actor: string,
 ): Promise<RefundResult> {
   const { ctx, nowMs } = unit;
-  const { _id: correctsEntryId, accountId, feature, atMs } = entry;
+  const { _id: correctsEntryId, accountId, feature } = entry;
   const budgetCycle = must(entry.budgetCycle, `entry ${correctsEntryId} has no budget`);
   const refund = viewRefund(feature, budgetCycle, entry);
-  const key = `${correctionKeyPrefix(correctsEntryId)}refund`;
-  const parts = negateParts(entry);
-  const { meterId } = (await findLastMove(ctx, correctsEntryId)) ?? entry;
-  const meter = must(await ctx.db.get(meterId), `meter ${meterId} is missing`);
-  const input = { key, ...parts, atMs, origin: { kind: "take_back" as const }, budgetCycle, correctsEntryId };
-  if (!(await recordInMeter(ctx, meter, input, nowMs))) return { refund, replayed: true };
+  const key = await recordRefund(ctx, entry, nowMs);
+  if (key === null) return { refund, replayed: true };
 
-  await addToPeriods(
-    ctx,
-    unit.account,
-    meter,
-    [{ ...parts, atMs, sinceMs: entry.sinceMs, recordedAtMs: entry._creationTime }],
-    nowMs,
-  );
   const draws = await ctx.db
     .query("draws")
     .withIndex("by_entry", (q) => q.eq("entryKey", entry.key))
     .collect();
   const returned = draws.map(({ balanceId, units }) => ({ balanceId, units: -units }));
   const budget = await unit.budget(feature, budgetCycle);
-  await unit.reverse(budget, key, parts, returned);
+  await unit.reverse(budget, key, negateParts(entry), returned);
   if (entry.cycle !== budgetCycle) unit.tally(budget, "nextCycleUnits", -refund.refundedUnits);
   const details = { entryId: correctsEntryId, ...refund };
   await recordAct(ctx, { actor, action: "usage_refunded", accountId, details, nowMs });

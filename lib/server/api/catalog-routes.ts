@@ -5,7 +5,7 @@ import { apiKey } from "./answer-schemas.ts";
 import { invalidResponse, jsonResponse, problemResponse } from "./answers.ts";
 import { catalogKey, limitsByFeature, NAME_LENGTH_MAX, text } from "./request-schemas.ts";
 import { type Route, route } from "./route.ts";
-import { pricingBody, pricingFields, withCapOverrides } from "./pricing-schemas.ts";
+import { includedUnits, pricingBody, pricingFields, withCapOverrides } from "./pricing-schemas.ts";
 import { PRICE_RULE } from "../../billing/money.ts";
 
 const { catalog, apiKeys } = convexApi;
@@ -29,10 +29,12 @@ const featureBody = z
     path: ["name"],
     message: "name is required",
   });
+const price = z.string(`A price is a string and ${PRICE_RULE}`);
+const MERGED = "Merged by feature. null removes one feature's value, or all of them";
 const pricing = {
   currency: z.string().toUpperCase().optional().describe("ISO 4217 code, such as USD. Required with prices"),
   prices: z
-    .record(catalogKey, z.string(`A price is a string and ${PRICE_RULE}`))
+    .record(catalogKey, price)
     .optional()
     .describe(
       'Price of one unit by feature, in the main unit of the currency: "0.002". Use "0" for free; an omitted price is unknown',
@@ -40,6 +42,15 @@ const pricing = {
 };
 const serviceKey = apiKey.omit({ scopes: true, metadata: true }).describe("A service key without its secret");
 const plan = named.extend({ limits: limitsByFeature, ...pricing, ...pricingFields });
+const savedPlan = {
+  description: "The plan",
+  schema: z.object({
+    plan,
+    warnings: z
+      .array(z.object({ code: z.string(), feature: z.string(), message: z.string() }))
+      .describe("Effects that may be unintended. `price_removed` names each feature that lost its price"),
+  }),
+};
 const newServiceKey = z.object({
   serviceKey,
   secret: z.string().describe("The key. It is returned only once"),
@@ -87,12 +98,34 @@ export const catalogRoutes: readonly Route[] = [
       ...pricing,
       ...pricingBody,
     }),
-    answers: { 200: { description: "The plan", schema: z.object({ plan }) } },
+    answers: { 200: savedPlan },
     async handle({ params: { key = "" }, body, backend }) {
       if ((body.key ?? key) !== key)
         return invalidResponse([{ path: "key", message: "key must match the key in the path" }]);
       const saved = await backend.mutation(catalog.putPlan, { ...body, key });
-      return jsonResponse({ plan: withCapOverrides(saved.plan) });
+      return jsonResponse({ ...saved, plan: withCapOverrides(saved.plan) });
+    },
+  }),
+  route({
+    method: "PATCH",
+    path: "/plans/{key}",
+    operationId: "updatePlan",
+    summary: "Update part of a local plan",
+    tag: "Features and plans",
+    auth: "operator",
+    body: z.strictObject({
+      name: name.optional(),
+      limits: limitsByFeature.optional().describe("Merged by feature. null is unlimited"),
+      currency: pricing.currency.describe("ISO 4217 code. To change it, also send every price"),
+      prices: z.record(catalogKey, price.nullable()).nullable().optional().describe(MERGED),
+      ...pricingBody,
+      included: z.record(catalogKey, includedUnits.nullable()).nullable().optional().describe(MERGED),
+    }),
+    answers: { 200: savedPlan },
+    problems: ["not_found"],
+    async handle({ params: { key = "" }, body, backend }) {
+      const saved = await backend.mutation(catalog.updatePlan, { ...body, key });
+      return jsonResponse({ ...saved, plan: withCapOverrides(saved.plan) });
     },
   }),
   route({

@@ -35,7 +35,8 @@ const capInput = z.strictObject({
     .optional(),
 });
 
-const included = z.record(catalogKey, units(0, "Units per cycle that are not billed"));
+export const includedUnits = units(0, "Units per cycle that are not billed");
+const included = z.record(catalogKey, includedUnits);
 const jobsPerMinute = z.number().int().min(0).max(JOBS_PER_MINUTE_MAX);
 const KEPT = "If omitted, it is unchanged; null clears it";
 

@@ -88,15 +88,9 @@ export async function processEvents(
 }
 
 async function recordFor(backend: CallerBackend, events: UsageEvent[], deps: ServerDeps): Promise<Result[]> {
-  const { record } = convexApi.usage;
   try {
-    const waited = await admitWithRefresh(() => backend.mutation(record, { events }), backend, deps);
-    // A slow provider must not keep events that need no limit out of the ledger.
-    const outcome =
-      waited.kind === "processed" ? waited : await backend.mutation(record, { events, skipRefresh: true });
-    assert(outcome.kind === "processed", "skipRefresh never asks for a refresh");
-    return outcome.results.map((result) => {
-      if (result.status !== "refused") return result;
+    return (await recordAll(backend, events, deps)).map((result) => {
+      if (result.refusal === undefined) return result;
       refusalCounts()[result.refusal.code] += 1;
       return { ...result, reason: refusalDetail(result.refusal) };
     });
@@ -106,4 +100,20 @@ async function recordFor(backend: CallerBackend, events: UsageEvent[], deps: Ser
     if (!isBadCustomer) throw error;
     return events.map(() => ({ status: "invalid", reason: error.message }));
   }
+}
+
+/** A batch that touches thousands of cap windows takes several transactions. */
+async function recordAll(backend: CallerBackend, all: UsageEvent[], deps: ServerDeps): Promise<Result[]> {
+  const { record } = convexApi.usage;
+  const results: Result[] = [];
+  do {
+    const args = { events: all.slice(results.length), allowPartial: true };
+    const waited = await admitWithRefresh(() => backend.mutation(record, args), backend, deps);
+    // A slow provider must not keep events that need no limit out of the ledger.
+    const outcome =
+      waited.kind === "processed" ? waited : await backend.mutation(record, { ...args, skipRefresh: true });
+    assert(outcome.kind === "processed", "skipRefresh never asks for a refresh");
+    results.push(...outcome.results);
+  } while (results.length < all.length);
+  return results;
 }

@@ -1,7 +1,7 @@
 import { v } from "convex/values";
 
 import { internalMutation } from "../../../convex/_generated/server";
-import { openMeter } from "../../../convex/model/ledger/ledger";
+import { openMeter } from "../../../convex/model/ledger/meters";
 import { SHARDS } from "../../../lib/ledger/shard";
 import { must } from "../../../lib/shared/assert";
 import { insertAccount } from "../../../convex/model/accounts/accounts";

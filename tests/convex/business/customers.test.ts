@@ -131,7 +131,9 @@ test("repeating a plan change, a grant or a refund adds nothing", async () => {
   }
   expect(await usage()).toMatchObject({ usedUnits: 5, freeUnits: 1_045 });
   expect(await acme("GET /usage/statement")).toMatchObject({ amount: "0.05" });
-  expect(await backend.readAll("planPeriods")).toHaveLength(1);
+  expect(
+    (await backend.readAll("priceTerms")).filter((row) => JSON.stringify(row).includes("account ")),
+  ).toHaveLength(2);
   expect(await query("screensCustomers:refundable", { accountId, cycle: "2026-10", key: "" })).toMatchObject([
     { units: 5, isRefunded: false },
     { units: 30, isRefunded: true },

@@ -176,6 +176,7 @@ test("a plan's new limit, a pause and a missing price reach the overview", async
   await use(100);
   await overview();
   await operator("PUT /plans/pro", { ...PRO, name: "Pro", limits: { tokens: 110 }, prices: { images: "1" } });
+  await use(1);
   expect(await overview()).toMatchObject({
     counts: { near_limit: "1", unpriced: "1" },
     near: [{ isUnpriced: true }],

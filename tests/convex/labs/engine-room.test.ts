@@ -223,7 +223,7 @@ describe("the throw-away account", () => {
     expect(new Set(rows.flatMap(({ kindeUserId, customerId }) => [kindeUserId, customerId])).size).toBe(4);
     for (const table of ["meters", "marks", "limits"]) expect(await backend.readAll(table)).toEqual([]);
     const { accountIds } = await backend.query<{ accountIds: string[] }>(
-      "model/metering/reconcile:listAccounts",
+      "model/metering/reconcileScope:listAccounts",
       {
         cursor: null,
       },

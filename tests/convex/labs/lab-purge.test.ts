@@ -126,6 +126,7 @@ test("every table that points at an account, or at what belongs to one, is known
     "grants",
     "planPeriods",
     "closedStatements",
+    "reportSnapshots",
     "stripeOutboxes",
     "capWindows",
     "draws",
@@ -161,7 +162,7 @@ describe("lists of customers", () => {
     expect(await ids("screensAccounts:list")).toEqual(only);
     expect(await ids("screensReconciliation:accounts")).toEqual(only);
     expect(await operator.query("screensReconciliation:accountCount", {})).toBe(1);
-    expect(await backend.query("model/metering/reconcile:listAccounts", { cursor: null })).toEqual({
+    expect(await backend.query("model/metering/reconcileScope:listAccounts", { cursor: null })).toEqual({
       accountIds: [accountId],
       cursor: null,
     });

@@ -31,30 +31,30 @@ describe("a meter that somebody sends to while it is read", () => {
     await ledger.clicks(tenant.accountId, 5);
     const [meter] = await ledger.meters();
     const meterId = meter!._id;
-    const look = await backend.query<{ version: number }>("model/metering/reconcile:look", {
+    const look = await backend.query<{ version: number }>("model/metering/reconcile:inspect", {
       nowMs: backend.nowMs(),
       meterId,
     });
     const reading = { kind: "read", totalUnits: 0 };
     const judge = (version: number) =>
-      backend.mutation("model/metering/reconcile:judge", {
+      backend.mutation("model/metering/reconcile:compare", {
         meterId,
         version,
         wasClosed: false,
         rebuiltUnits: 0,
         reading,
       });
-    await backend.mutation("model/metering/reports:claim", { meterId, learnt: null });
-    const claimed = await backend.query<{ version: number }>("model/metering/reconcile:look", {
+    await backend.mutation("model/metering/reports:claim", { meterId });
+    const claimed = await backend.query<{ version: number }>("model/metering/reconcile:inspect", {
       nowMs: backend.nowMs(),
       meterId,
     });
     expect(claimed).toMatchObject({ version: look.version + 1, isBusy: true });
-    expect(await judge(look.version)).toEqual({ kind: "moved" });
-    expect(await judge(claimed.version)).toEqual({ kind: "moved" });
+    expect(await judge(look.version)).toEqual({ kind: "changed" });
+    expect(await judge(claimed.version)).toEqual({ kind: "changed" });
     const sent = { meterId, version: claimed.version, outcome: { kind: "confirmed" } };
     await backend.mutation("model/metering/reports:settleSend", sent);
-    expect(await judge(look.version)).toEqual({ kind: "moved" });
+    expect(await judge(look.version)).toEqual({ kind: "changed" });
     expect(await judge(claimed.version)).toMatchObject({ kind: "repair", version: claimed.version + 1 });
     expect(await ledger.evidence()).toEqual([]);
   });

@@ -58,8 +58,7 @@ test("a read-back whose sender died is done by another one when its lease has en
   await ledger.report();
   await kinde.advance(REQUEST_TIMEOUT_MS);
   const { meterId } = (await ledger.marks())[0]!;
-  const claim = () =>
-    backend.mutation<{ kind: string }>("model/metering/reports:claim", { meterId, learnt: null });
+  const claim = () => backend.mutation<{ kind: string }>("model/metering/reports:claim", { meterId });
   expect(await claim()).toMatchObject({ kind: "read_back" });
   expect(await claim()).toEqual({ kind: "wait" });
   expect(await ledger.report()).toMatchObject({ meters: 0 });
@@ -192,7 +191,7 @@ describe("an attempt without an answer", () => {
     await kinde.signIn();
     await clicks(7);
     const [meter] = await kinde.ledger.meters();
-    const claim = { meterId: meter!._id, learnt: null };
+    const claim = { meterId: meter!._id };
     expect(await kinde.backend.mutation("model/metering/reports:claim", claim)).toMatchObject({
       kind: "send",
       totalUnits: 7,
@@ -209,7 +208,7 @@ describe("an attempt without an answer", () => {
     await kinde.signIn();
     await clicks(7);
     const [meter] = await kinde.ledger.meters();
-    await kinde.backend.mutation("model/metering/reports:claim", { meterId: meter!._id, learnt: null });
+    await kinde.backend.mutation("model/metering/reports:claim", { meterId: meter!._id });
     await kinde.write(7);
     await kinde.advance(6 * 60_000);
     expect(await kinde.total()).toBe(7);

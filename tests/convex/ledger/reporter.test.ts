@@ -45,7 +45,7 @@ describe("a marked meter", () => {
     await backend.patchRow(report!._id, { state: { ...report!.state, unsure } });
     const [meter] = await ledger.meters();
     const meterId = meter!._id;
-    const claimed = await backend.mutation("model/metering/reports:claim", { meterId, learnt: null });
+    const claimed = await backend.mutation("model/metering/reports:claim", { meterId });
     expect(claimed).toMatchObject({ kind: "read_back", version: 1 });
     await ledger.clicks(tenant.accountId, 3);
     const reading = { kind: "read", totalUnits: 5 };
@@ -61,7 +61,7 @@ describe("a marked meter", () => {
     const ledger = ledgerOf(backend);
     await ledger.clicks(tenant.accountId, 5);
     const meterId = (await ledger.meters())[0]!._id;
-    const claim = () => backend.mutation("model/metering/reports:claim", { meterId, learnt: null });
+    const claim = () => backend.mutation("model/metering/reports:claim", { meterId });
     expect(await claim()).toMatchObject({ kind: "send", version: 1 });
     await ledger.clicks(tenant.accountId, 3);
     expect(await claim()).toEqual({ kind: "wait" });
@@ -107,7 +107,7 @@ describe("a marked meter", () => {
     const other = await createTenant(backend);
     await ledger.clicks(other.accountId, 7);
     const [meter] = await ledger.meters();
-    await backend.mutation("model/metering/reports:claim", { meterId: meter!._id, learnt: null });
+    await backend.mutation("model/metering/reports:claim", { meterId: meter!._id });
     const [report] = await backend.readAll<StoredRow & { state: ReportState }>("reports");
     const { state } = report!;
     const leaseExpiresAtMs = state.pending!.leaseExpiresAtMs + aheadMs;

@@ -90,7 +90,7 @@ test("drift of a closed meter that is open again is repaired, and nobody is aske
   expect(await ledger.fixedTotals()).toEqual([10]);
 });
 
-test("late usage that the closed meter shows after all counts as sent, and is not asked about again", async () => {
+test("late usage that the closed meter shows after all counts as sent, and its review is withdrawn", async () => {
   await closeWithLateUsage(CYCLE_END_MS - 40_000);
   const [review] = await list("open");
   const [total] = await backend.readAll("fixedTotals");
@@ -101,9 +101,6 @@ test("late usage that the closed meter shows after all counts as sent, and is no
   expect(reports.find(({ meterId }) => meterId === review!.subject)).toMatchObject({
     state: { confirmed: { totalUnits: 14 }, lastOutcome: "confirmed" },
   });
-  await ledger.clicks(tenant.accountId, 1, { atMs: CYCLE_END_MS - 30_000 });
-  await ledger.report();
-  expect(await list("open")).toMatchObject([{ late: { ledgerUnits: 15, sentUnits: 14, lateUnits: 1 } }]);
 });
 
 describe("an agreement that was missing from one listing and comes back", () => {

@@ -132,7 +132,7 @@ describe("late usage", () => {
     await ledger.report();
     // Whatever else may go wrong with it, below zero is no failure of a meter that has closed.
     for (const { _id: meterId } of await ledger.meters())
-      await backend.mutation("model/metering/reports:noteBelowZero", { meterId });
+      await backend.mutation("model/metering/brokenMeters:review", { meterId });
     expect(await list()).not.toContainEqual(expect.objectContaining({ kind: "repeated_failure" }));
     const reviews = await list();
     expect(reviews).toEqual(

@@ -1,7 +1,9 @@
 import { v } from "convex/values";
 
 import { internalMutation } from "../../../convex/_generated/server";
-import { recordEntries } from "../../../convex/model/ledger/ledger";
+import { withNewKeys } from "../../../convex/model/ledger/entries";
+import { recordUsage } from "../../../convex/model/ledger/ledger";
+import { AccountReader } from "../../../convex/model/terms/reader";
 import { must } from "../../../lib/shared/assert.ts";
 
 /** Books clicks as the click writer does, and faults that no function of ours can make. Deployed by tests only. */
@@ -44,7 +46,9 @@ export const clicks = internalMutation({
     const inputs = Array.from({ length: count }, (_, index) => {
       return { key: `${prefix}-${index}`, units, atMs: atMs ?? nowMs, origin };
     });
-    return (await recordEntries(ctx, account, "clicks", inputs, nowMs)).length;
+    const added = await withNewKeys(ctx, inputs);
+    await recordUsage(new AccountReader(ctx, account, nowMs), "clicks", added);
+    return added.length;
   },
 });
 

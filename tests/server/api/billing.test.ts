@@ -64,7 +64,7 @@ test("an upgrade does not price earlier usage, and included units already given 
   });
 });
 
-test("each plan has one line, to which its refunds, backdated events and price changes apply", async () => {
+test("each plan has one line, to which its refunds and backdated events apply", async () => {
   const { event, acme, changePlan, statement, operator, backend } = await openBilled(priced("1"), {
     dear: priced("10"),
   });
@@ -89,7 +89,7 @@ test("each plan has one line, to which its refunds, backdated events and price c
   ]);
   await operator("PUT /plans/dear", { name: "Dear", ...priced("20") });
   await operator("DELETE /plans/dear");
-  expect(await statement()).toMatchObject({ amount: "82" });
+  expect(await statement()).toMatchObject({ amount: "42" });
 });
 
 test.each([

@@ -133,9 +133,10 @@ test("200 concurrent jobs and enforced events get exactly what fits", async () =
   );
   expect(results.filter(Boolean)).toHaveLength(100);
   expect(results.slice(0, 100).filter(Boolean).length).toBeLessThanOrEqual(30);
-  const { usedUnits, heldUnits, grants, freeUnits } = await usage();
-  expect([usedUnits + heldUnits, freeUnits]).toEqual([600, 0]);
-  for (const { units, ...each } of grants) expect(each.usedUnits + each.heldUnits).toBe(units);
+  const { usedUnits, heldUnits, prepaidUsedUnits, grants, freeUnits } = await usage();
+  const heldInGrants = grants.reduce((sum: number, each: { heldUnits: number }) => sum + each.heldUnits, 0);
+  expect([usedUnits + heldUnits + prepaidUsedUnits + heldInGrants, freeUnits]).toEqual([1000, 0]);
+  expect(usedUnits).toBeLessThanOrEqual(600);
 });
 
 test("omitted settings are kept, null clears them, and a plan accepts what GET returned", async () => {

@@ -69,12 +69,12 @@ test("large concurrent holds do not bill a customer who stays within the include
   expect(await usage()).toMatchObject({ included: { units: 1000, usedUnits: 200 } });
 });
 
-test("a job keeps the included units that it was admitted with", async () => {
+test("a job gets the included units of its settlement", async () => {
   const { hold, settle, line, service } = await openPriced(withIncluded);
   const job = await hold(1200);
-  await service("PUT /customers/acme", { included: { tokens: 0 } });
+  await service("PUT /customers/acme", { included: { tokens: 300 } });
   await settle(job, 1200);
-  expect(await line()).toMatchObject({ units: 200, includedUnits: 1000 });
+  expect(await line()).toMatchObject({ units: 900, includedUnits: 300 });
 });
 
 test("a hold outlives its grant, and what it releases lapses", async () => {

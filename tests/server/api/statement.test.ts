@@ -55,7 +55,7 @@ test("invalid prices are rejected", async () => {
   }
 });
 
-test("each Kinde agreement keeps its price, and carried usage shows as a correction", async () => {
+test("each Kinde agreement keeps its price, so its late usage cannot be carried to another", async () => {
   const kinde = await openKindeLedger();
   onTestFinished(() => kinde.close());
   const { ledger, accountId } = kinde;
@@ -73,22 +73,25 @@ test("each Kinde agreement keeps its price, and carried usage shows as a correct
   await ledger.clicks(accountId, 3);
   await ledger.report();
   const review = (await ledger.reviews()).find(({ kind }) => kind === "late_usage");
-  await ledger.operator.mutation("reviews:decide", { reviewId: review?._id, decision: "carry_over" });
+  const decide = (decision: string) =>
+    ledger.operator.mutation("reviews:decide", { reviewId: review?._id, decision });
+  expect(await decide("carry_over")).toMatchObject({ kind: "refused", code: "price_differs" });
+  await decide("write_off");
   await ledger.report();
   await ledger.reconcile();
   expect(
     await kinde.backend.as({ subject: kinde.customer.userId }).query<Statement>("usage:statement", {}),
   ).toMatchObject({
     currency: "USD",
-    amount: "0.019",
+    amount: "0.017",
     lines: [
       { units: 7, correctionUnits: -2, unitPrice: "0.002", correctionAmount: "-0.004", projectedUnits: 7 },
-      { units: 5, correctionUnits: 2, unitPrice: "0.001", reconciliation: "proven", providerUnits: 5 },
+      { units: 3, correctionUnits: 0, unitPrice: "0.001", reconciliation: "proven", providerUnits: 3 },
     ],
   });
   await ledger.operator.action("rollups:refresh", {});
   expect(await ledger.operator.query("screensOverview:business", {})).toMatchObject({
-    charges: { USD: "0.019" },
+    charges: { USD: "0.017" },
     days: [{ units: { clicks: "12" } }],
     top: [{ planKey: "customer_pro_plan", gauge: { feature: "tokens", limitUnits: 100_000 } }],
   });

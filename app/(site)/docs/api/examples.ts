@@ -31,6 +31,7 @@ const examplesAt = (nowMs: number): Readonly<Record<string, Example>> => ({
   createCustomerKey: { body: { name: "Chat client" } },
   putGrant: { body: { feature: "tokens", units: 50_000 } },
   createPortalSession: { body: { expiresInSeconds: 900 } },
+  updatePlan: { body: { limits: { images: 1000 } } },
   putFeature: { name: "images", body: { name: "Images" } },
   putPlan: {
     body: {

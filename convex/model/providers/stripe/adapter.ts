@@ -1,4 +1,5 @@
 import type { LimitProvider, TotalRead } from "../../../../lib/billing/provider";
+import type { MeterEvent } from "../../../../lib/stripe/validators";
 import { internal } from "../../../_generated/api";
 import type { Id } from "../../../_generated/dataModel";
 import type { ActionCtx } from "../../../_generated/server";
@@ -11,4 +12,13 @@ export function stripeMeter(ctx: ActionCtx, meterId: Id<"meters">): Omit<LimitPr
     readClosedTotal: readTotal,
     setTotal: async () => ({ kind: "no_meter", reason: "a Stripe meter accepts deltas, not totals" }),
   };
+}
+
+export async function sendMeterEvent(
+  ctx: ActionCtx,
+  { meterId, event }: { meterId: Id<"meters">; event: MeterEvent },
+): Promise<{ kind: "confirmed" | "failed" | "unknown"; isRefused: boolean }> {
+  const delivery = await ctx.runAction(internal.stripe.send, { meterId, event });
+  const kind = ({ accepted: "confirmed", rejected: "failed", unknown: "unknown" } as const)[delivery.kind];
+  return { kind, isRefused: delivery.kind === "rejected" && delivery.isInvalid };
 }

@@ -7,11 +7,10 @@ import type { Outbox } from "../../../../lib/stripe/validators";
 import type { Doc } from "../../../_generated/dataModel";
 import type { MutationCtx } from "../../../_generated/server";
 import { refuse } from "../../../lib/functions";
-import { markMeter } from "../../ledger/ledger";
+import { markMeter } from "../../ledger/meterState";
 import { loadStripeMeter, saveOutbox, type StripeMeter } from "./outbox";
 
-export const isStripeReview = ({ kind }: Doc<"reviews">): boolean =>
-  kind === "stripe_paused" || kind === "stripe_mismatch";
+export const STRIPE_REVIEW_KINDS = ["stripe_paused", "stripe_mismatch"] as const;
 
 /** Applies an accepted review. `billedUnits` is Stripe's total, as the operator confirms it. */
 export async function applyStripeDecision(
@@ -31,7 +30,7 @@ export async function applyStripeDecision(
   if (typeof outbox === "string") return { kind: "refused", code: "numbers_changed", message: outbox };
   await saveOutbox(ctx, stripe, outbox, nowMs);
   await markMeter(ctx, meterId, nowMs);
-  return { kind: "decided", lateUnits: stripe.outbox.acceptedUnits - outbox.acceptedUnits, entries: [] };
+  return { kind: "decided", lateUnits: stripe.outbox.acceptedUnits - outbox.acceptedUnits, removed: [] };
 }
 
 function afterPause({ outbox, to }: StripeMeter, billedUnits: number | undefined, nowMs: number): Outbox {

@@ -1,4 +1,3 @@
-import type { MeterProviderName } from "../../../../lib/billing/provider";
 import type { Destination } from "../../../../lib/stripe/outbox";
 import { restoredAtMs } from "../../../../lib/stripe/settings";
 import type { Doc, Id } from "../../../_generated/dataModel";
@@ -7,15 +6,6 @@ import { findFeature } from "../../catalog/features";
 import { findAgreement } from "../../ledger/meterState";
 
 type Reader = Pick<QueryCtx, "db">;
-
-/** The provider that counts a meter: its agreement's, or else its account's. */
-export async function providerOfMeter(
-  ctx: Reader,
-  meter: Doc<"meters">,
-  account: Doc<"accounts">,
-): Promise<{ provider: MeterProviderName }> {
-  return { provider: (await destinationOf(ctx, meter)) === null ? account.provider : "stripe" };
-}
 
 /** Null unless the meter's agreement is with Stripe and its feature had an event name before the meter closed. */
 export async function destinationOf(ctx: Reader, meter: Doc<"meters">): Promise<Destination | null> {

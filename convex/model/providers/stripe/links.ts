@@ -2,7 +2,7 @@ import { stripeSettings } from "../../../../lib/stripe/settings";
 import type { Doc } from "../../../_generated/dataModel";
 import type { MutationCtx } from "../../../_generated/server";
 import { refuse } from "../../../lib/functions";
-import { agreementsOf } from "../../ledger/ledger";
+import { agreementsOf } from "../../../lib/lookups";
 import { isAtProvider } from "../../../../lib/billing/provider";
 
 /*

@@ -1,13 +1,18 @@
-import { v } from "convex/values";
+import { type Infer, v } from "convex/values";
 import { NEVER_REPORTED, REVIEW_AFTER_ATTEMPTS, type ReportState } from "../../../../lib/ledger/report-state";
+import { netByPrice } from "../../../../lib/ledger/unreported";
 import { must } from "../../../../lib/shared/assert";
 import { WAIT_MS_MAX } from "../../../../lib/shared/due";
 import { afterDelivery, type Destination, newOutbox, nextDelta } from "../../../../lib/stripe/outbox";
-import { deliveryValidator, type MeterEvent, type Outbox } from "../../../../lib/stripe/validators";
+import { lastDeltaMs } from "../../../../lib/stripe/span";
+import { deliveryValidator, meterEventValidator, type Outbox } from "../../../../lib/stripe/validators";
 import type { Doc, Id } from "../../../_generated/dataModel";
 import { internalMutation, type MutationCtx, type QueryCtx } from "../../../_generated/server";
-import { reviewLate, withdraw } from "../../ledger/meterReviews";
-import { ledgerUnitsOf, saveReportState, setMark } from "../../ledger/meterState";
+import { reviewLateUsage, WITHDRAWALS, withdrawReview } from "../../ledger/meterReviews";
+import { countedLinesOf } from "../../ledger/lines";
+import { meterAndAccount, saveReportState, setMark } from "../../ledger/meterState";
+import { saveSnapshot, unreportedLinesOf } from "../../ledger/unreported";
+import { AccountReader } from "../../terms/reader";
 import { openReview } from "../../records/reviews";
 import { destinationOf, findOutbox } from "./destination";
 
@@ -38,24 +43,27 @@ export async function loadStripeMeter(
   return must(await findStripeMeter(ctx, meter), `meter ${meterId} is not sent to Stripe`);
 }
 
-type ClaimedDelta =
-  | { kind: "send_delta"; meterId: Id<"meters">; event: MeterEvent }
-  | { kind: "wait" }
-  | { kind: "done" }
-  | { kind: "review" };
+export const deltaClaimValidator = v.object({
+  kind: v.literal("send_delta"),
+  meterId: v.id("meters"),
+  event: meterEventValidator,
+});
 
 /** Stores the next delta. Its mark stays until Stripe confirms it, so a crash only delays it. */
 export async function claimDelta(
   ctx: MutationCtx,
   stripe: StripeMeter,
   nowMs: number,
-): Promise<ClaimedDelta> {
+): Promise<Infer<typeof deltaClaimValidator> | { kind: "wait" | "done" | "review" }> {
   const { meter, to } = stripe;
   const meterId = meter._id;
-  const ledgerUnits = await ledgerUnitsOf(ctx, meterId);
+  const unitsByLine = await unitsToReport(ctx, stripe, nowMs);
+  const ledgerUnits = sumOf(unitsByLine);
   const step = nextDelta(stripe.outbox, to, ledgerUnits, nowMs);
   await saveOutbox(ctx, stripe, step.outbox, nowMs);
   if (step.kind === "send") {
+    if (step.outbox.number !== stripe.outbox.number)
+      await saveSnapshot(ctx, meterId, unitsByLine, step.outbox.acceptedUnits);
     await setMark(ctx, meterId, step.outbox.notBeforeMs);
     return { kind: "send_delta", meterId, event: step.event };
   }
@@ -65,17 +73,38 @@ export async function claimDelta(
   }
   await setMark(ctx, meterId, null);
   if (step.kind === "done") {
-    await withdraw(ctx, meter, "late_usage", "matches", nowMs);
+    await withdrawReview(ctx, meter, "late_usage", WITHDRAWALS.totalsMatch, nowMs);
     return { kind: "done" };
   }
   if (step.kind === "late") {
     const sentUnits = step.outbox.acceptedUnits;
     const late = { ledgerUnits, sentUnits, lateUnits: ledgerUnits - sentUnits, maybeSentUnits: null };
-    await reviewLate(ctx, meter, late, nowMs);
-    await withdraw(ctx, meter, "repeated_failure", "replaced", nowMs);
+    await reviewLateUsage(ctx, meter, late, nowMs);
+    await withdrawReview(ctx, meter, "repeated_failure", WITHDRAWALS.replaced, nowMs);
   }
   return { kind: "review" };
 }
+
+/**
+ * What Stripe should have of each line. Only later usage at the same price can absorb a refund. Usage at another price is
+ * sent in full, and the refund is left for the review at closing.
+ */
+async function unitsToReport(
+  ctx: MutationCtx,
+  { meter, outbox, to }: StripeMeter,
+  nowMs: number,
+): Promise<number[]> {
+  const units = (await countedLinesOf(ctx, meter, nowMs)).map(({ parts }) => parts.units);
+  if (units.length === 1 || nowMs >= lastDeltaMs(to.span)) return units;
+  const { account } = await meterAndAccount(ctx, meter._id);
+  const net = netByPrice(
+    await unreportedLinesOf(new AccountReader(ctx, account, nowMs), meter, outbox.acceptedUnits),
+  );
+  if (!net.some((line) => line.units > 0)) return units;
+  return units.map((count, index) => count - Math.min(0, net.find(({ line }) => line === index)?.units ?? 0));
+}
+
+const sumOf = (units: readonly number[]): number => units.reduce((sum, each) => sum + each, 0);
 
 export const settle = internalMutation({
   args: { meterId: v.id("meters"), identifier: v.string(), delivery: deliveryValidator },
@@ -86,7 +115,9 @@ export const settle = internalMutation({
     const outbox = afterDelivery(stripe.outbox, stripe.to.span, identifier, delivery, nowMs);
     if (outbox === stripe.outbox) return null;
     await saveOutbox(ctx, stripe, outbox, nowMs);
-    const isDone = outbox.pending === null && (await ledgerUnitsOf(ctx, meterId)) === outbox.acceptedUnits;
+    const isDone =
+      outbox.pending === null &&
+      sumOf(await unitsToReport(ctx, { ...stripe, outbox }, nowMs)) === outbox.acceptedUnits;
     await setMark(ctx, meterId, isDone ? null : Math.max(nowMs, outbox.notBeforeMs));
     if (outbox.failures >= REVIEW_AFTER_ATTEMPTS) {
       const { feature, cycle, accountId } = stripe.meter;
@@ -114,11 +145,11 @@ export async function saveOutbox(
   }
   await saveReportState(ctx, meterId, reportStateFor(state));
   if (state.failures === 0 && before.failures >= REVIEW_AFTER_ATTEMPTS)
-    await withdraw(ctx, meter, "repeated_failure", "sent", nowMs);
+    await withdrawReview(ctx, meter, "repeated_failure", WITHDRAWALS.reported, nowMs);
   if (state.pause === null) return;
   // Their amounts rest on an accepted total that is now in doubt.
   for (const kind of ["late_usage", "stripe_mismatch"] as const)
-    await withdraw(ctx, meter, kind, "replaced", nowMs);
+    await withdrawReview(ctx, meter, kind, WITHDRAWALS.replaced, nowMs);
   await openReview(ctx, {
     kind: "stripe_paused",
     subject: meterId,

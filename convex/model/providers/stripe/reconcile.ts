@@ -6,9 +6,8 @@ import { must } from "../../../../lib/shared/assert";
 import type { Reading } from "../../../../lib/ledger/report-outcome";
 import type { Doc } from "../../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../../_generated/server";
-import { markMeter } from "../../ledger/ledger";
-import { withdraw } from "../../ledger/meterReviews";
-import { ledgerUnitsOf } from "../../ledger/meterState";
+import { withdrawReview } from "../../ledger/meterReviews";
+import { ledgerUnitsOf, markMeter } from "../../ledger/meterState";
 import { openReview } from "../../records/reviews";
 import { findOutbox } from "./destination";
 import { loadStripeMeter, saveOutbox, type StripeMeter } from "./outbox";
@@ -59,8 +58,21 @@ export const finishRead = internalMutation({
     await saveOutbox(ctx, stripe, outbox, nowMs);
     await ctx.db.patch(must(await findOutbox(ctx, meterId), "the outbox is missing")._id, { stripeMeterId });
     if (outbox.pause !== null) return null;
-    await withdraw(ctx, meter, "stripe_paused", "delivered", nowMs);
-    if (outbox.gapSinceMs === null) await withdraw(ctx, meter, "stripe_mismatch", "summary", nowMs);
+    await withdrawReview(
+      ctx,
+      meter,
+      "stripe_paused",
+      { actor: "reconciler", note: "Stripe's summary includes the unconfirmed usage" },
+      nowMs,
+    );
+    if (outbox.gapSinceMs === null)
+      await withdrawReview(
+        ctx,
+        meter,
+        "stripe_mismatch",
+        { actor: "reconciler", note: "Stripe's summary no longer shows this difference" },
+        nowMs,
+      );
     const gapUnits = lastingGap(outbox, to.span);
     if (gapUnits !== null) {
       const detail =

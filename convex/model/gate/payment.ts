@@ -1,0 +1,236 @@
+import { capIdentity, capUnits, capValue } from "../../../lib/gate/caps";
+import { EXPIRE_BATCH_MAX } from "../../../lib/gate/expire";
+import { grantEndMs } from "../../../lib/gate/grants";
+import { sumUnits } from "../../../lib/gate/audit";
+import {
+  choosePayers,
+  type Payers,
+  type Payment,
+  splitPayment,
+  unitsBeyondLimit,
+} from "../../../lib/gate/payers";
+import { type CapWindow, remainingUnits, takeInOrder, unspentUnits } from "../../../lib/gate/quota";
+import { findDamage } from "../../../lib/gate/settle";
+import { slicesOf, sumSlices } from "../../../lib/gate/slices";
+import type { BalanceId, Job } from "../../../lib/gate/types";
+import type { Parts } from "../../../lib/ledger/parts";
+import { must } from "../../../lib/shared/assert";
+import { DAY_MS, SECOND_MS } from "../../../lib/shared/durations";
+import { BACKDATE_DAYS_MAX } from "../../../lib/usage/event";
+import type { Metadata } from "../../../lib/usage/metadata";
+import type { Doc } from "../../_generated/dataModel";
+import { findLapsedJobs } from "../../lib/lookups";
+import { lastKnownUnits } from "../terms/limits";
+import { type Terms, termsAt, termsOfJob } from "../terms/terms";
+import { type BalanceRow, type BudgetRow, type GateState, inOrderOfPayment, isGrant } from "./state";
+
+/** Chooses who pays for an event or a settled job, and counts it in their rows. The rules are in lib/gate/payers.ts. */
+
+/** Units that one entry took from a grant or counted against a cap window. */
+export type Draw = Pick<Doc<"draws">, "balanceId" | "units">;
+
+/** Who pays for one event or job. Nothing has changed until `applyCharge`. */
+export interface Charge extends Payment {
+  readonly terms: Terms;
+  readonly budget: BudgetRow;
+  readonly windows: readonly WindowUnits[];
+}
+
+interface WindowUnits {
+  readonly window: CapWindow | Doc<"capWindows">;
+  readonly units: number;
+}
+
+/** An event that carries the time of its sending is not backdated, so it can open a window that runs from first use. */
+const DELIVERY_MS_MAX = 30 * SECOND_MS;
+
+/** `balancesAtMs` is the instant whose grants and cap windows the event reaches. */
+export async function chargeEvent(
+  state: GateState,
+  terms: Terms,
+  { units, metadata }: { units: number; metadata?: Metadata },
+  balancesAtMs: number,
+): Promise<Charge> {
+  const { feature } = terms;
+  const { nowMs } = state;
+  const expired =
+    balancesAtMs < nowMs ? await state.grantsEnding(feature, nowMs - BACKDATE_DAYS_MAX * DAY_MS, nowMs) : [];
+  const grants = inOrderOfPayment([...expired, ...(await state.grants(feature))])
+    .filter((grant) => grantEndMs(grant) > balancesAtMs)
+    .map((grant) => ({ grantId: grant._id, units: unspentUnits(grant.units, grant) }));
+  const windows: CapWindow[] = [];
+  for (const cap of (await termsAt(state, feature, balancesAtMs)).caps) {
+    const value = capValue(cap, metadata);
+    const window = await state.windowOf(cap, value, balancesAtMs);
+    if (window !== null) windows.push(window);
+    else if (nowMs - balancesAtMs <= DELIVERY_MS_MAX) windows.push(await state.window(cap, value));
+  }
+  const planWindows = windows.filter(({ cap }) => cap.counts === "plan");
+  const planWindowUnits = Math.min(...planWindows.map((window) => unspentUnits(window.units, window)));
+  const budget = await state.budget(feature, state.cycleAt(terms.atMs).name);
+  const payment = choosePayers(await payersOf(terms, budget, grants, planWindowUnits), units);
+  const counted = windows.map((window) => ({
+    window,
+    units: window.cap.counts === "plan" ? payment.budgetUnits : units,
+  }));
+  return { terms, budget, windows: counted, ...payment };
+}
+
+/** Releases a job's hold and charges its usage. The charge is smaller than `units` if the job falls short. */
+export async function releaseAndCharge(
+  state: GateState,
+  job: Doc<"jobs">,
+  units: number,
+): Promise<Charge | null> {
+  const held = sumSlices(slicesOf(job));
+  const budget = await state.budget(job.feature, job.cycle);
+  state.addToBudget(budget, { units: 0 }, -held.budget.heldUnits);
+  const holds = new Map<BalanceRow, number>();
+  for (const [id, { heldUnits }] of held.balances) {
+    await state.addToBalance(id, 0, -heldUnits);
+    holds.set(must(await state.balance(id), `grant or cap window ${id} is missing`), heldUnits);
+  }
+  if (units === 0) return null;
+
+  const terms = await termsOfJob(state, job);
+  // From a grant that has ended, a job takes at most what it held.
+  const candidates = new Set([...[...holds.keys()].filter(isGrant), ...(await state.grants(job.feature))]);
+  const grants = inOrderOfPayment(candidates).map((grant) => ({
+    grantId: grant._id,
+    units: Math.min(
+      unspentUnits(grant.units, grant),
+      grantEndMs(grant) > state.nowMs ? Infinity : (holds.get(grant) ?? 0),
+    ),
+  }));
+  const planRooms = await planRoomsOf(state, terms, job, holds);
+  const planWindowUnits = Math.min(...planRooms.map(sumUnits));
+  const payers = await payersOf(terms, budget, grants, planWindowUnits);
+  const chosen = choosePayers(payers, units);
+  const shortUnits = await takeShortfall(state, job, terms, payers, chosen);
+  const budgetUnits = chosen.budgetUnits - shortUnits;
+
+  // The last window of each plan cap takes what the earlier ones cannot. Other windows count the usage that they held.
+  const windows = planRooms.flatMap((rooms) =>
+    takeInOrder(
+      rooms.map((room) => (room === rooms.at(-1) ? { ...room, units: Infinity } : room)),
+      budgetUnits,
+    ),
+  );
+  const filled = sumSlices(slicesOf(job), units - shortUnits).balances;
+  for (const row of holds.keys()) {
+    if (!isGrant(row) && !planRooms.flat().some(({ window }) => window === row))
+      windows.push({ window: row, units: filled.get(row._id)?.usedUnits ?? 0 });
+  }
+  return { terms, budget, windows, budgetUnits, grants: chosen.grants };
+}
+
+/** Adds a charge to the rows that pay for it. */
+export async function applyCharge(
+  state: GateState,
+  charge: Charge,
+): Promise<{ parts: Parts; draws: Draw[] }> {
+  const parts = splitPayment(charge, charge.terms.includedUnits, charge.budget);
+  state.addToBudget(charge.budget, parts);
+  const draws: Draw[] = charge.grants.map(({ grantId, units }) => ({ balanceId: grantId, units }));
+  for (const { window, units } of charge.windows) {
+    if (units > 0)
+      draws.push({ balanceId: ("_id" in window ? window : await state.openWindow(window))._id, units });
+  }
+  for (const { balanceId, units } of draws) await state.addToBalance(balanceId, units, 0);
+  return { parts, draws };
+}
+
+/** Why a running job cannot be ended, or null. */
+export async function damageOf(state: GateState, job: Job): Promise<string | null> {
+  const budget = await state.budget(job.feature, job.cycle);
+  const balances = new Map<BalanceId, BalanceRow | null>();
+  for (const id of sumSlices(slicesOf(job)).balances.keys()) balances.set(id, await state.balance(id));
+  return findDamage(job, budget._id === null && !state.changedBudgets.has(budget) ? null : budget, balances);
+}
+
+/** For queries: settles expired jobs in memory, as the sweeper will. */
+export function assumeExpiries(state: GateState): Promise<void> {
+  return state.once("expiries", async () => {
+    for (const job of await findLapsedJobs(state.ctx, state.account._id, state.nowMs, EXPIRE_BATCH_MAX)) {
+      const charge =
+        (await damageOf(state, job)) === null ? await releaseAndCharge(state, job, job.usedUnits) : null;
+      if (charge !== null) await applyCharge(state, charge);
+    }
+  });
+}
+
+/** The limit and the price matter only if a grant could pay instead of the budget. */
+async function payersOf(
+  terms: Terms,
+  budget: BudgetRow,
+  grants: Payers["grants"],
+  planWindowUnits: number,
+): Promise<Payers> {
+  const hasGrants = grants.length > 0;
+  const limitUnits = hasGrants ? lastKnownUnits(await terms.limit()) : null;
+  const isPriced = hasGrants && (await terms.isPriced());
+  return { budget, grants, planWindowUnits, limitUnits, isPriced, includedUnits: terms.includedUnits };
+}
+
+/**
+ * For each cap that counts only the plan's units, what the job can still count in it: up to its hold in its earlier
+ * windows, and whatever is unspent in its last one. If it held no window of the cap, the current one counts.
+ */
+async function planRoomsOf(
+  state: GateState,
+  { caps }: Terms,
+  { metadata }: Job,
+  holds: ReadonlyMap<BalanceRow, number>,
+): Promise<WindowUnits[][]> {
+  const rooms: WindowUnits[][] = [];
+  for (const cap of caps.filter(({ counts }) => counts === "plan")) {
+    const value = capValue(cap, metadata);
+    const held = [...holds.keys()].flatMap((row) =>
+      !isGrant(row) && row.cap === capIdentity(cap) ? row : [],
+    );
+    const last = held.at(-1) ?? (await state.window(cap, value));
+    const earlier = held.slice(0, -1).map((window) => ({
+      window,
+      units: Math.min(unspentUnits(capUnits(cap, value), window), holds.get(window) ?? 0),
+    }));
+    rooms.push([...earlier, { window: last, units: unspentUnits(capUnits(cap, value), last) }]);
+  }
+  return rooms;
+}
+
+/**
+ * The units of a job that nothing pays for: another job spent its payer, and the grant that made up for it has ended. They
+ * never exceed the prepaid units that lapsed while it ran, each of which counts once.
+ * Any other usage without room overdraws the budget and is billed.
+ */
+async function takeShortfall(
+  state: GateState,
+  job: Doc<"jobs">,
+  terms: Terms,
+  payers: Payers,
+  payment: Payment,
+): Promise<number> {
+  // Lowering a limit does not make held usage free, so the job keeps the room that it was admitted with.
+  const beyondUnits = unitsBeyondLimit(payers, payment, job.admittedLimitUnits ?? null);
+  if (beyondUnits === 0) return 0;
+  const ended = [
+    ...(await state.grantsEnding(job.feature, job.startedAtMs, state.nowMs)),
+    ...(await state.grantsEnding(job.feature, -1, 0)).filter(
+      ({ revokedAtMs }) => (revokedAtMs ?? 0) >= job.startedAtMs,
+    ),
+  ];
+  const lapsed = ended.map((grant) => {
+    const takenUnits = payment.grants.find(({ grantId }) => grantId === grant._id)?.units ?? 0;
+    return { grant, units: remainingUnits(grant.units - takenUnits - (grant.shortfallUnits ?? 0), grant) };
+  });
+  const unitsMax = Math.min(
+    beyondUnits,
+    unitsBeyondLimit(payers, payment, lastKnownUnits(await terms.limit())),
+  );
+  const matched = takeInOrder(lapsed, unitsMax);
+  for (const { grant, units } of matched) {
+    grant.shortfallUnits = (grant.shortfallUnits ?? 0) + units;
+    state.changedBalances.add(grant);
+  }
+  return sumUnits(matched);
+}

@@ -1,0 +1,44 @@
+import { correctionKeyPrefix } from "../../../lib/ledger/corrections";
+import type { Doc, Id } from "../../_generated/dataModel";
+import type { QueryCtx } from "../../_generated/server";
+
+/** Finds ledger entries by key. */
+
+type Reader = Pick<QueryCtx, "db">;
+
+export function findEntryByKey(ctx: Reader, key: string): Promise<Doc<"entries"> | null> {
+  return ctx.db
+    .query("entries")
+    .withIndex("by_key", (q) => q.eq("key", key))
+    .first();
+}
+
+/** The inputs whose keys are not in the ledger. Of several with the same key, the first. */
+export async function withNewKeys<Input extends { readonly key: string }>(
+  ctx: Reader,
+  inputs: readonly Input[],
+): Promise<Input[]> {
+  const found = new Map<string, Input>();
+  for (const input of inputs) {
+    if (!found.has(input.key) && (await findEntryByKey(ctx, input.key)) === null) found.set(input.key, input);
+  }
+  return [...found.values()];
+}
+
+/**
+ * The moves and refunds of an entry, oldest first. They are found by key, because an index on `correctsEntryId` would add
+ * a row for every click.
+ */
+export async function correctionsOf(ctx: Reader, entryId: Id<"entries">): Promise<Doc<"entries">[]> {
+  const prefix = correctionKeyPrefix(entryId);
+  const rows = await ctx.db
+    .query("entries")
+    .withIndex("by_key", (q) => q.gt("key", prefix).lt("key", `${prefix}~`))
+    .collect();
+  return rows.toSorted((a, b) => a._creationTime - b._creationTime);
+}
+
+/** The row that last moved an entry into another meter. Null if it is still where it was recorded. */
+export async function findLastMove(ctx: Reader, entryId: Id<"entries">): Promise<Doc<"entries"> | null> {
+  return (await correctionsOf(ctx, entryId)).findLast(({ key }) => key.endsWith(":in")) ?? null;
+}

@@ -1,0 +1,74 @@
+import { cycleByName } from "../../../lib/billing/cycle";
+import { type Meter, meterFinder, type MeteredAccount, type MeterOf } from "../../../lib/ledger/meter";
+import { must } from "../../../lib/shared/assert";
+import type { Doc } from "../../_generated/dataModel";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { agreementsOf } from "../../lib/lookups";
+import type { AccountReader } from "../terms/reader";
+import type { Terms } from "../terms/terms";
+import { freezeAnchor, isAnchorOpen } from "./cycleAnchor";
+import { markMeter, metersOfAccount } from "./meterState";
+
+/** Finds and opens the meter that usage belongs to. */
+
+/** Lab usage is never reported. Other usage has no agreement until the start of the provider's cycles is known. */
+export async function meteredAccount(
+  ctx: Pick<QueryCtx, "db">,
+  account: Doc<"accounts">,
+  readAgreements = (): Promise<Doc<"agreements">[]> => agreementsOf(ctx, account._id),
+): Promise<Omit<MeteredAccount, "agreements"> & { agreements: Doc<"agreements">[] }> {
+  const isUnmetered = account.source === "lab" || isAnchorOpen(account);
+  const agreements = isUnmetered ? [] : await readAgreements();
+  return { accountId: account._id, anchorMs: account.cycleAnchorMs, agreements };
+}
+
+/** Usage at a price of 0 skips a link to another provider, and so stays with the account's own agreement. */
+export async function meterFinderOf(
+  reader: AccountReader,
+  account: Doc<"accounts">,
+  feature: string,
+): Promise<(terms: Terms) => MeterOf> {
+  const metered = await meteredAccount(reader.ctx, account, () => reader.agreements());
+  const own = metered.agreements.filter(({ provider }) => provider === undefined);
+  const [ofAll, ofOwn] = [
+    meterFinder(metered, feature),
+    meterFinder({ ...metered, agreements: own }, feature),
+  ];
+  return (terms) => (terms.isZeroPriced ? ofOwn : ofAll);
+}
+
+/** The meter's row, inserted on first use. */
+export async function openMeter(
+  ctx: MutationCtx,
+  account: Doc<"accounts">,
+  { agreementId, feature, cycle }: Meter,
+): Promise<Doc<"meters">> {
+  const found = await ctx.db
+    .query("meters")
+    .withIndex("by_account_feature_cycle", (q) =>
+      q.eq("accountId", account._id).eq("feature", feature).eq("cycle", cycle).eq("agreementId", agreementId),
+    )
+    .unique();
+  if (found !== null) return found;
+  const span = must(cycleByName(account.cycleAnchorMs, cycle), `${cycle} is not a cycle of ${account._id}`);
+  const { startMs: cycleStartMs, endMs: cycleEndMs } = span;
+  const fields = { accountId: account._id, agreementId, feature, cycle, cycleStartMs, cycleEndMs };
+  const meterId = await ctx.db.insert("meters", { ...fields, lines: [] });
+  // A meter that is reported keeps its cycle's dates. Usage without an agreement is moved later, by the anchor known then.
+  if (agreementId !== null) await freezeAnchor(ctx, account, Date.now());
+  return must(await ctx.db.get(meterId), `meter ${meterId} is missing`);
+}
+
+/** An agreement that continues after its recorded end reopens its meters, which may have unreported usage. */
+export async function markReopened(
+  ctx: MutationCtx,
+  { accountId, agreementId, untilMs: endedMs }: Doc<"agreements">,
+  untilMs: number | null,
+  nowMs: number,
+): Promise<void> {
+  if (endedMs === null || (untilMs !== null && untilMs <= endedMs)) return;
+  for (const meter of await metersOfAccount(ctx, accountId)) {
+    if (meter.agreementId === agreementId && meter.cycleEndMs > endedMs)
+      await markMeter(ctx, meter._id, nowMs);
+  }
+}

@@ -1,0 +1,114 @@
+import { JOB_MS_MAX } from "../../../lib/gate/lease";
+import { carriedKey, closingKey } from "../../../lib/ledger/late-usage";
+import { type LineKey, type MeterLine, newLine } from "../../../lib/ledger/lines";
+import { sumParts } from "../../../lib/ledger/parts";
+import { MINUTE_MS } from "../../../lib/shared/durations";
+import type { Doc } from "../../_generated/dataModel";
+import type { QueryCtx } from "../../_generated/server";
+import { correctionsOf, findEntryByKey } from "./entries";
+import { accountSubject, lastUnnumberedRow } from "../catalog/history";
+import { closingOf, ledgerUnitsOf, reportStateOf } from "./meterState";
+
+/**
+ * The lines of a meter from version 0.2 or earlier. Those stored each ended plan's share in `planPeriods`, and gave the
+ * rest to the cycle's last plan. The meter's next entry stores the result.
+ */
+
+type Reader = Pick<QueryCtx, "db">;
+type Meter = Doc<"meters">;
+
+export async function olderLinesOf(ctx: Reader, meter: Meter, nowMs: number): Promise<MeterLine[]> {
+  const periods = await periodsOf(ctx, meter);
+  const lastPlanKey = await lastPlanKeyOf(ctx, meter);
+  const shares = periods.flatMap(({ planKey, shares: all }) =>
+    all.filter(({ meterId }) => meterId === meter._id).map((share) => ({ ...share, planKey })),
+  );
+  const ended = shares.filter(({ planKey }) => planKey !== lastPlanKey);
+  const isClosed = nowMs >= (await closingOf(ctx, meter));
+  const sentUnits = isClosed ? ((await reportStateOf(ctx, meter._id)).confirmed?.totalUnits ?? 0) : 0;
+  const lateUnits = isClosed ? (await ledgerUnitsOf(ctx, meter._id)) - sentUnits : 0;
+  const correctionUnits = await correctionUnitsOf(ctx, meter);
+
+  return [...new Set([...shares.map(({ planKey }) => planKey), lastPlanKey])].map((planKey) => {
+    const line = newLine({ planKey, priceRevision: 0 }, periods.at(-1)?.untilMs ?? 0, true);
+    if (planKey === lastPlanKey) {
+      return {
+        ...line,
+        lateUnits: lateUnits - sumOf(ended, "lateUnits"),
+        correctionUnits: correctionUnits - sumOf(ended, "correctionUnits"),
+      };
+    }
+    const own = ended.filter((share) => share.planKey === planKey);
+    const counters = { lateUnits: sumOf(own, "lateUnits"), correctionUnits: sumOf(own, "correctionUnits") };
+    return { ...line, parts: sumParts(own), ...counters };
+  });
+}
+
+/** The line of an entry that names none. A job whose plan was removed while it ran stayed with that plan. */
+export async function olderLineOf(ctx: Reader, meter: Meter, entry: Doc<"entries">): Promise<LineKey> {
+  const { atMs, sinceMs = Infinity, _creationTime: recordedAt } = entry;
+  const periods = await periodsOf(ctx, meter);
+  const contains = ({ untilMs, _creationTime }: Doc<"planPeriods">): boolean =>
+    atMs < untilMs || (atMs === untilMs && recordedAt < _creationTime);
+  const previous = periods.findLast((period) => !contains(period));
+  const period =
+    previous?.nextPlanKey === null && sinceMs <= previous.untilMs ? previous : periods.find(contains);
+  return {
+    planKey: period === undefined ? await lastPlanKeyOf(ctx, meter) : period.planKey,
+    priceRevision: 0,
+  };
+}
+
+function periodsOf(
+  ctx: Reader,
+  { accountId, cycleStartMs, cycleEndMs }: Meter,
+): Promise<Doc<"planPeriods">[]> {
+  return ctx.db
+    .query("planPeriods")
+    .withIndex("by_account", (q) =>
+      q
+        .eq("accountId", accountId)
+        .gte("untilMs", cycleStartMs - JOB_MS_MAX)
+        .lt("untilMs", cycleEndMs),
+    )
+    .collect();
+}
+
+async function lastPlanKeyOf(ctx: Reader, { accountId, cycleEndMs }: Meter): Promise<string | null> {
+  return (await lastUnnumberedRow(ctx, accountSubject(accountId), cycleEndMs))?.planKey ?? null;
+}
+
+/** From the meter's own reviews, and from those that were carried over during its cycle. */
+async function correctionUnitsOf(ctx: Reader, meter: Meter): Promise<number> {
+  const own = await ctx.db
+    .query("reviews")
+    .withIndex("by_kind_subject_status", (q) =>
+      q.eq("kind", "late_usage").eq("subject", meter._id).eq("status", "decided"),
+    )
+    .collect();
+  const carried = await ctx.db
+    .query("reviews")
+    .withIndex("by_account_decision", (q) =>
+      q
+        .eq("accountId", meter.accountId)
+        .eq("decision", "carry_over")
+        // Usage can count toward an agreement that starts a minute later.
+        .gte("decidedAtMs", meter.cycleStartMs - MINUTE_MS)
+        .lt("decidedAtMs", meter.cycleEndMs),
+    )
+    .collect();
+  let units = 0;
+  for (const key of [
+    ...own.map(({ _id }) => closingKey(_id)),
+    ...carried.map(({ _id }) => carriedKey(_id)),
+  ]) {
+    const entry = await findEntryByKey(ctx, key);
+    const family = entry === null ? [] : [entry, ...(await correctionsOf(ctx, entry._id))];
+    units += sumParts(family.filter(({ meterId }) => meterId === meter._id)).units;
+  }
+  return units;
+}
+
+function sumOf<Field extends string>(rows: readonly Record<Field, number>[], field: Field): number {
+  return rows.reduce((sum, row) => sum + row[field], 0);
+}

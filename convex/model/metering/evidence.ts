@@ -1,0 +1,66 @@
+import { type Infer, v } from "convex/values";
+import { type Evidence, isRepeat, staysProven } from "../../../lib/ledger/reconcile";
+import type { Doc, Id } from "../../_generated/dataModel";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { evidenceStatusValidator, verdictValidator } from "../../tables/validators";
+import { reviewClosedDrift } from "../ledger/meterReviews";
+import { type Finding, isMeterAtProvider } from "../providers/meters";
+
+/** Stores what reconciliation found. A finding that repeats the last one only updates when it was seen. */
+
+const nullableNumber = v.union(v.number(), v.null());
+const nullableString = v.union(v.string(), v.null());
+
+/** The totals that were compared, before any repair. */
+export const comparisonValidator = v.object({
+  ledgerUnits: v.number(),
+  counterUnits: v.number(),
+  sentUnits: nullableNumber,
+  providerUnits: nullableNumber,
+  verdict: verdictValidator,
+  cause: nullableString,
+});
+export type Comparison = Infer<typeof comparisonValidator>;
+
+export const resultValidator = comparisonValidator.extend({
+  status: evidenceStatusValidator,
+  readBackUnits: nullableNumber,
+  error: nullableString,
+  isNew: v.boolean(),
+});
+export type Result = Infer<typeof resultValidator>;
+
+/** `closedAtMs` is set for a reading of a closed meter. */
+export async function saveFinding(
+  ctx: MutationCtx,
+  meter: Doc<"meters">,
+  account: Doc<"accounts">,
+  finding: Finding,
+  closedAtMs: number = Infinity,
+): Promise<Result> {
+  const { atMs, ...result } = finding;
+  const stored = await lastEvidence(ctx, meter._id);
+  const isAtProvider = await isMeterAtProvider(ctx, meter, account);
+  const next: Evidence = { ...result, isAtProvider };
+  const last = stored && { ...stored, isAtProvider };
+  if (last !== null && (last.seenAtMs ?? last.atMs) >= closedAtMs && staysProven(last, next))
+    return { ...result, isNew: false };
+  const isNew = !isRepeat(last, next);
+  if (isNew) {
+    if (stored?.verdict === "match") await ctx.db.patch(stored._id, { supersededAtMs: atMs });
+    await ctx.db.insert("evidence", { accountId: meter.accountId, meterId: meter._id, ...finding });
+  } else if (stored !== null) await ctx.db.patch(stored._id, { seenAtMs: atMs });
+  if (result.verdict === "closed_cycle_drift") await reviewClosedDrift(ctx, meter, result, isNew, atMs);
+  return { ...result, isNew };
+}
+
+export function lastEvidence(
+  ctx: Pick<QueryCtx, "db">,
+  meterId: Id<"meters">,
+): Promise<Doc<"evidence"> | null> {
+  return ctx.db
+    .query("evidence")
+    .withIndex("by_meter", (q) => q.eq("meterId", meterId))
+    .order("desc")
+    .first();
+}

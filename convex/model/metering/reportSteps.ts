@@ -1,0 +1,175 @@
+import { v } from "convex/values";
+import { cycleByName, nextCycle } from "../../../lib/billing/cycle";
+import { isAtProvider } from "../../../lib/billing/provider";
+import type { Step } from "../../../lib/ledger/report";
+import { closedAs, type Settled } from "../../../lib/ledger/report-outcome";
+import {
+  lapsed,
+  type ReportState,
+  REVIEW_AFTER_ATTEMPTS,
+  withoutAttempt,
+  withStraddler,
+} from "../../../lib/ledger/report-state";
+import { must } from "../../../lib/shared/assert";
+import { WAIT_MS_MAX } from "../../../lib/shared/due";
+import type { Doc } from "../../_generated/dataModel";
+import type { MutationCtx } from "../../_generated/server";
+import { countedLinesOf, pricedLinesOf } from "../ledger/lines";
+import { reviewLateUsage, type Withdrawal, WITHDRAWALS, withdrawReview } from "../ledger/meterReviews";
+import { openMeter } from "../ledger/meters";
+import {
+  closingOf,
+  findMark,
+  markMeter,
+  reportStateOf,
+  saveReportState,
+  setMark,
+} from "../ledger/meterState";
+import { saveSnapshot, unitsWithoutReview } from "../ledger/unreported";
+import { findOwnCopy, saveOwnCopy } from "../providers/fixed";
+import { openReview } from "../records/reviews";
+import { AccountReader } from "../terms/reader";
+import { refreshUnbilledReview } from "./unbilledUsage";
+
+/** Stores the steps and outcomes of reporting a total, for the reporter and the reconciler. The rules are in lib/ledger. */
+
+export const outcomeValidator = v.union(
+  v.object({ kind: v.literal("confirmed") }),
+  v.object({
+    kind: v.union(v.literal("failed"), v.literal("unknown")),
+    retryAfterMs: v.union(v.number(), v.null()),
+    error: v.string(),
+    isZeroRejected: v.optional(v.literal(true)),
+  }),
+  v.object({ kind: v.literal("not_started") }),
+);
+
+export const readingValidator = v.union(
+  v.object({ kind: v.literal("read"), totalUnits: v.number() }),
+  v.object({ kind: v.literal("unreadable"), error: v.string() }),
+);
+
+/**
+ * Holdfast's own copy of a meter can be written after it closes. So it gets all usage that was recorded in time, and late
+ * usage that costs nothing. Returns whether the copy changed.
+ */
+export async function finishOwnCopy(
+  ctx: MutationCtx,
+  meter: Doc<"meters">,
+  account: Doc<"accounts">,
+  nowMs: number,
+): Promise<boolean> {
+  if (isAtProvider(account) || meter.agreementId === null || nowMs < (await closingOf(ctx, meter)))
+    return false;
+  const state = lapsed(await reportStateOf(ctx, meter._id), nowMs);
+  if (state.pending !== null) return false;
+  const lines = await pricedLinesOf(new AccountReader(ctx, account, nowMs), meter);
+  const totalUnits = lines.reduce((sum, line) => sum + unitsWithoutReview(line), 0);
+  const confirmedUnits = state.confirmed?.totalUnits ?? 0;
+  if (totalUnits === confirmedUnits) return false;
+  // A copy that shows a total that was never written is left for reconciliation to report.
+  const copiedUnits = (await findOwnCopy(ctx, meter._id))?.totalUnits ?? 0;
+  if (copiedUnits !== confirmedUnits && copiedUnits !== state.lastTotalUnits) return false;
+  await saveOwnCopy(ctx, meter._id, totalUnits, nowMs);
+  await saveReportState(ctx, meter._id, closedAs(state, totalUnits, nowMs));
+  return true;
+}
+
+/** `stored` is the report state that the step was decided from. */
+export async function applyStep(
+  ctx: MutationCtx,
+  meter: Doc<"meters">,
+  account: Doc<"accounts">,
+  step: Step,
+  stored: ReportState,
+  nowMs: number,
+): Promise<void> {
+  const meterId = meter._id;
+  if (step.kind === "send" || step.kind === "read_back") {
+    await withdrawReview(ctx, meter, "late_usage", WITHDRAWALS.reopened, nowMs);
+    await setMark(ctx, meterId, step.kind === "send" ? null : step.untilMs);
+    await saveReportState(ctx, meterId, step.state);
+    if (step.kind === "send" && isAtProvider(account)) {
+      const unitsByLine = (await countedLinesOf(ctx, meter, nowMs)).map(({ parts }) => parts.units);
+      await saveSnapshot(ctx, meterId, unitsByLine, step.state.confirmed?.totalUnits ?? 0);
+    }
+    return;
+  }
+  const isFinished = step.kind === "done" || step.kind === "review";
+  if (isFinished) await withdrawFailures(ctx, meter, stored, WITHDRAWALS.nothingToReport, nowMs);
+  if (step.kind === "review") await reviewLateUsage(ctx, meter, step.late, nowMs);
+  if (step.kind === "done") await withdrawReview(ctx, meter, "late_usage", WITHDRAWALS.totalsMatch, nowMs);
+  if (step.kind === "unmetered") await refreshUnbilledReview(ctx, meter, nowMs);
+  // A mark that is too far ahead looks like one from a wrong clock, and would be due at once.
+  await setMark(ctx, meterId, step.kind === "wait" ? Math.min(step.untilMs, nowMs + WAIT_MS_MAX) : null);
+
+  // An agreement that ended within its cycle may still continue, so its last write stays in doubt.
+  const hasCrossedCycleEnd =
+    isFinished && step.straddled && (await closingOf(ctx, meter)) >= meter.cycleEndMs;
+  // Storing the expiry of a lease takes the meter out of the queue.
+  const state = hasCrossedCycleEnd ? withoutAttempt(lapsed(stored, nowMs)) : lapsed(stored, nowMs);
+  if (state !== stored) await saveReportState(ctx, meterId, state);
+  if (hasCrossedCycleEnd && isAtProvider(account)) await rewriteNextCycle(ctx, meter, account, nowMs);
+}
+
+/** The provider may have counted the cycle's last write in the next cycle, so that meter is written again. */
+async function rewriteNextCycle(
+  ctx: MutationCtx,
+  meter: Doc<"meters">,
+  account: Doc<"accounts">,
+  nowMs: number,
+): Promise<void> {
+  const anchorMs = account.cycleAnchorMs;
+  const cycle = must(cycleByName(anchorMs, meter.cycle), `${meter.cycle} is not a cycle of ${account._id}`);
+  const next = await openMeter(ctx, account, { ...meter, cycle: nextCycle(anchorMs, cycle).name });
+  await saveReportState(ctx, next._id, withStraddler(await reportStateOf(ctx, next._id), nowMs));
+  await markMeter(ctx, next._id, nowMs);
+}
+
+/** Stores the outcome of a write. A mark that was postponed to the end of the write's lease becomes due now. */
+export async function applyWriteOutcome(
+  ctx: MutationCtx,
+  meter: Doc<"meters">,
+  settled: Settled,
+  nowMs: number,
+): Promise<boolean> {
+  if (settled.kind === "settled" && (await findMark(ctx, meter._id)) !== null)
+    await setMark(ctx, meter._id, nowMs);
+  return await applyOutcome(ctx, meter, settled, nowMs);
+}
+
+/** Stores the outcome of a write or a read-back. Returns false if another sender has claimed the meter since. */
+export async function applyOutcome(
+  ctx: MutationCtx,
+  meter: Doc<"meters">,
+  settled: Settled,
+  nowMs: number,
+): Promise<boolean> {
+  if (settled.kind === "stale") return false;
+  const { _id: subject, accountId, feature, cycle } = meter;
+  const { state, markNotBeforeMs } = settled;
+  const before = await saveReportState(ctx, subject, state);
+  if (state.attempts === 0) await withdrawFailures(ctx, meter, before, WITHDRAWALS.reported, nowMs);
+  if (markNotBeforeMs !== null) await markMeter(ctx, subject, markNotBeforeMs);
+  if (settled.isZeroRejected) {
+    const detail = `The provider rejected a total of 0 for ${feature} ${cycle}: ${state.error}`;
+    await openReview(ctx, { kind: "zero_rejected", subject, accountId, detail, nowMs });
+  } else if (settled.review) {
+    const detail = `Reporting ${feature} ${cycle} failed ${state.attempts} times: ${state.error}`;
+    await openReview(ctx, { kind: "repeated_failure", subject, accountId, detail, nowMs });
+  }
+  return true;
+}
+
+/** Otherwise an outage would leave a review for every meter that was used during it. */
+async function withdrawFailures(
+  ctx: MutationCtx,
+  meter: Doc<"meters">,
+  { attempts }: ReportState,
+  withdrawal: Withdrawal,
+  nowMs: number,
+): Promise<void> {
+  if (attempts >= REVIEW_AFTER_ATTEMPTS)
+    await withdrawReview(ctx, meter, "repeated_failure", withdrawal, nowMs);
+  if (attempts > 0) await withdrawReview(ctx, meter, "zero_rejected", withdrawal, nowMs);
+}

@@ -1,0 +1,84 @@
+import type { Infer } from "convex/values";
+import { isAtProvider, type MeterProviderName } from "../../../lib/billing/provider";
+import type { LateOutcome } from "../../../lib/ledger/late-usage";
+import type { Reading } from "../../../lib/ledger/report-outcome";
+import type { Doc } from "../../_generated/dataModel";
+import type { ActionCtx, MutationCtx, QueryCtx } from "../../_generated/server";
+import { applyStripeDecision, STRIPE_REVIEW_KINDS } from "./stripe/decisions";
+import { destinationOf } from "./stripe/destination";
+import { claimDelta, deltaClaimValidator, findStripeMeter } from "./stripe/outbox";
+import { stripeFinding } from "./stripe/reconcile";
+import { sendMeterEvent } from "./stripe/adapter";
+
+/**
+ * Where the reporter and the reconciler depend on a meter's provider. A provider accepts either absolute totals, through
+ * `providers.ts`, or deltas. One that accepts deltas keeps its own record of what was sent, so it supplies its own
+ * transactions here. Stripe is the only such provider.
+ */
+
+type Reader = Pick<QueryCtx, "db">;
+
+export { deltaClaimValidator };
+export type DeltaClaim = Infer<typeof deltaClaimValidator>;
+
+/** A reconciliation's result for one meter. */
+export type Finding = Omit<Doc<"evidence">, "_id" | "_creationTime" | "accountId" | "meterId">;
+
+export interface DeltaMeter {
+  /** Stores the next delta, or says why there is none. */
+  claim(nowMs: number): Promise<DeltaClaim | { kind: "wait" | "done" | "review" }>;
+  /** Compares the provider's last reading with the ledger. It repairs nothing. */
+  compare(reading: Reading, rebuiltUnits: number, nowMs: number): Promise<Finding>;
+}
+
+export interface DeltaResult {
+  readonly kind: "confirmed" | "failed" | "unknown";
+  /** The provider rejected this delta itself, and not the key or the rate. */
+  readonly isRefused: boolean;
+}
+
+/** The kinds of review that only a provider's own transactions open. */
+export const PROVIDER_REVIEW_KINDS: readonly Doc<"reviews">["kind"][] = STRIPE_REVIEW_KINDS;
+
+/** The provider that counts a meter: its agreement's, or else its account's. */
+export async function providerOfMeter(
+  ctx: Reader,
+  meter: Doc<"meters">,
+  account: Doc<"accounts">,
+): Promise<MeterProviderName> {
+  return (await destinationOf(ctx, meter)) === null ? account.provider : "stripe";
+}
+
+/** False if the meter's total goes only to Holdfast's own copy. */
+export async function isMeterAtProvider(
+  ctx: Reader,
+  meter: Doc<"meters">,
+  account: Doc<"accounts">,
+): Promise<boolean> {
+  return isAtProvider({ provider: await providerOfMeter(ctx, meter, account) });
+}
+
+/** Null for a meter whose provider accepts totals. */
+export async function findDeltaMeter(ctx: MutationCtx, meter: Doc<"meters">): Promise<DeltaMeter | null> {
+  const stripe = await findStripeMeter(ctx, meter);
+  if (stripe === null) return null;
+  return {
+    claim: (nowMs) => claimDelta(ctx, stripe, nowMs),
+    compare: (reading, rebuiltUnits, nowMs) => stripeFinding(ctx, stripe, reading, rebuiltUnits, nowMs),
+  };
+}
+
+/** Sends a claimed delta and records the response. */
+export const sendDelta: (ctx: ActionCtx, claim: DeltaClaim) => Promise<DeltaResult> = sendMeterEvent;
+
+/** Applies the acceptance of a provider's own review. Null for any other review. */
+export async function decideProviderReview(
+  ctx: MutationCtx,
+  review: Doc<"reviews">,
+  billedUnits: number | undefined,
+  nowMs: number,
+): Promise<LateOutcome | null> {
+  return PROVIDER_REVIEW_KINDS.includes(review.kind)
+    ? await applyStripeDecision(ctx, review, billedUnits, nowMs)
+    : null;
+}

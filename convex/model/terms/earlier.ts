@@ -1,0 +1,102 @@
+import { isAtProvider } from "../../../lib/billing/provider";
+import type { Doc } from "../../_generated/dataModel";
+import { accountSubject, lastRowBefore, type OwnTerms, planSubject } from "../catalog/history";
+import { findLocalPlan } from "../catalog/plans";
+import type { AccountReader } from "./reader";
+
+/** Reads the history of a customer and its plans. A batch reads each version once, however many events fall into it. */
+
+interface Span {
+  readonly fromMs: number;
+  readonly untilMs: number;
+}
+
+/** The local plan that the customer was on. */
+export async function planKeyAt(reader: AccountReader, atMs: number): Promise<string | null> {
+  const { ctx, account, nowMs } = reader;
+  const { localPlanKey = null, planChangedAtMs = nowMs, createdAtMs } = account;
+  if (isAtProvider(account) || account.source !== "service") return null;
+  if (atMs >= nowMs) return localPlanKey;
+  // Usage imported into the customer's first cycle belongs to the plan that it was created with.
+  const countedMs = atMs >= reader.cycleAt(createdAtMs).startMs ? Math.max(atMs, createdAtMs) : atMs;
+  if (countedMs >= planChangedAtMs) return localPlanKey;
+  const subject = accountSubject(account._id);
+  const { planKey } = await spanAt(reader, `plans of ${subject}`, countedMs, async () => {
+    const row = await lastRowBefore(ctx, subject, countedMs + 1);
+    const next = await ctx.db
+      .query("priceTerms")
+      .withIndex("by_subject", (q) => q.eq("subject", subject).gt("fromMs", countedMs))
+      .first();
+    return { planKey: row?.planKey ?? null, fromMs: row?.fromMs ?? 0, untilMs: next?.fromMs ?? Infinity };
+  });
+  return planKey;
+}
+
+/** The plan that was removed while a job ran, and when. Null if the customer has a plan, or had none meanwhile. */
+export async function removedPlanOf(
+  { ctx, account }: AccountReader,
+  job: Pick<Doc<"jobs">, "_creationTime" | "startedAtMs">,
+): Promise<{ planKey: string; untilMs: number } | null> {
+  if (account.localPlanKey !== undefined || (account.planChangedAtMs ?? -Infinity) < job.startedAtMs)
+    return null;
+  const [removal, previous] = await ctx.db
+    .query("priceTerms")
+    .withIndex("by_subject", (q) => q.eq("subject", accountSubject(account._id)))
+    .order("desc")
+    .take(2);
+  if (removal === undefined || removal._creationTime < job._creationTime || !previous?.planKey) return null;
+  return { planKey: previous.planKey, untilMs: removal.fromMs };
+}
+
+/** Null for a plan that was deleted without a history. */
+export async function planTermsAt(
+  reader: AccountReader,
+  key: string,
+  atMs: number,
+): Promise<OwnTerms | null> {
+  const plan = await (key === reader.account.localPlanKey
+    ? reader.plan()
+    : reader.once(`plan ${key}`, () => findLocalPlan(reader.ctx, key)));
+  return (
+    (await replacedTermsAt(reader, planSubject(key), plan === null ? Infinity : plan.termsSinceMs, atMs)) ??
+    plan
+  );
+}
+
+/** The customer's own terms, if they have been edited since. */
+export function earlierOwnTerms(reader: AccountReader, atMs: number): Promise<OwnTerms | null> {
+  const { _id, termsSinceMs } = reader.account;
+  return replacedTermsAt(reader, accountSubject(_id), termsSinceMs, atMs);
+}
+
+async function replacedTermsAt(
+  reader: AccountReader,
+  subject: string,
+  termsSinceMs: number | undefined,
+  atMs: number,
+): Promise<OwnTerms | null> {
+  if (atMs >= Math.min(termsSinceMs ?? 0, reader.nowMs)) return null;
+  const { row } = await spanAt(reader, `terms of ${subject}`, atMs, async () => {
+    const found = await reader.ctx.db
+      .query("earlierTerms")
+      .withIndex("by_subject", (q) => q.eq("subject", subject).gt("untilMs", atMs))
+      .first();
+    return { row: found, fromMs: Math.min(atMs, found?.fromMs ?? atMs), untilMs: found?.untilMs ?? Infinity };
+  });
+  return row;
+}
+
+/** The span that contains the instant, from those already read if possible. */
+async function spanAt<Found extends Span>(
+  reader: AccountReader,
+  name: string,
+  atMs: number,
+  read: () => Promise<Found>,
+): Promise<Found> {
+  const spans = await reader.once(name, () => Promise.resolve<Found[]>([]));
+  const known = spans.find(({ fromMs, untilMs }) => fromMs <= atMs && atMs < untilMs);
+  if (known !== undefined) return known;
+  const span = await reader.once(`${name} at ${atMs}`, read);
+  spans.push(span);
+  return span;
+}

@@ -1,0 +1,66 @@
+import { must } from "../shared/assert.ts";
+import { negateParts, type Parts, sumParts } from "./parts.ts";
+
+/*
+ * A meter's usage is divided into lines, one for each local plan and revision of its prices. One line is open: it stores
+ * no units, and has whatever the meter's counters have beyond the other lines. So current usage never writes the lines.
+ * Lines are only appended, and entries refer to them by index.
+ */
+
+export interface LineKey {
+  readonly planKey: string | null;
+  readonly priceRevision: number;
+}
+
+export interface MeterLine extends LineKey {
+  /** Since when the customer had been on the plan, for projections. */
+  readonly sinceMs: number;
+  /** Null on the open line. */
+  readonly parts: Required<Parts> | null;
+  /** Billable units that were recorded after the meter closed. */
+  readonly lateUnits: number;
+  /** Billable units that were written off or carried between cycles. */
+  readonly correctionUnits: number;
+}
+
+export const NO_LOCAL_PLAN: LineKey = { planKey: null, priceRevision: 0 };
+
+export type CountedLine = MeterLine & { readonly parts: Required<Parts> };
+
+export function newLine({ planKey, priceRevision }: LineKey, sinceMs: number, isOpen: boolean): MeterLine {
+  const parts = isOpen ? null : sumParts([]);
+  return { planKey, priceRevision, sinceMs, parts, lateUnits: 0, correctionUnits: 0 };
+}
+
+export function indexOfLine(lines: readonly LineKey[], { planKey, priceRevision }: LineKey): number {
+  return lines.findIndex((line) => line.planKey === planKey && line.priceRevision === priceRevision);
+}
+
+/** The lines with the open one's units filled in from the meter's total. */
+export function countLines(lines: readonly MeterLine[], total: Parts): CountedLine[] {
+  const rest = sumParts([total, ...lines.flatMap(({ parts }) => (parts === null ? [] : negateParts(parts)))]);
+  const all = lines.length > 0 ? lines : [newLine(NO_LOCAL_PLAN, 0, true)];
+  return all.map((line) => ({ ...line, parts: line.parts ?? rest }));
+}
+
+/** Makes another line the open one. */
+export function withOpenLine(lines: readonly MeterLine[], total: Parts, index: number): MeterLine[] {
+  return countLines(lines, total).map((line, each) => (each === index ? { ...line, parts: null } : line));
+}
+
+/** Counts an entry in its line. Returns the same list if nothing has to be stored. */
+export function withEntry(
+  lines: readonly MeterLine[],
+  index: number,
+  entry: Parts,
+  { isLate, isCorrection }: { isLate: boolean; isCorrection: boolean },
+): readonly MeterLine[] {
+  const line = must(lines[index], `the meter has no line ${index}`);
+  if (line.parts === null && !isLate && !isCorrection) return lines;
+  return lines.with(index, {
+    ...line,
+    parts: line.parts && sumParts([line.parts, entry]),
+    lateUnits: line.lateUnits + (isLate ? entry.units : 0),
+    correctionUnits: line.correctionUnits + (isCorrection ? entry.units : 0),
+  });
+}

@@ -1,0 +1,7 @@
+/** A record's value for a key that users choose, such as "constructor", without looking at its prototype. */
+export function ownValue<Value>(
+  values: Readonly<Record<string, Value>> | undefined,
+  key: string,
+): Value | undefined {
+  return values !== undefined && Object.hasOwn(values, key) ? values[key] : undefined;
+}
