@@ -87,8 +87,9 @@ export function PlansPanel(): ReactNode {
               <FeatureFields key={feature.key} feature={feature} plan={shown} errors={errors} />
             ))}
             <p className="text-xs text-muted">
-              A new price applies to all usage on this plan in each customer&apos;s open cycle. Closed cycles
-              keep their prices.
+              A new price applies to the open cycle of customers on this plan. Closed cycles keep their
+              prices, and so does usage whose price you remove. A first price with included units applies only
+              to new usage.
             </p>
           </>
         )}
