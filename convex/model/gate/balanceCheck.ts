@@ -37,7 +37,7 @@ export async function checkBalances(
   accountId: Id<"accounts">,
   groups: readonly BalanceGroup[],
   isTimeUp: () => boolean,
-): Promise<{ repaired: number; isWhole: boolean }> {
+): Promise<{ repaired: number; isComplete: boolean }> {
   const { compare, repair } = internal.model.gate.balanceCheck;
   const nowMs = Date.now();
   let repaired = 0;
@@ -47,13 +47,13 @@ export async function checkBalances(
       const page: ComparedPage = await ctx.runQuery(compare, { accountId, group, nowMs, cursor });
       for (const balanceId of page.suspects) {
         if (!(await catchUpSum(ctx, { kind: "balance", balanceId }, { isTimeUp })))
-          return { repaired, isWhole: false };
+          return { repaired, isComplete: false };
         if (await ctx.runMutation(repair, { balanceId })) repaired += 1;
       }
       ({ cursor } = page);
     } while (cursor !== null);
   }
-  return { repaired, isWhole: true };
+  return { repaired, isComplete: true };
 }
 
 const comparedPageValidator = v.object({

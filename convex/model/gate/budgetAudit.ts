@@ -4,12 +4,12 @@ import { internal } from "../../_generated/api";
 import type { ActionCtx } from "../../_generated/server";
 import { ACTION_BUDGET_MS, deadline, type Page, scanAccounts } from "../../lib/accountRunner";
 import { noteProgress, withRun } from "../../lib/runs";
-import { checkBudgets, type Which } from "./budgetCheck";
+import { type AuditScope, checkBudgets } from "./budgetCheck";
 
 export const NAME = "audit";
 export const ACCOUNTS_PAGE = 100;
 /** Startup waits a minute at most. An operator's call must return within its 30 seconds. */
-const ON_DEMAND_MS: Readonly<Record<Which, number>> = { open: MINUTE_MS, all: 20 * SECOND_MS };
+const ON_DEMAND_MS: Readonly<Record<AuditScope, number>> = { open: MINUTE_MS, all: 20 * SECOND_MS };
 
 export const accountValidator = v.object({ accountId: v.id("accounts"), createdAtMs: v.number() });
 
@@ -22,7 +22,7 @@ export const auditedValidator = v.object({
 export type Audited = Infer<typeof auditedValidator>;
 
 interface AuditOptions {
-  readonly which?: Which;
+  readonly scope?: AuditScope;
   readonly budgetMs?: number;
   /** The checkpoint: the creation time of the last account checked, or 0 to start with the first. */
   readonly after?: number;
@@ -30,15 +30,15 @@ interface AuditOptions {
   readonly isHourly?: boolean;
 }
 
-export async function auditBudgets(ctx: ActionCtx, which: Which): Promise<Audited> {
-  const { counts, next } = await audit(ctx, { which, budgetMs: ON_DEMAND_MS[which] });
+export async function auditBudgets(ctx: ActionCtx, scope: AuditScope): Promise<Audited> {
+  const { counts, next } = await audit(ctx, { scope, budgetMs: ON_DEMAND_MS[scope] });
   return { ...counts, isWhole: next === null };
 }
 
 /** Audits until the time runs out, which is not a failure. `next` is the checkpoint, or null after the last account. */
 export async function audit(
   ctx: ActionCtx,
-  { which = "all", budgetMs = ACTION_BUDGET_MS, after = 0, isHourly = false }: AuditOptions,
+  { scope = "all", budgetMs = ACTION_BUDGET_MS, after = 0, isHourly = false }: AuditOptions,
 ): Promise<{ counts: Omit<Audited, "isWhole">; next: number | null }> {
   const counts = { budgets: 0, repaired: 0 };
   let next: number | null = after;
@@ -54,7 +54,7 @@ export async function audit(
         async step({ accountId, createdAtMs }) {
           isPaused ||= isTimeUp();
           if (isPaused) return;
-          const checked = await checkBudgets(ctx, accountId, which, isTimeUp).catch(
+          const checked = await checkBudgets(ctx, accountId, scope, isTimeUp).catch(
             async (error: unknown) => {
               // This run fails, and the next one skips the account.
               next = createdAtMs;
@@ -64,7 +64,7 @@ export async function audit(
           );
           counts.budgets += checked.budgets;
           counts.repaired += checked.repaired;
-          if (checked.isWhole) next = createdAtMs;
+          if (checked.isComplete) next = createdAtMs;
           else isPaused = true;
         },
         commit() {

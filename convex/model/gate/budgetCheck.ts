@@ -1,220 +1,187 @@
 import { type Infer, v } from "convex/values";
-
+import { cycleAt } from "../../../lib/billing/cycle";
 import { FEATURE_TOKENS } from "../../../lib/billing/features";
 import { budgetDiffers, recomputeBudget } from "../../../lib/gate/audit";
-import { cycleAt } from "../../../lib/billing/cycle";
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "../../_generated/server";
-import { gatedFeatures } from "../catalog/features";
-import { recordAct } from "../records/auditLog";
-import { catchUpSum, ENTRIES_MAX, sumEntries, TAIL_MAX } from "../ledger/entrySums";
-import { openReview } from "../records/reviews";
 import { findBudget, findRunningJobs } from "../../lib/lookups";
+import { gatedFeatures } from "../catalog/features";
+import { catchUpSum, ENTRIES_MAX, sumEntries, TAIL_MAX } from "../ledger/entrySums";
+import { recordAct } from "../records/auditLog";
+import { openReview } from "../records/reviews";
 import { type BalanceGroup, balanceGroupsOf, balanceGroupValidator, checkBalances } from "./balanceCheck";
 
 /**
- * Recomputes the budgets of an account from the rows they are copies of: held from running jobs, used from ledger
- * entries. A query compares in one snapshot. Only a difference, or a budget with more entries than a look reads, costs a
- * mutation, so that an audit of sound budgets never stands in the way of an admission.
+ * Audits an account's budgets: held units against running jobs, and used units against ledger entries. A query compares
+ * them, and only a suspect budget costs a mutation. So auditing correct budgets never conflicts with an admission.
  */
 
-/** Of one look, each with a few of the 4,096 reads that a function has: twenty years of months. */
+/** Per query. Each cycle takes a few of a function's 4,096 reads. */
 const CYCLES_MAX = 240;
-/** A look that has read so many entries leaves the other cycles to the next one. */
-const ENTRIES_ENOUGH = 6_000;
+/** A query that has read this many entries leaves the remaining cycles to the next one. */
+const ENTRIES_PER_QUERY = 6_000;
 
-/** The cycles that can be hurt, because admissions and running jobs count on them; or all of an account. */
-export type Which = "open" | "all";
+/** "open" covers the cycles that admissions and running jobs use. */
+export type AuditScope = "open" | "all";
 
-export interface BudgetsChecked {
+export interface CheckResult {
   readonly budgets: number;
   readonly repaired: number;
-  /** False: the time was up. What was added up by then stays added up, so the next try comes further. */
-  readonly isWhole: boolean;
+  /** False if the time ran out. Checkpoints are kept, so the next attempt gets further. */
+  readonly isComplete: boolean;
 }
+
+const pageValidator = v.object({
+  budgets: v.number(),
+  /** Cycles whose budget differs from its rows, or has too many to compare here. */
+  suspects: v.array(v.string()),
+  nextCycle: v.union(v.string(), v.null()),
+  /** Listed only with the default feature, which saves a call per account. */
+  features: v.array(v.string()),
+  groups: v.array(balanceGroupValidator),
+});
+type Page = Infer<typeof pageValidator>;
 
 export async function checkBudgets(
   ctx: ActionCtx,
   accountId: Id<"accounts">,
-  which: Which,
+  scope: AuditScope,
   isTimeUp: () => boolean,
-): Promise<BudgetsChecked> {
-  let budgets = 0;
-  let repaired = 0;
-  // The first look names the other features.
+): Promise<CheckResult> {
+  const { compare, repair } = internal.model.gate.budgetCheck;
+  const counts = { budgets: 0, repaired: 0 };
   const features = new Set([FEATURE_TOKENS]);
   let groups: BalanceGroup[] | undefined;
   for (const feature of features) {
-    let from = which === "open" ? null : "";
+    let fromCycle = scope === "open" ? null : "";
     do {
-      const look: Look = await ctx.runQuery(internal.model.gate.budgetCheck.look, {
-        nowMs: Date.now(),
-        accountId,
-        feature,
-        from,
-      });
-      groups ??= look.groups;
-      for (const other of look.features) features.add(other);
-      for (const cycle of look.unsure) {
-        const isShort = await catchUpSum(ctx, { kind: "budget", accountId, feature, cycle }, { isTimeUp });
-        if (!isShort) return { budgets, repaired, isWhole: false };
-        const isRepaired: boolean = await ctx.runMutation(internal.model.gate.budgetCheck.repair, {
-          accountId,
-          feature,
-          cycle,
-        });
-        if (isRepaired) repaired += 1;
+      const page: Page = await ctx.runQuery(compare, { nowMs: Date.now(), accountId, feature, fromCycle });
+      groups ??= page.groups;
+      for (const other of page.features) features.add(other);
+      for (const cycle of page.suspects) {
+        const budget = { accountId, feature, cycle };
+        if (!(await catchUpSum(ctx, { kind: "budget", ...budget }, { isTimeUp })))
+          return { ...counts, isComplete: false };
+        if (await ctx.runMutation(repair, budget)) counts.repaired += 1;
       }
-      budgets += look.budgets;
-      from = look.next;
-    } while (from !== null);
+      counts.budgets += page.budgets;
+      fromCycle = page.nextCycle;
+    } while (fromCycle !== null);
   }
-  const balances = await checkBalances(ctx, accountId, groups ?? [], isTimeUp);
-  return { budgets, repaired: repaired + balances.repaired, isWhole: balances.isWhole };
+  const { repaired, isComplete } = await checkBalances(ctx, accountId, groups ?? [], isTimeUp);
+  return { budgets: counts.budgets, repaired: counts.repaired + repaired, isComplete };
 }
 
-const lookValidator = v.object({
-  features: v.array(v.string()),
-  groups: v.array(balanceGroupValidator),
-  budgets: v.number(),
-  /** Cycles whose budget differs from its rows, or has too many to tell it here. */
-  unsure: v.array(v.string()),
-  /** The cycle to go on with; null when there is no other. */
-  next: v.union(v.string(), v.null()),
-});
-type Look = Infer<typeof lookValidator>;
-
-/** Compares the budgets of an account from a cycle on, as many as one function may read; null for the first open one. */
-export const look = internalQuery({
+/** Compares one page of a feature's budgets. A `fromCycle` of null starts at the first open cycle. */
+export const compare = internalQuery({
   args: {
     nowMs: v.number(),
     accountId: v.id("accounts"),
     feature: v.string(),
-    from: v.union(v.string(), v.null()),
+    fromCycle: v.union(v.string(), v.null()),
   },
-  returns: lookValidator,
-  handler: async (ctx, { nowMs, accountId, feature, from }): Promise<Look> => {
+  returns: pageValidator,
+  handler: async (ctx, { nowMs, accountId, feature, fromCycle }): Promise<Page> => {
+    const page: Page = { budgets: 0, suspects: [], nextCycle: null, features: [], groups: [] };
     const account = await ctx.db.get(accountId);
-    if (account === null) return { features: [], groups: [], budgets: 0, unsure: [], next: null };
-    const running = await findRunningJobs(ctx, accountId, TAIL_MAX);
-    const features = feature === FEATURE_TOKENS ? await gatedFeatures(ctx) : [];
-    const groups = feature === FEATURE_TOKENS ? await balanceGroupsOf(ctx, account) : [];
-    const unsure: string[] = [];
-    let budgets = 0;
-    let entries = 0;
-    for (const cycle of await cyclesFrom(
-      ctx,
-      accountId,
-      feature,
-      running.filter((job) => job.feature === feature),
-      from ?? firstOpen(account, running, nowMs),
-    )) {
-      if (budgets === CYCLES_MAX || entries >= ENTRIES_ENOUGH)
-        return { features, groups, budgets, unsure, next: cycle };
-      const stored = await findBudget(ctx, accountId, feature, cycle);
-      const counted = await sumEntries(ctx, { kind: "budget", accountId, feature, cycle });
-      const isRight =
-        counted !== null &&
-        running.length < TAIL_MAX &&
-        !budgetDiffers(
-          stored,
-          recomputeBudget(
-            counted,
-            running.filter((job) => job.feature === feature),
-            cycle,
-          ),
-        );
-      if (!isRight) unsure.push(cycle);
-      budgets += 1;
-      entries += counted?.rows ?? ENTRIES_MAX;
+    if (account === null) return page;
+    if (feature === FEATURE_TOKENS) {
+      page.features = await gatedFeatures(ctx);
+      page.groups = await balanceGroupsOf(ctx, account);
     }
-    return { features, groups, budgets, unsure, next: null };
+    const running = await findRunningJobs(ctx, accountId, TAIL_MAX);
+    const jobs = running.filter((job) => job.feature === feature);
+    const [firstOpen = ""] = [
+      cycleAt(account.cycleAnchorMs, nowMs).name,
+      ...running.map(({ cycle }) => cycle),
+    ].toSorted();
+    let entries = 0;
+    for (const cycle of await cyclesFrom(ctx, accountId, feature, jobs, fromCycle ?? firstOpen)) {
+      if (page.budgets === CYCLES_MAX || entries >= ENTRIES_PER_QUERY) return { ...page, nextCycle: cycle };
+      const stored = await findBudget(ctx, accountId, feature, cycle);
+      const summed = await sumEntries(ctx, { kind: "budget", accountId, feature, cycle });
+      if (
+        summed === null ||
+        running.length === TAIL_MAX ||
+        budgetDiffers(stored, recomputeBudget(summed, jobs, cycle))
+      )
+        page.suspects.push(cycle);
+      page.budgets += 1;
+      entries += summed?.rows ?? ENTRIES_MAX;
+    }
+    return page;
   },
 });
 
-type Reader = Pick<QueryCtx, "db">;
-
-/** The cycle of now, or the one of a job that was admitted before and still runs. */
-function firstOpen(
-  { cycleAnchorMs }: Doc<"accounts">,
-  running: readonly Doc<"jobs">[],
-  nowMs: number,
-): string {
-  const now = cycleAt(cycleAnchorMs, nowMs).name;
-  return running.reduce((first, { cycle }) => (cycle < first ? cycle : first), now);
-}
-
-/**
- * The next cycles that have a budget, an entry or a running job, one more than a look takes: a budget row may be what a
- * restore has lost.
- */
+/** One more cycle than a page holds. Entries and jobs count too, because a restore may have lost the budget's row. */
 async function cyclesFrom(
-  ctx: Reader,
+  ctx: Pick<QueryCtx, "db">,
   accountId: Id<"accounts">,
   feature: string,
-  running: readonly Doc<"jobs">[],
-  from: string,
+  jobs: readonly Doc<"jobs">[],
+  fromCycle: string,
 ): Promise<string[]> {
   const budgets = await ctx.db
     .query("budgets")
     .withIndex("by_account_feature_cycle", (q) =>
-      q.eq("accountId", accountId).eq("feature", feature).gte("cycle", from),
+      q.eq("accountId", accountId).eq("feature", feature).gte("cycle", fromCycle),
     )
     .take(CYCLES_MAX + 1);
-  const cycles = new Set([...budgets, ...running].map(({ cycle }) => cycle).filter((cycle) => cycle >= from));
-
-  // One read a cycle, whatever the number of its entries: the next row past the cycle just seen.
-  let seen: string | null = null;
-  for (let reads = 0; reads <= CYCLES_MAX; reads += 1) {
-    const after: string | null = seen;
-    const entry: Doc<"entries"> | null = await ctx.db
+  const cycles = new Set(
+    [...budgets, ...jobs].map(({ cycle }) => cycle).filter((cycle) => cycle >= fromCycle),
+  );
+  // One read per cycle, however many entries it has.
+  const cycleAfter = async (after: string | null): Promise<string | null> => {
+    const entry = await ctx.db
       .query("entries")
       .withIndex("by_account_feature_budgetCycle", (q) => {
-        const ours = q.eq("accountId", accountId).eq("feature", feature);
-        return after === null ? ours.gte("budgetCycle", from) : ours.gt("budgetCycle", after);
+        const own = q.eq("accountId", accountId).eq("feature", feature);
+        return after === null ? own.gte("budgetCycle", fromCycle) : own.gt("budgetCycle", after);
       })
       .first();
-    if (entry === null) break;
-    seen = entry.budgetCycle!;
-    cycles.add(seen);
+    return entry?.budgetCycle ?? null;
+  };
+  let cycle = await cycleAfter(null);
+  for (let reads = 0; cycle !== null && reads <= CYCLES_MAX; reads += 1) {
+    cycles.add(cycle);
+    cycle = await cycleAfter(cycle);
   }
   return [...cycles].toSorted().slice(0, CYCLES_MAX + 1);
 }
 
-/** Compares again in its own snapshot and repairs what still differs. True when it did. */
+/** Compares again in its own snapshot. Returns whether it changed the budget. */
 export const repair = internalMutation({
   args: { accountId: v.id("accounts"), feature: v.string(), cycle: v.string() },
   returns: v.boolean(),
-  handler: async (ctx, { accountId, feature, cycle }) => {
+  handler: async (ctx, { accountId, feature, cycle }): Promise<boolean> => {
     const nowMs = Date.now();
     const stored = await findBudget(ctx, accountId, feature, cycle);
     const running = await findRunningJobs(ctx, accountId, TAIL_MAX);
-    const counted = await sumEntries(ctx, { kind: "budget", accountId, feature, cycle }, TAIL_MAX);
-    if (counted === null || running.length === TAIL_MAX) {
-      const subject = `${accountId}/${cycle}`;
+    const summed = await sumEntries(ctx, { kind: "budget", accountId, feature, cycle }, TAIL_MAX);
+    if (summed === null || running.length === TAIL_MAX) {
       const detail = `check skipped: more than ${TAIL_MAX} running jobs or new entries`;
-      await openReview(ctx, { kind: "audit_too_large", subject, accountId, detail, nowMs });
+      await openReview(ctx, {
+        kind: "audit_too_large",
+        subject: `${accountId}/${cycle}`,
+        accountId,
+        detail,
+        nowMs,
+      });
       return false;
     }
-    const recomputed = recomputeBudget(
-      counted,
-      running.filter((job) => job.feature === feature),
-      cycle,
-    );
-    if (!budgetDiffers(stored, recomputed)) return false;
-    if (stored === null) {
-      await ctx.db.insert("budgets", { accountId, feature, cycle, ...recomputed });
-    } else {
-      await ctx.db.patch(stored._id, recomputed);
-    }
+    const jobs = running.filter((job) => job.feature === feature);
+    const expected = recomputeBudget(summed, jobs, cycle);
+    if (!budgetDiffers(stored, expected)) return false;
+    if (stored === null) await ctx.db.insert("budgets", { accountId, feature, cycle, ...expected });
+    else await ctx.db.patch(stored._id, expected);
     const details = {
       feature,
       cycle,
       usedBefore: stored?.usedUnits ?? null,
-      usedAfter: recomputed.usedUnits,
+      usedAfter: expected.usedUnits,
       heldBefore: stored?.heldUnits ?? null,
-      heldAfter: recomputed.heldUnits,
+      heldAfter: expected.heldUnits,
     };
     await recordAct(ctx, { actor: "audit", action: "budget_repaired", accountId, details, nowMs });
     return true;
