@@ -22,7 +22,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     id: "gate/budget-not-saved",
     rule: "the budget and the job are written together",
-    original: "budget.heldUnits = addUnits(budget.heldUnits, totals.budget.heldUnits);",
+    original: "this.addToBudget(budget, { units: 0 }, totals.budget.heldUnits);",
     replacement: "",
     tests: ["convex/gate/admission.test.ts"],
   },
@@ -72,8 +72,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     id: "gate/entry-not-booked",
     rule: "all usage has a ledger entry",
-    original: "usedUnits > 0 ? entry : null",
-    replacement: "usedUnits > 1 ? entry : null",
+    original: "charge !== null && usedUnits > 0",
+    replacement: "charge !== null && usedUnits > 1",
     tests: ["convex/gate/random-life.test.ts"],
   },
   {
@@ -93,7 +93,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     id: "ledger/click-counted-twice",
     rule: "a duplicate key adds no entry",
-    original: "if (!found.has(input.key) && !(await isBooked(ctx, input.key))) found.set",
+    original: "if (!found.has(input.key) && (await findEntryByKey(ctx, input.key)) === null) found.set",
     replacement: "if (!found.has(input.key)) found.set",
     tests: ["convex/links/clicks.test.ts"],
   },
@@ -121,8 +121,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     id: "ledger/dirty-mark-lost",
     rule: "usage recorded during a read-back is reported",
-    original: "await setMark(ctx, meterId, await dueIfBehind(ctx, meterId, state, nowMs));",
-    replacement: "await setMark(ctx, meterId, null);",
+    original: "=== state.lastTotalUnits ? null : nowMs",
+    replacement: "=== state.lastTotalUnits ? null : null",
     tests: ["convex/ledger/reporter.test.ts"],
   },
   {
