@@ -30,6 +30,13 @@ import { reportBench, ROUNDS_OPTION } from "./results.ts";
 
 const OPTIONS = {
   rounds: { ...ROUNDS_OPTION, default: 3 },
+  "jobs-per-second": {
+    type: "integer",
+    minimum: 1,
+    maximum: 10_000,
+    default: 200,
+    help: "arrival rate for the p99 latency",
+  },
   url: { type: "url", help: "benchmark a running server instead of starting one" },
   "data-dir": {
     type: "string",
@@ -49,7 +56,6 @@ type Options = Parsed<typeof OPTIONS>;
 type Callers = Awaited<ReturnType<typeof createCallers>>;
 
 const ACCOUNTS = 200;
-const ARRIVALS_PER_SECOND = 200;
 
 const USAGE = "npm run bench:gate -- [options]: compares the gate with one on PostgreSQL";
 
@@ -58,7 +64,7 @@ await runCommand("bench:gate", USAGE, OPTIONS, async (options) => {
   if (replicaUrl !== undefined && (options["skip-http"] || options.url !== undefined))
     throw usageError("--replica-url cannot be combined with --skip-http or --url");
   const figures = await withTempFolder((folder) => {
-    if (replicaUrl !== undefined) return benchReplication(folder, replicaUrl, options.rounds);
+    if (replicaUrl !== undefined) return benchReplication(folder, replicaUrl, options);
     return options["skip-http"] ? benchEngine(folder, options) : benchHttp(folder, options);
   });
   reportBench("gate", figures, options);
@@ -88,7 +94,7 @@ async function benchHttp(folder: string, options: Options): Promise<object> {
     const callers = await createCallers(url, key, ACCOUNTS);
     const jobs = await withBaseline((accounts) => {
       const baseline = accounts && { postgres: { accounts, customers: accounts } };
-      return compareJobs({ holdfast: callers, ...baseline }, options.rounds);
+      return compareJobs({ holdfast: callers, ...baseline }, options);
     });
     return {
       ...jobs,
@@ -99,14 +105,14 @@ async function benchHttp(folder: string, options: Options): Promise<object> {
   }
 }
 
-function benchReplication(folder: string, replicaUrl: string, rounds: number): Promise<object> {
+function benchReplication(folder: string, replicaUrl: string, options: Options): Promise<object> {
   return withServers(async (started) => {
     const open = async (name: string, ...more: string[]): Promise<Callers> => {
       const stack = await started(startTempStack(join(folder, name), { more: ["--api-only", ...more] }));
       return await createCallers(stack.url, stack.operatorKey, ACCOUNTS);
     };
     const replicated = await open("replicated", "--replica-url", replicaUrl);
-    return await compareJobs({ replicated, plain: await open("plain") }, rounds);
+    return await compareJobs({ replicated, plain: await open("plain") }, options);
   });
 }
 
@@ -126,7 +132,10 @@ function withBaseline(work: (baseline: Send[] | null) => Promise<object>): Promi
 }
 
 /** The ratio is that of the first side to the second. */
-async function compareJobs(sides: Record<string, Callers>, rounds: number): Promise<object> {
+async function compareJobs(
+  sides: Record<string, Callers>,
+  { rounds, "jobs-per-second": arrivals }: Options,
+): Promise<object> {
   const compare = async (measure: (callers: Callers) => Promise<number>): Promise<object> => {
     const measures = Object.fromEntries(
       Object.entries(sides).map(([name, side]) => [name, () => measure(side)]),
@@ -145,8 +154,8 @@ async function compareJobs(sides: Record<string, Callers>, rounds: number): Prom
       rate(customers),
     ),
     "lone admission, median ms": await compare(({ customers }) => loneLatencyMs(customers)),
-    [`admission at ${ARRIVALS_PER_SECOND} jobs/s, p99 ms`]: await compare(({ customers }) =>
-      p99LatencyMs(customers, ARRIVALS_PER_SECOND),
+    [`admission at ${arrivals} jobs/s, p99 ms`]: await compare(({ customers }) =>
+      p99LatencyMs(customers, arrivals),
     ),
   };
 }
