@@ -8,6 +8,7 @@ import {
   deliveryValidator,
   endpointArgs,
   endpointChangeArgs,
+  endpointDetails,
   endpointValidator,
   queueTestEvent,
   requeueDelivery,
@@ -51,12 +52,14 @@ export const removeEndpoint = operatorMutation({
   args: { endpointId: v.string() },
   returns: v.null(),
   handler: async (ctx, { endpointId }) => {
-    await ctx.db.delete((await requireEndpoint(ctx, endpointId))._id);
+    const row = await requireEndpoint(ctx, endpointId);
+    await ctx.db.delete(row._id);
     await recordAct(ctx, {
       actor: ctx.actor,
       action: "webhook_endpoint_deleted",
       accountId: null,
       details: { endpointId },
+      before: endpointDetails(row),
       nowMs: Date.now(),
     });
     return null;

@@ -62,7 +62,15 @@ export async function saveFeature(
   if (row?.name === feature.name) return;
   if (row === null) await ctx.db.insert("features", feature);
   else await ctx.db.patch(row._id, feature);
-  await recordAct(ctx, { actor, action: "feature_saved", accountId: null, details: { ...feature }, nowMs });
+  const before = row && { key: row.key, name: row.name };
+  await recordAct(ctx, {
+    actor,
+    action: "feature_saved",
+    accountId: null,
+    details: { ...feature },
+    before,
+    nowMs,
+  });
 }
 
 const NAME_LENGTH_MAX = 200;

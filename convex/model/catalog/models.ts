@@ -40,8 +40,12 @@ export async function saveModel(ctx: MutationCtx, model: Model, actor: string, n
   if (row !== null) await ctx.db.replace(row._id, model);
   else if ((await allModels(ctx)).length < MODELS_MAX) await ctx.db.insert("models", model);
   else refuse("invalid", `An installation can have at most ${MODELS_MAX} models`);
-  const details = { ...model, weights: JSON.stringify(model.weights) };
-  await recordAct(ctx, { actor, action: "model_saved", accountId: null, details, nowMs });
+  const [details, before] = [auditDetails(model), row && auditDetails(viewModel(row))];
+  await recordAct(ctx, { actor, action: "model_saved", accountId: null, details, before, nowMs });
+}
+
+function auditDetails(model: Model): Doc<"audit">["details"] {
+  return { ...model, weights: JSON.stringify(model.weights) };
 }
 
 export async function deleteModel(
@@ -52,5 +56,6 @@ export async function deleteModel(
 ): Promise<void> {
   const row = (await findModel(ctx, name)) ?? refuse("not_found", `No such model: ${JSON.stringify(name)}`);
   await ctx.db.delete(row._id);
-  await recordAct(ctx, { actor, action: "model_deleted", accountId: null, details: { name }, nowMs });
+  const before = auditDetails(viewModel(row));
+  await recordAct(ctx, { actor, action: "model_deleted", accountId: null, details: { name }, before, nowMs });
 }

@@ -88,15 +88,8 @@ export async function savePlan(
     refuse("invalid", `An installation can have at most ${PLANS_MAX} plans`);
   // Every request of the plan's customers reads its row, so a repeated save must not write it.
   if (row === null || !isSameValue(viewPlan(row), plan)) await writePlan(ctx, row, plan, nowMs);
-  const { currency, prices } = plan;
-  const details = {
-    key: plan.key,
-    name: plan.name,
-    limits: JSON.stringify(plan.limits),
-    ...(prices && { prices: `${currency} ${JSON.stringify(prices)}` }),
-    ...pricingDetails(plan),
-  };
-  await recordAct(ctx, { actor, action: "plan_saved", accountId: null, details, nowMs });
+  const [details, before] = [auditDetails(plan), row && auditDetails(row)];
+  await recordAct(ctx, { actor, action: "plan_saved", accountId: null, details, before, nowMs });
   return { plan, warnings: removedPrices(row, plan) };
 }
 
@@ -148,7 +141,19 @@ export async function deletePlan(ctx: MutationCtx, key: string, actor: string, n
     );
   await keepEarlierTerms(ctx, planSubject(key), plan, null, nowMs);
   await ctx.db.delete(plan._id);
-  await recordAct(ctx, { actor, action: "plan_deleted", accountId: null, details: { key }, nowMs });
+  const before = auditDetails(plan);
+  await recordAct(ctx, { actor, action: "plan_deleted", accountId: null, details: { key }, before, nowMs });
+}
+
+function auditDetails(plan: LocalPlan): Doc<"audit">["details"] {
+  const { key, name, limits, currency, prices } = plan;
+  return {
+    key,
+    name,
+    limits: JSON.stringify(limits),
+    ...(prices && { prices: `${currency} ${JSON.stringify(prices)}` }),
+    ...pricingDetails(plan),
+  };
 }
 
 export async function checkLimits(ctx: Pick<QueryCtx, "db">, limits: LocalPlan["limits"]): Promise<void> {

@@ -152,19 +152,25 @@ export async function saveCustomer(
   const stripeCustomerId = await linkStripeCustomer(ctx, stored, change.stripeCustomerId, nowMs);
   const customer = await viewCustomer(ctx, { ...account, stripeCustomerId });
   if (!isSameValue(customer, before)) {
-    const details = {
-      plan: customer.plan,
-      limits: JSON.stringify(customer.limits),
-      ...pricingDetails(customer),
-      ...(stripeCustomerId === undefined ? {} : { stripeCustomerId }),
-    };
-    await recordAct(ctx, { actor, action: "customer_saved", accountId, details, nowMs });
+    const values = { details: auditDetails(customer), before: before && auditDetails(before) };
+    await recordAct(ctx, { actor, action: "customer_saved", accountId, ...values, nowMs });
   }
   if (known !== null && isPlanChanged) {
     const data = { plan: localPlanKey ?? null, previousPlan: stored.localPlanKey ?? null };
     await queueWebhook(ctx, { type: "plan.changed", account, data, nowMs });
   }
   return { customer, created: known === null };
+}
+
+/** Names and emails are left out, because the audit log outlives a customer's deletion. */
+function auditDetails(customer: SavedCustomer["customer"]): Doc<"audit">["details"] {
+  const { plan, limits, stripeCustomerId } = customer;
+  return {
+    plan,
+    limits: JSON.stringify(limits),
+    ...pricingDetails(customer),
+    ...(stripeCustomerId && { stripeCustomerId }),
+  };
 }
 
 /** Budgets and meters are named after their cycles, so the anchor cannot move once there is usage. */

@@ -11,13 +11,19 @@ export interface Act {
   readonly action: AuditAction;
   readonly accountId: Id<"accounts"> | null;
   readonly details: Doc<"audit">["details"];
+  /** The same details before a change or deletion. Those that differ are stored as `<name>Before`. */
+  readonly before?: Doc<"audit">["details"] | null;
   readonly nowMs: number;
 }
 
 /** Appends a line to the audit table, in the transaction of the act itself. */
 export async function recordAct(ctx: MutationCtx, act: Act): Promise<void> {
-  const { actor, action, accountId, details, nowMs } = act;
-  await ctx.db.insert("audit", { actor, action, accountId, details, atMs: nowMs });
+  const { actor, action, accountId, details, before, nowMs } = act;
+  const changed = Object.keys(before ? { ...before, ...details } : {}).filter(
+    (name) => (before?.[name] ?? null) !== (details[name] ?? null),
+  );
+  const old = Object.fromEntries(changed.map((name) => [`${name}Before`, before?.[name] ?? null]));
+  await ctx.db.insert("audit", { actor, action, accountId, details: { ...details, ...old }, atMs: nowMs });
 }
 
 const runValidator = v.union(

@@ -52,7 +52,8 @@ export async function setEventName(
   const sinceMs = feature.stripe?.sinceMs ?? nowMs;
   await ctx.db.patch(feature._id, { stripe: eventName === null ? undefined : { eventName, sinceMs } });
   const details = { key, name: feature.name, stripeEventName: eventName };
-  await recordAct(ctx, { actor, action: "feature_saved", accountId: null, details, nowMs });
+  const before = { ...details, stripeEventName: feature.stripe?.eventName ?? null };
+  await recordAct(ctx, { actor, action: "feature_saved", accountId: null, details, before, nowMs });
 }
 
 /** Linked customers may already have usage of the feature in this cycle, and no more to prompt a report. */

@@ -37,3 +37,37 @@ test("the changes since a backup can be listed over the API", async () => {
     expect([query, (await operator(`GET /ops/audit-log?${query}`)).status]).toEqual([query, status]);
   expect(await service("GET /ops/audit-log")).toMatchObject({ status: 403 });
 });
+
+test("the audit log has the old values of what was changed or deleted", async () => {
+  const { operator, service } = await openProduct();
+  const model = { protocol: "openai", baseUrl: "http://127.0.0.1:9/v1", maxOutputTokens: 5 };
+  const hook = { url: "https://a.example/token", events: ["plan.changed"] };
+  const { endpoint } = await operator("POST /webhook-endpoints", hook);
+  const steps: [line: string, body: object | undefined, old: object][] = [
+    ["PUT /features/images", { name: "Pictures" }, { nameBefore: "Images" }],
+    ["PUT /models/m", model, {}],
+    ["PUT /models/m", { ...model, maxOutputTokens: 6 }, { maxOutputTokensBefore: 5 }],
+    ["DELETE /models/m", undefined, expect.objectContaining({ maxOutputTokensBefore: 6 })],
+    ["PUT /plans/pro", { name: "Pro", limits: { tokens: 1 } }, {}],
+    ["PUT /plans/pro", { name: "Pro", limits: { tokens: 2 } }, { limitsBefore: '{"tokens":1}' }],
+    ["DELETE /plans/pro", undefined, { nameBefore: "Pro", limitsBefore: '{"tokens":2}' }],
+    ["PUT /customers/acme", { limits: { tokens: 1 } }, {}],
+    ["PUT /customers/acme", { name: "Acme", limits: { tokens: 2 } }, { limitsBefore: '{"tokens":1}' }],
+    [
+      `PATCH /webhook-endpoints/${endpoint.id}`,
+      { url: "https://b.example/token" },
+      { hostBefore: "a.example" },
+    ],
+    [
+      `DELETE /webhook-endpoints/${endpoint.id}`,
+      undefined,
+      expect.objectContaining({ hostBefore: "b.example" }),
+    ],
+  ];
+  for (const [line, body, old] of steps) {
+    await (line.includes("/customers") ? service : operator)(line, body);
+    const [{ details }] = (await operator("GET /ops/audit-log?limit=1")).entries;
+    const found = Object.entries(details).filter(([name]) => name.endsWith("Before"));
+    expect([line, Object.fromEntries(found)]).toEqual([line, old]);
+  }
+});

@@ -116,10 +116,23 @@ export async function changeEndpoint(
     actor,
     action: "webhook_endpoint_updated",
     accountId: null,
-    details: { endpointId, host: new URL(url).host, enabled: isEnabled },
+    details: endpointDetails({ ...row, ...change }),
+    before: endpointDetails(row),
     nowMs,
   });
   return viewEndpoint({ ...row, ...change });
+}
+
+/** For the audit log, which has only the URL's host because paths often contain tokens. */
+export function endpointDetails({
+  _id,
+  url,
+  events,
+  thresholds,
+  disabled,
+}: Doc<"webhookEndpoints">): Doc<"audit">["details"] {
+  const lists = { events: events.join(", "), thresholds: thresholds.join(", ") };
+  return { endpointId: _id, host: new URL(url).host, enabled: disabled === undefined, ...lists };
 }
 
 export async function queueTestEvent(
