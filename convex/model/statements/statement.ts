@@ -112,7 +112,7 @@ async function linesOfMeter(
   const isUsed = (usage: PlanUsage): boolean => !isEmpty(usage) || usage.correctionUnits !== 0;
   // The provider's total must be visible even if the ledger has nothing.
   const showsProvider = (providerUnits ?? 0) !== 0 && !groups.map(sumUsage).some(isUsed);
-  return groups.map((group) => {
+  const lines = groups.map((group) => {
     const [{ plan, price, isFree }] = group;
     const usage = sumUsage(group);
     const priced = (units: number): string | null => (price === null ? null : times(price.unitPrice, units));
@@ -134,6 +134,8 @@ async function linesOfMeter(
       isHidden: !isUsed(usage) && !(showsProvider && group === groups.at(-1)),
     };
   });
+  // A meter from version 0.2 or earlier keeps the total that it had, which was null if nothing was left.
+  return lines.filter(({ isHidden }) => !isHidden || meter.lines !== undefined);
 }
 
 function sumUsage(lines: readonly PricedLine[]): PlanUsage {
