@@ -38,9 +38,10 @@ export async function priceOfLine(
   const { first, edits } = await priceRowsFrom(reader, planKey, priceRevision, cycleEndMs);
   let price = priceIn(first, feature);
   let last = first;
+  const changes = edits[0] === undefined ? [] : await planChangesSince(reader, edits[0].fromMs);
   for (const [index, edit] of edits.entries()) {
     if (edit.fromMs >= Math.min(endMs, account.deletedAtMs ?? Infinity)) break;
-    if (!(await wasOnPlan(reader, edit))) continue;
+    if (changes.find((change) => isBefore(change, edit))?.planKey !== planKey) continue;
     const listed = priceIn(edit, feature);
     // An edit to another feature's price must not bring in a change that the customer was away for.
     const newPrice =
@@ -84,20 +85,23 @@ function priceIn(row: PriceRow | null, feature: string): Price | null {
     : { unitPrice, currency: row.currency };
 }
 
-/** Whether the customer was on the plan when it was edited. */
-async function wasOnPlan(reader: AccountReader, edit: PriceRow): Promise<boolean> {
-  const { _id, localPlanKey, planChangedAtMs = Infinity } = reader.account;
-  if (planChangedAtMs < edit.fromMs) return localPlanKey === edit.planKey;
-  return await reader.once(`on plan at ${edit._id}`, async () => {
-    const changes = reader.ctx.db
+/** Newest first, back to the change that was in force before `sinceMs`. */
+function planChangesSince(reader: AccountReader, sinceMs: number): Promise<PriceRow[]> {
+  return reader.once(`plan changes since ${sinceMs}`, async () => {
+    const changes: PriceRow[] = [];
+    const rows = reader.ctx.db
       .query("priceTerms")
-      .withIndex("by_subject", (q) => q.eq("subject", accountSubject(_id)).lte("fromMs", edit.fromMs))
+      .withIndex("by_subject", (q) => q.eq("subject", accountSubject(reader.account._id)))
       .order("desc");
-    for await (const change of changes) {
-      // The creation time orders a plan change and an edit in the same millisecond.
-      if (change.fromMs < edit.fromMs || change._creationTime < edit._creationTime)
-        return change.planKey === edit.planKey;
+    for await (const row of rows) {
+      changes.push(row);
+      if (row.fromMs < sinceMs) break;
     }
-    return false;
+    return changes;
   });
+}
+
+/** The creation time orders a plan change and an edit in the same millisecond. */
+function isBefore(one: PriceRow, other: PriceRow): boolean {
+  return one.fromMs === other.fromMs ? one._creationTime < other._creationTime : one.fromMs < other.fromMs;
 }
