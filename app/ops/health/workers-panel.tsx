@@ -79,6 +79,7 @@ export function WorkersPanel({ runs, nowMs }: { runs: readonly Run[] | undefined
 
 const EVERY: Readonly<Record<number, string>> = {
   [MINUTE_MS]: "every minute",
+  [2 * MINUTE_MS]: "every two minutes",
   [HOUR_MS]: "every hour",
   [24 * HOUR_MS]: "every night",
 };
