@@ -75,7 +75,8 @@ export class ReplicatedLog {
     if (!isReady && this.pages() < UNREPLICATED_PAGES_MAX) return;
     await whilePaused(async () => {
       const isCopied = isReady && (await sync()) !== null;
-      if (isReady && (await this.isSnapshotting())) return;
+      // An overloaded Litestream may not say, so assume a snapshot for as long as the log has room.
+      if (isReady && ((await this.isSnapshotting()) ?? this.pages() < UNREPLICATED_PAGES_MAX)) return;
       // Litestream checkpoints at the end of a sync, because it is configured with the same threshold.
       if (isCopied) await this.unpinned(sync);
       // TRUNCATE does nothing while Litestream holds its read lock, and leaves no old frames to mislead it later.
@@ -90,9 +91,9 @@ export class ReplicatedLog {
     beginSnapshot(this.pin);
   }
 
-  /** Only Litestream's stack traces show a snapshot in progress. */
-  private async isSnapshotting(): Promise<boolean> {
-    return (await this.call("/debug/pprof/goroutine?debug=1"))?.includes("(*DB).Snapshot") === true;
+  /** Only Litestream's stack traces show a snapshot in progress. Undefined if it does not respond. */
+  private async isSnapshotting(): Promise<boolean | undefined> {
+    return (await this.call("/debug/pprof/goroutine?debug=1"))?.includes("(*DB).Snapshot");
   }
 
   private call(path: string, body?: object): Promise<string | null> {

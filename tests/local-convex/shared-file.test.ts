@@ -65,10 +65,11 @@ test("a checkpoint takes effect only after a sync with the engine paused, and no
     return log === checkpointed ? "complete" : "held back";
   };
   const syncs: string[] = [];
-  let stacks = "litestream.(*DB).Snapshot+0x4c";
+  let stacks: string | null = "litestream.(*DB).Snapshot+0x4c";
   const server = createServer(({ url }, response) => {
     if (url === "/sync") syncs.push(checkpoint());
-    response.end(stacks);
+    if (stacks === null && url?.startsWith("/debug")) response.destroy();
+    else response.end(stacks);
   });
   await once(server.listen(litestreamSocket), "listening");
   onTestFinished(() => void server.close());
@@ -76,6 +77,10 @@ test("a checkpoint takes effect only after a sync with the engine paused, and no
   await write(17);
   await sleep(200);
   expect([checkpoint(), ...syncs]).toEqual(["held back"]);
+  // Without an answer, the snapshot may still be running.
+  stacks = null;
+  await expect.poll(() => syncs.length).toBeGreaterThan(1);
+  expect(syncs).not.toContain("complete");
   stacks = "";
-  await expect.poll(() => syncs.slice(0, 2)).toEqual(["held back", "complete"]);
+  await expect.poll(() => syncs).toContain("complete");
 });
