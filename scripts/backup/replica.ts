@@ -72,7 +72,8 @@ export async function prepareReplica(dataDir: string, url: string, isNewDatabase
   };
   const config = {
     socket: { enabled: true, path: replica.socket },
-    logging: { level: "warn", type: process.stdout.isTTY ? "text" : "json" },
+    // The supervisor would log its standard output at the level info.
+    logging: { level: "warn", stderr: true },
     // Within the time that the supervisor gives a process to stop.
     "shutdown-sync-timeout": "4s",
     dbs: [database],

@@ -1,9 +1,11 @@
-import { spawnSync } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
+import { once } from "node:events";
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
+import { prepareReplica } from "../../scripts/backup/replica.ts";
 import { samplesOf } from "../helpers/prometheus.ts";
 import { hasReplicaTools, S3_ENV, startBucket } from "../helpers/replica.ts";
 import { type RunningStack, runStack, tempFolder } from "../helpers/running-stack.ts";
@@ -227,4 +229,21 @@ test.skipIf(!hasReplicaTools)(
     await expect(start(dataDir, url)).rejects.toThrow(/already has data, which this database would replace/);
   },
   TIMEOUT_MS,
+);
+
+test.skipIf(!hasReplicaTools)(
+  "Litestream writes its faults to stderr, which is logged as errors",
+  async () => {
+    const dataDir = tempFolder();
+    const { configFile } = await prepareReplica(dataDir, pathToFileURL(tempFolder()).href, true);
+    writeFileSync(join(dataDir, "convex.sqlite"), "not a database".repeat(100));
+    const child = spawn("litestream", ["replicate", "-config", configFile]);
+    const ended = once(child, "close");
+    onTestFinished(async () => {
+      child.kill("SIGKILL");
+      await ended;
+    });
+    const streams = (["stdout", "stderr"] as const).map((name) => once(child[name], "data").then(() => name));
+    expect(await Promise.race(streams)).toBe("stderr");
+  },
 );
