@@ -4,7 +4,7 @@ import { retryForCaller } from "../backend/conflict-retry.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import type { ServerDeps } from "../deps.ts";
 
-/** A key's account, or null for a service key or an operator key. Rejects with `BackendError` if the key is invalid. */
+/** Whose share of the body budget a key uses, or null for a service key. Rejects with `BackendError` if the key is invalid. */
 export type KeyOwners = (keyHash: string) => Promise<string | null>;
 
 /** A revoked key can upload for this long. Its requests are refused at once, because every function checks the key. */

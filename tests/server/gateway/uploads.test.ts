@@ -43,6 +43,15 @@ test.each(["own keys", "Holdfast-Customer", "X-User"])(
   },
 );
 
+test("a read-only operator key has one share, whichever customers it names", async () => {
+  const { url, bodyRoom, operator } = await openGateway();
+  const { secret } = await operator("POST /operator-keys", { name: "Prometheus", role: "read_only" });
+  const as = (id: string) => ({ authorization: `Bearer ${secret}`, "holdfast-customer": id });
+  void upload(url, as("first"), 30 * MIB);
+  await vi.waitFor(() => expect(bodyRoom.bytes).toBeGreaterThan(30 * MIB), { timeout: 10_000 });
+  expect(await upload(url, as("second"), 20 * MIB)).toBe(429);
+});
+
 test("a body with too many values or fields is refused, and the largest batch of token ids is not", async () => {
   const { post, upstream, billed } = await openGateway({ limit: 1_000_000 });
   upstream.script = json({ data: [Array(400_000).fill(0)], usage: { prompt_tokens: 7 } });
