@@ -2,6 +2,7 @@ import { existsSync, lstatSync, mkdirSync, readdirSync, rmSync, statSync, writeF
 import { join } from "node:path";
 import { isNewDatabase } from "../../lib/local-convex/database-file.ts";
 import { StorageError } from "../../lib/local-convex/errors.ts";
+import { flushRecordPath } from "../../lib/local-convex/flush-record.ts";
 import type { LockOwner } from "../../lib/shared/file-lock.ts";
 import { closeToOthers, PRIVATE_FILE_MODE, PRIVATE_FOLDER_MODE } from "../../lib/shared/private-files.ts";
 import { CliError } from "../support/cli.mjs";
@@ -95,10 +96,14 @@ function probe(path: string, write: typeof writeFileSync): void {
  * flush record, but every web server leaves a spool. In development, that server may have used a Convex deployment.
  */
 export function needsNewDatabase({ dataDir, dev }: { dataDir: string; dev: boolean }): boolean {
+  const file = join(dataDir, ENGINE_FILE);
   try {
-    return isNewDatabase(join(dataDir, ENGINE_FILE), !dev && existsSync(join(dataDir, SPOOL)));
+    return isNewDatabase(file, !dev && existsSync(join(dataDir, SPOOL)));
   } catch (cause) {
-    throw cause instanceof StorageError ? new CliError(cause.message, { cause }) : cause;
+    if (!(cause instanceof StorageError)) throw cause;
+    const hadEngine = [file, flushRecordPath(file)].some(existsSync);
+    const hint = hadEngine ? "" : " If its data is in a Convex deployment, set CONVEX_URL.";
+    throw new CliError(`${cause.message}${hint}`, { cause });
   }
 }
 
