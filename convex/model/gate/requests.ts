@@ -35,7 +35,8 @@ export async function readRequest(
 }
 
 export function readFeatureError(state: GateState, feature: string): Promise<string | null> {
-  return state.once(`feature ${feature}`, () => featureError(state.ctx, feature));
+  // The key is unchecked input, so no other name may start with this prefix.
+  return state.once(`requested ${feature}`, () => featureError(state.ctx, feature));
 }
 
 /** A job that the caller may change. A customer could otherwise settle the service's job at zero. */
