@@ -2,6 +2,7 @@ import { v } from "convex/values";
 import { must } from "../lib/shared/assert";
 import { internal } from "./_generated/api";
 import { internalMutation } from "./_generated/server";
+import { accountSubject } from "./model/catalog/history";
 import { findLiveKeys } from "./lib/lookups";
 
 /**
@@ -65,6 +66,22 @@ export const eraseReminders = internalMutation({
       const next = { accountId, cursor: page.continueCursor };
       await ctx.scheduler.runAfter(0, internal.tombstone.eraseReminders, next);
     }
+    return null;
+  },
+});
+
+/** A customer's earlier caps can name its members. */
+export const eraseEarlierTerms = internalMutation({
+  args: { accountId: v.id("accounts") },
+  returns: v.null(),
+  handler: async (ctx, { accountId }): Promise<null> => {
+    const rows = await ctx.db
+      .query("earlierTerms")
+      .withIndex("by_subject", (q) => q.eq("subject", accountSubject(accountId)))
+      .take(BATCH);
+    for (const { _id } of rows) await ctx.db.delete(_id);
+    if (rows.length === BATCH)
+      await ctx.scheduler.runAfter(0, internal.tombstone.eraseEarlierTerms, { accountId });
     return null;
   },
 });

@@ -34,6 +34,8 @@ export async function buryAccount(
     accountId: account._id,
     cursor: null,
   });
+  if (account.termsSinceMs !== undefined)
+    await ctx.scheduler.runAfter(0, internal.tombstone.eraseEarlierTerms, { accountId: account._id });
   return { ...account, ...fields };
 }
 
