@@ -25,8 +25,13 @@ export async function olderLinesOf(ctx: Reader, meter: Meter, nowMs: number): Pr
   );
   const ended = shares.filter(({ planKey }) => planKey !== lastPlanKey);
   const isClosed = nowMs >= (await closingOf(ctx, meter));
+  const ledgerUnits = await ledgerUnitsOf(ctx, meter._id);
   const sentUnits = isClosed ? ((await reportStateOf(ctx, meter._id)).confirmed?.totalUnits ?? 0) : 0;
-  const lateUnits = isClosed ? (await ledgerUnitsOf(ctx, meter._id)) - sentUnits : 0;
+  // Unreported units beyond what the last plan has are left to `reportedByLine`, which takes them from earlier plans.
+  const lateUnits = Math.min(
+    isClosed ? ledgerUnits - sentUnits - sumOf(ended, "lateUnits") : 0,
+    Math.max(0, ledgerUnits - sumOf(ended, "units")),
+  );
   const correctionUnits = await correctionUnitsOf(ctx, meter);
 
   return [...new Set([...shares.map(({ planKey }) => planKey), lastPlanKey])].map((planKey) => {
@@ -34,7 +39,7 @@ export async function olderLinesOf(ctx: Reader, meter: Meter, nowMs: number): Pr
     if (planKey === lastPlanKey) {
       return {
         ...line,
-        lateUnits: lateUnits - sumOf(ended, "lateUnits"),
+        lateUnits,
         correctionUnits: correctionUnits - sumOf(ended, "correctionUnits"),
       };
     }

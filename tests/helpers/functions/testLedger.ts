@@ -3,6 +3,7 @@ import { v } from "convex/values";
 import { internalMutation } from "../../../convex/_generated/server";
 import { withNewKeys } from "../../../convex/model/ledger/entries";
 import { recordUsage } from "../../../convex/model/ledger/ledger";
+import { ledgerPartsOf } from "../../../convex/model/ledger/meterState";
 import { AccountReader } from "../../../convex/model/terms/reader";
 import { must } from "../../../lib/shared/assert.ts";
 
@@ -108,6 +109,34 @@ export const deleteRow = internalMutation({
   returns: v.null(),
   handler: async (ctx, { id }) => {
     await ctx.db.delete(id as never);
+    return null;
+  },
+});
+
+/** Stores a customer's only meter as version 0.2 did, for one plan change after all of its usage. */
+export const storeAsOlder = internalMutation({
+  args: { accountId: v.id("accounts") },
+  returns: v.null(),
+  handler: async (ctx, { accountId }) => {
+    const meter = must(await ctx.db.query("meters").unique(), "there is one meter");
+    const share = {
+      meterId: meter._id,
+      ...(await ledgerPartsOf(ctx, meter._id)),
+      lateUnits: 0,
+      correctionUnits: 0,
+    };
+    const nextPlanKey = (await ctx.db.get(accountId))?.localPlanKey ?? null;
+    const planKey = meter.lines?.[0]?.planKey ?? null;
+    await ctx.db.insert("planPeriods", {
+      accountId,
+      planKey,
+      nextPlanKey,
+      untilMs: Date.now(),
+      shares: [share],
+    });
+    await ctx.db.patch(meter._id, { lines: undefined });
+    for await (const { _id } of ctx.db.query("priceTerms")) await ctx.db.patch(_id, { revision: undefined });
+    for await (const { _id } of ctx.db.query("reportSnapshots")) await ctx.db.delete(_id);
     return null;
   },
 });
