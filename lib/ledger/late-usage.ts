@@ -79,7 +79,7 @@ export function decideLateUsage(review: LateReview, request: LateRequest, state:
     sumOf(lines) === lateUnits,
     `the lines have ${sumOf(lines)} unreported units, and the meter ${lateUnits}`,
   );
-  if (lateUnits === 0)
+  if (lines.length === 0)
     return refused("not_late", "The closed meter has no missing usage. Accept the review instead");
   return request.decision === "write_off" ? writeOff(lines) : carryOver(lines, state);
 }

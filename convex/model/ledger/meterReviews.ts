@@ -30,7 +30,9 @@ export async function reviewLateUsage(
   nowMs: number,
 ): Promise<void> {
   const decided = await newestReview(ctx, meter, "late_usage", "decided");
-  if (decided?.decision === "accept" && decided.late?.ledgerUnits === late.ledgerUnits)
+  const accepted = decided?.decision === "accept" ? decided.late : null;
+  // Late usage that costs nothing raises both totals, which leaves the accepted difference as it was.
+  if (accepted?.ledgerUnits === late.ledgerUnits || accepted?.lateUnits === late.lateUnits)
     return await withdrawReview(ctx, meter, "late_usage", WITHDRAWALS.alreadyAccepted, nowMs);
   const { ledgerUnits, sentUnits, maybeSentUnits } = late;
   const unconfirmed =

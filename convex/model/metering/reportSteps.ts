@@ -85,14 +85,18 @@ export async function applyStep(
   nowMs: number,
 ): Promise<void> {
   const meterId = meter._id;
+  // Usage that only makes up for a refund counts as reported, although the total is not sent again.
+  if (
+    isAtProvider(account) &&
+    (step.kind === "send" || (step.kind === "done" && nowMs < (await closingOf(ctx, meter))))
+  ) {
+    const unitsByLine = (await countedLinesOf(ctx, meter, nowMs)).map(({ parts }) => parts.units);
+    await saveSnapshot(ctx, meterId, unitsByLine, stored.confirmed?.totalUnits ?? 0);
+  }
   if (step.kind === "send" || step.kind === "read_back") {
     await withdrawReview(ctx, meter, "late_usage", WITHDRAWALS.reopened, nowMs);
     await setMark(ctx, meterId, step.kind === "send" ? null : step.untilMs);
     await saveReportState(ctx, meterId, step.state);
-    if (step.kind === "send" && isAtProvider(account)) {
-      const unitsByLine = (await countedLinesOf(ctx, meter, nowMs)).map(({ parts }) => parts.units);
-      await saveSnapshot(ctx, meterId, unitsByLine, step.state.confirmed?.totalUnits ?? 0);
-    }
     return;
   }
   const isFinished = step.kind === "done" || step.kind === "review";

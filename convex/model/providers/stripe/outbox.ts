@@ -9,7 +9,6 @@ import { deliveryValidator, meterEventValidator, type Outbox } from "../../../..
 import type { Doc, Id } from "../../../_generated/dataModel";
 import { internalMutation, type MutationCtx, type QueryCtx } from "../../../_generated/server";
 import { reviewLateUsage, WITHDRAWALS, withdrawReview } from "../../ledger/meterReviews";
-import { countedLinesOf } from "../../ledger/lines";
 import { meterAndAccount, saveReportState, setMark } from "../../ledger/meterState";
 import { saveSnapshot, unreportedLinesOf } from "../../ledger/unreported";
 import { AccountReader } from "../../terms/reader";
@@ -57,13 +56,15 @@ export async function claimDelta(
 ): Promise<Infer<typeof deltaClaimValidator> | { kind: "wait" | "done" | "review" }> {
   const { meter, to } = stripe;
   const meterId = meter._id;
-  const unitsByLine = await unitsToReport(ctx, stripe, nowMs);
-  const ledgerUnits = sumOf(unitsByLine);
-  const step = nextDelta(stripe.outbox, to, ledgerUnits, nowMs);
+  const { ledgerUnits, targetUnits, unitsByLine, isBalanced } = await unitsToReport(ctx, stripe, nowMs);
+  const step = nextDelta(stripe.outbox, to, targetUnits, nowMs);
   await saveOutbox(ctx, stripe, step.outbox, nowMs);
+  const { acceptedUnits, number, pending } = step.outbox;
+  // Usage that absorbs a refund counts as reported, although nothing is sent for it.
+  const isAbsorbed = pending === null && targetUnits <= acceptedUnits && nowMs < lastDeltaMs(to.span);
+  if (number !== stripe.outbox.number || isAbsorbed)
+    await saveSnapshot(ctx, meterId, unitsByLine, acceptedUnits);
   if (step.kind === "send") {
-    if (step.outbox.number !== stripe.outbox.number)
-      await saveSnapshot(ctx, meterId, unitsByLine, step.outbox.acceptedUnits);
     await setMark(ctx, meterId, step.outbox.notBeforeMs);
     return { kind: "send_delta", meterId, event: step.event };
   }
@@ -72,36 +73,53 @@ export async function claimDelta(
     return { kind: "wait" };
   }
   await setMark(ctx, meterId, null);
-  if (step.kind === "done") {
+  if (step.kind === "done" && isBalanced) {
     await withdrawReview(ctx, meter, "late_usage", WITHDRAWALS.totalsMatch, nowMs);
     return { kind: "done" };
   }
-  if (step.kind === "late") {
-    const sentUnits = step.outbox.acceptedUnits;
-    const late = { ledgerUnits, sentUnits, lateUnits: ledgerUnits - sentUnits, maybeSentUnits: null };
+  if (step.kind !== "paused") {
+    const late = {
+      ledgerUnits,
+      sentUnits: acceptedUnits,
+      lateUnits: ledgerUnits - acceptedUnits,
+      maybeSentUnits: null,
+    };
     await reviewLateUsage(ctx, meter, late, nowMs);
     await withdrawReview(ctx, meter, "repeated_failure", WITHDRAWALS.replaced, nowMs);
   }
   return { kind: "review" };
 }
 
-/**
- * What Stripe should have of each line. Only later usage at the same price can absorb a refund. Usage at another price is
- * sent in full, and the refund is left for the review at closing.
- */
+interface UnitsToReport {
+  readonly ledgerUnits: number;
+  /** The total that Stripe should have now. */
+  readonly targetUnits: number;
+  /** What Stripe has of each line once all usage is sent. It includes refunds that are not absorbed. */
+  readonly unitsByLine: number[];
+  /** Stripe has the ledger's units at each price. */
+  readonly isBalanced: boolean;
+}
+
+/** Only usage at the same price can absorb a refund. Other usage is sent in full, and the refund waits for a review. */
 async function unitsToReport(
   ctx: MutationCtx,
   { meter, outbox, to }: StripeMeter,
   nowMs: number,
-): Promise<number[]> {
-  const units = (await countedLinesOf(ctx, meter, nowMs)).map(({ parts }) => parts.units);
-  if (units.length === 1 || nowMs >= lastDeltaMs(to.span)) return units;
+): Promise<UnitsToReport> {
   const { account } = await meterAndAccount(ctx, meter._id);
-  const net = netByPrice(
-    await unreportedLinesOf(new AccountReader(ctx, account, nowMs), meter, outbox.acceptedUnits),
+  const lines = await unreportedLinesOf(new AccountReader(ctx, account, nowMs), meter, outbox.acceptedUnits);
+  const net = netByPrice(lines);
+  const ledgerUnits = sumOf(lines.map(({ of }) => of.parts.units));
+  const unitsByLine = lines.map(
+    ({ line, of }) => of.parts.units - Math.min(0, net.find((each) => each.line === line)?.units ?? 0),
   );
-  if (!net.some((line) => line.units > 0)) return units;
-  return units.map((count, index) => count - Math.min(0, net.find(({ line }) => line === index)?.units ?? 0));
+  const canSend = nowMs < lastDeltaMs(to.span) && net.some(({ units }) => units > 0);
+  return {
+    ledgerUnits,
+    targetUnits: canSend ? sumOf(unitsByLine) : ledgerUnits,
+    unitsByLine,
+    isBalanced: net.length === 0,
+  };
 }
 
 const sumOf = (units: readonly number[]): number => units.reduce((sum, each) => sum + each, 0);
@@ -116,8 +134,7 @@ export const settle = internalMutation({
     if (outbox === stripe.outbox) return null;
     await saveOutbox(ctx, stripe, outbox, nowMs);
     const isDone =
-      outbox.pending === null &&
-      sumOf(await unitsToReport(ctx, { ...stripe, outbox }, nowMs)) === outbox.acceptedUnits;
+      outbox.pending === null && (await unitsToReport(ctx, { ...stripe, outbox }, nowMs)).isBalanced;
     await setMark(ctx, meterId, isDone ? null : Math.max(nowMs, outbox.notBeforeMs));
     if (outbox.failures >= REVIEW_AFTER_ATTEMPTS) {
       const { feature, cycle, accountId } = stripe.meter;
