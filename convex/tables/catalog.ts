@@ -57,8 +57,10 @@ export const catalogTables = {
     ...priceFields,
     /** Counts a subject's rows from 1. Absent on a provider's prices, and on rows from version 0.2 and earlier. */
     revision: v.optional(v.number()),
-    /** The features that had included units just before or after this change. */
-    includedFeatures: v.optional(v.array(v.string())),
+    /** The features that the plan has ever had a price above 0 for. */
+    chargedFeatures: v.optional(v.array(v.string())),
+    /** The features that get their first such price here and have included units, so their earlier usage stays free. */
+    freeBefore: v.optional(v.array(v.string())),
   })
     .index("by_subject", ["subject", "fromMs"])
     .index("by_revision", ["subject", "revision", "fromMs"]),

@@ -56,6 +56,7 @@ export const planShareValidator = v.object({
 export const meterLineValidator = v.object({
   planKey: nullableString,
   priceRevision: v.number(),
+  isPriceFixed: v.optional(v.boolean()),
   sinceMs: v.number(),
   parts: v.union(v.object(partsFields), v.null()),
   lateUnits: v.number(),

@@ -10,6 +10,8 @@ import { negateParts, type Parts, sumParts } from "./parts.ts";
 export interface LineKey {
   readonly planKey: string | null;
   readonly priceRevision: number;
+  /** Later edits do not reprice the line: its units were carried over at that price, or were kept from a provider as free. */
+  readonly isPriceFixed?: boolean;
 }
 
 export interface MeterLine extends LineKey {
@@ -27,13 +29,28 @@ export const NO_LOCAL_PLAN: LineKey = { planKey: null, priceRevision: 0 };
 
 export type CountedLine = MeterLine & { readonly parts: Required<Parts> };
 
-export function newLine({ planKey, priceRevision }: LineKey, sinceMs: number, isOpen: boolean): MeterLine {
+export function newLine(
+  { planKey, priceRevision, isPriceFixed }: LineKey,
+  sinceMs: number,
+  isOpen: boolean,
+): MeterLine {
   const parts = isOpen ? null : sumParts([]);
-  return { planKey, priceRevision, sinceMs, parts, lateUnits: 0, correctionUnits: 0 };
+  return {
+    planKey,
+    priceRevision,
+    ...(isPriceFixed && { isPriceFixed }),
+    sinceMs,
+    parts,
+    lateUnits: 0,
+    correctionUnits: 0,
+  };
 }
 
-export function indexOfLine(lines: readonly LineKey[], { planKey, priceRevision }: LineKey): number {
-  return lines.findIndex((line) => line.planKey === planKey && line.priceRevision === priceRevision);
+export function indexOfLine(lines: readonly LineKey[], key: LineKey): number {
+  return lines.findIndex(
+    ({ planKey, priceRevision, isPriceFixed }) =>
+      planKey === key.planKey && priceRevision === key.priceRevision && !isPriceFixed === !key.isPriceFixed,
+  );
 }
 
 /** The lines with the open one's units filled in from the meter's total. */

@@ -482,8 +482,120 @@ const CASES: Case[] = [
     async (s) => [await s.move("zero"), await s.use(10_000), await s.move("free"), await s.use(7)],
     { amount: "0", sent: 7 },
   ],
+  [
+    "restoring a price that was removed prices the usage in between",
+    { plan: "pro", ...linked },
+    async (s) => {
+      await s.use(1000);
+      await s.put("pro", { limits: { tokens: null } });
+      await s.use(5000);
+      await s.put("pro", priced("0.01"));
+    },
+    { amount: "50", sent: 5000 },
+  ],
+  [
+    "raising a price of 0 and adding included units leaves earlier usage free",
+    { plan: "zero" },
+    async (s) => [await s.use(800), await s.put("zero", { ...priced("0.01"), included: { tokens: 1000 } })],
+    { amount: "0" },
+  ],
+  [
+    "raising a price of 0 does not reprice usage that was kept from Stripe",
+    { plan: "zero", ...linked },
+    async (s) => [await s.use(800), await s.put("zero", priced("0.01")), await s.use(100)],
+    { amount: "1", sent: 100 },
+  ],
+  [
+    "a price edit does not reprice a carried refund",
+    { plan: "metered" },
+    async (s) => {
+      const key = await s.use(100);
+      await s.nextCycle();
+      await s.use(100);
+      await s.refund(key);
+      await s.decide("carry_over");
+      await s.put("metered", priced("0.5"));
+    },
+    { amount: "5", nextAmount: "45" },
+  ],
+  [
+    "usage imported into the first cycle has the plan as it was when the customer was created",
+    { plan: "free" },
+    async (s) => {
+      await s.put("zero", priced("0.05"));
+      await s.pass(HOUR_MS);
+      await s.service("PUT /customers/late", { plan: "zero", cycleAnchor: "2026-10-01" });
+      await s.as("late")("POST /usage/events", {
+        events: [{ key: "k", units: 100, atMs: Date.UTC(2026, 9, 5) }],
+      });
+      expect(await s.as("late")("GET /usage/statement")).toMatchObject({ amount: "5" });
+    },
+    { amount: null },
+  ],
+  [
+    "hundreds of price edits in a cycle stay within the read limit",
+    { plan: "metered", ...linked },
+    async (s) => {
+      for (let edit = 1; edit <= 260; edit += 1)
+        await s.patch("metered", { prices: { images: `${edit}` } }).then(() => s.use(1));
+    },
+    { amount: "13", sent: 260 },
+  ],
 
   // Limits and reviews.
+  [
+    "usage that absorbed a refund at Stripe was billed, so its own refund returns money",
+    { plan: "metered", ...linked },
+    async (s) => {
+      const first = await s.use(100);
+      await s.pass(MINUTE_MS);
+      await s.refund(first);
+      const second = await s.use(100);
+      await s.pass(MINUTE_MS);
+      await s.nextCycle();
+      await s.late(50);
+      await s.decide("write_off");
+      await s.refund(second);
+    },
+    { amount: "0", reviews: 1 },
+  ],
+  [
+    "a refund and late usage at different prices do not cancel out at Stripe",
+    { plan: "metered", ...linked },
+    async (s) => {
+      const key = await s.use(100);
+      await s.pass(MINUTE_MS);
+      await s.move("cheap");
+      await s.nextCycle();
+      await s.refund(key);
+      await s.late(100);
+      await s.decide("write_off");
+    },
+    { amount: "0", reviews: 1 },
+  ],
+  [
+    "late usage that costs nothing does not reopen an accepted review",
+    { plan: "free" },
+    async (s) => {
+      const atMs = s.now() - MINUTE_MS;
+      await s.move("metered");
+      await s.nextCycle();
+      await s.late(100);
+      await s.decide("accept");
+      await s.use(5, { atMs });
+    },
+    { amount: "5", reviews: 0 },
+  ],
+  [
+    "an invalid feature in a batch does not change who pays for its other events",
+    { plan: "free", limits: { tokens: 1000 }, ...linked },
+    async (s) => {
+      await s.grant("g", 500);
+      const events = ["tokens", "row tokens"].map((feature) => ({ key: feature, feature, units: 100 }));
+      await s.acme("POST /usage/events", { events });
+    },
+    { prepaidUnits: 400, sent: 0 },
+  ],
   [
     "500 events for 500 members are recorded under eight member caps",
     {
@@ -529,4 +641,26 @@ test.each(CASES)("%s", async (_title, customer, steps, expected) => {
   const shop = await openShop(customer);
   await steps(shop);
   expect(await shop.result()).toMatchObject(expected);
+});
+
+test("deleting a customer erases the member names in its earlier caps", async () => {
+  const shop = await openShop({ caps: [cap("day", 1, { by: "m", overrides: { ann: 2 } })] });
+  const names = async () => JSON.stringify(await shop.backend().readAll("earlierTerms")).includes('"ann"');
+  await shop.change({ caps: null });
+  expect(await names()).toBe(true);
+  await shop.service("DELETE /customers/acme");
+  await shop.pass(MINUTE_MS);
+  expect(await names()).toBe(false);
+});
+
+test("a write-off in a meter from version 0.2 leaves the plan that its unsent units were under", async () => {
+  const shop = await openShop({ plan: "metered", ...linked });
+  await shop.use(40);
+  await shop.pass(MINUTE_MS);
+  await shop.use(100);
+  await shop.move("cheap");
+  await shop.backend().mutation("testLedger:storeAsOlder", { accountId: shop.accountId });
+  await shop.nextCycle();
+  await shop.decide("write_off");
+  expect(await shop.result()).toMatchObject({ amount: "2", sent: 40, reviews: 0 });
 });

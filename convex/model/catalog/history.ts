@@ -1,3 +1,4 @@
+import { isZeroPrice } from "../../../lib/billing/money";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { isSameValue } from "./pricing";
@@ -16,19 +17,32 @@ export type OwnTerms = Pick<Doc<"earlierTerms">, "limits" | "included" | "caps" 
 export const accountSubject = (accountId: Id<"accounts">): string => `account ${accountId}`;
 export const planSubject = (planKey: string): string => `plan ${planKey}`;
 
-/** Appends a row unless the newest one has the same plan and prices. Returns the revision that is now current. */
+/** Appends a row unless the newest one has the same plan and prices. Returns the revision that is now current. A plan
+ * passes the features that have included units just before or after the edit. */
 export async function recordRevision(
   ctx: MutationCtx,
   subject: string,
-  fields: Pick<PriceRow, "planKey" | "currency" | "prices" | "includedFeatures">,
+  fields: Pick<PriceRow, "planKey" | "currency" | "prices">,
   nowMs: number,
+  includedFeatures?: readonly string[],
 ): Promise<number | undefined> {
   const newest = await lastRowBefore(ctx, subject, Number.MAX_SAFE_INTEGER);
   if (newest !== null && hasSamePrices(newest, fields)) return newest.revision;
   const revision = (newest?.revision ?? 0) + 1;
   const fromMs = Math.max(nowMs, newest?.fromMs ?? 0);
-  await ctx.db.insert("priceTerms", { subject, fromMs, revision, ...fields });
+  const row = { subject, fromMs, revision, ...fields };
+  if (includedFeatures === undefined) await ctx.db.insert("priceTerms", row);
+  else {
+    const before = newest?.chargedFeatures ?? chargedIn(newest?.prices);
+    const added = chargedIn(fields.prices).filter((feature) => !before.includes(feature));
+    const freeBefore = added.filter((feature) => includedFeatures.includes(feature));
+    await ctx.db.insert("priceTerms", { ...row, chargedFeatures: [...before, ...added], freeBefore });
+  }
   return revision;
+}
+
+function chargedIn(prices: Record<string, string> = {}): string[] {
+  return Object.entries(prices).flatMap(([feature, price]) => (isZeroPrice(price) ? [] : feature));
 }
 
 export function hasSamePrices(...rows: Pick<PriceRow, "planKey" | "currency" | "prices">[]): boolean {

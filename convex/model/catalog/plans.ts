@@ -102,12 +102,13 @@ async function writePlan(
   const { key: planKey, currency, prices } = plan;
   const subject = planSubject(planKey);
   const included = [row, plan].flatMap((each) => Object.entries(each?.included ?? {}));
-  const includedFeatures = [...new Set(included.flatMap(([feature, units]) => (units > 0 ? feature : [])))];
+  const includedFeatures = included.flatMap(([feature, units]) => (units > 0 ? feature : []));
   const priceRevision = await recordRevision(
     ctx,
     subject,
-    { planKey, currency, prices, includedFeatures },
+    { planKey, currency, prices },
     nowMs,
+    includedFeatures,
   );
   const revised = { ...plan, priceRevision };
   if (row === null) await ctx.db.insert("plans", { ...revised, termsSinceMs: nowMs });

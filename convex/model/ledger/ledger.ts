@@ -53,14 +53,14 @@ export async function recordUsage(
   account: Doc<"accounts"> = reader.account,
 ): Promise<void> {
   const { ctx, nowMs } = reader;
-  const finderFor = await meterFinderOf(reader, account, feature);
+  const findMeter = await meterFinderOf(reader, account, feature);
   const batches = new Map<string, { meter: Meter; postings: Posting[] }>();
   for (const entry of entries) {
     const terms = entry.terms ?? (await termsAt(reader, feature, entry.atMs));
-    const meter = finderFor(terms)(entry.terms?.atMs ?? entry.atMs, entry.sinceMs);
+    const { meter, skipsLink } = findMeter(terms, entry.terms?.atMs ?? entry.atMs, entry.sinceMs);
     const name = `${meter.agreementId} ${meter.cycle}`;
     const batch = batches.get(name) ?? { meter, postings: [] };
-    batch.postings.push({ entry, line: terms });
+    batch.postings.push({ entry, line: skipsLink ? { ...terms, isPriceFixed: true } : terms });
     batches.set(name, batch);
   }
   for (const { meter, postings } of batches.values()) {

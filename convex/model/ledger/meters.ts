@@ -1,5 +1,5 @@
 import { cycleByName } from "../../../lib/billing/cycle";
-import { type Meter, meterFinder, type MeteredAccount, type MeterOf } from "../../../lib/ledger/meter";
+import { type Meter, meterFinder, type MeteredAccount } from "../../../lib/ledger/meter";
 import { must } from "../../../lib/shared/assert";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
@@ -27,14 +27,18 @@ export async function meterFinderOf(
   reader: AccountReader,
   account: Doc<"accounts">,
   feature: string,
-): Promise<(terms: Terms) => MeterOf> {
+): Promise<(terms: Terms, atMs: number, sinceMs?: number) => { meter: Meter; skipsLink: boolean }> {
   const metered = await meteredAccount(reader.ctx, account, () => reader.agreements());
   const own = metered.agreements.filter(({ provider }) => provider === undefined);
   const [ofAll, ofOwn] = [
     meterFinder(metered, feature),
     meterFinder({ ...metered, agreements: own }, feature),
   ];
-  return (terms) => (terms.isZeroPriced ? ofOwn : ofAll);
+  return (terms, atMs, sinceMs) => {
+    const linked = ofAll(atMs, sinceMs);
+    const meter = terms.isZeroPriced ? ofOwn(atMs, sinceMs) : linked;
+    return { meter, skipsLink: meter.agreementId !== linked.agreementId };
+  };
 }
 
 /** The meter's row, inserted on first use. */

@@ -7,6 +7,7 @@ import {
   type LateOutcome,
   type LateState,
 } from "../../../lib/ledger/late-usage";
+import type { LineKey } from "../../../lib/ledger/lines";
 import type { ReportState } from "../../../lib/ledger/report-state";
 import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
@@ -25,7 +26,7 @@ import { reportedBeforeMs, unreportedLinesOf } from "../ledger/unreported";
 import { decideProviderReview, isMeterAtProvider } from "../providers/meters";
 import { priceOfLine } from "../terms/prices";
 import { AccountReader } from "../terms/reader";
-import { type Terms, termsAt } from "../terms/terms";
+import { termsAt } from "../terms/terms";
 
 /** Applies an operator's decision about a review. The rules for late usage are in lib/ledger/late-usage.ts. */
 
@@ -97,7 +98,7 @@ async function decideLate(
   }
   if (current !== null) {
     const entry = { key: carriedKey(review._id), units: outcome.lateUnits, atMs: nowMs, origin };
-    await recordInMeter(ctx, current.meterId, { entry, line: current.terms, isCorrection: true }, nowMs);
+    await recordInMeter(ctx, current.meterId, { entry, line: current.line, isCorrection: true }, nowMs);
   }
   const lines = outcome.removed.map(({ line, units }) => ({ line, units }));
   await ctx.db.patch(review._id, {
@@ -108,7 +109,7 @@ async function decideLate(
 
 interface CurrentLine extends NonNullable<LateState["current"]> {
   readonly meterId: Id<"meters">;
-  readonly terms: Terms;
+  readonly line: LineKey;
 }
 
 /** Where usage of the closed meter's feature goes now. Null without an agreement. */
@@ -118,15 +119,17 @@ async function openCurrentLine(
 ): Promise<CurrentLine | null> {
   const { ctx, account, nowMs } = reader;
   const terms = await termsAt(reader, closed.feature);
-  const wanted = (await meterFinderOf(reader, account, closed.feature))(terms)(nowMs);
+  const { meter: wanted } = (await meterFinderOf(reader, account, closed.feature))(terms, nowMs);
   if (wanted.agreementId === null) return null;
   const meter = await openMeter(ctx, account, wanted);
   if ((await isMeterAtProvider(ctx, closed, account)) && !(await isMeterAtProvider(ctx, meter, account))) {
     const cause = "This usage is no longer sent to its provider, so it cannot be carried over";
     refuse("invalid", `${cause}. Write it off or accept the review`);
   }
-  const { price } = await priceOfLine(reader, meter, terms);
-  return { meterId: meter._id, terms, price, ledgerUnits: await ledgerUnitsOf(ctx, meter._id) };
+  const { planKey, priceRevision } = terms;
+  const line = { planKey, priceRevision, isPriceFixed: planKey !== null };
+  const { price } = await priceOfLine(reader, meter, line);
+  return { meterId: meter._id, line, price, ledgerUnits: await ledgerUnitsOf(ctx, meter._id) };
 }
 
 /** The closed meter counts as reported with the operator's total, and no attempt is open any more. */

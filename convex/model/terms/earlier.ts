@@ -14,18 +14,15 @@ interface Span {
 /** The local plan that the customer was on. */
 export async function planKeyAt(reader: AccountReader, atMs: number): Promise<string | null> {
   const { ctx, account, nowMs } = reader;
-  const { localPlanKey = null, planChangedAtMs = nowMs, createdAtMs } = account;
+  const { localPlanKey = null, planChangedAtMs = nowMs } = account;
   if (isAtProvider(account) || account.source !== "service") return null;
-  if (atMs >= nowMs) return localPlanKey;
-  // Usage imported into the customer's first cycle belongs to the plan that it was created with.
-  const countedMs = atMs >= reader.cycleAt(createdAtMs).startMs ? Math.max(atMs, createdAtMs) : atMs;
-  if (countedMs >= planChangedAtMs) return localPlanKey;
+  if (atMs >= Math.min(planChangedAtMs, nowMs)) return localPlanKey;
   const subject = accountSubject(account._id);
-  const { planKey } = await spanAt(reader, `plans of ${subject}`, countedMs, async () => {
-    const row = await lastRowBefore(ctx, subject, countedMs + 1);
+  const { planKey } = await spanAt(reader, `plans of ${subject}`, atMs, async () => {
+    const row = await lastRowBefore(ctx, subject, atMs + 1);
     const next = await ctx.db
       .query("priceTerms")
-      .withIndex("by_subject", (q) => q.eq("subject", subject).gt("fromMs", countedMs))
+      .withIndex("by_subject", (q) => q.eq("subject", subject).gt("fromMs", atMs))
       .first();
     return { planKey: row?.planKey ?? null, fromMs: row?.fromMs ?? 0, untilMs: next?.fromMs ?? Infinity };
   });

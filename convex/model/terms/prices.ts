@@ -1,5 +1,6 @@
 import { type Price, priceKey } from "../../../lib/billing/money";
 import { isAtProvider } from "../../../lib/billing/provider";
+import { JOB_MS_MAX } from "../../../lib/gate/lease";
 import type { LineKey } from "../../../lib/ledger/lines";
 import { ownValue } from "../../../lib/shared/own-value";
 import type { Doc } from "../../_generated/dataModel";
@@ -21,8 +22,8 @@ export interface LinePrice {
  */
 export async function priceOfLine(
   reader: AccountReader,
-  meter: Pick<Doc<"meters">, "feature" | "agreementId" | "cycleEndMs">,
-  { planKey, priceRevision }: LineKey,
+  meter: Pick<Doc<"meters">, "feature" | "agreementId" | "cycleStartMs" | "cycleEndMs">,
+  { planKey, priceRevision, isPriceFixed }: LineKey,
 ): Promise<LinePrice> {
   const { ctx, account } = reader;
   const { feature, cycleEndMs } = meter;
@@ -35,47 +36,65 @@ export async function priceOfLine(
   }
   if (planKey === null) return { plan: null, price: null, isFree: true };
 
-  const { first, edits } = await priceRowsFrom(reader, planKey, priceRevision, cycleEndMs);
-  let price = priceIn(first, feature);
-  let last = first;
-  const changes = edits[0] === undefined ? [] : await planChangesSince(reader, edits[0].fromMs);
-  for (const [index, edit] of edits.entries()) {
-    if (edit.fromMs >= Math.min(endMs, account.deletedAtMs ?? Infinity)) break;
-    if (changes.find((change) => isBefore(change, edit))?.planKey !== planKey) continue;
-    const listed = priceIn(edit, feature);
-    // An edit to another feature's price must not bring in a change that the customer was away for.
-    const newPrice =
-      priceKey(listed) === priceKey(priceIn(edits[index - 1] ?? first, feature)) ? null : listed;
-    // The usage could not draw on included units under that price, so it stays free.
-    if (price === null && newPrice !== null && edit.includedFeatures?.includes(feature))
-      return { plan: planKey, price: { ...newPrice, unitPrice: "0" }, isFree: false };
-    price = newPrice ?? price;
-    last = edit;
-  }
-  return { plan: planKey, price, isFree: price === null && Object.keys(last?.prices ?? {}).length === 0 };
+  const history = await historyOf(reader, planKey, meter);
+  const first = await rowOfRevision(reader, planKey, priceRevision, history, cycleEndMs);
+  const untilMs = isPriceFixed ? 0 : Math.min(endMs, account.deletedAtMs ?? Infinity);
+  const edits = history.filter(
+    ({ row, wasOnPlan }) => wasOnPlan && (row.revision ?? 0) > priceRevision && row.fromMs < untilMs,
+  );
+  const changes = edits.filter(({ newPrice }) => newPrice !== null);
+  const firstPrice = changes.find(({ row }) => row.freeBefore?.includes(feature))?.newPrice;
+  if (firstPrice) return { plan: planKey, price: { ...firstPrice, unitPrice: "0" }, isFree: false };
+  const price = changes.at(-1)?.newPrice ?? priceIn(first, feature);
+  const isFree = price === null && Object.keys((edits.at(-1)?.row ?? first)?.prices ?? {}).length === 0;
+  return { plan: planKey, price, isFree };
 }
 
-/** The plan's prices at a revision, and its edits until the cycle's end. Revision 0 is the last unnumbered row. */
-function priceRowsFrom(
+interface Revision {
+  readonly row: PriceRow;
+  /** The feature's price, if this revision changed or added it. */
+  readonly newPrice: Price | null;
+  readonly wasOnPlan: boolean;
+}
+
+/** The plan's revisions that a meter's lines can have, oldest first. A job can keep a plan from before its cycle. */
+function historyOf(
   reader: AccountReader,
   planKey: string,
-  revision: number,
-  cycleEndMs: number,
-): Promise<{ first: PriceRow | null; edits: PriceRow[] }> {
-  const subject = planSubject(planKey);
-  return reader.once(`prices ${subject} ${revision} ${cycleEndMs}`, async () => {
-    let first = revision === 0 ? await lastUnnumberedRow(reader.ctx, subject, cycleEndMs) : null;
-    const edits: PriceRow[] = [];
-    const rows = reader.ctx.db
-      .query("priceTerms")
-      .withIndex("by_revision", (q) => q.eq("subject", subject).gte("revision", revision));
-    for await (const row of rows) {
-      if (row.revision === revision) first = row;
-      else if (row.fromMs < cycleEndMs) edits.push(row);
-      else break;
-    }
-    return { first, edits };
+  { feature, cycleStartMs, cycleEndMs }: Pick<Doc<"meters">, "feature" | "cycleStartMs" | "cycleEndMs">,
+): Promise<Revision[]> {
+  const sinceMs = cycleStartMs - JOB_MS_MAX;
+  return reader.once(`price history ${planKey} ${feature} ${cycleEndMs}`, async () => {
+    const rows = await rowsBetween(reader, planSubject(planKey), sinceMs, cycleEndMs);
+    const hasEdits = rows.some(({ revision }, index) => index > 0 && revision !== undefined);
+    const plans = hasEdits
+      ? await rowsBetween(reader, accountSubject(reader.account._id), sinceMs, cycleEndMs)
+      : [];
+    return rows.map((row, index) => {
+      const price = priceIn(row, feature);
+      const isChanged = priceKey(price) !== priceKey(priceIn(rows[index - 1] ?? null, feature));
+      const wasOnPlan = plans.findLast((change) => isBefore(change, row))?.planKey === planKey;
+      return { row, newPrice: isChanged ? price : null, wasOnPlan };
+    });
   });
+}
+
+/** Revision 0 is the last row from version 0.2 or earlier. */
+async function rowOfRevision(
+  { ctx }: AccountReader,
+  planKey: string,
+  revision: number,
+  history: readonly Revision[],
+  cycleEndMs: number,
+): Promise<PriceRow | null> {
+  const subject = planSubject(planKey);
+  const known = history.findLast(({ row }) => (row.revision ?? 0) === revision);
+  if (known !== undefined) return known.row;
+  if (revision === 0) return await lastUnnumberedRow(ctx, subject, cycleEndMs);
+  return await ctx.db
+    .query("priceTerms")
+    .withIndex("by_revision", (q) => q.eq("subject", subject).eq("revision", revision))
+    .first();
 }
 
 function priceIn(row: PriceRow | null, feature: string): Price | null {
@@ -85,19 +104,24 @@ function priceIn(row: PriceRow | null, feature: string): Price | null {
     : { unitPrice, currency: row.currency };
 }
 
-/** Newest first, back to the change that was in force before `sinceMs`. */
-function planChangesSince(reader: AccountReader, sinceMs: number): Promise<PriceRow[]> {
-  return reader.once(`plan changes since ${sinceMs}`, async () => {
-    const changes: PriceRow[] = [];
-    const rows = reader.ctx.db
+/** A subject's rows in a span, and the one that was in force at its start. Oldest first. */
+function rowsBetween(
+  reader: AccountReader,
+  subject: string,
+  sinceMs: number,
+  endMs: number,
+): Promise<PriceRow[]> {
+  return reader.once(`rows of ${subject} ${endMs}`, async () => {
+    const rows: PriceRow[] = [];
+    const newestFirst = reader.ctx.db
       .query("priceTerms")
-      .withIndex("by_subject", (q) => q.eq("subject", accountSubject(reader.account._id)))
+      .withIndex("by_subject", (q) => q.eq("subject", subject).lt("fromMs", endMs))
       .order("desc");
-    for await (const row of rows) {
-      changes.push(row);
+    for await (const row of newestFirst) {
+      rows.push(row);
       if (row.fromMs < sinceMs) break;
     }
-    return changes;
+    return rows.toReversed();
   });
 }
 

@@ -36,9 +36,13 @@ export interface Terms extends LineKey {
 
 /** The terms of now need no history. */
 export function termsAt(reader: AccountReader, feature: string, atMs: number = reader.nowMs): Promise<Terms> {
-  const read = async (instantMs: number): Promise<Terms> =>
-    await readTerms(reader, feature, instantMs, await planKeyAt(reader, instantMs), instantMs);
-  return atMs < reader.nowMs ? read(atMs) : reader.once(`terms ${feature}`, () => read(reader.nowMs));
+  const { nowMs, account } = reader;
+  const read = async (usedMs: number, planMs: number): Promise<Terms> =>
+    await readTerms(reader, feature, usedMs, await planKeyAt(reader, planMs), planMs);
+  if (atMs >= nowMs) return reader.once(`terms ${feature}`, () => read(nowMs, nowMs));
+  // Usage that is imported into the customer's first cycle has the plan as it was when the customer was created.
+  const isImported = atMs < account.createdAtMs && atMs >= reader.cycleAt(account.createdAtMs).startMs;
+  return read(atMs, isImported ? account.createdAtMs : atMs);
 }
 
 /** The terms of now. If the job's plan was removed while it ran, that plan applies, so cancelling does not make it free. */
@@ -100,7 +104,7 @@ async function isPriced(
   if (price !== undefined) return !isZeroPrice(price);
   // Without a price here, usage that is sent to a provider's meter has one there.
   if (!(await isLinkedAt(reader, atMs))) return false;
-  return (await reader.once(`feature row ${feature}`, () => findFeature(ctx, feature)))?.stripe !== undefined;
+  return (await reader.once(`feature ${feature}`, () => findFeature(ctx, feature)))?.stripe !== undefined;
 }
 
 async function isLinkedAt(reader: AccountReader, atMs: number): Promise<boolean> {
