@@ -35,12 +35,13 @@ export class ReplicatedLog {
   private readonly log: Database.Database;
   private readonly running: Promise<void>;
   private isClosing = false;
+  private isPinned = false;
 
   constructor(private readonly options: ReplicatedLogOptions) {
     this.pin = new Database(options.file, { readonly: true });
     this.log = new Database(options.file, { timeout: 0, fileMustExist: true });
     makeCheckpointsDurable(this.log);
-    beginSnapshot(this.pin);
+    this.pinLog();
     this.running = this.run().catch(options.onFailure);
   }
 
@@ -54,9 +55,15 @@ export class ReplicatedLog {
   private async run(): Promise<void> {
     let retryAtMs = 0;
     while (!this.isClosing) {
-      if (performance.now() >= retryAtMs && this.pages() >= CHECKPOINT_PAGES) {
-        await this.restartLog();
-        if (this.pages() >= CHECKPOINT_PAGES) retryAtMs = performance.now() + RETRY_MS;
+      try {
+        if (!this.isPinned) this.pinLog();
+        if (performance.now() >= retryAtMs && this.pages() >= CHECKPOINT_PAGES) {
+          await this.restartLog();
+          if (this.pages() >= CHECKPOINT_PAGES) retryAtMs = performance.now() + RETRY_MS;
+        }
+      } catch (error) {
+        // Another process's lock, such as a recovery after Litestream was killed, must not stop the engine.
+        if (!(error instanceof Database.SqliteError && error.code.startsWith("SQLITE_BUSY"))) throw error;
       }
       await sleep(CHECK_EVERY_MS);
     }
@@ -87,8 +94,19 @@ export class ReplicatedLog {
 
   private async unpinned(work: () => unknown): Promise<void> {
     this.pin.exec("ROLLBACK");
-    await work();
+    this.isPinned = false;
+    try {
+      await work();
+    } finally {
+      this.pinLog();
+    }
+  }
+
+  /** An attempt that found the database busy has left a transaction without a snapshot. */
+  private pinLog(): void {
+    if (this.pin.inTransaction) this.pin.exec("ROLLBACK");
     beginSnapshot(this.pin);
+    this.isPinned = true;
   }
 
   /** Only Litestream's stack traces show a snapshot in progress. Undefined if it does not respond. */

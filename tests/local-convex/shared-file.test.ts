@@ -50,6 +50,17 @@ test("while another process holds the write lock, queries run and mutations wait
   expect(await backend.query("faults:notes")).toEqual(["first", "second"]);
 });
 
+test("a busy database during the check of the log's size does not stop the engine", async () => {
+  const { backend } = await openShared();
+  const pragma = vi.spyOn(Database.prototype, "pragma").mockImplementationOnce(() => {
+    throw new Database.SqliteError("database is locked", "SQLITE_BUSY_RECOVERY");
+  });
+  onTestFinished(() => pragma.mockRestore());
+  await expect.poll(() => pragma.mock.calls.length).toBeGreaterThan(1);
+  await backend.mutation("faults:addNote", { text: "after" });
+  expect(await backend.query("faults:notes")).toEqual(["after"]);
+});
+
 test("without Litestream the log stays bounded", async () => {
   const { options, write } = await openShared();
   await write(66);
