@@ -187,7 +187,7 @@ function checkLastCommit(db: Database.Database, file: string): void {
   const from = stored === 0n ? "its creation" : time(stored);
   throw new StorageError(
     "lost",
-    `${file} has lost the acknowledged writes from ${from} to ${time(flushed)}: its write-ahead log is damaged or missing, or the file is an older copy. Nothing was changed. Recover the data with holdfast restore --replace, or accept the loss by deleting ${flushRecordPath(file)}.`,
+    `${file} has lost the acknowledged writes from ${from} to ${time(flushed)}: its write-ahead log is damaged or missing, or the file is an older copy. Nothing was changed. Recover the data with holdfast restore --replace, from a backup or with --replica-url, or accept the loss by deleting ${flushRecordPath(file)}. A replica may have those writes, and is overwritten once you accept the loss.`,
   );
 }
 
