@@ -4,6 +4,7 @@ import { holdfastMiddleware, refusalResponse } from "../../sdk/ai/index.ts";
 import type { Holdfast } from "../../sdk/index.ts";
 import { MINUTE_MS, SECOND_MS } from "../../shared/durations.ts";
 import type { ServerDeps } from "../deps.ts";
+import { ServerStopping } from "../drain.ts";
 import type { ModelJobEvent, ModelJobRequest } from "./protocol.ts";
 import type { ModelSettings } from "./settings.ts";
 
@@ -69,7 +70,12 @@ export async function streamModelJob(job: ModelJobRequest, context: StreamContex
       for await (const part of result.fullStream) {
         if (part.type === "text-delta") send({ type: "text", text: part.text });
         if (part.type === "finish") send({ type: "end", isCapped: part.finishReason === "length" });
-        if (part.type === "abort") send({ type: "error", message: "The model did not finish in time." });
+        if (part.type === "abort") {
+          const reason: unknown = context.signal.reason;
+          const message =
+            reason instanceof ServerStopping ? reason.message : "The model did not finish in time.";
+          send({ type: "error", message });
+        }
         if (part.type === "error") throw part.error;
       }
     } catch (error) {
