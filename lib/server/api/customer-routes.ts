@@ -192,8 +192,8 @@ export const customerRoutes: readonly Route[] = [
       },
     },
     async handle({ backend, deps }) {
-      // Only the backend can verify the operator key.
-      await backend.query(convexApi.catalog.features, {});
+      // Only the backend can verify the operator key. This query is one that needs the admin role.
+      await backend.query(convexApi.access.operatorKeys.list, {});
       const emulator = emulatorControl(process.env);
       if (emulator === null) return jsonResponse({ kindeUserId: null });
       const kindeUserId = await emulator.createUser(`test-${deps.newId().slice(0, 8)}@example.com`);

@@ -38,3 +38,10 @@ test("a key needs a role and a printable name that no active key has", async () 
     expect(await operator("POST /operator-keys", body)).toMatchObject({ status: 400 });
   expect((await operator("GET /operator-keys")).operatorKeys).toHaveLength(1);
 });
+
+test("a read-only key cannot create an emulator user", async () => {
+  const { operator, client } = await openProduct();
+  const { secret } = await operator("POST /operator-keys", { name: "viewer", role: "read_only" });
+  expect(await client(secret)("POST /ops/emulator/users")).toMatchObject({ status: 403 });
+  expect(await operator("POST /ops/emulator/users")).toMatchObject({ status: 200 });
+});
