@@ -192,12 +192,13 @@ async function startStack(options: SupervisorOptions, starting: Starting): Promi
   }
   if (dropDraft(options.dataDir)) console.log("discarded an interrupted restore; the data is unchanged");
   const isNew = options.convexUrl === null && needsNewDatabase(options);
+  // Before the secrets: a start that the replica refuses must not leave new ones for the restore to keep.
+  const { replicaUrl } = options;
+  const replica = replicaUrl === null ? null : await prepareReplica(options.dataDir, replicaUrl, isNew);
   const secrets = openSecretsFor(options.convexUrl, options.dataDir, process.env);
   requireOwnSettings(process.env);
   const kinde = planKinde({ ...options, env: process.env, secrets });
   await requirePorts(options, kinde, starting.graceMs);
-  const { replicaUrl } = options;
-  const replica = replicaUrl === null ? null : await prepareReplica(options.dataDir, replicaUrl, isNew);
   if (options.dev) requireBuildPackages(options.root);
   else if (options.apiOnly) bundleProcesses(options.root);
   else await ensureBuilt(options.root, starting.children);

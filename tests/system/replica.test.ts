@@ -102,7 +102,7 @@ test.skipIf(!hasReplicaTools)(
     rmSync(dataDir, { recursive: true, maxRetries: 5 });
 
     await expect(start(dataDir, url)).rejects.toThrow(/already has data.*holdfast restore --replica-url/);
-    expect(existsSync(join(dataDir, "convex.sqlite"))).toBe(false);
+    expect(["convex.sqlite", "operator-key"].filter((name) => existsSync(join(dataDir, name)))).toEqual([]);
     expect(await restore(dataDir, url)).toMatchObject({ status: 0, stderr: "" });
     // This pauses Stripe meters.
     expect(Date.parse(readFileSync(join(dataDir, "restored-at"), "utf8").trim())).toBeGreaterThan(lostAtMs);
