@@ -587,6 +587,19 @@ const CASES: Case[] = [
     { amount: "5", reviews: 0 },
   ],
   [
+    "a later review says that it includes an accepted difference",
+    { plan: "metered" },
+    async (s) => {
+      await s.nextCycle();
+      await s.late(40);
+      await s.decide("accept");
+      await s.late(20);
+      const { review } = await s.decide("accept");
+      expect(review).toMatchObject({ late: { lateUnits: 60 }, detail: expect.stringContaining("40") });
+    },
+    { amount: "3", reviews: 0 },
+  ],
+  [
     "an invalid feature in a batch does not change who pays for its other events",
     { plan: "free", limits: { tokens: 1000 }, ...linked },
     async (s) => {

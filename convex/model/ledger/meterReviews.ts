@@ -41,8 +41,11 @@ export async function reviewLateUsage(
     meter.agreementId === null
       ? `${meter.feature} ${meter.cycle} has ${ledgerUnits} unbilled units under no known agreement`
       : `${await describeMeter(ctx, meter)} closed with ${sentUnits} sent${unconfirmed}; the ledger has ${ledgerUnits}`;
-  const detail =
-    ledgerUnits < 0 ? `${totals}: previously settled usage now belongs to another meter` : totals;
+  const moved = ledgerUnits < 0 ? ": previously settled usage now belongs to another meter" : "";
+  const earlier = accepted
+    ? `. A decision also covers the difference of ${accepted.lateUnits} that was accepted earlier`
+    : "";
+  const detail = totals + moved + earlier;
   await openReview(ctx, {
     kind: "late_usage",
     subject: meter._id,
