@@ -12,12 +12,17 @@ export async function builtFunctions(): Promise<Functions> {
   return { functionsDir, build: await buildFunctions(functionsDir) };
 }
 
-/** The same with a fault: a text of the bundle, which has to be there once, is another one. */
+const NAME = /[A-Za-z_]\w*/g;
+
+/** The same with a bug: `text` must occur once in the bundle. The bundler appends digits to names that clash. */
 export function sabotaged(functions: Functions, text: string, by: string): Functions {
+  const pattern = new RegExp(text.replaceAll(/[^\w ]/g, "\\$&").replaceAll(NAME, "$&\\d*"), "g");
   const bundles = functions.build.functions.map((bundle) => {
-    const parts = bundle.code.split(text);
-    if (parts.length !== 2) throw new Error(`${text} is in the bundle ${parts.length - 1} times`);
-    return { ...bundle, code: parts.join(by) };
+    const found = bundle.code.match(pattern) ?? [];
+    if (found.length !== 1) throw new Error(`${text} is in the bundle ${found.length} times`);
+    const names = new Map(found[0].match(NAME)!.map((name) => [name.replace(/\d+$/, ""), name]));
+    const replacement = by.replaceAll(NAME, (name) => names.get(name) ?? name);
+    return { ...bundle, code: bundle.code.replace(pattern, () => replacement) };
   });
   return { functionsDir, build: { ...functions.build, functions: bundles } };
 }
