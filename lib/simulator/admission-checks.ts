@@ -1,4 +1,3 @@
-import { FEATURE_TOKENS } from "../billing/features.ts";
 import { capIdentity } from "../gate/caps.ts";
 import type { Cap } from "../gate/types.ts";
 import type { Metadata } from "../usage/metadata.ts";
@@ -20,12 +19,16 @@ export interface Admission {
   readonly metadata: Metadata | undefined;
   /** Null for an extension, which does not store its time. */
   readonly atMs: number | null;
-  readonly isEnforced: boolean;
+  /** A hold only reserves room, while an event is paid at once. Only the service backdates into earlier windows. */
+  readonly kind: "hold" | "enforced" | "unenforced" | "backdated";
   readonly units: number;
   readonly budget: BalanceRow;
   /** By id of budget, grant and cap window. */
   readonly taken: Sums;
 }
+
+/** An event that is at most this old can open an hourly window. */
+const DELIVERY_MS_MAX = 30_000;
 
 interface Pricing {
   readonly included?: Record<string, number>;
@@ -33,11 +36,12 @@ interface Pricing {
   readonly limits?: Record<string, number | null>;
 }
 
-/** `later` is what the commit added to each row after this admission. */
+/** `later` is what the commit spent from each row after this admission. */
 export function checkAdmission(mirror: Mirror, admission: Admission, later: Sums): void {
-  const { id, accountId, feature, metadata, atMs, isEnforced, units, budget, taken } = admission;
-  const fits = (row: BalanceRow, size: number | null, rule: string): void => {
-    const sum = row.usedUnits + row.heldUnits - later.of(row._id);
+  const { id, accountId, feature, metadata, atMs, kind, units, budget, taken } = admission;
+  const isChecked = kind === "hold" || kind === "enforced";
+  const fits = (row: BalanceRow, size: number | null, rule: string, countsHolds = kind === "hold"): void => {
+    const sum = row.usedUnits + (countsHolds ? row.heldUnits : 0) - later.of(row._id);
     check(size === null || sum <= size, rule, () => `${sum} of ${size} with ${id}: ${JSON.stringify(row)}`);
   };
   const rowsOf = (table: string): BalanceRow[] =>
@@ -48,17 +52,42 @@ export function checkAdmission(mirror: Mirror, admission: Admission, later: Sums
     row["accountId"] === accountId &&
     row["feature"] === feature &&
     (atMs === null || endMs === null || atMs < (endMs as number));
+  const isUsable = (grant: Row): boolean =>
+    grant["revokedAtMs"] === null && isOpen(grant, grant["expiresAtMs"]);
 
   const budgetUnits = taken.of(budget._id);
-  if (isEnforced && budgetUnits > 0) {
-    const limitUnits = limitOf(mirror, accountId, feature);
+  const limitUnits = limitOf(mirror, accountId, feature);
+  if (isChecked && budgetUnits > 0) {
     check(limitUnits !== undefined, "a hold requires a known limit", () => id);
     fits(budget, limitUnits ?? null, "used + held is within the limit it was checked against");
   }
   for (const grant of rowsOf("grants")) {
-    const isUsable = grant["revokedAtMs"] === null && isOpen(grant, grant["expiresAtMs"]);
-    check(isUsable, "only open grants pay", () => `${id} at ${atMs}: ${JSON.stringify(grant)}`);
+    check(isUsable(grant), "only open grants pay", () => `${id} at ${atMs}: ${JSON.stringify(grant)}`);
     fits(grant, grant["units"] as number, "used + held is within the grant");
+  }
+  if (isChecked && limitUnits !== null) {
+    // One payer can be held for more than it has left, but then the others have to cover that.
+    const spare = (row: BalanceRow, size: number): number =>
+      Math.max(0, size - row.usedUnits + later.of(row._id)) - row.heldUnits;
+    const grants = [...mirror.rows("grants").values()].filter(isUsable) as BalanceRow[];
+    const spareUnits = grants.reduce(
+      (sum, grant) => sum + spare(grant, grant["units"] as number),
+      spare(budget, limitUnits ?? 0),
+    );
+    check(spareUnits >= 0, "the limit and the grants cover all holds", () => `${id} leaves ${spareUnits}`);
+  }
+  if (kind === "backdated") {
+    // Only the judge knows which caps there were at its time.
+    for (const window of rowsOf("capWindows")) {
+      const isThen =
+        (window["startMs"] as number) <= atMs! + DELIVERY_MS_MAX && isOpen(window, window["endMs"]);
+      check(
+        isThen,
+        "a backdated event counts in the window of its time",
+        () => `${id} at ${atMs}: ${JSON.stringify(window)}`,
+      );
+    }
+    return;
   }
   for (const cap of pricingOf(mirror, accountId, feature).caps) {
     const value = metadata?.[cap.by ?? ""] ?? null;
@@ -71,7 +100,8 @@ export function checkAdmission(mirror: Mirror, admission: Admission, later: Sums
       () => `${id} took ${units} at ${atMs} under ${JSON.stringify(cap)}: ${JSON.stringify(window)}`,
     );
     const size = cap.overrides?.find((override) => override.value === value)?.units ?? cap.units;
-    if (isEnforced && window !== undefined) fits(window, size, "used + held is within the cap");
+    if (isChecked && window !== undefined)
+      fits(window, size, "used + held is within the cap", kind === "hold" || cap.counts !== "plan");
   }
 }
 
@@ -96,7 +126,8 @@ function limitOf(mirror: Mirror, accountId: string, feature: string): number | n
     [...mirror.rows(table).values()].find(
       (row) => row["accountId"] === accountId && row["feature"] === feature && row["readAtMs"] !== null,
     );
-  const row = (feature === FEATURE_TOKENS ? undefined : find("fixedLimits")) ?? find("limits");
+  const isLocal = mirror.rows("accounts").get(accountId)!["provider"] === "fixed";
+  const row = find(isLocal ? "fixedLimits" : "limits");
   return row ? (row["limitUnits"] as number | null) : planOf(mirror, accountId)?.limits?.[feature];
 }
 

@@ -2,6 +2,7 @@ import type { Engine } from "../local-convex/engine.ts";
 import type { WrittenKeys } from "../local-convex/read-set.ts";
 import { GateChecks } from "./gate-checks.ts";
 import { InboxChecks } from "./inbox-checks.ts";
+import { History } from "./judge/history.ts";
 import { LedgerChecks, type OutsideMeters } from "./ledger-checks.ts";
 import { Mirror, type Change } from "./mirror.ts";
 import { check, Violation } from "./violation.ts";
@@ -15,6 +16,7 @@ interface Promised {
 /** All that is checked at every commit, and what was promised to somebody and has to outlive a crash. */
 export class Checks {
   mirror = new Mirror();
+  readonly history: History = new History();
   /** Commits that were checked. */
   commits = 0;
   private all: ReturnType<Checks["checksOf"]>;
@@ -41,6 +43,7 @@ export class Checks {
       this.all = this.checksOf(this.mirror);
       this.apply(this.mirror.readAll(engine), false);
       this.keepPromises();
+      this.history.reopened(this.mirror);
     });
   }
 
@@ -50,6 +53,7 @@ export class Checks {
       this.commits += 1;
       changes = this.mirror.follow(engine, written);
       this.apply(changes, true);
+      this.history.committed(this.mirror, changes);
     });
     return changes;
   }
@@ -84,7 +88,7 @@ export class Checks {
 
   private checksOf(mirror: Mirror) {
     return [
-      new GateChecks(mirror),
+      new GateChecks(mirror, this.history),
       new LedgerChecks(mirror, this.outside, this.nowMs),
       new InboxChecks(this.nowMs),
     ];

@@ -64,16 +64,21 @@ export function checkRest(scene: Scene): void {
     rows("runs").filter(({ status }) => status !== "good"),
     "every worker's final run succeeds",
   );
-  for (const meter of rows("meters") as MeterRow[]) {
-    checkMeter(scene, meter, sums);
-    const units = meter.agreementId === null ? sums.entries.of(meter._id) : 0;
+  for (const meter of rows("meters") as MeterRow[]) checkMeter(scene, meter, sums);
+  for (const actor of scene.actors) checkActor(world, actor);
+}
+
+/** Once their cycles have ended and been reconciled. */
+export function checkUnbilled(world: World): void {
+  const { entries } = ledgerSums(world);
+  for (const meter of world.checks.mirror.rows("meters").values()) {
+    const units = meter["agreementId"] === null ? entries.of(meter._id) : 0;
     check(
-      units === 0 || isReviewed(world, meter._id, units) || isCoveredByDecision(world, meter),
+      units === 0 || isReviewed(world, meter._id, units),
       "usage without an agreement eventually has a review",
       () => `${units} units: ${JSON.stringify(meter)}`,
     );
   }
-  for (const actor of scene.actors) checkActor(world, actor);
 }
 
 /**
@@ -135,7 +140,7 @@ function checkMeter(
       );
   }
   const isEqual = sentUnits === ledgerUnits && meterUnits === ledgerUnits;
-  if (isEqual || (isClosed(world, meter) && isReviewed(world, id, ledgerUnits))) return;
+  if (isEqual || (isClosed(world, meter) && isReviewed(world, id, ledgerUnits, sentUnits))) return;
   check(false, "final ledger, reported and meter totals match", tell);
 }
 
@@ -165,11 +170,11 @@ function isClosed({ provider, clock, checks }: World, meter: MeterRow): boolean 
 interface ReviewRow extends Row {
   readonly status: string;
   readonly detail: string;
-  readonly late: { readonly ledgerUnits: number } | null;
+  readonly late: { readonly ledgerUnits: number; readonly lateUnits: number } | null;
 }
 
-/** A person is being told, or has decided on this very total: what was decided on another one settles nothing. */
-function isReviewed({ checks }: World, meterId: string, ledgerUnits: number): boolean {
+/** A review is open, or was decided on this very total or difference. A decision on other numbers settles nothing. */
+function isReviewed({ checks }: World, meterId: string, ledgerUnits: number, sentUnits = 0): boolean {
   const reviews = [...checks.mirror.rows("reviews").values()] as ReviewRow[];
   return reviews
     .filter(({ subject, status }) => subject === meterId && status !== "withdrawn")
@@ -177,21 +182,9 @@ function isReviewed({ checks }: World, meterId: string, ledgerUnits: number): bo
       ({ status, late, detail }) =>
         status === "open" ||
         late?.ledgerUnits === ledgerUnits ||
+        late?.lateUnits === ledgerUnits - sentUnits ||
         (late === null && detail.endsWith(`the ledger ${ledgerUnits}`)),
     );
-}
-
-/** While a customer has no agreement, one decision covers its further usage until the cycle ends. */
-function isCoveredByDecision({ checks, clock }: World, meter: MeterRow): boolean {
-  const nowMs = clock.nowMs();
-  const rows = (table: string): Row[] => [...checks.mirror.rows(table).values()];
-  const hasAgreement = rows("agreements").some(
-    (row) => row["accountId"] === meter.accountId && ((row["untilMs"] as number | null) ?? Infinity) > nowMs,
-  );
-  const isDecided = rows("reviews").some(
-    (row) => row["subject"] === meter._id && row["kind"] === "late_usage" && row["status"] === "decided",
-  );
-  return nowMs < meter.cycleEndMs && !hasAgreement && isDecided;
 }
 
 function checkActor(world: World, actor: Actor): void {

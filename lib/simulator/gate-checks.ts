@@ -1,6 +1,7 @@
 import { usageOf } from "../ledger/parts.ts";
 import { type Admission, checkAdmission, pricingOf } from "./admission-checks.ts";
-import type { BalanceRow, DrawRow, EntryRow, JobRow } from "./gate-rows.ts";
+import { type BalanceRow, type DrawRow, type EntryRow, inOrder, type JobRow } from "./gate-rows.ts";
+import type { History } from "./judge/history.ts";
 import type { Change, Mirror, Row } from "./mirror.ts";
 import { named, Sums, Unique } from "./sums.ts";
 import { check } from "./violation.ts";
@@ -20,7 +21,7 @@ export class GateChecks {
   };
   /** By entry key. */
   private readonly draws = new Map<string, DrawRow[]>();
-  private readonly windowEndsMs = new Map<string, number>();
+  private readonly windows = new Map<string, Row[]>();
   private readonly budgets = new Unique("budgets", budgetName);
   private readonly unique = [
     new Unique("jobs", named("accountId", "key")),
@@ -32,7 +33,10 @@ export class GateChecks {
     this.budgets,
   ];
 
-  constructor(private readonly mirror: Mirror) {}
+  constructor(
+    private readonly mirror: Mirror,
+    private readonly history: History,
+  ) {}
 
   /** `isCommit`: these changes are one transaction, not the rows that an engine was opened with. */
   apply(changes: readonly Change[], isCommit: boolean): void {
@@ -48,20 +52,24 @@ export class GateChecks {
       // LedgerChecks ensures that entries and draws never change.
       if (before !== null || after === null) continue;
       if (table === "draws") this.draw(after as DrawRow, touched);
-      else if (table === "capWindows") this.window(after, isCommit);
+      else if (table === "capWindows") this.window(after);
       else if (table === "entries" && after["budgetCycle"] !== null) entries.push(after as EntryRow);
     }
     for (const entry of entries) this.entry(entry, touched, isCommit);
     for (const name of touched) this.balance(name);
     if (!isCommit) return;
-    for (const change of changes.filter(({ table }) => table === "jobs")) this.jobCommit(change, entries);
-    // An enforced event must fit, not counting the events of its batch that came after it.
+    // An admission must fit, not counting the usage that its commit recorded after it.
     const later = new Sums();
-    for (const entry of entries.filter(({ origin }) => origin.kind === "event").toReversed()) {
-      const admission = this.eventAdmission(entry);
-      checkAdmission(this.mirror, admission, later);
-      for (const id of admission.taken.names()) later.add(id, admission.taken.of(id));
+    for (const entry of inOrder(entries)
+      .filter(({ correctsEntryId }) => correctsEntryId === null)
+      .toReversed()) {
+      const taken = this.takenBy(entry);
+      if (entry.origin.kind === "event")
+        checkAdmission(this.mirror, this.eventAdmission(entry, taken), later);
+      for (const id of taken.names()) later.add(id, taken.of(id));
     }
+    for (const change of changes.filter(({ table }) => table === "jobs"))
+      this.jobCommit(change, entries, later);
   }
 
   private job({ before, after }: Change, touched: Set<string>): void {
@@ -85,7 +93,7 @@ export class GateChecks {
   }
 
   /** A job that ends has its entry in the same commit, and a hold that grows is an admission. */
-  private jobCommit({ id, before, after }: Change, entries: readonly EntryRow[]): void {
+  private jobCommit({ id, before, after }: Change, entries: readonly EntryRow[], later: Sums): void {
     const [from, job] = [before as JobRow | null, after as JobRow];
     const describe = (): string => JSON.stringify(job);
     if (job.status !== "running") {
@@ -94,27 +102,42 @@ export class GateChecks {
     }
     const units = job.heldUnits - (from?.heldUnits ?? 0);
     if (units <= 0) return;
-    const { accountId, feature, metadata, includedLimitUnits = 0 } = job;
-    const { includedUnits } = pricingOf(this.mirror, accountId, feature);
-    check(from !== null || includedLimitUnits === includedUnits, INCLUDED_RULE, describe);
+    const { accountId, feature, metadata } = job;
     const budget = this.rowOf(budgetName(job))!;
     const taken = new Sums();
     for (const [name, held] of holdsOf(job, budget._id)) taken.add(name, held);
     for (const [name, held] of from === null ? [] : holdsOf(from, budget._id)) taken.add(name, -held);
     const atMs = from === null ? job.startedAtMs : null;
-    const admission = { id, accountId, feature, metadata, atMs, isEnforced: true, units, budget, taken };
-    checkAdmission(this.mirror, admission, new Sums());
+    checkAdmission(
+      this.mirror,
+      { id, accountId, feature, metadata, atMs, kind: "hold", units, budget, taken },
+      later,
+    );
   }
 
-  private eventAdmission(entry: EntryRow): Admission {
-    const { key: id, accountId, feature, atMs, origin } = entry;
-    const budget = this.rowOf(budgetNameOf(entry))!;
+  /** By id of budget, grant and cap window. */
+  private takenBy(entry: EntryRow): Sums {
     const taken = new Sums();
-    taken.add(budget._id, entry.units + (entry.includedUnits ?? 0));
-    for (const { balanceId, units } of this.draws.get(id) ?? []) taken.add(balanceId, units);
-    const { metadata } = origin;
-    const isEnforced = metadata?.["enforced"] === "true";
-    return { id, accountId, feature, metadata, atMs, isEnforced, units: usageOf(entry), budget, taken };
+    taken.add(this.rowOf(budgetNameOf(entry))!._id, entry.units + (entry.includedUnits ?? 0));
+    for (const { balanceId, units } of this.draws.get(entry.key) ?? []) taken.add(balanceId, units);
+    return taken;
+  }
+
+  private eventAdmission(entry: EntryRow, taken: Sums): Admission {
+    const { key: id, accountId, feature, atMs } = entry;
+    const { units, metadata, enforce, isService, atMs: datedMs } = this.history.eventOf(entry)!;
+    const kind = enforce ? "enforced" : isService && datedMs !== undefined ? "backdated" : "unenforced";
+    return {
+      id,
+      accountId,
+      feature,
+      metadata,
+      atMs,
+      kind,
+      units,
+      budget: this.rowOf(budgetNameOf(entry))!,
+      taken,
+    };
   }
 
   private draw(draw: DrawRow, touched: Set<string>): void {
@@ -123,16 +146,18 @@ export class GateChecks {
     touched.add(draw.balanceId);
   }
 
-  private window(window: Row, isCommit: boolean): void {
-    const lastEndMs = this.windowEndsMs.get(windowSeries(window)) ?? 0;
-    const isAfter = !isCommit || (window["startMs"] as number) >= lastEndMs;
-    check(isAfter, "the windows of a cap do not overlap", () => JSON.stringify(window));
-    this.windowEndsMs.set(windowSeries(window), Math.max(lastEndMs, window["endMs"] as number));
+  private window(window: Row): void {
+    const others = this.windows.get(windowSeries(window)) ?? [];
+    const isBefore = (one: Row, other: Row): boolean =>
+      (one["endMs"] as number) <= (other["startMs"] as number);
+    const isApart = others.every((other) => isBefore(other, window) || isBefore(window, other));
+    check(isApart, "the windows of a cap do not overlap", () => JSON.stringify(window));
+    this.windows.set(windowSeries(window), [...others, window]);
   }
 
   /** The entry of a job, an event or a refund. */
   private entry(entry: EntryRow, touched: Set<string>, isCommit: boolean): void {
-    const { key, accountId, feature, origin, units, includedUnits = 0, prepaidUnits = 0 } = entry;
+    const { key, accountId, feature, units, includedUnits = 0, prepaidUnits = 0 } = entry;
     const name = budgetNameOf(entry);
     const includedBefore = this.expected.includedUnits.of(name);
     this.expected.usedUnits.add(name, units + includedUnits);
@@ -147,26 +172,42 @@ export class GateChecks {
     check(prepaidUnits === grantedUnits, "prepaid units are drawn from grants", describe);
 
     const refunded = this.mirror.rows("entries").get(entry.correctsEntryId ?? "") as EntryRow | undefined;
-    const job = this.mirror.rows("jobs").get(key) as JobRow | undefined;
-    if (refunded !== undefined || job !== undefined) {
-      const due = job ? drawsOf(job) : (this.draws.get(refunded!.key) ?? []);
+    if (refunded !== undefined) {
       const rest = new Sums();
-      for (const draw of due) rest.add(draw.balanceId, job ? -draw.units : draw.units);
-      for (const draw of draws) rest.add(draw.balanceId, draw.units);
+      for (const draw of [...draws, ...(this.draws.get(refunded.key) ?? [])])
+        rest.add(draw.balanceId, draw.units);
       const isExact = [...rest.names()].every((id) => rest.of(id) === 0);
-      const isSameBudget = entry.budgetCycle === (job?.cycle ?? refunded?.budgetCycle);
-      const rule = job
-        ? "a job pays from its slices in order"
-        : "a refund returns units to the rows that paid";
-      check(isExact && isSameBudget, rule, describe);
+      // LedgerChecks compares the parts of a refund with those of its entry.
+      return check(
+        isExact && entry.budgetCycle === refunded.budgetCycle,
+        "a refund returns units to the rows that paid",
+        describe,
+      );
     }
-    // LedgerChecks compares the parts of a refund with those of its entry.
-    if (refunded !== undefined) return;
-    check(usageOf(entry) === (job?.usedUnits ?? Number(origin.metadata?.["units"])), USAGE_RULE, describe);
+    const job = this.mirror.rows("jobs").get(key) as JobRow | undefined;
+    check(usageOf(entry) === (job?.usedUnits ?? this.history.eventOf(entry)?.units), USAGE_RULE, describe);
     if (!isCommit) return;
-    const allowed = job ? job.includedLimitUnits : pricingOf(this.mirror, accountId, feature).includedUnits;
-    const leftUnits = Math.max(0, (allowed ?? 0) - includedBefore);
+    if (job !== undefined) this.settlement(job, entry, granted);
+    // The judge checks the included units of local customers, whose terms are dated.
+    if (this.mirror.rows("accounts").get(accountId)!["provider"] === "fixed") return;
+    const leftUnits = Math.max(0, pricingOf(this.mirror, accountId, feature).includedUnits - includedBefore);
     check(includedUnits === Math.min(units + includedUnits, leftUnits), INCLUDED_RULE, describe);
+  }
+
+  private settlement(job: JobRow, entry: EntryRow, granted: readonly DrawRow[]): void {
+    const describe = (): string => JSON.stringify({ job, entry, granted });
+    check(entry.budgetCycle === job.cycle, "a job counts toward the cycle in which it starts", describe);
+    const held = new Sums();
+    for (const [name, units] of holdsOf(job, "")) held.add(name, units);
+    for (const { balanceId, units } of granted) {
+      const { revokedAtMs, expiresAtMs } = this.mirror.rows("grants").get(balanceId)!;
+      const isOpen = revokedAtMs === null && entry.atMs < ((expiresAtMs as number | null) ?? Infinity);
+      check(
+        isOpen || units <= held.of(balanceId),
+        "a job takes from an ended grant at most what it held",
+        describe,
+      );
+    }
   }
 
   private balance(name: string): void {
@@ -180,8 +221,9 @@ export class GateChecks {
       );
     }
     if (row?.["isUsedUp"] === undefined) return;
-    const isUsedUp = row.usedUnits === row["units"];
-    check(row["isUsedUp"] === isUsedUp, "a grant is open until it is used up", () => JSON.stringify(row));
+    check(row.usedUnits <= (row["units"] as number), "a grant is never overdrawn", () => JSON.stringify(row));
+    const isHidden = row["isUsedUp"] === true && row.usedUnits !== row["units"];
+    check(!isHidden, "a grant is open until it is used up", () => JSON.stringify(row));
   }
 
   private rowOf(name: string): BalanceRow | undefined {
@@ -207,16 +249,6 @@ function holdsOf({ slices, heldUnits }: JobRow, budget: string): (readonly [stri
   return (slices ?? [{ units: heldUnits }]).flatMap(({ units, grantId, windowIds = [] }) =>
     [grantId ?? budget, ...windowIds].map((name) => [name, units] as const),
   );
-}
-
-/** What an ended job owes its grants and windows. */
-function drawsOf({ slices = [], usedUnits }: JobRow): Pick<DrawRow, "balanceId" | "units">[] {
-  let leftUnits = usedUnits;
-  return slices.flatMap(({ units: heldUnits, grantId, windowIds = [] }) => {
-    const units = Math.min(leftUnits, heldUnits);
-    leftUnits -= units;
-    return [...(grantId ? [grantId] : []), ...windowIds].map((balanceId) => ({ balanceId, units }));
-  });
 }
 
 function checkRate(billing: Row): void {

@@ -15,7 +15,6 @@ export interface JobRow extends Row {
   readonly usedUnits: number;
   readonly startedAtMs: number;
   readonly slices?: readonly Slice[];
-  readonly includedLimitUnits?: number;
   readonly metadata?: Metadata;
 }
 
@@ -27,7 +26,12 @@ export interface EntryRow extends Row, Parts {
   readonly atMs: number;
   readonly budgetCycle: string | null;
   readonly correctsEntryId: string | null;
-  readonly origin: { readonly kind: string; readonly linkId?: string; readonly metadata?: Metadata };
+  readonly origin: {
+    readonly kind: string;
+    readonly linkId?: string;
+    readonly reviewId?: string;
+    readonly metadata?: Metadata;
+  };
 }
 
 /** A budget, grant or cap window. */
@@ -40,4 +44,11 @@ export interface DrawRow extends Row {
   readonly entryKey: string;
   readonly balanceId: string;
   readonly units: number;
+}
+
+/** The entries of one commit in the order of payment: jobs as they were written, then events as their batch lists them. */
+export function inOrder(entries: readonly EntryRow[]): EntryRow[] {
+  const indexOf = ({ origin, key }: EntryRow): number =>
+    origin.kind === "event" ? Number(key.split("-").at(-1)) : -1;
+  return entries.toSorted((one, other) => indexOf(one) - indexOf(other));
 }

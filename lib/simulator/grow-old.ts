@@ -2,6 +2,7 @@
 import { QUARANTINE_AFTER_MS } from "../inbox/event.ts";
 import { RETENTION } from "../retention/rules.ts";
 import { DAY_MS, SECOND_MS } from "../shared/durations.ts";
+import { checkUnbilled } from "./final-checks.ts";
 import type { World } from "./world.ts";
 import { check } from "./violation.ts";
 
@@ -26,14 +27,13 @@ export async function growOld(world: World): Promise<void> {
   const { checks, clock, courier, server } = world;
   const rows = (table: string) => [...checks.mirror.rows(table).values()];
   const books = (): string => JSON.stringify(BOOKS.map((table) => [table, rows(table)]));
+  const waiting = new Set(rows("marks").map(({ _id }) => _id));
+  clock.step(32 * DAY_MS);
+  await server.machine.sleep(90 * SECOND_MS);
   // A refund that Stripe has not absorbed opens a review when its cycle closes.
-  if (rows("marks").length > 0) {
-    clock.step(32 * DAY_MS);
-    await server.machine.sleep(90 * SECOND_MS);
-    check(rows("marks").length === 0, "a closed Stripe meter is reviewed", () =>
-      JSON.stringify(rows("marks")),
-    );
-  }
+  const left = rows("marks").filter(({ _id }) => waiting.has(_id));
+  check(left.length === 0, "a closed Stripe meter is reviewed", () => JSON.stringify(left));
+  checkUnbilled(world);
   const before = books();
   clock.step(RETENTION.inboxEvents.keptMs + QUARANTINE_AFTER_MS);
   await server.machine.sleep(30 * SECOND_MS);

@@ -1,5 +1,6 @@
 import { runAdmission } from "../gate/admission-loop.ts";
 import type { Chance } from "./chance.ts";
+import type { JobReports } from "./judge/history.ts";
 import { check } from "./violation.ts";
 import type { World } from "./world.ts";
 
@@ -24,6 +25,7 @@ interface JobView {
   readonly status: string;
   readonly heldUnits: number;
   readonly usedUnits: number;
+  readonly overCapUnits: number;
   readonly step: number;
   readonly fence: number;
 }
@@ -71,6 +73,8 @@ export async function liveJob(
   const account = server.as(tenant.keyHash);
   const { id: jobId, fence } = admitted.job!;
   checks.promise("jobs", "_id", jobId);
+  const reports: JobReports = { stepUnits: [], settledUnits: 0 };
+  checks.history.jobs.set(jobId, reports);
   let { heldUnits } = admitted.job!;
   let step = 0;
   let chargedUnits = 0;
@@ -99,6 +103,7 @@ export async function liveJob(
     }
     step += 1;
     const charge = { jobId, step, units: chance.below(request.units), fence };
+    reports.stepUnits.push(charge.units);
     const send = () =>
       account.mutation<Answer & { chargedUnits: number; capped: boolean }>("gate:charge", charge);
     const answers = act === "twice" ? await Promise.all([send(), send()]) : [await send()];
@@ -116,17 +121,27 @@ export async function liveJob(
     );
     chargedUnits += charged[0]!.chargedUnits;
     const used = charged[0]!.job!.usedUnits;
+    // A step that exceeds the hold settles the job, which can then fall short.
+    if (charged.some((answer) => answer!.capped)) return;
     check(
       used === chargedUnits,
       "a job's usage is the sum of its charges",
       () => `${request.key}: ${chargedUnits} charged, ${used} used`,
     );
-    if (charged.some((answer) => answer!.capped)) return;
   }
   const outcome = chance.weighted({ completed: 6, failed: 1, cancelled: 1, die: 1 });
   if (outcome === "die") return note(`worker dies`);
   const usedUnits = chance.below(Math.ceil(request.units * 1.2));
+  reports.settledUnits = usedUnits;
   const settled = await account.mutation<Answer>("gate:settle", { jobId, outcome, usedUnits });
   if (settled?.kind === "settled" && settled.job!.usedUnits > 0) checks.promise("entries", "key", jobId);
+  if (settled?.kind === "settled" && settled.job!.status === outcome) {
+    const { usedUnits: paidUnits, overCapUnits } = settled.job!;
+    check(
+      paidUnits + overCapUnits === Math.max(chargedUnits, usedUnits),
+      "a settlement accounts for every unit",
+      () => JSON.stringify(settled),
+    );
+  }
   note(`settle ${settled?.kind ?? "unanswered"} ${settled?.job?.status ?? ""}`);
 }

@@ -107,6 +107,9 @@ export class LedgerChecks {
       `${JSON.stringify(entry)}: ${left.map((name) => `${name} ${sums.of(name)}`).join()}`;
     if (this.refunded.has(entry._id))
       return check(left.length === 0, "a refund leaves nothing of its entry in any meter", describe);
+    // A refund of one of its jobs or events takes a part of a carry-over back.
+    if (entry.origin.kind === "carry_over")
+      return check(left.length <= 1, "carried usage is in one meter", describe);
     const meterId = left[0]?.split(" ")[0];
     const parts = PARTS.filter((part) => entry[part]);
     const isWhole =

@@ -1,8 +1,10 @@
 /** What operators and the machines themselves do to the world. */
 import { HOUR_MS } from "../shared/durations.ts";
 import type { Chance } from "./chance.ts";
+import { isJudged, replay } from "./judge/compare.ts";
 import type { Row } from "./mirror.ts";
 import type { Scene } from "./perform.ts";
+import { mutate } from "./pricing-acts.ts";
 import { OPERATOR_KEY_HASH } from "./server.ts";
 import type { World } from "./world.ts";
 import { stripeUnitsOf } from "./stripe.ts";
@@ -34,22 +36,38 @@ export async function changeLimit({ world, actors }: Scene, chance: Chance): Pro
 
 interface ReviewRow extends Row {
   readonly kind: string;
-  readonly late: { readonly sentUnits: number; readonly maybeSentUnits: number | null } | null;
+  readonly late: { readonly ledgerUnits: number; readonly sentUnits: number } | null;
 }
 
-export async function decideReview(world: World, chance: Chance): Promise<void> {
+export async function decideReview({ world, actors }: Scene, chance: Chance): Promise<void> {
   const open = [...world.checks.mirror.rows("reviews").values()].filter(({ status }) => status === "open");
   if (open.length === 0) return;
-  const { _id: reviewId, late, kind, subject } = chance.pick(open) as ReviewRow;
-  const decision = late === null ? "accept" : chance.pick(["carry_over", "write_off", "accept"]);
+  const { _id: reviewId, late, kind, subject, accountId } = chance.pick(open) as ReviewRow;
+  const judged = actors.find((actor) => actor.accountId === accountId && isJudged(actor));
+  const isAmbiguous = judged && replay(world, judged.accountId).bill.charges.isAmbiguous(subject as string);
+  const decision =
+    late === null || isAmbiguous ? "accept" : chance.pick(["carry_over", "write_off", "accept"]);
   // The operator looks up the total of a paused meter in Stripe.
   const paused =
     kind === "stripe_paused" ? world.checks.mirror.rows("meters").get(subject as string) : undefined;
   const billedUnits = paused === undefined ? late?.sentUnits : stripeUnitsOf(world, paused);
   const billed = billedUnits === undefined ? {} : { billedUnits };
-  const args = { reviewId, decision, note: "seen", ...billed };
-  const answer = await world.server.as(OPERATOR_KEY_HASH).mutation<{ kind: string }>("reviews:decide", args);
-  world.trace.note(`review ${kind} ${decision} ${answer?.kind ?? "unanswered"}`);
+  const args = {
+    reviewId,
+    decision,
+    note: "seen",
+    ...billed,
+    ...(late && { ledgerUnits: late.ledgerUnits }),
+  };
+  // Carrying over is invalid once the usage is no longer sent to Stripe.
+  const answer = await mutate(
+    world,
+    OPERATOR_KEY_HASH,
+    "reviews:decide",
+    args,
+    decision === "carry_over" ? ["invalid"] : [],
+  );
+  world.trace.note(`review ${kind} ${decision} ${JSON.stringify(answer)}`);
 }
 
 export async function replayEvent(world: World, chance: Chance): Promise<void> {

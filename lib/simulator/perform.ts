@@ -14,10 +14,11 @@ import {
 } from "./operate.ts";
 import { comeBack, changePlan, pay, writeBesideUs } from "./customer-acts.ts";
 import { changeLink, remind } from "./tenant-acts.ts";
-import { changePricing, grant, pickCustomer, pickMember, refund, revokeGrant } from "./pricing-acts.ts";
+import { changeLocalPlan, changePricing, editPlan, LOCAL_PLANS } from "./plan-acts.ts";
+import { grant, pickCustomer, pickLocalCustomer, pickMember, refund, revokeGrant } from "./pricing-acts.ts";
 import type { Step } from "./steps.ts";
 import type { Customer } from "./provider.ts";
-import { sendUsageEvents } from "./usage-events.ts";
+import { sendDatedEvents, sendUsageEvents } from "./usage-events.ts";
 import { check } from "./violation.ts";
 import type { World } from "./world.ts";
 
@@ -34,6 +35,8 @@ export interface Actor extends Tenant {
 export interface Scene {
   readonly world: World;
   readonly actors: readonly Actor[];
+  /** When every account existed. */
+  readonly startedAtMs: number;
   readonly requests: { readonly tenant: Tenant; readonly request: JobRequest }[];
   /** Reminders that somebody asked for, by tenant. */
   readonly reminders: { readonly tenant: Tenant; readonly reminderId: string }[];
@@ -46,12 +49,20 @@ export async function perform(scene: Scene, step: Step): Promise<void> {
   switch (step.what) {
     case "job":
       return job(scene, chance.pick(scene.actors), `job-${step.number}`, chance);
+    case "job_across_change":
+      return jobAcrossChange(scene, `job-${step.number}`, chance);
     case "job_burst":
       return jobBurst(scene, step, chance);
     case "job_again":
       return jobAgain(scene, chance);
     case "usage_events":
       return sendUsageEvents(world, chance.pick(scene.actors), step.number, chance);
+    case "dated_events":
+      return sendDatedEvents(scene, pickLocalCustomer(scene, chance), step.number, chance);
+    case "plan_edit":
+      return editPlan(world, chance.pick(LOCAL_PLANS), chance);
+    case "local_plan_change":
+      return changeLocalPlan(world, pickLocalCustomer(scene, chance), chance);
     case "grant":
       return grant(world, pickCustomer(scene, chance), `payment-${step.number}`, chance);
     case "grant_revocation":
@@ -82,7 +93,7 @@ export async function perform(scene: Scene, step: Step): Promise<void> {
     case "limit_change":
       return changeLimit(scene, chance);
     case "decide":
-      return decideReview(world, chance);
+      return decideReview(scene, chance);
     case "replay":
       return replayEvent(world, chance);
     case "clock_step":
@@ -113,6 +124,16 @@ async function job(scene: Scene, tenant: Tenant, key: string, chance: Chance): P
   };
   scene.requests.push({ tenant, request });
   await liveJob(world, tenant, request, chance);
+}
+
+async function jobAcrossChange(scene: Scene, key: string, chance: Chance): Promise<void> {
+  const { world } = scene;
+  const actor = pickLocalCustomer(scene, chance);
+  const running = job(scene, actor, key, chance.fork(key));
+  const changed = world.server.machine
+    .sleep(chance.below(2_000))
+    .then(() => changeLocalPlan(world, actor, chance));
+  await Promise.all([running, changed]);
 }
 
 const BURST_MAX = 10;

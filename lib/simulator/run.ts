@@ -1,5 +1,6 @@
 import { checkRest } from "./final-checks.ts";
 import { growOld } from "./grow-old.ts";
+import { checkBills } from "./judge/compare.ts";
 import { perform } from "./perform.ts";
 import { setScene } from "./scene.ts";
 import { settleDown } from "./settle.ts";
@@ -42,7 +43,9 @@ export async function simulate(seed: number, steps: readonly Step[], functions: 
       await Promise.all(underWay);
       await settleDown(scene);
       checkRest(scene);
+      await checkBills(scene);
       await growOld(world);
+      await checkBills(scene);
     });
     return {
       seed,

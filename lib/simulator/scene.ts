@@ -1,8 +1,10 @@
 import { callerOf } from "./customer-acts.ts";
 import type { Link } from "./clicks.ts";
 import { ADDED_LIMITS } from "./features.ts";
+import type { CustomerRequest } from "./judge/operations.ts";
 import type { Actor, Scene } from "./perform.ts";
-import { grant, LOCAL_PLAN, pickPricing, putLocalPlan } from "./pricing-acts.ts";
+import { customerArgs, editPlan, LOCAL_PLANS, pickAllowances, STRIPE_CUSTOMER } from "./plan-acts.ts";
+import { grant } from "./pricing-acts.ts";
 import type { Customer } from "./provider.ts";
 import { OPERATOR_KEY_HASH, SERVICE_KEY_HASH } from "./server.ts";
 import { scope } from "../server/api/answer-schemas.ts";
@@ -17,8 +19,12 @@ const SIGNED_UP_MS = [
   Date.UTC(2026, 0, 1, 0, 2, 30),
 ];
 const SIGNED_UP_WITHOUT_PLAN_MS = Date.UTC(2026, 9, 15);
-/** Its cycle ends within the run, in the middle of a minute. */
-const STRIPE_LINK = { stripeCustomerId: "cus_team", cycleAnchor: "2026-01-01T00:01:10Z" };
+/** Their cycles end within the run: the linked customer's in the middle of a minute. */
+const LOCAL_CUSTOMERS: Readonly<Record<string, CustomerRequest>> = {
+  [STRIPE_CUSTOMER]: { plan: "pro", stripeCustomerId: "cus_team", cycleAnchor: "2026-01-01T00:01:10Z" },
+  solo: { plan: "metered", cycleAnchor: "2026-01-01T00:00:00Z" },
+  prepaid: { cycleAnchor: "2026-01-01T00:02:00Z" },
+};
 const FIRST_GRANTS = 2;
 const FIXED_ACCOUNTS = 2;
 const LINKS = 2;
@@ -61,7 +67,7 @@ export async function setScene(world: World): Promise<Scene> {
     actors.push(await equip(world, name, answered(made).accountId, customer, actors.length + 1));
   }
   actors.push(...(await addPricedCustomers(world, actors.length + 1)));
-  return { world, actors, requests: [], reminders: [] };
+  return { world, actors, startedAtMs: Math.ceil(world.clock.nowMs()), requests: [], reminders: [] };
 }
 
 /** The customers with grants, included units and caps: local and at the provider, each with and without a plan. */
@@ -70,19 +76,21 @@ async function addPricedCustomers(world: World, firstNumber: number): Promise<Ac
   const chance = world.chance.fork("pricing");
   const key = { keyHashNew: SERVICE_KEY_HASH, prefix: "hf_svc_test", name: "simulated" };
   await server.as(OPERATOR_KEY_HASH).mutation("apiKeys:createService", key);
-  await putLocalPlan(world, chance);
+  for (const plan of LOCAL_PLANS) await editPlan(world, plan, chance);
   const service = server.as(SERVICE_KEY_HASH);
   const kinds = [
-    { externalId: "team", hasPlan: true, signedUpAtMs: null },
-    { externalId: "prepaid", hasPlan: false, signedUpAtMs: null },
+    ...Object.keys(LOCAL_CUSTOMERS).map((externalId) => ({ externalId, hasPlan: false, signedUpAtMs: null })),
     { externalId: "subscriber", hasPlan: true, signedUpAtMs: SIGNED_UP_MS[0]! },
     { externalId: "trial", hasPlan: false, signedUpAtMs: SIGNED_UP_WITHOUT_PLAN_MS },
   ];
   const actors: Actor[] = [];
   for (const { externalId, hasPlan, signedUpAtMs } of kinds) {
     const customer = signedUpAtMs === null ? null : provider.signUp(externalId, signedUpAtMs, hasPlan);
-    const terms = customer === null && hasPlan ? { plan: LOCAL_PLAN, ...STRIPE_LINK } : pickPricing(chance);
-    const args = { externalId, ...terms };
+    const args = customerArgs(
+      world,
+      externalId,
+      LOCAL_CUSTOMERS[externalId] ?? pickAllowances(chance, false),
+    );
     const saved = await (customer === null
       ? service.mutation<Saved>("customers:put", args)
       : service.action<Saved>("customers:putLinked", { ...args, ownerId: customer.userId }));

@@ -14,17 +14,22 @@ export interface Step {
 
 const WEIGHTS = {
   /** A worker's whole life: admission, charges, extensions, an end; or it dies on the way. */
-  job: 36,
+  job: 32,
+  /** The customer changes its local plan while the job runs. */
+  job_across_change: 4,
   /** Several at once with one key, which the server gathers. */
   job_burst: 5,
   /** A key that was used before, with the same request or another one. */
   job_again: 5,
   usage_events: 10,
+  dated_events: 12,
   grant: 6,
   grant_revocation: 1,
-  refund: 6,
-  pricing_change: 2,
-  clicks: 22,
+  refund: 8,
+  pricing_change: 3,
+  plan_edit: 4,
+  local_plan_change: 2,
+  clicks: 18,
   link_change: 3,
   reminder: 5,
   plan_change: 4,
@@ -37,7 +42,7 @@ const WEIGHTS = {
   sweep: 2,
   audit: 2,
   drift_check: 1,
-  decide: 2,
+  decide: 6,
   replay: 2,
   clock_step: 3,
   engine_crash: 2,

@@ -25,9 +25,15 @@ export class StripeMeters {
 
   constructor(private readonly fail: (violation: unknown) => void) {}
 
+  /** In the order of arrival. */
+  eventsOf(customer: string | null, eventName: string): StoredEvent[] {
+    return [...this.events.values()].filter(
+      (event) => event.customer === customer && event.eventName === eventName,
+    );
+  }
+
   total(customer: string | null, eventName: string, startMs: number, endMs: number): number {
-    return [...this.events.values()]
-      .filter((event) => event.customer === customer && event.eventName === eventName)
+    return this.eventsOf(customer, eventName)
       .filter(({ seconds }) => seconds * 1000 >= startMs && seconds * 1000 < endMs)
       .reduce((sum, { units }) => sum + units, 0);
   }

@@ -16,7 +16,7 @@ const KINDS: readonly StepKind[] = [
   "job_burst",
   "usage_events",
   "grant",
-  "usage_events",
+  "dated_events",
   "refund",
   "grant_revocation",
 ];
@@ -29,15 +29,11 @@ const steps: Step[] = Array.from({ length: 180 }, (_, index) => ({
 test.each([
   [
     "used + held is within the grant",
-    "...quota.grants.map(",
-    "...quota.grants.map((each) => ({ ...each, usedUnits: 0, heldUnits: 0 })).map(",
+    "grant.isOpen ? remainingUnits(grant.units, grant) : 0",
+    "grant.isOpen ? grant.units : 0",
   ],
   ["used + held is within the cap", "else wantedUnits = Math.min(wantedUnits, freeUnits);", ""],
-  [
-    "only open grants pay",
-    '.eq("isUsedUp", isUsedUp).gt("endsAtMs", this.nowMs)',
-    '.eq("isUsedUp", isUsedUp)',
-  ],
+  ["only open grants pay", "return revokedAtMs === null ? expiresAtMs ?? NEVER_MS : 0;", "return NEVER_MS;"],
   [
     "usage counts against the open window of every cap",
     'counts !== "plan" || grantId === void 0',
@@ -48,11 +44,11 @@ test.each([
     "row.heldUnits += heldUnits;",
     "row.heldUnits += Math.max(0, heldUnits);",
   ],
-  ["meter + included + prepaid = usage", "makeParts(budgetUnits - includedUnits,", "makeParts(budgetUnits,"],
+  ["meter + included + prepaid = usage", "makeParts(budgetUnits - givenUnits,", "makeParts(budgetUnits,"],
   [
     "units are included up to the included amount, and billed only beyond it",
-    "includedLimitUnits - (budget.includedUnits ?? 0)",
-    "includedLimitUnits",
+    "(includedUnits ?? 0) - (budget.includedUnits ?? 0)",
+    "includedUnits ?? 0",
   ],
   [
     "a refund returns units to the rows that paid",
@@ -64,6 +60,47 @@ test.each([
   async (rule, text, replacement) => {
     const { violation } = await simulate(1, steps, sabotaged(functions, text, replacement));
     expect(violation).toMatchObject({ rule });
+  },
+  90_000,
+);
+
+/* Each of these bugs leaves all rows consistent with each other. Only the judge's bill shows it. */
+
+const BILLING_KINDS: readonly StepKind[] = [
+  "dated_events",
+  "job_across_change",
+  "plan_edit",
+  "dated_events",
+  "report",
+  "decide",
+  "decide",
+  "refund",
+];
+const billingSteps: Step[] = Array.from({ length: 160 }, (_, index) => ({
+  number: index + 1,
+  atMs: index * 3_000,
+  what: BILLING_KINDS[index % BILLING_KINDS.length]!,
+}));
+
+test("the judge agrees with the unchanged product", async () => {
+  expect((await simulate(1, billingSteps, functions)).violation).toBeNull();
+}, 90_000);
+
+test.each([
+  [
+    "a backdated event under today's plan",
+    "await planKeyAt(reader, planMs)",
+    "await planKeyAt(reader, reader.nowMs)",
+  ],
+  ["an edit that reprices a customer who left", "wasOnPlan && (row.revision", "(row.revision"],
+  ["a refund that credits written-off usage", "if (removal === null) return true;", "return true;"],
+])(
+  "the judge finds %s",
+  async (_, text, replacement) => {
+    const { violation } = await simulate(1, billingSteps, sabotaged(functions, text, replacement));
+    expect(violation?.message).toMatch(
+      /^a statement's |^Stripe is sent|^a review corrects|^usage is carried/,
+    );
   },
   90_000,
 );

@@ -17,12 +17,12 @@ afterEach(() => void vi.restoreAllMocks());
 
 const LIMIT = "used + held is within the limit it was checked against";
 
-/** Holds and usage do not count against the limit. */
+/** Holds do not count against the limit. Usage still does. */
 const gateless = () =>
   sabotaged(
     functions,
-    "remainingUnits(quota.limitUnits ?? UNITS_MAX, quota.budget)",
-    "quota.limitUnits ?? UNITS_MAX",
+    "let budgetUnits = remainingUnits(limitUnits, budget);",
+    "let budgetUnits = remainingUnits(limitUnits, { ...budget, heldUnits: 0 });",
   );
 
 /** Every other step is a burst of jobs, so that some account reaches its limit. */
@@ -36,19 +36,13 @@ test("a gate that overlooks holds", async () => {
 });
 
 test("a ledger that does not know a key again", async () => {
-  const blind = sabotaged(
-    functions,
-    "async function isBooked(ctx, key) {",
-    "async function isBooked() {\n  return false;",
-  );
-  // A repeated refund would fail an assertion of the gate first.
-  const steps = makeSteps(1, 200).filter(({ what }) => what !== "refund");
-  const { violation } = await simulate(1, steps, blind);
+  const blind = sabotaged(functions, "await findEntryByKey(ctx, input.key) === null", "true");
+  const { violation } = await run(1, 120, blind);
   expect(violation).toMatchObject({ rule: "rows of entries are unique" });
 });
 
 test("a step that is charged again when it comes again", async () => {
-  const blind = sabotaged(functions, "request.step === job", "false && job");
+  const blind = sabotaged(functions, "request.step === job.step", "false");
   const { violation } = await run(1, 200, blind);
   expect(violation).toMatchObject({ rule: "steps sent in order do not conflict" });
 });
@@ -76,13 +70,13 @@ test("a reporter that takes a lost answer for a good one", async () => {
 test("a ledger that asks nobody again about a closed meter that was decided on", async () => {
   const reporter = sabotaged(
     functions,
-    'decided?.decision === "accept" && decided.late?.ledgerUnits === late.ledgerUnits',
+    "accepted?.ledgerUnits === late.ledgerUnits || accepted?.lateUnits === late.lateUnits",
     "decided !== null",
   );
   const blind = sabotaged(
     reporter,
-    "signed?.ledgerUnits === ledgerUnits && providerUnits === (sentUnits ?? 0)",
-    "signed !== null",
+    "decided?.ledgerUnits === ledgerUnits && providerUnits === (sentUnits ?? 0)",
+    "decided !== null",
   );
   // Late usage has to arrive on both sides of a decision, which the usual mix of steps rarely produces.
   const kinds = [

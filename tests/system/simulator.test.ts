@@ -19,7 +19,7 @@ const TROUBLE = {
   "an agreement had ended": /meter_usage .*-> 400/,
   "somebody else wrote to a meter": /second writer .*: done/,
   "a repair was needed": /"repaired":[1-9]/,
-  "late usage was put before a person": /review late_usage .* decided/,
+  "late usage was put before a person": /review late_usage .*"kind":"decided"/,
   "drift was seen": /"sighted":[1-9]/,
   "a job was refused": /job-\d+ refused/,
   "a job lost its lease": /lease_lost/,
@@ -29,6 +29,10 @@ const TROUBLE = {
   "prepaid units were refunded": /refund of .*"prepaidUnits":[1-9]/,
   "included units were refunded": /refund of .*"includedUnits":[1-9]/,
   "a moved entry was refunded": /refund of moved .*"replayed":false/,
+  "usage was written off": /review late_usage write_off .*"kind":"decided"/,
+  "usage was carried over": /review late_usage carry_over .*"kind":"decided"/,
+  "a carry-over to another price was refused": /price_differs/,
+  "reviewed usage was refunded": /refund of reviewed .*"replayed":false/,
   "the clock went back": /clock steps -/,
 } as const;
 

@@ -1,0 +1,287 @@
+/** One customer's bill, replayed from its operations by the rules in the docs. It uses none of the product's code. */
+import { Sums } from "../sums.ts";
+import { type Charge, Charges } from "./charges.ts";
+import type {
+  CapSetting,
+  EventRequest,
+  GrantRequest,
+  Hold,
+  Operation,
+  Recorded,
+  Settlement,
+} from "./operations.ts";
+import {
+  capsOf,
+  centsOf,
+  includedOf,
+  limitOf,
+  type Line,
+  nextVersion,
+  type Plan,
+  type Terms,
+  Timeline,
+} from "./terms.ts";
+
+interface Usage {
+  readonly line: Line;
+  readonly units: number;
+  readonly nowMs: number;
+  /** The cycle whose limit and included units apply. */
+  readonly budgetCycle: string;
+  readonly limitUnits: number;
+  /** The windows of caps on the plan's units, with their sizes. */
+  readonly planWindows: ReadonlyMap<string, number>;
+  /** The most that it can take from a grant. */
+  readonly reachOf: (grant: GrantRequest) => number;
+  /** Grants that ended while a job ran. It can fall short by what they have left. */
+  readonly lapsed: readonly GrantRequest[];
+  /** What the other caps count, once the paid units are known. */
+  readonly countOthers: (paidUnits: number) => Draw[];
+  readonly recorded: Recorded | null;
+}
+
+type Draw = readonly [balance: string, units: number];
+
+interface HoldWithTerms extends Hold {
+  readonly terms: Terms;
+  readonly revoked: ReadonlySet<string>;
+}
+
+export class Bill {
+  readonly timeline: Timeline = new Timeline();
+  readonly charges: Charges;
+  readonly grants: GrantRequest[] = [];
+  /** What each balance has given, by names such as `used tokens 2026-10` and `grant top-up`. */
+  readonly spent: Sums = new Sums();
+  private readonly plans = new Map<string, Plan>();
+  private readonly revoked = new Set<string>();
+  /** Of running jobs. */
+  private holds: HoldWithTerms[] = [];
+  private readonly refundable = new Map<string, { charge: Charge; draws: Draw[] }>();
+
+  constructor(stripeFeatures: readonly string[]) {
+    this.charges = new Charges(this.timeline, stripeFeatures);
+  }
+
+  apply(operation: Operation): void {
+    const { timeline } = this;
+    switch (operation.kind) {
+      case "plan": {
+        const plan = nextVersion(this.plans.get(operation.request.key), operation.request);
+        this.plans.set(plan.key, plan);
+        if (timeline.current.plan?.key === plan.key) timeline.add(operation.atMs, { plan });
+        return;
+      }
+      case "customer": {
+        const own = { ...timeline.current.own, ...operation.request };
+        return timeline.add(operation.atMs, { own, plan: this.plans.get(own.plan ?? "") ?? null });
+      }
+      case "grant":
+        return void this.grants.push(operation.request);
+      case "revoke":
+        return void this.revoked.add(operation.key);
+      case "hold":
+        return void this.holds.push({
+          ...operation,
+          terms: timeline.current,
+          revoked: new Set(this.revoked),
+        });
+      case "event":
+        return this.event(operation.request, operation.atMs, operation.recorded);
+      case "settle":
+        return this.settle(operation);
+      case "refund": {
+        const { charge, draws } = this.refundable.get(operation.entryId)!;
+        for (const [name, units] of draws) this.spent.add(name, -units);
+        return this.charges.refund(charge, operation.atMs);
+      }
+      case "decide":
+        return this.charges.decide(operation);
+    }
+  }
+
+  private event(request: EventRequest, nowMs: number, recorded: Recorded): void {
+    const { timeline } = this;
+    const { feature, units, metadata } = request;
+    // An enforced event counts now, and only the service reaches expired grants and earlier windows.
+    const datedMs = request.enforce ? undefined : request.atMs;
+    const terms = datedMs === undefined ? timeline.current : timeline.at(datedMs);
+    const line = timeline.lineOf(terms, feature, datedMs ?? nowMs);
+    const paidAtMs = request.isService ? (datedMs ?? nowMs) : nowMs;
+    const caps = cycleCapsOf(request.isService ? terms : timeline.current, feature);
+    const nameOf = (cap: CapSetting): string =>
+      windowName(feature, cap.key, timeline.cycleAt(paidAtMs), cap.by && metadata.member);
+    this.pay({
+      line,
+      units,
+      nowMs,
+      budgetCycle: line.cycle,
+      limitUnits: limitOf(terms, feature),
+      planWindows: new Map(
+        caps.filter(({ counts }) => counts === "plan").map((cap) => [nameOf(cap), cap.units]),
+      ),
+      reachOf: (grant) => (isOpen(grant, paidAtMs, this.revoked) ? Infinity : 0),
+      lapsed: [],
+      countOthers: () => caps.filter(({ counts }) => counts !== "plan").map((cap) => [nameOf(cap), units]),
+      recorded,
+    });
+  }
+
+  private settle({ jobId, feature, member, startedAtMs, atMs, reportedUnits, recorded }: Settlement): void {
+    const { timeline } = this;
+    const holds = this.holds.filter((hold) => hold.jobId === jobId);
+    this.holds = this.holds.filter((hold) => hold.jobId !== jobId);
+    const first = holds[0]!;
+    // A job whose plan was removed is billed under that plan.
+    const terms = timeline.since(first.terms).findLast(({ plan }) => plan !== null) ?? timeline.current;
+    const line = { ...timeline.lineOf(timeline.current, feature, atMs), terms };
+    const budgetCycle = timeline.cycleAt(startedAtMs);
+    const nameOf = (cap: CapSetting, cycle = budgetCycle): string =>
+      windowName(feature, cap.key, cycle, cap.by && member);
+    // A cap on the plan's units counts in the window that the job held, or else in the current one.
+    const held = holds
+      .filter((hold) => heldIn([hold], null) > 0)
+      .flatMap((hold) => cycleCapsOf(hold.terms, feature));
+    const planWindows = new Map(
+      cycleCapsOf(timeline.current, feature)
+        .filter(({ counts }) => counts === "plan")
+        .map((cap) => [
+          nameOf(cap, held.some(({ key }) => key === cap.key) ? budgetCycle : line.cycle),
+          cap.units,
+        ]),
+    );
+    // Every other window counts the usage that it held, even if its cap is gone.
+    const countOthers = (paidUnits: number): Draw[] => {
+      let leftUnits = paidUnits;
+      return holds.flatMap((hold) =>
+        hold.parts.flatMap(({ units, grantKey }) => {
+          const counted = Math.min(units, leftUnits);
+          leftUnits -= counted;
+          return cycleCapsOf(hold.terms, feature)
+            .filter((cap) => cap.counts !== "plan" || (grantKey === null && !planWindows.has(nameOf(cap))))
+            .map((cap): Draw => [nameOf(cap), counted]);
+        }),
+      );
+    };
+
+    const paidUnits = this.pay({
+      line,
+      units: Math.min(reportedUnits, heldIn(holds)),
+      nowMs: atMs,
+      budgetCycle,
+      // Lowering a limit does not make held usage free.
+      limitUnits: Math.max(
+        ...[terms, ...holds.map((hold) => hold.terms)].map((each) => limitOf(each, feature)),
+      ),
+      planWindows,
+      reachOf: (grant) => (isOpen(grant, atMs, this.revoked) ? Infinity : heldIn(holds, grant.key)),
+      lapsed: this.grantsOf(feature).filter(
+        (grant) => isOpen(grant, startedAtMs, first.revoked) && !isOpen(grant, atMs, this.revoked),
+      ),
+      countOthers,
+      recorded,
+    });
+    this.spent.add(`overCap ${feature} ${budgetCycle}`, reportedUnits - paidUnits);
+  }
+
+  /** Included units pay first, then grants, then the budget. Returns how many units found a payer. */
+  private pay(usage: Usage): number {
+    const { line, units, planWindows, recorded } = usage;
+    const { feature, terms } = line;
+    const budget = `${feature} ${usage.budgetCycle}`;
+    const draws: Draw[] = [];
+    const draw = (name: string, drawn: number): void => {
+      draws.push([name, drawn]);
+      this.spent.add(name, drawn);
+    };
+    const left = (name: string, size: number): number => Math.max(0, size - this.spent.of(name));
+    const roomUnder = (limitUnits: number): number =>
+      Math.min(
+        left(`used ${budget}`, limitUnits),
+        ...[...planWindows].map(([name, size]) => left(name, size)),
+      );
+    const included = includedOf(terms, feature);
+    const includedLeft = left(`included ${budget}`, included ?? 0);
+    const costsMoney = this.charges.isSentToStripe(line) || (centsOf(terms, feature) ?? 0) > 0;
+    const isLimitFree = included === undefined && !costsMoney && limitOf(terms, feature) < Infinity;
+    const firstUnits = Math.min(
+      units,
+      roomUnder(limitOf(terms, feature)),
+      isLimitFree ? Infinity : includedLeft,
+    );
+
+    let prepaidUnits = 0;
+    for (const grant of this.grantsOf(feature)) {
+      const drawn = Math.min(
+        units - firstUnits - prepaidUnits,
+        left(`grant ${grant.key}`, grant.units),
+        usage.reachOf(grant),
+      );
+      draw(`grant ${grant.key}`, drawn);
+      prepaidUnits += drawn;
+    }
+    const shortUnits = this.fallShort(usage.lapsed, units - prepaidUnits - roomUnder(usage.limitUnits));
+    const budgetUnits = units - prepaidUnits - shortUnits;
+    const includedUnits = Math.min(budgetUnits, includedLeft);
+    for (const name of [`used ${budget}`, ...planWindows.keys()]) draw(name, budgetUnits);
+    draw(`included ${budget}`, includedUnits);
+    draw(`prepaid ${budget}`, prepaidUnits);
+    for (const [name, counted] of usage.countOthers(units - shortUnits)) draw(name, counted);
+
+    const parts = { units: budgetUnits - includedUnits, includedUnits, prepaidUnits };
+    const charge = this.charges.add(line, parts, recorded?.meterId ?? "", usage.nowMs);
+    if (recorded !== null) this.refundable.set(recorded.entryId, { charge, draws });
+    return units - shortUnits;
+  }
+
+  /** A lapsed unit that no running job holds makes up for one unit without room, once. Expired grants go first. */
+  private fallShort(lapsed: readonly GrantRequest[], beyondUnits: number): number {
+    const { spent, revoked } = this;
+    let shortUnits = 0;
+    for (const { key, units } of lapsed.toSorted(
+      (one, other) => Number(revoked.has(one.key)) - Number(revoked.has(other.key)),
+    )) {
+      const lapsedUnits =
+        units - spent.of(`grant ${key}`) - spent.of(`short ${key}`) - heldIn(this.holds, key);
+      const takenUnits = Math.max(0, Math.min(lapsedUnits, beyondUnits - shortUnits));
+      spent.add(`short ${key}`, takenUnits);
+      shortUnits += takenUnits;
+    }
+    return shortUnits;
+  }
+
+  /** In the order of payment: revoked, then soonest expiry, then oldest. */
+  private grantsOf(feature: string): GrantRequest[] {
+    const rankOf = ({ key, expiresAtMs }: GrantRequest): number =>
+      this.revoked.has(key) ? 0 : (expiresAtMs ?? Number.MAX_SAFE_INTEGER);
+    return this.grants
+      .filter((grant) => grant.feature === feature)
+      .toSorted((one, other) => rankOf(one) - rankOf(other));
+  }
+}
+
+export function windowName(
+  feature: string,
+  key: string,
+  cycle: string,
+  member: string | null | undefined,
+): string {
+  return `cap ${feature} ${key} ${cycle} ${member ?? ""}`;
+}
+
+/** Only caps per cycle are modelled. The judged customers' other caps count every unit, so they never change a payer. */
+function cycleCapsOf(terms: Terms, feature: string): CapSetting[] {
+  return capsOf(terms, feature).filter(({ per }) => per === "cycle");
+}
+
+function isOpen({ key, expiresAtMs }: GrantRequest, atMs: number, revoked: ReadonlySet<string>): boolean {
+  return !revoked.has(key) && atMs < (expiresAtMs ?? Infinity);
+}
+
+/** In one grant, in the budget for null, or else in total. */
+function heldIn(holds: readonly Hold[], key?: string | null): number {
+  const parts = holds
+    .flatMap((hold) => hold.parts)
+    .filter(({ grantKey }) => key === undefined || grantKey === key);
+  return parts.reduce((total, { units }) => total + units, 0);
+}

@@ -1,0 +1,131 @@
+/** What a customer is charged, what its provider has billed of that, and the corrections between the two. */
+import { check } from "../violation.ts";
+import type { Decision } from "./operations.ts";
+import { type Line, linkOf, type Timeline } from "./terms.ts";
+
+export interface Parts {
+  units: number;
+  includedUnits: number;
+  prepaidUnits: number;
+}
+
+/** One job, event or carry-over on a statement. */
+export interface Charge extends Line, Parts {
+  readonly meterId: string;
+  /** The billable units that the provider has. It differs from `units` after late usage or a refund. */
+  billedUnits: number;
+  readonly carried: Charge[];
+}
+
+/** The units of each event that Stripe received for one of its customers, a feature and a cycle, oldest first. */
+export interface StripeMeter {
+  readonly stripeCustomerId: string;
+  readonly feature: string;
+  readonly cycle: string;
+  readonly eventUnits: number[];
+}
+
+export class Charges {
+  readonly all: Charge[] = [];
+
+  constructor(
+    private readonly timeline: Timeline,
+    private readonly stripeFeatures: readonly string[],
+  ) {}
+
+  isSentToStripe(line: Line): boolean {
+    return linkOf(line) !== null && this.stripeFeatures.includes(line.feature);
+  }
+
+  add(line: Line, parts: Parts, meterId: string, nowMs: number): Charge {
+    const charge = { ...line, ...parts, meterId, billedUnits: 0, carried: [] };
+    this.all.push(charge);
+    this.billLocally(charge, nowMs);
+    return charge;
+  }
+
+  /** Money returns only on the lines that still charge it. */
+  refund(charge: Charge, nowMs: number): void {
+    Object.assign(charge, { units: 0, includedUnits: 0, prepaidUnits: 0 });
+    this.billLocally(charge, nowMs);
+    for (const carried of charge.carried) this.refund(carried, nowMs);
+  }
+
+  /** A write-off drops what is owed at each price. A carry-over also moves credits, and only to the same price. */
+  decide({ atMs, meterId, carriedToMeterId }: Decision): void {
+    const { timeline } = this;
+    const groups = this.groupsOf(meterId).filter((group) =>
+      carriedToMeterId === null ? owedOf(group) > 0 : owedOf(group) !== 0,
+    );
+    check(groups.length > 0, "a review corrects only what the provider has not billed", () => meterId);
+    for (const group of groups) {
+      const sources = sourcesOf(group);
+      for (const charge of sources) {
+        // Refunds at the same price offset a part of the only source.
+        const units = owedOf(sources.length === 1 ? group : [charge]);
+        charge.units -= units;
+        if (carriedToMeterId === null) continue;
+        const line = { ...timeline.lineOf(timeline.current, charge.feature, atMs), isCarried: true };
+        const [from, to] = [charge, line].map((each) => timeline.priceOf(each).cents);
+        check(from === to, "usage is carried over only at the same price", () => `${from} cents, then ${to}`);
+        const carried = this.add(line, { units, includedUnits: 0, prepaidUnits: 0 }, carriedToMeterId, atMs);
+        if (units > 0) charge.carried.push(carried);
+      }
+      for (const charge of group) charge.billedUnits = charge.units;
+    }
+  }
+
+  /** If a refund offsets a part of several late charges, the rules do not say which of them a decision removes. */
+  isAmbiguous(meterId: string): boolean {
+    return this.groupsOf(meterId).some((group) => {
+      const sources = sourcesOf(group);
+      return sources.length > 1 && owedOf(sources) !== owedOf(group);
+    });
+  }
+
+  /** What Stripe is owed, by price. Later usage absorbs a refund only at the same price. */
+  owedTo({ stripeCustomerId, feature, cycle }: Omit<StripeMeter, "eventUnits">): Charge[][] {
+    const charges = this.all.filter(
+      (each) => linkOf(each) === stripeCustomerId && each.feature === feature && each.cycle === cycle,
+    );
+    return this.byPrice(charges).filter((group) => owedOf(group) > 0);
+  }
+
+  /** When Stripe is sent an event is open, but the event must be exactly what Stripe was owed at some moment. */
+  matchNextEvent(meter: StripeMeter): void {
+    if (meter.eventUnits.length === 0) return;
+    const owed = this.owedTo(meter).flat();
+    if (owedOf(owed) !== meter.eventUnits[0]) return;
+    meter.eventUnits.shift();
+    for (const charge of owed) charge.billedUnits = charge.units;
+  }
+
+  /** Without a provider, a change counts at once. After its cycle or link has ended, only one that is known to be free does. */
+  private billLocally(charge: Charge, nowMs: number): void {
+    const { timeline } = this;
+    const link = linkOf(charge);
+    const isOpen =
+      timeline.cycleAt(nowMs) <= charge.cycle &&
+      (link === null || link === timeline.current.own.stripeCustomerId);
+    const isFree = charge.terms.plan !== null && timeline.priceOf(charge).isFree;
+    if (!this.isSentToStripe(charge) && (isOpen || isFree)) charge.billedUnits = charge.units;
+  }
+
+  private groupsOf(meterId: string): Charge[][] {
+    return this.byPrice(this.all.filter((charge) => charge.meterId === meterId));
+  }
+
+  private byPrice(charges: readonly Charge[]): Charge[][] {
+    const prices = charges.map((charge) => this.timeline.priceOf(charge).cents);
+    return [...new Set(prices)].map((price) => charges.filter((_, index) => prices[index] === price));
+  }
+}
+
+export function owedOf(charges: readonly Charge[]): number {
+  return charges.reduce((sum, { units, billedUnits }) => sum + units - billedUnits, 0);
+}
+
+/** The late charges of a group that is owed, or the refunded ones of a group that is in credit. */
+function sourcesOf(group: readonly Charge[]): Charge[] {
+  return group.filter((charge) => owedOf([charge]) * owedOf(group) > 0);
+}

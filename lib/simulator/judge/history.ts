@@ -1,0 +1,166 @@
+import { type EntryRow, inOrder, type JobRow } from "../gate-rows.ts";
+import type { Change, Mirror, Row } from "../mirror.ts";
+import type { CustomerRequest, EventRequest, GrantRequest, Operation, PlanRequest } from "./operations.ts";
+
+export interface JobReports {
+  readonly stepUnits: number[];
+  settledUnits: number;
+}
+
+interface Fact {
+  /** Null for a plan, which any customer can have. */
+  readonly accountId: unknown;
+  readonly operation: Operation;
+  /** The change that shows that the operation happened. */
+  readonly proof: Change;
+}
+
+/**
+ * Responses are lost and requests overlap, so only commits tell whether an operation happened, when and in which order.
+ * What it asked for comes from the request, which the simulator leaves here under the name or key that it sends.
+ */
+export class History {
+  readonly plans: Map<string, PlanRequest> = new Map();
+  readonly customers: Map<string, CustomerRequest> = new Map();
+  readonly grants: Map<string, GrantRequest> = new Map();
+  readonly events: Map<string, EventRequest> = new Map();
+  /** By job id: the units of each step, and of the settlement once it is sent. */
+  readonly jobs: Map<string, JobReports> = new Map();
+  private facts: Fact[] = [];
+
+  operationsOf(accountId: string): Operation[] {
+    return this.facts
+      .filter((fact) => fact.accountId === null || fact.accountId === accountId)
+      .map(({ operation }) => operation);
+  }
+
+  eventOf({ key, origin }: EntryRow): EventRequest | undefined {
+    return origin.kind === "event" ? this.events.get(key.split(":").at(-1)!) : undefined;
+  }
+
+  /** Forgets the commits that a crash lost. */
+  reopened(mirror: Mirror): void {
+    this.facts = this.facts.filter(({ operation: { kind }, proof: { table, id, after } }) => {
+      const row = mirror.rows(table).get(id);
+      if (row === undefined) return false;
+      if (kind === "hold") return (row as JobRow).heldUnits >= (after as JobRow).heldUnits;
+      if (kind === "settle") return row["status"] !== "running";
+      return kind !== "revoke" || row["revokedAtMs"] !== null;
+    });
+  }
+
+  committed(mirror: Mirror, changes: readonly Change[]): void {
+    const entries = inOrder(
+      changes.filter(({ table }) => table === "entries").map(({ after }) => after as EntryRow),
+    );
+    const facts = changes.flatMap((proof) =>
+      this.read(mirror, proof, entries).map((operation) => ({
+        accountId: proof.after!["accountId"],
+        operation,
+        proof,
+      })),
+    );
+    // Entries give the order of payments within a commit. A job without one stays behind the job before it.
+    let last = -1;
+    const placed = facts.map((fact) => {
+      const { operation } = fact;
+      if (!("recorded" in operation)) return { fact, place: -1 };
+      const { recorded } = operation;
+      const place = recorded === null ? last : entries.findIndex(({ _id }) => _id === recorded.entryId);
+      if (operation.kind === "settle") last = place;
+      return { fact, place };
+    });
+    this.facts.push(...placed.toSorted((one, other) => one.place - other.place).map(({ fact }) => fact));
+  }
+
+  private read(mirror: Mirror, { table, before, after }: Change, entries: readonly EntryRow[]): Operation[] {
+    if (after === null) return [];
+    if (table === "audit") return this.readAudit(mirror, after, entries);
+    if (table === "jobs")
+      return readJob(mirror, before as JobRow | null, after as JobRow, entries, this.jobs.get(after._id));
+    if (table === "entries") return this.readEvent(after as EntryRow, entries);
+    if (table !== "grants") return [];
+    const key = after["key"] as string;
+    if (before === null) return [{ kind: "grant", request: this.grants.get(key)! }];
+    return before["revokedAtMs"] === after["revokedAtMs"] ? [] : [{ kind: "revoke", key }];
+  }
+
+  private readEvent(entry: EntryRow, entries: readonly EntryRow[]): Operation[] {
+    const request = this.eventOf(entry);
+    if (request === undefined) return [];
+    // The batch's undated event shows when it arrived. An enforced event that was first refused arrives without it.
+    const isUndated = (each: EntryRow): boolean =>
+      each.origin.kind === "event" && this.eventOf(each)!.atMs === undefined;
+    const atMs = entries.find(isUndated)?.atMs ?? (entry["_creationTime"] as number);
+    return [{ kind: "event", atMs, request, recorded: { entryId: entry._id, meterId: entry.meterId } }];
+  }
+
+  private readAudit(mirror: Mirror, row: Row, entries: readonly EntryRow[]): Operation[] {
+    const atMs = row["atMs"] as number;
+    const details = row["details"] as {
+      name: string;
+      entryId: string;
+      reviewId: string;
+      decision: string;
+    };
+    switch (row["action"]) {
+      case "plan_saved":
+        return [{ kind: "plan", atMs, request: this.plans.get(details.name)! }];
+      case "customer_saved": {
+        const name = mirror.rows("accounts").get(row["accountId"] as string)!["name"] as string;
+        return [{ kind: "customer", atMs, request: this.customers.get(name)! }];
+      }
+      case "usage_refunded":
+        return [{ kind: "refund", atMs, entryId: details.entryId }];
+      case "review_decided": {
+        if (details.decision === "accept") return [];
+        const meterId = mirror.rows("reviews").get(details.reviewId)!["subject"] as string;
+        const carriedToMeterId = entries.find((entry) => entry.meterId !== meterId)?.meterId ?? null;
+        return [{ kind: "decide", atMs, meterId, carriedToMeterId }];
+      }
+      default:
+        return [];
+    }
+  }
+}
+
+function readJob(
+  mirror: Mirror,
+  before: JobRow | null,
+  job: JobRow,
+  entries: readonly EntryRow[],
+  reports: JobReports | undefined,
+): Operation[] {
+  const { _id: jobId, feature, startedAtMs } = job;
+  const operations: Operation[] = [];
+  if (job.heldUnits !== before?.heldUnits) {
+    // An extension appends to the slices.
+    let skippedUnits = before?.heldUnits ?? 0;
+    const parts = (job.slices ?? [{ units: job.heldUnits }]).map(({ units, grantId }) => {
+      const addedUnits = Math.max(0, units - skippedUnits);
+      skippedUnits -= units - addedUnits;
+      const grant = mirror.rows("grants").get(grantId ?? "");
+      return { units: addedUnits, grantKey: (grant?.["key"] ?? null) as string | null };
+    });
+    operations.push({ kind: "hold", jobId, parts });
+  }
+  if (job.status === "running" || (before !== null && before.status !== "running")) return operations;
+  const chargedUnits = (reports?.stepUnits ?? [])
+    .slice(0, job["step"] as number)
+    .reduce((sum, units) => sum + units, 0);
+  const isSettled = job.status !== "expired" && job.status !== "capped";
+  const entry = entries.find(({ key }) => key === jobId);
+  return [
+    ...operations,
+    {
+      kind: "settle",
+      jobId,
+      feature,
+      member: job.metadata?.["member"],
+      startedAtMs,
+      atMs: job["endedAtMs"] as number,
+      reportedUnits: Math.max(chargedUnits, isSettled ? reports!.settledUnits : 0),
+      recorded: entry === undefined ? null : { entryId: entry._id, meterId: entry.meterId },
+    },
+  ];
+}

@@ -1,0 +1,96 @@
+/** The judge's input: what was requested, in the order in which it took effect. Nothing here says who paid. */
+
+export interface CapSetting {
+  readonly key: string;
+  readonly feature: string;
+  readonly units: number;
+  readonly per: string;
+  readonly by?: string;
+  readonly counts?: "all" | "plan";
+  readonly overrides?: readonly { readonly value: string; readonly units: number }[];
+}
+
+/** What both plans and customers can set. */
+export interface Allowances {
+  readonly limits?: Readonly<Record<string, number | null>>;
+  readonly included?: Readonly<Record<string, number>> | null;
+  readonly caps?: readonly CapSetting[] | null;
+}
+
+/** A whole plan. Prices are whole cents of one currency. */
+export interface PlanRequest extends Allowances {
+  readonly key: string;
+  readonly prices?: Readonly<Record<string, string>>;
+}
+
+/** An omitted field is unchanged. */
+export interface CustomerRequest extends Allowances {
+  readonly plan?: string | null;
+  readonly stripeCustomerId?: string | null;
+  /** Always on the first day of a month. */
+  readonly cycleAnchor?: string;
+}
+
+export interface GrantRequest {
+  readonly key: string;
+  readonly feature: string;
+  readonly units: number;
+  readonly expiresAtMs: number | null;
+}
+
+export interface EventRequest {
+  readonly feature: string;
+  readonly units: number;
+  readonly atMs?: number;
+  readonly enforce: boolean;
+  readonly metadata: { readonly member?: string };
+  readonly isService: boolean;
+}
+
+/** Refunds name usage by `entryId`, and reviews by `meterId`. The judge only compares these ids. */
+export interface Recorded {
+  readonly entryId: string;
+  readonly meterId: string;
+}
+
+/** A job's admission or extension, with what it reserved: in the grant with this key, or else in the budget. */
+export interface Hold {
+  readonly kind: "hold";
+  readonly jobId: string;
+  readonly parts: readonly { readonly units: number; readonly grantKey: string | null }[];
+}
+
+export interface Settlement {
+  readonly kind: "settle";
+  readonly jobId: string;
+  readonly feature: string;
+  readonly member: string | undefined;
+  readonly startedAtMs: number;
+  readonly atMs: number;
+  readonly reportedUnits: number;
+  readonly recorded: Recorded | null;
+}
+
+export interface Decision {
+  readonly kind: "decide";
+  readonly atMs: number;
+  readonly meterId: string;
+  /** Null for a write-off. */
+  readonly carriedToMeterId: string | null;
+}
+
+export type Operation =
+  | { readonly kind: "plan"; readonly atMs: number; readonly request: PlanRequest }
+  | { readonly kind: "customer"; readonly atMs: number; readonly request: CustomerRequest }
+  | { readonly kind: "grant"; readonly request: GrantRequest }
+  | { readonly kind: "revoke"; readonly key: string }
+  | {
+      readonly kind: "event";
+      readonly atMs: number;
+      readonly request: EventRequest;
+      readonly recorded: Recorded;
+    }
+  | { readonly kind: "refund"; readonly atMs: number; readonly entryId: string }
+  | Hold
+  | Settlement
+  | Decision;
