@@ -436,6 +436,19 @@ const CASES: Case[] = [
     },
   ],
   [
+    "usage with an unknown price leaves no total, even beside free usage on the same plan",
+    { plan: "free" },
+    async (s) => {
+      await s.use(10);
+      await s.move("cheap");
+      await s.use(100);
+      await s.patch("free", { currency: "USD", prices: { images: "1" } });
+      await s.move("free");
+      await s.use(5);
+    },
+    { amount: null },
+  ],
+  [
     "a partial edit keeps the price",
     { plan: "metered" },
     async (s) => {

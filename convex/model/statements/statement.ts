@@ -113,7 +113,8 @@ async function linesOfMeter(
   // The provider's total must be visible even if the ledger has nothing.
   const showsProvider = (providerUnits ?? 0) !== 0 && !groups.map(sumUsage).some(isUsed);
   const lines = groups.map((group) => {
-    const [{ plan, price, isFree }] = group;
+    const [{ plan, price }] = group;
+    const isFree = price === null && group.every((line) => line.isFree || line.parts.units === 0);
     const usage = sumUsage(group);
     const priced = (units: number): string | null => (price === null ? null : times(price.unitPrice, units));
     const projectedUnits = usage.units + (group.some((line) => line === current) ? furtherUnits : 0);
