@@ -31,7 +31,6 @@ const TROUBLE = {
   "a moved entry was refunded": /refund of moved .*"replayed":false/,
   "usage was written off": /review late_usage write_off .*"kind":"decided"/,
   "usage was carried over": /review late_usage carry_over .*"kind":"decided"/,
-  "a carry-over to another price was refused": /price_differs/,
   "reviewed usage was refunded": /refund of reviewed .*"replayed":false/,
   "the clock went back": /clock steps -/,
 } as const;
