@@ -31,8 +31,10 @@ export async function reviewLateUsage(
 ): Promise<void> {
   const decided = await newestReview(ctx, meter, "late_usage", "decided");
   const accepted = decided?.decision === "accept" ? decided.late : null;
-  // Late usage that costs nothing raises both totals, which leaves the accepted difference as it was.
-  if (accepted?.ledgerUnits === late.ledgerUnits || accepted?.lateUnits === late.lateUnits)
+  // Late usage that costs nothing raises both totals, so the difference is compared. If the operator chose between two
+  // reported totals, the stored difference may not be the accepted one.
+  const isDifferenceKnown = accepted?.maybeSentUnits === null;
+  if (isDifferenceKnown ? accepted.lateUnits === late.lateUnits : accepted?.ledgerUnits === late.ledgerUnits)
     return await withdrawReview(ctx, meter, "late_usage", WITHDRAWALS.alreadyAccepted, nowMs);
   const { ledgerUnits, sentUnits, maybeSentUnits } = late;
   const unconfirmed =
@@ -42,7 +44,7 @@ export async function reviewLateUsage(
       ? `${meter.feature} ${meter.cycle} has ${ledgerUnits} unbilled units under no known agreement`
       : `${await describeMeter(ctx, meter)} closed with ${sentUnits} sent${unconfirmed}; the ledger has ${ledgerUnits}`;
   const moved = ledgerUnits < 0 ? ": previously settled usage now belongs to another meter" : "";
-  const earlier = accepted
+  const earlier = isDifferenceKnown
     ? `. A decision also covers the difference of ${accepted.lateUnits} that was accepted earlier`
     : "";
   const detail = totals + moved + earlier;
