@@ -507,6 +507,30 @@ const CASES: Case[] = [
     { amount: "50", sent: 5000 },
   ],
   [
+    "usage from before a first price stays free if the customer was away for that edit",
+    { plan: "free" },
+    async (s) => {
+      await s.use(800);
+      await s.move("cheap");
+      await s.put("free", { ...priced("0.01"), included: { tokens: 1000 } });
+      await s.move("free");
+      await s.put("free", priced("0.02"));
+    },
+    { amount: "0" },
+  ],
+  [
+    "a plan with the key of a deleted one has a first price of its own",
+    { plan: "free" },
+    async (s) => {
+      await s.operator("DELETE /plans/metered");
+      await s.put("metered", { limits: { tokens: null } });
+      await s.move("metered");
+      await s.use(800);
+      await s.put("metered", { ...priced("0.01"), included: { tokens: 1000 } });
+    },
+    { amount: "0" },
+  ],
+  [
     "raising a price of 0 and adding included units leaves earlier usage free",
     { plan: "zero" },
     async (s) => [await s.use(800), await s.put("zero", { ...priced("0.01"), included: { tokens: 1000 } })],
@@ -598,6 +622,20 @@ const CASES: Case[] = [
       await s.use(5, { atMs });
     },
     { amount: "5", reviews: 0 },
+  ],
+  [
+    "a refund of free usage does not hide new late usage behind an accepted review",
+    { plan: "free" },
+    async (s) => {
+      const key = await s.use(50);
+      await s.move("metered");
+      await s.nextCycle();
+      await s.late(100);
+      await s.decide("accept");
+      await s.refund(key);
+      await s.late(50);
+    },
+    { amount: "7.5", reviews: 1 },
   ],
   [
     "a later review says that it includes an accepted difference",

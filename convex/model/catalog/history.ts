@@ -24,18 +24,19 @@ export async function recordRevision(
   subject: string,
   fields: Pick<PriceRow, "planKey" | "currency" | "prices">,
   nowMs: number,
-  includedFeatures?: readonly string[],
+  plan?: { readonly includedFeatures: readonly string[]; readonly isNew: boolean },
 ): Promise<number | undefined> {
   const newest = await lastRowBefore(ctx, subject, Number.MAX_SAFE_INTEGER);
-  if (newest !== null && hasSamePrices(newest, fields)) return newest.revision;
+  if (newest !== null && !plan?.isNew && hasSamePrices(newest, fields)) return newest.revision;
   const revision = (newest?.revision ?? 0) + 1;
   const fromMs = Math.max(nowMs, newest?.fromMs ?? 0);
   const row = { subject, fromMs, revision, ...fields };
-  if (includedFeatures === undefined) await ctx.db.insert("priceTerms", row);
+  if (plan === undefined) await ctx.db.insert("priceTerms", row);
   else {
-    const before = newest?.chargedFeatures ?? chargedIn(newest?.prices);
+    // A new plan can have the key of a deleted one.
+    const before = plan.isNew ? [] : (newest?.chargedFeatures ?? chargedIn(newest?.prices));
     const added = chargedIn(fields.prices).filter((feature) => !before.includes(feature));
-    const freeBefore = added.filter((feature) => includedFeatures.includes(feature));
+    const freeBefore = added.filter((feature) => plan.includedFeatures.includes(feature));
     await ctx.db.insert("priceTerms", { ...row, chargedFeatures: [...before, ...added], freeBefore });
   }
   return revision;

@@ -103,13 +103,10 @@ async function writePlan(
   const subject = planSubject(planKey);
   const included = [row, plan].flatMap((each) => Object.entries(each?.included ?? {}));
   const includedFeatures = included.flatMap(([feature, units]) => (units > 0 ? feature : []));
-  const priceRevision = await recordRevision(
-    ctx,
-    subject,
-    { planKey, currency, prices },
-    nowMs,
+  const priceRevision = await recordRevision(ctx, subject, { planKey, currency, prices }, nowMs, {
     includedFeatures,
-  );
+    isNew: row === null,
+  });
   const revised = { ...plan, priceRevision };
   if (row === null) await ctx.db.insert("plans", { ...revised, termsSinceMs: nowMs });
   else {

@@ -1,4 +1,4 @@
-import { type Price, priceKey } from "../../../lib/billing/money";
+import { isZeroPrice, type Price, priceKey } from "../../../lib/billing/money";
 import { isAtProvider } from "../../../lib/billing/provider";
 import { JOB_MS_MAX } from "../../../lib/gate/lease";
 import type { LineKey } from "../../../lib/ledger/lines";
@@ -43,9 +43,17 @@ export async function priceOfLine(
     ({ row, wasOnPlan }) => wasOnPlan && (row.revision ?? 0) > priceRevision && row.fromMs < untilMs,
   );
   const changes = edits.filter(({ newPrice }) => newPrice !== null);
-  const firstPrice = changes.find(({ row }) => row.freeBefore?.includes(feature))?.newPrice;
-  if (firstPrice) return { plan: planKey, price: { ...firstPrice, unitPrice: "0" }, isFree: false };
-  const price = changes.at(-1)?.newPrice ?? priceIn(first, feature);
+  const [startPrice, last] = [priceIn(first, feature), changes.at(-1)];
+  // The first price counts even if the customer was away for it, or a later edit would bill usage from before it.
+  const staysFree =
+    (startPrice === null || isZeroPrice(startPrice.unitPrice)) &&
+    history.some(
+      ({ row: { revision = 0, freeBefore } }) =>
+        revision > priceRevision && revision <= (last?.row.revision ?? 0) && freeBefore?.includes(feature),
+    );
+  if (staysFree && last?.newPrice)
+    return { plan: planKey, price: { ...last.newPrice, unitPrice: "0" }, isFree: false };
+  const price = last?.newPrice ?? startPrice;
   const isFree = price === null && Object.keys((edits.at(-1)?.row ?? first)?.prices ?? {}).length === 0;
   return { plan: planKey, price, isFree };
 }

@@ -4,7 +4,7 @@ import type { CapSetting, CustomerRequest, PlanRequest } from "./operations.ts";
 export interface Plan extends PlanRequest {
   /** Features that have had a price above 0. */
   readonly charged: ReadonlySet<string>;
-  /** Features that get their first such price with this version, while the plan has or gets included units of them. */
+  /** Features that got their first such price, with this version or an earlier one, while the plan had or got included units. */
   readonly freeSoFar: readonly string[];
 }
 
@@ -14,7 +14,11 @@ export function nextVersion(before: Plan | undefined, request: PlanRequest): Pla
     (feature) =>
       !before?.charged.has(feature) && (before?.included?.[feature] || request.included?.[feature]),
   );
-  return { ...request, charged: new Set([...(before?.charged ?? []), ...priced]), freeSoFar };
+  return {
+    ...request,
+    charged: new Set([...(before?.charged ?? []), ...priced]),
+    freeSoFar: [...(before?.freeSoFar ?? []), ...freeSoFar],
+  };
 }
 
 /** A customer's plan and own settings from `fromMs` on. */
@@ -109,6 +113,7 @@ export class Timeline {
     const versions = line.isCarried || link !== line.stripeCustomerId ? [] : this.since(terms);
     let cents = centsOf(terms, feature);
     let { plan } = terms;
+    const { freeSoFar: freeAtUsage = [] } = plan ?? {};
     for (const [index, after] of versions.slice(1).entries()) {
       const before = versions[index]!;
       const isUnlinked =
@@ -119,7 +124,8 @@ export class Timeline {
       plan = after.plan;
       const edited = centsOf(after, feature);
       if (edited === undefined || edited === centsOf(before, feature)) continue;
-      if (plan?.freeSoFar.includes(feature)) return { cents: 0, isFree: true };
+      if (plan?.freeSoFar.includes(feature) && !freeAtUsage.includes(feature))
+        return { cents: 0, isFree: true };
       cents = edited;
     }
     const hasPrices = Object.keys(plan?.prices ?? {}).length > 0;
