@@ -24,6 +24,8 @@ import {
 
 interface Usage {
   readonly line: Line;
+  /** The line's terms, except that a job under a removed plan has the customer's own settings of now. */
+  readonly terms: Terms;
   readonly units: number;
   readonly nowMs: number;
   /** The cycle whose limit and included units apply. */
@@ -113,6 +115,7 @@ export class Bill {
       windowName(feature, cap.key, timeline.cycleAt(paidAtMs), cap.by && metadata.member);
     this.pay({
       line,
+      terms,
       units,
       nowMs,
       budgetCycle: line.cycle,
@@ -133,8 +136,9 @@ export class Bill {
     this.holds = this.holds.filter((hold) => hold.jobId !== jobId);
     const first = holds[0]!;
     // A job whose plan was removed is billed under that plan.
-    const terms = timeline.since(first.terms).findLast(({ plan }) => plan !== null) ?? timeline.current;
-    const line = { ...timeline.lineOf(timeline.current, feature, atMs), terms };
+    const billed = timeline.since(first.terms).findLast(({ plan }) => plan !== null) ?? timeline.current;
+    const line = { ...timeline.lineOf(timeline.current, feature, atMs), terms: billed };
+    const terms = { ...billed, own: timeline.current.own };
     const budgetCycle = timeline.cycleAt(startedAtMs);
     const nameOf = (cap: CapSetting, cycle = budgetCycle): string =>
       windowName(feature, cap.key, cycle, cap.by && member);
@@ -143,7 +147,7 @@ export class Bill {
       .filter((hold) => heldIn([hold], null) > 0)
       .flatMap((hold) => cycleCapsOf(hold.terms, feature));
     const planWindows = new Map(
-      cycleCapsOf(timeline.current, feature)
+      cycleCapsOf(terms, feature)
         .filter(({ counts }) => counts === "plan")
         .map((cap) => [
           nameOf(cap, held.some(({ key }) => key === cap.key) ? budgetCycle : line.cycle),
@@ -166,6 +170,7 @@ export class Bill {
 
     const paidUnits = this.pay({
       line,
+      terms,
       units: Math.min(reportedUnits, heldIn(holds)),
       nowMs: atMs,
       budgetCycle,
@@ -186,8 +191,8 @@ export class Bill {
 
   /** Included units pay first, then grants, then the budget. Returns how many units found a payer. */
   private pay(usage: Usage): number {
-    const { line, units, planWindows, recorded } = usage;
-    const { feature, terms } = line;
+    const { line, terms, units, planWindows, recorded } = usage;
+    const { feature } = line;
     const budget = `${feature} ${usage.budgetCycle}`;
     const draws: Draw[] = [];
     const draw = (name: string, drawn: number): void => {
