@@ -70,7 +70,7 @@ test("a reporter that takes a lost answer for a good one", async () => {
 test("a ledger that asks nobody again about a closed meter that was decided on", async () => {
   const reporter = sabotaged(
     functions,
-    "accepted?.ledgerUnits === late.ledgerUnits || accepted?.lateUnits === late.lateUnits",
+    "isDifferenceKnown ? accepted.lateUnits === late.lateUnits : accepted?.ledgerUnits === late.ledgerUnits",
     "decided !== null",
   );
   const blind = sabotaged(
