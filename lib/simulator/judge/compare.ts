@@ -119,7 +119,7 @@ function checkStripe({ checks }: World, bill: Bill, meter: StripeMeter): void {
   check(meter.eventUnits.length === 0, "Stripe is sent only what the bill owes it", describe);
   const isReviewed = [...checks.mirror.rows("reviews").values()].some(
     ({ subject, status, decision }) =>
-      subject === owed[0]?.meterId && (status === "open" || decision === "accept"),
+      owed.some(({ meterId }) => meterId === subject) && (status === "open" || decision === "accept"),
   );
   check(owed.length === 0 || isReviewed, "Stripe is sent the whole bill, or a review exists", describe);
 }
