@@ -1,6 +1,6 @@
 import { type Infer, v } from "convex/values";
 import { metadataValidator } from "../lib/gate/validators";
-import { modelValidator } from "../lib/gateway/model";
+import { modelValidator, storedModelValidator, withDefaults } from "../lib/gateway/model";
 import type { QueryCtx } from "./_generated/server";
 import {
   accountMutation,
@@ -20,10 +20,10 @@ import { settleOrRecord } from "./model/usage/lateUsage";
 /** The model gateway: its catalog and its callers. Holds and settlements go through gate.ts. */
 
 export const putModel = operatorMutation({
-  args: modelValidator.fields,
+  args: storedModelValidator.fields,
   returns: v.null(),
   handler: async (ctx, model) => {
-    await saveModel(ctx, model, ctx.actor, Date.now());
+    await saveModel(ctx, withDefaults(model), ctx.actor, Date.now());
     return null;
   },
 });

@@ -1,7 +1,7 @@
 import { defineTable } from "convex/server";
 import { v } from "convex/values";
 
-import { modelValidator } from "../../lib/gateway/model";
+import { storedModelValidator } from "../../lib/gateway/model";
 import {
   billedLineFields,
   planShareValidator,
@@ -85,7 +85,7 @@ export const catalogTables = {
   }).index("by_account", ["accountId", "cycle"]),
 
   /** Models that the gateway offers. Written by operators. Upstream keys are never stored. */
-  models: defineTable(modelValidator).index("by_name", ["name"]),
+  models: defineTable(storedModelValidator).index("by_name", ["name"]),
 
   /** Receivers of outgoing webhooks. Their deliveries are rows of `alerts`. */
   webhookEndpoints: defineTable({

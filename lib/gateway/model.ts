@@ -11,8 +11,11 @@ const weightsValidator = v.object({
 });
 export type Weights = Infer<typeof weightsValidator>;
 
+/** After a client disconnects, `auto` reads on only while that is cheap, and `finish` reads the whole answer. */
+const onDisconnectValidator = v.union(v.literal("auto"), v.literal("finish"));
+
 /** A model that an operator offers through the gateway. */
-export const modelValidator = v.object({
+export const storedModelValidator = v.object({
   name: v.string(),
   protocol: v.union(v.literal("openai"), v.literal("anthropic")),
   baseUrl: v.string(),
@@ -21,8 +24,21 @@ export const modelValidator = v.object({
   capField: v.union(v.literal("max_tokens"), v.literal("max_completion_tokens")),
   feature: v.string(),
   weights: weightsValidator,
+  maxInputTokens: v.optional(v.number()),
+  onDisconnect: v.optional(onDisconnectValidator),
+});
+export type StoredModel = Infer<typeof storedModelValidator>;
+
+export const modelValidator = storedModelValidator.extend({
+  maxInputTokens: v.number(),
+  onDisconnect: onDisconnectValidator,
 });
 export type Model = Infer<typeof modelValidator>;
+
+export function withDefaults(model: StoredModel): Model {
+  const { maxInputTokens = 200_000, onDisconnect = "auto" } = model;
+  return { ...model, maxInputTokens, onDisconnect };
+}
 
 export const MODELS_MAX = 500;
 

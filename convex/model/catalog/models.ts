@@ -1,5 +1,5 @@
 import { PRICE_PATTERN, PRICE_RULE } from "../../../lib/billing/money";
-import { type Model, MODELS_MAX } from "../../../lib/gateway/model";
+import { type Model, MODELS_MAX, withDefaults } from "../../../lib/gateway/model";
 import { METADATA_VALUE_LENGTH_MAX } from "../../../lib/usage/metadata";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
@@ -23,7 +23,7 @@ export function allModels(ctx: Reader): Promise<Doc<"models">[]> {
 }
 
 export function viewModel({ _id, _creationTime, ...model }: Doc<"models">): Model {
-  return model;
+  return withDefaults(model);
 }
 
 export async function saveModel(ctx: MutationCtx, model: Model, actor: string, nowMs: number): Promise<void> {

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { FEATURE_TOKENS } from "../../billing/features.ts";
 import { PRICE_PATTERN, PRICE_RULE, priceFromNumber } from "../../billing/money.ts";
-import { defaultCapField } from "../../gateway/model.ts";
+import { defaultCapField, withDefaults } from "../../gateway/model.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import { jsonResponse } from "./answers.ts";
 import { featureField, text } from "./request-schemas.ts";
@@ -13,11 +13,15 @@ const { gateway } = convexApi;
 
 const protocol = z.enum(["openai", "anthropic"]).describe("The API that the model server speaks");
 const capField = z.enum(["max_tokens", "max_completion_tokens"]);
+const onDisconnect = z.enum(["auto", "finish"]);
+const tokenLimit = z.number().int().min(1).max(10_000_000);
 const model = z.object({
   name: z.string(),
   protocol,
   baseUrl: z.string(),
   maxOutputTokens: z.number(),
+  maxInputTokens: z.number(),
+  onDisconnect,
   upstreamModel: z.string(),
   capField,
   feature: z.string(),
@@ -35,7 +39,15 @@ const modelBody = z.strictObject({
   name: z.string().optional().describe("If sent, it must match the path"),
   protocol,
   baseUrl: text(2_000).describe("The model server's base URL, including /v1"),
-  maxOutputTokens: z.number().int().min(1).max(10_000_000).describe("The largest and the default output cap"),
+  maxOutputTokens: tokenLimit.describe("The largest and the default output cap"),
+  maxInputTokens: tokenLimit
+    .optional()
+    .describe("The most input tokens that are held for a request with documents. Defaults to 200,000"),
+  onDisconnect: onDisconnect
+    .optional()
+    .describe(
+      "After a client disconnects, auto (the default) reads on briefly to get the exact usage, and finish reads the whole answer",
+    ),
   upstreamModel: text(1_000).optional().describe("The model's name at the server. Defaults to its name here"),
   capField: capField
     .optional()
@@ -73,7 +85,7 @@ export const modelRoutes: readonly Route[] = [
       if ((body.name ?? name) !== name) throw invalidField("name", "Must match the name in the path.");
       const baseUrl = readBaseUrl(body.baseUrl);
       const { input = "1", output = "1", cacheRead = input, cacheWrite = input } = body.weights ?? {};
-      const saved = {
+      const saved = withDefaults({
         name,
         protocol: body.protocol,
         baseUrl,
@@ -82,7 +94,9 @@ export const modelRoutes: readonly Route[] = [
         capField: body.capField ?? defaultCapField(baseUrl),
         feature: body.feature ?? FEATURE_TOKENS,
         weights: { input, output, cacheRead, cacheWrite },
-      };
+        maxInputTokens: body.maxInputTokens,
+        onDisconnect: body.onDisconnect,
+      });
       await backend.mutation(gateway.putModel, saved);
       return jsonResponse({ model: saved });
     },
