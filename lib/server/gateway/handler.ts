@@ -9,10 +9,9 @@ import {
 import { HoldfastApiError } from "../../sdk/errors.ts";
 import type { Fields } from "../../sdk/metering/cap-fields.ts";
 import { METADATA_VALUE_LENGTH_MAX } from "../../usage/metadata.ts";
-import { ApiProblem, jsonResponse, problemResponse } from "../api/answers.ts";
+import { ApiProblem, problemResponse } from "../api/answers.ts";
 import { invalidBody, parseBody, readBodyText } from "../api/body.ts";
 import { errorResponse } from "../api/router.ts";
-import { convexApi } from "../backend/convex-functions.ts";
 import type { LogEvent, ServerDeps } from "../deps.ts";
 import { ServerStopping } from "../drain.ts";
 import type { Answer, PlainRequest, PlainResponse } from "../http/messages.ts";
@@ -21,6 +20,7 @@ import { requestIdOf, withRequestId } from "../observability/request-id.ts";
 import { holdCall } from "./billing.ts";
 import { type GatewayCaller, readGatewayCaller, resolvePayer } from "./caller.ts";
 import { problemError } from "./errors.ts";
+import { listModels } from "./model-list.ts";
 import { relayCall, relayFreeCall } from "./relay.ts";
 import type { GatewaySettings } from "./settings.ts";
 import { callUpstream } from "./upstream.ts";
@@ -179,25 +179,6 @@ async function readRequest(request: PlainRequest): Promise<{ text: string; body:
   if (typeof name !== "string" || name.length > METADATA_VALUE_LENGTH_MAX || !/^[!-~]+$/.test(name))
     throw new UnsupportedRequest("model", "must be the name of a model");
   return { text, body, name };
-}
-
-/** One body with the fields of both protocols, because their clients use the same path. */
-async function listModels({ key, isService }: GatewayCaller, deps: ServerDeps): Promise<PlainResponse> {
-  const { namesForService, names } = convexApi.gateway;
-  const models = await (isService
-    ? deps.convex.query(namesForService, {}, { ...key, customer: undefined })
-    : deps.convex.query(names, {}, key));
-  const data = models.map(({ name, createdAtMs }) => ({
-    id: name,
-    object: "model",
-    created: Math.floor(createdAtMs / 1000),
-    owned_by: "holdfast",
-    type: "model",
-    display_name: name,
-    created_at: new Date(createdAtMs).toISOString(),
-  }));
-  const [first_id, last_id] = [data[0]?.id ?? null, data.at(-1)?.id ?? null];
-  return jsonResponse({ object: "list", data, has_more: false, first_id, last_id });
 }
 
 function unknownRoute(path: string): ApiProblem {

@@ -1,0 +1,27 @@
+import { jsonResponse } from "../api/answers.ts";
+import { convexApi } from "../backend/convex-functions.ts";
+import type { ServerDeps } from "../deps.ts";
+import type { PlainResponse } from "../http/messages.ts";
+import type { GatewayCaller } from "./caller.ts";
+
+/** One body with the fields of both protocols, because their clients use the same path. */
+export async function listModels(
+  { key, isService }: GatewayCaller,
+  deps: ServerDeps,
+): Promise<PlainResponse> {
+  const { namesForService, names } = convexApi.gateway;
+  const models = await (isService
+    ? deps.convex.query(namesForService, {}, { ...key, customer: undefined })
+    : deps.convex.query(names, {}, key));
+  const data = models.map(({ name, createdAtMs }) => ({
+    id: name,
+    object: "model",
+    created: Math.floor(createdAtMs / 1000),
+    owned_by: "holdfast",
+    type: "model",
+    display_name: name,
+    created_at: new Date(createdAtMs).toISOString(),
+  }));
+  const [first_id, last_id] = [data[0]?.id ?? null, data.at(-1)?.id ?? null];
+  return jsonResponse({ object: "list", data, has_more: false, first_id, last_id });
+}
