@@ -75,10 +75,12 @@ export async function resolvePayer(
     await retryForCaller(() => deps.convex.mutation(enroll, customer, { ...key, customer: undefined }), deps);
     return await ask();
   });
-  if (model === null) {
-    const message = `No such model: ${JSON.stringify(name)}. GET /api/gateway/v1/models lists the available models.`;
-    throw new ApiProblem("not_found", message, { errors: [{ path: "model", message }] });
-  }
+  if (model === null) throw unknownModel(name);
   // Caps count by these labels, so a caller can replace neither the model nor those of its key.
   return { accountId, customer: externalId, model, metadata: { ...metadata, model: name, ...keyMetadata } };
+}
+
+export function unknownModel(name: string): ApiProblem {
+  const message = `No such model: ${JSON.stringify(name)}. GET /api/gateway/v1/models lists the available models.`;
+  return new ApiProblem("not_found", message, { errors: [{ path: "model", message }] });
 }

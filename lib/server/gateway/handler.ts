@@ -20,7 +20,7 @@ import { requestIdOf, withRequestId } from "../observability/request-id.ts";
 import { holdCall } from "./billing.ts";
 import { type GatewayCaller, readGatewayCaller, resolvePayer } from "./caller.ts";
 import { problemError } from "./errors.ts";
-import { listModels } from "./model-list.ts";
+import { describeModels } from "./model-list.ts";
 import { relayCall, relayFreeCall } from "./relay.ts";
 import type { GatewaySettings } from "./settings.ts";
 import { callUpstream } from "./upstream.ts";
@@ -34,7 +34,7 @@ const FIELDS_MAX = 1_000;
 interface Endpoint {
   /** Its label in the request metrics. */
   readonly operation: string;
-  /** Absent for the list of models. */
+  /** Absent for the routes that describe models. */
   readonly api?: Api;
   readonly isFree?: true;
 }
@@ -46,6 +46,7 @@ const ENDPOINTS = new Map<string, Endpoint>([
   ["POST /messages", { operation: "gatewayMessages", api: "messages" }],
   ["POST /messages/count_tokens", { operation: "gatewayCountTokens", api: "messages", isFree: true }],
   ["GET /models", { operation: "gatewayModels" }],
+  ["GET /models/{name}", { operation: "gatewayModel" }],
 ]);
 
 export interface GatewayContext {
@@ -71,7 +72,9 @@ export async function handleGateway(
   const details: RequestDetails = {};
   const own = withRequestLog(deps, requestId, details);
   const path = new URL(request.url).pathname.slice(GATEWAY_PREFIX.length);
-  const endpoint = ENDPOINTS.get(`${request.method} ${path}`);
+  // Some clients encode the slashes of a name, and some do not.
+  const encodedName = /^\/models\/(.+)/.exec(path)?.[1];
+  const endpoint = ENDPOINTS.get(`${request.method} ${encodedName ? "/models/{name}" : path}`);
   let answer: Answer;
   let isUpstreamError = false;
   try {
@@ -81,7 +84,7 @@ export async function handleGateway(
     details.customer = caller.key.customer;
     const { api, isFree } = endpoint;
     answer = await (api === undefined
-      ? listModels(caller, own)
+      ? describeModels(caller, encodedName, context.settings, own)
       : callModel({ api, isFree, path, caller, request, details }, own, context));
     // Our own failures are thrown, except for a call that a shutdown cuts.
     isUpstreamError = answer.status >= 500 && !context.isDraining();

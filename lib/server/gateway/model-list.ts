@@ -1,12 +1,16 @@
+import { unescape } from "node:querystring";
 import { jsonResponse } from "../api/answers.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import type { ServerDeps } from "../deps.ts";
 import type { PlainResponse } from "../http/messages.ts";
-import type { GatewayCaller } from "./caller.ts";
+import { type GatewayCaller, unknownModel } from "./caller.ts";
+import type { GatewaySettings } from "./settings.ts";
 
-/** One body with the fields of both protocols, because their clients use the same path. */
-export async function listModels(
+/** Lists the models, or describes the named one. One body has the fields of both protocols, which share the path. */
+export async function describeModels(
   { key, isService }: GatewayCaller,
+  encodedName: string | undefined,
+  _settings: GatewaySettings,
   deps: ServerDeps,
 ): Promise<PlainResponse> {
   const { namesForService, names } = convexApi.gateway;
@@ -22,6 +26,12 @@ export async function listModels(
     display_name: name,
     created_at: new Date(createdAtMs).toISOString(),
   }));
+  if (encodedName !== undefined) {
+    const name = unescape(encodedName);
+    const model = data.find(({ id }) => id === name);
+    if (model === undefined) throw unknownModel(name);
+    return jsonResponse(model);
+  }
   const [first_id, last_id] = [data[0]?.id ?? null, data.at(-1)?.id ?? null];
   return jsonResponse({ object: "list", data, has_more: false, first_id, last_id });
 }

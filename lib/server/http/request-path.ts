@@ -26,6 +26,8 @@ const OWN_ID = new RegExp(
   `^/api/v1/(?:(?:features|plans|models)/${ID}|customers/${ID}(?:/portal-sessions|/grants(?:/${ID})?|/keys(?:/${ID}(?:/rotate)?)?)?)$`,
 );
 
+const GATEWAY_MODEL = new RegExp(`^/api/gateway/v1/models(?:/${ID})+$`);
+
 const NEXT_OWN = "/_next/";
 const NEXT_FILES = "/_next/static/";
 
@@ -50,7 +52,7 @@ export function readPath(target: string): RequestPath {
 }
 
 function isPlain(pathname: string): boolean {
-  return pathname === "/" || PLAIN.test(pathname) || OWN_ID.test(pathname);
+  return pathname === "/" || PLAIN.test(pathname) || OWN_ID.test(pathname) || GATEWAY_MODEL.test(pathname);
 }
 
 /** The plain spelling as browsers make it: one round of escapes, backslashes as slashes, steps taken. */

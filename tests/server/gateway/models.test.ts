@@ -12,3 +12,21 @@ test.each([
   expect((await putModel("gpt", fields)).model).toMatchObject(expected);
   expect((await operator("GET /models")).models[1]).toMatchObject(expected);
 });
+
+test("both clients retrieve a model whose name has a slash", async () => {
+  const { putModel, openai, anthropic } = await openGateway();
+  await putModel("meta/llama:8b");
+  for (const { models } of [openai, anthropic])
+    expect(await models.retrieve("meta/llama:8b")).toMatchObject({ id: "meta/llama:8b", type: "model" });
+});
+
+test.each([
+  ["meta/llama:8b", 200],
+  ["meta%2Fllama%3A8b", 200],
+  ["meta", 404],
+  ["%E0%A4%A", 404],
+])("GET /models/%s returns %i", async (name, status) => {
+  const { putModel, url, key } = await openGateway();
+  await putModel("meta/llama:8b");
+  expect((await fetch(`${url}/v1/models/${name}`, { headers: { "x-api-key": key } })).status).toBe(status);
+});
