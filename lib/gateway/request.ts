@@ -8,7 +8,7 @@ import {
   withCapFields,
 } from "../sdk/metering/cap-fields.ts";
 import { estimateInput, type InputEstimate } from "../sdk/metering/estimate.ts";
-import { MIN_OUTPUT_TOKENS, type OutputRange } from "../sdk/metering/model-call.ts";
+import { MIN_OUTPUT_TOKENS, type OutputRange } from "../sdk/metering/hold.ts";
 import { isObject, objectOf, objectsOf } from "./fields.ts";
 import type { Model } from "./model.ts";
 

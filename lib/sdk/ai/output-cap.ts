@@ -7,7 +7,7 @@ import {
   requestedChoices,
   withCapFields,
 } from "../metering/cap-fields.ts";
-import { MIN_OUTPUT_TOKENS, type OutputRange } from "../metering/model-call.ts";
+import { MIN_OUTPUT_TOKENS, type OutputRange } from "../metering/hold.ts";
 import { fieldsOf, merged, type Namespaces, ownNamespaces } from "./provider-options.ts";
 import { thinkingBudget } from "./thinking.ts";
 import type { CallParams, MiddlewareOptions, Model } from "./types.ts";

@@ -3,13 +3,9 @@ import type { Outcome, StartedJob } from "../job.ts";
 import type { JobOptions } from "../start-job.ts";
 import { type InputEstimate, OutputEstimate } from "./estimate.ts";
 import { wasAccepted } from "./failed-request.ts";
-import { largestCap, type ModelUsage, possiblePrices, pricing } from "./pricing.ts";
+import { type ModelUsage, possiblePrices, pricing } from "./pricing.ts";
 import { billableUsage, type ReportedUsage } from "./usage.ts";
 
-/** The API's limit. Model ids can be long file paths or ARNs. */
-const METADATA_VALUE_LENGTH_MAX = 128;
-/** OpenAI's Responses API rejects a smaller cap. */
-export const MIN_OUTPUT_TOKENS = 16;
 /**
  * A result waits for its settlement, so that the next tool step or retry finds the unused hold released. During an
  * outage the result is delivered after this long and the settlement continues in the background.
@@ -23,23 +19,6 @@ export interface MeteringOptions extends Pick<
   readonly client: Holdfast;
   /** Converts usage to units, rounded up. It must not decrease as tokens increase. Default: input plus output. */
   readonly cost?: (usage: ModelUsage) => number;
-}
-
-/** The output that a request asks for. Token counts are per choice and include reasoning. */
-export interface OutputRange {
-  readonly wantedTokens: number;
-  /** The call is refused if this much cannot be held. */
-  readonly smallestTokens: number;
-  readonly choices: number;
-}
-
-export interface ModelRequest {
-  readonly modelId: string;
-  readonly input: InputEstimate;
-  readonly output: OutputRange;
-  readonly signal?: AbortSignal;
-  /** If it throws, the hold is released. */
-  readonly onHold?: (job: StartedJob, allowedTokens: number) => void;
 }
 
 /** The billing of one request to a model, in any protocol. */
@@ -61,37 +40,17 @@ export interface ModelCall {
   settleFailedRequest(error: unknown): Promise<void>;
 }
 
-/** Holds the estimated input plus the wanted output, or as much of the output as the remaining quota allows. */
-export async function holdModelCall(options: MeteringOptions, request: ModelRequest): Promise<ModelCall> {
-  const { client, customer, feature, kind = "model", metadata, leaseMs, failOpen, waitUntil } = options;
-  const { modelId, input, signal } = request;
-  const { wantedTokens, smallestTokens, choices } = request.output;
-  const price = pricing(options.cost, modelId);
-  const holdFor = (tokens: number): number =>
-    Math.max(1, ...possiblePrices(price, input.high, tokens * choices));
+export interface HeldCall extends Pick<ModelCall, "job" | "allowedTokens"> {
+  readonly modelId: string;
+  readonly input: InputEstimate;
+  readonly choices: number;
+  readonly signal: AbortSignal | undefined;
+}
 
-  const job = await client.start({
-    customer,
-    feature,
-    kind,
-    metadata: { model: modelId.slice(-METADATA_VALUE_LENGTH_MAX), ...metadata },
-    leaseMs,
-    failOpen,
-    waitUntil,
-    units: holdFor(wantedTokens),
-    acceptUnits: holdFor(smallestTokens),
-    signal,
-  });
-  let allowedTokens: number;
-  try {
-    job.signal.throwIfAborted();
-    allowedTokens = largestCap(smallestTokens, wantedTokens, (tokens) => holdFor(tokens) <= job.heldUnits);
-    request.onHold?.(job, allowedTokens);
-  } catch (error) {
-    client.defer(job.settle(job.signal.aborted ? "cancelled" : "failed"), waitUntil);
-    throw error;
-  }
-
+/** Charges and settles a call whose hold is placed. */
+export function meterCall({ client, cost }: MeteringOptions, held: HeldCall): ModelCall {
+  const { job, allowedTokens, modelId, input, choices, signal } = held;
+  const price = pricing(cost, modelId);
   const output = new OutputEstimate();
   const interruption = (): Outcome => (signal?.aborted ? "cancelled" : "failed");
   let bill = { usedUnits: 0, estimated: false };

@@ -1,12 +1,7 @@
 import { type Model, weightedCost } from "../../gateway/model.ts";
 import { HoldfastError, isOutage } from "../../sdk/errors.ts";
 import type { Outcome } from "../../sdk/job.ts";
-import {
-  holdModelCall,
-  type ModelCall,
-  type ModelRequest,
-  SETTLE_WAIT_MS,
-} from "../../sdk/metering/model-call.ts";
+import { type MeteringOptions, type ModelCall, SETTLE_WAIT_MS } from "../../sdk/metering/model-call.ts";
 import type { ReportedUsage } from "../../sdk/metering/usage.ts";
 import { backoffMs } from "../../shared/backoff.ts";
 import { HOUR_MS, SECOND_MS } from "../../shared/durations.ts";
@@ -37,24 +32,16 @@ export interface BilledCall extends Pick<ModelCall, "job" | "allowedTokens" | "o
   onStopped(stop: (reason: HoldfastError) => void): void;
 }
 
-/** Holds units for a call as the service, under the SDK's billing rules. Throws `HoldfastApiError` for a refusal. */
-export async function holdCall(
-  { accountId, model, metadata }: Payer,
-  request: Pick<ModelRequest, "input" | "output">,
-  deps: ServerDeps,
-  waitUntil: (work: Promise<unknown>) => void,
-): Promise<BilledCall> {
+/** The SDK's billing rules, run as the service at the model's prices. */
+export function meteringOf({ accountId, model, metadata }: Payer, deps: ServerDeps): MeteringOptions {
   const logFailure = (error: unknown): void =>
     deps.log({ event: "gateway_billing_failed", accountId, message: String(error) });
   const client = serviceClient(deps, accountId, logFailure);
-  const call = await holdModelCall(
-    { client, feature: model.feature, metadata, cost: weightedCost(model.weights) },
-    { input: request.input, output: request.output, modelId: model.name },
-  );
-  return billed(call, accountId, deps, waitUntil);
+  return { client, feature: model.feature, metadata, cost: weightedCost(model.weights) };
 }
 
-function billed(
+/** Makes the settlement of a held call outlast its response and an outage. */
+export function billed(
   call: ModelCall,
   accountId: string,
   deps: ServerDeps,

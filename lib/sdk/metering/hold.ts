@@ -1,0 +1,59 @@
+import type { StartedJob } from "../job.ts";
+import type { InputEstimate } from "./estimate.ts";
+import { meterCall, type MeteringOptions, type ModelCall } from "./model-call.ts";
+import { largestCap, possiblePrices, pricing } from "./pricing.ts";
+
+/** The API's limit. Model ids can be long file paths or ARNs. */
+const METADATA_VALUE_LENGTH_MAX = 128;
+/** OpenAI's Responses API rejects a smaller cap. */
+export const MIN_OUTPUT_TOKENS = 16;
+
+/** The output that a request asks for. Token counts are per choice and include reasoning. */
+export interface OutputRange {
+  readonly wantedTokens: number;
+  /** The call is refused if this much cannot be held. */
+  readonly smallestTokens: number;
+  readonly choices: number;
+}
+
+export interface ModelRequest {
+  readonly modelId: string;
+  readonly input: InputEstimate;
+  readonly output: OutputRange;
+  readonly signal?: AbortSignal;
+  /** If it throws, the hold is released. */
+  readonly onHold?: (job: StartedJob, allowedTokens: number) => void;
+}
+
+/** Holds the estimated input plus the wanted output, or as much of the output as the remaining quota allows. */
+export async function holdModelCall(options: MeteringOptions, request: ModelRequest): Promise<ModelCall> {
+  const { client, customer, feature, kind = "model", metadata, leaseMs, failOpen, waitUntil } = options;
+  const { modelId, input, signal } = request;
+  const { wantedTokens, smallestTokens, choices } = request.output;
+  const price = pricing(options.cost, modelId);
+  const holdFor = (tokens: number): number =>
+    Math.max(1, ...possiblePrices(price, input.high, tokens * choices));
+
+  const job = await client.start({
+    customer,
+    feature,
+    kind,
+    metadata: { model: modelId.slice(-METADATA_VALUE_LENGTH_MAX), ...metadata },
+    leaseMs,
+    failOpen,
+    waitUntil,
+    units: holdFor(wantedTokens),
+    acceptUnits: holdFor(smallestTokens),
+    signal,
+  });
+  let allowedTokens: number;
+  try {
+    job.signal.throwIfAborted();
+    allowedTokens = largestCap(smallestTokens, wantedTokens, (tokens) => holdFor(tokens) <= job.heldUnits);
+    request.onHold?.(job, allowedTokens);
+  } catch (error) {
+    client.defer(job.settle(job.signal.aborted ? "cancelled" : "failed"), waitUntil);
+    throw error;
+  }
+  return meterCall(options, { job, allowedTokens, modelId, input, choices, signal });
+}
