@@ -1,11 +1,15 @@
 import type { Fields } from "../sdk/metering/cap-fields.ts";
 import type { OutputEstimate } from "../sdk/metering/estimate.ts";
 import type { ReportedUsage } from "../sdk/metering/usage.ts";
+import { anthropicUsage, openAiUsage } from "../sdk/metering/usage-formats.ts";
 import { isObject, objectOf, objectsOf, parseResponse, textOf } from "./fields.ts";
 import type { Api } from "./request.ts";
 
 /** `usage` is Chat's chunk that has nothing else. After `last`, no more usage can arrive. */
 export type EventKind = "content" | "usage" | "last";
+
+/** Above any `n` that a request may have. */
+const CHOICES_MAX = 256;
 
 /** Collects the output, usage and ending of one response, streamed or whole. */
 export class ResponseReader {
@@ -14,7 +18,10 @@ export class ResponseReader {
   hasFailed = false;
   readonly #api: Api;
   readonly #output: OutputEstimate;
+  readonly #choiceUsage = new Map<unknown, Fields>();
   #usage: Fields = {};
+  /** The provider reported the failure, as opposed to sending something unreadable. */
+  #isError = false;
 
   constructor(api: Api, output: OutputEstimate) {
     this.#api = api;
@@ -22,35 +29,28 @@ export class ResponseReader {
   }
 
   get usage(): ReportedUsage {
-    if (this.#api === "messages") return anthropicUsage(this.#usage);
-    const usage = this.#usage;
-    const input = objectOf(usage.prompt_tokens_details ?? usage.input_tokens_details);
-    const output = objectOf(usage.completion_tokens_details ?? usage.output_tokens_details);
-    return {
-      inputTokens: usage.prompt_tokens ?? usage.input_tokens,
-      cacheReadTokens: input.cached_tokens,
-      cacheWriteTokens: input.cache_write_tokens,
-      outputTokens: this.#api === "embeddings" ? 0 : (usage.completion_tokens ?? usage.output_tokens),
-      reasoningTokens: output.reasoning_tokens,
-      totalTokens: usage.total_tokens,
-    };
+    const isError = this.#isError;
+    if (this.#api === "messages") return { ...anthropicUsage(this.#usage), isError };
+    const usage = { ...openAiUsage({ ...this.#usageOfChoices(), ...this.#usage }), isError };
+    return this.#api === "embeddings" ? { ...usage, outputTokens: 0 } : usage;
   }
 
   readBody(body: unknown): void {
-    const { usage, error, status, choices, output, content } = objectOf(body);
+    const { usage, error, status, type, object, choices, output, content } = objectOf(body);
     this.#addUsage(usage);
-    for (const { message } of objectsOf(choices)) this.#addPart(objectOf(message));
+    for (const choice of objectsOf(choices)) this.#readChoice(choice, choice.message);
     for (const part of [...objectsOf(output), ...objectsOf(content)]) this.#addPart(part);
     this.isFinished = true;
-    this.hasFailed = !isObject(body) || Boolean(error) || status === "failed";
+    if (!isObject(body)) this.hasFailed = true;
+    if (error || status === "failed" || type === "error" || object === "error") this.#fail();
   }
 
   /** `data` is the text of an event's data lines. */
   readEvent(data: string): EventKind {
     if (data === "[DONE]") return this.#finish();
     const event = objectOf(parseResponse(data));
-    if (event.error || event.type === "error") {
-      this.hasFailed = true;
+    if (event.error || event.type === "error" || event.object === "error") {
+      this.#fail();
       this.#addUsage(event.usage);
       // In Responses, `response.failed` follows with the usage.
       return event.error ? "last" : "content";
@@ -61,20 +61,32 @@ export class ResponseReader {
 
   #readChatChunk(chunk: Fields): EventKind {
     const choices = objectsOf(chunk.choices);
-    for (const { delta, finish_reason: reason } of choices) {
-      this.#addPart(objectOf(delta));
-      if (reason) this.isFinished = true;
-      if (reason === "error") this.hasFailed = true;
-    }
-    this.#addUsage(chunk.usage);
+    for (const choice of choices) this.#readChoice(choice, choice.delta);
+    this.#addUsage(chunk.usage ?? objectOf(chunk.x_groq).usage);
     return isObject(chunk.usage) && choices.length === 0 ? "usage" : "content";
+  }
+
+  #readChoice({ index, finish_reason: reason, error, usage }: Fields, part: unknown): void {
+    this.#addPart(objectOf(part));
+    if (isObject(usage) && this.#choiceUsage.size < CHOICES_MAX) this.#choiceUsage.set(index, usage);
+    if (reason) this.isFinished = true;
+    // Portkey sends the type of an error, such as `overloaded_error`, as the finish reason.
+    if (error || textOf(reason).endsWith("error")) this.#fail();
+  }
+
+  /** Kimi streams the usage inside each choice. Choices share their input. */
+  #usageOfChoices(): Fields {
+    const all = [...this.#choiceUsage.values()];
+    if (all.length <= 1) return all[0] ?? {};
+    const output = all.reduce((sum, usage) => sum + Number(usage.completion_tokens), 0);
+    return { ...all[0], completion_tokens: output, total_tokens: undefined };
   }
 
   #readResponsesEvent({ type, delta, response }: Fields): EventKind {
     this.#output.add(textOf(delta));
     if (!/^response\.(?:completed|incomplete|failed)$/.test(textOf(type))) return "content";
     this.#addUsage(objectOf(response).usage);
-    if (type === "response.failed") this.hasFailed = true;
+    if (type === "response.failed") this.#fail();
     return this.#finish();
   }
 
@@ -85,6 +97,11 @@ export class ResponseReader {
     if (type === "content_block_delta") this.#addPart(objectOf(delta));
     if (type === "message_delta") this.#addUsage(usage);
     return type === "message_stop" ? this.#finish() : "content";
+  }
+
+  #fail(): void {
+    this.hasFailed = true;
+    this.#isError = true;
   }
 
   #finish(): EventKind {
@@ -108,24 +125,4 @@ export class ResponseReader {
     for (const inner of objectsOf(content)) this.#addPart(inner);
     for (const call of objectsOf(part.tool_calls)) this.#addPart(objectOf(call.function ?? call.custom));
   }
-}
-
-/** Cache counts come on top of the input. Compaction is counted only in `iterations`, which also lists the answer. */
-function anthropicUsage(usage: Fields): ReportedUsage {
-  const iterations = objectsOf(usage.iterations);
-  const count = (name: string): number | undefined => {
-    const counts = [usage[name]].filter((value) => typeof value === "number");
-    const parts = iterations.map((step) => step[name]).filter((value) => typeof value === "number");
-    if (parts.length > 0) counts.push(parts.reduce((sum, part) => sum + part));
-    return counts.length > 0 ? Math.max(...counts) : undefined;
-  };
-  const input = count("input_tokens");
-  const cacheReadTokens = count("cache_read_input_tokens") ?? 0;
-  const cacheWriteTokens = count("cache_creation_input_tokens") ?? 0;
-  return {
-    inputTokens: input === undefined ? undefined : input + cacheReadTokens + cacheWriteTokens,
-    cacheReadTokens,
-    cacheWriteTokens,
-    outputTokens: count("output_tokens"),
-  };
 }

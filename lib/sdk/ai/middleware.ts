@@ -5,6 +5,7 @@ import { estimateInput, type InputEstimate } from "../metering/estimate.ts";
 import { holdModelCall } from "../metering/hold.ts";
 import { type ModelCall, SETTLE_WAIT_MS } from "../metering/model-call.ts";
 import type { ReportedUsage } from "../metering/usage.ts";
+import { openAiUsage } from "../metering/usage-formats.ts";
 import { sleep } from "../transport.ts";
 import { planOutput } from "./output-cap.ts";
 import { promptContent } from "./prompt.ts";
@@ -26,9 +27,8 @@ export function holdfastMiddleware(options: MiddlewareOptions): LanguageModelMid
         if (part.type === "text" || part.type === "reasoning") call.output.add(part.text);
         if (part.type === "tool-call") call.output.add(part.input);
       }
-      await call.end(
-        call.settle(result.finishReason.unified === "error" ? "failed" : "completed", reported(result.usage)),
-      );
+      const isError = isFailure(result.finishReason);
+      await call.end(call.settle(isError ? "failed" : "completed", { ...reported(result.usage), isError }));
       return result;
     },
     async wrapStream({ model, params }) {
@@ -85,17 +85,22 @@ async function countInput(
   return { low: Math.min(estimate.low, tokens), likely: tokens, high: tokens };
 }
 
-/** Community providers leave out parts that the type requires. */
+/** Community providers leave out parts that the type requires, and generic ones know only OpenAI's names for details. */
 function reported(usage: Partial<FinishPart["usage"]> | undefined): ReportedUsage {
   const { inputTokens, outputTokens, raw } = usage ?? {};
+  const sent = openAiUsage(raw);
   return {
+    ...sent,
     inputTokens: inputTokens?.total,
-    cacheReadTokens: inputTokens?.cacheRead,
-    cacheWriteTokens: inputTokens?.cacheWrite,
+    cacheReadTokens: inputTokens?.cacheRead || sent.cacheReadTokens,
+    cacheWriteTokens: inputTokens?.cacheWrite || sent.cacheWriteTokens,
     outputTokens: outputTokens?.total,
-    reasoningTokens: outputTokens?.reasoning,
-    totalTokens: raw?.total_tokens,
+    reasoningTokens: outputTokens?.reasoning || sent.reasoningTokens,
   };
+}
+
+function isFailure({ unified, raw }: FinishPart["finishReason"]): boolean {
+  return unified === "error" || raw?.endsWith("error") === true;
 }
 
 async function request<Result>(call: TrackedCall, send: () => PromiseLike<Result>): Promise<Result> {
@@ -118,10 +123,13 @@ async function drain(
 
   let finish: FinishPart | undefined;
   let outcome: Outcome = "completed";
+  let isError = false;
   const write = (part: StreamPart): void => {
     if ("delta" in part) call.output.add(part.delta);
-    if (part.type === "error" || (part.type === "finish" && part.finishReason.unified === "error"))
+    if (part.type === "error" || (part.type === "finish" && isFailure(part.finishReason))) {
       outcome = call.interruption();
+      isError = outcome === "failed";
+    }
     if (part.type === "finish") finish = part;
     else emit(part);
   };
@@ -132,7 +140,7 @@ async function drain(
     throw error;
   } finally {
     stopCharging();
-    await call.end(call.settle(outcome, reported(finish?.usage)));
+    await call.end(call.settle(outcome, { ...reported(finish?.usage), isError }));
   }
   if (finish) emit(finish);
 }

@@ -5,6 +5,7 @@ import { type InputEstimate, OutputEstimate } from "./estimate.ts";
 import { wasAccepted } from "./failed-request.ts";
 import { type ModelUsage, possiblePrices, pricing } from "./pricing.ts";
 import { billableUsage, type ReportedUsage } from "./usage.ts";
+import { anthropicUsage, openAiUsage, valueAt } from "./usage-formats.ts";
 
 /**
  * A result waits for its settlement, so that the next tool step or retry finds the unused hold released. During an
@@ -55,6 +56,8 @@ export function meterCall({ client, cost }: MeteringOptions, held: HeldCall): Mo
   const interruption = (): Outcome => (signal?.aborted ? "cancelled" : "failed");
   let bill = { usedUnits: 0, estimated: false };
   const chargeProgress = async (): Promise<void> => {
+    // A charge cannot be lowered, and a call that fails before any output is free.
+    if (output.likely === 0) return;
     const units = Math.min(...possiblePrices(price, input.low, output.low)) - job.usedUnits;
     if (units > 0) await job.charge(units);
   };
@@ -80,8 +83,11 @@ export function meterCall({ client, cost }: MeteringOptions, held: HeldCall): Mo
     output,
     interruption,
     settle,
-    settleFailedRequest: (error) =>
-      job.signal.aborted || wasAccepted(error) ? settle(interruption()) : job.settle("failed"),
+    settleFailedRequest(error) {
+      const usage = usageOfErrorBody(error);
+      if (usage !== undefined) return settle("failed", usage);
+      return job.signal.aborted || wasAccepted(error) ? settle(interruption()) : job.settle("failed");
+    },
     bill: () => bill,
     chargeEvery(intervalMs) {
       let isCharging = false;
@@ -92,5 +98,21 @@ export function meterCall({ client, cost }: MeteringOptions, held: HeldCall): Mo
       }, intervalMs);
       return () => clearInterval(timer);
     },
+  };
+}
+
+/** The AI SDK's providers throw for a body that is an error, also if its status was 200. */
+function usageOfErrorBody(failure: unknown): ReportedUsage | undefined {
+  let body: unknown;
+  try {
+    body = JSON.parse(valueAt(failure, "responseBody") as string);
+  } catch {
+    return undefined;
+  }
+  if (!valueAt(body, "error") && valueAt(body, "object") !== "error") return undefined;
+  const usage = valueAt(body, "usage");
+  return {
+    ...(valueAt(body, "type") === "error" ? anthropicUsage(usage) : openAiUsage(usage)),
+    isError: true,
   };
 }

@@ -6,10 +6,18 @@ export interface TokenCounts {
   /** All output tokens, including reasoning. */
   readonly outputTokens: number;
   readonly reasoningTokens: number;
+  /** The cache writes that last an hour. This and the audio counts are absent if they are 0. */
+  readonly cacheWrite1hTokens?: number;
+  /** The part of the uncached input that is audio. */
+  readonly audioInputTokens?: number;
+  readonly audioOutputTokens?: number;
 }
 
 /** Counts as the provider sent them. Any of them can be missing or wrong. */
-export type ReportedUsage = { readonly [Name in keyof TokenCounts | "totalTokens"]?: unknown };
+export type ReportedUsage = { readonly [Name in keyof TokenCounts | "totalTokens"]?: unknown } & {
+  /** The provider ended the call with an error of its own, in a response with the status 200. */
+  readonly isError?: boolean;
+};
 
 /** What the caller saw of the call. */
 export interface Observed {
@@ -38,6 +46,10 @@ export function billableUsage(reported: ReportedUsage, observed: Observed): Bill
   let input = countOf(reported.inputTokens);
   let output = countOf(reported.outputTokens);
 
+  // An error with neither output nor usage is a rejection, whatever its status.
+  if (reported.isError && observed.likelyOutputTokens + input + output + total + cached + reasoning === 0)
+    return { counts: { inputTokens: 0, outputTokens: 0, ...details }, estimated: false };
+
   // Providers turn a missing count into 0, so 0 is believed only where the call confirms it.
   const hasOutput = isCount(reported.outputTokens) && output >= observed.leastOutputTokens;
   const isFree = reported.inputTokens === 0 && hasOutput && output + total === 0 && observed.isComplete;
@@ -50,7 +62,10 @@ export function billableUsage(reported: ReportedUsage, observed: Observed): Bill
     const isOutside = (part: number, whole: number): boolean =>
       part > whole || surplus === cached + reasoning;
     const isReasoningOutside = isOutside(reasoning, output) || surplus === reasoning;
-    if (isOutside(cached, input) || (surplus === cached && !isReasoningOutside)) input += cached;
+    // Older LiteLLM counts cache reads inside the input, and cache writes neither there nor in the total.
+    if (surplus === 0 && cached > input && details.cacheReadTokens <= input)
+      input += details.cacheWriteTokens;
+    else if (isOutside(cached, input) || (surplus === cached && !isReasoningOutside)) input += cached;
     if (isReasoningOutside) output += reasoning;
   }
   if (!hasOutput) {
@@ -66,7 +81,15 @@ export function billableUsage(reported: ReportedUsage, observed: Observed): Bill
     output = total - input;
     estimated = true;
   }
-  return { counts: { inputTokens: input, outputTokens: output, ...details }, estimated };
+  const parts = Object.entries({
+    cacheWrite1hTokens: Math.min(countOf(reported.cacheWrite1hTokens), details.cacheWriteTokens),
+    audioInputTokens: Math.min(countOf(reported.audioInputTokens), input - cached),
+    audioOutputTokens: Math.min(countOf(reported.audioOutputTokens), output),
+  }).filter(([, count]) => count > 0);
+  return {
+    counts: { inputTokens: input, outputTokens: output, ...details, ...Object.fromEntries(parts) },
+    estimated,
+  };
 }
 
 function isCount(value: unknown): value is number {

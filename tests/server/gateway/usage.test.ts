@@ -1,0 +1,198 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { createAnthropic } from "@ai-sdk/anthropic";
+import { createOpenAI } from "@ai-sdk/openai";
+import { createOpenAICompatible } from "@ai-sdk/openai-compatible";
+import { generateText, streamText, wrapLanguageModel } from "ai";
+import { expect, test } from "vitest";
+import { holdfastMiddleware } from "../../../lib/sdk/ai/index.ts";
+import { serviceClient } from "../../../lib/server/backend/service-client.ts";
+import { type Gateway, json, openGateway, type Script, sse, stream } from "./harness.ts";
+
+/** The gateway and the SDK's middleware bill the same responses. */
+
+const PROMPT = "word ".repeat(8_000);
+const WEIGHTS = { input: "3", output: "15", cacheRead: "0.3", cacheWrite: "3.75" };
+type Path = "/chat/completions" | "/responses" | "/messages" | "/embeddings";
+
+async function throughGateway(gateway: Gateway, path: Path, isStreamed: boolean) {
+  await gateway.putModel("m", { protocol: path === "/messages" ? "anthropic" : "openai", weights: WEIGHTS });
+  const content = /chat|messages/.test(path)
+    ? { messages: [{ role: "user", content: PROMPT }] }
+    : { input: PROMPT };
+  await (await gateway.post(path, { model: "m", stream: isStreamed, ...content })).text();
+}
+
+async function throughMiddleware(gateway: Gateway, path: Path, isStreamed: boolean) {
+  const settings = { name: "test", baseURL: `${gateway.upstreamUrl}/v1`, apiKey: "k", includeUsage: true };
+  const create =
+    { "/messages": createAnthropic, "/responses": createOpenAI }[path as string] ?? createOpenAICompatible;
+  const client = serviceClient(gateway.deps, gateway.acme.accountId, (error) =>
+    expect.unreachable(String(error)),
+  );
+  const middleware = holdfastMiddleware({
+    client,
+    chargeEveryMs: 5,
+    cost: ({ inputTokens, outputTokens, cacheReadTokens, cacheWriteTokens }) =>
+      3 * inputTokens + 15 * outputTokens - 2.7 * cacheReadTokens + 0.75 * cacheWriteTokens,
+  });
+  const model = wrapLanguageModel({ model: create(settings)("m"), middleware });
+  const request = { model, prompt: PROMPT, maxRetries: 0, maxOutputTokens: 100 };
+  if (isStreamed) await streamText({ ...request, onError: () => undefined }).consumeStream();
+  else await Promise.allSettled([generateText(request)]);
+  await client.flush();
+}
+
+const ERROR = { message: "Overloaded", type: "server_error", code: "server_error" };
+const ANTHROPIC_ERROR = { type: "error", error: { type: "overloaded_error", message: "Overloaded" } };
+const CREATED = { type: "response.created", response: { id: "r", created_at: 1, model: "m" } };
+const failed = (usage: object | null) => ({ id: "r", status: "failed", error: ERROR, output: [], usage });
+const failedEvent = (usage: object | null) => ({
+  type: "response.failed",
+  sequence_number: 1,
+  response: failed(usage),
+});
+const finish = (reason: string, more = {}) => ({
+  choices: [{ index: 0, delta: {}, finish_reason: reason, ...more }],
+});
+const START = { type: "message_start", message: { id: "m", usage: { input_tokens: 25, output_tokens: 1 } } };
+/** Leaves time for several interim charges. */
+const slowly =
+  (first: object, last: object): Script =>
+  async (response) => {
+    response.writeHead(200, { "content-type": "text/event-stream" }).write(sse(first));
+    await sleep(150);
+    response.end(sse(last));
+  };
+
+const ERRORS: [Path, isStreamed: boolean, string, Script, units: number][] = [
+  ["/chat/completions", false, "an error", json({ error: ERROR }), 0],
+  ["/chat/completions", false, "vLLM's flat error", json({ object: "error", message: "x" }), 0],
+  [
+    "/chat/completions",
+    false,
+    "an error with usage",
+    json({ error: ERROR, usage: { prompt_tokens: 9 } }),
+    27,
+  ],
+  ["/chat/completions", true, "an error", stream([{ error: ERROR }]), 0],
+  [
+    "/chat/completions",
+    true,
+    "a late error",
+    slowly({ choices: [{ delta: { content: "" } }] }, { error: ERROR }),
+    0,
+  ],
+  ["/chat/completions", true, "Portkey's finish reason", stream([finish("overloaded_error"), "[DONE]"]), 0],
+  ["/responses", false, "a failed response", json(failed(null)), 0],
+  ["/responses", true, "response.failed", stream([CREATED, failedEvent(null)]), 0],
+  ["/responses", true, "a late response.failed", slowly(CREATED, failedEvent(null)), 0],
+  [
+    "/responses",
+    true,
+    "a usage of 0",
+    stream([CREATED, failedEvent({ input_tokens: 0, output_tokens: 0 })]),
+    0,
+  ],
+  [
+    "/responses",
+    true,
+    "an error event",
+    stream([CREATED, { type: "error", sequence_number: 1, message: "x" }]),
+    0,
+  ],
+  ["/messages", false, "an error", json(ANTHROPIC_ERROR), 0],
+  ["/messages", true, "an error", stream([ANTHROPIC_ERROR]), 0],
+];
+
+const answer = (usage: object) => ({
+  choices: [{ message: { content: "Hi" }, finish_reason: "stop" }],
+  usage,
+});
+const counts = (prompt_tokens: number, total_tokens: number) => ({
+  prompt_tokens,
+  completion_tokens: 20,
+  total_tokens,
+});
+const cached = (cached_tokens: number, more = {}) => ({ prompt_tokens_details: { cached_tokens, ...more } });
+const ANTHROPIC_NAMES = { cache_read_input_tokens: 5_000, cache_creation_input_tokens: 400 };
+
+/** 10 uncached tokens, 20 of output and 5,000 cache reads cost 1,830. 400 cache writes add 1,500. */
+const FORMATS: [string, usage: object, units: number][] = [
+  ["Portkey", { ...counts(10, 5_030), cache_read_input_tokens: 5_000 }, 1_830],
+  ["Portkey with writes", { ...counts(10, 5_430), ...ANTHROPIC_NAMES }, 3_330],
+  ["Portkey with a short cache", { ...counts(500, 620), cache_read_input_tokens: 100 }, 1_830],
+  [
+    "DeepSeek",
+    { ...counts(5_010, 5_030), prompt_cache_hit_tokens: 5_000, prompt_cache_miss_tokens: 10 },
+    1_830,
+  ],
+  ["Kimi", { ...counts(5_010, 5_030), cached_tokens: 5_000 }, 1_830],
+  [
+    "LiteLLM",
+    { ...counts(5_410, 5_430), ...cached(5_000, { cache_creation_tokens: 400 }), ...ANTHROPIC_NAMES },
+    3_330,
+  ],
+  ["older LiteLLM", { ...counts(5_010, 5_030), ...cached(5_000), ...ANTHROPIC_NAMES }, 3_330],
+  ["OpenRouter", { ...counts(5_410, 5_430), ...cached(5_000, { cache_write_tokens: 400 }) }, 3_330],
+  [
+    "a proxy that fills in 0",
+    { ...counts(5_010, 5_030), ...cached(0), prompt_cache_hit_tokens: 5_000 },
+    1_830,
+  ],
+];
+
+async function billsOf(
+  path: Path,
+  isStreamed: boolean,
+  script: Script,
+  senders = [throughGateway, throughMiddleware],
+) {
+  const gateway = await openGateway({ limit: 1_000_000, chargeEveryMs: 5 });
+  gateway.upstream.script = script;
+  for (const send of senders) await send(gateway, path, isStreamed);
+  await gateway.billed();
+  return (await gateway.acme("GET /jobs")).jobs;
+}
+
+test.each(ERRORS)(
+  "a 200 of %s (streamed: %s) that has only %s",
+  async (path, isStreamed, _what, script, usedUnits) => {
+    const job = { status: "failed", usedUnits };
+    expect(await billsOf(path, isStreamed, script)).toMatchObject([job, job]);
+  },
+);
+
+test.each(FORMATS)("the usage of %s is billed exactly", async (_server, usage, usedUnits) => {
+  const job = { usedUnits, estimated: false };
+  expect(await billsOf("/chat/completions", false, json(answer(usage)))).toMatchObject([job, job]);
+});
+
+const KIMI = { ...counts(5_010, 5_030), cached_tokens: 5_000 };
+
+test.each<[string, Path, Script, number]>([
+  ["an error for embeddings", "/embeddings", json({ error: ERROR }), 0],
+  ["an error after Anthropic's input count", "/messages", stream([START, ANTHROPIC_ERROR]), 75],
+  ["a failure with usage", "/responses", stream([failedEvent({ input_tokens: 9, output_tokens: 2 })]), 57],
+  [
+    "Kimi's usage in a choice",
+    "/chat/completions",
+    stream([finish("stop", { usage: KIMI }), "[DONE]"]),
+    1_830,
+  ],
+  [
+    "Kimi's usage in two choices",
+    "/chat/completions",
+    stream([finish("stop", { usage: KIMI }), finish("stop", { index: 1, usage: KIMI }), "[DONE]"]),
+    2_130,
+  ],
+  [
+    "Groq's usage",
+    "/chat/completions",
+    stream([{ ...finish("stop"), x_groq: { usage: counts(10, 30) } }]),
+    330,
+  ],
+])("the gateway bills %s", async (_name, path, script, usedUnits) => {
+  expect(await billsOf(path, path !== "/embeddings", script, [throughGateway])).toMatchObject([
+    { usedUnits },
+  ]);
+});
