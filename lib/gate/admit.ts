@@ -48,7 +48,7 @@ export function decideAdmission(
   if (rate.kind === "closed") return { kind: "refused", refusal: rate.refusal };
   const hold = decideHold(request, state);
   if (hold.kind !== "hold") return hold;
-  return { ...hold, job: newJob(request, hold, state), rate: rate.after };
+  return { job: newJob(request, hold, state), rate: rate.after, ...hold };
 }
 
 /** The check that admissions, extensions and enforced events share. */

@@ -1,4 +1,5 @@
 import { assert } from "../../shared/assert.ts";
+import { groupBy } from "../../shared/group-by.ts";
 import { retryForCaller } from "../backend/conflict-retry.ts";
 import { BackendError, type Caller } from "../backend/convex.ts";
 import type { LogEvent, ServerDeps } from "../deps.ts";
@@ -137,7 +138,7 @@ function findRoute(request: PlainRequest): Found | PlainResponse {
   if (matches.length === 0) return problemResponse("not_found", "No route matches this path.");
   const method = request.method === "HEAD" ? "GET" : request.method;
   const match = matches.find((candidate) => candidate.route.method === method);
-  return match ? { ...match, searchParams } : otherMethod(request.method, matches);
+  return match ? { searchParams, ...match } : otherMethod(request.method, matches);
 }
 
 async function dispatch(
@@ -185,17 +186,17 @@ interface Match {
   readonly params: Readonly<Record<string, string>>;
 }
 
-const table = routes.map((line) => ({ route: line, segments: line.path.split("/").slice(1) }));
+const byFirstSegment = groupBy(
+  routes.map((line) => ({ route: line, segments: line.path.split("/").slice(1) })),
+  ({ segments }) => segments[0],
+);
 
 /** The routes at a path, one a method. A fixed segment wins over a parameter: `/jobs/estimates` is no job id. */
 function matchPath(path: string): Match[] {
   const given = path.split("/").slice(1);
   const found: Match[] = [];
-  for (const { route, segments } of table) {
-    const params =
-      segments.length === given.length && segments[0] === given[0]
-        ? matchSegments(segments, given)
-        : undefined;
+  for (const { route, segments } of byFirstSegment.get(given[0]) ?? []) {
+    const params = segments.length === given.length ? matchSegments(segments, given) : undefined;
     if (params) found.push({ route, params });
   }
   const fixed = found.filter((match) => Object.keys(match.params).length === 0);

@@ -93,10 +93,12 @@ export function createConvexGateway(options: ConvexGatewayOptions): ConvexGatewa
   const actionsOf = makeClients(Math.max(callTimeoutMs, ACTION_TIMEOUT_MS));
   const sign = (args: object, caller: Caller): object => {
     if (caller.kind === "session") return args;
-    if (caller.kind === "account") return { ...args, serverSecret, asAccount: caller.accountId };
-    return caller.kind === "server"
-      ? { ...args, serverSecret }
-      : { ...args, serverSecret, keyHash: caller.keyHash, onBehalfOf: caller.customer };
+    // The credentials come last, so that no argument can replace them.
+    const signed: object = Object.assign({}, args, { serverSecret });
+    if (caller.kind === "server") return signed;
+    return caller.kind === "account"
+      ? Object.assign(signed, { asAccount: caller.accountId })
+      : Object.assign(signed, { keyHash: caller.keyHash, onBehalfOf: caller.customer });
   };
 
   return {

@@ -15,7 +15,7 @@ export function requestIdOf(headers: PlainRequest["headers"], newId: () => strin
 export function withRequestId(answer: Answer, requestId: string): Answer {
   if (!(answer instanceof Response)) {
     if (REQUEST_ID_HEADER in answer.headers) return answer;
-    return { ...answer, headers: { ...answer.headers, [REQUEST_ID_HEADER]: requestId } };
+    return { ...answer, headers: { [REQUEST_ID_HEADER]: requestId, ...answer.headers } };
   }
   if (!answer.headers.has(REQUEST_ID_HEADER)) answer.headers.set(REQUEST_ID_HEADER, requestId);
   return answer;

@@ -63,7 +63,8 @@ export class BodyRoom {
     };
     try {
       const assignBody = (owner: string): void => void (client = owner);
-      return await act({ ...visit, assignBody, request: { ...request, body: counted(body, take) } });
+      // V8 builds a new object shape each time a spread is followed by a new property.
+      return await act({ assignBody, ...visit, request: { ...request, body: counted(body, take) } });
     } finally {
       this.#add(client, -held);
     }

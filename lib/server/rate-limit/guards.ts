@@ -144,17 +144,16 @@ export function keyGuard(ownerOf: KeyOwners): KeyGuard {
   /** Without a `turn`, the credential was valid recently. */
   const passOf = (visit: Visit, shown: ShownCredential, customer: string | null, turn?: Pass): Pass => {
     const { request, client, nowMs } = visit;
-    async function* verified(body: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    const verify = async (): Promise<void> => {
       const accountId = await ownerOf(shown.hash);
       known.note(shown, 200);
       // The turn ends here, so that a slow upload or model call does not delay the client's other requests.
       turn?.answered(200);
       turn = undefined;
       visit.assignBody?.(accountId ?? `${shown.hash} ${client()} ${customer}`);
-      yield* body;
-    }
+    };
     return {
-      request: request.body === null ? request : { ...request, body: verified(request.body) },
+      request: request.body === null ? request : { ...request, body: bodyAfter(verify, request.body) },
       answered(status) {
         const isWrong = known.note(shown, status) === "wrong";
         if (turn !== undefined) return turn.answered(status);
@@ -178,6 +177,15 @@ export function keyGuard(ownerOf: KeyOwners): KeyGuard {
       );
     },
   };
+}
+
+/** Declared once, because a generator function that is created per request allocates its own prototype. */
+async function* bodyAfter(
+  verify: () => Promise<void>,
+  body: AsyncIterable<Uint8Array>,
+): AsyncGenerator<Uint8Array> {
+  await verify();
+  yield* body;
 }
 
 /**
