@@ -141,10 +141,12 @@ export const ledgerTables = {
    * What a total that was sent to a provider consists of: the meter's entries created before this row. A meter keeps the
    * confirmed one and the newest. Written by model/ledger/unreported.ts.
    */
-  reportSnapshots: defineTable({ meterId: v.id("meters"), unitsByLine: v.array(v.number()) }).index(
-    "by_meter",
-    ["meterId"],
-  ),
+  reportSnapshots: defineTable({
+    meterId: v.id("meters"),
+    unitsByLine: v.array(v.number()),
+    /** The row holds instead the difference from the reported total that an operator has accepted. */
+    isAcceptance: v.optional(v.literal(true)),
+  }).index("by_meter", ["meterId"]),
 
   /** What a meter has sent to Stripe, and its one unconfirmed delta. Written by model/providers/stripe. */
   stripeOutboxes: defineTable({

@@ -182,7 +182,7 @@ export const operationTables = {
     /** The usage that its decision took out of the meter and that has not been refunded. See model/ledger/reversals.ts. */
     removed: v.optional(
       v.object({
-        /** Usage recorded before this time had been reported, so it was not removed. */
+        /** Usage recorded before this time had been reported or accepted, so it was not removed. */
         reportedBeforeMs: v.number(),
         /** `line` is null for a decision from version 0.2 or earlier, which covers every line. */
         lines: v.array(v.object({ line: v.union(v.number(), v.null()), units: v.number() })),

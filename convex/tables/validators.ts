@@ -180,6 +180,8 @@ export const evidenceStatusValidator = v.union(
 export const lateUsageValidator = v.object({
   ledgerUnits: v.number(),
   sentUnits: v.number(),
+  /** The part of the difference that an earlier review accepted. It is not in `lateUnits`. */
+  acceptedUnits: v.optional(v.number()),
   lateUnits: v.number(),
   maybeSentUnits: v.union(v.number(), v.null()),
 });

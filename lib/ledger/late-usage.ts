@@ -1,5 +1,4 @@
 import { type Price, priceKey } from "../billing/money.ts";
-import { assert } from "../shared/assert.ts";
 import type { LateUsage } from "./report.ts";
 import { netByPrice, type UnreportedLine } from "./unreported.ts";
 
@@ -8,7 +7,7 @@ import { netByPrice, type UnreportedLine } from "./unreported.ts";
  *
  *   carry_over   the difference leaves the closed meter and is billed in the current one, at the same price
  *   write_off    unreported usage leaves the closed meter and is not billed
- *   accept       nothing is recorded, and the difference stays
+ *   accept       the difference stays, and later reviews leave it out
  */
 
 export type LateDecision = "carry_over" | "write_off" | "accept";
@@ -31,7 +30,7 @@ export interface LateRequest {
 export interface LateState {
   readonly nowMs: number;
   readonly ledgerUnits: number;
-  /** The closed meter's lines, less `billedUnits`. */
+  /** The closed meter's lines, less `billedUnits` and any difference that was accepted earlier. */
   readonly unreported: readonly UnreportedLine[];
   /** False if the usage was under no agreement. It has no price of its own, so it can be carried to any. */
   readonly hasAgreement: boolean;
@@ -72,13 +71,8 @@ export function decideLateUsage(review: LateReview, request: LateRequest, state:
   const possible = late.maybeSentUnits === null ? [late.sentUnits] : [late.sentUnits, late.maybeSentUnits];
   if (!possible.includes(request.billedUnits))
     return refused("billed_unknown", `The closed meter's billed total must be ${possible.join(" or ")}`);
-  const lateUnits = state.ledgerUnits - request.billedUnits;
-  if (request.decision === "accept") return { kind: "decided", lateUnits, removed: [] };
   const lines = netByPrice(state.unreported);
-  assert(
-    sumOf(lines) === lateUnits,
-    `the lines have ${sumOf(lines)} unreported units, and the meter ${lateUnits}`,
-  );
+  if (request.decision === "accept") return { kind: "decided", lateUnits: sumOf(lines), removed: [] };
   if (lines.length === 0)
     return refused("not_late", "The closed meter has no missing usage. Accept the review instead");
   return request.decision === "write_off" ? writeOff(lines) : carryOver(lines, state);

@@ -170,7 +170,11 @@ function isClosed({ provider, clock, checks }: World, meter: MeterRow): boolean 
 interface ReviewRow extends Row {
   readonly status: string;
   readonly detail: string;
-  readonly late: { readonly ledgerUnits: number; readonly lateUnits: number } | null;
+  readonly late: {
+    readonly ledgerUnits: number;
+    readonly lateUnits: number;
+    readonly acceptedUnits?: number;
+  } | null;
 }
 
 /** A review is open, or was decided on this very total or difference. A decision on other numbers settles nothing. */
@@ -179,10 +183,12 @@ function isReviewed({ checks }: World, meterId: string, ledgerUnits: number, sen
   return reviews
     .filter(({ subject, status }) => subject === meterId && status !== "withdrawn")
     .some(
-      ({ status, late, detail }) =>
+      ({ status, late, detail, decision }) =>
         status === "open" ||
         late?.ledgerUnits === ledgerUnits ||
-        late?.lateUnits === ledgerUnits - sentUnits ||
+        (late !== null &&
+          (late.acceptedUnits ?? 0) + (decision === "accept" ? late.lateUnits : 0) ===
+            ledgerUnits - sentUnits) ||
         (late === null && detail.endsWith(`the ledger ${ledgerUnits}`)),
     );
 }

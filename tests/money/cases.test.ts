@@ -9,6 +9,15 @@ const cap = (per: string, units: number, fields: object = {}) => ({ key: "cap", 
 
 type Case = [title: string, customer: object, steps: (shop: Shop) => Promise<unknown>, expected: object];
 
+const acceptThen = (decision: string) => async (s: Shop) => {
+  await s.nextCycle();
+  await s.late(40);
+  await s.decide("accept");
+  await s.late(20);
+  const { review } = await s.decide(decision);
+  expect(review).toMatchObject({ late: { ledgerUnits: 60, acceptedUnits: 40, lateUnits: 20 } });
+};
+
 const CASES: Case[] = [
   // One instant decides everything about a unit.
   [
@@ -638,17 +647,77 @@ const CASES: Case[] = [
     { amount: "7.5", reviews: 1 },
   ],
   [
-    "a later review says that it includes an accepted difference",
+    "a write-off leaves an accepted difference",
+    { plan: "metered" },
+    acceptThen("write_off"),
+    { amount: "2", reviews: 0 },
+  ],
+  [
+    "a carry-over leaves an accepted difference",
+    { plan: "metered" },
+    acceptThen("carry_over"),
+    { amount: "2", nextAmount: "1", reviews: 0 },
+  ],
+  [
+    "a carry-over leaves an accepted difference at Stripe",
+    { plan: "metered", ...linked },
+    acceptThen("carry_over"),
+    { amount: "2", nextAmount: "1", sent: 20, reviews: 0 },
+  ],
+  [
+    "a write-off leaves a difference that version 0.2 accepted",
     { plan: "metered" },
     async (s) => {
       await s.nextCycle();
       await s.late(40);
       await s.decide("accept");
+      await s.use(1);
+      // That version stored only the review, so the acceptance is moved out of the way to the open meter.
+      const [acceptance] = await s.backend().readAll("reportSnapshots");
+      const meters = await s.backend().readAll("meters");
+      await s.backend().patchRow(acceptance!._id, { meterId: meters.at(-1)!._id });
       await s.late(20);
-      const { review } = await s.decide("accept");
-      expect(review).toMatchObject({ late: { lateUnits: 60 }, detail: expect.stringContaining("40") });
+      await s.decide("write_off");
     },
-    { amount: "3", reviews: 0 },
+    { amount: "2", reviews: 0 },
+  ],
+  [
+    "a refund of accepted usage is not taken from a later write-off",
+    { plan: "metered" },
+    async (s) => {
+      await s.nextCycle();
+      const key = await s.late(40);
+      await s.decide("accept");
+      await s.late(20);
+      await s.decide("write_off");
+      await s.refund(key);
+    },
+    { amount: "0", reviews: 1 },
+  ],
+  [
+    "a refund of accepted usage can be credited in the next cycle",
+    { plan: "metered" },
+    async (s) => {
+      await s.nextCycle();
+      const key = await s.late(40);
+      await s.decide("accept");
+      await s.use(100);
+      await s.refund(key);
+      await s.decide("carry_over");
+    },
+    { nextAmount: "3", reviews: 0 },
+  ],
+  [
+    "a refund and late usage of the same size at different prices open a review",
+    { plan: "metered" },
+    async (s) => {
+      const key = await s.use(100);
+      await s.move("cheap");
+      await s.nextCycle();
+      await s.refund(key);
+      await s.late(100);
+    },
+    { amount: "1", reviews: 1 },
   ],
   [
     "an invalid feature in a batch does not change who pays for its other events",

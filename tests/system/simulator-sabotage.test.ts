@@ -68,16 +68,13 @@ test("a reporter that takes a lost answer for a good one", async () => {
 }, 90_000);
 
 test("a ledger that asks nobody again about a closed meter that was decided on", async () => {
+  const isDecided = 'await newestReview(ctx, meter, "late_usage", "decided") !== null';
   const reporter = sabotaged(
     functions,
-    "isDifferenceKnown ? accepted.lateUnits === late.lateUnits : accepted?.ledgerUnits === late.ledgerUnits",
-    "decided !== null",
+    "differences.length === 0 && maybeSentUnits === null",
+    `differences.length === 0 && maybeSentUnits === null || ${isDecided}`,
   );
-  const blind = sabotaged(
-    reporter,
-    "decided?.ledgerUnits === ledgerUnits && providerUnits === (sentUnits ?? 0)",
-    "decided !== null",
-  );
+  const blind = sabotaged(reporter, "if (isAsReported && ", `if (${isDecided} || isAsReported && `);
   // Late usage has to arrive on both sides of a decision, which the usual mix of steps rarely produces.
   const kinds = [
     "clicks",

@@ -120,7 +120,13 @@ export function DecideDialog(props: {
             consequence={(one) =>
               billedUnits === null
                 ? "Select the billed total first."
-                : consequenceOf(one, late.ledgerUnits, billedUnits, review.isAgreementInForce)
+                : consequenceOf(
+                    one,
+                    late.ledgerUnits,
+                    billedUnits,
+                    review.isAgreementInForce,
+                    late.acceptedUnits,
+                  )
             }
           />
         </>

@@ -56,6 +56,9 @@ export function ReviewItem({ review, onDecide }: { review: ReviewView; onDecide:
           {review.late.maybeSentUnits !== null && (
             <Fact name="Unconfirmed">{formatUnits(review.late.maybeSentUnits)}</Fact>
           )}
+          {review.late.acceptedUnits !== undefined && (
+            <Fact name="Accepted earlier">{formatUnits(review.late.acceptedUnits)}</Fact>
+          )}
           <Fact name="Late">{formatUnits(review.late.lateUnits)}</Fact>
         </dl>
       )}

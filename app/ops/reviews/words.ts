@@ -114,12 +114,13 @@ export function consequenceOf(
   ledgerUnits: number,
   billedUnits: number,
   isAgreementInForce: boolean,
+  acceptedUnits: number = 0,
 ): string {
-  const lateUnits = ledgerUnits - billedUnits;
+  const lateUnits = ledgerUnits - billedUnits - acceptedUnits;
   const moved = units(Math.abs(lateUnits));
   const back = lateUnits < 0;
   if (lateUnits === 0 && decision !== "accept")
-    return "Unavailable: the closed meter already matches the ledger.";
+    return "The totals match, so this applies only if the units have different prices.";
   switch (decision) {
     case "carry_over":
       if (!isAgreementInForce) return "Unavailable: the customer has no active agreement to bill.";

@@ -1,9 +1,13 @@
+import { sumUnits } from "../../../lib/gate/audit";
 import type { LateUsage } from "../../../lib/ledger/report";
+import { netByPrice } from "../../../lib/ledger/unreported";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { recordAct } from "../records/auditLog";
 import { openReview } from "../records/reviews";
+import type { AccountReader } from "../terms/reader";
 import { findAgreement } from "./meterState";
+import { undecidedLinesOf } from "./unreported";
 
 /** Opens reviews about a meter, and withdraws them when their cause is gone. */
 
@@ -22,21 +26,30 @@ export const WITHDRAWALS = {
   readingMatches: { actor: "reconciler", note: "a new reading of the closed meter matches the ledger" },
 } as const satisfies Record<string, Withdrawal>;
 
-/** Opens or updates the review of a difference between the ledger and the reported total. */
+/** Opens, updates or withdraws the review of what differs from the reported total and has not been accepted. */
 export async function reviewLateUsage(
-  ctx: MutationCtx,
+  reader: AccountReader<MutationCtx>,
   meter: Doc<"meters">,
-  late: LateUsage,
-  nowMs: number,
+  { sentUnits, maybeSentUnits }: Pick<LateUsage, "sentUnits" | "maybeSentUnits">,
+  ifMatching: Withdrawal = WITHDRAWALS.totalsMatch,
 ): Promise<void> {
-  const decided = await newestReview(ctx, meter, "late_usage", "decided");
-  const accepted = decided?.decision === "accept" ? decided.late : null;
-  // Late usage that costs nothing raises both totals, so the difference is compared. If the operator chose between two
-  // reported totals, the stored difference may not be the accepted one.
-  const isDifferenceKnown = accepted?.maybeSentUnits === null;
-  if (isDifferenceKnown ? accepted.lateUnits === late.lateUnits : accepted?.ledgerUnits === late.ledgerUnits)
-    return await withdrawReview(ctx, meter, "late_usage", WITHDRAWALS.alreadyAccepted, nowMs);
-  const { ledgerUnits, sentUnits, maybeSentUnits } = late;
+  const { ctx, nowMs } = reader;
+  const lines = await undecidedLinesOf(reader, meter, sentUnits);
+  const ledgerUnits = sumUnits(lines.map(({ of }) => of.parts));
+  const lateUnits = sumUnits(lines);
+  const acceptedUnits = ledgerUnits - sentUnits - lateUnits;
+  const differences = netByPrice(lines);
+  if (differences.length === 0 && maybeSentUnits === null) {
+    const withdrawal = acceptedUnits === 0 ? ifMatching : WITHDRAWALS.alreadyAccepted;
+    return await withdrawReview(ctx, meter, "late_usage", withdrawal, nowMs);
+  }
+  const late = {
+    ledgerUnits,
+    sentUnits,
+    lateUnits,
+    maybeSentUnits,
+    ...(acceptedUnits !== 0 && { acceptedUnits }),
+  };
   const unconfirmed =
     maybeSentUnits === null ? "" : ` (or ${maybeSentUnits}, which was sent but not confirmed)`;
   const totals =
@@ -44,10 +57,13 @@ export async function reviewLateUsage(
       ? `${meter.feature} ${meter.cycle} has ${ledgerUnits} unbilled units under no known agreement`
       : `${await describeMeter(ctx, meter)} closed with ${sentUnits} sent${unconfirmed}; the ledger has ${ledgerUnits}`;
   const moved = ledgerUnits < 0 ? ": previously settled usage now belongs to another meter" : "";
-  const earlier = isDifferenceKnown
-    ? `. A decision also covers the difference of ${accepted.lateUnits} that was accepted earlier`
-    : "";
-  const detail = totals + moved + earlier;
+  const earlier = acceptedUnits === 0 ? "" : `. A difference of ${acceptedUnits} was accepted earlier`;
+  const overbilledUnits = -sumUnits(differences.filter(({ units }) => units < 0));
+  const mixed =
+    overbilledUnits > 0 && overbilledUnits !== -lateUnits
+      ? `. ${lateUnits + overbilledUnits} units are late, and ${overbilledUnits} at another price were refunded`
+      : "";
+  const detail = totals + moved + earlier + mixed;
   await openReview(ctx, {
     kind: "late_usage",
     subject: meter._id,
@@ -63,7 +79,7 @@ export async function reviewLateUsage(
  * review covers that total. A resolved one is opened again only for a new finding.
  */
 export async function reviewClosedDrift(
-  ctx: MutationCtx,
+  reader: AccountReader<MutationCtx>,
   meter: Doc<"meters">,
   {
     ledgerUnits,
@@ -71,12 +87,12 @@ export async function reviewClosedDrift(
     providerUnits,
   }: Pick<Doc<"evidence">, "ledgerUnits" | "sentUnits" | "providerUnits">,
   isNewFinding: boolean,
-  nowMs: number,
 ): Promise<void> {
+  const { ctx, nowMs } = reader;
   const open = (await newestReview(ctx, meter, "late_usage", "open"))?.late;
   if (open && [open.sentUnits, open.maybeSentUnits].includes(providerUnits)) return;
-  const decided = (await newestReview(ctx, meter, "late_usage", "decided"))?.late;
-  if (decided?.ledgerUnits === ledgerUnits && providerUnits === (sentUnits ?? 0)) return;
+  const isAsReported = providerUnits === (sentUnits ?? 0);
+  if (isAsReported && sumUnits(await undecidedLinesOf(reader, meter, providerUnits)) === 0) return;
   const kind = "closed_cycle_drift";
   const detail = `${await describeMeter(ctx, meter)} has closed: the meter shows ${providerUnits}, the ledger ${ledgerUnits}`;
   // Compared with stored text: rewording the detail would reopen resolved reviews.
@@ -114,7 +130,7 @@ export function newestReview(
     .first();
 }
 
-/** A cycle has several meters if an agreement ended within it. Those are told apart by plan and end. */
+/** A cycle has several meters if an agreement ended within it. Those are distinguished by plan and end. */
 async function describeMeter(
   ctx: MutationCtx,
   { feature, cycle, cycleEndMs, agreementId }: Doc<"meters">,

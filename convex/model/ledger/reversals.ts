@@ -8,7 +8,7 @@ import type { MutationCtx } from "../../_generated/server";
 import { findEntryByKey, findLastMove } from "./entries";
 import { type EntryInput, recordInMeter } from "./ledger";
 import { lineOfEntry, linesOf } from "./lines";
-import { reportedBeforeMs } from "./unreported";
+import { decidedLateReviews, reportedBeforeMs } from "./unreported";
 
 /**
  * Refunds in the ledger. A refund returns the money that was charged, on the line that charged it. So if a review removed
@@ -69,12 +69,7 @@ async function takeRemovedUnits(
   entry: Doc<"entries">,
   unitsMax: number,
 ): Promise<{ closing: Doc<"entries">; units: number } | null> {
-  const reviews = ctx.db
-    .query("reviews")
-    .withIndex("by_kind_subject_status", (q) =>
-      q.eq("kind", "late_usage").eq("subject", meter._id).eq("status", "decided"),
-    );
-  for await (const review of reviews) {
+  for await (const review of decidedLateReviews(ctx, meter._id)) {
     const closing = await findEntryByKey(ctx, closingKey(review._id));
     if (closing === null || closing._creationTime < entry._creationTime) continue;
     const removed = review.removed ?? {

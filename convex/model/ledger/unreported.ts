@@ -1,6 +1,7 @@
+import type { NamedTableInfo, Query } from "convex/server";
 import { isZeroPrice } from "../../../lib/billing/money";
-import { reportedByLine, type UnreportedLine } from "../../../lib/ledger/unreported";
-import type { Doc, Id } from "../../_generated/dataModel";
+import { netByPrice, reportedByLine, type UnreportedLine } from "../../../lib/ledger/unreported";
+import type { DataModel, Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import type { AccountReader } from "../terms/reader";
 import { type PricedLine, pricedLinesOf } from "./lines";
@@ -10,6 +11,7 @@ import { closingOf, reportStateOf } from "./meterState";
 
 type Reader = Pick<QueryCtx, "db">;
 type Snapshot = Doc<"reportSnapshots">;
+type LineDifference = UnreportedLine & { readonly of: PricedLine };
 
 const totalOf = ({ unitsByLine }: Snapshot): number => unitsByLine.reduce((sum, units) => sum + units, 0);
 
@@ -23,10 +25,14 @@ function snapshotsOf(ctx: Reader, meterId: Id<"meters">): Promise<Snapshot[]> {
 
 /** The snapshot of a total. An operator can confirm a total that was never sent, and then the older one is closest. */
 function snapshotOf(snapshots: readonly Snapshot[], totalUnits: number): Snapshot | undefined {
-  return snapshots.findLast((each) => totalOf(each) === totalUnits) ?? snapshots[0];
+  const reported = snapshots.filter(({ isAcceptance }) => !isAcceptance);
+  return reported.findLast((each) => totalOf(each) === totalUnits) ?? reported[0];
 }
 
-/** Records what a total that is about to be sent consists of. `confirmedUnits` is the provider's total so far. */
+/**
+ * Records what a total that is about to be sent consists of. `confirmedUnits` is the provider's total so far. The new
+ * total includes any difference that was accepted while the meter was closed.
+ */
 export async function saveSnapshot(
   ctx: MutationCtx,
   meterId: Id<"meters">,
@@ -44,7 +50,7 @@ export async function unreportedLinesOf(
   reader: AccountReader,
   meter: Doc<"meters">,
   reportedUnits: number,
-): Promise<(UnreportedLine & { readonly of: PricedLine })[]> {
+): Promise<LineDifference[]> {
   const lines = await pricedLinesOf(reader, meter);
   const snapshot = snapshotOf(await snapshotsOf(reader.ctx, meter._id), reportedUnits);
   const unitsThen = snapshot?.unitsByLine ?? lines.map(unitsWithoutReview);
@@ -57,6 +63,64 @@ export async function unreportedLinesOf(
   }));
 }
 
+/** The unreported units of each line that no review has accepted. */
+export async function undecidedLinesOf(
+  reader: AccountReader,
+  meter: Doc<"meters">,
+  reportedUnits: number,
+): Promise<LineDifference[]> {
+  const lines = await unreportedLinesOf(reader, meter, reportedUnits);
+  const snapshots = await snapshotsOf(reader.ctx, meter._id);
+  let accepted = snapshots.find(({ isAcceptance }) => isAcceptance)?.unitsByLine ?? [];
+  const late = snapshots.length === 0 ? (await olderAcceptanceOf(reader.ctx, meter._id))?.late : null;
+  if (late && netByPrice(lines).length > 0) {
+    const units = late.maybeSentUnits === null ? late.lateUnits : late.ledgerUnits - reportedUnits;
+    accepted = reportedByLine(
+      lines.map((each) => each.units),
+      lines.length,
+      units,
+    );
+  }
+  return lines.map((each) => ({ ...each, units: each.units - (accepted[each.line] ?? 0) }));
+}
+
+/** Accepts the whole difference from `reportedUnits`, so that later reviews cover only what changes. */
+export async function saveAcceptance(
+  reader: AccountReader<MutationCtx>,
+  meter: Doc<"meters">,
+  reportedUnits: number,
+): Promise<void> {
+  const { ctx } = reader;
+  const unitsByLine = (await unreportedLinesOf(reader, meter, reportedUnits)).map(({ units }) => units);
+  await removeAcceptance(ctx, meter._id);
+  await ctx.db.insert("reportSnapshots", { meterId: meter._id, unitsByLine, isAcceptance: true });
+}
+
+export async function removeAcceptance(ctx: MutationCtx, meterId: Id<"meters">): Promise<void> {
+  for (const { _id, isAcceptance } of await snapshotsOf(ctx, meterId))
+    if (isAcceptance) await ctx.db.delete(_id);
+}
+
+/** The last decision made by version 0.2 or earlier, if it accepted the difference. Those recorded no lines. */
+async function olderAcceptanceOf(ctx: Reader, meterId: Id<"meters">): Promise<Doc<"reviews"> | null> {
+  for await (const review of decidedLateReviews(ctx, meterId).order("desc")) {
+    if (review.removed?.lines.some(({ line }) => line !== null)) continue;
+    return review.decision === "accept" ? review : null;
+  }
+  return null;
+}
+
+export function decidedLateReviews(
+  ctx: Reader,
+  meterId: Id<"meters">,
+): Query<NamedTableInfo<DataModel, "reviews">> {
+  return ctx.db
+    .query("reviews")
+    .withIndex("by_kind_subject_status", (q) =>
+      q.eq("kind", "late_usage").eq("subject", meterId).eq("status", "decided"),
+    );
+}
+
 /**
  * The units of a closed meter's line that need no decision if no provider is involved: those recorded in time, and late
  * ones that cost nothing. Without a plan, the cost is unknown.
@@ -64,6 +128,13 @@ export async function unreportedLinesOf(
 export function unitsWithoutReview({ parts, lateUnits, plan, price, isFree }: PricedLine): number {
   const costsNothing = price === null ? isFree && plan !== null : isZeroPrice(price.unitPrice);
   return costsNothing ? parts.units : parts.units - lateUnits;
+}
+
+/** Entries that were created before this time are covered by an accepted review. Null if there is none. */
+export async function acceptedBeforeMs(ctx: Reader, meterId: Id<"meters">): Promise<number | null> {
+  const snapshots = await snapshotsOf(ctx, meterId);
+  if (snapshots.length === 0) return (await olderAcceptanceOf(ctx, meterId))?.decidedAtMs ?? null;
+  return snapshots.find(({ isAcceptance }) => isAcceptance)?._creationTime ?? null;
 }
 
 /** A closed meter's entries that were created before this time are in its reported total. 0 if that is unknown. */

@@ -4,6 +4,7 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { evidenceStatusValidator, verdictValidator } from "../../tables/validators";
 import { reviewClosedDrift } from "../ledger/meterReviews";
+import { AccountReader } from "../terms/reader";
 import { type Finding, isMeterAtProvider } from "../providers/meters";
 
 /** Stores what reconciliation found. A finding that repeats the last one only updates when it was seen. */
@@ -50,7 +51,8 @@ export async function saveFinding(
     if (stored?.verdict === "match") await ctx.db.patch(stored._id, { supersededAtMs: atMs });
     await ctx.db.insert("evidence", { accountId: meter.accountId, meterId: meter._id, ...finding });
   } else if (stored !== null) await ctx.db.patch(stored._id, { seenAtMs: atMs });
-  if (result.verdict === "closed_cycle_drift") await reviewClosedDrift(ctx, meter, result, isNew, atMs);
+  if (result.verdict === "closed_cycle_drift")
+    await reviewClosedDrift(new AccountReader(ctx, account, atMs), meter, result, isNew);
   return { ...result, isNew };
 }
 

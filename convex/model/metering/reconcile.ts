@@ -19,7 +19,9 @@ import {
 import { lapsed, withResend } from "../../../lib/ledger/report-state";
 import { HOUR_MS } from "../../../lib/shared/durations";
 import { internalMutation, internalQuery } from "../../_generated/server";
-import { WITHDRAWALS, withdrawReview } from "../ledger/meterReviews";
+import { reviewLateUsage, WITHDRAWALS, withdrawReview } from "../ledger/meterReviews";
+import { removeAcceptance } from "../ledger/unreported";
+import { AccountReader } from "../terms/reader";
 import {
   closingOf,
   ledgerUnitsOf,
@@ -175,9 +177,18 @@ export const compare = internalMutation({
     // Usage that no report carried in time gets a late-usage review, and not a second one for the drift.
     if (verdict === "closed_cycle_drift")
       await applyStep(ctx, meter, account, nextStep(updated, place, ledgerUnits, nowMs), updated, nowMs);
-    // A report without a response had arrived after all. Carrying its usage over would bill it twice.
-    for (const kind of isFinal ? (["closed_cycle_drift", "late_usage"] as const) : [])
-      await withdrawReview(ctx, meter, kind, WITHDRAWALS.readingMatches, nowMs);
+    if (isFinal) {
+      await withdrawReview(ctx, meter, "closed_cycle_drift", WITHDRAWALS.readingMatches, nowMs);
+      // A report without a response had arrived after all. Carrying its usage over would bill it twice.
+      if (ledgerUnits !== (stored.confirmed?.totalUnits ?? 0)) await removeAcceptance(ctx, meterId);
+      const totals = { sentUnits: ledgerUnits, maybeSentUnits: null };
+      await reviewLateUsage(
+        new AccountReader(ctx, account, nowMs),
+        meter,
+        totals,
+        WITHDRAWALS.readingMatches,
+      );
+    }
     const error = reading.kind === "unreadable" ? reading.error : null;
     const finding = { ...unrepaired, status: statusOf(verdict, isAtProvider(account)), error };
     const closedAtMs = isClosed ? place.closesAtMs : undefined;

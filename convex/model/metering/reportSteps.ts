@@ -85,11 +85,9 @@ export async function applyStep(
   nowMs: number,
 ): Promise<void> {
   const meterId = meter._id;
+  const isDoneOpen = step.kind === "done" && nowMs < (await closingOf(ctx, meter));
   // Usage that only makes up for a refund counts as reported, although the total is not sent again.
-  if (
-    isAtProvider(account) &&
-    (step.kind === "send" || (step.kind === "done" && nowMs < (await closingOf(ctx, meter))))
-  ) {
+  if (isAtProvider(account) && (step.kind === "send" || isDoneOpen)) {
     const unitsByLine = (await countedLinesOf(ctx, meter, nowMs)).map(({ parts }) => parts.units);
     await saveSnapshot(ctx, meterId, unitsByLine, stored.confirmed?.totalUnits ?? 0);
   }
@@ -101,8 +99,13 @@ export async function applyStep(
   }
   const isFinished = step.kind === "done" || step.kind === "review";
   if (isFinished) await withdrawFailures(ctx, meter, stored, WITHDRAWALS.nothingToReport, nowMs);
-  if (step.kind === "review") await reviewLateUsage(ctx, meter, step.late, nowMs);
-  if (step.kind === "done") await withdrawReview(ctx, meter, "late_usage", WITHDRAWALS.totalsMatch, nowMs);
+  if (isDoneOpen) await withdrawReview(ctx, meter, "late_usage", WITHDRAWALS.totalsMatch, nowMs);
+  else if (isFinished) {
+    // Equal totals can still differ in price, or from what was accepted.
+    const matching = { sentUnits: stored.confirmed?.totalUnits ?? 0, maybeSentUnits: null };
+    const reader = new AccountReader(ctx, account, nowMs);
+    await reviewLateUsage(reader, meter, step.kind === "review" ? step.late : matching);
+  }
   if (step.kind === "unmetered") await refreshUnbilledReview(ctx, meter, nowMs);
   // A mark that is too far ahead looks like one from a wrong clock, and would be due at once.
   await setMark(ctx, meterId, step.kind === "wait" ? Math.min(step.untilMs, nowMs + WAIT_MS_MAX) : null);

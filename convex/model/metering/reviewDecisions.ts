@@ -22,7 +22,7 @@ import {
   reportStateOf,
   saveReportState,
 } from "../ledger/meterState";
-import { reportedBeforeMs, unreportedLinesOf } from "../ledger/unreported";
+import { acceptedBeforeMs, reportedBeforeMs, saveAcceptance, undecidedLinesOf } from "../ledger/unreported";
 import { decideProviderReview, isMeterAtProvider } from "../providers/meters";
 import { priceOfLine } from "../terms/prices";
 import { AccountReader } from "../terms/reader";
@@ -75,7 +75,7 @@ async function decideLate(
   const { decision, billedUnits = late.sentUnits, ledgerUnits = late.ledgerUnits } = args;
   const reader = new AccountReader(ctx, account, nowMs);
   const current = isOpen && decision === "carry_over" ? await openCurrentLine(reader, meter) : null;
-  const unreported = await unreportedLinesOf(reader, meter, billedUnits);
+  const unreported = await undecidedLinesOf(reader, meter, billedUnits);
   const hasAgreement = meter.agreementId !== null;
   // A meter without an agreement is never reported, so its review need not wait for the cycle to end.
   const closedAtMs = hasAgreement ? await closingOf(ctx, meter) : Math.min(nowMs, meter.cycleEndMs);
@@ -86,7 +86,10 @@ async function decideLate(
   );
   if (outcome.kind !== "decided") return outcome;
   await saveReportState(ctx, meterId, billedAs(await reportStateOf(ctx, meterId), billedUnits, nowMs));
-  if (decision === "accept") return outcome;
+  if (decision === "accept") {
+    await saveAcceptance(reader, meter, billedUnits);
+    return outcome;
+  }
 
   const origin = { kind: decision, reviewId: review._id };
   for (const [position, { line, units }] of outcome.removed.entries()) {
@@ -101,9 +104,8 @@ async function decideLate(
     await recordInMeter(ctx, current.meterId, { entry, line: current.line, isCorrection: true }, nowMs);
   }
   const lines = outcome.removed.map(({ line, units }) => ({ line, units }));
-  await ctx.db.patch(review._id, {
-    removed: { reportedBeforeMs: await reportedBeforeMs(ctx, meter), lines },
-  });
+  const beforeMs = (await acceptedBeforeMs(ctx, meterId)) ?? (await reportedBeforeMs(ctx, meter));
+  await ctx.db.patch(review._id, { removed: { reportedBeforeMs: beforeMs, lines } });
   return outcome;
 }
 

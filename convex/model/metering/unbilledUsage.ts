@@ -6,7 +6,8 @@ import type { Doc } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
 import { agreementsOf } from "../../lib/lookups";
 import { newestReview, reviewLateUsage, WITHDRAWALS, withdrawReview } from "../ledger/meterReviews";
-import { ledgerUnitsOf } from "../ledger/meterState";
+import { ledgerUnitsOf, meterAndAccount } from "../ledger/meterState";
+import { AccountReader } from "../terms/reader";
 
 /*
  * Usage under no known agreement reaches no invoice: the customer had no plan, or every event about the agreement was
@@ -43,10 +44,6 @@ async function reviewUnbilled(ctx: MutationCtx, meter: Doc<"meters">, nowMs: num
   const ledgerUnits = await ledgerUnitsOf(ctx, meter._id);
   if (ledgerUnits === 0)
     return await withdrawReview(ctx, meter, "late_usage", WITHDRAWALS.nothingToReport, nowMs);
-  await reviewLateUsage(
-    ctx,
-    meter,
-    { ledgerUnits, sentUnits: 0, lateUnits: ledgerUnits, maybeSentUnits: null },
-    nowMs,
-  );
+  const reader = new AccountReader(ctx, (await meterAndAccount(ctx, meter._id)).account, nowMs);
+  await reviewLateUsage(reader, meter, { sentUnits: 0, maybeSentUnits: null });
 }

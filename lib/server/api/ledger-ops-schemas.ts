@@ -103,6 +103,7 @@ const lateUsage = z.object({
   sentUnits: z.number().int(),
   lateUnits: z.number().int(),
   maybeSentUnits: z.number().int().nullable(),
+  acceptedUnits: z.number().int().optional(),
 });
 
 export const review = z

@@ -97,6 +97,8 @@ export class Bill {
         for (const [name, units] of draws) this.spent.add(name, -units);
         return this.charges.refund(charge, operation.atMs);
       }
+      case "accept":
+        return this.charges.accept(operation.meterId);
       case "decide":
         return this.charges.decide(operation);
     }

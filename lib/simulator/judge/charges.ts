@@ -75,6 +75,11 @@ export class Charges {
     }
   }
 
+  /** The operator bills or refunds an accepted difference. */
+  accept(meterId: string): void {
+    for (const charge of this.groupsOf(meterId).flat()) charge.billedUnits = charge.units;
+  }
+
   /** If a refund offsets a part of several late charges, the rules do not say which of them a decision removes. */
   isAmbiguous(meterId: string): boolean {
     return this.groupsOf(meterId).some((group) => {

@@ -118,8 +118,7 @@ function checkStripe({ checks }: World, bill: Bill, meter: StripeMeter): void {
   const describe = (): string => `${JSON.stringify(meter)} is owed ${owedOf(owed)}`;
   check(meter.eventUnits.length === 0, "Stripe is sent only what the bill owes it", describe);
   const isReviewed = [...checks.mirror.rows("reviews").values()].some(
-    ({ subject, status, decision }) =>
-      owed.some(({ meterId }) => meterId === subject) && (status === "open" || decision === "accept"),
+    ({ subject, status }) => status === "open" && owed.some(({ meterId }) => meterId === subject),
   );
   check(owed.length === 0 || isReviewed, "Stripe is sent the whole bill, or a review exists", describe);
 }

@@ -113,8 +113,8 @@ export class History {
       case "usage_refunded":
         return [{ kind: "refund", atMs, entryId: details.entryId }];
       case "review_decided": {
-        if (details.decision === "accept") return [];
         const meterId = mirror.rows("reviews").get(details.reviewId)!["subject"] as string;
+        if (details.decision === "accept") return [{ kind: "accept", atMs, meterId }];
         const carriedToMeterId = entries.find((entry) => entry.meterId !== meterId)?.meterId ?? null;
         return [{ kind: "decide", atMs, meterId, carriedToMeterId }];
       }

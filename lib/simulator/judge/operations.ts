@@ -80,6 +80,7 @@ export interface Decision {
 }
 
 export type Operation =
+  | { readonly kind: "accept"; readonly atMs: number; readonly meterId: string }
   | { readonly kind: "plan"; readonly atMs: number; readonly request: PlanRequest }
   | { readonly kind: "customer"; readonly atMs: number; readonly request: CustomerRequest }
   | { readonly kind: "grant"; readonly request: GrantRequest }

@@ -56,7 +56,7 @@ export async function claimDelta(
 ): Promise<Infer<typeof deltaClaimValidator> | { kind: "wait" | "done" | "review" }> {
   const { meter, to } = stripe;
   const meterId = meter._id;
-  const { ledgerUnits, targetUnits, unitsByLine, isBalanced } = await unitsToReport(ctx, stripe, nowMs);
+  const { targetUnits, unitsByLine, isBalanced } = await unitsToReport(ctx, stripe, nowMs);
   const step = nextDelta(stripe.outbox, to, targetUnits, nowMs);
   await saveOutbox(ctx, stripe, step.outbox, nowMs);
   const { acceptedUnits, number, pending } = step.outbox;
@@ -73,25 +73,15 @@ export async function claimDelta(
     return { kind: "wait" };
   }
   await setMark(ctx, meterId, null);
-  if (step.kind === "done" && isBalanced) {
-    await withdrawReview(ctx, meter, "late_usage", WITHDRAWALS.totalsMatch, nowMs);
-    return { kind: "done" };
-  }
-  if (step.kind !== "paused") {
-    const late = {
-      ledgerUnits,
-      sentUnits: acceptedUnits,
-      lateUnits: ledgerUnits - acceptedUnits,
-      maybeSentUnits: null,
-    };
-    await reviewLateUsage(ctx, meter, late, nowMs);
-    await withdrawReview(ctx, meter, "repeated_failure", WITHDRAWALS.replaced, nowMs);
-  }
+  if (step.kind === "paused") return { kind: "review" };
+  const reader = new AccountReader(ctx, (await meterAndAccount(ctx, meterId)).account, nowMs);
+  await reviewLateUsage(reader, meter, { sentUnits: acceptedUnits, maybeSentUnits: null });
+  if (step.kind === "done" && isBalanced) return { kind: "done" };
+  await withdrawReview(ctx, meter, "repeated_failure", WITHDRAWALS.replaced, nowMs);
   return { kind: "review" };
 }
 
 interface UnitsToReport {
-  readonly ledgerUnits: number;
   /** The total that Stripe should have now. */
   readonly targetUnits: number;
   /** What Stripe has of each line once all usage is sent. It includes refunds that are not absorbed. */
@@ -115,7 +105,6 @@ async function unitsToReport(
   );
   const canSend = nowMs < lastDeltaMs(to.span) && net.some(({ units }) => units > 0);
   return {
-    ledgerUnits,
     targetUnits: canSend ? sumOf(unitsByLine) : ledgerUnits,
     unitsByLine,
     isBalanced: net.length === 0,
