@@ -1,6 +1,16 @@
 import { UNITS_MAX } from "../shared/units.ts";
 import { sumUnits } from "./audit.ts";
-import type { Balance, Budget, Cap, CapView, GrantId, QuotaNumbers, Slice, WindowId } from "./types.ts";
+import type {
+  Balance,
+  Budget,
+  Cap,
+  CapView,
+  GrantId,
+  QuotaNumbers,
+  Slice,
+  WaitOptions,
+  WindowId,
+} from "./types.ts";
 
 /** The only module that compares a request with what an account may use. */
 
@@ -46,7 +56,7 @@ export type QuotaRefusal =
   | (QuotaNumbers & { readonly code: "limit_reached" })
   | (QuotaNumbers & { readonly code: "held_by_running_jobs" });
 
-export interface QuotaRequest {
+export interface QuotaRequest extends WaitOptions {
   readonly units: number;
   /** The smallest acceptable amount. Defaults to `units`. */
   readonly acceptUnits?: number | null;
@@ -95,9 +105,9 @@ export function capCounts({ counts }: Cap, { grantId }: Portion): boolean {
 }
 
 export function decideQuota(quota: Quota, request: QuotaRequest, nextCycleStartMs: number): QuotaDecision {
-  const neededUnits = request.acceptUnits ?? request.units;
   const portions = allocate(quota, request.units);
   const freeUnits = sumUnits(portions);
+  const neededUnits = smallestGrant(quota, request, freeUnits);
   if (freeUnits >= neededUnits) return { kind: "granted", portions };
 
   const released = withoutOtherHolds(quota, request.ownSlices ?? []);
@@ -106,7 +116,8 @@ export function decideQuota(quota: Quota, request: QuotaRequest, nextCycleStartM
   const window = quota.windows.find(({ cap }) => cap === blocking?.cap);
   const refusal: QuotaRefusal = {
     code: fitsLater ? "held_by_running_jobs" : "limit_reached",
-    requestedUnits: request.units,
+    // The gateway chose `units` itself, so its customer needs to know the amount that would have been enough.
+    requestedUnits: request.wait === undefined ? request.units : neededUnits,
     usedUnits: quota.budget.usedUnits,
     heldUnits: quota.budget.heldUnits,
     limitUnits: quota.limitUnits ?? UNITS_MAX,
@@ -116,6 +127,13 @@ export function decideQuota(quota: Quota, request: QuotaRequest, nextCycleStartM
     ...(window && { cap: viewCap(window), resetsAtMs: window.endMs }),
   };
   return { kind: "refused", refusal };
+}
+
+/** A caller that can wait does not take less because of other jobs' holds. */
+function smallestGrant(quota: Quota, { units, acceptUnits, wait }: QuotaRequest, freeUnits: number): number {
+  const acceptedUnits = acceptUnits ?? units;
+  if (wait === undefined || freeUnits >= wait.belowUnits) return acceptedUnits;
+  return Math.max(acceptedUnits, Math.min(wait.belowUnits, available(withoutOtherHolds(quota, []))));
 }
 
 export function viewCap({ cap, value, units, usedUnits, heldUnits }: CapWindow): CapView {

@@ -3,7 +3,13 @@ import { SECOND_MS } from "../shared/durations.ts";
 import { checkUnits, type OutOfRange } from "../shared/units.ts";
 import { sortedMetadata } from "../usage/metadata.ts";
 import { LEASE_MS_DEFAULT, LEASE_MS_MAX, LEASE_MS_MIN } from "./lease.ts";
-import { KIND_DEFAULT, type JobLabels, type RequestInput, type RunnerPlan } from "./types.ts";
+import {
+  KIND_DEFAULT,
+  type JobLabels,
+  type RequestInput,
+  type RunnerPlan,
+  type WaitOptions,
+} from "./types.ts";
 
 /** Long enough for a UUID with a prefix or a content hash, short enough for an index key. */
 export const KEY_LENGTH_MAX = 200;
@@ -18,7 +24,7 @@ export const RUNNER_STEP_MS_MIN = 20;
 export const RUNNER_STEP_UNITS_MIN = 1;
 
 /** A request whose numbers were checked and whose defaults are filled in. */
-export interface AdmissionRequest extends JobLabels {
+export interface AdmissionRequest extends JobLabels, WaitOptions {
   readonly key: string;
   readonly units: number;
   /** The smallest hold the caller takes; null means the whole of `units`. */
@@ -43,6 +49,9 @@ export function parseRequest(input: RequestInput): AdmissionRequest | OutOfRange
     (input.workerId === undefined ? null : checkLength("workerId", input.workerId, WORKER_ID_LENGTH_MAX)) ??
     checkUnits(isAuto ? "fallbackUnits" : "units", units, { minimum: 1 }) ??
     checkAccept(input.acceptUnits, units) ??
+    (input.wait === undefined
+      ? null
+      : checkUnits("wait.belowUnits", input.wait.belowUnits, { maximum: units })) ??
     checkUnits("leaseMs", leaseMs, { minimum: LEASE_MS_MIN, maximum: LEASE_MS_MAX }) ??
     checkRunner(input.runner, leaseMs);
   if (fault !== null) return fault;
@@ -56,6 +65,7 @@ export function parseRequest(input: RequestInput): AdmissionRequest | OutOfRange
     metadata: input.metadata,
     workerId: input.workerId,
     acceptUnits: input.acceptUnits ?? null,
+    wait: input.wait,
     kind,
     leaseMs,
     runner,

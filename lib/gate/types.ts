@@ -9,7 +9,8 @@ export type JobStatus = Infer<typeof validators.jobStatusValidator>;
 export type RunnerPlan = Infer<typeof validators.runnerPlanValidator>;
 export type Job = Readonly<ObjectType<typeof validators.jobFields>>;
 export type JobLabels = ObjectType<typeof validators.jobLabelFields>;
-export type RequestInput = ObjectType<typeof validators.requestArgs> & { readonly key: string };
+export type RequestInput = ObjectType<typeof validators.requestArgs> & WaitOptions & { readonly key: string };
+export type WaitOptions = ObjectType<typeof validators.waitArgs>;
 export type LimitView = Infer<typeof validators.limitViewValidator>;
 
 export type Refusal = Infer<typeof validators.refusalValidator>;

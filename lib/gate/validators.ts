@@ -47,6 +47,18 @@ export const requestArgs = {
   ...jobLabelFields,
 };
 
+/** What the gateway adds to an admission. The HTTP API does not have these. */
+export const waitArgs = {
+  wait: v.optional(
+    v.object({
+      /** The hold is smaller than this only if the account could not afford it with no other job running. */
+      belowUnits: v.number(),
+      /** The caller will ask again if running jobs hold the quota, so that refusal is not stored. */
+      willRetry: v.boolean(),
+    }),
+  ),
+};
+
 const capCountsValidator = v.union(v.literal("all"), v.literal("plan"));
 
 /** A restriction per window of time. See `caps.ts` for the rules. */

@@ -44,7 +44,8 @@ export async function admitJob(
   let decision = await decide();
   // Looking for expired jobs costs a read, which only a request that does not fit needs.
   if (isShortOfQuota(decision) && (await expireLapsedJobs(unit)) > 0) decision = await decide();
-  if (decision.kind !== "hold") return await decline(unit, refused, decision);
+  if (decision.kind !== "hold")
+    return await decline(unit, { ...refused, willRetry: request.wait?.willRetry }, decision);
 
   const slices = packSlices(await unit.hold(feature, unit.cycle.name, decision.portions, metadata));
   const job = { slices, startedByService: isService || undefined, ...decision.job };
@@ -61,7 +62,7 @@ export async function admitJob(
 /** The result of an admission or extension that places no hold. */
 export async function decline(
   unit: UnitOfWork,
-  request: Omit<RefusedRequest, "refusal">,
+  { willRetry, ...request }: Omit<RefusedRequest, "refusal"> & { readonly willRetry?: boolean },
   decision: NoHold,
   askingJobId?: Id<"jobs">,
 ): Promise<RefreshAnswer | { kind: "refused"; refusal: Refusal }> {
@@ -71,7 +72,7 @@ export async function decline(
   const refusal = await completeRefusal(unit, feature, decision.refusal, () =>
     earliestLeaseEndMs(unit, feature, askingJobId),
   );
-  unit.addRefusal({ ...request, refusal });
+  if (!willRetry || refusal.code !== "held_by_running_jobs") unit.addRefusal({ ...request, refusal });
   return { kind: "refused", refusal };
 }
 

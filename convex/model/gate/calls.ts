@@ -1,5 +1,5 @@
 import { type ObjectType, v } from "convex/values";
-import { requestArgs, settleOutcomeValidator } from "../../../lib/gate/validators";
+import { requestArgs, settleOutcomeValidator, waitArgs } from "../../../lib/gate/validators";
 import { checkUnits } from "../../../lib/shared/units";
 import type { MutationCtx } from "../../_generated/server";
 import { type Principal, refuse, withKeyMetadata } from "../../lib/functions";
@@ -26,7 +26,7 @@ export function transaction<Args, Result>(
     inUnitOfWork(ctx, ctx.principal.account, Date.now(), (unit) => call(unit, ctx.principal, args));
 }
 
-export const admitArgs = { key: v.string(), ...requestArgs };
+export const admitArgs = { key: v.string(), ...requestArgs, ...waitArgs };
 
 export async function admit(
   unit: UnitOfWork,
