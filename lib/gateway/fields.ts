@@ -30,16 +30,20 @@ export function textOf(...values: unknown[]): string {
 }
 
 /**
- * Serializes `changed`, a modified copy of the object `parsed` from `text`. Unchanged fields keep their source text, because
- * parsing rounds 64-bit seeds and reorders numeric keys. A repeated field is written once, with the value that was checked.
+ * Applies `changes` to the text of a JSON object: undefined removes a field, and an object is merged into it. Other fields keep
+ * their source text, because parsing rounds 64-bit seeds and reorders numeric keys. A repeated field is written once, with
+ * the value that was checked.
  */
-export function serializeChanges(text: string, parsed: Fields, changed: Fields): string {
+export function withChanges(text: string, changes: Fields): string {
   const sources = sourcesOf(text);
-  const members = Object.entries(changed).flatMap(([name, value]) => {
-    if (value === undefined) return [];
-    return `${JSON.stringify(name)}:${value === parsed[name] ? sources.get(name) : JSON.stringify(value)}`;
-  });
-  return `{${members.join(",")}}`;
+  for (const [name, value] of Object.entries(changes)) {
+    const source = sources.get(name) ?? "";
+    if (value === undefined) sources.delete(name);
+    else if (isObject(value) && source.trimStart().startsWith("{"))
+      sources.set(name, withChanges(source, value));
+    else sources.set(name, JSON.stringify(value));
+  }
+  return `{${[...sources].map(([name, source]) => `${JSON.stringify(name)}:${source}`).join(",")}}`;
 }
 
 /** The source text of each top-level value of a well-formed JSON object. */

@@ -1,11 +1,7 @@
-import { isObject, REQUEST_LIMITS, serializeChanges } from "../../gateway/fields.ts";
-import {
-  type Api,
-  checkRequest,
-  estimateRequest,
-  planRequest,
-  UnsupportedRequest,
-} from "../../gateway/request.ts";
+import { isObject, REQUEST_LIMITS, withChanges } from "../../gateway/fields.ts";
+import { estimateRequest } from "../../gateway/input.ts";
+import { type Api, planRequest } from "../../gateway/request.ts";
+import { checkRequest, UnsupportedRequest } from "../../gateway/supported.ts";
 import { HoldfastApiError } from "../../sdk/errors.ts";
 import type { Fields } from "../../sdk/metering/cap-fields.ts";
 import { METADATA_VALUE_LENGTH_MAX } from "../../usage/metadata.ts";
@@ -135,11 +131,11 @@ async function callModel(
       model,
       path,
       client: request,
-      body: serializeChanges(text, body, changed),
+      body: withChanges(text, changed),
       keys: settings.upstreamKeys,
       silenceMs,
     });
-  if (isFree) return await relayFreeCall(send({ ...body, model: model.upstreamModel }), signal, deps.log);
+  if (isFree) return await relayFreeCall(send({ model: model.upstreamModel }), signal, deps.log);
 
   const plan = planRequest(api, body, model);
   const call = await holdCall(payer, { input, output: plan }, deps, waitUntil);
@@ -148,7 +144,8 @@ async function callModel(
   try {
     if (signal.reason instanceof ServerStopping) throw signal.reason;
     if (signal.aborted) throw invalidBody("The client disconnected before the model was called.");
-    upstream = send(plan.bodyWithin(allowedTokens));
+    const usage = plan.hidesUsageChunk && { stream_options: { include_usage: true } };
+    upstream = send({ ...plan.changesWithin(allowedTokens), ...usage });
   } catch (error) {
     await call.endRejected();
     throw error;

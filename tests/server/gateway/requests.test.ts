@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { estimateRequest } from "../../../lib/gateway/request.ts";
+import { estimateRequest } from "../../../lib/gateway/input.ts";
 import { gatewaySettingsOf } from "../../../lib/server/gateway/settings.ts";
 import { HI, json, openGateway, UPSTREAM_KEY } from "./harness.ts";
 
