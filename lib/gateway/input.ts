@@ -1,5 +1,10 @@
 import type { Fields } from "../sdk/metering/cap-fields.ts";
-import { estimateInput, type InputEstimate } from "../sdk/metering/estimate.ts";
+import {
+  documentOf,
+  estimateInput,
+  type InputEstimate,
+  type PromptDocument,
+} from "../sdk/metering/estimate.ts";
 import { isObject, objectOf } from "./fields.ts";
 import type { Api } from "./request.ts";
 
@@ -19,8 +24,8 @@ const NOT_STRUCTURED = new Set([
   "encrypted_content",
 ]);
 
-export function estimateRequest(api: Api, body: Fields): InputEstimate {
-  const content = { prose: "", structured: "", files: 0, messages: 0 };
+export function estimateRequest(api: Api, body: Fields, maxInputTokens?: number): InputEstimate {
+  const content = { prose: "", structured: "", files: 0, messages: 0, documents: [] as PromptDocument[] };
   let tokenIds = 0;
   const add = (part: unknown): void => {
     if (typeof part === "string") content.prose += `${part}\n`;
@@ -36,6 +41,8 @@ export function estimateRequest(api: Api, body: Fields): InputEstimate {
     if (isText(source)) add([source.data, source.content]);
     else if (file !== null) {
       content.files++;
+      const document = documentOf(file.mediaType, file.data);
+      if (document !== null) content.documents.push(document);
     } else {
       add([text, inner, output]);
       const others = Object.keys(part)
@@ -50,9 +57,9 @@ export function estimateRequest(api: Api, body: Fields): InputEstimate {
     if (api !== "embeddings" && typeof body[name] === "string") content.messages++;
   }
   for (const name of SCHEMA_FIELDS) if (body[name]) content.structured += JSON.stringify(body[name]);
-  const { low, likely, high } = estimateInput(content);
+  const { low, likely, high, ceiling } = estimateInput(content, maxInputTokens);
   const exact = api === "embeddings" ? tokenIds : 0;
-  return { low, likely: likely + exact, high: high + exact };
+  return { low, likely: likely + exact, high: high + exact, ...(ceiling && { ceiling: ceiling + exact }) };
 }
 
 /** The file in a content part, or null. `data` is a URL or base64, or else empty. */

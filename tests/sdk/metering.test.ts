@@ -101,6 +101,33 @@ test.each([
   expect([content.files, estimateInput(content).likely]).toEqual([files, tokens]);
 });
 
+const PDF = { type: "file", mediaType: "application/pdf" };
+const LINK = new URL("https://example.com/report.pdf");
+const result = (part: object) => ({
+  ...TOOL,
+  type: "tool-result",
+  output: { type: "content", value: [part] },
+});
+
+test.each<[string, part: object, documents: unknown[]]>([
+  ["bytes", { ...PDF, data: new Uint8Array(40_000) }, [10_000]],
+  ["base64", { ...PDF, data: "A".repeat(16_000) }, [3_000]],
+  ["a text file", { ...PDF, mediaType: "text/csv", data: new Uint8Array(500) }, [500]],
+  ["a URL", { ...PDF, data: LINK }, ["link"]],
+  ["a file id", { ...PDF, data: "file-abc" }, ["link"]],
+  ["bytes in AI SDK 7", { ...PDF, data: { type: "data", data: new Uint8Array(400) } }, [100]],
+  ["text in AI SDK 7", { ...PDF, data: { type: "text", text: "灯台" } }, [6]],
+  ["a URL in AI SDK 7", { ...PDF, data: { type: "url", url: LINK } }, ["link"]],
+  ["a reference in AI SDK 7", { ...PDF, data: { type: "reference", reference: { openai: "f" } } }, ["link"]],
+  ["a tool's file", result({ ...PDF, type: "file-data", data: "A".repeat(160) }), [30]],
+  ["a tool's link", result({ type: "file-url", url: LINK.href }), ["link"]],
+  ["a tool's image link", result({ type: "image-url", url: LINK.href }), []],
+  ["an image link", { type: "file", mediaType: "image/*", data: LINK }, []],
+])("a document given as %s", (_name, part, documents) => {
+  const content = promptContent({ prompt: [{ role: "user", content: [part] }] } as CallParams);
+  expect([content.files, content.documents]).toEqual([1, documents]);
+});
+
 test("the low output estimate stays below the word count when a proxy sends single characters", () => {
   const output = new OutputEstimate();
   for (const char of "the quick brown fox jumps over the lazy dog") output.add(char);

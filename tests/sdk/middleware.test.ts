@@ -39,6 +39,20 @@ describe.each(AI_VERSIONS)("AI SDK %i", (version) => {
     ]);
   });
 
+  test.each([
+    [{}, "limit_reached"],
+    [{ maxInputTokens: 5_000 }, 5_100],
+  ])("with %j, a large document on a limit of 10,000 gives %j", async (options, expected) => {
+    const call = await setUp(10_000, {}, { countInputTokens: undefined, ...options });
+    const file = { type: "file", mediaType: "application/pdf", data: new Uint8Array(100_000) } as const;
+    const prompt = [{ role: "user" as const, content: [file] }];
+    const ending = await call.ai.generateText({ ...call.request, prompt }).then(
+      async () => (await call.jobs())[0]?.heldUnits,
+      (error) => error.code,
+    );
+    expect(ending).toBe(expected);
+  });
+
   test("caps a call that sets no cap", async () => {
     const call = await setUp(10_000);
     await call.ai.generateText({ ...call.request, maxOutputTokens: undefined });

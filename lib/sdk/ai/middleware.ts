@@ -15,7 +15,12 @@ const CHARGE_EVERY_MS = 1_000;
 
 /** AI SDK middleware that runs every model call, retry and tool step under its own hold. */
 export function holdfastMiddleware(options: MiddlewareOptions): LanguageModelMiddleware {
-  for (const name of ["defaultMaxOutputTokens", "minOutputTokens", "chargeEveryMs"] as const) {
+  for (const name of [
+    "defaultMaxOutputTokens",
+    "minOutputTokens",
+    "maxInputTokens",
+    "chargeEveryMs",
+  ] as const) {
     if (options[name] !== undefined) requireInteger(name, options[name], 1);
   }
   return {
@@ -75,10 +80,10 @@ async function begin(options: MiddlewareOptions, model: Model, params: CallParam
 }
 
 async function countInput(
-  { countInputTokens }: MiddlewareOptions,
+  { countInputTokens, maxInputTokens }: MiddlewareOptions,
   params: CallParams,
 ): Promise<InputEstimate> {
-  const estimate = estimateInput(promptContent(params));
+  const estimate = estimateInput(promptContent(params), maxInputTokens);
   if (!countInputTokens) return estimate;
   const tokens = await countInputTokens(params);
   requireInteger("The result of countInputTokens", tokens);

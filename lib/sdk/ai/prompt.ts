@@ -1,4 +1,5 @@
-import type { PromptContent } from "../metering/estimate.ts";
+import { documentOf, type PromptContent, type PromptDocument } from "../metering/estimate.ts";
+import { fieldsOf } from "./provider-options.ts";
 import type { CallParams } from "./types.ts";
 
 const FILE_PART = /^(?:file|image|media|reasoning-file)(?:-|$)/;
@@ -6,11 +7,11 @@ const FILE_PART = /^(?:file|image|media|reasoning-file)(?:-|$)/;
 /** Files are parts of a message or of a tool's `content` output. Tool inputs and JSON results are text, whatever their fields. */
 export function promptContent({ prompt, tools = [], responseFormat }: CallParams): PromptContent {
   let prose = "";
-  let files = 0;
+  const files: (PromptDocument | null)[] = [];
   let structured = tools.length > 0 ? `[${tools.map(serialize).join(",")}]` : "";
   if (responseFormat?.type === "json") structured += serialize(responseFormat);
   const add = (part: { readonly type: string }): void => {
-    if (FILE_PART.test(part.type)) files++;
+    if (FILE_PART.test(part.type)) files.push(documentIn(part));
     else structured += serialize(part);
   };
 
@@ -23,7 +24,21 @@ export function promptContent({ prompt, tools = [], responseFormat }: CallParams
       } else add(part);
     }
   }
-  return { prose, structured, files, messages: prompt.length };
+  const documents = files.filter((file) => file !== null);
+  return { prose, structured, files: files.length, documents, messages: prompt.length };
+}
+
+function documentIn(part: { readonly type: string }): PromptDocument | null {
+  const { mediaType, data, url } = fieldsOf(part);
+  const implied = part.type.startsWith("image") ? "image" : "application";
+  // AI SDK 7 wraps the data in an object with a type.
+  const tagged = fieldsOf(data);
+  if (tagged.type === "text") return documentOf("text", new TextEncoder().encode(String(tagged.text)));
+  const content = tagged.data ?? tagged.url ?? data ?? url;
+  return documentOf(
+    typeof mediaType === "string" ? mediaType : implied,
+    content instanceof URL ? content.href : content,
+  );
 }
 
 function serialize(part: object): string {

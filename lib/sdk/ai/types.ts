@@ -14,6 +14,8 @@ export interface MiddlewareOptions extends MeteringOptions {
   readonly defaultMaxOutputTokens?: number;
   /** The smallest output cap worth running with when little quota remains. Default: 16. */
   readonly minOutputTokens?: number;
+  /** The most input that a call with documents is held for. Default: 200,000. */
+  readonly maxInputTokens?: number;
   /** Replaces the built-in input estimate, for example with the model's tokenizer. */
   readonly countInputTokens?: (params: CallParams) => number | Promise<number>;
   /** How often a stream charges its progress. Default: 1,000. */

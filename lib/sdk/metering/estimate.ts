@@ -1,12 +1,19 @@
+import { denseTokens } from "./dense-tokens.ts";
+
 /** What a request puts in the model's context, in any protocol. */
 export interface PromptContent {
   /** The text of the messages. */
   readonly prose: string;
   /** Tool definitions, calls, results and schemas, serialized. */
   readonly structured: string;
+  /** Images, audio, video and documents. */
   readonly files: number;
+  readonly documents: readonly PromptDocument[];
   readonly messages: number;
 }
+
+/** The tokens to hold for a document in the request, or "link" if only the provider learns its size. */
+export type PromptDocument = number | "link";
 
 /** Token counts without a tokenizer. Each use needs its error in a different direction. */
 export interface InputEstimate {
@@ -16,10 +23,16 @@ export interface InputEstimate {
   readonly likely: number;
   /** For the hold. */
   readonly high: number;
+  /** If a document has no known size, the hold grows toward this count as far as the quota allows. */
+  readonly ceiling?: number;
 }
 
 /** Real costs vary by provider and resolution. The size of the encoded file says little about them. */
 const FILE_TOKENS = 1_000;
+const MAX_INPUT_TOKENS_DEFAULT = 200_000;
+/** A PDF of scanned pages has far fewer tokens for its size, and one of compressed text can have more. */
+const DOCUMENT_TOKENS_PER_BYTE = 0.25;
+const DATA_URL_PREFIX_MAX = 256;
 const TEMPLATE_TOKENS_LIKELY = 4;
 const TEMPLATE_TOKENS_HIGH = 32;
 /** Some servers silently truncate a prompt to a small context window and count only what remains. */
@@ -29,16 +42,45 @@ const LOW_CHARS_PER_TOKEN = 6;
 /** Only long runs of one character come near this. */
 const CHARS_PER_TOKEN_MAX = 64;
 
-export function estimateInput({ prose, structured, files, messages }: PromptContent): InputEstimate {
+/** Documents raise the hold to at most `maxInputTokens`, because the model rejects a longer input. */
+export function estimateInput(
+  { prose, structured, files, documents, messages }: PromptContent,
+  maxInputTokens: number = MAX_INPUT_TOKENS_DEFAULT,
+): InputEstimate {
   const text = prose + structured;
   const tokens = likelyTokens(text);
   // A token is at least one byte. For long prompts that bound would hold four times too much, so a margin replaces it.
-  const highTokens = Math.min(new TextEncoder().encode(text).length, tokens * 1.25 + 256);
+  const textTokens = Math.min(
+    new TextEncoder().encode(text).length,
+    Math.max(tokens * 1.25, denseTokens(text)) + 256,
+  );
+  const known =
+    Math.ceil(textTokens) + (files - documents.length) * FILE_TOKENS + (messages + 1) * TEMPLATE_TOKENS_HIGH;
+  const ceiling = Math.max(known, maxInputTokens);
+  const documentTokens = documents.map((size) => FILE_TOKENS + (size === "link" ? 0 : size));
   return {
     low: Math.floor(Math.min(prose.trim().split(/\s+/, LOW_INPUT_TOKENS_MAX * 2).length, tokens) / 2),
     likely: Math.ceil(tokens) + files * FILE_TOKENS + messages * TEMPLATE_TOKENS_LIKELY,
-    high: Math.ceil(highTokens) + files * FILE_TOKENS + (messages + 1) * TEMPLATE_TOKENS_HIGH,
+    high: Math.min(
+      ceiling,
+      documentTokens.reduce((sum, each) => sum + each, known),
+    ),
+    ...(documents.includes("link") && { ceiling }),
   };
+}
+
+/** Null for images, audio and video. `data` is bytes, base64 or a data URL. Anything else refers to a file elsewhere. */
+export function documentOf(mediaType: string, data: unknown): PromptDocument | null {
+  const [prefix = "", type = mediaType] =
+    (typeof data === "string" && /^data:([^;,]+)?[^,]*,/i.exec(data.slice(0, DATA_URL_PREFIX_MAX))) || [];
+  if (/^(?:image|audio|video)\b/i.test(type)) return null;
+  let bytes: number;
+  if (data instanceof Uint8Array) bytes = data.byteLength;
+  // OpenAI's file ids begin with "file-".
+  else if (typeof data !== "string" || (prefix === "" && /^$|^file-|:/.test(data))) return "link";
+  else bytes = (data.length - prefix.length) * (prefix === "" || /base64,$/i.test(prefix) ? 0.75 : 1);
+  // A text file can have a token per byte.
+  return Math.ceil(bytes * (/^text\b|[/+](?:json|xml|csv)$/i.test(type) ? 1 : DOCUMENT_TOKENS_PER_BYTE));
 }
 
 /** Estimates output tokens from the chunks seen so far. */

@@ -25,14 +25,22 @@ export interface ModelRequest {
   readonly onHold?: (job: StartedJob, allowedTokens: number) => void;
 }
 
+/** Converts an output cap to the units that a call must hold for it. */
+export function holdSizer(
+  { cost }: Pick<MeteringOptions, "cost">,
+  { modelId, input, output }: ModelRequest,
+): (outputTokens: number, inputTokens?: number) => number {
+  const price = pricing(cost, modelId);
+  return (outputTokens, inputTokens = input.high) =>
+    Math.max(1, ...possiblePrices(price, inputTokens, outputTokens * output.choices));
+}
+
 /** Holds the estimated input plus the wanted output, or as much of the output as the remaining quota allows. */
 export async function holdModelCall(options: MeteringOptions, request: ModelRequest): Promise<ModelCall> {
   const { client, customer, feature, kind = "model", metadata, leaseMs, failOpen, waitUntil } = options;
   const { modelId, input, signal } = request;
   const { wantedTokens, smallestTokens, choices } = request.output;
-  const price = pricing(options.cost, modelId);
-  const holdFor = (tokens: number): number =>
-    Math.max(1, ...possiblePrices(price, input.high, tokens * choices));
+  const holdFor = holdSizer(options, request);
 
   const job = await client.start({
     customer,
@@ -42,7 +50,7 @@ export async function holdModelCall(options: MeteringOptions, request: ModelRequ
     leaseMs,
     failOpen,
     waitUntil,
-    units: holdFor(wantedTokens),
+    units: holdFor(wantedTokens, input.ceiling),
     acceptUnits: holdFor(smallestTokens),
     signal,
   });

@@ -125,7 +125,7 @@ async function callModel(
     throw new UnsupportedRequest("model", `${name} uses the ${model.protocol} protocol. Call it at ${route}`);
   }
   checkRequest(body);
-  const input = estimateRequest(api, body);
+  const input = estimateRequest(api, body, model.maxInputTokens);
   const send = (changed: Fields) =>
     callUpstream({
       model,

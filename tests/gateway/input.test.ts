@@ -1,0 +1,71 @@
+import { createHash } from "node:crypto";
+import { countTokens as cl100k } from "gpt-tokenizer/encoding/cl100k_base";
+import { countTokens as o200k } from "gpt-tokenizer/encoding/o200k_base";
+import { expect, test } from "vitest";
+import { estimateRequest } from "../../lib/gateway/input.ts";
+
+const estimate = (content: unknown, maxInputTokens?: number) =>
+  estimateRequest("chat", { messages: [{ role: "user", content }] }, maxInputTokens);
+const lines = (line: (index: number, hash: Buffer) => string) =>
+  Array.from({ length: 300 }, (_, index) =>
+    line(index, createHash("sha256").update(`${index}`).digest()),
+  ).join("\n");
+const ENGLISH = "The keeper climbs the tower every evening, lights the lamp and watches the ships return. ";
+
+test.each([
+  ["English", lines(() => ENGLISH)],
+  ["Thai", lines(() => "ทุกเย็นผู้ดูแลประภาคารจะขึ้นไปจุดไฟและเฝ้าดูเรือประมงกลับเข้าฝั่ง")],
+  ["Amharic", lines(() => "ጠባቂው በየምሽቱ ወደ ማማው ወጥቶ መብራቱን ያበራል፤ መርከቦቹ ሲመለሱም ይመለከታል።")],
+  ["Hindi", lines(() => "रखवाला हर शाम मीनार पर चढ़कर दीपक जलाता है और जहाज़ों को लौटते देखता है।")],
+  ["Russian", lines(() => "Каждый вечер смотритель поднимается на башню и зажигает лампу.")],
+  ["Chinese", lines(() => "看守人每天傍晚爬上灯塔，点亮灯，看着渔船回到港口。")],
+  ["emoji", lines((index) => String.fromCodePoint(0x1f400 + index).repeat(5))],
+  [
+    "CSV",
+    lines((index, hash) => `${index},2026-03-${(index % 18) + 10},${hash.readUInt16BE() / 100},EUR,paid`),
+  ],
+  ["CSV of single digits", lines((_, hash) => [...hash].map((byte) => byte % 10).join(","))],
+  ["a table with spaces", lines((_, hash) => [...hash].map((byte) => byte % 10).join(" "))],
+  ["JSON", lines((index, hash) => JSON.stringify({ id: index, at: [hash[0], hash[1]], ok: true }))],
+  ["hashes", lines((_, hash) => hash.toString("hex"))],
+  ["base64", lines((_, hash) => hash.toString("base64"))],
+])("the hold covers %s, and is less than twice the larger count", (_name, text) => {
+  const tokens = Math.max(o200k(text), cl100k(text));
+  expect(estimate(text).high).toBeGreaterThanOrEqual(tokens);
+  expect(estimate(text).high).toBeLessThan(2 * tokens);
+});
+
+test("an estimated bill counts four characters per token in any alphabet", () => {
+  expect([estimate("ก".repeat(399)).likely, estimate("a".repeat(399)).likely]).toEqual([104, 104]);
+});
+
+const BASE64 = "A".repeat(16_000);
+const PDF = `data:application/pdf;base64,${BASE64}`;
+const URL = "https://example.com/a";
+
+test.each<[string, part: object, tokens: number | "link"]>([
+  ["Chat's file", { type: "file", file: { file_data: PDF } }, 3_000],
+  ["Chat's file by URL", { type: "file", file: { file_data: URL } }, "link"],
+  ["Responses' file", { type: "input_file", file_data: BASE64 }, 3_000],
+  ["Responses' file by URL", { type: "input_file", file_data: "", file_url: URL }, "link"],
+  ["a CSV file", { type: "input_file", file_data: `data:text/csv;base64,${BASE64}` }, 12_000],
+  ["Anthropic's document", { type: "document", source: { type: "base64", data: BASE64 } }, 3_000],
+  ["Anthropic's document by URL", { type: "document", source: { type: "url", url: URL } }, "link"],
+  ["Mistral's document", { type: "document_url", document_url: URL }, "link"],
+  ["a PDF sent as an image", { type: "image_url", image_url: { url: PDF } }, 3_000],
+  ["an image sent as a file", { type: "file", file: { file_data: `data:image/png;base64,${BASE64}` } }, 0],
+  ["an image", { type: "image", source: { type: "base64", media_type: "image/png", data: BASE64 } }, 0],
+  ["an image by URL", { type: "input_image", image_url: URL }, 0],
+  ["audio", { type: "input_audio", input_audio: { data: BASE64, format: "wav" } }, 0],
+])("the hold of %s", (_name, part, tokens) => {
+  const held = tokens === "link" ? { high: 1_064, ceiling: 200_000 } : { high: 1_064 + tokens };
+  for (const content of [[part], [{ type: "tool_result", content: [part] }]])
+    expect(estimate(content)).toEqual({ low: 0, likely: 1_004, ...held });
+});
+
+test("maxInputTokens bounds all documents together, but not the text", () => {
+  const file = { type: "input_file", file_data: PDF };
+  expect(estimate([file, file], 5_000).high).toBe(5_000);
+  const text = ENGLISH.repeat(1_000);
+  expect(estimate([file, text], 5_000).high).toBe(estimate(text).high);
+});
