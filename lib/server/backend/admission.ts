@@ -8,7 +8,7 @@ import type { ServerDeps } from "../deps.ts";
 /** Runs an admission or extension to a decision, reading the limit when the gate asks for it. One call when it does not. */
 export async function admitWithRefresh<Answer extends { readonly kind: string }>(
   attempt: () => Promise<Answer>,
-  backend: CallerBackend,
+  backend: Pick<CallerBackend, "action">,
   deps: ServerDeps,
 ): Promise<Exclude<Answer, RefreshAnswer> | { readonly kind: "refused"; readonly refusal: LimitUnknown }> {
   return await runAdmission<Exclude<Answer, RefreshAnswer>>({

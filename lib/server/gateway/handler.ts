@@ -1,9 +1,10 @@
 import { isObject, REQUEST_LIMITS, withChanges } from "../../gateway/fields.ts";
 import { estimateRequest } from "../../gateway/input.ts";
-import { type Api, planRequest } from "../../gateway/request.ts";
+import { type Api, planRequest, type RequestPlan } from "../../gateway/request.ts";
 import { checkRequest, UnsupportedRequest } from "../../gateway/supported.ts";
 import { HoldfastApiError } from "../../sdk/errors.ts";
 import type { Fields } from "../../sdk/metering/cap-fields.ts";
+import type { InputEstimate } from "../../sdk/metering/estimate.ts";
 import { METADATA_VALUE_LENGTH_MAX } from "../../usage/metadata.ts";
 import { ApiProblem, problemResponse } from "../api/answers.ts";
 import { invalidBody, parseBody, readBodyText } from "../api/body.ts";
@@ -13,13 +14,15 @@ import { ServerStopping } from "../drain.ts";
 import type { Answer, PlainRequest, PlainResponse } from "../http/messages.ts";
 import type { RequestDetails } from "../observability/request-counts.ts";
 import { requestIdOf, withRequestId } from "../observability/request-id.ts";
+import type { Payer } from "./billing.ts";
 import { type GatewayCaller, readGatewayCaller, resolvePayer } from "./caller.ts";
 import { problemError } from "./errors.ts";
+import type { HoldWaits } from "./hold-waits.ts";
 import { holdCall } from "./hold.ts";
 import { describeModels } from "./model-list.ts";
 import { relayCall, relayFreeCall } from "./relay.ts";
 import type { GatewaySettings } from "./settings.ts";
-import { callUpstream } from "./upstream.ts";
+import { callUpstream, type UpstreamCall } from "./upstream.ts";
 
 export const GATEWAY_PREFIX = "/api/gateway/v1";
 /** Anthropic's limit. */
@@ -50,6 +53,7 @@ export interface GatewayContext {
   /** How long a model server may send nothing. */
   readonly silenceMs: number;
   readonly chargeEveryMs: number;
+  readonly holdWaits: HoldWaits;
   readonly isDraining: () => boolean;
   /** Called once the caller is authenticated. The signal aborts when it disconnects, or with `ServerStopping`. */
   readonly accept: () => AbortSignal;
@@ -109,52 +113,36 @@ interface ModelCallRequest {
 }
 
 async function callModel(
-  { api, isFree, path, caller, request, details }: ModelCallRequest,
+  modelCall: ModelCallRequest,
   deps: ServerDeps,
-  { settings, silenceMs, chargeEveryMs, isDraining, accept, waitUntil }: GatewayContext,
+  context: GatewayContext,
 ): Promise<Answer> {
-  const { text, body, name } = await readRequest(request);
-  details.model = name;
-  const payer = await resolvePayer(caller, name, settings, deps);
-  Object.assign(details, { accountId: payer.accountId, customer: payer.customer });
+  const { chargeEveryMs, holdWaits, isDraining, accept, waitUntil } = context;
+  const { text, payer, input, plan } = await prepareCall(modelCall, deps, context);
   if (isDraining()) throw new ServerStopping();
   const signal = accept();
   const { model } = payer;
-  if ((model.protocol === "anthropic") !== (api === "messages")) {
-    const route = model.protocol === "anthropic" ? "/messages" : "/chat/completions";
-    throw new UnsupportedRequest("model", `${name} uses the ${model.protocol} protocol. Call it at ${route}`);
-  }
-  checkRequest(body);
-  const input = estimateRequest(api, body, model.maxInputTokens);
-  const send = (changed: Fields) =>
-    callUpstream({
-      model,
-      path,
-      client: request,
-      body: withChanges(text, changed),
-      keys: settings.upstreamKeys,
-      silenceMs,
-    });
-  if (isFree) return await relayFreeCall(send({ model: model.upstreamModel }), signal, deps.log);
+  const send = sender(modelCall, text, payer, context);
+  if (modelCall.isFree) return await relayFreeCall(send({ model: model.upstreamModel }), signal, deps.log);
 
-  const plan = planRequest(api, body, model);
-  const call = await holdCall(payer, { input, output: plan }, deps, waitUntil);
+  const isAbandoned = (): boolean => signal.aborted || isDraining();
+  const holding = { holdWaits, isAbandoned, waitUntil };
+  const call = await holdCall(payer, { input, output: plan }, deps, holding);
   const { allowedTokens } = call;
   let upstream;
   try {
     if (signal.reason instanceof ServerStopping) throw signal.reason;
     if (signal.aborted) throw invalidBody("The client disconnected before the model was called.");
-    const usage = plan.hidesUsageChunk && { stream_options: { include_usage: true } };
-    upstream = send({ ...plan.changesWithin(allowedTokens), ...usage });
+    upstream = send(plan.changesWithin(allowedTokens), plan.hidesUsageChunk);
   } catch (error) {
     await call.endRejected();
     throw error;
   }
   return await relayCall({
-    api,
+    api: modelCall.api,
     call,
     upstream,
-    isStreamed: body.stream === true,
+    isStreamed: plan.isStreamed,
     hidesUsageChunk: plan.hidesUsageChunk,
     headers: {
       "holdfast-job-id": call.job.id ?? "",
@@ -163,8 +151,48 @@ async function callModel(
     signal,
     chargeEveryMs,
     log: deps.log,
-    details,
+    details: modelCall.details,
   });
+}
+
+/** The parsed body ends with this function, so a call that waits for quota or for its model keeps only the text. */
+async function prepareCall(
+  { api, caller, request, details }: ModelCallRequest,
+  deps: ServerDeps,
+  { settings }: GatewayContext,
+): Promise<{ text: string; payer: Payer; input: InputEstimate; plan: RequestPlan }> {
+  const { text, body, name } = await readRequest(request);
+  details.model = name;
+  const payer = await resolvePayer(caller, name, settings, deps);
+  Object.assign(details, { accountId: payer.accountId, customer: payer.customer });
+  const { model } = payer;
+  if ((model.protocol === "anthropic") !== (api === "messages")) {
+    const route = model.protocol === "anthropic" ? "/messages" : "/chat/completions";
+    throw new UnsupportedRequest("model", `${name} uses the ${model.protocol} protocol. Call it at ${route}`);
+  }
+  checkRequest(body);
+  const input = estimateRequest(api, body, model.maxInputTokens);
+  return { text, payer, input, plan: planRequest(api, body, model) };
+}
+
+/** A function of its own, so that the closures of a long stream do not keep `text` in memory. */
+function sender(
+  { path, request: client }: ModelCallRequest,
+  text: string,
+  { model }: Payer,
+  { settings, silenceMs }: GatewayContext,
+): (changes: Fields, asksForUsage?: boolean) => UpstreamCall {
+  const send = (changes: Fields): UpstreamCall =>
+    callUpstream({
+      model,
+      path,
+      client,
+      body: withChanges(text, changes),
+      keys: settings.upstreamKeys,
+      silenceMs,
+    });
+  return (changes, asksForUsage = false) =>
+    send({ ...changes, ...(asksForUsage && { stream_options: { include_usage: true } }) });
 }
 
 async function readRequest(request: PlainRequest): Promise<{ text: string; body: Fields; name: string }> {

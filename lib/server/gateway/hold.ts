@@ -1,14 +1,60 @@
-import { holdModelCall, type ModelRequest } from "../../sdk/metering/hold.ts";
+import { getFunctionName } from "convex/server";
+import { holdModelCall, holdSizer, type ModelRequest } from "../../sdk/metering/hold.ts";
+import { admitWithRefresh } from "../backend/admission.ts";
+import { convexApi, type Sent } from "../backend/convex-functions.ts";
+import type { Caller, ConvexGateway } from "../backend/convex.ts";
 import type { ServerDeps } from "../deps.ts";
 import { billed, type BilledCall, meteringOf, type Payer } from "./billing.ts";
+import type { HoldWaits } from "./hold-waits.ts";
+
+export interface HoldContext {
+  readonly holdWaits: HoldWaits;
+  /** Whether the client has left or the server is stopping. */
+  readonly isAbandoned: () => boolean;
+  readonly waitUntil: (work: Promise<unknown>) => void;
+}
 
 /** Holds units for a call as the service, under the SDK's billing rules. Throws `HoldfastApiError` for a refusal. */
 export async function holdCall(
   payer: Payer,
   { input, output }: Pick<ModelRequest, "input" | "output">,
   deps: ServerDeps,
-  waitUntil: (work: Promise<unknown>) => void,
+  context: HoldContext,
 ): Promise<BilledCall> {
-  const call = await holdModelCall(meteringOf(payer, deps), { input, output, modelId: payer.model.name });
-  return billed(call, payer.accountId, deps, waitUntil);
+  const request = { input, output, modelId: payer.model.name };
+  const fullUnits = (): number => holdSizer(metering, request)(output.wantedTokens);
+  const metering = meteringOf(payer, { ...deps, convex: waiting(payer.accountId, fullUnits, deps, context) });
+  const call = await holdModelCall(metering, request);
+  return billed(call, payer.accountId, deps, context.waitUntil);
+}
+
+/** Makes the admission wait for other jobs' holds. This is below the API, which therefore sees and counts one request. */
+function waiting(
+  accountId: string,
+  fullUnits: () => number,
+  deps: ServerDeps,
+  { holdWaits, isAbandoned }: HoldContext,
+): ConvexGateway {
+  const { convex } = deps;
+  const admit = (args: Sent<typeof convexApi.gate.admit>, caller?: Caller): Promise<unknown> =>
+    holdWaits.admit(accountId, {
+      attempt(willRetry) {
+        const wait = { belowUnits: fullUnits(), willRetry };
+        const send = () => convex.mutation(convexApi.gate.admit, { ...args, wait }, caller);
+        return admitWithRefresh(send, { action: (ref, sent) => convex.action(ref, sent, caller) }, deps);
+      },
+      isHeld: (answer) => answer.kind === "refused" && answer.refusal.code === "held_by_running_jobs",
+      isAbandoned,
+    });
+  return {
+    query: (...call) => convex.query(...call),
+    action: (...call) => convex.action(...call),
+    async mutation(ref, args, caller) {
+      const name = getFunctionName(ref);
+      if (name === "gate:admit") return await admit(args, caller);
+      const answer = await convex.mutation(ref, args, caller);
+      if (name === "gate:settle") holdWaits.wake(accountId);
+      return answer;
+    },
+  };
 }

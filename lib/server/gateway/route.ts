@@ -7,6 +7,7 @@ import { guarded } from "../with-deps.ts";
 import { withBearerKey } from "./caller.ts";
 import { inClientFormat } from "./errors.ts";
 import { GATEWAY_BODY_BYTES_MAX, GATEWAY_PREFIX, type GatewayContext, handleGateway } from "./handler.ts";
+import { HoldWaits } from "./hold-waits.ts";
 import { type GatewaySettings, gatewaySettingsOf } from "./settings.ts";
 
 /** As long as the official clients wait. */
@@ -14,6 +15,7 @@ const SILENCE_MS_MAX = 10 * MINUTE_MS;
 /** Each charge is a transaction, so 500 open streams cost 100 a second. */
 const CHARGE_EVERY_MS = 5 * SECOND_MS;
 
+const holdWaits = new HoldWaits();
 let settings: GatewaySettings | undefined;
 const processSettings = (): GatewaySettings => (settings ??= gatewaySettingsOf(process.env));
 
@@ -22,9 +24,10 @@ export function callContext(
   { keepOpen, closed }: Visit,
   drain: Drain,
   waitUntil: GatewayContext["waitUntil"] = (work) => drain.track(work),
-): Pick<GatewayContext, "isDraining" | "accept" | "waitUntil"> {
+): Omit<GatewayContext, "settings" | "silenceMs" | "chargeEveryMs"> {
   return {
     waitUntil,
+    holdWaits,
     isDraining: () => drain.isDraining,
     accept() {
       // The model server's timeout comes first, so that the client gets an error instead of a closed connection.

@@ -4,6 +4,7 @@ import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import Anthropic from "@anthropic-ai/sdk";
+import { getFunctionName } from "convex/server";
 import OpenAI from "openai";
 import { expect, onTestFinished } from "vitest";
 import { createKeyOwners } from "../../../lib/server/auth/key-owners.ts";
@@ -11,6 +12,7 @@ import { BackendError, type ConvexGateway } from "../../../lib/server/backend/co
 import type { LogEvent, ServerDeps } from "../../../lib/server/deps.ts";
 import { Drain } from "../../../lib/server/drain.ts";
 import { handleGateway } from "../../../lib/server/gateway/handler.ts";
+import { HoldWaits } from "../../../lib/server/gateway/hold-waits.ts";
 import { callContext, gatewayRoute } from "../../../lib/server/gateway/route.ts";
 import { gatewaySettingsOf } from "../../../lib/server/gateway/settings.ts";
 import { createFrontDoor, type FastRoute } from "../../../lib/server/http/fast-path.ts";
@@ -62,11 +64,13 @@ interface Options {
   readonly silenceMs?: number;
   readonly chargeEveryMs?: number;
   readonly stillMsMax?: number;
+  readonly waitMs?: number;
 }
 
 /** The gateway behind the real HTTP server and functions, with a scripted model server and the customer `acme`. */
 export async function openGateway(options: Options = {}) {
   const { limit = 100_000, env, silenceMs = 20_000, chargeEveryMs = 60_000, stillMsMax } = options;
+  const { waitMs = 50 } = options;
   const product = await openProduct();
   const upstream = {
     script: json({}),
@@ -82,13 +86,16 @@ export async function openGateway(options: Options = {}) {
     }),
   );
 
+  const admissions: unknown[] = [];
   const database = { isDown: false };
   const convex: ConvexGateway = {
     ...product.convex,
-    mutation: (...call) =>
-      database.isDown
-        ? Promise.reject(new BackendError("unreachable", "down"))
-        : product.convex.mutation(...call),
+    async mutation(...call) {
+      if (database.isDown) throw new BackendError("unreachable", "down");
+      const answer = await product.convex.mutation(...call);
+      if (getFunctionName(call[0]) === "gate:admit") admissions.push(answer);
+      return answer;
+    },
   };
   const logged: LogEvent[] = [];
   const answered: Parameters<ServerDeps["answered"]>[0][] = [];
@@ -105,6 +112,7 @@ export async function openGateway(options: Options = {}) {
     answered: (request) => void answered.push(request),
   };
   const drain = new Drain();
+  const holdWaits = new HoldWaits(waitMs);
   const settlements: Promise<unknown>[] = [];
   const settings = gatewaySettingsOf({
     HOLDFAST_UPSTREAM_TEST_URL: upstreamUrl,
@@ -119,10 +127,16 @@ export async function openGateway(options: Options = {}) {
         silenceMs,
         chargeEveryMs,
         ...callContext(visit, drain, (work) => void settlements.push(work)),
+        holdWaits,
       }),
   };
   const door = createFrontDoor({ routes: [route], siteUrl: undefined, headers: {} });
-  const url = `${await listen(createWebServer(door, { stillMsMax }))}/api/gateway`;
+  const server = createWebServer(door, { stillMsMax });
+  const disconnects: Promise<unknown>[] = [];
+  server.on("request", (_, response) =>
+    disconnects.push(new Promise((closed) => response.on("close", closed))),
+  );
+  const url = `${await listen(server)}/api/gateway`;
 
   const putModel = (name: string, fields: object = {}) =>
     product.operator(`PUT /models/${encodeURIComponent(name)}`, {
@@ -142,6 +156,8 @@ export async function openGateway(options: Options = {}) {
     upstream,
     upstreamUrl,
     database,
+    admissions,
+    disconnects,
     logged,
     answered,
     drain,

@@ -133,6 +133,7 @@ test("requests that cannot be metered are refused with their cause", async () =>
     ["/chat/completions", { ...CHAT, store: true }, 400, "store"],
     ["/chat/completions", { ...CHAT, web_search_options: {} }, 400, "web_search_options"],
     ["/chat/completions", { ...CHAT, service_tier: "priority" }, 400, "service_tier"],
+    ["/chat/completions", { ...CHAT, service_tier: "fast" }, 400, "service_tier"],
     ["/chat/completions", { ...CHAT, n: 0 }, 400, "n"],
     ["/chat/completions", { ...CHAT, stream: "yes" }, 400, "stream"],
     ["/chat/completions", { ...CHAT, Max_Tokens: 9_999 }, 400, "Max_Tokens"],
@@ -167,6 +168,71 @@ test("both clients show limit_reached and do not retry it", async () => {
   expect(error.headers.get("x-should-retry")).toBe("false");
   await expect(anthropic.messages.create({ ...MESSAGES, max_tokens: 5 })).rejects.toMatchObject(refusal);
   expect(upstream.requests).toEqual([]);
+});
+
+test.each([
+  ["the limit", {}],
+  ["a cap", { limits: { tokens: 100_000 }, caps: [{ key: "day", units: 10, per: "day" }] }],
+])("a refusal by %s names the smallest amount that would be admitted", async (_name, terms) => {
+  const { post, service } = await openGateway({ limit: 10 });
+  await service("PUT /customers/acme", terms);
+  const { error } = await (await post("/chat/completions", CHAT)).json();
+  expect(error).toMatchObject({ code: "limit_reached", requestedUnits: INPUT + 16 });
+  expect(error.message).toMatch(new RegExp(`\\b${INPUT + 16}\\b`));
+  await service("PUT /customers/acme", { limits: { tokens: INPUT + 16 }, caps: [] });
+  expect((await post("/chat/completions", CHAT)).status).toBe(200);
+});
+
+describe("documents", () => {
+  const withFile = (file: object) => ({
+    model: "gpt",
+    input: [{ role: "user", content: [{ type: "input_file", ...file }] }],
+  });
+  const pdf = (bytes: number) =>
+    withFile({ file_data: `data:application/pdf;base64,${"A".repeat((bytes * 4) / 3)}` });
+  const LINK = withFile({ file_url: "https://example.com/report.pdf" });
+
+  test.each<[string, body: object, limit: number, model: object, heldUnits: number | null]>([
+    ["a 5 MB PDF on a small limit", pdf(5_100_000), 1_200, {}, null],
+    ["a 5 MB PDF", pdf(5_100_000), 500_000, {}, 204_000],
+    ["a 30 kB PDF", pdf(30_000), 500_000, {}, 12_564],
+    ["a 30 kB PDF on a small model", pdf(30_000), 500_000, { maxInputTokens: 8_000 }, 12_000],
+    ["a link", LINK, 500_000, {}, 204_000],
+    ["a link on a small model", LINK, 500_000, { maxInputTokens: 8_000 }, 12_000],
+    ["a link on a small limit", LINK, 10_000, {}, 10_000],
+  ])("the hold of %s", async (_name, body, limit, model, heldUnits) => {
+    const { post, putModel, billed, upstream } = await openGateway({ limit });
+    await putModel("gpt", model);
+    upstream.script = json({ output: [{ content: [{ text: "Yes" }] }] });
+    const { status, headers } = await post("/responses", body);
+    expect([status, headers.get("holdfast-max-output-tokens")]).toEqual([heldUnits ? 200 : 402, null]);
+    // Without usage, a document of any size is estimated as 1,000 tokens.
+    expect([await billed()]).toMatchObject([
+      heldUnits ? { heldUnits, usedUnits: 1_005, estimated: true } : undefined,
+    ]);
+  });
+
+  test("of eight parallel links on a small limit, one runs", async () => {
+    const { post, upstream } = await openGateway({ limit: 10_000 });
+    upstream.script = () => undefined;
+    const statuses: number[] = [];
+    const calls = Array.from({ length: 8 }, async () =>
+      statuses.push((await post("/responses", LINK)).status),
+    );
+    await expect.poll(() => [statuses.length, upstream.requests.length], { timeout: 10_000 }).toEqual([7, 1]);
+    USED(upstream.requests[0]!.response);
+    await Promise.all(calls);
+    expect(statuses).toEqual([...Array(7).fill(429), 200]);
+  });
+});
+
+test("a change inside a field keeps the text of the rest", async () => {
+  const { post, upstream } = await openGateway();
+  await post(
+    "/chat/completions",
+    `{"model":"gpt","stream":true,"stream_options": {"x":1.0,"include_usage":false}}`,
+  );
+  expect(upstream.requests[0]?.text).toContain(`"stream_options":{"x":1.0,"include_usage":true}`);
 });
 
 test("unchanged fields keep their text, and a large image does not count as text", async () => {

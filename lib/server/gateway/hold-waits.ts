@@ -1,0 +1,70 @@
+import { SECOND_MS } from "../../shared/durations.ts";
+
+/** Each waiting call costs two admissions a second. Its text counts toward the budget for request bodies. */
+export const WAITING_PER_CUSTOMER_MAX = 32;
+const WAITING_MAX = 256;
+/** A job that ends in another process, or by its lease, wakes nobody here. */
+const POLL_MS = SECOND_MS / 2;
+
+export interface HoldAttempts<Answer> {
+  readonly attempt: (willRetry: boolean) => Promise<Answer>;
+  /** Whether other jobs hold the quota. */
+  readonly isHeld: (answer: Answer) => boolean;
+  readonly isAbandoned: () => boolean;
+}
+
+/** The calls of a process that wait for other jobs of their customer to release quota. */
+export class HoldWaits {
+  readonly #waitMs: number;
+  readonly #byAccount = new Map<string, Set<{ wake?: () => void }>>();
+  #size = 0;
+
+  constructor(waitMs: number = 5 * SECOND_MS) {
+    this.#waitMs = waitMs;
+  }
+
+  /** Repeats an admission while other jobs hold the quota, and returns its last answer. */
+  async admit<Answer>(
+    accountId: string,
+    { attempt, isHeld, isAbandoned }: HoldAttempts<Answer>,
+  ): Promise<Answer> {
+    const deadlineMs = performance.now() + this.#waitMs;
+    let willRetry = this.#hasRoom(accountId);
+    let answer = await attempt(willRetry);
+    if (!willRetry || !isHeld(answer)) return answer;
+    if (!this.#hasRoom(accountId)) return await attempt(false);
+
+    const waiter: { wake?: () => void } = {};
+    const waiters = this.#byAccount.get(accountId) ?? new Set();
+    this.#byAccount.set(accountId, waiters.add(waiter));
+    this.#size++;
+    try {
+      while (willRetry && isHeld(answer)) {
+        let timer: NodeJS.Timeout | undefined;
+        await new Promise<void>((resolve) => {
+          waiter.wake = resolve;
+          timer = setTimeout(resolve, Math.max(0, Math.min(POLL_MS, deadlineMs - performance.now())));
+        });
+        clearTimeout(timer);
+        if (isAbandoned()) break;
+        willRetry = performance.now() < deadlineMs;
+        answer = await attempt(willRetry);
+      }
+      return answer;
+    } finally {
+      this.#size--;
+      waiters.delete(waiter);
+      if (waiters.size === 0) this.#byAccount.delete(accountId);
+    }
+  }
+
+  /** A job of the account has ended. Its waiting calls ask again, oldest first. */
+  wake(accountId: string): void {
+    for (const waiter of this.#byAccount.get(accountId) ?? []) waiter.wake?.();
+  }
+
+  #hasRoom(accountId: string): boolean {
+    const ofAccount = this.#byAccount.get(accountId)?.size ?? 0;
+    return ofAccount < WAITING_PER_CUSTOMER_MAX && this.#size < WAITING_MAX;
+  }
+}

@@ -1,0 +1,108 @@
+import { expect, test } from "vitest";
+import { WAITING_PER_CUSTOMER_MAX } from "../../../lib/server/gateway/hold-waits.ts";
+import { refusalCounts } from "../../../lib/server/observability/request-counts.ts";
+import { HI, json, openGateway } from "./harness.ts";
+
+const CHAT = { model: "gpt", messages: HI };
+/** The hold for the input of `HI`. */
+const INPUT = 67;
+const used = (completion_tokens: number) => json({ usage: { prompt_tokens: 10, completion_tokens } });
+
+/** An uncapped call that leaves room for 66 output tokens. */
+async function withRunningCall(waitMs: number, terms: object = { limits: { tokens: 32_200 } }) {
+  const gateway = await openGateway({ waitMs });
+  await gateway.service("PUT /customers/acme", terms);
+  await gateway.putModel("gpt", { maxOutputTokens: 32_000 });
+  const { upstream, post } = gateway;
+  upstream.script = () => undefined;
+  const running = post("/chat/completions", CHAT);
+  await expect.poll(() => upstream.requests.length).toBe(1);
+  upstream.script = used(1);
+  return {
+    ...gateway,
+    ask: (max_tokens = 4_000) => post("/chat/completions", { ...CHAT, max_tokens }),
+    refused: (count: number) => expect.poll(() => gateway.admissions.length).toBeGreaterThan(count),
+    async finish(this: void, outputTokens: number) {
+      used(outputTokens)(upstream.requests[0]!.response);
+      await running;
+    },
+  };
+}
+
+test.each<[string, firstOutput: number, terms: object | undefined, status: number, cap: number | undefined]>([
+  ["its whole cap", 100, undefined, 200, 4_000],
+  ["what the other call leaves", 31_000, undefined, 200, 32_200 - 31_010 - INPUT],
+  [
+    "its whole cap within a daily cap",
+    100,
+    { caps: [{ key: "day", units: 32_200, per: "day" }] },
+    200,
+    4_000,
+  ],
+  ["402 if nothing is left", 32_150, undefined, 402, undefined],
+])("a call waits for another's hold and then gets %s", async (_name, firstOutput, terms, status, cap) => {
+  const gateway = await withRunningCall(20_000, terms);
+  const asked = gateway.ask();
+  await gateway.refused(1);
+  await gateway.finish(firstOutput);
+  expect((await asked).status).toBe(status);
+  expect(JSON.parse(gateway.upstream.requests[1]?.text ?? "{}").max_tokens).toBe(cap);
+  expect(await gateway.backend.readAll("refusals")).toHaveLength(status === 200 ? 0 : 1);
+});
+
+test("a call that fits does not wait", async () => {
+  const { ask, upstream, finish } = await withRunningCall(20_000);
+  expect((await ask(66)).status).toBe(200);
+  expect(upstream.lastBody().max_tokens).toBe(66);
+  await finish(1);
+});
+
+test("a wait that runs out is one 429 and one stored refusal, and uses none of the job rate", async () => {
+  const gateway = await withRunningCall(700, { limits: { tokens: 32_200 }, jobsPerMinute: 2 });
+  const counted = refusalCounts().held_by_running_jobs;
+  const response = await gateway.ask();
+  expect([response.status, response.headers.get("retry-after")]).toEqual([429, "1"]);
+  expect((await response.json()).error).toMatchObject({
+    code: "held_by_running_jobs",
+    requestedUnits: INPUT + 4_000,
+  });
+  expect(gateway.admissions.length).toBeGreaterThan(2);
+  expect(await gateway.backend.readAll("refusals")).toMatchObject([{ times: 1 }]);
+  expect(refusalCounts().held_by_running_jobs).toBe(counted + 1);
+  expect((await gateway.ask(66)).status).toBe(200);
+  await gateway.finish(1);
+});
+
+test("a call notices a job that ends outside the gateway, and POST /jobs still takes what is free", async () => {
+  const { acme, post, admissions } = await openGateway({ limit: 5_000, waitMs: 20_000 });
+  const { job } = await acme("POST /jobs", { key: "a", units: 4_000 });
+  expect((await acme("POST /jobs", { key: "b", units: 2_000, acceptUnits: 1 })).job.heldUnits).toBe(1_000);
+  const asked = post("/chat/completions", { ...CHAT, max_tokens: 3_000 });
+  await expect.poll(() => admissions.length).toBeGreaterThan(0);
+  await acme(`POST /jobs/${job.id}/settle`, { outcome: "completed" });
+  const { status, headers } = await asked;
+  expect([status, headers.get("holdfast-max-output-tokens")]).toEqual([200, null]);
+});
+
+test("beyond a customer's share of waiting calls, a call gets 429 at once", async () => {
+  const gateway = await withRunningCall(20_000);
+  const calls = Array.from({ length: WAITING_PER_CUSTOMER_MAX + 1 }, () => gateway.ask(500));
+  expect((await Promise.race(calls)).status).toBe(429);
+  await gateway.finish(100);
+  expect((await Promise.all(calls)).filter(({ ok }) => ok)).toHaveLength(WAITING_PER_CUSTOMER_MAX);
+});
+
+test.each(["its client leaves", "the server stops"])("a wait ends without a job when %s", async (cause) => {
+  const gateway = await withRunningCall(20_000);
+  const client = new AbortController();
+  const asked = gateway.openai.chat.completions
+    .create(CHAT, { signal: client.signal })
+    .catch(() => undefined);
+  await gateway.refused(1);
+  if (cause === "the server stops") void gateway.drain.run(20_000);
+  else client.abort();
+  await asked;
+  await expect.poll(() => gateway.answered.at(-1)?.operation, { timeout: 5_000 }).toBe("gatewayChat");
+  await gateway.finish(100);
+  expect((await gateway.acme("GET /jobs")).jobs).toHaveLength(1);
+});
