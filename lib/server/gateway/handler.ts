@@ -20,6 +20,7 @@ import { problemError } from "./errors.ts";
 import type { HoldWaits } from "./hold-waits.ts";
 import { holdCall } from "./hold.ts";
 import { describeModels } from "./model-list.ts";
+import type { ReadOnRules } from "./read-on.ts";
 import { relayCall, relayFreeCall } from "./relay.ts";
 import type { GatewaySettings } from "./settings.ts";
 import { callUpstream, type UpstreamCall } from "./upstream.ts";
@@ -48,7 +49,7 @@ const ENDPOINTS = new Map<string, Endpoint>([
   ["GET /models/{name}", { operation: "gatewayModel" }],
 ]);
 
-export interface GatewayContext {
+export interface GatewayContext extends Pick<ReadOnRules, "readOnMs" | "outlive"> {
   readonly settings: GatewaySettings;
   /** How long a model server may send nothing. */
   readonly silenceMs: number;
@@ -117,7 +118,7 @@ async function callModel(
   deps: ServerDeps,
   context: GatewayContext,
 ): Promise<Answer> {
-  const { chargeEveryMs, holdWaits, isDraining, accept, waitUntil } = context;
+  const { chargeEveryMs, readOnMs, outlive, holdWaits, isDraining, accept, waitUntil } = context;
   const { text, payer, input, plan } = await prepareCall(modelCall, deps, context);
   if (isDraining()) throw new ServerStopping();
   const signal = accept();
@@ -127,7 +128,7 @@ async function callModel(
 
   const isAbandoned = (): boolean => signal.aborted || isDraining();
   const holding = { holdWaits, isAbandoned, waitUntil };
-  const call = await holdCall(payer, { input, output: plan }, deps, holding);
+  const { call, isCheap } = await holdCall(payer, { input, output: plan }, deps, holding);
   const { allowedTokens } = call;
   let upstream;
   try {
@@ -149,6 +150,7 @@ async function callModel(
       ...(allowedTokens < plan.expectedTokens && { "holdfast-max-output-tokens": String(allowedTokens) }),
     },
     signal,
+    readOn: { onDisconnect: model.onDisconnect, readOnMs, isCheap, outlive },
     chargeEveryMs,
     log: deps.log,
     details: modelCall.details,

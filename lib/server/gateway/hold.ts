@@ -1,11 +1,13 @@
 import { getFunctionName } from "convex/server";
 import { holdModelCall, holdSizer, type ModelRequest } from "../../sdk/metering/hold.ts";
+import { pricing } from "../../sdk/metering/pricing.ts";
 import { admitWithRefresh } from "../backend/admission.ts";
 import { convexApi, type Sent } from "../backend/convex-functions.ts";
 import type { Caller, ConvexGateway } from "../backend/convex.ts";
 import type { ServerDeps } from "../deps.ts";
 import { billed, type BilledCall, meteringOf, type Payer } from "./billing.ts";
 import type { HoldWaits } from "./hold-waits.ts";
+import type { ReadOnRules } from "./read-on.ts";
 
 export interface HoldContext {
   readonly holdWaits: HoldWaits;
@@ -20,12 +22,20 @@ export async function holdCall(
   { input, output }: Pick<ModelRequest, "input" | "output">,
   deps: ServerDeps,
   context: HoldContext,
-): Promise<BilledCall> {
+): Promise<{ call: BilledCall } & Pick<ReadOnRules, "isCheap">> {
   const request = { input, output, modelId: payer.model.name };
   const fullUnits = (): number => holdSizer(metering, request)(output.wantedTokens);
   const metering = meteringOf(payer, { ...deps, convex: waiting(payer.accountId, fullUnits, deps, context) });
   const call = await holdModelCall(metering, request);
-  return billed(call, payer.accountId, deps, context.waitUntil);
+
+  const price = pricing(metering.cost, request.modelId);
+  const uncached = { inputTokens: input.likely, cacheReadTokens: 0, cacheWriteTokens: 0, reasoningTokens: 0 };
+  const unitsWith = (outputTokens: number): number => price({ ...uncached, outputTokens });
+  return {
+    call: billed(call, payer.accountId, deps, context.waitUntil),
+    // Prices are rounded, so the output is multiplied instead of the input's price divided.
+    isCheap: (outputTokens) => unitsWith(10 * outputTokens) < 2 * unitsWith(0),
+  };
 }
 
 /** Makes the admission wait for other jobs' holds. This is below the API, which therefore sees and counts one request. */

@@ -10,12 +10,15 @@ import type { Answer, PlainResponse } from "../http/messages.ts";
 import type { RequestDetails } from "../observability/request-counts.ts";
 import type { BilledCall } from "./billing.ts";
 import { errorBody, type GatewayError, gatewayError } from "./errors.ts";
+import { ClientLeft, ReadOn, type ReadOnRules } from "./read-on.ts";
 import { readText, type UpstreamCall, upstreamFailure, type UpstreamResponse } from "./upstream.ts";
 
 /** Relays a model server's response and bills it, however it ends. */
 
 /** What a stream buffers for a slow reader before it stops reading from the model server. */
 const BUFFER_BYTES = 16 * 1024;
+/** nginx's status for a client that left. Only the metrics see it. */
+const CLIENT_LEFT: GatewayError = { status: 499, code: "cancelled", message: "The client disconnected." };
 
 export interface Relay {
   readonly api: Api;
@@ -27,51 +30,60 @@ export interface Relay {
   readonly headers: Readonly<Record<string, string>>;
   /** Aborts when the client disconnects, or with `ServerStopping`. */
   readonly signal: AbortSignal;
+  readonly readOn: ReadOnRules;
   readonly chargeEveryMs: number;
   readonly log: ServerDeps["log"];
   readonly details: RequestDetails;
 }
 
-class ClientLeft extends Error {
-  override readonly name = "ClientLeft";
-}
-
-function cancelOnAbort({ cancel }: UpstreamCall, signal: AbortSignal): void {
+function onAbort(signal: AbortSignal, { cancel }: UpstreamCall, onClientLeft: () => void): void {
   signal.addEventListener("abort", () =>
-    cancel(signal.reason instanceof ServerStopping ? signal.reason : new ClientLeft()),
+    signal.reason instanceof ServerStopping ? cancel(signal.reason) : onClientLeft(),
   );
 }
 
 export async function relayCall(relay: Relay): Promise<Answer> {
   const { api, call, upstream, signal, log } = relay;
-  cancelOnAbort(upstream, signal);
+  const readOn = new ReadOn(relay.readOn, call.output, upstream.cancel);
+  onAbort(signal, upstream, () => readOn.clientLeft());
   call.onStopped(upstream.cancel);
   const reader = new ResponseReader(api, call.output);
   let response: UpstreamResponse | undefined;
+  let answer: PlainResponse;
   try {
     response = await upstream.response;
     relay.details.upstreamRequestId = response.headers["x-request-id"] ?? response.headers["request-id"];
-    const headers = { ...response.headers, ...relay.headers };
-    if (response.status >= 300) {
-      const [rejection] = await Promise.all([rejectionOf(response, log), call.endRejected()]);
-      return { ...rejection, headers: { ...rejection.headers, ...relay.headers } };
-    }
     const type = response.headers["content-type"] ?? "";
-    if (type.startsWith("text/event-stream") || (relay.isStreamed && type !== "application/json")) {
-      const stream = relayStream(relay, response, reader);
-      return new Response(stream, { headers: { ...headers, "x-accel-buffering": "no" } });
-    }
-    const text = await readText(response.body);
-    reader.readBody(parseResponse(text));
-    await call.end(reader.hasFailed ? "failed" : "completed", reader.usage);
-    return { status: response.status, headers, text: reader.hasFailed ? response.redact(text) : text };
+    if (response.status >= 300) {
+      [answer] = await Promise.all([rejectionOf(response, log), call.endRejected()]);
+    } else if (type.startsWith("text/event-stream") || (relay.isStreamed && type !== "application/json")) {
+      const stream = relayStream(relay, response, reader, readOn);
+      if (readOn.hasClientLeft) return gatewayError(CLIENT_LEFT, relay.headers);
+      const headers = { ...response.headers, ...relay.headers, "x-accel-buffering": "no" };
+      return new Response(stream, { headers });
+    } else answer = await relayWhole(relay, response, reader);
   } catch (error) {
     if (error instanceof ClientLeft) await call.end("cancelled");
     // The client received nothing, through no fault of its own.
     else if (error instanceof ServerStopping) await call.endRejected();
     else await (response === undefined ? call.endUnanswered(error) : call.end("failed"));
-    return gatewayError(failureOf(error, log), relay.headers);
+    answer = gatewayError(failureOf(error, log));
   }
+  readOn.end();
+  if (readOn.hasClientLeft) answer = gatewayError(CLIENT_LEFT);
+  return { ...answer, headers: { ...answer.headers, ...relay.headers } };
+}
+
+async function relayWhole(
+  { call }: Relay,
+  { status, headers, body, redact }: UpstreamResponse,
+  reader: ResponseReader,
+): Promise<PlainResponse> {
+  const text = await readText(body);
+  reader.readBody(parseResponse(text));
+  await call.end(reader.hasFailed ? "failed" : "completed", reader.usage);
+  if (!reader.hasFailed) return { status, headers, text };
+  return { status, headers, text: redact(text) };
 }
 
 /** Relays a call that costs nothing. */
@@ -80,7 +92,7 @@ export async function relayFreeCall(
   signal: AbortSignal,
   log: ServerDeps["log"],
 ): Promise<PlainResponse> {
-  cancelOnAbort(upstream, signal);
+  onAbort(signal, upstream, () => upstream.cancel(new ClientLeft()));
   try {
     const response = await upstream.response;
     if (response.status >= 300) return await rejectionOf(response, log);
@@ -113,9 +125,7 @@ async function rejectionOf(
 }
 
 function failureOf(error: unknown, log: ServerDeps["log"]): GatewayError {
-  // nginx's status for a client that left. Only the metrics see it.
-  if (error instanceof ClientLeft)
-    return { status: 499, code: "cancelled", message: "The client disconnected." };
+  if (error instanceof ClientLeft) return CLIENT_LEFT;
   if (error instanceof ServerStopping) return { status: 503, code: error.code, message: error.message };
   if (error instanceof HoldfastError) return { status: 402, code: error.code, message: error.message };
   const failure = upstreamFailure(error);
@@ -123,25 +133,32 @@ function failureOf(error: unknown, log: ServerDeps["log"]): GatewayError {
   return failure;
 }
 
+function errorEvent(body: string | null): string {
+  return `event: error\ndata: ${body}\n\n`;
+}
+
 function relayStream(
-  { call, upstream, hidesUsageChunk, chargeEveryMs, log }: Relay,
+  { call, upstream, signal, hidesUsageChunk, chargeEveryMs, log }: Relay,
   { body, redact }: UpstreamResponse,
   reader: ResponseReader,
+  readOn: ReadOn,
 ): ReadableStream<Uint8Array> {
   let isCancelled = false;
   let isEnded = false;
   let resume = (): void => undefined;
   body.on("close", () => resume());
+  signal.addEventListener("abort", () => resume());
   const stopCharging = call.chargeEvery(chargeEveryMs);
   const end = (outcome: Outcome): Promise<void> => {
     isEnded = true;
     stopCharging();
+    readOn.end();
     return call.end(reader.hasFailed ? "failed" : outcome, reader.usage);
   };
 
   const pump = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
     const send = (text: string): void => {
-      if (text !== "" && !isCancelled) controller.enqueue(Buffer.from(text));
+      if (text !== "" && !readOn.hasClientLeft) controller.enqueue(Buffer.from(text));
     };
     const forward = async (events: string[]): Promise<void> => {
       let text = "";
@@ -161,7 +178,10 @@ function relayStream(
       const splitter = new EventSplitter();
       for await (const text of body as AsyncIterable<string>) {
         await forward(splitter.push(text));
-        if ((controller.desiredSize ?? 0) <= 0 && !body.destroyed)
+        // Once the answer is finished, only its usage is still to come.
+        if (!reader.isFinished) readOn.checkOutput();
+        if (isEnded && readOn.hasClientLeft) upstream.cancel(new ClientLeft());
+        if ((controller.desiredSize ?? 0) <= 0 && !body.destroyed && !readOn.hasClientLeft)
           await new Promise<void>((resolve) => (resume = resolve));
       }
       // A last event may lack its blank line. One that was cut off is dropped, so that the error below can be read.
@@ -173,7 +193,7 @@ function relayStream(
       if (!isEnded) {
         await end(error instanceof ClientLeft ? "cancelled" : "failed");
         // Without an error event, clients would take the partial answer for a whole one.
-        send(`event: error\ndata: ${errorBody(failureOf(error, log))}\n\n`);
+        send(errorEvent(errorBody(failureOf(error, log))));
       }
     }
     if (!isCancelled) controller.close();
@@ -185,7 +205,8 @@ function relayStream(
       pull: () => resume(),
       cancel() {
         isCancelled = true;
-        upstream.cancel(new ClientLeft());
+        readOn.clientLeft();
+        resume();
       },
     },
     { highWaterMark: BUFFER_BYTES, size: (chunk) => chunk.byteLength },

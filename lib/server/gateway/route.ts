@@ -14,6 +14,8 @@ import { type GatewaySettings, gatewaySettingsOf } from "./settings.ts";
 const SILENCE_MS_MAX = 10 * MINUTE_MS;
 /** Each charge is a transaction, so 500 open streams cost 100 a second. */
 const CHARGE_EVERY_MS = 5 * SECOND_MS;
+/** After a disconnect, a short answer ends within this time, and hidden reasoning cannot run up a large cost. */
+const READ_ON_MS = 30 * SECOND_MS;
 
 const holdWaits = new HoldWaits();
 let settings: GatewaySettings | undefined;
@@ -28,6 +30,8 @@ export function callContext(
   return {
     waitUntil,
     holdWaits,
+    readOnMs: READ_ON_MS,
+    outlive: (ended) => drain.startCall(new AbortController().signal, ended),
     isDraining: () => drain.isDraining,
     accept() {
       // The model server's timeout comes first, so that the client gets an error instead of a closed connection.

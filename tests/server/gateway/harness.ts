@@ -65,12 +65,13 @@ interface Options {
   readonly chargeEveryMs?: number;
   readonly stillMsMax?: number;
   readonly waitMs?: number;
+  readonly readOnMs?: number;
 }
 
 /** The gateway behind the real HTTP server and functions, with a scripted model server and the customer `acme`. */
 export async function openGateway(options: Options = {}) {
   const { limit = 100_000, env, silenceMs = 20_000, chargeEveryMs = 60_000, stillMsMax } = options;
-  const { waitMs = 50 } = options;
+  const { waitMs = 50, readOnMs = 50 } = options;
   const product = await openProduct();
   const upstream = {
     script: json({}),
@@ -128,6 +129,7 @@ export async function openGateway(options: Options = {}) {
         chargeEveryMs,
         ...callContext(visit, drain, (work) => void settlements.push(work)),
         holdWaits,
+        readOnMs,
       }),
   };
   const door = createFrontDoor({ routes: [route], siteUrl: undefined, headers: {} });

@@ -1,0 +1,155 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { expect, test } from "vitest";
+import { type Gateway, json, openGateway, type Script, sse, stream } from "./harness.ts";
+
+/** Estimated as 100,005 tokens. */
+const LONG = "word ".repeat(80_000);
+const WEIGHTS = { input: "1.25", output: "10", cacheRead: "0.125" };
+const text = (tokens: number) => ({ choices: [{ delta: { content: "word".repeat(tokens) } }] });
+const STOP = { choices: [{ delta: {}, finish_reason: "stop" }] };
+const usage = (prompt_tokens: number, completion_tokens: number, cached_tokens = 0) => ({
+  choices: [],
+  usage: { prompt_tokens, completion_tokens, prompt_tokens_details: { cached_tokens } },
+});
+const silent: Script = () => undefined;
+const write =
+  (...events: (string | object)[]): Script =>
+  (response) =>
+    response.write(events.map(sse).join(""));
+
+/** Starts a call, and disconnects once `before` has arrived. Returns the model server's open response. */
+async function leave(gateway: Gateway, body: { content: string; stream?: boolean }, before: Script) {
+  const { url, key, upstream, disconnects } = gateway;
+  upstream.script = before;
+  const client = new AbortController();
+  const messages = [{ role: "user", content: body.content }];
+  const answered = fetch(`${url}/v1/chat/completions`, {
+    method: "POST",
+    headers: { authorization: `Bearer ${key}` },
+    body: JSON.stringify({ model: "gpt", messages, stream: body.stream ?? true }),
+    signal: client.signal,
+  }).then((response) => response.body?.getReader().read());
+  await expect.poll(() => upstream.requests.length, { timeout: 10_000 }).toBe(1);
+  if (before !== silent) await answered;
+  client.abort();
+  await Promise.allSettled([answered, ...disconnects]);
+  return upstream.requests[0]!.response;
+}
+
+test.each<
+  [string, model: object, body: { content: string; stream?: boolean }, before: Script, after: Script, number]
+>([
+  [
+    "at finish_reason",
+    { maxOutputTokens: 32_000 },
+    { content: "Hi" },
+    stream([text(5), STOP], "hang"),
+    write(usage(10, 20_010), "[DONE]"),
+    20_020,
+  ],
+  [
+    "a short answer to a cached prompt",
+    { weights: WEIGHTS },
+    { content: LONG },
+    stream([text(3)], "hang"),
+    async (response) => {
+      await write(text(1_200))(response);
+      await sleep(50);
+      write(STOP, usage(100_000, 1_203, 99_000), "[DONE]")(response);
+    },
+    1_250 + 12_375 + 12_030,
+  ],
+  [
+    "before the last words",
+    {},
+    { content: "Hi" },
+    stream([text(5)], "hang"),
+    async (response) => {
+      await write(text(50), STOP)(response);
+      await sleep(50);
+      write(usage(10, 55), "[DONE]")(response);
+    },
+    65,
+  ],
+  ["before the stream", {}, { content: "Hi" }, silent, stream([text(5), STOP, usage(10, 5), "[DONE]"]), 15],
+  ["before a whole response", {}, { content: "Hi", stream: false }, silent, json(usage(10, 500)), 510],
+])(
+  "a client that leaves %s pays the reported usage",
+  async (_name, model, body, before, after, usedUnits) => {
+    const gateway = await openGateway({ limit: 1_000_000, readOnMs: 20_000 });
+    await gateway.putModel("gpt", model);
+    await after(await leave(gateway, body, before));
+    expect(await gateway.billed()).toMatchObject({ status: "completed", usedUnits, estimated: false });
+  },
+);
+
+test.each<
+  [
+    string,
+    readOnMs: number,
+    body: { content: string; stream?: boolean },
+    before: Script,
+    after: Script,
+    number,
+  ]
+>([
+  [
+    "more output costs a tenth of the input",
+    20_000,
+    { content: LONG },
+    stream([text(3)], "hang"),
+    write(text(1_251)),
+    137_547,
+  ],
+  ["the time is up during a stream", 50, { content: "Hi" }, stream([text(10)], "hang"), silent, 107],
+  ["the time is up before a stream", 50, { content: "Hi" }, silent, silent, 7],
+  ["the time is up before a whole response", 50, { content: "Hi", stream: false }, silent, silent, 7],
+])(
+  "a call without a client is cancelled and estimated when %s",
+  async (_name, readOnMs, body, before, after, usedUnits) => {
+    const gateway = await openGateway({ limit: 1_000_000, readOnMs });
+    await gateway.putModel("gpt", { weights: WEIGHTS });
+    const response = await leave(gateway, body, before);
+    after(response);
+    await expect.poll(() => response.destroyed).toBe(true);
+    expect(await gateway.billed()).toMatchObject({ status: "cancelled", usedUnits, estimated: true });
+  },
+);
+
+test('with onDisconnect: "finish", neither time nor cost ends the call, and nothing is buffered for the client', async () => {
+  const gateway = await openGateway({ readOnMs: 10 });
+  await gateway.putModel("gpt", { onDisconnect: "finish" });
+  const response = await leave(gateway, { content: "Hi" }, stream([text(5)], "hang"));
+  for (let piece = 0; piece < 3; piece++) {
+    response.write(`: ${"x".repeat(100_000)}\n\n${sse(text(1_000))}`);
+    await sleep(20);
+  }
+  write(STOP, usage(10, 3_005), "[DONE]")(response);
+  expect(await gateway.billed()).toMatchObject({ status: "completed", usedUnits: 3_015, estimated: false });
+  await expect.poll(() => response.destroyed).toBe(true);
+});
+
+test.each<[string, stream: boolean, before: Script, after: Script, cut: number, bill: object]>([
+  ["waits for", true, stream([text(5)], "hang"), write(usage(10, 5), "[DONE]"), 0, { usedUnits: 15 }],
+  ["cuts", true, stream([text(5)], "hang"), silent, 1, { status: "cancelled", usedUnits: 10 }],
+  ["cuts an unstreamed", false, silent, silent, 1, { status: "cancelled", usedUnits: 5 }],
+])("a shutdown %s call whose client has left", async (_name, isStreamed, before, after, cut, bill) => {
+  const gateway = await openGateway();
+  await gateway.putModel("gpt", { onDisconnect: "finish" });
+  const response = await leave(gateway, { content: "Hi", stream: isStreamed }, before);
+  const drained = gateway.drain.run(cut === 0 ? 20_000 : 50);
+  after(response);
+  expect(await drained).toBe(cut);
+  expect(await gateway.billed()).toMatchObject(bill);
+});
+
+test("ending the job stops a call whose client has left", async () => {
+  const gateway = await openGateway({ chargeEveryMs: 20 });
+  await gateway.putModel("gpt", { onDisconnect: "finish" });
+  const response = await leave(gateway, { content: "Hi" }, stream([text(5)], "hang"));
+  const [{ id }] = (await gateway.acme("GET /jobs")).jobs;
+  await gateway.acme(`POST /jobs/${id}/settle`, { outcome: "cancelled" });
+  write(text(5), text(5))(response);
+  await expect.poll(() => response.destroyed).toBe(true);
+  expect(await gateway.billed()).toMatchObject({ status: "cancelled" });
+});
