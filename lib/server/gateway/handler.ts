@@ -23,7 +23,7 @@ import { describeModels } from "./model-list.ts";
 import type { ReadOnRules } from "./read-on.ts";
 import { relayCall, relayFreeCall } from "./relay.ts";
 import type { GatewaySettings } from "./settings.ts";
-import { callUpstream, type UpstreamCall } from "./upstream.ts";
+import { callUpstream, orWithoutStreamOptions, type UpstreamCall } from "./upstream.ts";
 
 export const GATEWAY_PREFIX = "/api/gateway/v1";
 /** Anthropic's limit. */
@@ -194,7 +194,11 @@ function sender(
       silenceMs,
     });
   return (changes, asksForUsage = false) =>
-    send({ ...changes, ...(asksForUsage && { stream_options: { include_usage: true } }) });
+    asksForUsage
+      ? orWithoutStreamOptions(send({ ...changes, stream_options: { include_usage: true } }), () =>
+          send(changes),
+        )
+      : send(changes);
 }
 
 async function readRequest(request: PlainRequest): Promise<{ text: string; body: Fields; name: string }> {

@@ -9,7 +9,7 @@ import { ServerStopping } from "../drain.ts";
 import type { Answer, PlainResponse } from "../http/messages.ts";
 import type { RequestDetails } from "../observability/request-counts.ts";
 import type { BilledCall } from "./billing.ts";
-import { errorBody, type GatewayError, gatewayError } from "./errors.ts";
+import { errorBody, type GatewayError, gatewayError, isAboutBalance, OPERATOR_ERRORS } from "./errors.ts";
 import { ClientLeft, ReadOn, type ReadOnRules } from "./read-on.ts";
 import { readText, type UpstreamCall, upstreamFailure, type UpstreamResponse } from "./upstream.ts";
 
@@ -75,7 +75,7 @@ export async function relayCall(relay: Relay): Promise<Answer> {
 }
 
 async function relayWhole(
-  { call }: Relay,
+  { call, log }: Relay,
   { status, headers, body, redact }: UpstreamResponse,
   reader: ResponseReader,
 ): Promise<PlainResponse> {
@@ -83,7 +83,9 @@ async function relayWhole(
   reader.readBody(parseResponse(text));
   await call.end(reader.hasFailed ? "failed" : "completed", reader.usage);
   if (!reader.hasFailed) return { status, headers, text };
-  return { status, headers, text: redact(text) };
+  return isAboutBalance(text)
+    ? operatorError("balance", status, log)
+    : { status, headers, text: redact(text) };
 }
 
 /** Relays a call that costs nothing. */
@@ -108,20 +110,24 @@ async function rejectionOf(
   log: ServerDeps["log"],
 ): Promise<PlainResponse> {
   if (status >= 500) log({ event: "gateway_upstream_failed", status });
-  if (status >= 400 && status !== 401) return { status, headers, text: redact(await readText(body)) };
-  body.destroy();
-  const [code, message] =
-    status === 401
-      ? [
-          "upstream_unauthorized",
-          "The model server rejected the gateway's key. Your API key is valid. Contact the operator.",
-        ]
-      : [
-          "upstream_failed",
-          "The model server sent a redirect, which is not followed. The operator must correct its baseUrl.",
-        ];
-  log({ event: "gateway_upstream_failed", code, status });
-  return gatewayError({ status: 502, code, message }, { "x-should-retry": "false" });
+  if (status < 400 || status === 401 || status === 402) {
+    body.destroy();
+    return operatorError(status < 400 ? "redirect" : status === 401 ? "key" : "balance", status, log);
+  }
+  const text = await readText(body);
+  return isAboutBalance(text)
+    ? operatorError("balance", status, log)
+    : { status, headers, text: redact(text) };
+}
+
+function operatorError(
+  cause: keyof typeof OPERATOR_ERRORS,
+  status: number,
+  log: ServerDeps["log"],
+): PlainResponse {
+  const error = OPERATOR_ERRORS[cause];
+  log({ event: "gateway_upstream_failed", code: error.code, status });
+  return gatewayError(error, { "x-should-retry": "false" });
 }
 
 function failureOf(error: unknown, log: ServerDeps["log"]): GatewayError {
@@ -139,7 +145,7 @@ function errorEvent(body: string | null): string {
 
 function relayStream(
   { call, upstream, signal, hidesUsageChunk, chargeEveryMs, log }: Relay,
-  { body, redact }: UpstreamResponse,
+  { status, body, redact }: UpstreamResponse,
   reader: ResponseReader,
   readOn: ReadOn,
 ): ReadableStream<Uint8Array> {
@@ -155,6 +161,8 @@ function relayStream(
     readOn.end();
     return call.end(reader.hasFailed ? "failed" : outcome, reader.usage);
   };
+  const withoutSecrets = (event: string): string =>
+    isAboutBalance(dataOf(event)) ? errorEvent(operatorError("balance", status, log).text) : redact(event);
 
   const pump = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
     const send = (text: string): void => {
@@ -170,7 +178,7 @@ function relayStream(
           text = "";
           await end("completed");
         }
-        if (kind !== "usage" || !hidesUsageChunk) text += reader.hasFailed ? redact(event) : event;
+        if (kind !== "usage" || !hidesUsageChunk) text += reader.hasFailed ? withoutSecrets(event) : event;
       }
       send(text);
     };

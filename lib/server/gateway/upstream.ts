@@ -1,10 +1,10 @@
 import http from "node:http";
 import https from "node:https";
-import { pipeline, type Readable } from "node:stream";
+import { pipeline, Readable } from "node:stream";
 import { createBrotliDecompress, createUnzip } from "node:zlib";
 import type { Model } from "../../gateway/model.ts";
 import type { PlainRequest } from "../http/messages.ts";
-import type { GatewayError } from "./errors.ts";
+import { errorBody, type GatewayError } from "./errors.ts";
 
 /** Requests to model servers. They use node:http, because `fetch` gives up after five silent minutes. */
 
@@ -43,6 +43,11 @@ export interface UpstreamCall {
   readonly cancel: (reason: Error) => void;
 }
 
+/** The request never reached the model server. It has no `cause`, which could make it count as accepted. */
+class CannotConnect extends Error {
+  override readonly name = "CannotConnect";
+}
+
 export function callUpstream({ model, path, client, body, keys, silenceMs }: UpstreamRequest): UpstreamCall {
   const url = new URL(model.baseUrl + path);
   const key = keys.get(url.origin);
@@ -69,12 +74,27 @@ export function callUpstream({ model, path, client, body, keys, silenceMs }: Ups
 /** Apart from `callUpstream`, so that the listeners of a long stream do not keep its request body in memory. */
 function follow(request: http.ClientRequest, key = ""): UpstreamCall {
   let incoming: http.IncomingMessage | undefined;
-  const cancel = (reason: Error): void => void (incoming ?? request).destroy(reason);
+  let isConnected = false;
+  let cancelledWith: Error | undefined;
+  const cancel = (reason: Error): void => void (incoming ?? request).destroy((cancelledWith = reason));
   const redact = (text: string): string =>
     key.length < SECRET_LENGTH_MIN ? text : text.replaceAll(key, "[upstream key]");
   const response = new Promise<UpstreamResponse>((resolve, reject) => {
-    request.on("error", reject);
-    request.on("timeout", () => cancel(new DOMException("The model server was silent.", "TimeoutError")));
+    request.on("socket", (socket) => {
+      isConnected = request.reusedSocket;
+      if (!isConnected)
+        socket.once(request.protocol === "https:" ? "secureConnect" : "connect", () => (isConnected = true));
+    });
+    request.on("error", (error) =>
+      reject(isConnected || error === cancelledWith ? error : new CannotConnect(causeOf(error))),
+    );
+    request.on("timeout", () =>
+      cancel(
+        isConnected
+          ? new DOMException("The model server was silent.", "TimeoutError")
+          : new CannotConnect("ETIMEDOUT"),
+      ),
+    );
     request.on("response", (message) => {
       incoming = message;
       const isJson = /json/i.test(message.headers["content-type"] ?? "json");
@@ -95,6 +115,36 @@ function follow(request: http.ClientRequest, key = ""): UpstreamCall {
     });
   });
   return { response, cancel };
+}
+
+/** Calls `resend` if the server rejects the `stream_options` of the first call. Strict servers do not know that field. */
+export function orWithoutStreamOptions(first: UpstreamCall, resend: () => UpstreamCall): UpstreamCall {
+  const state = { call: first, isCancelled: false };
+  return { response: resendIfRejected(state, resend), cancel: cancelling(state) };
+}
+
+interface CurrentCall {
+  call: UpstreamCall;
+  isCancelled: boolean;
+}
+
+/** Apart from `resend`, so that a long stream does not keep its request body in memory. */
+function cancelling(state: CurrentCall): UpstreamCall["cancel"] {
+  return (reason) => {
+    state.isCancelled = true;
+    state.call.cancel(reason);
+  };
+}
+
+async function resendIfRejected(state: CurrentCall, resend: () => UpstreamCall): Promise<UpstreamResponse> {
+  const response = await state.call.response;
+  if (response.status !== 400 && response.status !== 422) return response;
+  // A rejection whose body breaks off is still a rejection, which costs nothing.
+  const text = await readText(response.body).catch((error: unknown) => errorBody(upstreamFailure(error)));
+  if (state.isCancelled || !/stream_options|include_usage/.test(text))
+    return { ...response, body: Readable.from([text]) };
+  state.call = resend();
+  return await state.call.response;
 }
 
 /** Some servers compress although they were asked not to. */
@@ -119,13 +169,16 @@ export function readText(body: Readable): Promise<string> {
 
 /** The error for a call that got no complete response. It names no address. */
 export function upstreamFailure(error: unknown): GatewayError {
-  const { name, code, message } = error as NodeJS.ErrnoException;
-  if (name === "TimeoutError")
+  if ((error as Error).name === "TimeoutError")
     return { status: 504, code: "upstream_timeout", message: "The model server stopped responding." };
-  const cause = typeof code === "string" ? code : message;
-  return {
-    status: 502,
-    code: "upstream_failed",
-    message: `The model server's response is missing or incomplete (${cause}).`,
-  };
+  const message =
+    error instanceof CannotConnect
+      ? `The gateway cannot connect to the model server (${error.message}).`
+      : `The model server's response is missing or incomplete (${causeOf(error)}).`;
+  return { status: 502, code: "upstream_failed", message };
+}
+
+function causeOf(error: unknown): string {
+  const { code, message } = error as NodeJS.ErrnoException;
+  return typeof code === "string" ? code : message;
 }

@@ -1,4 +1,6 @@
 import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { gzipSync } from "node:zlib";
 import { expect, test } from "vitest";
 import {
@@ -176,6 +178,95 @@ test.each<[CallName, string, Script, shown: RegExp, units: number]>([
   expect(JSON.stringify(gateway.logged)).not.toMatch(/word|secret/);
 });
 
+const BALANCE = "You have $0.12 left";
+const NO_QUOTA = { code: "insufficient_quota", message: BALANCE };
+
+test.each<[CallName, string, Script]>([
+  ["chat", "a 402", json({ error: { message: BALANCE } }, 402)],
+  ["chat", "OpenAI's 429", json({ error: NO_QUOTA }, 429)],
+  [
+    "messages",
+    "Anthropic's 400",
+    json({ error: { message: `Your credit balance is too low. ${BALANCE}` } }, 400),
+  ],
+  ["chat", "an error in a 200", json({ error: { code: 402, message: BALANCE } })],
+  ["chatStream", "an error chunk", stream([{ error: { code: 402, message: BALANCE } }])],
+  [
+    "responsesStream",
+    "a failed response",
+    stream([{ type: "response.failed", response: { error: NO_QUOTA } }]),
+  ],
+])("%s hides and logs the operator's empty balance, sent as %s", async (call, _name, script) => {
+  const gateway = await openGateway();
+  gateway.upstream.script = script;
+  const error = await CALLS[call](gateway).catch((cause) => cause);
+  expect(JSON.stringify(error.error)).toContain("upstream_account_refused");
+  expect(JSON.stringify(error.error)).not.toContain(BALANCE);
+  // A stream has sent its status already.
+  const response = call.endsWith("Stream") ? [undefined, null] : [502, "false"];
+  expect([error.status, error.headers.get("x-should-retry")]).toEqual(response);
+  expect(gateway.logged).toMatchObject([
+    { event: "gateway_upstream_failed", code: "upstream_account_refused" },
+  ]);
+  expect(await gateway.billed()).toMatchObject({ status: "failed" });
+});
+
+test("a server that is not listening or does not speak TLS is reported as unreachable, at no cost", async () => {
+  const gateway = await openGateway();
+  const closed = createServer().listen(0, "127.0.0.1");
+  await once(closed, "listening");
+  const { port } = closed.address() as AddressInfo;
+  await once(closed.close(), "close");
+  for (const origin of [`http://127.0.0.1:${port}`, gateway.upstreamUrl.replace("http", "https")]) {
+    await gateway.putModel("gpt", { baseUrl: `${origin}/v1` });
+    await expect(CALLS.chat(gateway)).rejects.toThrow(/^502 .*cannot connect/);
+    expect(await gateway.billed()).toMatchObject({ status: "failed", usedUnits: 0 });
+  }
+});
+
+const FORBIDDEN = { detail: [{ type: "extra_forbidden", loc: ["body", "stream_options"] }] };
+
+test.each<[CallName, rejection: object, status: number, sent: unknown[], bill: object]>([
+  [
+    "chatStream",
+    FORBIDDEN,
+    422,
+    [{ include_usage: true }, undefined],
+    { status: "completed", usedUnits: 67 },
+  ],
+  [
+    "chatStream",
+    FORBIDDEN,
+    400,
+    [{ include_usage: true }, undefined],
+    { status: "completed", usedUnits: 67 },
+  ],
+  ["chatStream", { error: { message: "Too long" } }, 400, [{ include_usage: true }], { usedUnits: 0 }],
+  ["chatStreamWithUsage", FORBIDDEN, 422, [{ include_usage: true }], { usedUnits: 0 }],
+])("%s rejected with %j and %i sends the stream_options %j", async (call, rejection, status, sent, bill) => {
+  const gateway = await openGateway();
+  const { upstream } = gateway;
+  const answer = stream([CHUNK, { ...STOP, usage: CHAT_USAGE }, "[DONE]"]);
+  upstream.script = (response) =>
+    (upstream.lastBody().stream_options ? json(rejection, status) : answer)(response);
+  const received = await CALLS[call](gateway).catch((error) => error.status);
+  expect({ received }).toMatchObject({ received: sent.length === 2 ? [CHUNK, STOP] : status });
+  expect(upstream.requests.map(({ text }) => JSON.parse(text).stream_options)).toEqual(sent);
+  expect(await gateway.billed()).toMatchObject(bill);
+  expect((await gateway.acme("GET /jobs")).jobs).toHaveLength(1);
+});
+
+test("a server that counts the cap toward its context works once maxOutputTokens leaves room for the prompt", async () => {
+  const gateway = await openGateway();
+  const { upstream } = gateway;
+  const tooLong = json({ error: { message: "maximum context length is 4000 tokens" } }, 400);
+  upstream.script = (response) =>
+    (upstream.lastBody().max_tokens + 60 > 4_000 ? tooLong : json(CHAT))(response);
+  await expect(CALLS.chat(gateway)).rejects.toThrow(/^400 maximum context length/);
+  await gateway.putModel("gpt", { maxOutputTokens: 1_000 });
+  expect(await CALLS.chat(gateway)).toEqual(CHAT);
+});
+
 test("a failed response is billed by the usage that follows its error event", async () => {
   const gateway = await openGateway();
   gateway.upstream.script = stream([
@@ -202,28 +293,6 @@ test("a call outlasts the server's idle timeout", async () => {
   gateway.upstream.script = (response) => setTimeout(() => json(CHAT)(response), 1_500);
   expect(await CALLS.chat(gateway)).toEqual(CHAT);
 });
-
-test.each<[string, Script, number]>([
-  ["before the response", () => undefined, 5],
-  ["during the stream", stream([CHUNK], "hang"), 15],
-])(
-  "a client that leaves %s cancels the upstream call and pays an estimate",
-  async (_name, script, usedUnits) => {
-    const { openai, upstream, billed } = await openGateway();
-    upstream.script = script;
-    const leave = new AbortController();
-    const read = async () => {
-      const body = { model: "gpt", messages: HI, stream: true } as const;
-      for await (const _ of await openai.chat.completions.create(body, { signal: leave.signal })) break;
-    };
-    const reading = read().catch((error: Error) => error.message);
-    await expect.poll(() => upstream.requests.length).toBe(1);
-    if (usedUnits === 5) leave.abort();
-    await reading;
-    await expect.poll(() => upstream.requests[0]?.response.destroyed).toBe(true);
-    expect(await billed()).toMatchObject({ status: "cancelled", usedUnits, estimated: true });
-  },
-);
 
 test.each<[CallName, string, Script, object]>([
   ["chat", "before its response", () => undefined, { usedUnits: 0 }],
