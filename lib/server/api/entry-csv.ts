@@ -1,5 +1,5 @@
 import type { z } from "zod";
-import type { entry as entrySchema } from "./answer-schemas.ts";
+import type { entry as entrySchema } from "./entry-schemas.ts";
 import { csvRow } from "../../shared/csv.ts";
 
 type Entry = z.output<typeof entrySchema>;

@@ -1,7 +1,7 @@
 import type { z } from "zod";
 import { preferredType } from "../http/accept.ts";
 import type { ServerDeps } from "../deps.ts";
-import type { entry as entrySchema } from "./answer-schemas.ts";
+import type { entry as entrySchema } from "./entry-schemas.ts";
 import { CSV_HEADER, csvLine } from "./entry-csv.ts";
 import { CSV_TYPE, downloadHeaders, streamPages } from "./download.ts";
 

@@ -4,7 +4,8 @@ import { convexApi } from "../backend/convex-functions.ts";
 import { ApiProblem, jsonResponse, problemResponse } from "./answers.ts";
 import { exportResponse, wantedFormat } from "./entry-export.ts";
 import { route, type Route } from "./route.ts";
-import * as answers from "./answer-schemas.ts";
+import * as answers from "./entry-schemas.ts";
+import { linkOwner } from "./link-schemas.ts";
 import * as requests from "./request-schemas.ts";
 
 const TAG = "Usage";
@@ -95,7 +96,7 @@ export const entryRoutes: readonly Route[] = [
     tag: "Operations",
     auth: "operator",
     query: requests.findLinkQuery,
-    answers: { 200: { description: "The account that owns the link", schema: answers.linkOwner } },
+    answers: { 200: { description: "The account that owns the link", schema: linkOwner } },
     problems: ["not_found"],
     async handle({ query, backend }) {
       const owner = await backend.query(entries.ownerOfCode, query);

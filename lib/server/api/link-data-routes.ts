@@ -6,7 +6,7 @@ import { type ImportedLink, type ImportRow, runImport } from "../../links/import
 import { IMPORT_BYTES_MAX, readSheet } from "../../links/import/sheet.ts";
 import { type Cell, csvRow } from "../../shared/csv.ts";
 import { convexApi } from "../backend/convex-functions.ts";
-import type { link } from "./answer-schemas.ts";
+import type { link } from "./link-schemas.ts";
 import { jsonResponse, problemResponse } from "./answers.ts";
 import { invalidBody, readBytes } from "./body.ts";
 import { CSV_TYPE, downloadHeaders, streamPages, type TextPage } from "./download.ts";

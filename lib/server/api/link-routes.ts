@@ -5,7 +5,7 @@ import { processClock } from "../process-clock.ts";
 import { parseQrOptions, qrPng, type QrOptions, qrSvg } from "./qr.ts";
 import { ApiProblem, invalidResponse, jsonResponse, problemResponse } from "./answers.ts";
 import { type CallerBackend, route, type Route } from "./route.ts";
-import * as answers from "./answer-schemas.ts";
+import * as answers from "./link-schemas.ts";
 import * as requests from "./request-schemas.ts";
 
 const { links } = convexApi;

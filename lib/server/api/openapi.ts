@@ -5,6 +5,8 @@ import { customerSchema } from "./customer-routes.ts";
 import { PROBLEM_FIELDS, PROBLEM_SCHEMAS, problemSchemaName } from "./problem-schemas.ts";
 import type { Route } from "./route.ts";
 import * as answers from "./answer-schemas.ts";
+import { entry } from "./entry-schemas.ts";
+import { link } from "./link-schemas.ts";
 import { billingEvent } from "./event-schemas.ts";
 import { customerStatement } from "./statement-routes.ts";
 import { reminder } from "./reminder-schemas.ts";
@@ -21,8 +23,8 @@ const NAMED_SCHEMAS: Readonly<Record<string, z.ZodType>> = {
   Refusal: answers.refusal,
   Account: answers.account,
   ApiKey: answers.apiKey,
-  Entry: answers.entry,
-  Link: answers.link,
+  Entry: entry,
+  Link: link,
   Reminder: reminder,
   BillingEvent: billingEvent,
   Customer: customerSchema,
