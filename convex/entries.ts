@@ -35,7 +35,7 @@ export const list = accountQuery({
   returns: pageValidator,
   handler: async (ctx, { limit, ...args }) => {
     checkPageSize(limit);
-    return await readPage(ctx, ctx.principal.account, args, limit);
+    return await readPage(ctx, ctx.principal, args, limit);
   },
 });
 
@@ -43,8 +43,11 @@ export const list = accountQuery({
 export const exportPage = accountQuery({
   scope: "usage:read",
   args: listArgs,
-  returns: pageValidator,
-  handler: async (ctx, args) => await readPage(ctx, ctx.principal.account, args, EXPORT_PAGE),
+  returns: pageValidator.extend({ hasCostColumn: v.optional(v.literal(true)) }),
+  handler: async (ctx, args) => ({
+    ...(await readPage(ctx, ctx.principal, args, EXPORT_PAGE)),
+    hasCostColumn: ctx.principal.seesCosts,
+  }),
 });
 
 const whyReturns = v.union(v.object({ entry: entryViewValidator, facts: whyFactsValidator }), v.null());
@@ -56,7 +59,7 @@ export const why = accountQuery({
   returns: whyReturns,
   handler: async (ctx, { entryId }) => {
     const entry = await findEntry(ctx, entryId);
-    return entry?.accountId === ctx.principal.accountId ? await explain(ctx, entry) : null;
+    return entry?.accountId === ctx.principal.accountId ? await explain(ctx, entry, ctx.principal) : null;
   },
 });
 
@@ -67,7 +70,7 @@ export const whyForOperator = operatorQuery({
   returns: whyReturns,
   handler: async (ctx, { entryId }) => {
     const entry = await findEntry(ctx, entryId);
-    return entry === null ? null : await explain(ctx, entry);
+    return entry === null ? null : await explain(ctx, entry, { seesCosts: true });
   },
 });
 

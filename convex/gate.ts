@@ -78,7 +78,7 @@ export const getJob = accountQuery({
   returns: v.union(jobViewValidator, v.null()),
   handler: async (ctx, { jobId }) => {
     const job = await findOwnJob(ctx, ctx.principal.accountId, jobId);
-    return job === null ? null : viewJob(job._id, job);
+    return job === null ? null : viewJob(job._id, job, ctx.principal);
   },
 });
 
@@ -109,7 +109,7 @@ export const listJobs = accountQuery({
       kind === undefined ? ordered : ordered.filterWith((job) => Promise.resolve(job.kind === kind));
     const size = { numItems: limit, maximumRowsRead: LIST_ROWS_READ_MAX };
     const { rows, cursor: next } = await livePage(wanted, { cursor, ...size });
-    return { jobs: rows.map((job) => viewJob(job._id, job)), cursor: next };
+    return { jobs: rows.map((job) => viewJob(job._id, job, ctx.principal)), cursor: next };
   },
 });
 

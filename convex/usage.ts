@@ -1,6 +1,12 @@
 import { v } from "convex/values";
 import { internalMutation } from "./_generated/server";
-import { accountMutation, accountQuery, operatorQuery } from "./lib/functions";
+import {
+  accountMutation,
+  accountQuery,
+  operatorOrServiceQuery,
+  operatorQuery,
+  refuse,
+} from "./lib/functions";
 import { findAccount } from "./lib/lookups";
 import { transaction } from "./model/gate/calls";
 import { refundArgs, refundResultValidator, refundUsage } from "./model/usage/refunds";
@@ -35,17 +41,29 @@ export const refund = accountMutation({
   handler: transaction(refundUsage),
 });
 
+const summaryArgs = {
+  feature: v.optional(v.string()),
+  cycle: v.optional(v.string()),
+  groupBy: v.string(),
+  after: v.optional(v.number()),
+  ...afterArgs,
+};
+
 export const summaryPage = accountQuery({
   scope: "usage:read",
-  args: {
-    feature: v.optional(v.string()),
-    cycle: v.optional(v.string()),
-    groupBy: v.string(),
-    after: v.optional(v.number()),
-    ...afterArgs,
-  },
+  args: summaryArgs,
   returns: summaryPageValidator,
-  handler: (ctx, args) => readSummaryPage(ctx, ctx.principal.account, args, Date.now()),
+  handler: (ctx, args) => readSummaryPage(ctx, ctx.principal, args, Date.now()),
+});
+
+export const summaryPageOfAccount = operatorOrServiceQuery({
+  allowReadOnly: true,
+  args: { ...summaryArgs, accountId: v.string() },
+  returns: summaryPageValidator,
+  handler: async (ctx, { accountId, ...args }) => {
+    const account = (await findAccount(ctx, accountId)) ?? refuse("not_found", "Account not found");
+    return await readSummaryPage(ctx, { account, seesCosts: true }, args, Date.now());
+  },
 });
 
 export const statement = accountQuery({

@@ -90,6 +90,7 @@ import type * as model_gate_extension from "../model/gate/extension.js";
 import type * as model_gate_grants from "../model/gate/grants.js";
 import type * as model_gate_jobEnds from "../model/gate/jobEnds.js";
 import type * as model_gate_jobEvents from "../model/gate/jobEvents.js";
+import type * as model_gate_modelUse from "../model/gate/modelUse.js";
 import type * as model_gate_notifications from "../model/gate/notifications.js";
 import type * as model_gate_payment from "../model/gate/payment.js";
 import type * as model_gate_preview from "../model/gate/preview.js";
@@ -343,6 +344,7 @@ declare const fullApi: ApiFromModules<{
   "model/gate/grants": typeof model_gate_grants;
   "model/gate/jobEnds": typeof model_gate_jobEnds;
   "model/gate/jobEvents": typeof model_gate_jobEvents;
+  "model/gate/modelUse": typeof model_gate_modelUse;
   "model/gate/notifications": typeof model_gate_notifications;
   "model/gate/payment": typeof model_gate_payment;
   "model/gate/preview": typeof model_gate_preview;

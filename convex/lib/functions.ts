@@ -44,6 +44,8 @@ export interface Principal {
   readonly account: Doc<"accounts">;
   /** The developer's backend or our own server acts for the customer. */
   readonly isService: boolean;
+  /** Set for a service key alone. Our own server also acts for hosted pages, whose readers are customers. */
+  readonly seesCosts?: true;
   /** For the audit log: "customer", or the team member or service key that acted. */
   readonly actor: string;
   /** The fixed metadata of the API key. */
@@ -249,10 +251,8 @@ export async function resolvePrincipal(
   if (apiKey.accountId === null) {
     if (onBehalfOf === undefined)
       refuse("invalid", "A service key must name a customer in the Holdfast-Customer header");
-    return {
-      principal: principalOf(await requireCustomer(ctx, onBehalfOf), true, serviceActor(apiKey)),
-      apiKey,
-    };
+    const principal = principalOf(await requireCustomer(ctx, onBehalfOf), true, serviceActor(apiKey));
+    return { principal: { ...principal, seesCosts: true }, apiKey };
   }
   if (!apiKey.scopes.includes(scope)) refuse("forbidden", `The API key is missing the scope ${scope}`);
   const principal = principalOf(await ctx.db.get(apiKey.accountId), false, "customer");

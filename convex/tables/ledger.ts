@@ -2,6 +2,7 @@ import { defineTable } from "convex/server";
 import { v } from "convex/values";
 
 import { outboxValidator } from "../../lib/stripe/validators";
+import { storedUseFields } from "../../lib/usage/model-use";
 import {
   clickClassValidator,
   entryOriginValidator,
@@ -77,6 +78,7 @@ export const ledgerTables = {
     /** Since when it was used, where that took a while: a job has one entry, of its end. */
     sinceMs: v.optional(v.number()),
     origin: entryOriginValidator,
+    ...storedUseFields,
     /** The cycle whose budget paid, which is the one that admitted the job. Null for what no budget paid. */
     budgetCycle: v.union(v.string(), v.null()),
     /** The entry that this one corrects; null for an entry of its own. */

@@ -5,6 +5,7 @@ import {
   metadataValidator,
   refusalValidator,
 } from "../../lib/gate/validators";
+import { tokensValidator } from "../../lib/usage/model-use";
 import { WEBHOOK_EVENTS } from "../../lib/webhooks/events";
 
 /** Validators that tables and answers share. The gate's own are in lib/gate/validators.ts. */
@@ -63,11 +64,13 @@ export const meterLineValidator = v.object({
   correctionUnits: v.number(),
 });
 export const cycleValidator = v.object({ name: v.string(), startMs: v.number(), endMs: v.number() });
+export const useTotalFields = { tokens: v.optional(tokensValidator), cost: v.optional(v.string()) };
 export const groupValidator = v.object({
   key: v.string(),
   units: v.number(),
   count: v.number(),
   missingUnitsMax: v.optional(v.number()),
+  ...useTotalFields,
 });
 export const webhookEventValidator = v.union(...WEBHOOK_EVENTS.map((type) => v.literal(type)));
 

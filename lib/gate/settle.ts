@@ -52,6 +52,10 @@ export function findDamage(
  * capped or is cancelled by its owner. A job that its worker settled keeps that first result.
  */
 export function newLateUnits(job: Job, reportedUnits: number): number {
-  if (job.status === "completed" || job.status === "failed") return 0;
+  if (wasSettledByWorker(job)) return 0;
   return Math.max(0, reportedUnits - job.usedUnits - job.overCapUnits - (job.lateUnits ?? 0));
+}
+
+export function wasSettledByWorker({ status }: Job): boolean {
+  return status === "completed" || status === "failed";
 }

@@ -1,4 +1,5 @@
 import { v } from "convex/values";
+import { modelUseValidator, storedUseFields } from "../usage/model-use.ts";
 
 /** The shapes that the gate stores and returns, each declared once. `types.ts` infers their TypeScript types. */
 
@@ -123,6 +124,7 @@ const publicJobFields = {
 export const jobFields = {
   ...publicJobFields,
   ...jobLabelFields,
+  ...storedUseFields,
   /** Units reported after the job ended. They are not billed. */
   lateUnits: v.optional(v.number()),
   /** The caller estimated the usage because its model provider did not report it. */
@@ -151,6 +153,7 @@ export const jobViewValidator = v.object({
   startedByService: v.boolean(),
   metadata: metadataValidator,
   workerId: v.union(v.string(), v.null()),
+  model: v.optional(modelUseValidator),
 });
 
 export const limitViewValidator = v.object({

@@ -333,6 +333,41 @@ export interface Operations {
        */
       usedUnits?: number;
       /**
+       * What the model call used. It does not affect the units
+       */
+      model?: {
+        name: string;
+        tokens: {
+          /**
+           * Uncached input
+           */
+          input?: number;
+          cacheRead?: number;
+          cacheWrite?: number;
+          /**
+           * Includes reasoning
+           */
+          output?: number;
+          reasoning?: number;
+          /**
+           * The part of cacheWrite that lasts an hour
+           */
+          cacheWrite1h?: number;
+          /**
+           * The part of input that is audio
+           */
+          audioInput?: number;
+          /**
+           * The part of output that is audio
+           */
+          audioOutput?: number;
+        };
+        /**
+         * The provider's cost in USD. Needs a service key
+         */
+        cost?: string | number;
+      };
+      /**
        * The job's fencing token from the latest response
        */
       fence?: number;
@@ -476,6 +511,41 @@ export interface Operations {
           [k: string]: string | number | boolean | null;
         } | null;
         /**
+         * What the model call used. It does not affect the units
+         */
+        model?: {
+          name: string;
+          tokens: {
+            /**
+             * Uncached input
+             */
+            input?: number;
+            cacheRead?: number;
+            cacheWrite?: number;
+            /**
+             * Includes reasoning
+             */
+            output?: number;
+            reasoning?: number;
+            /**
+             * The part of cacheWrite that lasts an hour
+             */
+            cacheWrite1h?: number;
+            /**
+             * The part of input that is audio
+             */
+            audioInput?: number;
+            /**
+             * The part of output that is audio
+             */
+            audioOutput?: number;
+          };
+          /**
+           * The provider's cost in USD. Needs a service key
+           */
+          cost?: string | number;
+        };
+        /**
          * Refuse the event if it would exceed the limit, including holds
          */
         enforce?: boolean;
@@ -550,6 +620,26 @@ export interface Operations {
       metadataKeys: string[];
       totalUnits: number;
       /**
+       * Present if there were model calls. A refund lowers neither this nor the cost
+       */
+      tokens?: {
+        /**
+         * Uncached input
+         */
+        input: number;
+        cacheRead: number;
+        cacheWrite: number;
+        /**
+         * Includes reasoning
+         */
+        output: number;
+        reasoning: number;
+      };
+      /**
+       * The provider's cost in USD, as an exact decimal. Only for operator and service keys, and only if known
+       */
+      cost?: string;
+      /**
        * Jobs that started in the previous cycle: on this statement, not in this summary
        */
       fromPreviousCycleUnits: number;
@@ -564,6 +654,126 @@ export interface Operations {
         key: string;
         units: number;
         count: number;
+        /**
+         * Present if there were model calls. A refund lowers neither this nor the cost
+         */
+        tokens?: {
+          /**
+           * Uncached input
+           */
+          input: number;
+          cacheRead: number;
+          cacheWrite: number;
+          /**
+           * Includes reasoning
+           */
+          output: number;
+          reasoning: number;
+        };
+        /**
+         * The provider's cost in USD, as an exact decimal. Only for operator and service keys, and only if known
+         */
+        cost?: string;
+        /**
+         * Present if units and count may be too low: the most that units can be short by
+         */
+        missingUnitsMax?: number;
+      }[];
+      /**
+       * Usage that has no value for groupBy
+       */
+      ungroupedUnits: number;
+      /**
+       * Usage that is not counted in the 500 largest groups
+       */
+      otherUnits: number;
+      /**
+       * Whether every value is listed, with exact figures
+       */
+      isComplete: boolean;
+    };
+  };
+  getAccountSummary: {
+    input: {
+      accountId: string;
+      /**
+       * The key of a feature. Defaults to tokens
+       */
+      feature?: string;
+      /**
+       * The UTC month in which the cycle starts. Defaults to the current cycle
+       */
+      cycle?: string;
+      groupBy?: string;
+    };
+    output: {
+      feature: string;
+      cycle: {
+        name: string;
+        startMs: number;
+        endMs: number;
+      };
+      groupBy: string;
+      /**
+       * Metadata keys seen in this cycle
+       */
+      metadataKeys: string[];
+      totalUnits: number;
+      /**
+       * Present if there were model calls. A refund lowers neither this nor the cost
+       */
+      tokens?: {
+        /**
+         * Uncached input
+         */
+        input: number;
+        cacheRead: number;
+        cacheWrite: number;
+        /**
+         * Includes reasoning
+         */
+        output: number;
+        reasoning: number;
+      };
+      /**
+       * The provider's cost in USD, as an exact decimal. Only for operator and service keys, and only if known
+       */
+      cost?: string;
+      /**
+       * Jobs that started in the previous cycle: on this statement, not in this summary
+       */
+      fromPreviousCycleUnits: number;
+      /**
+       * Jobs that ended in the next cycle: in this summary, not on this statement
+       */
+      toNextCycleUnits: number;
+      /**
+       * UTC days in order; other groups by units, largest first
+       */
+      groups: {
+        key: string;
+        units: number;
+        count: number;
+        /**
+         * Present if there were model calls. A refund lowers neither this nor the cost
+         */
+        tokens?: {
+          /**
+           * Uncached input
+           */
+          input: number;
+          cacheRead: number;
+          cacheWrite: number;
+          /**
+           * Includes reasoning
+           */
+          output: number;
+          reasoning: number;
+        };
+        /**
+         * The provider's cost in USD, as an exact decimal. Only for operator and service keys, and only if known
+         */
+        cost?: string;
         /**
          * Present if units and count may be too low: the most that units can be short by
          */
@@ -1185,6 +1395,26 @@ export interface Operations {
       metadataKeys: string[];
       totalUnits: number;
       /**
+       * Present if there were model calls. A refund lowers neither this nor the cost
+       */
+      tokens?: {
+        /**
+         * Uncached input
+         */
+        input: number;
+        cacheRead: number;
+        cacheWrite: number;
+        /**
+         * Includes reasoning
+         */
+        output: number;
+        reasoning: number;
+      };
+      /**
+       * The provider's cost in USD, as an exact decimal. Only for operator and service keys, and only if known
+       */
+      cost?: string;
+      /**
        * Jobs that started in the previous cycle: on this statement, not in this summary
        */
       fromPreviousCycleUnits: number;
@@ -1199,6 +1429,26 @@ export interface Operations {
         key: string;
         units: number;
         count: number;
+        /**
+         * Present if there were model calls. A refund lowers neither this nor the cost
+         */
+        tokens?: {
+          /**
+           * Uncached input
+           */
+          input: number;
+          cacheRead: number;
+          cacheWrite: number;
+          /**
+           * Includes reasoning
+           */
+          output: number;
+          reasoning: number;
+        };
+        /**
+         * The provider's cost in USD, as an exact decimal. Only for operator and service keys, and only if known
+         */
+        cost?: string;
         /**
          * Present if units and count may be too low: the most that units can be short by
          */
@@ -1816,6 +2066,42 @@ export interface Job {
    */
   startedByService: boolean;
   workerId: string | null;
+  model?: ModelUse;
+}
+/**
+ * What a model call used
+ */
+export interface ModelUse {
+  name: string;
+  tokens: {
+    /**
+     * Uncached input
+     */
+    input: number;
+    cacheRead: number;
+    cacheWrite: number;
+    /**
+     * Includes reasoning
+     */
+    output: number;
+    reasoning: number;
+    /**
+     * The part of cacheWrite that lasts an hour
+     */
+    cacheWrite1h?: number;
+    /**
+     * The part of input that is audio
+     */
+    audioInput?: number;
+    /**
+     * The part of output that is audio
+     */
+    audioOutput?: number;
+  };
+  /**
+   * The provider's cost in USD, as an exact decimal. Only for operator and service keys, and only if known
+   */
+  cost?: string;
 }
 /**
  * The limit that the request was checked against
@@ -2209,6 +2495,7 @@ export interface Entry {
          */
         reviewId: string;
       };
+  model?: ModelUse;
 }
 /**
  * A scheduled message to yourself
@@ -2596,6 +2883,7 @@ export const ROUTES = {
   recordUsageEvents: ["POST", "/usage/events"],
   refundUsage: ["POST", "/usage/refunds"],
   getUsageSummary: ["GET", "/usage/summary"],
+  getAccountSummary: ["GET", "/accounts/{accountId}/summary"],
   getStatement: ["GET", "/usage/statement"],
   getAccountStatement: ["GET", "/accounts/{accountId}/statement"],
   listStatements: ["GET", "/statements"],

@@ -1,7 +1,7 @@
 import type { Job } from "./api.generated.ts";
 import type { Call, RequestOptions } from "./api.ts";
 import { HoldfastJobError, isApiError, requireInteger } from "./errors.ts";
-import type { Charge, Outcome, StartedJob } from "./job.ts";
+import type { Charge, Outcome, Report, StartedJob } from "./job.ts";
 import { ATTEMPTS_PER_LEASE, JOB_LOST_STATUSES, Lease } from "./lease.ts";
 
 const ATTEMPT_TIMEOUT_MAX_MS = 10_000;
@@ -23,7 +23,7 @@ export class HeldJob implements StartedJob {
   #queue: Promise<unknown> = Promise.resolve();
   /** Includes charges that never reached the server, so that the settlement makes up for them. */
   #submittedUnits: number;
-  #reported = { totalUnits: 0, estimated: false };
+  #reported: Report & { readonly totalUnits: number } = { totalUnits: 0 };
   #settled: Promise<void> | undefined;
 
   constructor(call: Call, job: Job, options: HeldJobOptions) {
@@ -64,10 +64,10 @@ export class HeldJob implements StartedJob {
     return charged;
   };
 
-  readonly report: StartedJob["report"] = (totalUnits, { estimated = false } = {}) => {
+  readonly report: StartedJob["report"] = (totalUnits, { estimated, model } = {}) => {
     requireInteger("totalUnits", totalUnits);
     this.#requireOpen();
-    this.#reported = { totalUnits, estimated };
+    this.#reported = { totalUnits, estimated, model: model ?? this.#reported.model };
   };
 
   settle(outcome: Outcome): Promise<void> {
@@ -111,8 +111,12 @@ export class HeldJob implements StartedJob {
   }
 
   async #settle(outcome: Outcome): Promise<void> {
-    // The charge that capped the job also settled it.
-    if (this.#job.status === "capped") return;
+    const { model } = this.#reported;
+    // The charge that capped the job also settled it, without the tokens.
+    if (this.#job.status === "capped") {
+      if (model) await this.#call("settleJob", { ...this.#request(), outcome, model });
+      return;
+    }
     const usedUnits = Math.max(this.#submittedUnits, this.#reported.totalUnits);
     await this.#extendTo(usedUnits);
     // Sent even after the lease has expired: the server then keeps the unbilled amount for operators.
@@ -120,6 +124,7 @@ export class HeldJob implements StartedJob {
       ...this.#request(),
       outcome,
       usedUnits,
+      model,
       ...(this.#reported.estimated && { estimated: true }),
     });
     this.#job = job;

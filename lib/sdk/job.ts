@@ -2,6 +2,12 @@ import type { Input } from "./api.ts";
 
 export type Outcome = Input<"settleJob">["outcome"];
 
+export interface Report {
+  readonly estimated?: boolean;
+  /** The tokens of the job's model call and, with a service key, its cost. */
+  readonly model?: Input<"settleJob">["model"];
+}
+
 export interface Charge {
   readonly chargedUnits: number;
   /** The units did not fit. The job has ended and its signal is aborted. */
@@ -20,7 +26,7 @@ export interface RunningJob {
   /** Charges one step, extending the hold if needed. Rejects if the job was already capped or lost. */
   readonly charge: (units: number) => Promise<Charge>;
   /** Sets the total to bill when the job settles. It cannot lower what was already charged. */
-  readonly report: (totalUnits: number, options?: { readonly estimated?: boolean }) => void;
+  readonly report: (totalUnits: number, options?: Report) => void;
 }
 
 /** A job that the caller has to settle. */

@@ -1,7 +1,7 @@
 import type { Call, Input, RequestOptions } from "./api.ts";
 import { HoldfastError, HoldfastJobError, isOutage, requireInteger } from "./errors.ts";
 import { HeldJob } from "./held-job.ts";
-import type { StartedJob } from "./job.ts";
+import type { Report, StartedJob } from "./job.ts";
 
 export interface JobOptions extends Omit<Input<"startJob">, "key" | "runner" | "workerId">, RequestOptions {
   /** Idempotency key: work runs at most once under it. Default: a random key. */
@@ -32,7 +32,7 @@ export async function startJob(
     admitted = await call("startJob", { ...request, key, workerId });
   } catch (error) {
     if (!failOpen || !isOutage(error)) throw error;
-    return unheldJob(options, (units) => defer(reportUsage(call, options, key, units)));
+    return unheldJob(options, (usage) => defer(reportUsage(call, options, key, usage)));
   }
   const { job } = admitted;
   if (job.status !== "running") {
@@ -49,10 +49,15 @@ export async function startJob(
   return new HeldJob(call, job, { customer: options.customer, signal, extend });
 }
 
+interface Usage extends Pick<Report, "model"> {
+  readonly units: number;
+}
+
 /** Counts usage in memory and passes the total to `onSettled`. */
-function unheldJob(options: JobOptions, onSettled: (units: number) => void): StartedJob {
+function unheldJob(options: JobOptions, onSettled: (usage: Usage) => void): StartedJob {
   let usedUnits = 0;
   let reportedUnits = 0;
+  let model: Report["model"];
   let isSettled = false;
   return {
     id: null,
@@ -66,22 +71,29 @@ function unheldJob(options: JobOptions, onSettled: (units: number) => void): Sta
       usedUnits += units;
       return { chargedUnits: units, capped: false };
     },
-    report(totalUnits) {
+    report(totalUnits, report) {
       requireInteger("totalUnits", totalUnits);
       reportedUnits = totalUnits;
+      model = report?.model ?? model;
     },
     async settle() {
       usedUnits = Math.max(usedUnits, reportedUnits);
-      if (!isSettled && usedUnits > 0) onSettled(usedUnits);
+      const hasTokens = Object.values(model?.tokens ?? {}).some(Boolean);
+      if (!isSettled && (usedUnits > 0 || hasTokens)) onSettled({ units: usedUnits, model });
       isSettled = true;
     },
   };
 }
 
-async function reportUsage(call: Call, options: JobOptions, key: string, units: number): Promise<void> {
+async function reportUsage(
+  call: Call,
+  options: JobOptions,
+  key: string,
+  { units, model }: Usage,
+): Promise<void> {
   const { customer, feature, metadata } = options;
   try {
-    const events = [{ key, feature, units, metadata }];
+    const events = [{ key, feature, units, metadata, model }];
     const { results } = await call("recordUsageEvents", { customer, events, retryForMs: REPORT_RETRY_MS });
     const rejected = results.find(({ status }) => status !== "recorded" && status !== "duplicate");
     if (rejected) throw new Error(JSON.stringify(rejected));

@@ -2,6 +2,7 @@ import { KEY_LENGTH_MAX } from "../gate/request.ts";
 import { DAY_MS, MINUTE_MS } from "../shared/durations.ts";
 import { checkUnits } from "../shared/units.ts";
 import { type Metadata, metadataError, sortedMetadata } from "./metadata.ts";
+import { isSameUse, type ModelUse, modelUseError } from "./model-use.ts";
 
 export const EVENTS_MAX = 500;
 /** Long enough to reach into the previous cycle. */
@@ -15,16 +16,19 @@ export interface UsageEvent {
   readonly units: number;
   readonly atMs?: number;
   readonly metadata?: Metadata;
+  readonly model?: ModelUse;
   readonly enforce?: boolean;
 }
 
 /** Why a new event is invalid, or null. */
-export function eventError({ key, units, atMs, metadata }: UsageEvent, nowMs: number): string | null {
+export function eventError({ key, units, atMs, metadata, model }: UsageEvent, nowMs: number): string | null {
   if (key.length < 1 || key.length > KEY_LENGTH_MAX) return `key must have 1 to ${KEY_LENGTH_MAX} characters`;
   if (atMs !== undefined && !(atMs >= nowMs - BACKDATE_DAYS_MAX * DAY_MS && atMs <= nowMs + CLOCK_SKEW_MS)) {
     return `atMs must be a Unix time in milliseconds within the last ${BACKDATE_DAYS_MAX} days`;
   }
-  return checkUnits("units", units)?.message ?? metadataError(metadata);
+  return (
+    checkUnits("units", units)?.message ?? metadataError(metadata) ?? (model ? modelUseError(model) : null)
+  );
 }
 
 /** When the event counts. Clock skew never moves it into the future, or into the cycle before the account existed. */
@@ -36,12 +40,14 @@ export function eventTimeMs({ atMs }: UsageEvent, accountCreatedAtMs: number, no
 
 /** How an event differs from the one recorded under its key. Empty for a duplicate. */
 export function eventDifferences(recorded: UsageEvent, event: UsageEvent): string[] {
-  return (["feature", "units", "atMs", "metadata"] as const).flatMap((field) => {
+  const differences = (["feature", "units", "atMs", "metadata"] as const).flatMap((field) => {
     const [was, is] = [recorded, event].map((each) =>
       JSON.stringify(field === "metadata" ? sortedMetadata(each.metadata) : (each[field] ?? null)),
     );
     return was === is ? [] : [`${field} was ${was} and is ${is}`];
   });
+  // The values are left out, because they include a cost.
+  return isSameUse(recorded.model, event.model) ? differences : [...differences, "model differs"];
 }
 
 /**

@@ -1,12 +1,14 @@
 import { sumUnits } from "../gate/audit.ts";
 import type { Metadata } from "./metadata.ts";
+import { sumUse, type UseTotals } from "./model-use.ts";
 
 /** Groups of one dimension. Keeps a stored summary far below Convex's document size. */
 export const GROUPS_MAX = 500;
 
-export const GROUP_BY_PATTERN = /^(?:day|kind|metadata\.[A-Za-z0-9][\w.-]{0,63})$/;
+export const GROUP_BY_PATTERN = /^(?:day|kind|model|metadata\.[A-Za-z0-9][\w.-]{0,63})$/;
+export const GROUP_BY_RULE = "day, kind, model or metadata.<key>";
 
-export interface Group {
+export interface Group extends UseTotals {
   key: string;
   units: number;
   count: number;
@@ -24,14 +26,16 @@ export interface Breakdown {
 
 export const EMPTY_BREAKDOWN: Breakdown = { groups: [], otherUnits: 0 };
 
-/** An entry's value in each dimension it has. Events have no kind. */
+/** An entry's value in each dimension it has. Events have no kind. A call that reported no tokens has its model as a label only. */
 export function labelsOf(
   atMs: number,
   kind: string | undefined,
   metadata: Metadata = {},
+  model: string | undefined = metadata.model,
 ): Map<string, string> {
   const labels = new Map([["day", new Date(atMs).toISOString().slice(0, 10)]]);
   if (kind !== undefined) labels.set("kind", kind);
+  if (model !== undefined) labels.set("model", model);
   for (const [key, value] of Object.entries(metadata)) labels.set(`metadata.${key}`, value);
   return labels;
 }
@@ -41,9 +45,11 @@ export function addGroups(before: Breakdown, added: readonly Group[]): Breakdown
   const groups = new Map(before.groups.map((group) => [group.key, group]));
   const { otherUnits, unlistedUnitsMax } = before;
   const mark = unlistedUnitsMax === undefined ? {} : { missingUnitsMax: unlistedUnitsMax };
-  for (const { key, units, count } of added) {
+  for (const group of added) {
+    const { key, units, count } = group;
     const known = groups.get(key) ?? { key, units: 0, count: 0, ...mark };
-    groups.set(key, { ...known, units: known.units + units, count: known.count + count });
+    const use = group.tokens && sumUse([known, group]);
+    groups.set(key, { ...known, units: known.units + units, count: known.count + count, ...use });
   }
   return { groups: [...groups.values()], otherUnits, unlistedUnitsMax };
 }
@@ -64,7 +70,7 @@ export function keepLargest(breakdown: Breakdown): Breakdown {
   };
 }
 
-interface SummaryFields extends Breakdown {
+interface SummaryFields extends Breakdown, UseTotals {
   readonly feature: string;
   readonly cycle: { name: string; startMs: number; endMs: number };
   readonly totalUnits: number;
@@ -88,9 +94,11 @@ export async function readSummary(
   let page = await readPage();
   let { totalUnits, metadataKeys } = page;
   let breakdown: Breakdown = page;
+  let use = sumUse([page]);
   while (page.next !== null) {
     page = await readPage(page.next);
     totalUnits += page.totalUnits;
+    use = sumUse([use, page]);
     metadataKeys = [...new Set([...metadataKeys, ...page.metadataKeys])];
     breakdown = addGroups(breakdown, page.groups);
   }
@@ -104,6 +112,7 @@ export async function readSummary(
     cycle: page.cycle,
     groupBy,
     totalUnits,
+    ...use,
     fromPreviousCycleUnits: page.fromPreviousCycleUnits,
     toNextCycleUnits: page.toNextCycleUnits,
     groups,

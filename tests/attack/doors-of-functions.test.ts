@@ -35,7 +35,7 @@ afterAll(() => world.close());
 /** Only the shape of arguments counts: nobody here should get as far as having them read. */
 const argumentsOf = (fn: PublicFunction) =>
   argumentsFor(fn, (name, isOptional) =>
-    isOptional || name === "cursor" ? undefined : (customer.ids[name] ?? "x"),
+    isOptional || name === "cursor" ? undefined : (customer.ids[name] ?? (name === "groupBy" ? "day" : "x")),
   );
 
 const through = (...doors: Door[]) =>

@@ -1,6 +1,7 @@
 import { type ObjectType, v } from "convex/values";
 import { requestArgs, settleOutcomeValidator, waitArgs } from "../../../lib/gate/validators";
 import { checkUnits } from "../../../lib/shared/units";
+import { modelUseError, modelUseValidator, storeUse } from "../../../lib/usage/model-use";
 import type { MutationCtx } from "../../_generated/server";
 import { type Principal, refuse, withKeyMetadata } from "../../lib/functions";
 import { type AdmitAnswer, admitJob } from "./admission";
@@ -13,6 +14,7 @@ import {
   type SettleAnswer,
   settleJob,
 } from "./jobEvents";
+import { checkMaySupply, withCost } from "./modelUse";
 import { findWritableJob, readRequest } from "./requests";
 import { inUnitOfWork, type UnitOfWork } from "./unitOfWork";
 
@@ -36,7 +38,7 @@ export async function admit(
   const request = await readRequest(unit, withKeyMetadata(principal, args));
   return "code" in request
     ? { kind: "refused", refusal: request }
-    : await admitJob(unit, request, principal.isService);
+    : await withCost(unit, principal, await admitJob(unit, request, principal.isService));
 }
 
 export const chargeArgs = { jobId: v.string(), step: v.number(), units: v.number(), fence: v.number() };
@@ -95,18 +97,22 @@ export const settleArgs = {
   outcome: settleOutcomeValidator,
   estimated: v.optional(v.boolean()),
   usedUnits: v.optional(v.number()),
+  model: v.optional(modelUseValidator),
   fence: v.optional(v.number()),
 };
 
 export async function settle(
   unit: UnitOfWork,
   principal: Principal,
-  { jobId, outcome, usedUnits = 0, fence, estimated }: ObjectType<typeof settleArgs>,
+  { jobId, outcome, usedUnits = 0, fence, estimated, model }: ObjectType<typeof settleArgs>,
 ): Promise<SettleAnswer> {
   const refusal = checkUnits("usedUnits", usedUnits);
   if (refusal !== null) return { kind: "refused", refusal };
+  checkMaySupply(principal, model);
+  const error = model && modelUseError(model);
+  if (error) refuse("invalid", error);
   const job = await findWritableJob(unit.ctx, principal, jobId);
-  return job === null
-    ? { kind: "not_found" }
-    : await settleJob(unit, job, { outcome, usedUnits, fence: fence ?? null, estimated });
+  if (job === null) return { kind: "not_found" };
+  const request = { outcome, usedUnits, fence: fence ?? null, estimated, use: storeUse(model) };
+  return await withCost(unit, principal, await settleJob(unit, job, request));
 }

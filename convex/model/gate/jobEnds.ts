@@ -8,6 +8,7 @@ import type { Doc } from "../../_generated/dataModel";
 import { findLapsedJobs } from "../../lib/lookups";
 import { queueWebhook } from "../records/webhooks/queue";
 import { openReview } from "../records/reviews";
+import { recordUnbilledUse } from "./modelUse";
 import { damageOf, releaseAndCharge } from "./payment";
 import type { UnitOfWork } from "./unitOfWork";
 
@@ -36,8 +37,10 @@ export async function endJob(
   const patch = { ...changes, ...end, usedUnits, overCapUnits, runnerStepId: null };
   await unit.ctx.db.patch(jobId, patch);
 
+  const use = changes.model && { model: changes.model, modelCost: changes.modelCost };
   if (charge !== null && usedUnits > 0)
-    await unit.spend(charge, { key: jobId, atMs: unit.nowMs, sinceMs, origin: { kind: "job", jobId } });
+    await unit.spend(charge, { key: jobId, atMs: unit.nowMs, sinceMs, origin: { kind: "job", jobId }, use });
+  else if (use !== undefined) await recordUnbilledUse(unit, job, jobId, use);
   const budget = await unit.budget(feature, cycle);
   unit.tally(budget, "overCapUnits", overCapUnits);
   if (cycle !== unit.cycle.name) unit.tally(budget, "nextCycleUnits", usedUnits);

@@ -3,10 +3,12 @@ import { type ChargeRequest, decideCharge } from "../../../lib/gate/charge";
 import { decideHeartbeat } from "../../../lib/gate/heartbeat";
 import { phaseOf, reactionTo } from "../../../lib/gate/job-state";
 import { type JobView, viewJob } from "../../../lib/gate/job-view";
-import { newLateUnits } from "../../../lib/gate/settle";
+import { newLateUnits, wasSettledByWorker } from "../../../lib/gate/settle";
 import type { SettleOutcome } from "../../../lib/gate/types";
+import type { StoredUse } from "../../../lib/usage/model-use";
 import type { Doc } from "../../_generated/dataModel";
 import { addLateUnits, endJob, expireNow } from "./jobEnds";
+import { addLateUse } from "./modelUse";
 import type { chargeReturns, heartbeatReturns, settleReturns } from "./results";
 import type { UnitOfWork } from "./unitOfWork";
 
@@ -62,23 +64,28 @@ export async function heartbeatJob(
 export async function settleJob(
   unit: UnitOfWork,
   job: Doc<"jobs">,
-  request: { outcome: SettleOutcome; usedUnits: number; fence: number | null; estimated?: boolean },
+  request: {
+    outcome: SettleOutcome;
+    usedUnits: number;
+    fence: number | null;
+    estimated?: boolean;
+    use?: StoredUse;
+  },
 ): Promise<SettleAnswer> {
   const reaction = reactionTo(phaseOf(job, unit.nowMs), "settle");
   if (reaction !== "apply") {
     const ended = reaction === "expire" ? await expireNow(unit, job) : job;
     const lateUnits = newLateUnits(ended, request.usedUnits);
-    if (lateUnits === 0) return { kind: "settled", job: view(ended), replayed: true };
-    return { kind: "settled", job: view(await addLateUnits(unit, ended, lateUnits)), replayed: false };
+    let late = lateUnits === 0 ? ended : await addLateUnits(unit, ended, lateUnits);
+    if (request.use?.model !== undefined && ended.model === undefined && !wasSettledByWorker(ended))
+      late = await addLateUse(unit, late, request.use);
+    return { kind: "settled", job: view(late), replayed: late === ended };
   }
   if (request.fence !== null && request.fence !== job.fence) return { kind: "lease_lost", job: view(job) };
-  const ended = await endJob(
-    unit,
-    job,
-    request.outcome,
-    request.usedUnits,
-    request.estimated ? { estimated: true } : {},
-  );
+  const ended = await endJob(unit, job, request.outcome, request.usedUnits, {
+    ...request.use,
+    ...(request.estimated && { estimated: true }),
+  });
   return { kind: "settled", job: view(ended), replayed: false };
 }
 

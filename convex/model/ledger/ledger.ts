@@ -11,6 +11,7 @@ import { isEmpty, makeParts, type Parts, sumParts } from "../../../lib/ledger/pa
 import { closesAtMs } from "../../../lib/ledger/report";
 import { addToShard, chooseShard } from "../../../lib/ledger/shard";
 import { must } from "../../../lib/shared/assert";
+import type { StoredUse } from "../../../lib/usage/model-use";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import type { AccountReader } from "../terms/reader";
@@ -29,6 +30,7 @@ export interface EntryInput extends Parts {
   readonly origin: Doc<"entries">["origin"];
   readonly budgetCycle?: string;
   readonly correctsEntryId?: Id<"entries">;
+  readonly use?: StoredUse;
 }
 
 /** Without `terms`, the terms of its `atMs` apply. */
@@ -132,6 +134,7 @@ async function insertEntry(
     atMs,
     ...(sinceMs === undefined ? {} : { sinceMs }),
     origin,
+    ...entry.use,
     budgetCycle: entry.budgetCycle ?? null,
     correctsEntryId: entry.correctsEntryId ?? null,
   });

@@ -3,12 +3,14 @@ import { sumUnits } from "../../../lib/gate/audit";
 import { usageOf } from "../../../lib/ledger/parts";
 import { assert } from "../../../lib/shared/assert";
 import { SECOND_MS } from "../../../lib/shared/durations";
+import { type CostReader, sumUse, type UseTotals } from "../../../lib/usage/model-use";
 import {
   addGroups,
   type Breakdown,
   EMPTY_BREAKDOWN,
   type Group,
   GROUP_BY_PATTERN,
+  GROUP_BY_RULE,
   keepLargest,
   labelsOf,
 } from "../../../lib/usage/summary";
@@ -16,7 +18,7 @@ import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
-import { cycleValidator, groupValidator } from "../../tables/validators";
+import { cycleValidator, groupValidator, useTotalFields } from "../../tables/validators";
 import { cycleDifferenceFields, cycleDifferenceOf, requireCycle } from "./cycles";
 import { requireFeature } from "../catalog/features";
 import { SETTLED_AGE_MS } from "./entrySums";
@@ -31,7 +33,7 @@ const PAGE = 2_000;
 /** Convex allows a function 1,000 concurrent operations. */
 const READS_AT_ONCE = 500;
 const CHECKPOINT_EVERY = 1_000;
-/** Day, kind and 30 metadata keys. Further keys are still exact, but are computed from the entries alone. */
+/** Day, kind, model and the first metadata keys. Further keys are still exact, but are computed from the entries alone. */
 const DIMENSIONS_MAX = 32;
 /** Up to five pages, a dimension whose checkpoint dropped groups is computed from the entries, and so stays exact. */
 const RECOUNT_ENTRIES_MAX = 5 * PAGE;
@@ -39,9 +41,9 @@ const RECOUNT_ENTRIES_MAX = 5 * PAGE;
 type Reader = Pick<QueryCtx, "db">;
 type BudgetId = Pick<Doc<"budgets">, "accountId" | "feature" | "cycle">;
 
-interface LabelledUnits {
+interface LabelledUnits extends UseTotals {
   readonly units: number;
-  /** -1 for a refund. */
+  /** -1 for a refund, and 0 for the second entry of a job. */
   readonly count: number;
   readonly labels: ReadonlyMap<string, string>;
 }
@@ -50,6 +52,7 @@ export const summaryPageValidator = v.object({
   cycle: cycleValidator,
   feature: v.string(),
   totalUnits: v.number(),
+  ...useTotalFields,
   groups: v.array(groupValidator),
   otherUnits: v.number(),
   unlistedUnitsMax: v.optional(v.number()),
@@ -61,11 +64,11 @@ export const summaryPageValidator = v.object({
 
 export async function readSummaryPage(
   ctx: Reader,
-  account: Doc<"accounts">,
+  { account, seesCosts }: CostReader & { readonly account: Doc<"accounts"> },
   args: { feature?: string; cycle?: string; groupBy: string; after?: number },
   nowMs: number,
 ): Promise<Infer<typeof summaryPageValidator>> {
-  if (!GROUP_BY_PATTERN.test(args.groupBy)) refuse("invalid", "groupBy must be day, kind or metadata.<key>");
+  if (!GROUP_BY_PATTERN.test(args.groupBy)) refuse("invalid", `groupBy must be ${GROUP_BY_RULE}`);
   const feature = await requireFeature(ctx, args.feature);
   const { name, startMs, endMs } = requireCycle(account, args.cycle, nowMs);
   const id = { accountId: account._id, feature, cycle: name };
@@ -75,14 +78,18 @@ export async function readSummaryPage(
   const { rows, next } = await readEntries(ctx, id, args.after ?? position?.untilCreationTime ?? 0, Infinity);
   // The caller applies the bound on groups, since it alone sees all pages.
   const breakdown = addGroups(start, groupsOf(rows, args.groupBy));
+  const visible = <Totals extends UseTotals>(totals: Totals): Totals =>
+    seesCosts ? totals : { ...totals, cost: undefined };
   return {
     cycle: { name, startMs, endMs },
     feature,
     totalUnits: (position?.totalUnits ?? 0) + sumUnits(rows),
+    ...visible(sumUse([...(position === undefined ? [] : daysOf(stored)), ...rows])),
     ...breakdown,
+    groups: breakdown.groups.map(visible),
     ...(await cycleDifferenceOf(ctx, account, feature, { name, startMs })),
     metadataKeys: dimensionsOf(stored, rows)
-      .slice(2)
+      .filter((dimension) => dimension.startsWith("metadata."))
       .map((dimension) => dimension.slice("metadata.".length)),
     next,
   };
@@ -93,14 +100,28 @@ function startOf(
   stored: readonly Doc<"usageSummaries">[],
   groupBy: string,
 ): { position?: Doc<"usageSummaries">; start: Breakdown } {
-  const own = stored.find(({ dimension }) => dimension === groupBy);
+  const own = checkpointOf(stored, groupBy);
   // While there is room for more dimensions, a missing one means that no earlier entry had it.
   if (own === undefined)
     return { position: stored.length < DIMENSIONS_MAX ? stored[0] : undefined, start: EMPTY_BREAKDOWN };
-  const days = stored.find(({ dimension }) => dimension === "day")?.groups ?? [];
-  const isSmall = days.reduce((sum, { count }) => sum + count, 0) <= RECOUNT_ENTRIES_MAX;
+  const isSmall = daysOf(stored).reduce((sum, { count }) => sum + count, 0) <= RECOUNT_ENTRIES_MAX;
   const isRecounted = isOutdated(own) || (isSmall && own.unlistedUnitsMax !== undefined);
   return isRecounted ? { start: EMPTY_BREAKDOWN } : { position: own, start: own };
+}
+
+/** Checkpoints from before entries had a model know it by its label. */
+function checkpointOf(
+  stored: readonly Doc<"usageSummaries">[],
+  dimension: string,
+): Doc<"usageSummaries"> | undefined {
+  const own = stored.find((each) => each.dimension === dimension);
+  if (own !== undefined || dimension !== "model" || stored.length >= DIMENSIONS_MAX) return own;
+  return checkpointOf(stored, "metadata.model");
+}
+
+/** Every entry has a day, and no day is dropped, so these groups add up to the totals. */
+function daysOf(stored: readonly Doc<"usageSummaries">[]): Group[] {
+  return checkpointOf(stored, "day")?.groups ?? [];
 }
 
 /** Version 0.1 kept the first groups instead of the largest, with no bound on what it dropped. */
@@ -135,10 +156,10 @@ export async function advanceCheckpoint(ctx: MutationCtx, id: BudgetId, nowMs: n
     totalUnits: (stored[0]?.totalUnits ?? 0) + sumUnits(rows),
   };
   for (const dimension of dimensionsOf(stored, rows)) {
-    const row = stored.find((each) => each.dimension === dimension);
+    const row = checkpointOf(stored, dimension);
     const breakdown = keepLargest(addGroups(row ?? EMPTY_BREAKDOWN, groupsOf(rows, dimension)));
     const fields = { ...position, ...breakdown };
-    if (row === undefined) await ctx.db.insert("usageSummaries", { ...id, dimension, ...fields });
+    if (row?.dimension !== dimension) await ctx.db.insert("usageSummaries", { ...id, dimension, ...fields });
     else await ctx.db.patch(row._id, fields);
   }
   if (next !== null) await ctx.scheduler.runAfter(0, internal.usage.checkpoint, id);
@@ -182,13 +203,16 @@ async function readEntries(
     const labelled = page.slice(start, start + READS_AT_ONCE).map(async (entry) => {
       // A refund has the labels of the entry that it reverses.
       const refunded = entry.correctsEntryId === null ? null : await ctx.db.get(entry.correctsEntryId);
-      const { origin, atMs } = refunded ?? entry;
+      const { key, origin, atMs, model } = refunded ?? entry;
       const job = origin.kind === "job" ? await ctx.db.get(origin.jobId) : null;
       const metadata = origin.kind === "event" ? origin.metadata : job?.metadata;
       return {
         units: usageOf(entry),
-        count: refunded === null ? 1 : -1,
-        labels: labelsOf(atMs, job?.kind, metadata),
+        count: refunded !== null ? -1 : Number(job === null || key === job._id),
+        labels: labelsOf(atMs, job?.kind, metadata, model?.name),
+        // The provider refunds nothing, so a refund has neither.
+        tokens: entry.model?.tokens,
+        cost: entry.modelCost,
       };
     });
     rows.push(...(await Promise.all(labelled)));
@@ -197,16 +221,17 @@ async function readEntries(
 }
 
 function groupsOf(rows: readonly LabelledUnits[], dimension: string): Group[] {
-  return rows.flatMap(({ units, count, labels }) => {
+  return rows.flatMap(({ units, count, tokens, cost, labels }) => {
     const key = labels.get(dimension);
-    return key === undefined ? [] : [{ key, units, count }];
+    return key === undefined ? [] : [{ key, units, count, tokens, cost }];
   });
 }
 
-/** Day and kind, then metadata keys in order of first appearance. */
+/** Day and kind, then the others in order of first appearance. */
 function dimensionsOf(stored: readonly Doc<"usageSummaries">[], rows: readonly LabelledUnits[]): string[] {
   const seen = [
     ...stored.map(({ dimension }) => dimension),
+    ...(checkpointOf(stored, "model") === undefined ? [] : ["model"]),
     ...rows.flatMap(({ labels }) => [...labels.keys()]),
   ];
   return [...new Set(["day", "kind", ...seen])].slice(0, DIMENSIONS_MAX);

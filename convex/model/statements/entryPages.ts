@@ -7,11 +7,12 @@ import {
   parseEntryCursor,
 } from "../../../lib/ledger/entry-order";
 import { isEmpty } from "../../../lib/ledger/parts";
+import type { CostReader } from "../../../lib/usage/model-use";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { meteredFeatures } from "../catalog/features";
 import { entryReader, whyFactsOf } from "./entryViews";
-import { refuse } from "../../lib/functions";
+import { type Principal, refuse } from "../../lib/functions";
 
 /** A page looks through this many rows at most: a cycle may hold long runs of rows that count for nothing. */
 const ROWS_READ_MAX = 1_000;
@@ -21,8 +22,8 @@ export async function findEntry(ctx: QueryCtx, entryId: string): Promise<Doc<"en
   return id === null ? null : await ctx.db.get(id);
 }
 
-export async function explain(ctx: QueryCtx, entry: Doc<"entries">) {
-  return { entry: await entryReader(ctx)(entry), facts: await whyFactsOf(ctx, entry) };
+export async function explain(ctx: QueryCtx, entry: Doc<"entries">, reader: CostReader) {
+  return { entry: await entryReader(ctx, reader)(entry), facts: await whyFactsOf(ctx, entry) };
 }
 
 type CycleRange = IndexRangeBuilder<
@@ -39,7 +40,8 @@ interface PageArgs {
   readonly nowMs?: number;
 }
 
-export async function readPage(ctx: QueryCtx, account: Doc<"accounts">, args: PageArgs, countMax: number) {
+export async function readPage(ctx: QueryCtx, principal: Principal, args: PageArgs, countMax: number) {
+  const { account } = principal;
   const anchorMs = account.cycleAnchorMs;
   const after = args.cursor === null ? null : (parseEntryCursor(args.cursor) ?? refuseCursor());
   // The current cycle may end between two pages: the second goes on in that of the first.
@@ -53,13 +55,13 @@ export async function readPage(ctx: QueryCtx, account: Doc<"accounts">, args: Pa
     features.map((feature) => entriesAfter(ctx, account._id, feature, cycle.name, after)),
   );
 
-  const view = entryReader(ctx);
+  const view = entryReader(ctx, principal);
   const entries = [];
   let read = 0;
   let cursor: string | null = null;
   for await (const row of rows) {
     read += 1;
-    if (!isEmpty(row) || args.all === true) entries.push(await view(row));
+    if (!isEmpty(row) || row.model !== undefined || args.all === true) entries.push(await view(row));
     if (entries.length === countMax || read === ROWS_READ_MAX) {
       cursor = entryCursorText(positionOf(row));
       break;

@@ -3,6 +3,7 @@ import { type Infer, v } from "convex/values";
 import { makeParts } from "../../../lib/ledger/parts";
 import { AssertionError, must } from "../../../lib/shared/assert";
 import { eventKeyOf } from "../../../lib/usage/event";
+import { type CostReader, modelUseValidator, viewUse } from "../../../lib/usage/model-use";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { findLastMove } from "../ledger/entries";
@@ -56,6 +57,7 @@ export const entryViewValidator = v.object({
   atMs: v.number(),
   bookedAtMs: v.number(),
   origin: originViewValidator,
+  model: v.optional(modelUseValidator),
 });
 export type EntryView = Infer<typeof entryViewValidator>;
 
@@ -89,7 +91,10 @@ export const whyFactsValidator = v.object({
 });
 
 /** Makes a function that shows entries. The rows they have in common, links and meters, are read once. */
-export function entryReader(ctx: Reader): (entry: Doc<"entries">) => Promise<EntryView> {
+export function entryReader(
+  ctx: Reader,
+  reader: CostReader = {},
+): (entry: Doc<"entries">) => Promise<EntryView> {
   const meterOf = keep((id: Id<"meters">) => ctx.db.get(id));
   const linkOf = keep((id: Id<"links">) => ctx.db.get(id));
   return async (entry) => {
@@ -97,7 +102,8 @@ export function entryReader(ctx: Reader): (entry: Doc<"entries">) => Promise<Ent
     const { _id: id, _creationTime: bookedAtMs, feature, cycle, key, atMs } = entry;
     const parts = makeParts(entry.units, entry.includedUnits, entry.prepaidUnits);
     const origin = await viewOrigin(ctx, linkOf, entry);
-    return { id, agreementId: meter.agreementId, feature, cycle, key, ...parts, atMs, bookedAtMs, origin };
+    const [{ agreementId }, model] = [meter, viewUse(entry, reader)];
+    return { id, agreementId, feature, cycle, key, ...parts, atMs, bookedAtMs, origin, model };
   };
 }
 

@@ -17,8 +17,10 @@ import {
   eventTimeMs,
   type UsageEvent,
 } from "../../../lib/usage/event";
+import { modelUseValidator, storeUse, viewUse } from "../../../lib/usage/model-use";
 import { type Principal, refuse, withKeyMetadata } from "../../lib/functions";
 import { expireLapsedJobs } from "../gate/jobEnds";
+import { checkMaySupply } from "../gate/modelUse";
 import { type Charge, chargeEvent } from "../gate/payment";
 import type { RefreshAnswer } from "../gate/refreshLease";
 import { completeRefusal, earliestLeaseEndMs } from "../gate/refusals";
@@ -39,6 +41,7 @@ export const usageEventValidator = v.object({
   units: v.number(),
   atMs: v.optional(v.number()),
   metadata: v.optional(metadataValidator),
+  model: v.optional(modelUseValidator),
   enforce: v.optional(v.boolean()),
 });
 
@@ -68,6 +71,7 @@ export async function recordEvents(
   lateTerms?: Terms,
 ): Promise<{ kind: "processed"; results: EventResult[] } | RefreshAnswer> {
   if (events.length > EVENTS_MAX) refuse("invalid", `A batch can have at most ${EVENTS_MAX} events`);
+  for (const { model } of events) checkMaySupply(principal, model);
   const entryKeyOf = ({ key }: UsageEvent): string =>
     eventEntryKey(unit.account._id, principal.isService, key);
   // The keys are read together, and before the budgets: the longer a transaction takes, the more it conflicts.
@@ -152,7 +156,8 @@ async function recordEvent(
   if (refused !== null) return await refuseEvent(unit, event, refused);
   // A provider's entries follow its agreements by their time, so there the time must be that of the terms.
   const atMs = isAtProvider(account) ? terms.atMs : datedMs;
-  await unit.spend(charge, { key, atMs, origin: { kind: "event", metadata, reportedAtMs: event.atMs } });
+  const origin = { kind: "event" as const, metadata, reportedAtMs: event.atMs };
+  await unit.spend(charge, { key, atMs, origin, use: storeUse(event.model) });
   return { status: "recorded" };
 }
 
@@ -206,5 +211,6 @@ async function findRecorded({ ctx }: UnitOfWork, key: string): Promise<UsageEven
   if (entry === null) return null;
   const { feature, origin } = entry;
   assert(origin.kind === "event", `entry ${entry._id} has the key of an event`);
-  return { key, feature, units: usageOf(entry), atMs: origin.reportedAtMs, metadata: origin.metadata };
+  const model = viewUse(entry, { seesCosts: true });
+  return { key, feature, units: usageOf(entry), atMs: origin.reportedAtMs, metadata: origin.metadata, model };
 }

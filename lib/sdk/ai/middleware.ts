@@ -23,6 +23,9 @@ export function holdfastMiddleware(options: MiddlewareOptions): LanguageModelMid
   ] as const) {
     if (options[name] !== undefined) requireInteger(name, options[name], 1);
   }
+  // With an account key, the API would refuse every settlement.
+  if (options.providerCost && options.customer === undefined)
+    throw new TypeError("providerCost needs a service key and a customer");
   return {
     specificationVersion: "v3",
     async wrapGenerate({ model, params }) {

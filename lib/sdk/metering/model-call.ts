@@ -1,8 +1,10 @@
+import type { ModelUse } from "../api.generated.ts";
 import type { Holdfast } from "../client.ts";
 import type { Outcome, StartedJob } from "../job.ts";
 import type { JobOptions } from "../start-job.ts";
 import { type InputEstimate, OutputEstimate } from "./estimate.ts";
 import { wasAccepted } from "./failed-request.ts";
+import { modelUse } from "./model-use.ts";
 import { type ModelUsage, possiblePrices, pricing } from "./pricing.ts";
 import { billableUsage, type ReportedUsage } from "./usage.ts";
 import { anthropicUsage, openAiUsage, valueAt } from "./usage-formats.ts";
@@ -20,6 +22,8 @@ export interface MeteringOptions extends Pick<
   readonly client: Holdfast;
   /** Converts usage to units, rounded up. It must not decrease as tokens increase. Default: input plus output. */
   readonly cost?: (usage: ModelUsage) => number;
+  /** What the provider charges for the call in USD, preferably as an exact decimal string. Needs a service key. */
+  readonly providerCost?: (usage: ModelUsage) => string | number | undefined;
 }
 
 /** The billing of one request to a model, in any protocol. */
@@ -34,7 +38,7 @@ export interface ModelCall {
   /** Charges a low estimate of the usage so far at this interval, until the returned function is called. */
   readonly chargeEvery: (intervalMs: number) => () => void;
   /** What the settlement reports, also if it fails. */
-  bill(): { readonly usedUnits: number; readonly estimated: boolean };
+  bill(): { readonly usedUnits: number; readonly estimated: boolean; readonly model?: ModelUse };
   /** Settles with the provider's usage, estimating any count that is missing or implausible. */
   settle(outcome: Outcome, usage?: ReportedUsage): Promise<void>;
   /** A request that the provider never accepted is free; one that was interrupted pays for its input. */
@@ -49,12 +53,12 @@ export interface HeldCall extends Pick<ModelCall, "job" | "allowedTokens"> {
 }
 
 /** Charges and settles a call whose hold is placed. */
-export function meterCall({ client, cost }: MeteringOptions, held: HeldCall): ModelCall {
+export function meterCall({ client, cost, providerCost }: MeteringOptions, held: HeldCall): ModelCall {
   const { job, allowedTokens, modelId, input, choices, signal } = held;
   const price = pricing(cost, modelId);
   const output = new OutputEstimate();
   const interruption = (): Outcome => (signal?.aborted ? "cancelled" : "failed");
-  let bill = { usedUnits: 0, estimated: false };
+  let bill: ReturnType<ModelCall["bill"]> = { usedUnits: 0, estimated: false };
   const chargeProgress = async (): Promise<void> => {
     // A charge cannot be lowered, and a call that fails before any output is free.
     if (output.likely === 0) return;
@@ -70,8 +74,9 @@ export function meterCall({ client, cost }: MeteringOptions, held: HeldCall): Mo
         leastOutputTokens: Math.min(output.leastPlausible, allowedTokens),
       });
       const units = price(counts);
+      const model = modelUse({ modelId, ...counts }, { client, providerCost });
       // If interim charges exceeded the reported usage, the bill is an estimate as well.
-      bill = { usedUnits: units, estimated: estimated || units < job.usedUnits };
+      bill = { usedUnits: units, estimated: estimated || units < job.usedUnits, model };
       job.report(units, bill);
     } finally {
       await job.settle(outcome);

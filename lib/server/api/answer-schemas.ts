@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { GRANT_STATUSES } from "../../gate/grants.ts";
 import { LIMIT_STATES } from "../../gate/limit-state.ts";
+import { modelUse } from "./model-use-schemas.ts";
 
 /**
  * What the API answers, as zod schemas: the source of the OpenAPI document, and what the tests hold the answers
@@ -65,6 +66,7 @@ export const job = z
     estimated: z.boolean().describe("The caller settled with an estimate"),
     startedByService: z.boolean().describe("Only a service key can change this job"),
     workerId: z.string().nullable(),
+    model: modelUse.optional(),
   })
   .describe("An admitted job");
 

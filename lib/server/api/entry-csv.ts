@@ -1,11 +1,13 @@
 import type { z } from "zod";
 import type { entry as entrySchema } from "./entry-schemas.ts";
-import { csvRow } from "../../shared/csv.ts";
+import { type Cell, csvRow } from "../../shared/csv.ts";
+import { TOKEN_KINDS } from "../../usage/model-use.ts";
 
 type Entry = z.output<typeof entrySchema>;
+type Column = readonly [name: string, cell: (entry: Entry) => Cell];
 
 /** The columns of an export. Their order and names are part of the API. */
-const COLUMNS: readonly (readonly [name: string, cell: (entry: Entry) => string | number])[] = [
+const COLUMNS: readonly Column[] = [
   ["id", ({ id }) => id],
   ["at", ({ atMs }) => new Date(atMs).toISOString()],
   ["feature", ({ feature }) => feature],
@@ -24,10 +26,15 @@ const COLUMNS: readonly (readonly [name: string, cell: (entry: Entry) => string 
   ["key", ({ key, origin }) => (origin.kind === "event" ? origin.eventKey : key)],
   ["includedUnits", ({ includedUnits = 0 }) => includedUnits],
   ["prepaidUnits", ({ prepaidUnits = 0 }) => prepaidUnits],
+  ["model", ({ model }) => model?.name ?? ""],
+  ...TOKEN_KINDS.map((kind): Column => [`${kind}Tokens`, ({ model }) => model?.tokens[kind] ?? null]),
 ];
+const COST: Column = ["cost", ({ model }) => (model?.cost === undefined ? null : { decimal: model.cost })];
 
-export const CSV_HEADER = csvRow(COLUMNS.map(([name]) => name));
-
-export function csvLine(entry: Entry): string {
-  return csvRow(COLUMNS.map(([, cellOf]) => cellOf(entry)));
+export function entryCsv(hasCostColumn: boolean): { head: string; line: (entry: Entry) => string } {
+  const columns = hasCostColumn ? [...COLUMNS, COST] : COLUMNS;
+  return {
+    head: csvRow(columns.map(([name]) => name)),
+    line: (entry) => csvRow(columns.map(([, cellOf]) => cellOf(entry))),
+  };
 }

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { STANDINGS } from "../../ledger/standing.ts";
 import { cycleSpan, evidenceStatus, jobStatus, ms } from "./answer-schemas.ts";
+import { modelUse } from "./model-use-schemas.ts";
 
 /** Ledger entries in responses. */
 
@@ -51,6 +52,7 @@ export const entry = z
     atMs: ms("When the usage occurred. A correction has the time of the original entry"),
     bookedAtMs: ms("When the entry was recorded"),
     origin: entryOrigin,
+    model: modelUse.optional(),
   })
   .describe("An immutable ledger entry");
 

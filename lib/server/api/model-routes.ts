@@ -1,9 +1,10 @@
 import { z } from "zod";
 import { FEATURE_TOKENS } from "../../billing/features.ts";
-import { PRICE_PATTERN, PRICE_RULE, priceFromNumber } from "../../billing/money.ts";
+import { PRICE_RULE } from "../../billing/money.ts";
 import { defaultCapField, withDefaults } from "../../gateway/model.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import { jsonResponse } from "./answers.ts";
+import { decimal } from "./model-use-schemas.ts";
 import { featureField, text } from "./request-schemas.ts";
 import { type Route, route } from "./route.ts";
 import { invalidField } from "./validate.ts";
@@ -28,12 +29,7 @@ const model = z.object({
   weights: z.object({ input: z.string(), output: z.string(), cacheRead: z.string(), cacheWrite: z.string() }),
 });
 
-const WEIGHT_RULE = `A weight ${PRICE_RULE}`;
-const weight = z
-  .union([z.string(), z.number()], WEIGHT_RULE)
-  .transform((value) => (typeof value === "string" ? value : (priceFromNumber(value) ?? "")))
-  .refine((value) => PRICE_PATTERN.test(value), WEIGHT_RULE)
-  .optional();
+const weight = decimal(`A weight ${PRICE_RULE}`).optional();
 
 const modelBody = z.strictObject({
   name: z.string().optional().describe("If sent, it must match the path"),

@@ -7,6 +7,7 @@ import type { Route } from "./route.ts";
 import * as answers from "./answer-schemas.ts";
 import { entry } from "./entry-schemas.ts";
 import { link } from "./link-schemas.ts";
+import { modelUse } from "./model-use-schemas.ts";
 import { billingEvent } from "./event-schemas.ts";
 import { customerStatement } from "./statement-routes.ts";
 import { reminder } from "./reminder-schemas.ts";
@@ -17,6 +18,7 @@ const API_VERSION = "1.0.0";
 /** Schemas that the document names once; every other schema is written where it is used. */
 const NAMED_SCHEMAS: Readonly<Record<string, z.ZodType>> = {
   Job: answers.job,
+  ModelUse: modelUse,
   Grant: answers.grant,
   CapWindow: answers.capWindow,
   Limit: answers.limit,

@@ -16,6 +16,7 @@ import { emailAddress } from "../../shared/email.ts";
 import { UNITS_MAX } from "../../shared/units.ts";
 import { type Metadata, METADATA_KEYS_MAX, METADATA_VALUE_LENGTH_MAX } from "../../usage/metadata.ts";
 import { jobStatus, outcome, scope } from "./answer-schemas.ts";
+import { modelUseInput } from "./model-use-schemas.ts";
 import { TAG_CHARS_MAX, TAGS_MAX } from "../../links/link-fields.ts";
 
 /**
@@ -161,6 +162,7 @@ export const settleBody = z.strictObject({
     0,
     "Total usage. It never lowers what was charged. After the lease has ended it is kept as lateUnits and not billed",
   ).optional(),
+  model: modelUseInput.optional(),
   fence: fence.optional(),
 });
 export const noBody = z.strictObject({});

@@ -11,6 +11,7 @@ import type { ServerDeps } from "../deps.ts";
 import { refusal } from "./answer-schemas.ts";
 import { ApiProblem } from "./answers.ts";
 import { refusalCounts } from "../observability/request-counts.ts";
+import { modelUseInput } from "./model-use-schemas.ts";
 import { refusalDetail } from "./outcomes.ts";
 import { externalIdSchema, featureField, metadataSchema, text, units } from "./request-schemas.ts";
 import type { CallerBackend } from "./route.ts";
@@ -28,6 +29,7 @@ export const usageEvent = z.strictObject({
     `When the usage occurred, at most ${BACKDATE_DAYS_MAX} days ago. Defaults to now`,
   ).optional(),
   metadata: metadataSchema.optional(),
+  model: modelUseInput.optional(),
   enforce: z.boolean().optional().describe("Refuse the event if it would exceed the limit, including holds"),
 });
 

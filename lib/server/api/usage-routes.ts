@@ -1,11 +1,12 @@
 import { z } from "zod";
 import { KEY_LENGTH_MAX } from "../../gate/request.ts";
 import { EVENTS_MAX } from "../../usage/event.ts";
-import { GROUP_BY_PATTERN, GROUPS_MAX, readSummary } from "../../usage/summary.ts";
+import { GROUP_BY_PATTERN, GROUP_BY_RULE, GROUPS_MAX, readSummary } from "../../usage/summary.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import { cycleDifference, usage } from "./answer-schemas.ts";
 import { jsonResponse } from "./answers.ts";
 import { readCustomer } from "./caller.ts";
+import { cost, tokens } from "./model-use-schemas.ts";
 import { entriesQuery, featureField, text } from "./request-schemas.ts";
 import { type Route, route } from "./route.ts";
 import { processEvents, usageEvent, usageEventResult } from "./usage-events.ts";
@@ -13,12 +14,20 @@ import { statementRoutes } from "./statement-routes.ts";
 
 const { $schema: _dialect, ...eventJsonSchema } = z.toJSONSchema(usageEvent, { io: "input" });
 
+const useTotals = {
+  tokens: tokens
+    .optional()
+    .describe("Present if there were model calls. A refund lowers neither this nor the cost"),
+  cost,
+};
+
 const summary = z.object({
   feature: z.string(),
   cycle: usage.shape.cycle,
   groupBy: z.string(),
   metadataKeys: z.array(z.string()).describe("Metadata keys seen in this cycle"),
   totalUnits: z.number().int(),
+  ...useTotals,
   ...cycleDifference,
   groups: z
     .array(
@@ -26,6 +35,7 @@ const summary = z.object({
         key: z.string(),
         units: z.number().int(),
         count: z.number().int(),
+        ...useTotals,
         missingUnitsMax: z
           .number()
           .int()
@@ -38,6 +48,15 @@ const summary = z.object({
   otherUnits: z.number().int().describe(`Usage that is not counted in the ${GROUPS_MAX} largest groups`),
   isComplete: z.boolean().describe("Whether every value is listed, with exact figures"),
 });
+
+const summaryQuery = z.strictObject({
+  feature: featureField,
+  cycle: entriesQuery.shape.cycle,
+  groupBy: z.string().regex(GROUP_BY_PATTERN, `Must be ${GROUP_BY_RULE}`).default("day"),
+});
+const summaryAnswers = {
+  200: { description: "The cycle's usage by day, job kind, model or metadata key", schema: summary },
+};
 
 const refund = z.object({
   feature: z.string(),
@@ -101,17 +120,31 @@ export const usageRoutes: readonly Route[] = [
     auth: "account",
     acceptsSession: true,
     scope: "usage:read",
-    query: z.strictObject({
-      feature: featureField,
-      cycle: entriesQuery.shape.cycle,
-      groupBy: z.string().regex(GROUP_BY_PATTERN, "Must be day, kind or metadata.<key>").default("day"),
-    }),
-    answers: { 200: { description: "The cycle's usage by day, job kind or metadata key", schema: summary } },
+    query: summaryQuery,
+    answers: summaryAnswers,
     async handle({ query, backend, deps }) {
       const args = { ...query, afterMs: deps.nowMs() };
       return jsonResponse(
         await readSummary(query.groupBy, (after) =>
           backend.query(convexApi.usage.summaryPage, { ...args, after }),
+        ),
+      );
+    },
+  }),
+  route({
+    method: "GET",
+    path: "/accounts/{accountId}/summary",
+    operationId: "getAccountSummary",
+    summary: "Retrieve any account's usage breakdown, with costs",
+    tag: "Usage",
+    auth: "operator or service",
+    query: summaryQuery,
+    answers: summaryAnswers,
+    async handle({ params: { accountId = "" }, query, backend, deps }) {
+      const args = { ...query, accountId, afterMs: deps.nowMs() };
+      return jsonResponse(
+        await readSummary(query.groupBy, (after) =>
+          backend.query(convexApi.usage.summaryPageOfAccount, { ...args, after }),
         ),
       );
     },

@@ -97,8 +97,11 @@ async function recover(
     } catch (error) {
       const isFinal =
         !(error instanceof BackendError) || error.fault === "refused" || error.fault === "contract";
-      if (isFinal || deps.elapsedMs() > deadlineMs)
-        return deps.log({ event: "gateway_usage_not_recorded", accountId, ...usage, message: String(error) });
+      if (isFinal || deps.elapsedMs() > deadlineMs) {
+        const { model, ...bill } = usage;
+        const details = { ...bill, modelUse: JSON.stringify(model), message: String(error) };
+        return deps.log({ event: "gateway_usage_not_recorded", accountId, ...details });
+      }
       await deps.sleep(backoffMs(failures, SECOND_MS, 30 * SECOND_MS, deps.random()));
     }
   }

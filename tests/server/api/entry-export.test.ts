@@ -72,13 +72,14 @@ describe("an export", () => {
     api.convex.on("entries:exportPage", page(1, 1, null));
     const text = await (await download("?format=csv")).text();
     expect(text).toBe(
-      "id,at,feature,cycle,agreement,units,kind,code,class,rule,referrer,agent,job,corrects,review,key,includedUnits,prepaidUnits\r\n" +
+      "id,at,feature,cycle,agreement,units,kind,code,class,rule,referrer,agent,job,corrects,review,key,includedUnits,prepaidUnits," +
+        "model,inputTokens,cacheReadTokens,cacheWriteTokens,outputTokens,reasoningTokens\r\n" +
         `${entry.id},2026-09-21T14:13:20.000Z,clicks,2026-10,agreement_1,1,click,sale,billable,` +
-        "no rule against it,https://news.example/item/1,Mozilla/5.0,,,,1-0,0,0\r\n",
+        "no rule against it,https://news.example/item/1,Mozilla/5.0,,,,1-0,0,0,,,,,,\r\n",
     );
     server?.close();
     api.convex.on("entries:exportPage", page(1, 0, null));
-    expect(await (await download("?format=csv")).text()).toMatch(/^id,at,[^\r\n]*,prepaidUnits\r\n$/);
+    expect(await (await download("?format=csv")).text()).toMatch(/^id,at,[^\r\n]*,reasoningTokens\r\n$/);
   });
 
   test("CSV: what a stranger sent runs in no spreadsheet and breaks no row; a correction stays a number", async () => {

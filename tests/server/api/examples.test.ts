@@ -79,6 +79,7 @@ test("every example of the API reference succeeds, and its sample has the fields
       const runner = { steps: 5, stepUnits: 1, stepMs: 30_000, endAs: "completed" };
       return { JOB_ID: (await acme("POST /jobs", { key: "report-2", units: 50, runner })).job.id };
     },
+    getAccountSummary: () => ({ ACCOUNT_ID: responses["putCustomer"].customer.accountId }),
     getAccountStatement: () => ({ ACCOUNT_ID: responses["putCustomer"].customer.accountId }),
     rotateCustomerKey: keyOf("createCustomerKey"),
     revokeCustomerKey: keyOf("rotateCustomerKey"),

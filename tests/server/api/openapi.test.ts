@@ -114,7 +114,7 @@ test("every route but the description asks for a key, operator routes for the op
     const expected =
       path === "/openapi.json"
         ? []
-        : /^\/(?:statements|accounts\/.*\/statement)$/.test(path)
+        : /^\/(?:statements|accounts\/.*\/(?:statement|summary))$/.test(path)
           ? ["operatorKey", "serviceKey"]
           : isOperators
             ? ["operatorKey"]

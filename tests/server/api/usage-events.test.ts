@@ -110,7 +110,7 @@ test("summaries are the same before and after a checkpoint", { timeout: 120_000 
   ]);
   await backend.advanceMs(65_000);
   expect(await backend.readAll("usageSummaries")).toMatchObject(
-    Array.from({ length: 4 }, () => ({ totalUnits: 5_009 })),
+    Array.from({ length: 5 }, () => ({ totalUnits: 5_009 })),
   );
   expect(await read()).toEqual(before);
   await acme("POST /usage/events", { events: [{ key: "new", units: 1, metadata: { none: "now" } }] });

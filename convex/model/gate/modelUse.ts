@@ -1,0 +1,49 @@
+import type { JobView } from "../../../lib/gate/job-view";
+import { must } from "../../../lib/shared/assert";
+import { hasUse, type ModelUse, type StoredUse, viewUse } from "../../../lib/usage/model-use";
+import type { Doc } from "../../_generated/dataModel";
+import { type Principal, refuse } from "../../lib/functions";
+import { findOwnJob } from "../../lib/lookups";
+import { termsOfJob } from "../terms/terms";
+import type { UnitOfWork } from "./unitOfWork";
+
+/** The tokens and cost of a job's model call. Summaries add up entries, so exactly one entry carries them. */
+
+export function checkMaySupply({ isService }: Principal, use: ModelUse | undefined): void {
+  if (use?.cost !== undefined && !isService) refuse("forbidden", "Sending model.cost needs a service key");
+}
+
+/** Adds the cost to the job of a gate result, if the caller may see it. */
+export async function withCost<Result extends object>(
+  { ctx }: UnitOfWork,
+  principal: Principal,
+  result: Result & { job?: JobView },
+): Promise<Result> {
+  const { job } = result;
+  if (!principal.seesCosts || job?.model === undefined) return result;
+  const stored = must(await findOwnJob(ctx, principal.accountId, job.id), `job ${job.id} is missing`);
+  return { ...result, job: { ...job, model: viewUse(stored, principal) } };
+}
+
+/** Keeps the use of a job that had ended without its worker. It bills nothing. */
+export async function addLateUse(unit: UnitOfWork, job: Doc<"jobs">, use: StoredUse): Promise<Doc<"jobs">> {
+  await unit.ctx.db.patch(job._id, use);
+  // Entries never change, so a job that already has one gets a second.
+  await recordUnbilledUse(unit, job, job.usedUnits > 0 ? `${job._id}:model` : job._id, use);
+  return { ...job, ...use };
+}
+
+/** An entry without units, for a call that is free to the customer and not to the operator. */
+export async function recordUnbilledUse(
+  unit: UnitOfWork,
+  job: Doc<"jobs">,
+  key: string,
+  use: StoredUse,
+): Promise<void> {
+  if (!hasUse(use)) return;
+  const [terms, budget] = [await termsOfJob(unit, job), await unit.budget(job.feature, job.cycle)];
+  await unit.spend(
+    { terms, budget, windows: [], budgetUnits: 0, grants: [] },
+    { key, atMs: unit.nowMs, sinceMs: job.startedAtMs, origin: { kind: "job", jobId: job._id }, use },
+  );
+}

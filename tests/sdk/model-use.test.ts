@@ -1,0 +1,60 @@
+import { afterAll, expect, onTestFinished, test } from "vitest";
+import { holdfastMiddleware, type MiddlewareOptions } from "../../lib/sdk/ai/index.ts";
+import { gatedModel } from "./gated-model.ts";
+import { startHoldfast } from "./holdfast-server.ts";
+import { startModel } from "./model-server.ts";
+
+const holdfast = await startHoldfast();
+afterAll(() => holdfast.close());
+
+const USE = { name: "tiny", tokens: { input: 5, cacheRead: 15, cacheWrite: 0, output: 30, reasoning: 0 } };
+
+async function setUp(options: Partial<MiddlewareOptions>, version = 6) {
+  const server = await startModel({ cachedTokens: 15 });
+  onTestFinished(() => server.close());
+  const account = await holdfast.createCustomer(10_000, { retryForMs: 0 });
+  const { ai, request } = gatedModel(version, server.url, { ...account, ...options });
+  return { ...account, call: async () => await ai.streamText(request).consumeStream() };
+}
+
+test.each<
+  [string, version: number, MiddlewareOptions["providerCost"], cost: string | undefined, errors: number]
+>([
+  ["no cost", 6, undefined, undefined, 0],
+  ["an exact cost", 7, () => "0.0105", "0.0105", 0],
+  ["a floating-point cost", 6, ({ outputTokens }) => outputTokens * 0.000_001_1, "0.000033", 0],
+  ["an unknown cost", 6, () => undefined, undefined, 0],
+  ["an invalid cost", 6, () => Number.NaN, undefined, 1],
+  ["a cost function that throws", 6, () => JSON.parse("{"), undefined, 1],
+])(
+  "the middleware bills a call with %s and keeps its tokens",
+  async (_name, version, providerCost, cost, failures) => {
+    const { call, jobs, client, errors } = await setUp({ providerCost }, version);
+    await call();
+    await client.flush();
+    const [job] = await jobs();
+    expect([job?.usedUnits, job?.model, errors.length]).toEqual([50, { ...USE, cost }, failures]);
+  },
+);
+
+test("providerCost is refused without a customer, because an account key cannot send a cost", async () => {
+  const { client } = await setUp({});
+  expect(() => holdfastMiddleware({ client, providerCost: () => "1" })).toThrow(/service key/);
+});
+
+test("a fail-open call records its model when Holdfast returns", async () => {
+  const { call, client, customer } = await setUp({ failOpen: true, providerCost: () => "0.5" });
+  await holdfast.whileDown(call);
+  await client.flush();
+  const { entries } = await client.usage.entries({ customer });
+  expect(entries).toMatchObject([{ units: 50, origin: { kind: "event" }, model: { ...USE, cost: "0.5" } }]);
+});
+
+test("a capped job keeps the model that it reports", async () => {
+  const { client, customer, jobs } = await setUp({});
+  await client.run({ customer, units: 10, extend: false }, async (job) => {
+    await job.charge(11);
+    job.report(11, { model: USE });
+  });
+  expect(await jobs()).toMatchObject([{ status: "capped", usedUnits: 10, lateUnits: 0, model: USE }]);
+});
