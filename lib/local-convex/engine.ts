@@ -56,6 +56,8 @@ export interface EngineOptions {
   /** Shares the file with the Litestream that listens, or will listen, on this control socket. */
   litestreamSocket?: string;
   onReport?: ReportSink;
+  /** Called before any scheduled function or cron job starts, so that a listener sees every commit. */
+  onLoaded?: (engine: Engine) => void;
   /** Called once when the database can no longer be written. */
   onFatal?: (error: Error) => void;
   /** Reuses results of queries that read the clock, as Convex does. For tests and simulations. */
@@ -129,6 +131,7 @@ export class Engine {
       }
       const engine = new Engine(runtime, options, replicatedLog);
       await engine.load();
+      options.onLoaded?.(engine);
       await runtime.scheduler.start();
       await runtime.crons.start();
       return engine;

@@ -62,7 +62,7 @@ export class Deployment {
     const { chance, faults, turns, clock } = options;
     const machine = turns.machine(options.fetch);
     this.machine = machine;
-    const engine = await createEngine({
+    this.engine = await createEngine({
       dataFile: options.dataFile,
       functionsDir: options.functionsDir,
       build: options.build,
@@ -77,12 +77,13 @@ export class Deployment {
         syscallLatencyMs: () => (faults.syscallMsMax === 0 ? 0 : chance.share() * faults.syscallMsMax),
         conflict: () => chance.strikes(faults.conflict),
       },
-    });
-    this.engine = engine;
-    options.onOpen(engine);
-    engine.runtime.listeners.add({
-      committed: (written) => options.onCommit(engine, written),
-      reloaded: () => undefined,
+      onLoaded(engine) {
+        options.onOpen(engine);
+        engine.runtime.listeners.add({
+          committed: (written) => options.onCommit(engine, written),
+          reloaded: () => undefined,
+        });
+      },
     });
   }
 
