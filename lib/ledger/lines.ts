@@ -81,3 +81,12 @@ export function withEntry(
     correctionUnits: line.correctionUnits + (isCorrection ? entry.units : 0),
   });
 }
+
+/**
+ * The total to report for an open meter. A credit that was carried into it can exceed its usage after a refund. The rest
+ * of the credit then waits for more usage, or for a review when the meter closes.
+ */
+export function reportableUnits(lines: readonly MeterLine[] | undefined, ledgerUnits: number): number {
+  const creditUnits = (lines ?? []).reduce((sum, line) => sum + Math.min(0, line.correctionUnits), 0);
+  return ledgerUnits < 0 && ledgerUnits >= creditUnits ? 0 : ledgerUnits;
+}

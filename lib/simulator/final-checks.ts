@@ -48,8 +48,11 @@ export function checkRest(scene: Scene): void {
   // A refund that Stripe has not absorbed keeps its mark until the cycle closes.
   const isAhead = (meterId: string): boolean =>
     sums.entries.of(meterId) < (outboxOf(world, meterId)?.acceptedUnits ?? -Infinity);
+  // The nightly run can have just handed a Stripe meter to the reporter.
+  const isHandedOver = ({ meterId, _creationTime }: Row): boolean =>
+    outboxOf(world, meterId) !== null && world.clock.nowMs() - (_creationTime as number) < 70_000;
   none(
-    rows("marks").filter(({ meterId }) => !isAhead(meterId as string)),
+    rows("marks").filter((mark) => !isAhead(mark["meterId"] as string) && !isHandedOver(mark)),
     "all meters are eventually reported",
   );
   none(
@@ -139,7 +142,9 @@ function checkMeter(
         tell,
       );
   }
-  const isEqual = sentUnits === ledgerUnits && meterUnits === ledgerUnits;
+  // A carried credit can exceed the usage of an open meter.
+  const expectedUnits = isClosed(world, meter) ? ledgerUnits : Math.max(0, ledgerUnits);
+  const isEqual = sentUnits === expectedUnits && meterUnits === expectedUnits;
   if (isEqual || (isClosed(world, meter) && isReviewed(world, id, ledgerUnits, sentUnits))) return;
   check(false, "final ledger, reported and meter totals match", tell);
 }

@@ -682,6 +682,23 @@ const CASES: Case[] = [
     { amount: "2", reviews: 0 },
   ],
   [
+    "a carried credit can exceed the cycle's usage after another refund",
+    { plan: "metered" },
+    async (s) => {
+      const first = await s.use(40);
+      await s.nextCycle();
+      const second = await s.use(100);
+      await s.refund(first);
+      await s.decide("carry_over");
+      await s.refund(second);
+      for (const waitMs of [MINUTE_MS, 31 * DAY_MS]) {
+        await s.pass(waitMs);
+        expect(await s.operator("POST /ops/reconcile")).toMatchObject({ counts: { errors: 0 } });
+      }
+    },
+    { amount: "2", nextAmount: "-2", reviews: 0 },
+  ],
+  [
     "a refund of accepted usage is not taken from a later write-off",
     { plan: "metered" },
     async (s) => {

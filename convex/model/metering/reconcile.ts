@@ -8,6 +8,7 @@ import {
   statusOfRepair,
   waitText,
 } from "../../../lib/ledger/reconcile";
+import { reportableUnits } from "../../../lib/ledger/lines";
 import { nextStep } from "../../../lib/ledger/report";
 import {
   afterReadBack,
@@ -137,8 +138,10 @@ export const compare = internalMutation({
 
     const ledgerUnits = await ledgerUnitsOf(ctx, meterId);
     const totals = { ledgerUnits, counterUnits: ledgerUnits - rebuiltUnits };
+    const expectedUnits = isClosed ? ledgerUnits : reportableUnits(meter.lines, ledgerUnits);
     const { verdict, cause } = decide({
       ...totals,
+      ledgerUnits: expectedUnits,
       report: state,
       provider: reading,
       isAtProvider: isAtProvider(account),
@@ -154,7 +157,7 @@ export const compare = internalMutation({
     const unrepaired = { ...comparison, readBackUnits: null, atMs: nowMs };
 
     if (verdict !== "match" && verdict !== "unreadable" && verdict !== "closed_cycle_drift") {
-      const step = nextStep(withResend(state), place, ledgerUnits, nowMs);
+      const step = nextStep(withResend(state), place, expectedUnits, nowMs);
       await applyStep(ctx, meter, account, step, stored, nowMs);
       if (step.kind === "send") {
         const { totalUnits, startBeforeMs } = step;

@@ -1,5 +1,6 @@
 import { type Infer, v } from "convex/values";
 import { isAtProvider } from "../../../lib/billing/provider";
+import { reportableUnits } from "../../../lib/ledger/lines";
 import { nextStep } from "../../../lib/ledger/report";
 import { afterReadBack, afterSend } from "../../../lib/ledger/report-outcome";
 import { MINUTE_MS } from "../../../lib/shared/durations";
@@ -60,7 +61,8 @@ export const claim = internalMutation({
     const stored = await reportStateOf(ctx, meterId);
     const place = await placeOf(ctx, meter, account);
     const ledgerUnits = await ledgerUnitsOf(ctx, meterId);
-    const step = nextStep(stored, place, ledgerUnits, nowMs);
+    const totalUnits = nowMs < place.closesAtMs ? reportableUnits(meter.lines, ledgerUnits) : ledgerUnits;
+    const step = nextStep(stored, place, totalUnits, nowMs);
 
     // The provider has no customer for a lab account, or for one that was merged into another.
     if (account.source !== "lab" && account.mergedIntoAccountId === null) {
@@ -80,9 +82,9 @@ export const claim = internalMutation({
     if (step.kind !== "send" && step.kind !== "read_back") return { kind: step.kind };
     const target = await meterTarget(ctx, meter, account);
     if (step.kind === "read_back") return { kind: step.kind, target, version: step.version };
-    const { kind, version, totalUnits, startBeforeMs } = step;
+    const { kind, version, startBeforeMs } = step;
     const token = isAtProvider(account) ? await storedToken(ctx) : null;
-    return { kind, target, version, totalUnits, startBeforeMs, token };
+    return { kind, target, version, totalUnits: step.totalUnits, startBeforeMs, token };
   },
 });
 
