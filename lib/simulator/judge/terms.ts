@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import type { CapSetting, CustomerRequest, PlanRequest } from "./operations.ts";
 
 /** One version of a plan. */
@@ -119,8 +120,8 @@ export class Timeline {
       const isUnlinked =
         link !== null && before.own.stripeCustomerId === link && after.own.stripeCustomerId !== link;
       if (isUnlinked || this.cycleAt(after.fromMs) > cycle) break;
-      if (before.plan === after.plan || [before, after].some((each) => each.plan?.key !== plan?.key))
-        continue;
+      if ([before, after].some((each) => each.plan?.key !== plan?.key)) continue;
+      if (isDeepStrictEqual(before.plan?.prices ?? {}, after.plan?.prices ?? {})) continue;
       plan = after.plan;
       const edited = centsOf(after, feature);
       if (edited === undefined || edited === centsOf(before, feature)) continue;
