@@ -8,6 +8,7 @@ import {
   operatorMutation,
   operatorQuery,
   refuse,
+  serverQuery,
   serviceMutation,
   serviceQuery,
 } from "./lib/functions";
@@ -67,13 +68,28 @@ export const resolve = accountMutation({
     accountId: v.string(),
     externalId: v.optional(v.string()),
     keyMetadata: v.optional(metadataValidator),
-    model: v.union(modelValidator, v.null()),
+    model: v.union(modelValidator.omit("cost", "costSource", "markup"), v.null()),
+    /** The model has a cost, which `pricedModel` returns. */
+    hasCost: v.optional(v.literal(true)),
   }),
   handler: async (ctx, { name }) => {
     if ((await ctx.auth.getUserIdentity()) !== null) refuse("forbidden", "The gateway requires an API key");
     const { accountId, account, keyMetadata } = ctx.principal;
-    const model = await findModel(ctx, name);
-    return { accountId, externalId: account.externalId, keyMetadata, model: model && viewModel(model) };
+    const caller = { accountId, externalId: account.externalId, keyMetadata };
+    const row = await findModel(ctx, name);
+    if (row === null) return { ...caller, model: null, hasCost: undefined };
+    const { cost, costSource: _source, markup: _markup, ...model } = viewModel(row);
+    return { ...caller, model, hasCost: cost && (true as const) };
+  },
+});
+
+/** Apart from `resolve`, so that no function returns a cost to a call with a customer's key. */
+export const pricedModel = serverQuery({
+  args: { name: v.string() },
+  returns: v.union(modelValidator, v.null()),
+  handler: async (ctx, { name }) => {
+    const row = await findModel(ctx, name);
+    return row && viewModel(row);
   },
 });
 

@@ -9,7 +9,7 @@ import { isLocalOnly } from "../lib/doctor/variables.ts";
 import { type Parsed, runCommand, usageError } from "./support/cli.mjs";
 import { readEnvFile, unknownVariableWarnings } from "./stack/env-file.ts";
 import { GIVEN_SECRET_PLACE } from "./stack/secrets.ts";
-import { stripeSteps } from "./support/stripe-doctor.ts";
+import { deploymentSteps } from "./support/deployment-doctor.ts";
 
 const OPTIONS = {
   "env-file": { type: "string", help: "load variables from this file; they override the environment" },
@@ -25,10 +25,10 @@ const OPTIONS = {
   json: { type: "boolean", help: "print the results as JSON only" },
 } as const;
 
-const USAGE = `npm run doctor -- [options]: checks your Kinde tenant, Convex deployment and Stripe meters.
+const USAGE = `npm run doctor -- [options]: checks your Kinde tenant, Convex deployment, Stripe meters and model prices.
 Reads the same KINDE_* variables, CONVEX_URL and --env-file as npm start, but KINDE_SITE_URL has no default.
 The "site" check needs a running server. Exits with 1 if any check fails.
-If none of the variables is set, the installation uses the local Kinde emulator and only Stripe is checked.`;
+If none of the variables is set, the installation uses the local Kinde emulator and only Stripe and prices are checked.`;
 
 const LOCAL =
   "neither KINDE_* nor CONVEX_URL is set, and a local installation with the Kinde emulator needs no checks";
@@ -58,15 +58,15 @@ async function main(options: Parsed<typeof OPTIONS>): Promise<number> {
   const isLocal = file === undefined && isLocalOnly(env);
   const probe = createProbe(fetch, options.timeout);
   const steps = isLocal ? [] : await runDoctor({ env, ...secrets, probe, nowMs: Date.now(), mode, onStep });
-  const stripe = await stripeSteps({ env, dataDir, ...secrets, timeoutMs: options.timeout });
-  if (isLocal && stripe.length === 0) {
+  const deployed = await deploymentSteps({ env, dataDir, ...secrets, timeoutMs: options.timeout });
+  if (isLocal && deployed.length === 0) {
     const reason = mode === undefined ? LOCAL : NO_SITE;
     steps.push({ name: "tenant and deployment", ...skipped(reason) });
     console.log(options.json ? JSON.stringify({ ...summarize(steps), steps }, null, 2) : sentence(reason));
     return 0;
   }
-  for (const step of stripe) onStep(step);
-  steps.push(...stripe);
+  for (const step of deployed) onStep(step);
+  steps.push(...deployed);
   const summary = summarize(steps);
   if (options.json) console.log(JSON.stringify({ ...summary, steps }, null, 2));
   else console.log(`\n${summary.ok} ok, ${summary.failed} failed, ${summary.skipped} skipped`);

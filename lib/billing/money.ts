@@ -59,7 +59,7 @@ export function toScaled(amount: string): bigint {
   return BigInt(whole + fraction.padEnd(DECIMALS, "0"));
 }
 
-function fromScaled(scaled: bigint): string {
+export function fromScaled(scaled: bigint): string {
   if (scaled < 0n) return `-${fromScaled(-scaled)}`;
   const digits = String(scaled).padStart(DECIMALS + 1, "0");
   return `${digits.slice(0, -DECIMALS)}.${digits.slice(-DECIMALS)}`.replace(/\.?0*$/, "");

@@ -42,6 +42,8 @@ export type FaultCode =
   | "not_standalone"
   | "proxy_not_trusted"
   | "forwarded_for_missing"
+  | "prices_differ"
+  | "prices_unknown"
   | "stripe_key_refused"
   | "stripe_meter_missing"
   | "stripe_meter_unsuitable";

@@ -1,6 +1,7 @@
 import { type Infer, v } from "convex/values";
 import { SCALE, toScaled } from "../billing/money.ts";
 import type { TokenCounts } from "../sdk/metering/usage.ts";
+import { costValidator, markedUpUnits } from "./cost.ts";
 
 /** Units per token, as exact decimals. */
 const weightsValidator = v.object({
@@ -23,7 +24,11 @@ export const storedModelValidator = v.object({
   upstreamModel: v.string(),
   capField: v.union(v.literal("max_tokens"), v.literal("max_completion_tokens")),
   feature: v.string(),
+  /** With a markup, these only show the standard prices. */
   weights: weightsValidator,
+  cost: v.optional(costValidator),
+  costSource: v.optional(v.literal("catalog")),
+  markup: v.optional(v.string()),
   maxInputTokens: v.optional(v.number()),
   onDisconnect: v.optional(onDisconnectValidator),
 });
@@ -48,8 +53,9 @@ export function defaultCapField(baseUrl: string): Model["capField"] {
   return isOpenAi ? "max_completion_tokens" : "max_tokens";
 }
 
-/** The exact weighted sum of a call's tokens, rounded up once. */
-export function weightedCost(weights: Weights): (counts: TokenCounts) => number {
+/** Converts a call's tokens to units exactly, rounding up once. */
+export function unitPricing({ weights, cost, markup }: Model): (counts: TokenCounts) => number {
+  if (cost !== undefined && markup !== undefined) return (counts) => markedUpUnits(cost, markup, counts);
   const input = toScaled(weights.input);
   const output = toScaled(weights.output);
   const cacheRead = toScaled(weights.cacheRead);

@@ -35,7 +35,7 @@ export async function runAudit(
  */
 export async function callAsOperator(
   url: string,
-  type: "mutation" | "action",
+  type: "query" | "mutation" | "action",
   path: string,
   own: object,
   secrets: CallerSecrets,

@@ -7,7 +7,7 @@ import type { ServerDeps } from "../../lib/server/deps.ts";
 import { toResponse } from "../../lib/server/http/messages.ts";
 import { SERVER_SECRET } from "../helpers/backend.ts";
 import { argumentsFor, listFunctions } from "./function-list.ts";
-import { createCustomer, createService, openWorld, type World } from "./world.ts";
+import { createCustomer, createService, openWorld, OPERATOR_KEYS, type World } from "./world.ts";
 
 /** Every route and public function, called for a customer whose calls have a cost. Only a service key may see it. */
 
@@ -25,6 +25,19 @@ let deps: ServerDeps;
 beforeAll(async () => {
   world = await openWorld();
   service = await createService(world);
+  await world.inside.mutation("gateway:putModel", {
+    ...OPERATOR_KEYS,
+    name: "large",
+    protocol: "openai",
+    baseUrl: "http://127.0.0.1/v1",
+    maxOutputTokens: 1,
+    upstreamModel: "large",
+    capField: "max_tokens",
+    feature: "tokens",
+    weights: { input: "1", output: "1", cacheRead: "1", cacheWrite: "1" },
+    cost: { input: "0.7431", output: "0.7431" },
+    markup: "2",
+  });
   deps = {
     convex: createConvexGateway({ url: world.url, serverSecret: SERVER_SECRET }),
     serverSecret: SERVER_SECRET,
@@ -174,6 +187,7 @@ test(
         "entries:why",
         "gate:admit",
         "gateBatch:run",
+        "gateway:resolve",
         "usage:summaryPage",
       ]),
     );

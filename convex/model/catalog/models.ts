@@ -1,4 +1,5 @@
 import { PRICE_PATTERN, PRICE_RULE } from "../../../lib/billing/money";
+import { costError, MARKUP_PATTERN, MARKUP_RULE } from "../../../lib/gateway/cost";
 import { type Model, MODELS_MAX, withDefaults } from "../../../lib/gateway/model";
 import { METADATA_VALUE_LENGTH_MAX } from "../../../lib/usage/metadata";
 import type { Doc } from "../../_generated/dataModel";
@@ -35,6 +36,10 @@ export async function saveModel(ctx: MutationCtx, model: Model, actor: string, n
     );
   if (!Object.values(model.weights).every((weight) => PRICE_PATTERN.test(weight)))
     refuse("invalid", `A weight ${PRICE_RULE}`);
+  const error = model.cost && costError(model.cost);
+  if (error) refuse("invalid", error);
+  if (model.markup !== undefined && !(model.cost && MARKUP_PATTERN.test(model.markup)))
+    refuse("invalid", `markup needs a cost, and ${MARKUP_RULE}`);
   await requireFeature(ctx, model.feature);
   const row = await findModel(ctx, model.name);
   if (row !== null) await ctx.db.replace(row._id, model);
@@ -44,8 +49,8 @@ export async function saveModel(ctx: MutationCtx, model: Model, actor: string, n
   await recordAct(ctx, { actor, action: "model_saved", accountId: null, details, before, nowMs });
 }
 
-function auditDetails(model: Model): Doc<"audit">["details"] {
-  return { ...model, weights: JSON.stringify(model.weights) };
+function auditDetails({ weights, cost, ...model }: Model): Doc<"audit">["details"] {
+  return { ...model, weights: JSON.stringify(weights), ...(cost && { cost: JSON.stringify(cost) }) };
 }
 
 export async function deleteModel(

@@ -9,7 +9,7 @@ export type StreamPart =
 export type FinishPart = Extract<StreamPart, { type: "finish" }>;
 export type Model = Pick<Parameters<WrapStream>[0]["model"], "provider" | "modelId">;
 
-export interface MiddlewareOptions extends MeteringOptions {
+export interface MiddlewareOptions extends Omit<MeteringOptions, "holdCost"> {
   /** The output cap for calls that set none. Default: 4,096. */
   readonly defaultMaxOutputTokens?: number;
   /** The smallest output cap worth running with when little quota remains. Default: 16. */

@@ -27,10 +27,10 @@ export interface ModelRequest {
 
 /** Converts an output cap to the units that a call must hold for it. */
 export function holdSizer(
-  { cost }: Pick<MeteringOptions, "cost">,
+  { cost, holdCost = cost }: Pick<MeteringOptions, "cost" | "holdCost">,
   { modelId, input, output }: ModelRequest,
 ): (outputTokens: number, inputTokens?: number) => number {
-  const price = pricing(cost, modelId);
+  const price = pricing(holdCost, modelId);
   return (outputTokens, inputTokens = input.high) =>
     Math.max(1, ...possiblePrices(price, inputTokens, outputTokens * output.choices));
 }

@@ -22,6 +22,8 @@ export interface MeteringOptions extends Pick<
   readonly client: Holdfast;
   /** Converts usage to units, rounded up. It must not decrease as tokens increase. Default: input plus output. */
   readonly cost?: (usage: ModelUsage) => number;
+  /** Replaces `cost` for the hold, if the request can select a higher price. */
+  readonly holdCost?: (usage: ModelUsage) => number;
   /** What the provider charges for the call in USD, preferably as an exact decimal string. Needs a service key. */
   readonly providerCost?: (usage: ModelUsage) => string | number | undefined;
 }

@@ -1,10 +1,9 @@
 import { z } from "zod";
 import { FEATURE_TOKENS } from "../../billing/features.ts";
-import { PRICE_RULE } from "../../billing/money.ts";
 import { defaultCapField, withDefaults } from "../../gateway/model.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import { jsonResponse } from "./answers.ts";
-import { decimal } from "./model-use-schemas.ts";
+import { priceBody, priceFields, readPrices } from "./model-prices.ts";
 import { featureField, text } from "./request-schemas.ts";
 import { type Route, route } from "./route.ts";
 import { invalidField } from "./validate.ts";
@@ -26,10 +25,8 @@ const model = z.object({
   upstreamModel: z.string(),
   capField,
   feature: z.string(),
-  weights: z.object({ input: z.string(), output: z.string(), cacheRead: z.string(), cacheWrite: z.string() }),
+  ...priceFields,
 });
-
-const weight = decimal(`A weight ${PRICE_RULE}`).optional();
 
 const modelBody = z.strictObject({
   name: z.string().optional().describe("If sent, it must match the path"),
@@ -51,10 +48,7 @@ const modelBody = z.strictObject({
       "The Chat Completions field that the server obeys. Defaults to max_completion_tokens for OpenAI and Azure OpenAI, otherwise max_tokens",
     ),
   feature: featureField,
-  weights: z
-    .strictObject({ input: weight, output: weight, cacheRead: weight, cacheWrite: weight })
-    .optional()
-    .describe("Units per token. input and output default to 1, and the cache weights to input"),
+  ...priceBody.shape,
 });
 
 function readBaseUrl(text: string): string {
@@ -77,19 +71,19 @@ export const modelRoutes: readonly Route[] = [
     auth: "operator",
     body: modelBody,
     answers: { 200: { description: "The model, with its defaults", schema: z.object({ model }) } },
-    async handle({ params: { name = "" }, body, backend }) {
+    async handle({ params: { name = "" }, body, backend, deps }) {
       if ((body.name ?? name) !== name) throw invalidField("name", "Must match the name in the path.");
       const baseUrl = readBaseUrl(body.baseUrl);
-      const { input = "1", output = "1", cacheRead = input, cacheWrite = input } = body.weights ?? {};
+      const upstreamModel = body.upstreamModel ?? name;
       const saved = withDefaults({
         name,
         protocol: body.protocol,
         baseUrl,
         maxOutputTokens: body.maxOutputTokens,
-        upstreamModel: body.upstreamModel ?? name,
+        upstreamModel,
         capField: body.capField ?? defaultCapField(baseUrl),
         feature: body.feature ?? FEATURE_TOKENS,
-        weights: { input, output, cacheRead, cacheWrite },
+        ...(await readPrices(body, { baseUrl, upstreamModel }, deps.nowMs())),
         maxInputTokens: body.maxInputTokens,
         onDisconnect: body.onDisconnect,
       });

@@ -1,4 +1,6 @@
-import { type Model, weightedCost } from "../../gateway/model.ts";
+import { costOf } from "../../gateway/cost.ts";
+import { type Model, unitPricing } from "../../gateway/model.ts";
+import { dearest, type Premiums } from "../../gateway/premiums.ts";
 import { HoldfastError, isOutage } from "../../sdk/errors.ts";
 import type { Outcome } from "../../sdk/job.ts";
 import { type MeteringOptions, type ModelCall, SETTLE_WAIT_MS } from "../../sdk/metering/model-call.ts";
@@ -19,6 +21,7 @@ export interface Payer {
   readonly customer: string | undefined;
   readonly model: Model;
   readonly metadata: Metadata;
+  readonly premiums?: Premiums;
 }
 
 export interface BilledCall extends Pick<ModelCall, "job" | "allowedTokens" | "output" | "chargeEvery"> {
@@ -33,11 +36,23 @@ export interface BilledCall extends Pick<ModelCall, "job" | "allowedTokens" | "o
 }
 
 /** The SDK's billing rules, run as the service at the model's prices. */
-export function meteringOf({ accountId, model, metadata }: Payer, deps: ServerDeps): MeteringOptions {
+export function meteringOf(
+  { accountId, model, metadata, premiums }: Payer,
+  deps: ServerDeps,
+): MeteringOptions {
   const logFailure = (error: unknown): void =>
     deps.log({ event: "gateway_billing_failed", accountId, message: String(error) });
   const client = serviceClient(deps, accountId, logFailure);
-  return { client, feature: model.feature, metadata, cost: weightedCost(model.weights) };
+  const { feature, cost } = model;
+  const units = unitPricing(model);
+  return {
+    client,
+    feature,
+    metadata,
+    cost: units,
+    holdCost: premiums && ((counts) => dearest(units, premiums, counts)),
+    providerCost: cost && ((counts) => costOf(cost, counts)),
+  };
 }
 
 /** Makes the settlement of a held call outlast its response and an outage. */

@@ -1,4 +1,5 @@
 import { isObject, REQUEST_LIMITS, withChanges } from "../../gateway/fields.ts";
+import { premiumsOf } from "../../gateway/premiums.ts";
 import { estimateRequest } from "../../gateway/input.ts";
 import { type Api, planRequest, type RequestPlan } from "../../gateway/request.ts";
 import { checkRequest, UnsupportedRequest } from "../../gateway/supported.ts";
@@ -174,7 +175,8 @@ async function prepareCall(
   }
   checkRequest(body);
   const input = estimateRequest(api, body, model.maxInputTokens);
-  return { text, payer, input, plan: planRequest(api, body, model) };
+  const premiums = model.markup === undefined ? undefined : premiumsOf(body);
+  return { text, payer: { ...payer, premiums }, input, plan: planRequest(api, body, model) };
 }
 
 /** A function of its own, so that the closures of a long stream do not keep `text` in memory. */

@@ -1,7 +1,9 @@
-// The doctor's Stripe checks. The deployment runs them, because it has the key and the features.
+// The doctor's checks of Stripe and of model prices. The deployment has the key, the features and the models.
 import { join } from "node:path";
 import type { SecretPlaces } from "../../lib/doctor/convex-commands.ts";
+import { priceSteps } from "../../lib/doctor/prices.ts";
 import { skipped, type Step } from "../../lib/doctor/report.ts";
+import type { Model } from "../../lib/gateway/model.ts";
 import { lockOwner } from "../../lib/shared/file-lock.ts";
 import { stripeSettings } from "../../lib/stripe/settings.ts";
 import { CliError } from "./cli.mjs";
@@ -16,26 +18,25 @@ interface Installation {
   readonly timeoutMs: number;
 }
 
-/** No steps if Stripe is not in use. Without a running deployment, only a key in the environment can be checked. */
-export async function stripeSteps(installation: Installation): Promise<Step[]> {
+/** No steps for what is not in use. Without a running deployment, only a key in the environment can be checked. */
+export async function deploymentSteps(installation: Installation): Promise<Step[]> {
   const { env, dataDir, serverSecret, operatorKey, places, timeoutMs } = installation;
   const url = env["CONVEX_URL"] || lockOwner(join(dataDir, "supervisor.lock"))?.note["engineUrl"];
   if (typeof url === "string" && url !== "" && serverSecret !== null && operatorKey !== null) {
+    const secrets = { serverSecret, operatorKey, ...places };
+    const call = (type: "query" | "action", path: string): Promise<unknown> =>
+      callAsOperator(url.replace(/\/$/, ""), type, path, {}, secrets, AbortSignal.timeout(2 * timeoutMs));
+    let name = "Stripe";
+    const steps: Step[] = [];
     try {
-      const secrets = { serverSecret, operatorKey, ...places };
-      const signal = AbortSignal.timeout(2 * timeoutMs);
-      return (await callAsOperator(
-        url.replace(/\/$/, ""),
-        "action",
-        "stripe:check",
-        {},
-        secrets,
-        signal,
-      )) as Step[];
+      steps.push(...((await call("action", "stripe:check")) as Step[]));
+      name = "model prices";
+      steps.push(...(await priceSteps((await call("query", "gateway:models")) as Model[], Date.now())));
     } catch (error) {
       if (!(error instanceof CliError)) throw error;
-      return [{ name: "Stripe", ...skipped(error.message) }];
+      steps.push({ name, ...skipped(error.message) });
     }
+    return steps;
   }
   if (stripeSettings(env) === null) return [];
   const { checkStripe } = await import("../../lib/stripe/doctor.ts");

@@ -1,0 +1,44 @@
+import { sum } from "../billing/money.ts";
+import { type Cost, type Prices, pricesAt } from "../gateway/cost.ts";
+import type { Model } from "../gateway/model.ts";
+import { catalogCost } from "../server/gateway/price-catalog.ts";
+import { failed, ok, type Step } from "./report.ts";
+
+/** Compares the prices that were copied from the catalog with those that it has today. No steps without such a model. */
+export async function priceSteps(models: readonly Model[], nowMs: number): Promise<Step[]> {
+  const steps: Step[] = [];
+  for (const model of models) {
+    if (model.costSource !== "catalog" || model.cost === undefined) continue;
+    const name = `prices of ${model.name}`;
+    const found = await catalogCost(model, nowMs);
+    if ("reason" in found) {
+      const next = "Check the provider's prices, and save the model with them and without costSource.";
+      steps.push({ name, ...failed("prices_unknown", found.reason, next) });
+      continue;
+    }
+    const changes = differences(model.cost, found.cost);
+    const next = 'To use the new prices, save the model again with cost: "catalog".';
+    const finding =
+      changes.length === 0 ? ok("match the catalog") : failed("prices_differ", changes.join("; "), next);
+    steps.push({ name, ...finding });
+  }
+  return steps;
+}
+
+function differences(stored: Cost, current: Cost): string[] {
+  const tiers = [stored, current].flatMap(({ longContext = [] }) => longContext);
+  const thresholds = [...new Set([0, ...tiers.map((tier) => tier.aboveInputTokens)])].toSorted(
+    (a, b) => a - b,
+  );
+  return thresholds.flatMap((threshold) => {
+    const [was, is] = [pricesAt(stored, threshold + 1), pricesAt(current, threshold + 1)];
+    // A price that neither side names only repeats the one that it defaults to.
+    const named = (Object.keys(was) as (keyof Prices)[]).filter((kind) =>
+      [stored, current, ...tiers].some((prices) => prices[kind] !== undefined),
+    );
+    const where = threshold === 0 ? "" : ` above ${threshold} tokens`;
+    return named
+      .filter((kind) => sum([was[kind]]) !== sum([is[kind]]))
+      .map((kind) => `${kind}${where} is ${was[kind]} here and ${is[kind]} in the catalog`);
+  });
+}

@@ -1,0 +1,105 @@
+import { z } from "zod";
+import { PRICE_RULE, sum } from "../../billing/money.ts";
+import {
+  COST_PRICE_PATTERN,
+  COST_PRICE_RULE,
+  MARKUP_PATTERN,
+  MARKUP_RULE,
+  markedUpPrice,
+  pricesAt,
+  TIERS_MAX,
+} from "../../gateway/cost.ts";
+import type { Model, Weights } from "../../gateway/model.ts";
+import { catalogCost } from "../gateway/price-catalog.ts";
+import { decimal } from "./model-use-schemas.ts";
+import { invalidField } from "./validate.ts";
+
+/** The fields of a gateway model that say what a call costs the operator and the customer. */
+
+function costOf<Price extends z.ZodType<string>>(price: Price) {
+  const prices = z.strictObject({
+    input: price.describe("Uncached input"),
+    output: price,
+    cacheRead: price.optional().describe("Defaults to input"),
+    cacheWrite: price.optional().describe("Defaults to input"),
+    cacheWrite1h: price.optional().describe("Cache writes that last an hour. Defaults to cacheWrite"),
+    audioInput: price.optional().describe("Defaults to input"),
+    audioOutput: price.optional().describe("Defaults to output"),
+  });
+  return prices.extend({
+    longContext: z
+      .array(prices.partial().extend({ aboveInputTokens: z.number().int().min(1) }))
+      .max(TIERS_MAX)
+      .optional()
+      .describe(
+        "Ascending tiers. A call with more input, cached or not, pays these prices for all of its tokens",
+      ),
+  });
+}
+
+const costSource = z.literal("catalog");
+
+export const priceFields = {
+  weights: z.object({ input: z.string(), output: z.string(), cacheRead: z.string(), cacheWrite: z.string() }),
+  cost: costOf(z.string()).optional(),
+  costSource: costSource.optional(),
+  markup: z.string().optional(),
+};
+
+const weight = decimal(`A weight ${PRICE_RULE}`).optional();
+
+export const priceBody = z.object({
+  weights: z
+    .strictObject({ input: weight, output: weight, cacheRead: weight, cacheWrite: weight })
+    .optional()
+    .describe("Units per token. input and output default to 1, and the cache weights to input"),
+  cost: z
+    .union([costOf(decimal(`A price ${COST_PRICE_RULE}`, COST_PRICE_PATTERN)), costSource], {
+      error: 'Must be "catalog", or prices that include input and output and have no unknown fields',
+    })
+    .nullish()
+    .describe(
+      'The provider\'s prices in USD per million tokens. "catalog" copies them by baseUrl and upstreamModel',
+    ),
+  costSource: costSource
+    .nullish()
+    .describe('Set by cost: "catalog". The doctor compares such prices with the catalog'),
+  markup: decimal(`markup ${MARKUP_RULE}`, MARKUP_PATTERN)
+    .nullish()
+    .describe("Instead of weights: bills the cost times this factor, in units of a millionth of a dollar"),
+});
+
+/** Throws `ApiProblem`. */
+export async function readPrices(
+  body: z.output<typeof priceBody>,
+  upstream: Pick<Model, "baseUrl" | "upstreamModel">,
+  nowMs: number,
+): Promise<Pick<Model, keyof typeof priceFields>> {
+  const { input = "1", output = "1", cacheRead = input, cacheWrite = input } = body.weights ?? {};
+  const weights = { input, output, cacheRead, cacheWrite };
+  if (!body.cost) {
+    if (body.markup || body.costSource) throw invalidField("cost", "Required with markup or costSource.");
+    return { weights };
+  }
+  const found = body.cost === "catalog" ? await catalogCost(upstream, nowMs) : { cost: body.cost };
+  if ("reason" in found) throw invalidField("cost", `${found.reason}. Send the prices instead.`);
+  const priced = {
+    ...found,
+    costSource: body.cost === "catalog" ? body.cost : (body.costSource ?? undefined),
+  };
+  const { markup } = body;
+  if (!markup) return { ...priced, weights };
+
+  const prices = pricesAt(found.cost, 0);
+  const kinds = Object.keys(weights) as (keyof Weights)[];
+  const derived = Object.fromEntries(
+    kinds.map((kind) => [kind, markedUpPrice(prices[kind], markup)]),
+  ) as Weights;
+  // A model that was read from the API has both, and can be sent back.
+  if (body.weights && kinds.some((kind) => sum([weights[kind]]) !== derived[kind]))
+    throw invalidField(
+      "weights",
+      "Send either weights or markup. With markup, the weights follow from the cost.",
+    );
+  return { ...priced, markup, weights: derived };
+}

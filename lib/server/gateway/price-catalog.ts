@@ -1,0 +1,68 @@
+import type { ModelPrice } from "@pydantic/genai-prices";
+import { type Cost, costError, type Prices } from "../../gateway/cost.ts";
+import type { Model } from "../../gateway/model.ts";
+import { DAY_MS, MINUTE_MS } from "../../shared/durations.ts";
+
+/** Copies prices from the data that `@pydantic/genai-prices` bundles. Its arithmetic and its online update are not used. */
+
+const KEYS: Readonly<Record<keyof Prices, string>> = {
+  input: "input_mtok",
+  output: "output_mtok",
+  cacheRead: "cache_read_mtok",
+  cacheWrite: "cache_write_mtok",
+  cacheWrite1h: "cache_write_1h_mtok",
+  audioInput: "input_audio_mtok",
+  audioOutput: "output_audio_mtok",
+};
+/** The gateway refuses the tools, and no usage format that it reads counts cached audio. */
+const IGNORED_KEYS = ["web_searches_kcount", "storage_searches_kcount", "cache_audio_read_mtok"];
+const SLOT_MS = 30 * MINUTE_MS;
+
+/** Today's prices, or why there are none. Of prices that depend on the time of day, the highest. */
+export async function catalogCost(
+  { baseUrl, upstreamModel }: Pick<Model, "baseUrl" | "upstreamModel">,
+  nowMs: number,
+): Promise<{ cost: Cost } | { reason: string }> {
+  // A megabyte of data, which most processes never need.
+  const { calcPrice } = await import("@pydantic/genai-prices");
+  const name = `${JSON.stringify(upstreamModel)} at ${baseUrl}`;
+  const costs: Cost[] = [];
+  for (let sinceMs = 0; sinceMs < DAY_MS; sinceMs += SLOT_MS) {
+    const timestamp = new Date(nowMs - (nowMs % DAY_MS) + sinceMs);
+    const prices = calcPrice({}, upstreamModel, { providerApiUrl: baseUrl, timestamp })?.model_price;
+    if (prices === undefined) return { reason: `The price catalog does not know ${name}` };
+    const others = Object.keys(prices).filter(
+      (key) => ![...Object.values(KEYS), ...IGNORED_KEYS].includes(key),
+    );
+    if (others.length > 0)
+      return {
+        reason: `The catalog has prices for ${name} that Holdfast cannot apply: ${others.join(", ")}`,
+      };
+    costs.push(toCost(prices));
+  }
+  const total = ({ input, output }: Cost): number => Number(input) + Number(output);
+  const cost = costs.reduce((highest, each) => (total(each) > total(highest) ? each : highest));
+  const error = costError(cost);
+  return error === null ? { cost } : { reason: `The catalog's prices for ${name} are not usable. ${error}` };
+}
+
+function toCost(prices: ModelPrice): Cost {
+  const base: Prices = { input: "0", output: "0" };
+  const tiers = new Map<number, Partial<Prices>>();
+  for (const [kind, key] of Object.entries(KEYS) as [keyof Prices, string][]) {
+    const price = prices[key];
+    if (price === undefined) continue;
+    base[kind] = toDecimal(typeof price === "number" ? price : price.base);
+    for (const tier of typeof price === "number" ? [] : price.tiers)
+      tiers.set(tier.start, { ...tiers.get(tier.start), [kind]: toDecimal(tier.price) });
+  }
+  const longContext = [...tiers]
+    .map(([aboveInputTokens, tier]) => ({ aboveInputTokens, ...tier }))
+    .toSorted((a, b) => a.aboveInputTokens - b.aboveInputTokens);
+  return longContext.length === 0 ? base : { ...base, longContext };
+}
+
+/** The data is floating point, with values such as 0.08333333333333334. */
+function toDecimal(price: number): string {
+  return price.toFixed(8).replace(/\.?0+$/, "");
+}

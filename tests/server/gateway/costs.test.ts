@@ -1,0 +1,140 @@
+import { expect, test } from "vitest";
+import { HI, json, openGateway, sse, stream } from "./harness.ts";
+
+const COST = { input: "3", output: "15" };
+const ANSWER = {
+  choices: [{ message: { content: "Hi" } }],
+  usage: {
+    prompt_tokens: 1_000,
+    completion_tokens: 500,
+    completion_tokens_details: { reasoning_tokens: 100 },
+  },
+};
+const TOKENS = { input: 1_000, cacheRead: 0, cacheWrite: 0, output: 500, reasoning: 100 };
+
+test.each([
+  [{ cost: COST, markup: "1.25" }, 13_125, "0.0105"],
+  [{ cost: COST, weights: { output: 2 } }, 2_000, "0.0105"],
+  [{}, 1_500, undefined],
+])("a model with %j bills %i units and costs %s", async (prices, usedUnits, cost) => {
+  const { putModel, upstream, post, billed } = await openGateway();
+  await putModel("gpt", prices);
+  upstream.script = json(ANSWER);
+  const response = await post("/chat/completions", { model: "gpt", messages: HI });
+  expect(await response.json()).toEqual(ANSWER);
+  const job = await billed();
+  expect([job.usedUnits, job.model]).toEqual([usedUnits, { name: "gpt", tokens: TOKENS, cost }]);
+});
+
+const CACHED = { type: "text", text: "Hi", cache_control: { type: "ephemeral", ttl: "1h" } };
+const AUDIO = { type: "input_audio", input_audio: { data: "AA", format: "wav" } };
+const saying = (part: object) => ({ messages: [{ role: "user", content: [part] }] });
+
+/** Only the premium has a price, so the hold shows whether it was applied. */
+test.each<[string, prices: object, path: string, body: object, usage: object, units: number]>([
+  [
+    "a one-hour cache",
+    { cacheWrite1h: "6" },
+    "/messages",
+    saying(CACHED),
+    {
+      input_tokens: 0,
+      output_tokens: 1,
+      cache_creation_input_tokens: 9,
+      cache_creation: { ephemeral_1h_input_tokens: 5 },
+    },
+    30,
+  ],
+  [
+    "audio input",
+    { audioInput: "32" },
+    "/chat/completions",
+    saying(AUDIO),
+    { prompt_tokens: 20, completion_tokens: 1, prompt_tokens_details: { audio_tokens: 10 } },
+    320,
+  ],
+  [
+    "audio output",
+    { audioOutput: "64" },
+    "/chat/completions",
+    { messages: HI, modalities: ["text", "audio"] },
+    { prompt_tokens: 1, completion_tokens: 20, completion_tokens_details: { audio_tokens: 20 } },
+    1_280,
+  ],
+  [
+    "a long context",
+    { longContext: [{ aboveInputTokens: 1_000, output: "5" }] },
+    "/chat/completions",
+    saying({ type: "text", text: "word ".repeat(1_000) }),
+    { prompt_tokens: 1_001, completion_tokens: 20 },
+    100,
+  ],
+])("%s is held only where it can apply, and billed", async (_name, prices, path, body, usage, usedUnits) => {
+  const { putModel, upstream, post, billed } = await openGateway();
+  const protocol = path === "/messages" ? "anthropic" : "openai";
+  await putModel("m", { protocol, cost: { input: 0, output: 0, ...prices }, markup: 1 });
+  await post(path, { model: "m", max_tokens: 20, messages: HI });
+  expect(await billed()).toMatchObject({ requestedUnits: 1 });
+  upstream.script = json({ usage });
+  await post(path, { model: "m", max_tokens: 20, ...body });
+  const job = await billed();
+  expect(job).toMatchObject({ usedUnits, model: { cost: String(usedUnits / 1e6) } });
+  expect(job.requestedUnits).toBeGreaterThanOrEqual(usedUnits);
+});
+
+test.each(["its lease expires", "the database is down"])(
+  "a call keeps its cost once when %s",
+  async (fault) => {
+    const gateway = await openGateway({ chargeEveryMs: 20 });
+    const { putModel, upstream, post, billed, acme, database } = gateway;
+    await putModel("gpt", { cost: COST, markup: "1.25" });
+    upstream.script = stream([{ choices: [{ delta: { content: "word ".repeat(8) } }] }], "hang");
+    const response = await post("/chat/completions", { model: "gpt", messages: HI, stream: true });
+    await expect.poll(async () => (await acme("GET /jobs")).jobs[0].usedUnits).toBeGreaterThan(0);
+    database.isDown = fault === "the database is down";
+    await gateway.backend.advanceMs(121_000);
+    upstream.requests[0]!.response.end(sse({ choices: [], usage: ANSWER.usage }) + sse("[DONE]"));
+    await response.text();
+    database.isDown = false;
+    expect(await billed()).toMatchObject({ status: "expired", model: { tokens: TOKENS, cost: "0.0105" } });
+    expect((await acme("GET /usage/summary?groupBy=model")).groups).toMatchObject([
+      { key: "gpt", units: 13_125, tokens: TOKENS, cost: "0.0105" },
+    ]);
+  },
+);
+
+test("prices from the catalog are stored, and a model can be sent back as it was read", async () => {
+  const { putModel, operator } = await openGateway();
+  const fields = {
+    baseUrl: "https://api.anthropic.com/v1",
+    upstreamModel: "claude-sonnet-4-5",
+    markup: "1.25",
+  };
+  const { model } = await putModel("z", { ...fields, cost: "catalog" });
+  expect(model).toMatchObject({
+    cost: { ...COST, longContext: [{ aboveInputTokens: 200_000, input: "6" }] },
+    costSource: "catalog",
+    weights: { input: "3.75", output: "18.75", cacheRead: "0.375", cacheWrite: "4.6875" },
+  });
+  expect((await putModel("z", model)).model).toEqual(model);
+  expect((await operator("GET /models")).models.at(-1)).toEqual(model);
+});
+
+test("invalid prices are refused with their cause", async () => {
+  const { putModel } = await openGateway();
+  const tier = (aboveInputTokens: number) => ({ aboveInputTokens, input: "6" });
+  const cases: [object, RegExp][] = [
+    [{ cost: "catalog" }, /does not know "m"/],
+    [{ markup: "1.25" }, /cost: Required/],
+    [{ cost: COST, markup: "1.25", weights: { input: 1 } }, /either weights or markup/],
+    [{ cost: COST, markup: "25%" }, /markup must be a factor/],
+    [{ cost: { input: "3" } }, /output/],
+    [{ cost: { ...COST, cached: "1" } }, /unknown field/i],
+    [{ cost: { ...COST, input: "-3" } }, /USD per million/],
+    [{ cost: { ...COST, input: "0.000000001" } }, /8 decimal places/],
+    [{ cost: { ...COST, longContext: [tier(9), tier(9)] } }, /ascending/],
+    [{ cost: { ...COST, longContext: [{ aboveInputTokens: 9, output: "14" }] } }, /lower/],
+  ];
+  for (const [fields, cause] of cases)
+    expect(await putModel("m", fields)).toMatchObject({ status: 400, detail: expect.stringMatching(cause) });
+});
