@@ -1,5 +1,6 @@
 import { dataOf, EventSplitter } from "../../gateway/events.ts";
 import { parseResponse } from "../../gateway/fields.ts";
+import { bodyWithoutCost, eventWithoutCost } from "../../gateway/provider-cost.ts";
 import type { Api } from "../../gateway/request.ts";
 import { ResponseReader } from "../../gateway/response.ts";
 import { HoldfastError } from "../../sdk/errors.ts";
@@ -79,7 +80,7 @@ async function relayWhole(
   { status, headers, body, redact }: UpstreamResponse,
   reader: ResponseReader,
 ): Promise<PlainResponse> {
-  const text = await readText(body);
+  const text = bodyWithoutCost(await readText(body));
   reader.readBody(parseResponse(text));
   await call.end(reader.hasFailed ? "failed" : "completed", reader.usage);
   if (!reader.hasFailed) return { status, headers, text };
@@ -98,7 +99,11 @@ export async function relayFreeCall(
   try {
     const response = await upstream.response;
     if (response.status >= 300) return await rejectionOf(response, log);
-    return { status: response.status, headers: response.headers, text: await readText(response.body) };
+    return {
+      status: response.status,
+      headers: response.headers,
+      text: bodyWithoutCost(await readText(response.body)),
+    };
   } catch (error) {
     return gatewayError(failureOf(error, log));
   }
@@ -114,7 +119,7 @@ async function rejectionOf(
     body.destroy();
     return operatorError(status < 400 ? "redirect" : status === 401 ? "key" : "balance", status, log);
   }
-  const text = await readText(body);
+  const text = bodyWithoutCost(await readText(body));
   return isAboutBalance(text)
     ? operatorError("balance", status, log)
     : { status, headers, text: redact(text) };
@@ -170,7 +175,7 @@ function relayStream(
     };
     const forward = async (events: string[]): Promise<void> => {
       let text = "";
-      for (const event of events) {
+      for (const event of events.map(eventWithoutCost)) {
         const kind = reader.readEvent(dataOf(event));
         if (kind === "last") {
           // The usage is stored before the client can tell that the answer is complete.

@@ -138,3 +138,45 @@ test("invalid prices are refused with their cause", async () => {
   for (const [fields, cause] of cases)
     expect(await putModel("m", fields)).toMatchObject({ status: 400, detail: expect.stringMatching(cause) });
 });
+
+const COSTS = {
+  cost: 0.5,
+  cost_details: { upstream_inference_cost: 0.4 },
+  cost_in_usd_ticks: 5,
+  estimated_cost: 0.5,
+};
+/** A model's own output can have a field of that name. */
+const TOOL_USE = { type: "tool_use", input: { cost: 3 } };
+
+test.each<[path: string, isStreamed: boolean, reply: (costs: object) => object]>([
+  ["/chat/completions", false, (costs) => ({ ...ANSWER, usage: { ...ANSWER.usage, ...costs } })],
+  [
+    "/chat/completions",
+    false,
+    (costs) => ({ choices: [{ message: { provider_metadata: { gateway: costs } } }] }),
+  ],
+  ["/chat/completions", true, (costs) => ({ choices: [], usage: { ...ANSWER.usage, ...costs }, ...costs })],
+  ["/responses", true, (costs) => ({ type: "response.completed", response: { usage: costs } })],
+  ["/embeddings", false, (costs) => ({ data: [], usage: costs })],
+  ["/messages", false, (costs) => ({ content: [TOOL_USE], usage: costs })],
+  ["/messages", true, (costs) => ({ type: "message_delta", usage: costs })],
+])(
+  "%s (streamed: %s) hides the provider's own cost, also from a service key",
+  async (path, isStreamed, reply) => {
+    const { putModel, upstream, post, secret } = await openGateway();
+    await putModel("m", {
+      protocol: path === "/messages" ? "anthropic" : "openai",
+      cost: COST,
+      markup: "1.25",
+    });
+    upstream.script = isStreamed ? stream([reply(COSTS), "[DONE]"]) : json(reply(COSTS));
+    const body = { model: "m", messages: HI, stream: isStreamed, stream_options: { include_usage: true } };
+    for (const headers of [{}, { authorization: `Bearer ${secret}`, "holdfast-customer": "acme" }]) {
+      const response = await post(path, body, headers);
+      expect(await response.text()).toBe(
+        isStreamed ? sse(reply({})) + sse("[DONE]") : JSON.stringify(reply({})),
+      );
+      expect([...response.headers.keys()].join()).not.toMatch(/cost/);
+    }
+  },
+);

@@ -1,0 +1,57 @@
+import { dataOf } from "./events.ts";
+import { isObject, parseResponse, withChanges } from "./fields.ts";
+
+/**
+ * Removes what a model server says that it charged, which only the operator may see. OpenRouter, LiteLLM and Perplexity
+ * put it in `usage`, and others in fields such as `cost_in_usd_ticks` and `estimated_cost`.
+ */
+
+const COST_NAME = /cost/i;
+/** Inside a JSON string a quote is escaped, so this matches field names only. */
+const MENTIONS_COST = /cost\w{0,64}"\s*:/i;
+/** The fields that are the server's own. An answer's content, such as the input of a tool, is never changed. */
+const ENVELOPE = new Set([
+  "usage",
+  "response",
+  "message",
+  "choices",
+  "delta",
+  "iterations",
+  "provider_metadata",
+  "gateway",
+]);
+
+export function bodyWithoutCost(text: string): string {
+  const body = MENTIONS_COST.test(text) ? parseResponse(text) : undefined;
+  const changes = isObject(body) ? changesOf(body) : null;
+  return changes === null ? text : withChanges(text, changes);
+}
+
+export function eventWithoutCost(event: string): string {
+  if (!MENTIONS_COST.test(event)) return event;
+  const data = dataOf(event);
+  const kept = bodyWithoutCost(data);
+  if (kept === data) return event;
+  const others = event.split(/\r\n|\r|\n/).filter((line) => line !== "" && !line.startsWith("data:"));
+  return `${[...others, `data: ${kept.replaceAll("\n", "")}`].join("\n")}\n\n`;
+}
+
+/** The fields to replace, with `undefined` for those to remove. Null if there are none. */
+function changesOf(fields: object): Record<string, unknown> | null {
+  const changes = Object.entries(fields).flatMap(([name, value]: [string, unknown]): [string, unknown][] => {
+    if (COST_NAME.test(name)) return [[name, undefined]];
+    const kept = ENVELOPE.has(name) ? withoutCost(value) : value;
+    return kept === value ? [] : [[name, kept]];
+  });
+  return changes.length === 0 ? null : Object.fromEntries(changes);
+}
+
+/** The same value if it has no cost. */
+function withoutCost(value: unknown): unknown {
+  if (Array.isArray(value)) {
+    const items = value.map(withoutCost);
+    return items.some((item, index) => item !== value[index]) ? items : value;
+  }
+  const changes = isObject(value) ? changesOf(value) : null;
+  return changes === null ? value : { ...(value as object), ...changes };
+}
