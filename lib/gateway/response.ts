@@ -45,11 +45,11 @@ export class ResponseReader {
     if (error || status === "failed" || type === "error" || object === "error") this.#fail();
   }
 
-  /** `data` is the text of an event's data lines. */
-  readEvent(data: string): EventKind {
+  /** `data` is the text of an event's data lines. An event that is named `error` can have any. */
+  readEvent(data: string, isNamedError = false): EventKind {
     if (data === "[DONE]") return this.#finish();
     const event = objectOf(parseResponse(data));
-    if (event.error || event.type === "error" || event.object === "error") {
+    if (isNamedError || event.error || event.type === "error" || event.object === "error") {
       this.#fail();
       this.#addUsage(event.usage);
       // In Responses, `response.failed` follows with the usage.

@@ -1,5 +1,5 @@
 import { dataOf, EventSplitter } from "../../gateway/events.ts";
-import { parseResponse } from "../../gateway/fields.ts";
+import { objectOf, parseResponse } from "../../gateway/fields.ts";
 import { bodyWithoutCost, eventWithoutCost } from "../../gateway/provider-cost.ts";
 import type { Api } from "../../gateway/request.ts";
 import { ResponseReader } from "../../gateway/response.ts";
@@ -18,6 +18,7 @@ import { readText, type UpstreamCall, upstreamFailure, type UpstreamResponse } f
 
 /** What a stream buffers for a slow reader before it stops reading from the model server. */
 const BUFFER_BYTES = 16 * 1024;
+const ERROR_EVENT = /^event: ?error$/m;
 /** nginx's status for a client that left. Only the metrics see it. */
 const CLIENT_LEFT: GatewayError = { status: 499, code: "cancelled", message: "The client disconnected." };
 
@@ -148,6 +149,12 @@ function errorEvent(body: string | null): string {
   return `event: error\ndata: ${body}\n\n`;
 }
 
+/** Some servers answer a streamed request with a plain error body. */
+function withBareErrorAsEvent(event: string): string {
+  const body = event.startsWith("{") ? objectOf(parseResponse(event)) : undefined;
+  return body?.error ? errorEvent(JSON.stringify(body)) : event;
+}
+
 function relayStream(
   { call, upstream, signal, hidesUsageChunk, chargeEveryMs, log }: Relay,
   { status, body, redact }: UpstreamResponse,
@@ -175,8 +182,8 @@ function relayStream(
     };
     const forward = async (events: string[]): Promise<void> => {
       let text = "";
-      for (const event of events.map(eventWithoutCost)) {
-        const kind = reader.readEvent(dataOf(event));
+      for (const event of events.map(withBareErrorAsEvent).map(eventWithoutCost)) {
+        const kind = reader.readEvent(dataOf(event), ERROR_EVENT.test(event));
         if (kind === "last") {
           // The usage is stored before the client can tell that the answer is complete.
           send(text);
@@ -198,7 +205,7 @@ function relayStream(
           await new Promise<void>((resolve) => (resume = resolve));
       }
       // A last event may lack its blank line. One that was cut off is dropped, so that the error below can be read.
-      const data = dataOf(splitter.rest);
+      const data = dataOf(withBareErrorAsEvent(splitter.rest));
       if (data === "[DONE]" || parseResponse(data) !== undefined) await forward([`${splitter.rest}\n\n`]);
       if (!isEnded && !reader.isFinished) throw new Error("the stream ended early");
       await end("completed");

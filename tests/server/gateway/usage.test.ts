@@ -167,9 +167,20 @@ test.each(FORMATS)("the usage of %s is billed exactly", async (_server, usage, u
   expect(await billsOf("/chat/completions", false, json(answer(usage)))).toMatchObject([job, job]);
 });
 
+const raw =
+  (text: string): Script =>
+  (response) =>
+    response.writeHead(200, { "content-type": "text/event-stream" }).end(text);
 const KIMI = { ...counts(5_010, 5_030), cached_tokens: 5_000 };
 
 test.each<[string, Path, Script, number]>([
+  [
+    "a plain error in place of a stream",
+    "/chat/completions",
+    raw(JSON.stringify({ error: ERROR }, null, 2)),
+    0,
+  ],
+  ["an error event with plain text", "/messages", raw("event: error\r\ndata: Overloaded\r\n\r\n"), 0],
   ["an error for embeddings", "/embeddings", json({ error: ERROR }), 0],
   ["an error after Anthropic's input count", "/messages", stream([START, ANTHROPIC_ERROR]), 75],
   ["a failure with usage", "/responses", stream([failedEvent({ input_tokens: 9, output_tokens: 2 })]), 57],
