@@ -1,7 +1,6 @@
-import { type Infer, v } from "convex/values";
+import { v } from "convex/values";
 import { metadataValidator } from "../lib/gate/validators";
 import { modelValidator, storedModelValidator, withDefaults } from "../lib/gateway/model";
-import type { QueryCtx } from "./_generated/server";
 import {
   accountMutation,
   accountQuery,
@@ -14,6 +13,8 @@ import {
 } from "./lib/functions";
 import { findCustomerAccount } from "./lib/lookups";
 import { saveCustomer } from "./model/customers/customers";
+import { allowedModels, findAllowedModel, listNames, namesValidator } from "./model/catalog/modelAccess";
+import { findLocalPlan } from "./model/catalog/plans";
 import { allModels, deleteModel, findModel, saveModel, viewModel } from "./model/catalog/models";
 import { settleArgs, transaction } from "./model/gate/calls";
 import { settleOrRecord } from "./model/usage/lateUsage";
@@ -45,20 +46,30 @@ export const models = operatorQuery({
   handler: async (ctx) => (await allModels(ctx)).map(viewModel),
 });
 
-const namesValidator = v.array(v.object({ name: v.string(), createdAtMs: v.number() }));
-
-async function listNames(ctx: Pick<QueryCtx, "db">): Promise<Infer<typeof namesValidator>> {
-  return (await allModels(ctx)).map(({ name, _creationTime }) => ({ name, createdAtMs: _creationTime }));
-}
-
 export const names = accountQuery({
   scope: "models:use",
-  args: {},
+  args: { name: v.optional(v.string()) },
   returns: namesValidator,
-  handler: listNames,
+  handler: async (ctx, { name }) =>
+    await listNames(ctx, await allowedModels(ctx, ctx.principal.account), name),
 });
 
-export const namesForService = serviceQuery({ args: {}, returns: namesValidator, handler: listNames });
+/** A customer that does not exist yet gets the models of the plan on which its first call would create it. */
+export const namesForService = serviceQuery({
+  args: {
+    name: v.optional(v.string()),
+    customer: v.optional(v.string()),
+    defaultPlan: v.optional(v.string()),
+  },
+  returns: namesValidator,
+  handler: async (ctx, { name, customer, defaultPlan }) => {
+    if (customer === undefined) return await listNames(ctx, undefined, name);
+    const account = await findCustomerAccount(ctx, customer);
+    if (account !== null) return await listNames(ctx, await allowedModels(ctx, account), name);
+    const plan = defaultPlan === undefined ? null : await findLocalPlan(ctx, defaultPlan);
+    return await listNames(ctx, plan?.models, name);
+  },
+});
 
 /** A mutation, so that the key's last use is recorded. Sessions are refused, because the result has the upstream's URL. */
 export const resolve = accountMutation({
@@ -76,7 +87,7 @@ export const resolve = accountMutation({
     if ((await ctx.auth.getUserIdentity()) !== null) refuse("forbidden", "The gateway requires an API key");
     const { accountId, account, keyMetadata } = ctx.principal;
     const caller = { accountId, externalId: account.externalId, keyMetadata };
-    const row = await findModel(ctx, name);
+    const row = await findAllowedModel(ctx, await allowedModels(ctx, account), name);
     if (row === null) return { ...caller, model: null, hasCost: undefined };
     const { cost, costSource: _source, markup: _markup, ...model } = viewModel(row);
     return { ...caller, model, hasCost: cost && (true as const) };

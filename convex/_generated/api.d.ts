@@ -66,6 +66,7 @@ import type * as model_accounts_softDelete from "../model/accounts/softDelete.js
 import type * as model_accounts_summaries from "../model/accounts/summaries.js";
 import type * as model_catalog_features from "../model/catalog/features.js";
 import type * as model_catalog_history from "../model/catalog/history.js";
+import type * as model_catalog_modelAccess from "../model/catalog/modelAccess.js";
 import type * as model_catalog_models from "../model/catalog/models.js";
 import type * as model_catalog_planPatch from "../model/catalog/planPatch.js";
 import type * as model_catalog_plans from "../model/catalog/plans.js";
@@ -320,6 +321,7 @@ declare const fullApi: ApiFromModules<{
   "model/accounts/summaries": typeof model_accounts_summaries;
   "model/catalog/features": typeof model_catalog_features;
   "model/catalog/history": typeof model_catalog_history;
+  "model/catalog/modelAccess": typeof model_catalog_modelAccess;
   "model/catalog/models": typeof model_catalog_models;
   "model/catalog/planPatch": typeof model_catalog_planPatch;
   "model/catalog/plans": typeof model_catalog_plans;

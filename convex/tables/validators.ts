@@ -31,6 +31,8 @@ export const pricingFields = {
   included: v.optional(includedValidator),
   caps: v.optional(v.array(capValidator)),
 };
+/** The gateway models that a plan or customer may call. It only gates new calls, so it has no history. */
+export const modelsField = { models: v.optional(v.array(v.string())) };
 /** `UnbilledParts` of lib/ledger/parts.ts. */
 export const unbilledFields = { includedUnits: v.optional(v.number()), prepaidUnits: v.optional(v.number()) };
 const nullableString = v.union(v.string(), v.null());

@@ -1004,6 +1004,10 @@ export interface Operations {
        */
       jobsPerMinute?: number | null;
       /**
+       * The gateway models that may be called. A customer's list replaces its plan's, and without either all are allowed. If omitted, it is unchanged; null clears it
+       */
+      models?: string[] | null;
+      /**
        * The instant at which cycles start, such as 2026-03-01T00:00Z. Months are counted in UTC: 2026-03-01T00:00+09:00 is February 28 at 15:00 UTC, so cycles reset on the 28th at 15:00 UTC, the 29th in Tokyo
        */
       cycleAnchor?: string;
@@ -2322,6 +2326,7 @@ export interface Customer {
     };
   }[];
   jobsPerMinute?: number;
+  models?: string[];
   kindeUserId: string | null;
   kindeOrgCode: string | null;
   /**
@@ -2579,6 +2584,9 @@ export interface Problems {
   forbidden: Problem & {
     code?: "forbidden";
   } & ForbiddenProblem;
+  model_not_allowed: Problem & {
+    code?: "model_not_allowed";
+  } & ModelNotAllowedProblem;
   not_found: Problem & {
     code?: "not_found";
   } & NotFoundProblem;
@@ -2665,6 +2673,7 @@ export interface Problem {
     | "no_credits"
     | "payment_overdue"
     | "forbidden"
+    | "model_not_allowed"
     | "not_found"
     | "method_not_allowed"
     | "key_conflict"
@@ -2775,6 +2784,9 @@ export interface PaymentOverdueProblem {
 }
 export interface ForbiddenProblem {
   code: "forbidden";
+}
+export interface ModelNotAllowedProblem {
+  code: "model_not_allowed";
 }
 export interface NotFoundProblem {
   code: "not_found";

@@ -9,6 +9,7 @@ export type ContractCode =
   | "unauthorized"
   | "no_account"
   | "forbidden"
+  | "model_not_allowed"
   | "invalid"
   | "not_found"
   | "customer_conflict"

@@ -13,6 +13,7 @@ export const PROBLEMS = {
   no_credits: { status: 402, title: "No credits left this month" },
   payment_overdue: { status: 402, title: "An invoice is overdue" },
   forbidden: { status: 403, title: "Permission denied" },
+  model_not_allowed: { status: 403, title: "The customer cannot use this model" },
   not_found: { status: 404, title: "Not found" },
   method_not_allowed: { status: 405, title: "Method not allowed" },
   key_conflict: { status: 409, title: "Idempotency key conflict" },

@@ -82,6 +82,7 @@ export async function mergeAccounts(
     externalId: survivor.externalId ?? merged.externalId,
     included: survivor.included ?? merged.included,
     caps: survivor.caps ?? merged.caps,
+    models: survivor.models ?? merged.models,
     grantCounts: merged.grantCounts
       ? { ...merged.grantCounts, ...survivor.grantCounts }
       : survivor.grantCounts,

@@ -64,3 +64,20 @@ export async function deleteModel(
   const before = auditDetails(viewModel(row));
   await recordAct(ctx, { actor, action: "model_deleted", accountId: null, details: { name }, before, nowMs });
 }
+
+/** The `models` of a plan or customer after a change. A name that is already listed may be that of a deleted model. */
+export async function changedModels(
+  ctx: Reader,
+  stored: string[] | undefined,
+  sent: readonly string[] | null | undefined,
+): Promise<string[] | undefined> {
+  if (sent === undefined) return stored;
+  if (sent === null) return undefined;
+  const names = [...new Set(sent)];
+  if (names.length > MODELS_MAX) refuse("invalid", `models can have at most ${MODELS_MAX} names`);
+  for (const name of names) {
+    if (!stored?.includes(name) && (await findModel(ctx, name)) === null)
+      refuse("invalid", `Unknown model ${JSON.stringify(name)}. Add it with PUT /api/v1/models/{name} first`);
+  }
+  return names;
+}

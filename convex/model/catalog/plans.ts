@@ -4,9 +4,10 @@ import { checkUnits } from "../../../lib/shared/units";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
-import { limitsValidator, priceFields, pricingFields } from "../../tables/validators";
+import { limitsValidator, modelsField, priceFields, pricingFields } from "../../tables/validators";
 import { recordAct } from "../records/auditLog";
 import { checkKeyAndName, meteredFeatures, requireFeature } from "./features";
+import { changedModels } from "./models";
 import { changed, checkPricing, isSameValue, pricingArgs, pricingDetails } from "./pricing";
 import { CURRENCY_PATTERN, CURRENCY_RULE, PRICE_PATTERN, PRICE_RULE } from "../../../lib/billing/money";
 import { keepEarlierTerms, planSubject, recordRevision } from "./history";
@@ -20,6 +21,7 @@ export const planValidator = v.object({
   limits: limitsValidator,
   ...priceFields,
   ...pricingFields,
+  ...modelsField,
   jobsPerMinute: v.optional(v.number()),
 });
 export type LocalPlan = Infer<typeof planValidator>;
@@ -81,6 +83,7 @@ export async function savePlan(
     included: changed(row?.included, change.included),
     caps: changed(row?.caps, change.caps),
     jobsPerMinute: changed(row?.jobsPerMinute, change.jobsPerMinute),
+    models: await changedModels(ctx, row?.models, change.models),
   };
   await checkLimits(ctx, plan.limits);
   await checkPrices(ctx, plan);

@@ -13,6 +13,7 @@ export const pricingArgs = {
   included: v.optional(v.union(includedValidator, v.null())),
   caps: v.optional(v.union(v.array(capValidator), v.null())),
   jobsPerMinute: v.optional(v.union(v.number(), v.null())),
+  models: v.optional(v.union(v.array(v.string()), v.null())),
 };
 
 /** The value of a setting after a change. */
@@ -49,10 +50,12 @@ export function pricingDetails({
   included,
   caps,
   jobsPerMinute,
+  models,
 }: ObjectType<typeof pricingArgs>): Record<string, string | number> {
   return {
     ...(included && { included: JSON.stringify(included) }),
     ...(caps && { caps: JSON.stringify(caps.map(({ overrides: _overrides, ...cap }) => cap)) }),
     ...(typeof jobsPerMinute === "number" && { jobsPerMinute }),
+    ...(models && { models: JSON.stringify(models) }),
   };
 }

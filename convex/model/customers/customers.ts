@@ -9,8 +9,9 @@ import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { agreementsOf, findBilling, findCustomerAccount, findLimit } from "../../lib/lookups";
 import { providerValidator } from "../../../lib/gate/validators";
-import { limitsValidator, pricingFields } from "../../tables/validators";
+import { limitsValidator, modelsField, pricingFields } from "../../tables/validators";
 import { queueWebhook } from "../records/webhooks/queue";
+import { changedModels } from "../catalog/models";
 import { checkLimits, type LocalPlan, requirePlan } from "../catalog/plans";
 import { changed, checkPricing, isSameValue, pricingArgs, pricingDetails } from "../catalog/pricing";
 import { ownLimits } from "../terms/limits";
@@ -38,6 +39,7 @@ export const customerValidator = v.object({
   plan: nullableString,
   limits: limitsValidator,
   ...pricingFields,
+  ...modelsField,
   jobsPerMinute: v.optional(v.number()),
   kindeUserId: nullableString,
   kindeOrgCode: nullableString,
@@ -77,6 +79,7 @@ export async function viewCustomer(
     limits: Object.fromEntries((await ownLimits(ctx, accountId)).map((row) => [row.feature, row.limitUnits])),
     included: account.included,
     caps: account.caps,
+    models: account.models,
     jobsPerMinute: ownRateOf(await findBilling(ctx, accountId)),
     ...viewOwner(account.kindeUserId),
     stripeCustomerId: account.stripeCustomerId,
@@ -130,6 +133,7 @@ export async function saveCustomer(
   const localPlanKey = plan === undefined ? stored.localPlanKey : (plan ?? undefined);
   const included = changed(stored.included, change.included);
   const caps = changed(stored.caps, change.caps);
+  const models = await changedModels(ctx, stored.models, change.models);
   const subject = accountSubject(accountId);
   const isPlanChanged = localPlanKey !== stored.localPlanKey;
   const planChangedAtMs = isPlanChanged ? nowMs : stored.planChangedAtMs;
@@ -138,7 +142,17 @@ export async function saveCustomer(
     before === null
       ? stored.termsSinceMs
       : await keepEarlierTerms(ctx, subject, { ...stored, limits: before.limits }, own, nowMs);
-  const fields = { externalId, name, email, localPlanKey, planChangedAtMs, included, caps, termsSinceMs };
+  const fields = {
+    externalId,
+    name,
+    email,
+    localPlanKey,
+    planChangedAtMs,
+    included,
+    caps,
+    models,
+    termsSinceMs,
+  };
   const account = { ...stored, ...fields };
   // Every request of the customer reads this row, so a repeated upsert must not write it.
   if (!isSameValue(account, stored)) {

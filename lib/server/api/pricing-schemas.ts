@@ -3,6 +3,7 @@ import { FEATURE_TOKENS } from "../../billing/features.ts";
 import { CAP_OVERRIDES_MAX, CAP_PERIOD_RULE, CAPS_PER_FEATURE_MAX } from "../../gate/caps.ts";
 import { JOBS_PER_MINUTE_MAX } from "../../gate/rate.ts";
 import type { Cap } from "../../gate/types.ts";
+import { MODELS_MAX } from "../../gateway/model.ts";
 import { METADATA_VALUE_LENGTH_MAX } from "../../usage/metadata.ts";
 import { catalogKey, text, units } from "./request-schemas.ts";
 
@@ -44,6 +45,7 @@ export const pricingFields = {
   included: included.optional(),
   caps: z.array(cap).optional(),
   jobsPerMinute: jobsPerMinute.optional(),
+  models: z.array(z.string()).optional(),
 };
 
 export const pricingBody = {
@@ -57,6 +59,14 @@ export const pricingBody = {
     .optional()
     .describe(`Limits per window, at most ${CAPS_PER_FEATURE_MAX} per feature. ${KEPT}`),
   jobsPerMinute: jobsPerMinute.nullable().optional().describe(`New jobs per minute. ${KEPT}`),
+  models: z
+    .array(text(METADATA_VALUE_LENGTH_MAX))
+    .max(MODELS_MAX)
+    .nullable()
+    .optional()
+    .describe(
+      `The gateway models that may be called. A customer's list replaces its plan's, and without either all are allowed. ${KEPT}`,
+    ),
 };
 
 /** Shows stored caps as the API accepts them, with `overrides` as an object. */

@@ -10,13 +10,18 @@ import type { GatewaySettings } from "./settings.ts";
 export async function describeModels(
   { key, isService }: GatewayCaller,
   encodedName: string | undefined,
-  _settings: GatewaySettings,
+  { defaultPlan }: GatewaySettings,
   deps: ServerDeps,
 ): Promise<PlainResponse> {
   const { namesForService, names } = convexApi.gateway;
+  const only = encodedName === undefined ? undefined : unescape(encodedName);
   const models = await (isService
-    ? deps.convex.query(namesForService, {}, { ...key, customer: undefined })
-    : deps.convex.query(names, {}, key));
+    ? deps.convex.query(
+        namesForService,
+        { name: only, customer: key.customer, defaultPlan },
+        { ...key, customer: undefined },
+      )
+    : deps.convex.query(names, { name: only }, key));
   const data = models.map(({ name, createdAtMs }) => ({
     id: name,
     object: "model",
@@ -26,11 +31,9 @@ export async function describeModels(
     display_name: name,
     created_at: new Date(createdAtMs).toISOString(),
   }));
-  if (encodedName !== undefined) {
-    const name = unescape(encodedName);
-    const model = data.find(({ id }) => id === name);
-    if (model === undefined) throw unknownModel(name);
-    return jsonResponse(model);
+  if (only !== undefined) {
+    if (data[0] === undefined) throw unknownModel(only);
+    return jsonResponse(data[0]);
   }
   const [first_id, last_id] = [data[0]?.id ?? null, data.at(-1)?.id ?? null];
   return jsonResponse({ object: "list", data, has_more: false, first_id, last_id });

@@ -19,6 +19,8 @@ const NEXT: Record<ProblemCode, string> = {
   no_credits: "Wait until next month or upgrade the plan.",
   payment_overdue: "Pay the overdue invoice. Running jobs are not affected.",
   forbidden: "Use a key with the required scope.",
+  model_not_allowed:
+    "Call a model that the gateway lists, or add this one to `models` of the plan or customer.",
   not_found: "Check the ID and that the resource belongs to your account.",
   method_not_allowed: "Use a method listed in the `Allow` header.",
   key_conflict:

@@ -1,0 +1,46 @@
+import { type Infer, v } from "convex/values";
+import type { Doc } from "../../_generated/dataModel";
+import type { QueryCtx } from "../../_generated/server";
+import { refuse } from "../../lib/functions";
+import { allModels, findModel } from "./models";
+import { findPlanOf } from "./plans";
+
+/** Which gateway models a customer may call. */
+
+type Reader = Pick<QueryCtx, "db">;
+/** Undefined allows every model. */
+type Allowed = readonly string[] | undefined;
+
+export const namesValidator = v.array(v.object({ name: v.string(), createdAtMs: v.number() }));
+
+/** A customer's own list replaces its plan's. */
+export async function allowedModels(ctx: Reader, account: Doc<"accounts">): Promise<Allowed> {
+  return account.models ?? (await findPlanOf(ctx, account))?.models;
+}
+
+/** Null if no model has this name. Throws `model_not_allowed`. */
+export async function findAllowedModel(
+  ctx: Reader,
+  allowed: Allowed,
+  name: string,
+): Promise<Doc<"models"> | null> {
+  const model = await findModel(ctx, name);
+  if (model === null || allowed === undefined || allowed.includes(name)) return model;
+  return refuse(
+    "model_not_allowed",
+    `This customer cannot use the model ${JSON.stringify(name)}. GET /api/gateway/v1/models lists the available models`,
+  );
+}
+
+/** The allowed models, or only the named one. */
+export async function listNames(
+  ctx: Reader,
+  allowed: Allowed,
+  only?: string,
+): Promise<Infer<typeof namesValidator>> {
+  const rows = only === undefined ? await allModels(ctx) : [await findAllowedModel(ctx, allowed, only)];
+  return rows
+    .filter((row) => row !== null)
+    .filter(({ name }) => allowed?.includes(name) ?? true)
+    .map(({ name, _creationTime }) => ({ name, createdAtMs: _creationTime }));
+}
