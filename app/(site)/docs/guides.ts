@@ -13,6 +13,7 @@ const ORDER = [
   "concepts",
   "dashboard",
   "gateway",
+  "model-costs",
   "sdk",
   "usage-and-customers",
   "pricing",

@@ -24,7 +24,14 @@ const examplesAt = (nowMs: number): Readonly<Record<string, Example>> => ({
   chargeStep: { body: { step: 1, units: 1200, fence: 1 } },
   renewLease: { body: { fence: 1 } },
   extendHold: { body: { units: 1000, fence: 1 } },
-  settleJob: { body: { outcome: "completed", fence: 1 } },
+  settleJob: {
+    body: {
+      outcome: "completed",
+      fence: 1,
+      model: { name: "llama3.2", tokens: { input: 900, output: 300 }, cost: "0.0012" },
+    },
+  },
+  getAccountSummary: { query: "groupBy=model" },
   recordUsageEvents: { body: { events: [{ key: "image-1", feature: "images", units: 2 }] } },
   refundUsage: { body: { eventKey: "image-1" } },
   putCustomer: { body: { name: "Acme", email: "billing@example.com", plan: "pro" } },
