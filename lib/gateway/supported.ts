@@ -24,7 +24,7 @@ const SERVER_TOOL =
   "is not supported: tools that the provider runs have costs that a hold cannot bound. Use tools that your client runs";
 const OTHER_PRICE = "is not supported: it changes the model or its price";
 
-/** The reason to refuse each field, and the values that pass besides null, false and an empty list. */
+/** The reason to refuse each field, and the values that pass besides null, false and empty ones. */
 const SELECTORS = new Map<string, readonly [reason: string, ...allowed: unknown[]]>([
   ["store", [STORED_TURN]],
   ["previous_response_id", [STORED_TURN]],
@@ -99,7 +99,7 @@ export function checkRequest(body: Fields): void {
 
 function checkOptions(options: Fields, prefix: string): void {
   for (const [name, [reason, ...allowed]] of SELECTORS) {
-    if ([options[name] ?? false].flat().every((value) => value === false || allowed.includes(value)))
+    if ([options[name] || false].flat().every((value) => value === false || allowed.includes(value)))
       continue;
     const advice = allowed.length > 0 ? `. The supported values are ${allowed.join(", ")}` : "";
     throw new UnsupportedRequest(prefix + name, reason + advice);
@@ -160,6 +160,8 @@ function checkNotStored(part: Fields, path: string): void {
   if (part.file_id || objectOf(source ?? file).file_id) throw new UnsupportedRequest("file_id", STORED);
   if (type === "item_reference" || (id && !type && !role))
     throw new UnsupportedRequest("item_reference", STORED_ITEM);
+  // Some servers accept any JSON as a tool's result.
+  if (type === undefined && role === undefined) return;
   // Other schemes, such as gs: and file:, are read with the provider's or the operator's credentials.
   const isPrivateUrl = /^\s*(?!https?:|data:)[\w+.-]{1,32}:/i.test(fileOf(part)?.data ?? "");
   const isStored =

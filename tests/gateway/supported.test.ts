@@ -67,6 +67,8 @@ test.each<object>([
   { speed: "standard", inference_geo: "global", priority: 0, modalities: ["text", "audio"] },
   { store: false, background: null, plugins: [], tools: null, next_field: { id: 1 } },
   { provider: { zdr: true, require_parameters: true } },
+  { service_tier: "", previous_response_id: "" },
+  items({ type: "function_call_output", call_id: "c", output: { user_id: 5 } }),
   { extra_body: { google: { thinking_config: {} } } },
   ...[
     "computer_toolset_20260801",
