@@ -3,7 +3,7 @@ import { premiumsOf } from "../../gateway/premiums.ts";
 import { estimateRequest } from "../../gateway/input.ts";
 import { type Api, planRequest, type RequestPlan } from "../../gateway/request.ts";
 import { checkRequest, UnsupportedRequest } from "../../gateway/supported.ts";
-import { HoldfastApiError } from "../../sdk/errors.ts";
+import { HoldfastApiError, isApiError } from "../../sdk/errors.ts";
 import type { Fields } from "../../sdk/metering/cap-fields.ts";
 import type { InputEstimate } from "../../sdk/metering/estimate.ts";
 import { METADATA_VALUE_LENGTH_MAX } from "../../usage/metadata.ts";
@@ -129,7 +129,11 @@ async function callModel(
 
   const isAbandoned = (): boolean => signal.aborted || isDraining();
   const holding = { holdWaits, isAbandoned, waitUntil };
-  const { call, isCheap } = await holdCall(payer, { input, output: plan }, deps, holding);
+  const { call, isCheap } = await holdCall(payer, { input, output: plan }, deps, holding).catch(
+    (error: unknown) => {
+      throw isDraining() && isApiError(error, "held_by_running_jobs") ? new ServerStopping() : error;
+    },
+  );
   const { allowedTokens } = call;
   let upstream;
   try {

@@ -92,16 +92,19 @@ test("beyond a customer's share of waiting calls, a call gets 429 at once", asyn
   expect((await Promise.all(calls)).filter(({ ok }) => ok)).toHaveLength(WAITING_PER_CUSTOMER_MAX);
 });
 
-test.each(["its client leaves", "the server stops"])("a wait ends without a job when %s", async (cause) => {
+test.each([
+  ["its client leaves", undefined],
+  ["the server stops", 503],
+])("a wait ends without a job when %s", async (cause, status) => {
   const gateway = await withRunningCall(20_000);
   const client = new AbortController();
   const asked = gateway.openai.chat.completions
     .create(CHAT, { signal: client.signal })
-    .catch(() => undefined);
+    .catch((error) => error.status);
   await gateway.refused(1);
   if (cause === "the server stops") void gateway.drain.run(20_000);
   else client.abort();
-  await asked;
+  expect(await asked).toBe(status);
   await expect.poll(() => gateway.answered.at(-1)?.operation, { timeout: 5_000 }).toBe("gatewayChat");
   await gateway.finish(100);
   expect((await gateway.acme("GET /jobs")).jobs).toHaveLength(1);
