@@ -29,7 +29,7 @@ async function leave(gateway: Gateway, body: { content: string; stream?: boolean
     body: JSON.stringify({ model: "gpt", messages, stream: body.stream ?? true }),
     signal: client.signal,
   }).then((response) => response.body?.getReader().read());
-  await expect.poll(() => upstream.requests.length, { timeout: 10_000 }).toBe(1);
+  await expect.poll(() => upstream.requests.length).toBe(1);
   if (before !== silent) await answered;
   client.abort();
   await Promise.allSettled([answered, ...disconnects]);

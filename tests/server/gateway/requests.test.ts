@@ -219,7 +219,7 @@ describe("documents", () => {
     const calls = Array.from({ length: 8 }, async () =>
       statuses.push((await post("/responses", LINK)).status),
     );
-    await expect.poll(() => [statuses.length, upstream.requests.length], { timeout: 10_000 }).toEqual([7, 1]);
+    await expect.poll(() => [statuses.length, upstream.requests.length]).toEqual([7, 1]);
     USED(upstream.requests[0]!.response);
     await Promise.all(calls);
     expect(statuses).toEqual([...Array(7).fill(429), 200]);

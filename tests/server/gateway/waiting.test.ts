@@ -105,7 +105,7 @@ test.each([
   if (cause === "the server stops") void gateway.drain.run(20_000);
   else client.abort();
   expect(await asked).toBe(status);
-  await expect.poll(() => gateway.answered.at(-1)?.operation, { timeout: 5_000 }).toBe("gatewayChat");
+  await expect.poll(() => gateway.answered.at(-1)?.operation).toBe("gatewayChat");
   await gateway.finish(100);
   expect((await gateway.acme("GET /jobs")).jobs).toHaveLength(1);
 });
