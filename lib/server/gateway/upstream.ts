@@ -5,6 +5,7 @@ import { createBrotliDecompress, createUnzip } from "node:zlib";
 import type { Model } from "../../gateway/model.ts";
 import type { PlainRequest } from "../http/messages.ts";
 import { errorBody, type GatewayError } from "./errors.ts";
+import { withResend } from "./resend.ts";
 
 /** Requests to model servers. They use node:http, because `fetch` gives up after five silent minutes. */
 
@@ -13,6 +14,11 @@ const RESPONSE_LENGTH_MAX = 128 * 1024 * 1024;
 /** Many servers close an idle connection after five seconds, and a request sent at that moment would be lost. */
 const KEEP_ALIVE = { keepAlive: true, timeout: 4_000 };
 const AGENTS = { http: new http.Agent(KEEP_ALIVE), https: new https.Agent(KEEP_ALIVE) };
+/**
+ * llama.cpp closes a connection after a stream without notice. A request on such a connection is reset at once, unread. After
+ * this long the model may have started, so the request is not sent again.
+ */
+const STALE_RESET_MS = 1_000;
 /** Rate limit and account headers describe the operator's key, so they are not among these. */
 const RESPONSE_HEADERS = ["x-request-id", "request-id", "retry-after", "retry-after-ms", "x-should-retry"];
 /** Local servers take placeholders such as "none", which can also be part of an ordinary message. */
@@ -63,12 +69,20 @@ export function callUpstream({ model, path, client, body, keys, silenceMs }: Ups
     if (key !== undefined) headers["x-api-key"] = key;
   } else if (key !== undefined) headers.authorization = `Bearer ${key}`;
 
-  const request =
-    url.protocol === "https:"
-      ? https.request(url, { method: "POST", headers, agent: AGENTS.https, timeout: silenceMs })
-      : http.request(url, { method: "POST", headers, agent: AGENTS.http, timeout: silenceMs });
-  request.end(body);
-  return follow(request, key);
+  const post = (agent: http.Agent | false): http.ClientRequest =>
+    (url.protocol === "https:" ? https : http)
+      .request(url, { method: "POST", headers, agent, timeout: silenceMs })
+      .end(body);
+  const request = post(url.protocol === "https:" ? AGENTS.https : AGENTS.http);
+  const first = follow(request, key);
+  if (!request.reusedSocket) return first;
+  const sentAtMs = performance.now();
+  const outcome = first.response.catch((error: unknown) => {
+    const isReset = ["ECONNRESET", "EPIPE"].includes(causeOf(error));
+    if (isReset && performance.now() - sentAtMs < STALE_RESET_MS) return null;
+    throw error;
+  });
+  return withResend(first, outcome, () => follow(post(false), key));
 }
 
 /** Apart from `callUpstream`, so that the listeners of a long stream do not keep its request body in memory. */
@@ -119,32 +133,14 @@ function follow(request: http.ClientRequest, key = ""): UpstreamCall {
 
 /** Calls `resend` if the server rejects the `stream_options` of the first call. Strict servers do not know that field. */
 export function orWithoutStreamOptions(first: UpstreamCall, resend: () => UpstreamCall): UpstreamCall {
-  const state = { call: first, isCancelled: false };
-  return { response: resendIfRejected(state, resend), cancel: cancelling(state) };
+  return withResend(first, first.response.then(unlessOptionsRejected), resend);
 }
 
-interface CurrentCall {
-  call: UpstreamCall;
-  isCancelled: boolean;
-}
-
-/** Apart from `resend`, so that a long stream does not keep its request body in memory. */
-function cancelling(state: CurrentCall): UpstreamCall["cancel"] {
-  return (reason) => {
-    state.isCancelled = true;
-    state.call.cancel(reason);
-  };
-}
-
-async function resendIfRejected(state: CurrentCall, resend: () => UpstreamCall): Promise<UpstreamResponse> {
-  const response = await state.call.response;
+async function unlessOptionsRejected(response: UpstreamResponse): Promise<UpstreamResponse | null> {
   if (response.status !== 400 && response.status !== 422) return response;
   // A rejection whose body breaks off is still a rejection, which costs nothing.
   const text = await readText(response.body).catch((error: unknown) => errorBody(upstreamFailure(error)));
-  if (state.isCancelled || !/stream_options|include_usage/.test(text))
-    return { ...response, body: Readable.from([text]) };
-  state.call = resend();
-  return await state.call.response;
+  return /stream_options|include_usage/.test(text) ? null : { ...response, body: Readable.from([text]) };
 }
 
 /** Some servers compress although they were asked not to. */

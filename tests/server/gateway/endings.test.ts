@@ -224,6 +224,17 @@ test("a server that is not listening or does not speak TLS is reported as unreac
   }
 });
 
+test("a call that meets a kept connection as the server closes it is sent again on a new one", async () => {
+  const gateway = await openGateway();
+  gateway.upstream.script = json(CHAT);
+  await CALLS.chat(gateway);
+  const { socket } = gateway.upstream.requests[0]!.response.req;
+  socket.prependOnceListener("data", () => socket.destroy());
+  expect(await CALLS.chat(gateway)).toEqual(CHAT);
+  expect(socket.destroyed).toBe(true);
+  expect(await gateway.billed()).toMatchObject({ status: "completed", usedUnits: 67 });
+});
+
 const FORBIDDEN = { detail: [{ type: "extra_forbidden", loc: ["body", "stream_options"] }] };
 
 test.each<[CallName, rejection: object, status: number, sent: unknown[], bill: object]>([

@@ -1,0 +1,30 @@
+import type { UpstreamCall, UpstreamResponse } from "./upstream.ts";
+
+interface Attempts {
+  current: UpstreamCall;
+  cancelledWith?: Error;
+}
+
+/** One call that is sent a second time if the first attempt's `outcome` is null. */
+export function withResend(
+  first: UpstreamCall,
+  outcome: Promise<UpstreamResponse | null>,
+  resend: () => UpstreamCall,
+): UpstreamCall {
+  const attempts: Attempts = { current: first };
+  const response = outcome.then((answered) => {
+    if (answered !== null) return answered;
+    if (attempts.cancelledWith) throw attempts.cancelledWith;
+    attempts.current = resend();
+    return attempts.current.response;
+  });
+  return { response, cancel: cancelling(attempts) };
+}
+
+/** Apart from `resend`, so that a long stream does not keep its request body in memory. */
+function cancelling(attempts: Attempts): UpstreamCall["cancel"] {
+  return (reason) => {
+    attempts.cancelledWith = reason;
+    attempts.current.cancel(reason);
+  };
+}
