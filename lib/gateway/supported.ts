@@ -53,6 +53,8 @@ const SELECTORS = new Map<string, readonly [reason: string, ...allowed: unknown[
 const PROVIDER_FILTERS = ["allow_fallbacks", "data_collection", "max_price", "require_parameters", "zdr"];
 /** Gemini reads its own options from `extra_body.google`. */
 const NESTED_OPTIONS = ["extra_body", "google"];
+/** Without a limit, a few megabytes of nested options would take seconds to check. */
+const NESTED_OPTIONS_DEPTH_MAX = 3;
 const CHECKED_FIELDS = new Set([
   ...SELECTORS.keys(),
   ...NESTED_OPTIONS,
@@ -97,7 +99,7 @@ export function checkRequest(body: Fields): void {
   for (const name of PROSE_FIELDS) checkContent(body[name], name);
 }
 
-function checkOptions(options: Fields, prefix: string): void {
+function checkOptions(options: Fields, prefix: string, depth: number = 0): void {
   for (const [name, [reason, ...allowed]] of SELECTORS) {
     if ([options[name] || false].flat().every((value) => value === false || allowed.includes(value)))
       continue;
@@ -115,7 +117,10 @@ function checkOptions(options: Fields, prefix: string): void {
     checkTool(choice, `${prefix}tool_choice`);
   for (const name of NESTED_OPTIONS) {
     const nested = options[name];
-    if (isObject(nested)) checkOptions(nested, `${prefix}${name}.`);
+    if (!isObject(nested)) continue;
+    if (depth === NESTED_OPTIONS_DEPTH_MAX)
+      throw new UnsupportedRequest(prefix + name, `is nested too deeply: options can have ${depth} levels`);
+    checkOptions(nested, `${prefix}${name}.`, depth + 1);
   }
 }
 

@@ -24,6 +24,11 @@ test.each<[body: object, field: string, named?: string]>([
   [{ data_sources: [{}] }, "data_sources"],
   [{ enable_search: true }, "enable_search"],
   [{ extra_body: { google: { cached_content: "c" } } }, "extra_body.google.cached_content"],
+  [
+    { extra_body: { extra_body: { extra_body: { google: {} } } } },
+    "extra_body.extra_body.extra_body.google",
+    "nested",
+  ],
   [{ previous_response_id: "resp_1" }, "previous_response_id", "store: false"],
   [{ tools: [FUNCTION, SEARCH] }, "tools.1", "(web_search)"],
   [{ tools: [{ type: "next_tool_20270101", name: "f" }] }, "tools.0", "next_tool_20270101"],
@@ -70,6 +75,7 @@ test.each<object>([
   { service_tier: "", previous_response_id: "" },
   items({ type: "function_call_output", call_id: "c", output: { user_id: 5 } }),
   { extra_body: { google: { thinking_config: {} } } },
+  { extra_body: { extra_body: { google: { thinking_config: {} } } } },
   ...[
     "computer_toolset_20260801",
     "browser_toolset_20260801",
