@@ -5,7 +5,7 @@ import {
   type InputEstimate,
   type PromptDocument,
 } from "../sdk/metering/estimate.ts";
-import { isObject, objectOf } from "./fields.ts";
+import { isObject, objectOf, textOf } from "./fields.ts";
 import type { Api } from "./request.ts";
 
 /** What a request puts in the model's context. */
@@ -13,6 +13,7 @@ import type { Api } from "./request.ts";
 export const PROSE_FIELDS = ["system", "instructions", "messages", "input"];
 export const SCHEMA_FIELDS = ["tools", "functions", "response_format", "text", "output_config", "prediction"];
 const FILE_PART = /^(?:input_)?(image|audio|video|file|document|computer_screenshot)(?:_url)?$/;
+const FILE_FIELDS = ["url", "file_url", "image_url", "data", "file_data"];
 /** Fields that are counted as prose, and encrypted reasoning, whose length says nothing about its tokens. */
 const NOT_STRUCTURED = new Set([
   "type",
@@ -35,21 +36,21 @@ export function estimateRequest(api: Api, body: Fields, maxInputTokens?: number)
   };
   const addPart = (part: Fields): void => {
     const { role, text, content: inner, output } = part;
-    const source = objectOf(part.source ?? part.file);
-    const file = fileOf(part);
+    const source = textSourceOf(part);
+    const files = filesOf(part);
     if (role !== undefined) content.messages++;
-    if (isText(source)) add([source.data, source.content]);
-    else if (file !== null) {
+    add([text, inner, output, source?.data, source?.content]);
+    for (const file of files) {
       content.files++;
       const document = documentOf(file.mediaType, file.data);
       if (document !== null) content.documents.push(document);
-    } else {
-      add([text, inner, output]);
+    }
+    if (role !== undefined || (source === undefined && files.length === 0)) {
       const others = Object.keys(part)
         .filter((name) => !NOT_STRUCTURED.has(name))
         .map((name) => `${JSON.stringify(name)}:${JSON.stringify(part[name])}`);
       if (others.length > 0) content.structured += `{${others.join(",")}}`;
-    }
+    } else add([part.title, part.context]);
   };
   for (const name of PROSE_FIELDS) {
     add(body[name]);
@@ -62,19 +63,29 @@ export function estimateRequest(api: Api, body: Fields, maxInputTokens?: number)
   return { low, likely: likely + exact, high: high + exact, ...(ceiling && { ceiling: ceiling + exact }) };
 }
 
-/** The file in a content part, or null. `data` is a URL or base64, or else empty. */
-export function fileOf(part: Fields): { mediaType: string; data: string } | null {
+/**
+ * The files in a content part. `data` is a URL or base64, or else empty. Every field that can hold one counts, because a
+ * server reads the one that it knows and may ignore the others.
+ */
+export function filesOf(part: Fields): { mediaType: string; data: string }[] {
   const [type, kind] = FILE_PART.exec(typeof part.type === "string" ? part.type : "") ?? [];
-  if (type === undefined || isText(objectOf(part.source))) return null;
-  const { url, data, file_url, file_data, media_type } = objectOf(part.source ?? part[type]);
-  const places = [url, file_url, part.file_url, part.image_url, part[type], data, file_data, part.file_data];
+  if (type === undefined || textSourceOf(part) !== undefined) return [];
   const implied = kind === "file" || kind === "document" ? "application/pdf" : "image/*";
-  return {
-    mediaType: typeof media_type === "string" ? media_type : implied,
-    data: places.find((place): place is string => typeof place === "string" && place !== "") ?? "",
-  };
+  const names = FILE_FIELDS.includes(type) ? FILE_FIELDS : [...FILE_FIELDS, type];
+  const files = [];
+  for (const holder of [part, part.source, part[type]].filter(isObject)) {
+    for (const name of names) {
+      const data = textOf(holder[name]);
+      const mediaType = (name === "data" && textOf(holder.media_type)) || implied;
+      if (data !== "") files.push({ mediaType, data });
+    }
+  }
+  return files.length > 0 ? files : [{ mediaType: implied, data: "" }];
 }
 
-function isText({ type }: Fields): boolean {
-  return type === "text" || type === "content";
+function textSourceOf(part: Fields): Fields | undefined {
+  const source = objectOf(part.source);
+  return part.type === "document" && (source.type === "text" || source.type === "content")
+    ? source
+    : undefined;
 }

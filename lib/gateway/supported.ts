@@ -1,6 +1,6 @@
 import { CAP_FIELDS, CHOICE_FIELDS, type Fields } from "../sdk/metering/cap-fields.ts";
 import { isObject, objectOf } from "./fields.ts";
-import { fileOf, PROSE_FIELDS, SCHEMA_FIELDS } from "./input.ts";
+import { filesOf, PROSE_FIELDS, SCHEMA_FIELDS } from "./input.ts";
 
 /** Wherever a request can select a price, a tool or stored content, only values that are known to be harmless pass. */
 
@@ -162,13 +162,14 @@ function checkContent(content: unknown, path: string): void {
 
 function checkNotStored(part: Fields, path: string): void {
   const { type, role, id, source, file, audio } = part;
-  if (part.file_id || objectOf(source ?? file).file_id) throw new UnsupportedRequest("file_id", STORED);
+  if (part.file_id || objectOf(source).file_id || objectOf(file).file_id)
+    throw new UnsupportedRequest("file_id", STORED);
   if (type === "item_reference" || (id && !type && !role))
     throw new UnsupportedRequest("item_reference", STORED_ITEM);
   // Some servers accept any JSON as a tool's result.
   if (type === undefined && role === undefined) return;
   // Other schemes, such as gs: and file:, are read with the provider's or the operator's credentials.
-  const isPrivateUrl = /^\s*(?!https?:|data:)[\w+.-]{1,32}:/i.test(fileOf(part)?.data ?? "");
+  const isPrivateUrl = filesOf(part).some(({ data }) => /^\s*(?!https?:|data:)[\w+.-]{1,32}:/i.test(data));
   const isStored =
     isPrivateUrl ||
     !SOURCE_TYPES.includes(objectOf(source).type) ||

@@ -69,3 +69,30 @@ test("maxInputTokens bounds all documents together, but not the text", () => {
   const text = ENGLISH.repeat(1_000);
   expect(estimate([file, text], 5_000).high).toBe(estimate(text).high);
 });
+
+const LONG = ENGLISH.repeat(1_000);
+const FILE = { type: "file", file: { file_data: PDF } };
+
+test.each<[string, message: object, decoy: object, part?: object]>([
+  ["a message with a file's type", { content: LONG }, { type: "image" }],
+  ["a message with a text source", { content: LONG }, { source: { type: "text" } }],
+  ["tool calls with a file's type", { tool_calls: [{ function: { arguments: LONG } }] }, { type: "image" }],
+  ["text with a text source", {}, { source: { type: "text" } }, { type: "text", text: LONG }],
+  ["a file with a text source", {}, { source: { type: "text" } }, FILE],
+  ["a file with a small source", {}, { source: { data: "AAAA" } }, FILE],
+  ["a file with an image's URL", {}, { file: { url: "data:image/png,", file_data: PDF } }, FILE],
+])("a field that the server ignores does not lower the estimate of %s", (_name, message, decoy, part) => {
+  const estimateWith = (fields: object) =>
+    estimateRequest("chat", {
+      messages: [{ role: "user", ...message, ...(part ? { content: [{ ...part, ...fields }] } : fields) }],
+    });
+  expect(estimateWith(decoy).high).toBeGreaterThanOrEqual(estimateWith({}).high);
+  expect(estimateWith(decoy).likely).toBeGreaterThanOrEqual(estimateWith({}).likely);
+});
+
+test.each(["base64", "text"])("the title and context of a %s document count as text", (type) => {
+  const { likely } = estimate([
+    { type: "document", source: { type, data: "AAAA" }, title: LONG, context: LONG },
+  ]);
+  expect(likely).toBeGreaterThanOrEqual(estimate(LONG + LONG).likely);
+});

@@ -57,6 +57,10 @@ test.each<[body: object, field: string, named?: string]>([
     "file_id",
   ],
   [parts({ type: "image_url", image_url: { url: "gs://bucket/a.png" } }), PART],
+  [parts({ type: "image_url", image_url: { url: "gs://bucket/a.png" }, source: { type: "text" } }), PART],
+  [parts({ type: "image_url", image_url: { url: "gs://bucket/a.png" }, source: { url: "data:," } }), PART],
+  [parts({ type: "file", file: { url: "data:,", file_data: "gs://bucket/a.pdf" } }), PART],
+  [parts({ type: "file", file: { file_id: "f", filename: "a" }, source: {} }), "file_id"],
   [parts({ type: "input_file", file_url: "s3://bucket/a.pdf" }), PART],
   [{ messages: [{ role: "assistant", audio: { id: "audio_1" } }] }, "messages.0"],
 ])("%j is refused at %s", (body, field, named = "") => {
