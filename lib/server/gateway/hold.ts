@@ -2,6 +2,7 @@ import { getFunctionName } from "convex/server";
 import { holdModelCall, holdSizer, type ModelRequest } from "../../sdk/metering/hold.ts";
 import { pricing } from "../../sdk/metering/pricing.ts";
 import { admitWithRefresh } from "../backend/admission.ts";
+import { retryForCaller } from "../backend/conflict-retry.ts";
 import { convexApi, type Sent } from "../backend/convex-functions.ts";
 import type { Caller, ConvexGateway } from "../backend/convex.ts";
 import type { ServerDeps } from "../deps.ts";
@@ -50,7 +51,9 @@ function waiting(
     holdWaits.admit(accountId, {
       attempt(willRetry) {
         const wait = { belowUnits: fullUnits(), willRetry };
-        const send = () => convex.mutation(convexApi.gate.admit, { ...args, wait }, caller);
+        // The API would repeat the whole wait after a write conflict.
+        const send = () =>
+          retryForCaller(() => convex.mutation(convexApi.gate.admit, { ...args, wait }, caller), deps);
         return admitWithRefresh(send, { action: (ref, sent) => convex.action(ref, sent, caller) }, deps);
       },
       isHeld: (answer) => answer.kind === "refused" && answer.refusal.code === "held_by_running_jobs",

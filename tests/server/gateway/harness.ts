@@ -88,11 +88,15 @@ export async function openGateway(options: Options = {}) {
   );
 
   const admissions: unknown[] = [];
-  const database = { isDown: false };
+  const database = {
+    isDown: false,
+    beforeMutation: (_args: { wait?: { willRetry: boolean } }): void => undefined,
+  };
   const convex: ConvexGateway = {
     ...product.convex,
     async mutation(...call) {
       if (database.isDown) throw new BackendError("unreachable", "down");
+      database.beforeMutation(call[1]);
       const answer = await product.convex.mutation(...call);
       if (getFunctionName(call[0]) === "gate:admit") admissions.push(answer);
       return answer;

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { BackendError } from "../../../lib/server/backend/convex.ts";
 import { WAITING_PER_CUSTOMER_MAX } from "../../../lib/server/gateway/hold-waits.ts";
 import { refusalCounts } from "../../../lib/server/observability/request-counts.ts";
 import { HI, json, openGateway } from "./harness.ts";
@@ -70,6 +71,20 @@ test("a wait that runs out is one 429 and one stored refusal, and uses none of t
   expect(await gateway.backend.readAll("refusals")).toMatchObject([{ times: 1 }]);
   expect(refusalCounts().held_by_running_jobs).toBe(counted + 1);
   expect((await gateway.ask(66)).status).toBe(200);
+  await gateway.finish(1);
+});
+
+test("a write conflict does not start the wait again", async () => {
+  const gateway = await withRunningCall(50);
+  const retries: boolean[] = [];
+  gateway.database.beforeMutation = ({ wait }) => {
+    if (wait === undefined) return;
+    const isFirstAtDeadline = !wait.willRetry && !retries.includes(false);
+    retries.push(wait.willRetry);
+    if (isFirstAtDeadline) throw new BackendError("conflict", "conflict");
+  };
+  expect((await gateway.ask()).status).toBe(429);
+  expect(retries.slice(retries.indexOf(false))).toEqual([false, false]);
   await gateway.finish(1);
 });
 
