@@ -42,7 +42,7 @@ test.each([
   ["counts that are not numbers", [Number.NaN, "many"], { cacheReadTokens: null }, {}, [8, 30, true]],
 ])("usage with %s", (_name, [inputTokens, outputTokens, totalTokens], details, observed, expected) => {
   const reported = { inputTokens, outputTokens, totalTokens, ...details };
-  const { counts, estimated } = billableUsage(reported, { ...OBSERVED, ...observed });
+  const { counts, estimated } = billableUsage(reported, { ...OBSERVED, ...observed })!;
   expect([counts.inputTokens, counts.outputTokens, estimated]).toEqual(expected);
 });
 

@@ -2,19 +2,25 @@ import { afterAll, expect, onTestFinished, test } from "vitest";
 import { holdfastMiddleware, type MiddlewareOptions } from "../../lib/sdk/ai/index.ts";
 import { gatedModel } from "./gated-model.ts";
 import { startHoldfast } from "./holdfast-server.ts";
-import { startModel } from "./model-server.ts";
+import { type Reply, startModel } from "./model-server.ts";
 
 const holdfast = await startHoldfast();
 afterAll(() => holdfast.close());
 
 const USE = { name: "tiny", tokens: { input: 5, cacheRead: 15, cacheWrite: 0, output: 30, reasoning: 0 } };
 
-async function setUp(options: Partial<MiddlewareOptions>, version = 6) {
-  const server = await startModel({ cachedTokens: 15 });
+async function setUp(
+  options: Partial<MiddlewareOptions>,
+  { version = 6, reply, send }: { version?: number; reply?: Reply; send?: typeof fetch } = {},
+) {
+  const server = await startModel(reply ?? { cachedTokens: 15 });
   onTestFinished(() => server.close());
-  const account = await holdfast.createCustomer(10_000, { retryForMs: 0 });
+  const account = await holdfast.createCustomer(10_000, { retryForMs: 0, fetch: send });
   const { ai, request } = gatedModel(version, server.url, { ...account, ...options });
-  return { ...account, call: async () => await ai.streamText(request).consumeStream() };
+  return {
+    ...account,
+    call: async () => await ai.streamText({ ...request, onError: () => undefined }).consumeStream(),
+  };
 }
 
 test.each<
@@ -29,7 +35,7 @@ test.each<
 ])(
   "the middleware bills a call with %s and keeps its tokens",
   async (_name, version, providerCost, cost, failures) => {
-    const { call, jobs, client, errors } = await setUp({ providerCost }, version);
+    const { call, jobs, client, errors } = await setUp({ providerCost }, { version });
     await call();
     await client.flush();
     const [job] = await jobs();
@@ -58,3 +64,15 @@ test("a capped job keeps the model that it reports", async () => {
   });
   expect(await jobs()).toMatchObject([{ status: "capped", usedUnits: 10, lateUnits: 0, model: USE }]);
 });
+
+test.each<Reply>([{ status: 400 }, { tokens: 0, ending: "error" }])(
+  "a call that is rejected with %j pays no fee per call",
+  async (reply) => {
+    const { call, jobs, client } = await setUp({ cost: () => 7, providerCost: () => "0.01" }, { reply });
+    await call();
+    await client.flush();
+    expect((await jobs()).map(({ status, usedUnits, model }) => [status, usedUnits, model])).toEqual([
+      ["failed", 0, undefined],
+    ]);
+  },
+);

@@ -69,12 +69,15 @@ export function meterCall({ client, cost, providerCost }: MeteringOptions, held:
   };
   const settle: ModelCall["settle"] = async (outcome, usage = {}) => {
     try {
-      const { counts, estimated } = billableUsage(usage, {
+      const billable = billableUsage(usage, {
         isComplete: outcome === "completed",
         likelyInputTokens: input.likely,
         likelyOutputTokens: Math.min(output.likely, allowedTokens * choices),
         leastOutputTokens: Math.min(output.leastPlausible, allowedTokens),
       });
+      // Not priced as zero tokens, because a price can include a fee per call.
+      if (billable === null) return;
+      const { counts, estimated } = billable;
       const units = price(counts);
       const model = modelUse({ modelId, ...counts }, { client, providerCost });
       // If interim charges exceeded the reported usage, the bill is an estimate as well.

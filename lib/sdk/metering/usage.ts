@@ -33,8 +33,8 @@ export interface BillableUsage {
   readonly estimated: boolean;
 }
 
-/** Keeps the reported counts that are plausible, and derives or estimates the others. */
-export function billableUsage(reported: ReportedUsage, observed: Observed): BillableUsage {
+/** Keeps the reported counts that are plausible, and derives or estimates the others. Null for a rejected call. */
+export function billableUsage(reported: ReportedUsage, observed: Observed): BillableUsage | null {
   const details = {
     cacheReadTokens: countOf(reported.cacheReadTokens),
     cacheWriteTokens: countOf(reported.cacheWriteTokens),
@@ -48,7 +48,7 @@ export function billableUsage(reported: ReportedUsage, observed: Observed): Bill
 
   // An error with neither output nor usage is a rejection, whatever its status.
   if (reported.isError && observed.likelyOutputTokens + input + output + total + cached + reasoning === 0)
-    return { counts: { inputTokens: 0, outputTokens: 0, ...details }, estimated: false };
+    return null;
 
   // Providers turn a missing count into 0, so 0 is believed only where the call confirms it.
   const hasOutput = isCount(reported.outputTokens) && output >= observed.leastOutputTokens;
