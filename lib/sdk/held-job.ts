@@ -1,8 +1,9 @@
 import type { Job } from "./api.generated.ts";
-import type { Call, RequestOptions } from "./api.ts";
+import type { Call, Input, RequestOptions } from "./api.ts";
 import { HoldfastJobError, isApiError, requireInteger } from "./errors.ts";
 import type { Charge, Outcome, Report, StartedJob } from "./job.ts";
 import { ATTEMPTS_PER_LEASE, JOB_LOST_STATUSES, Lease } from "./lease.ts";
+import { type Defer, sendWithModel } from "./send-model.ts";
 
 const ATTEMPT_TIMEOUT_MAX_MS = 10_000;
 /** Other jobs can take the remaining quota between a refusal and the smaller request that follows it. */
@@ -10,6 +11,7 @@ const EXTEND_ATTEMPTS = 3;
 
 interface HeldJobOptions extends Pick<RequestOptions, "customer" | "signal"> {
   readonly extend?: boolean;
+  readonly defer: Defer;
 }
 
 /** An admitted job: keeps its lease, sends its charges in order with the fencing token, and settles once. */
@@ -111,22 +113,22 @@ export class HeldJob implements StartedJob {
   }
 
   async #settle(outcome: Outcome): Promise<void> {
-    const { model } = this.#reported;
+    const { model, estimated } = this.#reported;
+    const send = (usage?: Pick<Input<"settleJob">, "usedUnits" | "estimated">): Promise<{ job: Job }> =>
+      sendWithModel(
+        model,
+        (sent) => this.#call("settleJob", { ...this.#request(), outcome, ...usage, model: sent }),
+        this.#options.defer,
+      );
     // The charge that capped the job also settled it, without the tokens.
     if (this.#job.status === "capped") {
-      if (model) await this.#call("settleJob", { ...this.#request(), outcome, model });
+      if (model) await send();
       return;
     }
     const usedUnits = Math.max(this.#submittedUnits, this.#reported.totalUnits);
     await this.#extendTo(usedUnits);
     // Sent even after the lease has expired: the server then keeps the unbilled amount for operators.
-    const { job } = await this.#call("settleJob", {
-      ...this.#request(),
-      outcome,
-      usedUnits,
-      model,
-      ...(this.#reported.estimated && { estimated: true }),
-    });
+    const { job } = await send({ usedUnits, ...(estimated && { estimated }) });
     this.#job = job;
     if (job.status === outcome && job.usedUnits + job.overCapUnits >= usedUnits) return;
     const message = `Job ${job.id} had already ended as ${job.status}: ${job.usedUnits} of ${usedUnits} units were billed.`;

@@ -2,6 +2,7 @@ import type { Call, Input, RequestOptions } from "./api.ts";
 import { HoldfastError, HoldfastJobError, isOutage, requireInteger } from "./errors.ts";
 import { HeldJob } from "./held-job.ts";
 import type { Report, StartedJob } from "./job.ts";
+import { type Defer, sendWithModel } from "./send-model.ts";
 
 export interface JobOptions extends Omit<Input<"startJob">, "key" | "runner" | "workerId">, RequestOptions {
   /** Idempotency key: work runs at most once under it. Default: a random key. */
@@ -18,11 +19,7 @@ export interface JobOptions extends Omit<Input<"startJob">, "key" | "runner" | "
 const REPORT_RETRY_MS = 10 * 60_000;
 
 /** Places the hold. `defer` takes work that continues after the job has settled. */
-export async function startJob(
-  call: Call,
-  options: JobOptions,
-  defer: (work: Promise<void>) => void,
-): Promise<StartedJob> {
+export async function startJob(call: Call, options: JobOptions, defer: Defer): Promise<StartedJob> {
   const { key = crypto.randomUUID(), extend, failOpen, signal, waitUntil: _, ...request } = options;
   signal?.throwIfAborted();
   const workerId = crypto.randomUUID();
@@ -32,7 +29,7 @@ export async function startJob(
     admitted = await call("startJob", { ...request, key, workerId });
   } catch (error) {
     if (!failOpen || !isOutage(error)) throw error;
-    return unheldJob(options, (usage) => defer(reportUsage(call, options, key, usage)));
+    return unheldJob(options, (usage) => defer(reportUsage(call, options, key, usage, defer)));
   }
   const { job } = admitted;
   if (job.status !== "running") {
@@ -46,7 +43,7 @@ export async function startJob(
   if (admitted.replayed && job.workerId !== workerId) {
     throw new HoldfastJobError("job_running", `The job with key "${key}" is already running.`, job);
   }
-  return new HeldJob(call, job, { customer: options.customer, signal, extend });
+  return new HeldJob(call, job, { customer: options.customer, signal, extend, defer });
 }
 
 interface Usage extends Pick<Report, "model"> {
@@ -90,13 +87,17 @@ async function reportUsage(
   options: JobOptions,
   key: string,
   { units, model }: Usage,
+  defer: Defer,
 ): Promise<void> {
   const { customer, feature, metadata } = options;
-  try {
-    const events = [{ key, feature, units, metadata, model }];
+  const send = async (sent: Usage["model"]): Promise<void> => {
+    const events = [{ key, feature, units, metadata, model: sent }];
     const { results } = await call("recordUsageEvents", { customer, events, retryForMs: REPORT_RETRY_MS });
     const rejected = results.find(({ status }) => status !== "recorded" && status !== "duplicate");
     if (rejected) throw new Error(JSON.stringify(rejected));
+  };
+  try {
+    await sendWithModel(model, send, defer);
   } catch (cause) {
     const usage = JSON.stringify({ customer, key, feature, units });
     throw new HoldfastError("usage_not_recorded", `Usage of a fail-open job was not recorded: ${usage}`, {

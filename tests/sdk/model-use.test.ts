@@ -76,3 +76,29 @@ test.each<Reply>([{ status: 400 }, { tokens: 0, ending: "error" }])(
     ]);
   },
 );
+
+/** Earlier releases refuse `model` like any unknown field. */
+const toOlderServer: typeof fetch = (url, init) =>
+  fetch(url, { ...init, body: (init?.body as string | undefined)?.replace('"model":{', '"unknown":{') });
+
+test.each([false, true])("a server that refuses the model still bills (fail-open: %s)", async (failOpen) => {
+  const { call, client, balance, errors } = await setUp({ failOpen }, { send: toOlderServer });
+  await (failOpen ? holdfast.whileDown(call) : call());
+  await client.flush();
+  expect(await balance()).toEqual({ used: 50, held: 0 });
+  expect(errors).toMatchObject([{ cause: { message: expect.stringContaining("Unknown field") } }]);
+});
+
+test.each([
+  [5, "completed", 5],
+  [11, "capped", 10],
+])("a job that uses %i units and reports an invalid model ends as %s", async (units, status, usedUnits) => {
+  const { client, customer, jobs, errors } = await setUp({});
+  await client.run({ customer, units: 10, extend: false }, async (job) => {
+    await job.charge(units);
+    job.report(units, { model: { ...USE, cost: "$1" } });
+  });
+  await client.flush();
+  expect(await jobs()).toMatchObject([{ status, usedUnits }]);
+  expect(errors).toMatchObject([{ cause: { code: "invalid" } }]);
+});
