@@ -91,6 +91,7 @@ test.each<[baseUrl: string, upstreamModel: string, object]>([
   ["https://api.deepseek.com/v1", "deepseek-chat", { input: "0.27", output: "1.1", cacheRead: "0.07" }],
   ["https://api.openai.com/v1", "no-such-model", refused(/does not know/)],
   ["http://localhost:4000/v1", "gpt-4o", refused(/does not know/)],
+  ["https://openrouter.ai/api/v1", "google/lyria-3-pro-preview", refused(/no prices/)],
   ["https://api.perplexity.ai/v1", "sonar", refused(/cannot apply: requests_kcount/)],
 ])("the catalog at %s for %s, without the network", async (baseUrl, upstreamModel, expected) => {
   vi.stubGlobal("fetch", () => expect.unreachable());

@@ -31,6 +31,8 @@ export async function catalogCost(
     const timestamp = new Date(nowMs - (nowMs % DAY_MS) + sinceMs);
     const prices = calcPrice({}, upstreamModel, { providerApiUrl: baseUrl, timestamp })?.model_price;
     if (prices === undefined) return { reason: `The price catalog does not know ${name}` };
+    // Free models have none, but so do some whose price the catalog lacks.
+    if (Object.keys(prices).length === 0) return { reason: `The catalog has no prices for ${name}` };
     const others = Object.keys(prices).filter(
       (key) => ![...Object.values(KEYS), ...IGNORED_KEYS].includes(key),
     );
