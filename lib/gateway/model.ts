@@ -49,8 +49,11 @@ export const MODELS_MAX = 500;
 
 /** OpenAI's reasoning models reject `max_tokens`, and several other servers silently ignore the newer field. */
 export function defaultCapField(baseUrl: string): Model["capField"] {
-  const isOpenAi = /(?:^|\.)(?:api\.openai\.com|openai\.azure\.com)$/.test(new URL(baseUrl).hostname);
-  return isOpenAi ? "max_completion_tokens" : "max_tokens";
+  const { hostname, pathname } = new URL(baseUrl);
+  const isOpenAi = /(?:^|\.)(?:api\.openai\.com|openai\.azure\.com)$/.test(hostname);
+  // Azure's other hosts serve several APIs.
+  const isAzureOpenAi = hostname.endsWith(".azure.com") && pathname.startsWith("/openai/");
+  return isOpenAi || isAzureOpenAi ? "max_completion_tokens" : "max_tokens";
 }
 
 /** Converts a call's tokens to units exactly, rounding up once. */

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { defaultCapField } from "../../../lib/gateway/model.ts";
 import { openGateway } from "./harness.ts";
 
 test.each([
@@ -11,6 +12,17 @@ test.each([
   const { putModel, operator } = await openGateway();
   expect((await putModel("gpt", fields)).model).toMatchObject(expected);
   expect((await operator("GET /models")).models[1]).toMatchObject(expected);
+});
+
+test.each([
+  ["https://api.openai.com/v1", "max_completion_tokens"],
+  ["https://acme.openai.azure.com/openai/v1", "max_completion_tokens"],
+  ["https://acme.services.ai.azure.com/openai/v1", "max_completion_tokens"],
+  ["https://acme.cognitiveservices.azure.com/openai/v1", "max_completion_tokens"],
+  ["https://acme.services.ai.azure.com/models", "max_tokens"],
+  ["https://api.groq.com/openai/v1", "max_tokens"],
+])("the default cap field at %s is %s", (baseUrl, field) => {
+  expect(defaultCapField(baseUrl)).toBe(field);
 });
 
 test("both clients retrieve a model whose name has a slash", async () => {
