@@ -7,7 +7,6 @@ import {
   operatorMutation,
   operatorQuery,
   refuse,
-  serverQuery,
   serviceMutation,
   serviceQuery,
 } from "./lib/functions";
@@ -15,7 +14,7 @@ import { findCustomerAccount } from "./lib/lookups";
 import { saveCustomer } from "./model/customers/customers";
 import { allowedModels, findAllowedModel, listNames, namesValidator } from "./model/catalog/modelAccess";
 import { findLocalPlan } from "./model/catalog/plans";
-import { allModels, deleteModel, findModel, saveModel, viewModel } from "./model/catalog/models";
+import { allModels, deleteModel, saveModel, viewModel } from "./model/catalog/models";
 import { settleArgs, transaction } from "./model/gate/calls";
 import { settleOrRecord } from "./model/usage/lateUsage";
 
@@ -71,7 +70,10 @@ export const namesForService = serviceQuery({
   },
 });
 
-/** A mutation, so that the key's last use is recorded. Sessions are refused, because the result has the upstream's URL. */
+/**
+ * A mutation, so that the key's last use is recorded. The result has the upstream's URL and prices, so sessions are
+ * refused. A key is accepted only with the server secret, which makes our server the only possible reader.
+ */
 export const resolve = accountMutation({
   scope: "models:use",
   args: { name: v.string() },
@@ -79,28 +81,13 @@ export const resolve = accountMutation({
     accountId: v.string(),
     externalId: v.optional(v.string()),
     keyMetadata: v.optional(metadataValidator),
-    model: v.union(modelValidator.omit("cost", "costSource", "markup"), v.null()),
-    /** The model has a cost, which `pricedModel` returns. */
-    hasCost: v.optional(v.literal(true)),
+    model: v.union(modelValidator, v.null()),
   }),
   handler: async (ctx, { name }) => {
     if ((await ctx.auth.getUserIdentity()) !== null) refuse("forbidden", "The gateway requires an API key");
     const { accountId, account, keyMetadata } = ctx.principal;
-    const caller = { accountId, externalId: account.externalId, keyMetadata };
     const row = await findAllowedModel(ctx, await allowedModels(ctx, account), name);
-    if (row === null) return { ...caller, model: null, hasCost: undefined };
-    const { cost, costSource: _source, markup: _markup, ...model } = viewModel(row);
-    return { ...caller, model, hasCost: cost && (true as const) };
-  },
-});
-
-/** Apart from `resolve`, so that no function returns a cost to a call with a customer's key. */
-export const pricedModel = serverQuery({
-  args: { name: v.string() },
-  returns: v.union(modelValidator, v.null()),
-  handler: async (ctx, { name }) => {
-    const row = await findModel(ctx, name);
-    return row && viewModel(row);
+    return { accountId, externalId: account.externalId, keyMetadata, model: row && viewModel(row) };
   },
 });
 

@@ -161,7 +161,7 @@ const VALUES: Record<string, unknown> = {
 };
 
 test(
-  "no function shows a cost to a customer's key, a session or the server acting for one",
+  "only the gateway's own lookup shows a cost to a call for a customer, and never to a session",
   { timeout: 120_000 },
   async () => {
     const shared = await customerWithCosts();
@@ -177,17 +177,18 @@ test(
         await world.call(fn.kind, fn.path, args, token),
         await world.call(fn.kind, fn.path, { ...args, serverSecret: SERVER_SECRET, asAccount: accountId }),
       ].map(({ text }) => text);
-      if (texts.some((text) => LEAK.test(text))) shown.push(fn.path);
+      for (const [index, caller] of ["key", "session", "server"].entries())
+        if (LEAK.test(texts[index]!)) shown.push(`${caller} ${fn.path}`);
       if (texts.some((text) => text.includes('"cacheRead"'))) reached.push(fn.path);
     }
-    expect(shown).toEqual([]);
+    // Both calls have the server secret. The gateway prices a call with this result and does not relay it.
+    expect(shown).toEqual(["key gateway:resolve", "server gateway:resolve"]);
     expect(reached).toEqual(
       expect.arrayContaining([
         "dataExport:entries",
         "entries:why",
         "gate:admit",
         "gateBatch:run",
-        "gateway:resolve",
         "usage:summaryPage",
       ]),
     );

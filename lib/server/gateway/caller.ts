@@ -66,16 +66,15 @@ export async function resolvePayer(
   { defaultPlan }: GatewaySettings,
   deps: ServerDeps,
 ): Promise<Payer> {
-  const { resolve, enroll, pricedModel } = convexApi.gateway;
+  const { resolve, enroll } = convexApi.gateway;
   const ask = () => retryForCaller(() => deps.convex.mutation(resolve, { name }, key), deps);
-  const { accountId, externalId, keyMetadata, ...found } = await ask().catch(async (error: unknown) => {
+  const { accountId, externalId, keyMetadata, model } = await ask().catch(async (error: unknown) => {
     const isUnknown = error instanceof BackendError && error.refusedCode === "not_found";
     if (!isUnknown || defaultPlan === undefined || key.customer === undefined) throw error;
     const customer = { externalId: key.customer, plan: defaultPlan };
     await retryForCaller(() => deps.convex.mutation(enroll, customer, { ...key, customer: undefined }), deps);
     return await ask();
   });
-  const model = found.hasCost ? await deps.convex.query(pricedModel, { name }) : found.model;
   if (model === null) throw unknownModel(name);
   // Caps count by these labels, so a caller can replace neither the model nor those of its key.
   return { accountId, customer: externalId, model, metadata: { ...metadata, model: name, ...keyMetadata } };
