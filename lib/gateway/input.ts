@@ -12,6 +12,8 @@ import type { Api } from "./request.ts";
 
 export const PROSE_FIELDS = ["system", "instructions", "messages", "input"];
 export const SCHEMA_FIELDS = ["tools", "functions", "response_format", "text", "output_config", "prediction"];
+/** Ordinary options are shorter than this in total. */
+const OPTIONS_LENGTH_MAX = 512;
 const FILE_PART = /^(?:input_)?(image|audio|video|file|document|computer_screenshot)(?:_url)?$/;
 const FILE_FIELDS = ["url", "file_url", "image_url", "data", "file_data"];
 /** Fields that are counted as prose, and encrypted reasoning, whose length says nothing about its tokens. */
@@ -60,7 +62,18 @@ export function estimateRequest(api: Api, body: Fields, maxInputTokens?: number)
   for (const name of SCHEMA_FIELDS) if (body[name]) content.structured += JSON.stringify(body[name]);
   const { low, likely, high, ceiling } = estimateInput(content, maxInputTokens);
   const exact = api === "embeddings" ? tokenIds : 0;
-  return { low, likely: likely + exact, high: high + exact, ...(ceiling && { ceiling: ceiling + exact }) };
+  const held = exact + otherFieldTokens(body);
+  return { low, likely: likely + exact, high: high + held, ...(ceiling && { ceiling: ceiling + held }) };
+}
+
+/** Some servers put further fields in the prompt, such as vLLM's `documents`. They are held, but not billed by estimate. */
+function otherFieldTokens(body: Fields): number {
+  const structured = Object.keys(body)
+    .filter((name) => !PROSE_FIELDS.includes(name) && !SCHEMA_FIELDS.includes(name))
+    .map((name) => JSON.stringify(body[name]))
+    .join("");
+  if (structured.length <= OPTIONS_LENGTH_MAX) return 0;
+  return estimateInput({ prose: "", structured, files: 0, documents: [], messages: 0 }).high;
 }
 
 /**
