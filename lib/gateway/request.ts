@@ -10,6 +10,7 @@ import {
 import { MIN_OUTPUT_TOKENS, type OutputRange } from "../sdk/metering/hold.ts";
 import { objectOf } from "./fields.ts";
 import type { Model } from "./model.ts";
+import { UnsupportedRequest } from "./supported.ts";
 
 /** The output that a request asks for, and how to fit it into a hold. */
 
@@ -38,6 +39,10 @@ export function planRequest(api: Api, body: Fields, model: Model): RequestPlan {
   const thinking = objectOf(body.thinking);
   const budget =
     api === "messages" && typeof thinking.budget_tokens === "number" ? thinking.budget_tokens : 0;
+  if (budget > 0 && wantedTokens < expectedTokens && wantedTokens <= THINKING_TOKENS_MIN) {
+    const cause = `needs more than ${THINKING_TOKENS_MIN} output tokens, and this model allows ${wantedTokens}`;
+    throw new UnsupportedRequest("thinking", cause);
+  }
   const isStreamed = body.stream === true;
 
   const changesFor = (tokens: number): Fields => {

@@ -73,8 +73,8 @@ const CLIENT_TOOL =
   /^(?:function|custom|namespace|local_shell|apply_patch|computer(?:_use|_use_preview)?|(?:bash|text_editor|computer|memory|wait|(?:computer|browser)_toolset)_\d+)$/;
 const TOOL_CHOICE = /^(?:auto|any|none|required|tool|allowed_tools|shell|tool_search)$/;
 const SOURCE_TYPES: readonly unknown[] = [undefined, "base64", "url", "text", "content"];
-/** Ids that tie a result to a call in the same request. */
-const CALL_IDS = new Set(["call_id", "tool_call_id", "tool_use_id"]);
+/** Ids that tie a result to a call, or a citation to a result, in the same request. */
+const CALL_IDS = new Set(["call_id", "tool_call_id", "tool_use_id", "reference_ids"]);
 /** Errors quote a type from the request. */
 const QUOTED_LENGTH_MAX = 64;
 /** OpenAI's maximum. */
@@ -125,7 +125,8 @@ function checkOptions(options: Fields, prefix: string, depth: number = 0): void 
 }
 
 function checkTools(tools: unknown, path: string): void {
-  if (tools === undefined || tools === null) return;
+  // PHP and Lua encode an empty list as an object.
+  if (tools === undefined || tools === null || (isObject(tools) && Object.keys(tools).length === 0)) return;
   if (!Array.isArray(tools)) throw new UnsupportedRequest(path, "must be an array");
   for (const [index, tool] of tools.entries()) checkTool(objectOf(tool), `${path}.${index}`);
 }

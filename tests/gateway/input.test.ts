@@ -3,6 +3,8 @@ import { countTokens as cl100k } from "gpt-tokenizer/encoding/cl100k_base";
 import { countTokens as o200k } from "gpt-tokenizer/encoding/o200k_base";
 import { expect, test } from "vitest";
 import { estimateRequest } from "../../lib/gateway/input.ts";
+import type { Model } from "../../lib/gateway/model.ts";
+import { planRequest } from "../../lib/gateway/request.ts";
 
 const estimate = (content: unknown, maxInputTokens?: number) =>
   estimateRequest("chat", { messages: [{ role: "user", content }] }, maxInputTokens);
@@ -95,4 +97,19 @@ test.each(["base64", "text"])("the title and context of a %s document count as t
     { type: "document", source: { type, data: "AAAA" }, title: LONG, context: LONG },
   ]);
   expect(likely).toBeGreaterThanOrEqual(estimate(LONG + LONG).likely);
+});
+
+test("a field that only some servers put in the prompt is held, but not estimated for the bill", () => {
+  const plain = { messages: [{ role: "user", content: "Hi" }] };
+  const { likely, high } = estimateRequest("chat", {
+    ...plain,
+    documents: [{ text: "word ".repeat(8_000) }],
+  });
+  expect(likely).toBe(estimateRequest("chat", plain).likely);
+  expect(high).toBeGreaterThan(8_000);
+});
+
+test("thinking is refused on a model whose cap is below the smallest budget", () => {
+  const body = { max_tokens: 8_000, thinking: { type: "enabled", budget_tokens: 4_000 } };
+  expect(() => planRequest("messages", body, { maxOutputTokens: 1_000 } as Model)).toThrow("allows 1000");
 });

@@ -70,6 +70,8 @@ test.each<[body: object, field: string, named?: string]>([
 });
 
 test.each<object>([
+  { tools: {} },
+  parts({ type: "reference", reference_ids: [1] }),
   ...["auto", "default", "flex", "standard_only", "on_demand", null].map((service_tier) => ({
     service_tier,
   })),
