@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import { PRICE_RULE, sum } from "../../billing/money.ts";
 import {
@@ -59,22 +60,46 @@ export const priceBody = z.object({
     })
     .nullish()
     .describe(
-      'The provider\'s prices in USD per million tokens. "catalog" copies them by baseUrl and upstreamModel',
+      'The provider\'s prices in USD per million tokens. "catalog" copies them by baseUrl and upstreamModel. If omitted, it is unchanged; null clears it',
     ),
   costSource: costSource
     .nullish()
     .describe('Set by cost: "catalog". The doctor compares such prices with the catalog'),
   markup: decimal(`markup ${MARKUP_RULE}`, MARKUP_PATTERN)
     .nullish()
-    .describe("Instead of weights: bills the cost times this factor, in units of a millionth of a dollar"),
+    .describe(
+      "Instead of weights: bills the cost times this factor, in units of a millionth of a dollar. If both are omitted, it is unchanged",
+    ),
 });
+
+type PriceBody = z.output<typeof priceBody>;
+type Upstream = Pick<Model, "baseUrl" | "upstreamModel">;
+
+/** An omitted `cost` or `markup` is unchanged. A model that was read from the API can be edited and sent back. */
+function withStored(body: PriceBody, upstream: Upstream, stored: Model | undefined): PriceBody {
+  const { cost = stored?.cost } = body;
+  const isCopied = stored?.costSource === "catalog" && isDeepStrictEqual(cost, stored.cost);
+  const isMoved = stored?.baseUrl !== upstream.baseUrl || stored.upstreamModel !== upstream.upstreamModel;
+  const isDerived = stored?.markup !== undefined && isDeepStrictEqual(body.weights, stored.weights);
+  const keepsMarkup = body.weights === undefined && cost !== null;
+  const { markup = keepsMarkup ? stored?.markup : null, costSource = isCopied ? "catalog" : null } = body;
+  const isEdited = stored !== undefined && !isCopied;
+  return {
+    cost: isCopied && isMoved && costSource !== null ? "catalog" : cost,
+    costSource: isEdited && cost ? null : costSource,
+    markup,
+    weights: isDerived && markup ? undefined : body.weights,
+  };
+}
 
 /** Throws `ApiProblem`. */
 export async function readPrices(
-  body: z.output<typeof priceBody>,
-  upstream: Pick<Model, "baseUrl" | "upstreamModel">,
+  sent: PriceBody,
+  upstream: Upstream,
+  stored: Model | undefined,
   nowMs: number,
 ): Promise<Pick<Model, keyof typeof priceFields>> {
+  const body = withStored(sent, upstream, stored);
   const { input = "1", output = "1", cacheRead = input, cacheWrite = input } = body.weights ?? {};
   const weights = { input, output, cacheRead, cacheWrite };
   if (!body.cost) {

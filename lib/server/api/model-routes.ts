@@ -75,6 +75,7 @@ export const modelRoutes: readonly Route[] = [
       if ((body.name ?? name) !== name) throw invalidField("name", "Must match the name in the path.");
       const baseUrl = readBaseUrl(body.baseUrl);
       const upstreamModel = body.upstreamModel ?? name;
+      const stored = (await backend.query(gateway.models, {})).find((each) => each.name === name);
       const saved = withDefaults({
         name,
         protocol: body.protocol,
@@ -83,7 +84,7 @@ export const modelRoutes: readonly Route[] = [
         upstreamModel,
         capField: body.capField ?? defaultCapField(baseUrl),
         feature: body.feature ?? FEATURE_TOKENS,
-        ...(await readPrices(body, { baseUrl, upstreamModel }, deps.nowMs())),
+        ...(await readPrices(body, { baseUrl, upstreamModel }, stored, deps.nowMs())),
         maxInputTokens: body.maxInputTokens,
         onDisconnect: body.onDisconnect,
       });

@@ -44,6 +44,10 @@ export async function catalogCost(
   }
   const total = ({ input, output }: Cost): number => Number(input) + Number(output);
   const cost = costs.reduce((highest, each) => (total(each) > total(highest) ? each : highest));
+  // The catalog lists some of these models with the prices of their text alone.
+  if (/audio|realtime/.test(upstreamModel) && cost.audioInput === undefined)
+    return { reason: `The catalog has no audio prices for ${name}` };
+  if (/-search-/.test(upstreamModel)) return { reason: `The catalog has no search fee for ${name}` };
   const error = costError(cost);
   return error === null ? { cost } : { reason: `The catalog's prices for ${name} are not usable. ${error}` };
 }
