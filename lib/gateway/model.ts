@@ -1,5 +1,6 @@
 import { type Infer, v } from "convex/values";
 import { SCALE, toScaled } from "../billing/money.ts";
+import { MAX_INPUT_TOKENS_DEFAULT } from "../sdk/metering/estimate.ts";
 import type { TokenCounts } from "../sdk/metering/usage.ts";
 import { costValidator, markedUpUnits } from "./cost.ts";
 
@@ -41,7 +42,7 @@ export const modelValidator = storedModelValidator.extend({
 export type Model = Infer<typeof modelValidator>;
 
 export function withDefaults(model: StoredModel): Model {
-  const { maxInputTokens = 200_000, onDisconnect = "auto" } = model;
+  const { maxInputTokens = MAX_INPUT_TOKENS_DEFAULT, onDisconnect = "auto" } = model;
   return { ...model, maxInputTokens, onDisconnect };
 }
 

@@ -19,6 +19,10 @@ const ENVELOPE = new Set([
   "iterations",
   "provider_metadata",
   "gateway",
+  "prompt_tokens_details",
+  "completion_tokens_details",
+  "x_groq",
+  "_hidden_params",
 ]);
 
 export function bodyWithoutCost(text: string): string {

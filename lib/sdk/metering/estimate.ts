@@ -29,7 +29,7 @@ export interface InputEstimate {
 
 /** Real costs vary by provider and resolution. The size of the encoded file says little about them. */
 const FILE_TOKENS = 1_000;
-const MAX_INPUT_TOKENS_DEFAULT = 200_000;
+export const MAX_INPUT_TOKENS_DEFAULT = 200_000;
 /** A PDF of scanned pages has far fewer tokens for its size, and one of compressed text can have more. */
 const DOCUMENT_TOKENS_PER_BYTE = 0.25;
 const DATA_URL_PREFIX_MAX = 256;

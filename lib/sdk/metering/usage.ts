@@ -92,8 +92,11 @@ export function billableUsage(reported: ReportedUsage, observed: Observed): Bill
   };
 }
 
+/** No call has more, and pricing a much larger count would fail. */
+const TOKENS_MAX = 1_000_000_000;
+
 function isCount(value: unknown): value is number {
-  return Number.isSafeInteger(value) && (value as number) >= 0;
+  return Number.isInteger(value) && (value as number) >= 0 && (value as number) <= TOKENS_MAX;
 }
 
 function countOf(value: unknown): number {

@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { HI, json, openGateway, sse, stream } from "./harness.ts";
 
 const COST = { input: "3", output: "15" };
+const OPENAI = "https://api.openai.com/v1";
 const ANSWER = {
   choices: [{ message: { content: "Hi" } }],
   usage: {
@@ -120,11 +121,32 @@ test("prices from the catalog are stored, and a model can be sent back as it was
   expect((await operator("GET /models")).models.at(-1)).toEqual(model);
 });
 
+test.each<[string, change: (model: object) => object, expected: object]>([
+  ["omits its prices", () => ({}), { markup: "2", costSource: "catalog", weights: { input: "0.3" } }],
+  ["changes the markup", (model) => ({ ...model, markup: "3" }), { weights: { input: "0.45" } }],
+  ["sends weights", () => ({ weights: { input: 7 } }), { markup: undefined, cost: { input: "0.15" } }],
+  ["clears the cost", () => ({ cost: null }), { markup: undefined, weights: { input: "1" } }],
+  ["changes the upstream", (model) => ({ ...model, upstreamModel: "gpt-4o" }), { weights: { input: "5" } }],
+  [
+    "edits a price",
+    (model) => ({ ...model, cost: COST }),
+    { costSource: undefined, weights: { input: "6" } },
+  ],
+])("saving a catalog model again that %s", async (_, change, expected) => {
+  const { putModel } = await openGateway();
+  const upstream = { baseUrl: OPENAI, upstreamModel: "gpt-4o-mini" };
+  const { model } = await putModel("z", { ...upstream, cost: "catalog", markup: "2" });
+  const saved = (await putModel("z", { ...upstream, ...change(model) })).model;
+  expect({ markup: undefined, costSource: undefined, ...saved }).toMatchObject(expected);
+});
+
 test("invalid prices are refused with their cause", async () => {
   const { putModel } = await openGateway();
   const tier = (aboveInputTokens: number) => ({ aboveInputTokens, input: "6" });
   const cases: [object, RegExp][] = [
     [{ cost: "catalog" }, /does not know "m"/],
+    [{ cost: "catalog", baseUrl: OPENAI, upstreamModel: "gpt-4o-audio-preview" }, /no audio prices/],
+    [{ cost: "catalog", baseUrl: OPENAI, upstreamModel: "gpt-4o-search-preview" }, /fee|cannot apply/],
     [{ markup: "1.25" }, /cost: Required/],
     [{ cost: COST, markup: "1.25", weights: { input: 1 } }, /either weights or markup/],
     [{ cost: COST, markup: "25%" }, /markup must be a factor/],
@@ -156,6 +178,11 @@ test.each<[path: string, isStreamed: boolean, reply: (costs: object) => object]>
     (costs) => ({ choices: [{ message: { provider_metadata: { gateway: costs } } }] }),
   ],
   ["/chat/completions", true, (costs) => ({ choices: [], usage: { ...ANSWER.usage, ...costs }, ...costs })],
+  [
+    "/chat/completions",
+    true,
+    (costs) => ({ choices: [], x_groq: { usage: { prompt_tokens_details: costs } } }),
+  ],
   ["/responses", true, (costs) => ({ type: "response.completed", response: { usage: costs } })],
   ["/embeddings", false, (costs) => ({ data: [], usage: costs })],
   ["/messages", false, (costs) => ({ content: [TOOL_USE], usage: costs })],
