@@ -7,6 +7,7 @@ import {
   KEY_PATTERN,
   KEY_RULE,
 } from "../../../lib/billing/features";
+import { checkUnits } from "../../../lib/shared/units";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
@@ -45,6 +46,14 @@ export async function requireFeature(
 ): Promise<string> {
   const error = await featureError(ctx, key);
   return error === null ? key : refuse("invalid", error);
+}
+
+export async function checkLimits(ctx: Pick<QueryCtx, "db">, limits: Doc<"plans">["limits"]): Promise<void> {
+  for (const [feature, units] of Object.entries(limits)) {
+    await requireFeature(ctx, feature);
+    const error = units === null ? null : checkUnits(`limits.${feature}`, units);
+    if (error !== null) refuse("invalid", error.message);
+  }
 }
 
 /** Creates or renames a feature. */

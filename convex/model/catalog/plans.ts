@@ -1,12 +1,11 @@
 import { type Infer, type ObjectType, v } from "convex/values";
 import { isAtProvider } from "../../../lib/billing/provider";
-import { checkUnits } from "../../../lib/shared/units";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { limitsValidator, modelsField, priceFields, pricingFields } from "../../tables/validators";
 import { recordAct } from "../records/auditLog";
-import { checkKeyAndName, meteredFeatures, requireFeature } from "./features";
+import { checkKeyAndName, checkLimits, meteredFeatures } from "./features";
 import { changedModels } from "./models";
 import { changed, checkPricing, isSameValue, pricingArgs, pricingDetails } from "./pricing";
 import { CURRENCY_PATTERN, CURRENCY_RULE, PRICE_PATTERN, PRICE_RULE } from "../../../lib/billing/money";
@@ -155,14 +154,6 @@ function auditDetails(plan: LocalPlan): Doc<"audit">["details"] {
     ...(prices && { prices: `${currency} ${JSON.stringify(prices)}` }),
     ...pricingDetails(plan),
   };
-}
-
-export async function checkLimits(ctx: Pick<QueryCtx, "db">, limits: LocalPlan["limits"]): Promise<void> {
-  for (const [feature, units] of Object.entries(limits)) {
-    await requireFeature(ctx, feature);
-    const error = units === null ? null : checkUnits(`limits.${feature}`, units);
-    if (error !== null) refuse("invalid", error.message);
-  }
 }
 
 async function checkPrices(ctx: Pick<QueryCtx, "db">, { currency, prices = {} }: LocalPlan): Promise<void> {

@@ -3,6 +3,7 @@ import { createServiceKey } from "../auth/api-keys.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import { apiKey } from "./answer-schemas.ts";
 import { invalidResponse, jsonResponse, problemResponse } from "./answers.ts";
+import { featureRoutes } from "./feature-routes.ts";
 import { catalogKey, limitsByFeature, NAME_LENGTH_MAX, text } from "./request-schemas.ts";
 import { type Route, route } from "./route.ts";
 import { includedUnits, pricingBody, pricingFields, withCapOverrides } from "./pricing-schemas.ts";
@@ -12,23 +13,6 @@ const { catalog, apiKeys } = convexApi;
 
 const name = text(NAME_LENGTH_MAX);
 const named = z.object({ key: z.string(), name: z.string() });
-const feature = named.extend({ stripeEventName: z.string().optional() });
-const featureBody = z
-  .strictObject({
-    name: name.optional().describe("Required unless the request only changes stripeEventName"),
-    stripeEventName: z
-      .string()
-      .regex(/^[!-~]{1,100}$/, "Must have 1 to 100 ASCII characters and no spaces")
-      .nullable()
-      .optional()
-      .describe(
-        "The event name of the Stripe meter that receives billable usage. null removes it; omit it to keep it",
-      ),
-  })
-  .refine((body) => body.name !== undefined || body.stripeEventName !== undefined, {
-    path: ["name"],
-    message: "name is required",
-  });
 const price = z.string(`A price is a string and ${PRICE_RULE}`);
 const MERGED = "Merged by feature. null removes one feature's value, or all of them";
 const pricing = {
@@ -58,30 +42,7 @@ const newServiceKey = z.object({
 
 /** What an operator sets up before a backend can use Holdfast. */
 export const catalogRoutes: readonly Route[] = [
-  route({
-    method: "PUT",
-    path: "/features/{key}",
-    operationId: "putFeature",
-    summary: "Create or update a feature",
-    tag: "Features and plans",
-    auth: "operator",
-    body: featureBody,
-    answers: { 200: { description: "The feature", schema: z.object({ feature }) } },
-    handle: async ({ params, body, backend }) =>
-      jsonResponse(await backend.mutation(catalog.putFeature, { key: params.key ?? "", ...body })),
-  }),
-  route({
-    method: "GET",
-    path: "/features",
-    operationId: "listFeatures",
-    summary: "List features",
-    tag: "Features and plans",
-    auth: "operator",
-    answers: {
-      200: { description: "Built-in and added features", schema: z.object({ features: z.array(feature) }) },
-    },
-    handle: async ({ backend }) => jsonResponse(await backend.query(catalog.features, {})),
-  }),
+  ...featureRoutes,
   route({
     method: "PUT",
     path: "/plans/{key}",
