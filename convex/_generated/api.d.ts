@@ -69,6 +69,7 @@ import type * as model_catalog_history from "../model/catalog/history.js";
 import type * as model_catalog_modelAccess from "../model/catalog/modelAccess.js";
 import type * as model_catalog_models from "../model/catalog/models.js";
 import type * as model_catalog_planPatch from "../model/catalog/planPatch.js";
+import type * as model_catalog_planWarnings from "../model/catalog/planWarnings.js";
 import type * as model_catalog_plans from "../model/catalog/plans.js";
 import type * as model_catalog_pricing from "../model/catalog/pricing.js";
 import type * as model_customers_customerLink from "../model/customers/customerLink.js";
@@ -324,6 +325,7 @@ declare const fullApi: ApiFromModules<{
   "model/catalog/modelAccess": typeof model_catalog_modelAccess;
   "model/catalog/models": typeof model_catalog_models;
   "model/catalog/planPatch": typeof model_catalog_planPatch;
+  "model/catalog/planWarnings": typeof model_catalog_planWarnings;
   "model/catalog/plans": typeof model_catalog_plans;
   "model/catalog/pricing": typeof model_catalog_pricing;
   "model/customers/customerLink": typeof model_customers_customerLink;

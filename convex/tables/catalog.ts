@@ -4,7 +4,7 @@ import { v } from "convex/values";
 import { storedModelValidator } from "../../lib/gateway/model";
 import {
   billedLineFields,
-  modelsField,
+  accessFields,
   planShareValidator,
   limitsValidator,
   priceFields,
@@ -30,7 +30,7 @@ export const catalogTables = {
     limits: limitsValidator,
     ...priceFields,
     ...pricingFields,
-    ...modelsField,
+    ...accessFields,
     jobsPerMinute: v.optional(v.number()),
     /** The revision of its newest row in `priceTerms`. */
     priceRevision: v.optional(v.number()),

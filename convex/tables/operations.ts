@@ -5,7 +5,7 @@ import { accountSourceValidator, anchorSourceValidator } from "./inboxValidators
 import { metadataValidator, providerValidator } from "../../lib/gate/validators";
 import {
   lateUsageValidator,
-  modelsField,
+  accessFields,
   pricingFields,
   providerActValidator,
   reviewStatusValidator,
@@ -51,7 +51,7 @@ export const operationTables = {
     termsSinceMs: v.optional(v.number()),
     /** The customer's own settings, which override the plan's. */
     ...pricingFields,
-    ...modelsField,
+    ...accessFields,
     /** Grants ever created, by feature. The gate looks for grants only where there are some. */
     grantCounts: v.optional(v.record(v.string(), v.number())),
     /** A test account, whose events are sent to no webhook endpoint. */

@@ -31,8 +31,15 @@ export const pricingFields = {
   included: v.optional(includedValidator),
   caps: v.optional(v.array(capValidator)),
 };
-/** The gateway models that a plan or customer may call. It only gates new calls, so it has no history. */
-export const modelsField = { models: v.optional(v.array(v.string())) };
+/** The shared settings that never affect a price, and so have no history. */
+export const accessFields = {
+  /** The gateway models that may be called. */
+  models: v.optional(v.array(v.string())),
+  flags: v.optional(v.record(v.string(), v.boolean())),
+  maxRunningJobs: v.optional(v.number()),
+  /** By feature, the prepaid balance below which `balance.low` is sent. */
+  lowBalance: v.optional(v.record(v.string(), v.number())),
+};
 /** `UnbilledParts` of lib/ledger/parts.ts. */
 export const unbilledFields = { includedUnits: v.optional(v.number()), prepaidUnits: v.optional(v.number()) };
 const nullableString = v.union(v.string(), v.null());

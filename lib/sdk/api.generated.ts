@@ -1008,6 +1008,25 @@ export interface Operations {
        */
       models?: string[] | null;
       /**
+       * At most 100 switches that your product reads from GET /entitlements. A customer's override its plan's by key. If omitted, it is unchanged; null clears it
+       */
+      flags?: {
+        [k: string]: boolean;
+      } | null;
+      /**
+       * Jobs that may run at once, across all features. If omitted, it is unchanged; null clears it
+       */
+      maxRunningJobs?: number | null;
+      /**
+       * By feature, the prepaid balance below which balance.low is sent. If omitted, it is unchanged; null clears it
+       */
+      lowBalance?: {
+        /**
+         * Prepaid units. 0 sends no event
+         */
+        [k: string]: number;
+      } | null;
+      /**
        * The instant at which cycles start, such as 2026-03-01T00:00Z. Months are counted in UTC: 2026-03-01T00:00+09:00 is February 28 at 15:00 UTC, so cycles reset on the 28th at 15:00 UTC, the 29th in Tokyo
        */
       cycleAnchor?: string;
@@ -2327,6 +2346,16 @@ export interface Customer {
   }[];
   jobsPerMinute?: number;
   models?: string[];
+  flags?: {
+    [k: string]: boolean;
+  };
+  maxRunningJobs?: number;
+  lowBalance?: {
+    /**
+     * Prepaid units. 0 sends no event
+     */
+    [k: string]: number;
+  };
   kindeUserId: string | null;
   kindeOrgCode: string | null;
   /**

@@ -83,6 +83,9 @@ export async function mergeAccounts(
     included: survivor.included ?? merged.included,
     caps: survivor.caps ?? merged.caps,
     models: survivor.models ?? merged.models,
+    flags: survivor.flags ?? merged.flags,
+    maxRunningJobs: survivor.maxRunningJobs ?? merged.maxRunningJobs,
+    lowBalance: survivor.lowBalance ?? merged.lowBalance,
     grantCounts: merged.grantCounts
       ? { ...merged.grantCounts, ...survivor.grantCounts }
       : survivor.grantCounts,

@@ -13,9 +13,11 @@ export const planPatchArgs = {
   currency: v.optional(v.string()),
   prices: v.optional(v.union(v.record(v.string(), v.union(v.string(), v.null())), v.null())),
   included: v.optional(v.union(v.record(v.string(), v.union(v.number(), v.null())), v.null())),
+  flags: v.optional(v.union(v.record(v.string(), v.union(v.boolean(), v.null())), v.null())),
+  lowBalance: v.optional(v.union(v.record(v.string(), v.union(v.number(), v.null())), v.null())),
 };
 
-/** Changes only what is sent. `limits`, `prices` and `included` are merged by feature. */
+/** Changes only what is sent. Records, such as `limits` and `flags`, are merged by key. */
 export async function patchPlan(
   ctx: MutationCtx,
   patch: ObjectType<typeof planPatchArgs>,
@@ -33,10 +35,13 @@ export async function patchPlan(
     refuse("invalid", `To change the currency, also send the prices of: ${kept.join(", ")}`);
   const limits = { ...plan.limits, ...patch.limits };
   const included = merged(plan.included, patch.included) ?? null;
-  return await savePlan(ctx, { ...patch, name, currency, limits, prices, included }, actor, nowMs);
+  const flags = merged(plan.flags, patch.flags) ?? null;
+  const lowBalance = merged(plan.lowBalance, patch.lowBalance) ?? null;
+  const change = { ...patch, name, currency, limits, prices, included, flags, lowBalance };
+  return await savePlan(ctx, change, actor, nowMs);
 }
 
-/** Null removes one feature's value, or all of them. */
+/** Null removes one key's value, or all of them. */
 function merged<Value>(
   stored: Record<string, Value> | undefined,
   sent: Record<string, Value | null> | null | undefined,

@@ -3,11 +3,12 @@ import { isAtProvider } from "../../../lib/billing/provider";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
-import { limitsValidator, modelsField, priceFields, pricingFields } from "../../tables/validators";
+import { limitsValidator, accessFields, priceFields, pricingFields } from "../../tables/validators";
 import { recordAct } from "../records/auditLog";
 import { checkKeyAndName, checkLimits, meteredFeatures } from "./features";
 import { changedModels } from "./models";
-import { changed, checkPricing, isSameValue, pricingArgs, pricingDetails } from "./pricing";
+import { planWarnings, warningValidator } from "./planWarnings";
+import { changed, changedAccess, checkPricing, isSameValue, pricingArgs, pricingDetails } from "./pricing";
 import { CURRENCY_PATTERN, CURRENCY_RULE, PRICE_PATTERN, PRICE_RULE } from "../../../lib/billing/money";
 import { keepEarlierTerms, planSubject, recordRevision } from "./history";
 import { markPlanChanged } from "../records/customerIndex";
@@ -20,7 +21,7 @@ export const planValidator = v.object({
   limits: limitsValidator,
   ...priceFields,
   ...pricingFields,
-  ...modelsField,
+  ...accessFields,
   jobsPerMinute: v.optional(v.number()),
 });
 export type LocalPlan = Infer<typeof planValidator>;
@@ -29,7 +30,7 @@ export const planArgs = { ...planValidator.fields, ...pricingArgs };
 
 export const savedPlanValidator = v.object({
   plan: planValidator,
-  warnings: v.array(v.object({ code: v.literal("price_removed"), feature: v.string(), message: v.string() })),
+  warnings: v.array(warningValidator),
 });
 export type SavedPlan = Infer<typeof savedPlanValidator>;
 
@@ -83,6 +84,7 @@ export async function savePlan(
     caps: changed(row?.caps, change.caps),
     jobsPerMinute: changed(row?.jobsPerMinute, change.jobsPerMinute),
     models: await changedModels(ctx, row?.models, change.models),
+    ...changedAccess(row, change),
   };
   await checkLimits(ctx, plan.limits);
   await checkPrices(ctx, plan);
@@ -92,7 +94,7 @@ export async function savePlan(
   if (row === null || !isSameValue(viewPlan(row), plan)) await writePlan(ctx, row, plan, nowMs);
   const [details, before] = [auditDetails(plan), row && auditDetails(row)];
   await recordAct(ctx, { actor, action: "plan_saved", accountId: null, details, before, nowMs });
-  return { plan, warnings: removedPrices(row, plan) };
+  return { plan, warnings: planWarnings(row, plan) };
 }
 
 async function writePlan(
@@ -116,15 +118,6 @@ async function writePlan(
     await ctx.db.replace(row._id, { ...revised, termsSinceMs });
   }
   await markPlanChanged(ctx, planKey);
-}
-
-function removedPrices(before: LocalPlan | null, { prices = {} }: LocalPlan): SavedPlan["warnings"] {
-  const removed = Object.entries(before?.prices ?? {}).filter(([feature]) => !Object.hasOwn(prices, feature));
-  return removed.map(([feature, price]) => ({
-    code: "price_removed",
-    feature,
-    message: `The price of ${feature} (${price} ${before?.currency}) was removed. Usage so far keeps it, and new usage has no price`,
-  }));
 }
 
 /** Earlier statements keep their prices, which are stored apart from the plan. */

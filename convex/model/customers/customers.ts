@@ -9,12 +9,19 @@ import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { agreementsOf, findBilling, findCustomerAccount, findLimit } from "../../lib/lookups";
 import { providerValidator } from "../../../lib/gate/validators";
-import { limitsValidator, modelsField, pricingFields } from "../../tables/validators";
+import { limitsValidator, accessFields, pricingFields } from "../../tables/validators";
 import { queueWebhook } from "../records/webhooks/queue";
 import { changedModels } from "../catalog/models";
 import { checkLimits } from "../catalog/features";
 import { type LocalPlan, requirePlan } from "../catalog/plans";
-import { changed, checkPricing, isSameValue, pricingArgs, pricingDetails } from "../catalog/pricing";
+import {
+  changed,
+  changedAccess,
+  checkPricing,
+  isSameValue,
+  pricingArgs,
+  pricingDetails,
+} from "../catalog/pricing";
 import { ownLimits } from "../terms/limits";
 import { ownRateOf } from "../terms/rate";
 import { recordAct } from "../records/auditLog";
@@ -40,7 +47,7 @@ export const customerValidator = v.object({
   plan: nullableString,
   limits: limitsValidator,
   ...pricingFields,
-  ...modelsField,
+  ...accessFields,
   jobsPerMinute: v.optional(v.number()),
   kindeUserId: nullableString,
   kindeOrgCode: nullableString,
@@ -81,6 +88,9 @@ export async function viewCustomer(
     included: account.included,
     caps: account.caps,
     models: account.models,
+    flags: account.flags,
+    maxRunningJobs: account.maxRunningJobs,
+    lowBalance: account.lowBalance,
     jobsPerMinute: ownRateOf(await findBilling(ctx, accountId)),
     ...viewOwner(account.kindeUserId),
     stripeCustomerId: account.stripeCustomerId,
@@ -152,6 +162,7 @@ export async function saveCustomer(
     included,
     caps,
     models,
+    ...changedAccess(stored, change),
     termsSinceMs,
   };
   const account = { ...stored, ...fields };

@@ -6,7 +6,13 @@ import { invalidResponse, jsonResponse, problemResponse } from "./answers.ts";
 import { featureRoutes } from "./feature-routes.ts";
 import { catalogKey, limitsByFeature, NAME_LENGTH_MAX, text } from "./request-schemas.ts";
 import { type Route, route } from "./route.ts";
-import { includedUnits, pricingBody, pricingFields, withCapOverrides } from "./pricing-schemas.ts";
+import {
+  accessPatchBody,
+  includedUnits,
+  pricingBody,
+  pricingFields,
+  withCapOverrides,
+} from "./pricing-schemas.ts";
 import { PRICE_RULE } from "../../billing/money.ts";
 
 const { catalog, apiKeys } = convexApi;
@@ -32,7 +38,9 @@ const savedPlan = {
     plan,
     warnings: z
       .array(z.object({ code: z.string(), feature: z.string(), message: z.string() }))
-      .describe("Effects that may be unintended. `price_removed` names each feature that lost its price"),
+      .describe(
+        "Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used",
+      ),
   }),
 };
 const newServiceKey = z.object({
@@ -80,6 +88,7 @@ export const catalogRoutes: readonly Route[] = [
       currency: pricing.currency.describe("ISO 4217 code. To change it, also send every price"),
       prices: z.record(catalogKey, price.nullable()).nullable().optional().describe(MERGED),
       ...pricingBody,
+      ...accessPatchBody,
       included: z.record(catalogKey, includedUnits.nullable()).nullable().optional().describe(MERGED),
     }),
     answers: { 200: savedPlan },

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { FLAGS_MAX, RUNNING_JOBS_MAX } from "../../billing/access.ts";
 import { FEATURE_TOKENS } from "../../billing/features.ts";
 import { CAP_OVERRIDES_MAX, CAP_PERIOD_RULE, CAPS_PER_FEATURE_MAX } from "../../gate/caps.ts";
 import { JOBS_PER_MINUTE_MAX } from "../../gate/rate.ts";
@@ -39,6 +40,11 @@ const capInput = z.strictObject({
 export const includedUnits = units(0, "Units per cycle that are not billed");
 const included = z.record(catalogKey, includedUnits);
 const jobsPerMinute = z.number().int().min(0).max(JOBS_PER_MINUTE_MAX);
+const flag = z.boolean("A flag is true or false");
+const flags = z.record(catalogKey, flag);
+const maxRunningJobs = z.number().int().min(0).max(RUNNING_JOBS_MAX);
+const lowBalanceUnits = units(0, "Prepaid units. 0 sends no event");
+const lowBalance = z.record(catalogKey, lowBalanceUnits);
 const KEPT = "If omitted, it is unchanged; null clears it";
 
 export const pricingFields = {
@@ -46,6 +52,9 @@ export const pricingFields = {
   caps: z.array(cap).optional(),
   jobsPerMinute: jobsPerMinute.optional(),
   models: z.array(z.string()).optional(),
+  flags: flags.optional(),
+  maxRunningJobs: maxRunningJobs.optional(),
+  lowBalance: lowBalance.optional(),
 };
 
 export const pricingBody = {
@@ -67,6 +76,28 @@ export const pricingBody = {
     .describe(
       `The gateway models that may be called. A customer's list replaces its plan's, and without either all are allowed. ${KEPT}`,
     ),
+  flags: flags
+    .nullable()
+    .optional()
+    .describe(
+      `At most ${FLAGS_MAX} switches that your product reads from GET /entitlements. A customer's override its plan's by key. ${KEPT}`,
+    ),
+  maxRunningJobs: maxRunningJobs
+    .nullable()
+    .optional()
+    .describe(`Jobs that may run at once, across all features. ${KEPT}`),
+  lowBalance: lowBalance
+    .nullable()
+    .optional()
+    .describe(`By feature, the prepaid balance below which balance.low is sent. ${KEPT}`),
+};
+
+const MERGED_BY_KEY = "Merged by key. null removes one key's value, or all of them";
+
+/** The fields of `pricingBody` that differ in a PATCH. */
+export const accessPatchBody = {
+  flags: z.record(catalogKey, flag.nullable()).nullable().optional().describe(MERGED_BY_KEY),
+  lowBalance: z.record(catalogKey, lowBalanceUnits.nullable()).nullable().optional().describe(MERGED_BY_KEY),
 };
 
 /** Shows stored caps as the API accepts them, with `overrides` as an object. */
