@@ -1,6 +1,6 @@
-import { type Infer, v } from "convex/values";
-import { operatorMutation, operatorQuery, refuse, signedInQuery } from "./lib/functions";
-import { listFeatures, saveFeature } from "./model/catalog/features";
+import { v } from "convex/values";
+import { operatorMutation, operatorQuery, signedInQuery } from "./lib/functions";
+import { listFeatures } from "./model/catalog/features";
 import { patchPlan, planPatchArgs } from "./model/catalog/planPatch";
 import {
   deletePlan,
@@ -10,39 +10,20 @@ import {
   savedPlanValidator,
   savePlan,
 } from "./model/catalog/plans";
-import { listSentFeatures, setEventName } from "./model/stripe/eventNames";
-import type { QueryCtx } from "./_generated/server";
+import {
+  configuredFeatures,
+  configuredValidator,
+  configureFeature,
+  featureArgs,
+  featureValidator,
+} from "./model/stripe/features";
 
 /** Features and local plans. */
 
-const featureValidator = v.object({ key: v.string(), name: v.string() });
-
-const configuredValidator = v.object({ ...featureValidator.fields, stripeEventName: v.optional(v.string()) });
-
-async function configuredFeatures(ctx: Pick<QueryCtx, "db">): Promise<Infer<typeof configuredValidator>[]> {
-  const sent = await listSentFeatures(ctx);
-  return (await listFeatures(ctx)).map((feature) => ({
-    ...feature,
-    ...sent.find(({ key }) => key === feature.key),
-  }));
-}
-
-/** An omitted field stays as it is. */
 export const putFeature = operatorMutation({
-  args: {
-    key: v.string(),
-    name: v.optional(v.string()),
-    stripeEventName: v.optional(v.union(v.string(), v.null())),
-  },
+  args: featureArgs,
   returns: v.object({ feature: configuredValidator }),
-  handler: async (ctx, { key, stripeEventName, ...change }) => {
-    const known = (await configuredFeatures(ctx)).find((feature) => feature.key === key);
-    const name = change.name ?? known?.name ?? refuse("invalid", "name is required for a new feature");
-    await saveFeature(ctx, { key, name }, ctx.actor, Date.now());
-    if (stripeEventName === undefined) return { feature: { ...known, key, name } };
-    await setEventName(ctx, key, stripeEventName, ctx.actor, Date.now());
-    return { feature: { key, name, stripeEventName: stripeEventName ?? undefined } };
-  },
+  handler: async (ctx, change) => ({ feature: await configureFeature(ctx, change, ctx.actor, Date.now()) }),
 });
 
 export const features = operatorQuery({

@@ -200,6 +200,7 @@ import type * as model_statements_entrySearch from "../model/statements/entrySea
 import type * as model_statements_entryViews from "../model/statements/entryViews.js";
 import type * as model_statements_statement from "../model/statements/statement.js";
 import type * as model_stripe_eventNames from "../model/stripe/eventNames.js";
+import type * as model_stripe_features from "../model/stripe/features.js";
 import type * as model_terms_earlier from "../model/terms/earlier.js";
 import type * as model_terms_limits from "../model/terms/limits.js";
 import type * as model_terms_planHistory from "../model/terms/planHistory.js";
@@ -456,6 +457,7 @@ declare const fullApi: ApiFromModules<{
   "model/statements/entryViews": typeof model_statements_entryViews;
   "model/statements/statement": typeof model_statements_statement;
   "model/stripe/eventNames": typeof model_stripe_eventNames;
+  "model/stripe/features": typeof model_stripe_features;
   "model/terms/earlier": typeof model_terms_earlier;
   "model/terms/limits": typeof model_terms_limits;
   "model/terms/planHistory": typeof model_terms_planHistory;
