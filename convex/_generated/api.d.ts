@@ -244,6 +244,7 @@ import type * as screensReminders from "../screensReminders.js";
 import type * as screensUsage from "../screensUsage.js";
 import type * as settings from "../settings.js";
 import type * as signIn from "../signIn.js";
+import type * as signUp_customers from "../signUp/customers.js";
 import type * as statements from "../statements.js";
 import type * as stripe from "../stripe.js";
 import type * as sweeper from "../sweeper.js";
@@ -501,6 +502,7 @@ declare const fullApi: ApiFromModules<{
   screensUsage: typeof screensUsage;
   settings: typeof settings;
   signIn: typeof signIn;
+  "signUp/customers": typeof signUp_customers;
   statements: typeof statements;
   stripe: typeof stripe;
   sweeper: typeof sweeper;

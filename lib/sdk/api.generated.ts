@@ -1140,6 +1140,108 @@ export interface Operations {
       removed: true;
     };
   };
+  getOrCreateCustomer: {
+    input: {
+      externalId: string;
+      name?: string;
+      email?: string | null;
+      /**
+       * The key of a local plan; null removes it
+       */
+      plan?: string | null;
+      /**
+       * Replaces all of the customer's own limits. null is unlimited
+       */
+      limits?: {
+        [k: string]: number | null;
+      };
+      /**
+       * Units per cycle that are not billed, by feature. If omitted, it is unchanged; null clears it
+       */
+      included?: {
+        /**
+         * Units per cycle that are not billed
+         */
+        [k: string]: number;
+      } | null;
+      /**
+       * Limits per window, at most 4 per feature. If omitted, it is unchanged; null clears it
+       */
+      caps?:
+        | {
+            /**
+             * Unique per feature. A customer's cap replaces the plan's cap with the same key
+             */
+            key: string;
+            feature?: string;
+            /**
+             * Units per window
+             */
+            units: number;
+            /**
+             * The window. It must be "day", "week", "cycle", or hours from "1h" to "744h". Days and weeks are in UTC; hours run from first use
+             */
+            per: string;
+            /**
+             * A metadata key, such as member. Each value has its own window
+             */
+            by?: string;
+            /**
+             * With plan, grants continue past the cap. Defaults to all
+             */
+            counts?: "all" | "plan";
+            /**
+             * Other sizes for named values of `by`. At most 200 across all caps
+             */
+            overrides?: {
+              /**
+               * Units per window
+               */
+              [k: string]: number;
+            };
+          }[]
+        | null;
+      /**
+       * New jobs per minute. If omitted, it is unchanged; null clears it
+       */
+      jobsPerMinute?: number | null;
+      /**
+       * The gateway models that may be called. A customer's list replaces its plan's, and without either all are allowed. If omitted, it is unchanged; null clears it
+       */
+      models?: string[] | null;
+      /**
+       * At most 100 switches that your product reads from GET /entitlements. A customer's override its plan's by key. If omitted, it is unchanged; null clears it
+       */
+      flags?: {
+        [k: string]: boolean;
+      } | null;
+      /**
+       * Jobs that may run at once, across all features. If omitted, it is unchanged; null clears it
+       */
+      maxRunningJobs?: number | null;
+      /**
+       * By feature, the prepaid balance below which balance.low is sent. If omitted, it is unchanged; null clears it
+       */
+      lowBalance?: {
+        /**
+         * Prepaid units. 0 sends no event
+         */
+        [k: string]: number;
+      } | null;
+      /**
+       * The instant at which cycles start, such as 2026-03-01T00:00Z. Months are counted in UTC: 2026-03-01T00:00+09:00 is February 28 at 15:00 UTC, so cycles reset on the 28th at 15:00 UTC, the 29th in Tokyo
+       */
+      cycleAnchor?: string;
+      /**
+       * Billable usage from now on is sent to this Stripe customer. null unlinks it
+       */
+      stripeCustomerId?: string | null;
+    };
+    output: {
+      customer: Customer;
+      created: boolean;
+    };
+  };
   listCustomers: {
     input: {
       /**
@@ -1218,6 +1320,12 @@ export interface Operations {
        * The key. It is returned only once
        */
       secret: string;
+    };
+  };
+  createEmulatorUser: {
+    input: {};
+    output: {
+      kindeUserId: string | null;
     };
   };
   putGrant: {
@@ -1601,6 +1709,1189 @@ export interface Operations {
       }[];
     };
   };
+  putFeature: {
+    input: {
+      key: string;
+      /**
+       * Required unless the request only changes stripeEventName
+       */
+      name?: string;
+      /**
+       * The event name of the Stripe meter that receives billable usage. null removes it; omit it to keep it
+       */
+      stripeEventName?: string | null;
+    };
+    output: {
+      feature: {
+        key: string;
+        name: string;
+        stripeEventName?: string;
+      };
+    };
+  };
+  listFeatures: {
+    input: {};
+    output: {
+      features: {
+        key: string;
+        name: string;
+        stripeEventName?: string;
+      }[];
+    };
+  };
+  putPlan: {
+    input: {
+      /**
+       * If sent, it must match the path
+       */
+      key: string;
+      name: string;
+      /**
+       * Units per cycle by feature. null is unlimited; an omitted feature has a limit of 0
+       */
+      limits: {
+        [k: string]: number | null;
+      };
+      /**
+       * ISO 4217 code, such as USD. Required with prices
+       */
+      currency?: string;
+      /**
+       * Price of one unit by feature, in the main unit of the currency: "0.002". Use "0" for free; an omitted price is unknown
+       */
+      prices?: {
+        [k: string]: string;
+      };
+      /**
+       * Units per cycle that are not billed, by feature. If omitted, it is unchanged; null clears it
+       */
+      included?: {
+        /**
+         * Units per cycle that are not billed
+         */
+        [k: string]: number;
+      } | null;
+      /**
+       * Limits per window, at most 4 per feature. If omitted, it is unchanged; null clears it
+       */
+      caps?:
+        | {
+            /**
+             * Unique per feature. A customer's cap replaces the plan's cap with the same key
+             */
+            key: string;
+            feature?: string;
+            /**
+             * Units per window
+             */
+            units: number;
+            /**
+             * The window. It must be "day", "week", "cycle", or hours from "1h" to "744h". Days and weeks are in UTC; hours run from first use
+             */
+            per: string;
+            /**
+             * A metadata key, such as member. Each value has its own window
+             */
+            by?: string;
+            /**
+             * With plan, grants continue past the cap. Defaults to all
+             */
+            counts?: "all" | "plan";
+            /**
+             * Other sizes for named values of `by`. At most 200 across all caps
+             */
+            overrides?: {
+              /**
+               * Units per window
+               */
+              [k: string]: number;
+            };
+          }[]
+        | null;
+      /**
+       * New jobs per minute. If omitted, it is unchanged; null clears it
+       */
+      jobsPerMinute?: number | null;
+      /**
+       * The gateway models that may be called. A customer's list replaces its plan's, and without either all are allowed. If omitted, it is unchanged; null clears it
+       */
+      models?: string[] | null;
+      /**
+       * At most 100 switches that your product reads from GET /entitlements. A customer's override its plan's by key. If omitted, it is unchanged; null clears it
+       */
+      flags?: {
+        [k: string]: boolean;
+      } | null;
+      /**
+       * Jobs that may run at once, across all features. If omitted, it is unchanged; null clears it
+       */
+      maxRunningJobs?: number | null;
+      /**
+       * By feature, the prepaid balance below which balance.low is sent. If omitted, it is unchanged; null clears it
+       */
+      lowBalance?: {
+        /**
+         * Prepaid units. 0 sends no event
+         */
+        [k: string]: number;
+      } | null;
+    };
+    output: {
+      plan: {
+        key: string;
+        name: string;
+        limits: {
+          [k: string]: number | null;
+        };
+        /**
+         * ISO 4217 code, such as USD. Required with prices
+         */
+        currency?: string;
+        /**
+         * Price of one unit by feature, in the main unit of the currency: "0.002". Use "0" for free; an omitted price is unknown
+         */
+        prices?: {
+          [k: string]: string;
+        };
+        included?: {
+          /**
+           * Units per cycle that are not billed
+           */
+          [k: string]: number;
+        };
+        caps?: {
+          /**
+           * Unique per feature. A customer's cap replaces the plan's cap with the same key
+           */
+          key: string;
+          feature: string;
+          /**
+           * Units per window
+           */
+          units: number;
+          /**
+           * The window. It must be "day", "week", "cycle", or hours from "1h" to "744h". Days and weeks are in UTC; hours run from first use
+           */
+          per: string;
+          /**
+           * A metadata key, such as member. Each value has its own window
+           */
+          by?: string;
+          /**
+           * With plan, grants continue past the cap. Defaults to all
+           */
+          counts?: "all" | "plan";
+          /**
+           * Other sizes for named values of `by`. At most 200 across all caps
+           */
+          overrides?: {
+            /**
+             * Units per window
+             */
+            [k: string]: number;
+          };
+        }[];
+        jobsPerMinute?: number;
+        models?: string[];
+        flags?: {
+          [k: string]: boolean;
+        };
+        maxRunningJobs?: number;
+        lowBalance?: {
+          /**
+           * Prepaid units. 0 sends no event
+           */
+          [k: string]: number;
+        };
+      };
+      /**
+       * Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used
+       */
+      warnings: {
+        code: string;
+        feature: string;
+        message: string;
+      }[];
+    };
+  };
+  updatePlan: {
+    input: {
+      key: string;
+      name?: string;
+      /**
+       * Merged by feature. null is unlimited
+       */
+      limits?: {
+        [k: string]: number | null;
+      };
+      /**
+       * ISO 4217 code. To change it, also send every price
+       */
+      currency?: string;
+      /**
+       * Merged by feature. null removes one feature's value, or all of them
+       */
+      prices?: {
+        [k: string]: string | null;
+      } | null;
+      /**
+       * Merged by feature. null removes one feature's value, or all of them
+       */
+      included?: {
+        [k: string]: number | null;
+      } | null;
+      /**
+       * Limits per window, at most 4 per feature. If omitted, it is unchanged; null clears it
+       */
+      caps?:
+        | {
+            /**
+             * Unique per feature. A customer's cap replaces the plan's cap with the same key
+             */
+            key: string;
+            feature?: string;
+            /**
+             * Units per window
+             */
+            units: number;
+            /**
+             * The window. It must be "day", "week", "cycle", or hours from "1h" to "744h". Days and weeks are in UTC; hours run from first use
+             */
+            per: string;
+            /**
+             * A metadata key, such as member. Each value has its own window
+             */
+            by?: string;
+            /**
+             * With plan, grants continue past the cap. Defaults to all
+             */
+            counts?: "all" | "plan";
+            /**
+             * Other sizes for named values of `by`. At most 200 across all caps
+             */
+            overrides?: {
+              /**
+               * Units per window
+               */
+              [k: string]: number;
+            };
+          }[]
+        | null;
+      /**
+       * New jobs per minute. If omitted, it is unchanged; null clears it
+       */
+      jobsPerMinute?: number | null;
+      /**
+       * The gateway models that may be called. A customer's list replaces its plan's, and without either all are allowed. If omitted, it is unchanged; null clears it
+       */
+      models?: string[] | null;
+      /**
+       * Merged by key. null removes one key's value, or all of them
+       */
+      flags?: {
+        [k: string]: boolean | null;
+      } | null;
+      /**
+       * Jobs that may run at once, across all features. If omitted, it is unchanged; null clears it
+       */
+      maxRunningJobs?: number | null;
+      /**
+       * Merged by key. null removes one key's value, or all of them
+       */
+      lowBalance?: {
+        [k: string]: number | null;
+      } | null;
+    };
+    output: {
+      plan: {
+        key: string;
+        name: string;
+        limits: {
+          [k: string]: number | null;
+        };
+        /**
+         * ISO 4217 code, such as USD. Required with prices
+         */
+        currency?: string;
+        /**
+         * Price of one unit by feature, in the main unit of the currency: "0.002". Use "0" for free; an omitted price is unknown
+         */
+        prices?: {
+          [k: string]: string;
+        };
+        included?: {
+          /**
+           * Units per cycle that are not billed
+           */
+          [k: string]: number;
+        };
+        caps?: {
+          /**
+           * Unique per feature. A customer's cap replaces the plan's cap with the same key
+           */
+          key: string;
+          feature: string;
+          /**
+           * Units per window
+           */
+          units: number;
+          /**
+           * The window. It must be "day", "week", "cycle", or hours from "1h" to "744h". Days and weeks are in UTC; hours run from first use
+           */
+          per: string;
+          /**
+           * A metadata key, such as member. Each value has its own window
+           */
+          by?: string;
+          /**
+           * With plan, grants continue past the cap. Defaults to all
+           */
+          counts?: "all" | "plan";
+          /**
+           * Other sizes for named values of `by`. At most 200 across all caps
+           */
+          overrides?: {
+            /**
+             * Units per window
+             */
+            [k: string]: number;
+          };
+        }[];
+        jobsPerMinute?: number;
+        models?: string[];
+        flags?: {
+          [k: string]: boolean;
+        };
+        maxRunningJobs?: number;
+        lowBalance?: {
+          /**
+           * Prepaid units. 0 sends no event
+           */
+          [k: string]: number;
+        };
+      };
+      /**
+       * Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used
+       */
+      warnings: {
+        code: string;
+        feature: string;
+        message: string;
+      }[];
+    };
+  };
+  getPlan: {
+    input: {
+      key: string;
+    };
+    output: {
+      plan: {
+        key: string;
+        name: string;
+        limits: {
+          [k: string]: number | null;
+        };
+        /**
+         * ISO 4217 code, such as USD. Required with prices
+         */
+        currency?: string;
+        /**
+         * Price of one unit by feature, in the main unit of the currency: "0.002". Use "0" for free; an omitted price is unknown
+         */
+        prices?: {
+          [k: string]: string;
+        };
+        included?: {
+          /**
+           * Units per cycle that are not billed
+           */
+          [k: string]: number;
+        };
+        caps?: {
+          /**
+           * Unique per feature. A customer's cap replaces the plan's cap with the same key
+           */
+          key: string;
+          feature: string;
+          /**
+           * Units per window
+           */
+          units: number;
+          /**
+           * The window. It must be "day", "week", "cycle", or hours from "1h" to "744h". Days and weeks are in UTC; hours run from first use
+           */
+          per: string;
+          /**
+           * A metadata key, such as member. Each value has its own window
+           */
+          by?: string;
+          /**
+           * With plan, grants continue past the cap. Defaults to all
+           */
+          counts?: "all" | "plan";
+          /**
+           * Other sizes for named values of `by`. At most 200 across all caps
+           */
+          overrides?: {
+            /**
+             * Units per window
+             */
+            [k: string]: number;
+          };
+        }[];
+        jobsPerMinute?: number;
+        models?: string[];
+        flags?: {
+          [k: string]: boolean;
+        };
+        maxRunningJobs?: number;
+        lowBalance?: {
+          /**
+           * Prepaid units. 0 sends no event
+           */
+          [k: string]: number;
+        };
+      };
+    };
+  };
+  deletePlan: {
+    input: {
+      key: string;
+    };
+    output: {
+      key: string;
+      removed: true;
+    };
+  };
+  listPlans: {
+    input: {};
+    output: {
+      plans: {
+        key: string;
+        name: string;
+        limits: {
+          [k: string]: number | null;
+        };
+        /**
+         * ISO 4217 code, such as USD. Required with prices
+         */
+        currency?: string;
+        /**
+         * Price of one unit by feature, in the main unit of the currency: "0.002". Use "0" for free; an omitted price is unknown
+         */
+        prices?: {
+          [k: string]: string;
+        };
+        included?: {
+          /**
+           * Units per cycle that are not billed
+           */
+          [k: string]: number;
+        };
+        caps?: {
+          /**
+           * Unique per feature. A customer's cap replaces the plan's cap with the same key
+           */
+          key: string;
+          feature: string;
+          /**
+           * Units per window
+           */
+          units: number;
+          /**
+           * The window. It must be "day", "week", "cycle", or hours from "1h" to "744h". Days and weeks are in UTC; hours run from first use
+           */
+          per: string;
+          /**
+           * A metadata key, such as member. Each value has its own window
+           */
+          by?: string;
+          /**
+           * With plan, grants continue past the cap. Defaults to all
+           */
+          counts?: "all" | "plan";
+          /**
+           * Other sizes for named values of `by`. At most 200 across all caps
+           */
+          overrides?: {
+            /**
+             * Units per window
+             */
+            [k: string]: number;
+          };
+        }[];
+        jobsPerMinute?: number;
+        models?: string[];
+        flags?: {
+          [k: string]: boolean;
+        };
+        maxRunningJobs?: number;
+        lowBalance?: {
+          /**
+           * Prepaid units. 0 sends no event
+           */
+          [k: string]: number;
+        };
+      }[];
+    };
+  };
+  createServiceKey: {
+    input: {
+      name?: string;
+    };
+    output: {
+      /**
+       * A service key without its secret
+       */
+      serviceKey: {
+        id: string;
+        /**
+         * The first characters of the key, for identification
+         */
+        prefix: string;
+        name: string;
+        createdAtMs: number;
+        revokedAtMs: number | null;
+        lastUsedAtMs: number | null;
+      };
+      /**
+       * The key. It is returned only once
+       */
+      secret: string;
+    };
+  };
+  listServiceKeys: {
+    input: {};
+    output: {
+      /**
+       * Items: A service key without its secret
+       */
+      serviceKeys: {
+        id: string;
+        /**
+         * The first characters of the key, for identification
+         */
+        prefix: string;
+        name: string;
+        createdAtMs: number;
+        revokedAtMs: number | null;
+        lastUsedAtMs: number | null;
+      }[];
+    };
+  };
+  revokeServiceKey: {
+    input: {
+      keyId: string;
+    };
+    output: {
+      /**
+       * A service key without its secret
+       */
+      serviceKey: {
+        id: string;
+        /**
+         * The first characters of the key, for identification
+         */
+        prefix: string;
+        name: string;
+        createdAtMs: number;
+        revokedAtMs: number | null;
+        lastUsedAtMs: number | null;
+      };
+    };
+  };
+  rotateServiceKey: {
+    input: {
+      keyId: string;
+    };
+    output: {
+      /**
+       * A service key without its secret
+       */
+      serviceKey: {
+        id: string;
+        /**
+         * The first characters of the key, for identification
+         */
+        prefix: string;
+        name: string;
+        createdAtMs: number;
+        revokedAtMs: number | null;
+        lastUsedAtMs: number | null;
+      };
+      /**
+       * The key. It is returned only once
+       */
+      secret: string;
+    };
+  };
+  putModel: {
+    input: {
+      /**
+       * If sent, it must match the path
+       */
+      name: string;
+      /**
+       * The API that the model server speaks
+       */
+      protocol: "openai" | "anthropic";
+      /**
+       * The model server's base URL, including /v1
+       */
+      baseUrl: string;
+      /**
+       * The largest and the default output cap
+       */
+      maxOutputTokens: number;
+      /**
+       * The most input tokens that are held for a request with documents. Defaults to 200,000
+       */
+      maxInputTokens?: number;
+      /**
+       * After a client disconnects, auto (the default) reads on briefly to get the exact usage, and finish reads the whole answer
+       */
+      onDisconnect?: "auto" | "finish";
+      /**
+       * The model's name at the server. Defaults to its name here
+       */
+      upstreamModel?: string;
+      /**
+       * The Chat Completions field that the server obeys. Defaults to max_completion_tokens for OpenAI and Azure OpenAI, otherwise max_tokens
+       */
+      capField?: "max_tokens" | "max_completion_tokens";
+      /**
+       * The key of a feature. Defaults to tokens
+       */
+      feature?: string;
+      /**
+       * Units per token. input and output default to 1, and the cache weights to input
+       */
+      weights?: {
+        input?: string | number;
+        output?: string | number;
+        cacheRead?: string | number;
+        cacheWrite?: string | number;
+      };
+      /**
+       * The provider's prices in USD per million tokens. "catalog" copies them by baseUrl and upstreamModel. If omitted, it is unchanged; null clears it
+       */
+      cost?:
+        | (
+            | {
+                /**
+                 * Uncached input
+                 */
+                input: string | number;
+                output: string | number;
+                /**
+                 * Defaults to input
+                 */
+                cacheRead?: string | number;
+                /**
+                 * Defaults to input
+                 */
+                cacheWrite?: string | number;
+                /**
+                 * Cache writes that last an hour. Defaults to cacheWrite
+                 */
+                cacheWrite1h?: string | number;
+                /**
+                 * Defaults to input
+                 */
+                audioInput?: string | number;
+                /**
+                 * Defaults to output
+                 */
+                audioOutput?: string | number;
+                /**
+                 * Ascending tiers. A call with more input, cached or not, pays these prices for all of its tokens
+                 *
+                 * @maxItems 10
+                 */
+                longContext?: {
+                  /**
+                   * Uncached input
+                   */
+                  input?: string | number;
+                  output?: string | number;
+                  /**
+                   * Defaults to input
+                   */
+                  cacheRead?: string | number;
+                  /**
+                   * Defaults to input
+                   */
+                  cacheWrite?: string | number;
+                  /**
+                   * Cache writes that last an hour. Defaults to cacheWrite
+                   */
+                  cacheWrite1h?: string | number;
+                  /**
+                   * Defaults to input
+                   */
+                  audioInput?: string | number;
+                  /**
+                   * Defaults to output
+                   */
+                  audioOutput?: string | number;
+                  aboveInputTokens: number;
+                }[];
+              }
+            | "catalog"
+          )
+        | null;
+      /**
+       * Set by cost: "catalog". The doctor compares such prices with the catalog
+       */
+      costSource?: "catalog" | null;
+      /**
+       * Instead of weights: bills the cost times this factor, in units of a millionth of a dollar. If both are omitted, it is unchanged
+       */
+      markup?: string | number | null;
+    };
+    output: {
+      model: {
+        name: string;
+        /**
+         * The API that the model server speaks
+         */
+        protocol: "openai" | "anthropic";
+        baseUrl: string;
+        maxOutputTokens: number;
+        maxInputTokens: number;
+        onDisconnect: "auto" | "finish";
+        upstreamModel: string;
+        capField: "max_tokens" | "max_completion_tokens";
+        feature: string;
+        weights: {
+          input: string;
+          output: string;
+          cacheRead: string;
+          cacheWrite: string;
+        };
+        cost?: {
+          /**
+           * Uncached input
+           */
+          input: string;
+          output: string;
+          /**
+           * Defaults to input
+           */
+          cacheRead?: string;
+          /**
+           * Defaults to input
+           */
+          cacheWrite?: string;
+          /**
+           * Cache writes that last an hour. Defaults to cacheWrite
+           */
+          cacheWrite1h?: string;
+          /**
+           * Defaults to input
+           */
+          audioInput?: string;
+          /**
+           * Defaults to output
+           */
+          audioOutput?: string;
+          /**
+           * Ascending tiers. A call with more input, cached or not, pays these prices for all of its tokens
+           *
+           * @maxItems 10
+           */
+          longContext?: {
+            /**
+             * Uncached input
+             */
+            input?: string;
+            output?: string;
+            /**
+             * Defaults to input
+             */
+            cacheRead?: string;
+            /**
+             * Defaults to input
+             */
+            cacheWrite?: string;
+            /**
+             * Cache writes that last an hour. Defaults to cacheWrite
+             */
+            cacheWrite1h?: string;
+            /**
+             * Defaults to input
+             */
+            audioInput?: string;
+            /**
+             * Defaults to output
+             */
+            audioOutput?: string;
+            aboveInputTokens: number;
+          }[];
+        };
+        costSource?: "catalog";
+        markup?: string;
+      };
+    };
+  };
+  deleteModel: {
+    input: {
+      name: string;
+    };
+    output: {
+      name: string;
+      removed: true;
+    };
+  };
+  listModels: {
+    input: {};
+    output: {
+      models: {
+        name: string;
+        /**
+         * The API that the model server speaks
+         */
+        protocol: "openai" | "anthropic";
+        baseUrl: string;
+        maxOutputTokens: number;
+        maxInputTokens: number;
+        onDisconnect: "auto" | "finish";
+        upstreamModel: string;
+        capField: "max_tokens" | "max_completion_tokens";
+        feature: string;
+        weights: {
+          input: string;
+          output: string;
+          cacheRead: string;
+          cacheWrite: string;
+        };
+        cost?: {
+          /**
+           * Uncached input
+           */
+          input: string;
+          output: string;
+          /**
+           * Defaults to input
+           */
+          cacheRead?: string;
+          /**
+           * Defaults to input
+           */
+          cacheWrite?: string;
+          /**
+           * Cache writes that last an hour. Defaults to cacheWrite
+           */
+          cacheWrite1h?: string;
+          /**
+           * Defaults to input
+           */
+          audioInput?: string;
+          /**
+           * Defaults to output
+           */
+          audioOutput?: string;
+          /**
+           * Ascending tiers. A call with more input, cached or not, pays these prices for all of its tokens
+           *
+           * @maxItems 10
+           */
+          longContext?: {
+            /**
+             * Uncached input
+             */
+            input?: string;
+            output?: string;
+            /**
+             * Defaults to input
+             */
+            cacheRead?: string;
+            /**
+             * Defaults to input
+             */
+            cacheWrite?: string;
+            /**
+             * Cache writes that last an hour. Defaults to cacheWrite
+             */
+            cacheWrite1h?: string;
+            /**
+             * Defaults to input
+             */
+            audioInput?: string;
+            /**
+             * Defaults to output
+             */
+            audioOutput?: string;
+            aboveInputTokens: number;
+          }[];
+        };
+        costSource?: "catalog";
+        markup?: string;
+      }[];
+    };
+  };
+  createWebhookEndpoint: {
+    input: {
+      /**
+       * An https URL, or http on a loopback address
+       */
+      url: string;
+      /**
+       * Defaults to all events
+       *
+       * @minItems 1
+       */
+      events?: (
+        | "usage.threshold_reached"
+        | "usage.limit_reached"
+        | "grant.threshold_reached"
+        | "statement.closed"
+        | "statement.corrected"
+        | "job.expired"
+        | "plan.changed"
+        | "reminder.due"
+        | "review.opened"
+      )[];
+      /**
+       * Percentages for usage.threshold_reached. Defaults to 80 and 100
+       *
+       * @minItems 1
+       * @maxItems 5
+       */
+      thresholds?: number[];
+    };
+    output: {
+      endpoint: {
+        id: string;
+        url: string;
+        /**
+         * @minItems 1
+         */
+        events: (
+          | "usage.threshold_reached"
+          | "usage.limit_reached"
+          | "grant.threshold_reached"
+          | "statement.closed"
+          | "statement.corrected"
+          | "job.expired"
+          | "plan.changed"
+          | "reminder.due"
+          | "review.opened"
+        )[];
+        /**
+         * @minItems 1
+         * @maxItems 5
+         */
+        thresholds: number[];
+        createdAtMs: number;
+        /**
+         * Null while the endpoint is enabled
+         */
+        disabled: {
+          /**
+           * gone: the receiver responded with 410
+           */
+          reason: "gone" | "operator";
+          atMs: number;
+        } | null;
+      };
+      secret: string;
+    };
+  };
+  listWebhookEndpoints: {
+    input: {};
+    output: {
+      endpoints: {
+        id: string;
+        url: string;
+        /**
+         * @minItems 1
+         */
+        events: (
+          | "usage.threshold_reached"
+          | "usage.limit_reached"
+          | "grant.threshold_reached"
+          | "statement.closed"
+          | "statement.corrected"
+          | "job.expired"
+          | "plan.changed"
+          | "reminder.due"
+          | "review.opened"
+        )[];
+        /**
+         * @minItems 1
+         * @maxItems 5
+         */
+        thresholds: number[];
+        createdAtMs: number;
+        /**
+         * Null while the endpoint is enabled
+         */
+        disabled: {
+          /**
+           * gone: the receiver responded with 410
+           */
+          reason: "gone" | "operator";
+          atMs: number;
+        } | null;
+      }[];
+    };
+  };
+  updateWebhookEndpoint: {
+    input: {
+      endpointId: string;
+      /**
+       * An https URL, or http on a loopback address
+       */
+      url?: string;
+      /**
+       * @minItems 1
+       */
+      events?: (
+        | "usage.threshold_reached"
+        | "usage.limit_reached"
+        | "grant.threshold_reached"
+        | "statement.closed"
+        | "statement.corrected"
+        | "job.expired"
+        | "plan.changed"
+        | "reminder.due"
+        | "review.opened"
+      )[];
+      /**
+       * @minItems 1
+       * @maxItems 5
+       */
+      thresholds?: number[];
+      /**
+       * Deliveries to a disabled endpoint fail, and can be replayed later
+       */
+      enabled?: boolean;
+    };
+    output: {
+      endpoint: {
+        id: string;
+        url: string;
+        /**
+         * @minItems 1
+         */
+        events: (
+          | "usage.threshold_reached"
+          | "usage.limit_reached"
+          | "grant.threshold_reached"
+          | "statement.closed"
+          | "statement.corrected"
+          | "job.expired"
+          | "plan.changed"
+          | "reminder.due"
+          | "review.opened"
+        )[];
+        /**
+         * @minItems 1
+         * @maxItems 5
+         */
+        thresholds: number[];
+        createdAtMs: number;
+        /**
+         * Null while the endpoint is enabled
+         */
+        disabled: {
+          /**
+           * gone: the receiver responded with 410
+           */
+          reason: "gone" | "operator";
+          atMs: number;
+        } | null;
+      };
+    };
+  };
+  deleteWebhookEndpoint: {
+    input: {
+      endpointId: string;
+    };
+    output: {
+      endpointId: string;
+      removed: true;
+    };
+  };
+  testWebhookEndpoint: {
+    input: {
+      endpointId: string;
+    };
+    output: {
+      delivery: {
+        /**
+         * Sent as the webhook-id header in every attempt
+         */
+        id: string;
+        type: string;
+        /**
+         * The request body
+         */
+        payload: string;
+        status: "pending" | "delivered" | "failed";
+        attempts: number;
+        nextAttemptAtMs: number | null;
+        error: string | null;
+        createdAtMs: number;
+        deliveredAtMs: number | null;
+      };
+    };
+  };
+  listWebhookDeliveries: {
+    input: {
+      endpointId: string;
+      /**
+       * The cursor from the previous page
+       */
+      cursor?: string;
+      limit?: number;
+    };
+    output: {
+      deliveries: {
+        /**
+         * Sent as the webhook-id header in every attempt
+         */
+        id: string;
+        type: string;
+        /**
+         * The request body
+         */
+        payload: string;
+        status: "pending" | "delivered" | "failed";
+        attempts: number;
+        nextAttemptAtMs: number | null;
+        error: string | null;
+        createdAtMs: number;
+        deliveredAtMs: number | null;
+      }[];
+      cursor: string | null;
+    };
+  };
+  replayWebhookDelivery: {
+    input: {
+      deliveryId: string;
+    };
+    output: {
+      delivery: {
+        /**
+         * Sent as the webhook-id header in every attempt
+         */
+        id: string;
+        type: string;
+        /**
+         * The request body
+         */
+        payload: string;
+        status: "pending" | "delivered" | "failed";
+        attempts: number;
+        nextAttemptAtMs: number | null;
+        error: string | null;
+        createdAtMs: number;
+        deliveredAtMs: number | null;
+      };
+    };
+  };
   createLink: {
     input: {
       /**
@@ -1742,12 +3033,52 @@ export interface Operations {
       nextFromMs: number | null;
     };
   };
+  getQrSvg: {
+    input: {
+      linkId: string;
+      /**
+       * Width and height in pixels, 64 to 2048; default 256
+       */
+      size?: string;
+      /**
+       * Quiet zone in modules, 0 to 16; default 4
+       */
+      margin?: string;
+      /**
+       * Error correction: L, M, Q or H; default M
+       */
+      level?: string;
+    };
+    output: string;
+  };
+  getQrPng: {
+    input: {
+      linkId: string;
+      /**
+       * Width and height in pixels, 64 to 2048; default 256
+       */
+      size?: string;
+      /**
+       * Quiet zone in modules, 0 to 16; default 4
+       */
+      margin?: string;
+      /**
+       * Error correction: L, M, Q or H; default M
+       */
+      level?: string;
+    };
+    output: Uint8Array;
+  };
   importLinks: {
     input: {
       /**
        * Validate the file without creating links
        */
       dryRun?: "true" | "false";
+      /**
+       * The contents of the file
+       */
+      file: string;
     };
     output: {
       created: number;
@@ -1773,6 +3104,15 @@ export interface Operations {
         message: string;
       }[];
     };
+  };
+  exportLinks: {
+    input: {
+      /**
+       * CSV only: start with a byte order mark, so that spreadsheets read the file as UTF-8
+       */
+      bom?: "true" | "false";
+    };
+    output: string;
   };
   getLinkBreakdown: {
     input: {
@@ -1966,6 +3306,15 @@ export interface Operations {
       };
     };
   };
+  findLink: {
+    input: {
+      code: string;
+    };
+    output: {
+      accountId: string;
+      linkId: string;
+    };
+  };
   createReminder: {
     input: {
       /**
@@ -2022,6 +3371,1363 @@ export interface Operations {
     output: {
       events: BillingEvent[];
       cursor: string | null;
+    };
+  };
+  replayEvent: {
+    input: {
+      eventId: string;
+    };
+    output: {
+      event: BillingEvent;
+    };
+  };
+  listAllEvents: {
+    input: {
+      /**
+       * The cursor from the previous page
+       */
+      cursor?: string;
+      limit?: number;
+      status?: "received" | "processing" | "applied" | "ignored" | "failed" | "dead" | "quarantined";
+    };
+    output: {
+      events: BillingEvent[];
+      cursor: string | null;
+    };
+  };
+  getEvent: {
+    input: {
+      eventId: string;
+    };
+    output: {
+      event: BillingEvent;
+      /**
+       * The signed body, indented
+       */
+      payload: string;
+      isPayloadCut: boolean;
+      /**
+       * One per delivery, newest first
+       */
+      receipts: {
+        atMs: number;
+        webhookId: string | null;
+        /**
+         * The key that signed the delivery
+         */
+        kid: string;
+        isCopy: boolean;
+        flags: string[];
+      }[];
+    };
+  };
+  replayAnyEvent: {
+    input: {
+      eventId: string;
+    };
+    output: {
+      event: BillingEvent;
+    };
+  };
+  createOperatorKey: {
+    input: {
+      /**
+       * Who uses the key, for the audit log. Unique among active keys
+       */
+      name: string;
+      /**
+       * admin can do everything. read_only can read the metrics and all but webhook endpoints and operator keys
+       */
+      role: "admin" | "read_only";
+    };
+    output: {
+      /**
+       * A named operator key without its secret
+       */
+      operatorKey: {
+        id: string;
+        /**
+         * The first characters of the key, for identification
+         */
+        prefix: string;
+        name: string;
+        createdAtMs: number;
+        revokedAtMs: number | null;
+        /**
+         * admin can do everything. read_only can read the metrics and all but webhook endpoints and operator keys
+         */
+        role: "admin" | "read_only";
+        /**
+         * The actor that created it, as in the audit log
+         */
+        createdBy: string;
+      };
+      /**
+       * The key. It is returned only once
+       */
+      secret: string;
+    };
+  };
+  listOperatorKeys: {
+    input: {};
+    output: {
+      /**
+       * Items: A named operator key without its secret
+       */
+      operatorKeys: {
+        id: string;
+        /**
+         * The first characters of the key, for identification
+         */
+        prefix: string;
+        name: string;
+        createdAtMs: number;
+        revokedAtMs: number | null;
+        /**
+         * admin can do everything. read_only can read the metrics and all but webhook endpoints and operator keys
+         */
+        role: "admin" | "read_only";
+        /**
+         * The actor that created it, as in the audit log
+         */
+        createdBy: string;
+      }[];
+    };
+  };
+  revokeOperatorKey: {
+    input: {
+      keyId: string;
+    };
+    output: {
+      /**
+       * A named operator key without its secret
+       */
+      operatorKey: {
+        id: string;
+        /**
+         * The first characters of the key, for identification
+         */
+        prefix: string;
+        name: string;
+        createdAtMs: number;
+        revokedAtMs: number | null;
+        /**
+         * admin can do everything. read_only can read the metrics and all but webhook endpoints and operator keys
+         */
+        role: "admin" | "read_only";
+        /**
+         * The actor that created it, as in the audit log
+         */
+        createdBy: string;
+      };
+    };
+  };
+  createAccount: {
+    input: {
+      name: string;
+      email?: string;
+      limitUnits?: number | null;
+      jobsPerMinute?: number;
+      /**
+       * Send none of the account's events to webhook endpoints. For test accounts
+       */
+      muteWebhooks?: boolean;
+      /**
+       * The instant at which cycles start, such as 2026-03-01T00:00Z. Months are counted in UTC: 2026-03-01T00:00+09:00 is February 28 at 15:00 UTC, so cycles reset on the 28th at 15:00 UTC, the 29th in Tokyo
+       */
+      cycleAnchor?: string;
+    };
+    output: {
+      account: Account;
+    };
+  };
+  listAccounts: {
+    input: {
+      /**
+       * The cursor from the previous page
+       */
+      cursor?: string;
+      limit?: number;
+    };
+    output: {
+      accounts: Account[];
+      cursor: string | null;
+    };
+  };
+  getAccount: {
+    input: {
+      accountId: string;
+    };
+    output: {
+      account: Account;
+    };
+  };
+  setRate: {
+    input: {
+      accountId: string;
+      jobsPerMinute: number;
+    };
+    output: {
+      account: Account;
+    };
+  };
+  setLimit: {
+    input: {
+      accountId: string;
+      /**
+       * The key of a feature. Defaults to tokens
+       */
+      feature?: string;
+      limitUnits: number | null;
+    };
+    output: {
+      accountId: string;
+      feature: string;
+      limitUnits: number | null;
+      setAtMs: number;
+    };
+  };
+  postLimit: {
+    input: {
+      accountId: string;
+      /**
+       * The key of a feature. Defaults to tokens
+       */
+      feature?: string;
+      limitUnits: number | null;
+    };
+    output: {
+      accountId: string;
+      feature: string;
+      limitUnits: number | null;
+      setAtMs: number;
+    };
+  };
+  removeLimit: {
+    input: {
+      accountId: string;
+      /**
+       * The key of a feature. Defaults to tokens
+       */
+      feature?: string;
+    };
+    output: {
+      accountId: string;
+      removed: true;
+    };
+  };
+  createApiKey: {
+    input: {
+      accountId: string;
+      name?: string;
+      /**
+       * @minItems 1
+       * @maxItems 8
+       */
+      scopes?: (
+        | "jobs:read"
+        | "jobs:write"
+        | "usage:read"
+        | "links:read"
+        | "links:write"
+        | "events:replay"
+        | "reminders:write"
+        | "models:use"
+      )[];
+    };
+    output: {
+      apiKey: ApiKey;
+      /**
+       * The key. It is returned only once
+       */
+      secret: string;
+    };
+  };
+  listApiKeys: {
+    input: {
+      accountId: string;
+    };
+    output: {
+      apiKeys: ApiKey[];
+    };
+  };
+  revokeApiKey: {
+    input: {
+      accountId: string;
+      keyId: string;
+    };
+    output: {
+      apiKey: ApiKey;
+    };
+  };
+  rotateApiKey: {
+    input: {
+      accountId: string;
+      keyId: string;
+    };
+    output: {
+      apiKey: ApiKey;
+      /**
+       * The key. It is returned only once
+       */
+      secret: string;
+    };
+  };
+  sweep: {
+    input: {};
+    output: {
+      expired: number;
+      batches: number;
+      broken: number;
+    };
+  };
+  report: {
+    input: {
+      /**
+       * Defaults to all accounts
+       */
+      accountId?: string;
+    };
+    output:
+      | {
+          /**
+           * sent: totals that the provider confirmed; keptHere: totals stored locally for accounts with no customer at the provider
+           */
+          counts: {
+            [k: string]: number;
+          };
+        }
+      | {
+          run: {
+            id: string;
+            operation: "report" | "reconcile" | "audit" | "drift";
+            /**
+             * Null for all accounts
+             */
+            accountId: string | null;
+            /**
+             * failed: the run stopped without a result. Start it again
+             */
+            status: "running" | "completed" | "failed";
+            startedAtMs: number;
+            /**
+             * Set once completed
+             */
+            finishedAtMs: number | null;
+            /**
+             * The counts so far
+             */
+            progress: {
+              [k: string]: number;
+            };
+            /**
+             * Once completed, the body of the operation's 200 response
+             */
+            result:
+              | (
+                  | {
+                      /**
+                       * failed: a meter could not be repaired and confirmed; running: the run continues in the background
+                       */
+                      status: "good" | "failed" | "running";
+                      counts: {
+                        [k: string]: number;
+                      };
+                      /**
+                       * All meters of the requested account. A run for all accounts omits those verified on the first check
+                       *
+                       * Items: A meter's ledger, last reported and provider totals
+                       */
+                      meters: {
+                        meterId: string;
+                        feature: string;
+                        cycle: string;
+                        agreementId: string | null;
+                        /**
+                         * If false, the account has no customer at the provider, and the sent and meter totals are local
+                         */
+                        isAtProvider: boolean;
+                        /**
+                         * The sum of the ledger entries
+                         */
+                        ledgerUnits: number;
+                        sentUnits: number | null;
+                        meterUnits: number | null;
+                        readBackUnits: number | null;
+                        /**
+                         * copy_differed: the meter exists only locally, and its total was rewritten
+                         */
+                        verdict:
+                          | "match"
+                          | "under_billed"
+                          | "over_billed"
+                          | "copy_differed"
+                          | "closed_cycle_drift"
+                          | "unreadable";
+                        /**
+                         * kept_here: the meter exists only locally, and its total matched or was rewritten. No provider was queried
+                         */
+                        status:
+                          | "proven"
+                          | "kept_here"
+                          | "repaired_and_confirmed"
+                          | "error"
+                          | "needs_review"
+                          | "unreadable"
+                          | "waiting";
+                        cause: string | null;
+                        error: string | null;
+                      }[];
+                    }
+                  | {
+                      /**
+                       * failed: the provider lookup failed for some accounts; running: the check continues in the background
+                       */
+                      status: "good" | "failed" | "running";
+                      counts: {
+                        [k: string]: number;
+                      };
+                      /**
+                       * The result for the requested account. A check of all accounts lists only those with findings
+                       */
+                      accounts: {
+                        accountId: string;
+                        outcome:
+                          | "same"
+                          | "sighted"
+                          | "waiting"
+                          | "repaired"
+                          | "skipped"
+                          | "unclear"
+                          | "moved"
+                          | "gone"
+                          | "failed";
+                        beforePlanKey: string | null;
+                        providerPlanKey: string | null;
+                        error: string | null;
+                      }[];
+                    }
+                  | {
+                      budgets: number;
+                      repaired: number;
+                      /**
+                       * Always true: a long audit continues as a run until all budgets are checked
+                       */
+                      isWhole: boolean;
+                    }
+                  | {
+                      /**
+                       * sent: totals that the provider confirmed; keptHere: totals stored locally for accounts with no customer at the provider
+                       */
+                      counts: {
+                        [k: string]: number;
+                      };
+                    }
+                )
+              | null;
+            error: string | null;
+          };
+        };
+  };
+  reconcile: {
+    input: {
+      /**
+       * Defaults to all accounts
+       */
+      accountId?: string;
+    };
+    output:
+      | {
+          /**
+           * failed: a meter could not be repaired and confirmed; running: the run continues in the background
+           */
+          status: "good" | "failed" | "running";
+          counts: {
+            [k: string]: number;
+          };
+          /**
+           * All meters of the requested account. A run for all accounts omits those verified on the first check
+           *
+           * Items: A meter's ledger, last reported and provider totals
+           */
+          meters: {
+            meterId: string;
+            feature: string;
+            cycle: string;
+            agreementId: string | null;
+            /**
+             * If false, the account has no customer at the provider, and the sent and meter totals are local
+             */
+            isAtProvider: boolean;
+            /**
+             * The sum of the ledger entries
+             */
+            ledgerUnits: number;
+            sentUnits: number | null;
+            meterUnits: number | null;
+            readBackUnits: number | null;
+            /**
+             * copy_differed: the meter exists only locally, and its total was rewritten
+             */
+            verdict: "match" | "under_billed" | "over_billed" | "copy_differed" | "closed_cycle_drift" | "unreadable";
+            /**
+             * kept_here: the meter exists only locally, and its total matched or was rewritten. No provider was queried
+             */
+            status:
+              "proven" | "kept_here" | "repaired_and_confirmed" | "error" | "needs_review" | "unreadable" | "waiting";
+            cause: string | null;
+            error: string | null;
+          }[];
+        }
+      | {
+          run: {
+            id: string;
+            operation: "report" | "reconcile" | "audit" | "drift";
+            /**
+             * Null for all accounts
+             */
+            accountId: string | null;
+            /**
+             * failed: the run stopped without a result. Start it again
+             */
+            status: "running" | "completed" | "failed";
+            startedAtMs: number;
+            /**
+             * Set once completed
+             */
+            finishedAtMs: number | null;
+            /**
+             * The counts so far
+             */
+            progress: {
+              [k: string]: number;
+            };
+            /**
+             * Once completed, the body of the operation's 200 response
+             */
+            result:
+              | (
+                  | {
+                      /**
+                       * failed: a meter could not be repaired and confirmed; running: the run continues in the background
+                       */
+                      status: "good" | "failed" | "running";
+                      counts: {
+                        [k: string]: number;
+                      };
+                      /**
+                       * All meters of the requested account. A run for all accounts omits those verified on the first check
+                       *
+                       * Items: A meter's ledger, last reported and provider totals
+                       */
+                      meters: {
+                        meterId: string;
+                        feature: string;
+                        cycle: string;
+                        agreementId: string | null;
+                        /**
+                         * If false, the account has no customer at the provider, and the sent and meter totals are local
+                         */
+                        isAtProvider: boolean;
+                        /**
+                         * The sum of the ledger entries
+                         */
+                        ledgerUnits: number;
+                        sentUnits: number | null;
+                        meterUnits: number | null;
+                        readBackUnits: number | null;
+                        /**
+                         * copy_differed: the meter exists only locally, and its total was rewritten
+                         */
+                        verdict:
+                          | "match"
+                          | "under_billed"
+                          | "over_billed"
+                          | "copy_differed"
+                          | "closed_cycle_drift"
+                          | "unreadable";
+                        /**
+                         * kept_here: the meter exists only locally, and its total matched or was rewritten. No provider was queried
+                         */
+                        status:
+                          | "proven"
+                          | "kept_here"
+                          | "repaired_and_confirmed"
+                          | "error"
+                          | "needs_review"
+                          | "unreadable"
+                          | "waiting";
+                        cause: string | null;
+                        error: string | null;
+                      }[];
+                    }
+                  | {
+                      /**
+                       * failed: the provider lookup failed for some accounts; running: the check continues in the background
+                       */
+                      status: "good" | "failed" | "running";
+                      counts: {
+                        [k: string]: number;
+                      };
+                      /**
+                       * The result for the requested account. A check of all accounts lists only those with findings
+                       */
+                      accounts: {
+                        accountId: string;
+                        outcome:
+                          | "same"
+                          | "sighted"
+                          | "waiting"
+                          | "repaired"
+                          | "skipped"
+                          | "unclear"
+                          | "moved"
+                          | "gone"
+                          | "failed";
+                        beforePlanKey: string | null;
+                        providerPlanKey: string | null;
+                        error: string | null;
+                      }[];
+                    }
+                  | {
+                      budgets: number;
+                      repaired: number;
+                      /**
+                       * Always true: a long audit continues as a run until all budgets are checked
+                       */
+                      isWhole: boolean;
+                    }
+                  | {
+                      /**
+                       * sent: totals that the provider confirmed; keptHere: totals stored locally for accounts with no customer at the provider
+                       */
+                      counts: {
+                        [k: string]: number;
+                      };
+                    }
+                )
+              | null;
+            error: string | null;
+          };
+        };
+  };
+  audit: {
+    input: {};
+    output:
+      | {
+          budgets: number;
+          repaired: number;
+          /**
+           * Always true: a long audit continues as a run until all budgets are checked
+           */
+          isWhole: boolean;
+        }
+      | {
+          run: {
+            id: string;
+            operation: "report" | "reconcile" | "audit" | "drift";
+            /**
+             * Null for all accounts
+             */
+            accountId: string | null;
+            /**
+             * failed: the run stopped without a result. Start it again
+             */
+            status: "running" | "completed" | "failed";
+            startedAtMs: number;
+            /**
+             * Set once completed
+             */
+            finishedAtMs: number | null;
+            /**
+             * The counts so far
+             */
+            progress: {
+              [k: string]: number;
+            };
+            /**
+             * Once completed, the body of the operation's 200 response
+             */
+            result:
+              | (
+                  | {
+                      /**
+                       * failed: a meter could not be repaired and confirmed; running: the run continues in the background
+                       */
+                      status: "good" | "failed" | "running";
+                      counts: {
+                        [k: string]: number;
+                      };
+                      /**
+                       * All meters of the requested account. A run for all accounts omits those verified on the first check
+                       *
+                       * Items: A meter's ledger, last reported and provider totals
+                       */
+                      meters: {
+                        meterId: string;
+                        feature: string;
+                        cycle: string;
+                        agreementId: string | null;
+                        /**
+                         * If false, the account has no customer at the provider, and the sent and meter totals are local
+                         */
+                        isAtProvider: boolean;
+                        /**
+                         * The sum of the ledger entries
+                         */
+                        ledgerUnits: number;
+                        sentUnits: number | null;
+                        meterUnits: number | null;
+                        readBackUnits: number | null;
+                        /**
+                         * copy_differed: the meter exists only locally, and its total was rewritten
+                         */
+                        verdict:
+                          | "match"
+                          | "under_billed"
+                          | "over_billed"
+                          | "copy_differed"
+                          | "closed_cycle_drift"
+                          | "unreadable";
+                        /**
+                         * kept_here: the meter exists only locally, and its total matched or was rewritten. No provider was queried
+                         */
+                        status:
+                          | "proven"
+                          | "kept_here"
+                          | "repaired_and_confirmed"
+                          | "error"
+                          | "needs_review"
+                          | "unreadable"
+                          | "waiting";
+                        cause: string | null;
+                        error: string | null;
+                      }[];
+                    }
+                  | {
+                      /**
+                       * failed: the provider lookup failed for some accounts; running: the check continues in the background
+                       */
+                      status: "good" | "failed" | "running";
+                      counts: {
+                        [k: string]: number;
+                      };
+                      /**
+                       * The result for the requested account. A check of all accounts lists only those with findings
+                       */
+                      accounts: {
+                        accountId: string;
+                        outcome:
+                          | "same"
+                          | "sighted"
+                          | "waiting"
+                          | "repaired"
+                          | "skipped"
+                          | "unclear"
+                          | "moved"
+                          | "gone"
+                          | "failed";
+                        beforePlanKey: string | null;
+                        providerPlanKey: string | null;
+                        error: string | null;
+                      }[];
+                    }
+                  | {
+                      budgets: number;
+                      repaired: number;
+                      /**
+                       * Always true: a long audit continues as a run until all budgets are checked
+                       */
+                      isWhole: boolean;
+                    }
+                  | {
+                      /**
+                       * sent: totals that the provider confirmed; keptHere: totals stored locally for accounts with no customer at the provider
+                       */
+                      counts: {
+                        [k: string]: number;
+                      };
+                    }
+                )
+              | null;
+            error: string | null;
+          };
+        };
+  };
+  checkDrift: {
+    input: {
+      /**
+       * Defaults to all accounts
+       */
+      accountId?: string;
+    };
+    output:
+      | {
+          /**
+           * failed: the provider lookup failed for some accounts; running: the check continues in the background
+           */
+          status: "good" | "failed" | "running";
+          counts: {
+            [k: string]: number;
+          };
+          /**
+           * The result for the requested account. A check of all accounts lists only those with findings
+           */
+          accounts: {
+            accountId: string;
+            outcome: "same" | "sighted" | "waiting" | "repaired" | "skipped" | "unclear" | "moved" | "gone" | "failed";
+            beforePlanKey: string | null;
+            providerPlanKey: string | null;
+            error: string | null;
+          }[];
+        }
+      | {
+          run: {
+            id: string;
+            operation: "report" | "reconcile" | "audit" | "drift";
+            /**
+             * Null for all accounts
+             */
+            accountId: string | null;
+            /**
+             * failed: the run stopped without a result. Start it again
+             */
+            status: "running" | "completed" | "failed";
+            startedAtMs: number;
+            /**
+             * Set once completed
+             */
+            finishedAtMs: number | null;
+            /**
+             * The counts so far
+             */
+            progress: {
+              [k: string]: number;
+            };
+            /**
+             * Once completed, the body of the operation's 200 response
+             */
+            result:
+              | (
+                  | {
+                      /**
+                       * failed: a meter could not be repaired and confirmed; running: the run continues in the background
+                       */
+                      status: "good" | "failed" | "running";
+                      counts: {
+                        [k: string]: number;
+                      };
+                      /**
+                       * All meters of the requested account. A run for all accounts omits those verified on the first check
+                       *
+                       * Items: A meter's ledger, last reported and provider totals
+                       */
+                      meters: {
+                        meterId: string;
+                        feature: string;
+                        cycle: string;
+                        agreementId: string | null;
+                        /**
+                         * If false, the account has no customer at the provider, and the sent and meter totals are local
+                         */
+                        isAtProvider: boolean;
+                        /**
+                         * The sum of the ledger entries
+                         */
+                        ledgerUnits: number;
+                        sentUnits: number | null;
+                        meterUnits: number | null;
+                        readBackUnits: number | null;
+                        /**
+                         * copy_differed: the meter exists only locally, and its total was rewritten
+                         */
+                        verdict:
+                          | "match"
+                          | "under_billed"
+                          | "over_billed"
+                          | "copy_differed"
+                          | "closed_cycle_drift"
+                          | "unreadable";
+                        /**
+                         * kept_here: the meter exists only locally, and its total matched or was rewritten. No provider was queried
+                         */
+                        status:
+                          | "proven"
+                          | "kept_here"
+                          | "repaired_and_confirmed"
+                          | "error"
+                          | "needs_review"
+                          | "unreadable"
+                          | "waiting";
+                        cause: string | null;
+                        error: string | null;
+                      }[];
+                    }
+                  | {
+                      /**
+                       * failed: the provider lookup failed for some accounts; running: the check continues in the background
+                       */
+                      status: "good" | "failed" | "running";
+                      counts: {
+                        [k: string]: number;
+                      };
+                      /**
+                       * The result for the requested account. A check of all accounts lists only those with findings
+                       */
+                      accounts: {
+                        accountId: string;
+                        outcome:
+                          | "same"
+                          | "sighted"
+                          | "waiting"
+                          | "repaired"
+                          | "skipped"
+                          | "unclear"
+                          | "moved"
+                          | "gone"
+                          | "failed";
+                        beforePlanKey: string | null;
+                        providerPlanKey: string | null;
+                        error: string | null;
+                      }[];
+                    }
+                  | {
+                      budgets: number;
+                      repaired: number;
+                      /**
+                       * Always true: a long audit continues as a run until all budgets are checked
+                       */
+                      isWhole: boolean;
+                    }
+                  | {
+                      /**
+                       * sent: totals that the provider confirmed; keptHere: totals stored locally for accounts with no customer at the provider
+                       */
+                      counts: {
+                        [k: string]: number;
+                      };
+                    }
+                )
+              | null;
+            error: string | null;
+          };
+        };
+  };
+  listDrift: {
+    input: {
+      /**
+       * The cursor from the previous page
+       */
+      cursor?: string;
+      limit?: number;
+      /**
+       * Defaults to all accounts
+       */
+      accountId?: string;
+    };
+    output: {
+      evidence: {
+        id: string;
+        accountId: string;
+        beforePlanKey: string;
+        /**
+         * Null: no plan
+         */
+        providerPlanKey: string | null;
+        endedAgreementIds: string[];
+        firstSentAtMs: number;
+        secondSentAtMs: number;
+        outcome: "repaired" | "gone";
+        atMs: number;
+      }[];
+      cursor: string | null;
+    };
+  };
+  getRun: {
+    input: {
+      runId: string;
+    };
+    output: {
+      run: {
+        id: string;
+        operation: "report" | "reconcile" | "audit" | "drift";
+        /**
+         * Null for all accounts
+         */
+        accountId: string | null;
+        /**
+         * failed: the run stopped without a result. Start it again
+         */
+        status: "running" | "completed" | "failed";
+        startedAtMs: number;
+        /**
+         * Set once completed
+         */
+        finishedAtMs: number | null;
+        /**
+         * The counts so far
+         */
+        progress: {
+          [k: string]: number;
+        };
+        /**
+         * Once completed, the body of the operation's 200 response
+         */
+        result:
+          | (
+              | {
+                  /**
+                   * failed: a meter could not be repaired and confirmed; running: the run continues in the background
+                   */
+                  status: "good" | "failed" | "running";
+                  counts: {
+                    [k: string]: number;
+                  };
+                  /**
+                   * All meters of the requested account. A run for all accounts omits those verified on the first check
+                   *
+                   * Items: A meter's ledger, last reported and provider totals
+                   */
+                  meters: {
+                    meterId: string;
+                    feature: string;
+                    cycle: string;
+                    agreementId: string | null;
+                    /**
+                     * If false, the account has no customer at the provider, and the sent and meter totals are local
+                     */
+                    isAtProvider: boolean;
+                    /**
+                     * The sum of the ledger entries
+                     */
+                    ledgerUnits: number;
+                    sentUnits: number | null;
+                    meterUnits: number | null;
+                    readBackUnits: number | null;
+                    /**
+                     * copy_differed: the meter exists only locally, and its total was rewritten
+                     */
+                    verdict:
+                      "match" | "under_billed" | "over_billed" | "copy_differed" | "closed_cycle_drift" | "unreadable";
+                    /**
+                     * kept_here: the meter exists only locally, and its total matched or was rewritten. No provider was queried
+                     */
+                    status:
+                      | "proven"
+                      | "kept_here"
+                      | "repaired_and_confirmed"
+                      | "error"
+                      | "needs_review"
+                      | "unreadable"
+                      | "waiting";
+                    cause: string | null;
+                    error: string | null;
+                  }[];
+                }
+              | {
+                  /**
+                   * failed: the provider lookup failed for some accounts; running: the check continues in the background
+                   */
+                  status: "good" | "failed" | "running";
+                  counts: {
+                    [k: string]: number;
+                  };
+                  /**
+                   * The result for the requested account. A check of all accounts lists only those with findings
+                   */
+                  accounts: {
+                    accountId: string;
+                    outcome:
+                      "same" | "sighted" | "waiting" | "repaired" | "skipped" | "unclear" | "moved" | "gone" | "failed";
+                    beforePlanKey: string | null;
+                    providerPlanKey: string | null;
+                    error: string | null;
+                  }[];
+                }
+              | {
+                  budgets: number;
+                  repaired: number;
+                  /**
+                   * Always true: a long audit continues as a run until all budgets are checked
+                   */
+                  isWhole: boolean;
+                }
+              | {
+                  /**
+                   * sent: totals that the provider confirmed; keptHere: totals stored locally for accounts with no customer at the provider
+                   */
+                  counts: {
+                    [k: string]: number;
+                  };
+                }
+            )
+          | null;
+        error: string | null;
+      };
+    };
+  };
+  listReviews: {
+    input: {
+      /**
+       * The cursor from the previous page
+       */
+      cursor?: string;
+      limit?: number;
+      /**
+       * withdrawn: the cause cleared before the review was resolved. The note has the reason
+       */
+      status?: "open" | "decided" | "withdrawn";
+    };
+    output: {
+      /**
+       * Items: A case that an operator must resolve
+       */
+      reviews: {
+        id: string;
+        kind: string;
+        subject: string;
+        accountId: string | null;
+        /**
+         * Your id for the customer. Null if there is none, or if the customer was deleted
+         */
+        externalId: string | null;
+        detail: string;
+        late: {
+          ledgerUnits: number;
+          sentUnits: number;
+          lateUnits: number;
+          maybeSentUnits: number | null;
+          acceptedUnits?: number;
+        } | null;
+        /**
+         * withdrawn: the cause cleared before the review was resolved. The note has the reason
+         */
+        status: "open" | "decided" | "withdrawn";
+        openedAtMs: number;
+        decision: string | null;
+        decidedBy: string | null;
+        decidedAtMs: number | null;
+        note: string | null;
+      }[];
+      cursor: string | null;
+    };
+  };
+  decideReview: {
+    input: {
+      reviewId: string;
+      decision: "carry_over" | "write_off" | "accept";
+      /**
+       * The total billed for the closed meter. Required if the last report was not confirmed. In a Stripe review, the total at Stripe
+       */
+      billedUnits?: number;
+      /**
+       * The review's `late.ledgerUnits` as you last read it. The request fails if it has changed
+       */
+      ledgerUnits?: number;
+      /**
+       * Required if the decision creates no ledger entries
+       */
+      note?: string;
+    };
+    output: {
+      /**
+       * A case that an operator must resolve
+       */
+      review: {
+        id: string;
+        kind: string;
+        subject: string;
+        accountId: string | null;
+        /**
+         * Your id for the customer. Null if there is none, or if the customer was deleted
+         */
+        externalId: string | null;
+        detail: string;
+        late: {
+          ledgerUnits: number;
+          sentUnits: number;
+          lateUnits: number;
+          maybeSentUnits: number | null;
+          acceptedUnits?: number;
+        } | null;
+        /**
+         * withdrawn: the cause cleared before the review was resolved. The note has the reason
+         */
+        status: "open" | "decided" | "withdrawn";
+        openedAtMs: number;
+        decision: string | null;
+        decidedBy: string | null;
+        decidedAtMs: number | null;
+        note: string | null;
+      };
+      /**
+       * Ledger entries created by the decision
+       */
+      entries: number;
+    };
+  };
+  listEvidence: {
+    input: {
+      /**
+       * The cursor from the previous page
+       */
+      cursor?: string;
+      limit?: number;
+      accountId: string;
+    };
+    output: {
+      evidence: {
+        meterId: string;
+        feature: string;
+        cycle: string;
+        agreementId: string | null;
+        /**
+         * If false, the account has no customer at the provider, and the sent and meter totals are local
+         */
+        isAtProvider: boolean;
+        /**
+         * The sum of the ledger entries
+         */
+        ledgerUnits: number;
+        sentUnits: number | null;
+        meterUnits: number | null;
+        readBackUnits: number | null;
+        /**
+         * copy_differed: the meter exists only locally, and its total was rewritten
+         */
+        verdict: "match" | "under_billed" | "over_billed" | "copy_differed" | "closed_cycle_drift" | "unreadable";
+        /**
+         * kept_here: the meter exists only locally, and its total matched or was rewritten. No provider was queried
+         */
+        status: "proven" | "kept_here" | "repaired_and_confirmed" | "error" | "needs_review" | "unreadable" | "waiting";
+        cause: string | null;
+        error: string | null;
+        id: string;
+        /**
+         * The sum of the counters at the time of the check
+         */
+        counterUnits: number;
+        atMs: number;
+        /**
+         * When a run last had the same result
+         */
+        seenAtMs: number;
+      }[];
+      cursor: string | null;
+    };
+  };
+  listAuditLog: {
+    input: {
+      /**
+       * The cursor from the previous page
+       */
+      cursor?: string;
+      limit?: number;
+      /**
+       * Defaults to all entries
+       */
+      accountId?: string;
+      /**
+       * Only entries from this time on, such as `2026-01-31T12:00:00Z`
+       */
+      since?: string;
+    };
+    output: {
+      /**
+       * Items: A change by an operator, a service or a customer, or an automatic repair
+       */
+      entries: {
+        id: string;
+        atMs: number;
+        /**
+         * The key, user or worker that acted
+         */
+        actor: string;
+        /**
+         * Such as `api_key_revoked` or `account_deleted`. New actions may be added
+         */
+        action: string;
+        accountId: string | null;
+        /**
+         * Your id for the customer. Null if there is none, or if the customer was deleted
+         */
+        externalId: string | null;
+        details: {
+          [k: string]: string | number | boolean | null;
+        };
+      }[];
+      cursor: string | null;
+    };
+  };
+  listAlerts: {
+    input: {
+      /**
+       * The cursor from the previous page
+       */
+      cursor?: string;
+      limit?: number;
+      /**
+       * Defaults to all statuses
+       */
+      status?: "waiting" | "sent" | "given_up";
+    };
+    output: {
+      /**
+       * Whether an alert URL is configured
+       */
+      isConfigured: boolean;
+      alerts: {
+        id: string;
+        kind: string;
+        subject: string;
+        detail: string;
+        status: "waiting" | "sent" | "given_up";
+        attempts: number;
+        nextAttemptAtMs: number | null;
+        error: string | null;
+        createdAtMs: number;
+        sentAtMs: number | null;
+      }[];
+      cursor: string | null;
+    };
+  };
+  getSettings: {
+    input: {};
+    output: {
+      overdueBlockDays: number | null;
+    };
+  };
+  setSettings: {
+    input: {
+      /**
+       * Days an invoice can be overdue before new jobs are refused; null never refuses them
+       */
+      overdueBlockDays: number | null;
+    };
+    output: {
+      overdueBlockDays: number | null;
+    };
+  };
+  settleOverdue: {
+    input: {
+      accountId: string;
+      /**
+       * How the invoice was resolved
+       */
+      note: string;
+    };
+    output: {
+      accountId: string;
+      /**
+       * null if nothing was overdue, in which case nothing changed
+       */
+      wasOverdueSinceMs: number | null;
+    };
+  };
+  getOpenApi: {
+    input: {};
+    output: {
+      [k: string]: unknown;
     };
   };
 }
@@ -2582,6 +5288,27 @@ export interface BillingEvent {
    */
   seenCount: number;
 }
+export interface Account {
+  id: string;
+  /**
+   * Your id for the customer. Null if there is none, or if the customer was deleted
+   */
+  externalId: string | null;
+  name: string;
+  email: string | null;
+  createdAtMs: number;
+  /**
+   * When the customer was deleted
+   */
+  deletedAtMs: number | null;
+  /**
+   * Cycles start on this day and time of each month, in UTC
+   */
+  cycleAnchorMs: number;
+  cycleAnchorSource: string;
+  jobsPerMinute: number;
+  provider: "fixed" | "kinde";
+}
 export interface Problems {
   invalid: Problem & {
     code?: "invalid";
@@ -2911,7 +5638,7 @@ export interface UnavailableProblem {
 
 export const ROUTES = {
   startJob: ["POST", "/jobs"],
-  listJobs: ["GET", "/jobs"],
+  listJobs: ["GET", "/jobs", {"items":"jobs"}],
   previewJob: ["POST", "/jobs/preview"],
   listEstimates: ["GET", "/jobs/estimates"],
   getJob: ["GET", "/jobs/{jobId}"],
@@ -2927,35 +5654,96 @@ export const ROUTES = {
   getAccountSummary: ["GET", "/accounts/{accountId}/summary"],
   getStatement: ["GET", "/usage/statement"],
   getAccountStatement: ["GET", "/accounts/{accountId}/statement"],
-  listStatements: ["GET", "/statements"],
+  listStatements: ["GET", "/statements", {"items":"statements"}],
   putCustomer: ["PUT", "/customers/{externalId}"],
   getCustomer: ["GET", "/customers/{externalId}"],
   deleteCustomer: ["DELETE", "/customers/{externalId}"],
-  listCustomers: ["GET", "/customers"],
+  getOrCreateCustomer: ["POST", "/customers/{externalId}"],
+  listCustomers: ["GET", "/customers", {"items":"customers"}],
   createCustomerKey: ["POST", "/customers/{externalId}/keys"],
   listCustomerKeys: ["GET", "/customers/{externalId}/keys"],
   revokeCustomerKey: ["DELETE", "/customers/{externalId}/keys/{keyId}"],
   rotateCustomerKey: ["POST", "/customers/{externalId}/keys/{keyId}/rotate"],
+  createEmulatorUser: ["POST", "/ops/emulator/users"],
   putGrant: ["PUT", "/customers/{externalId}/grants/{key}"],
   getGrant: ["GET", "/customers/{externalId}/grants/{key}"],
   revokeGrant: ["DELETE", "/customers/{externalId}/grants/{key}"],
-  listGrants: ["GET", "/customers/{externalId}/grants"],
+  listGrants: ["GET", "/customers/{externalId}/grants", {"items":"grants"}],
   createPortalSession: ["POST", "/customers/{externalId}/portal-sessions"],
   getPortalUsage: ["GET", "/portal/usage"],
   getPortalHistory: ["GET", "/portal/history"],
   getPortalStatement: ["GET", "/portal/statement"],
+  putFeature: ["PUT", "/features/{key}"],
+  listFeatures: ["GET", "/features"],
+  putPlan: ["PUT", "/plans/{key}"],
+  updatePlan: ["PATCH", "/plans/{key}"],
+  getPlan: ["GET", "/plans/{key}"],
+  deletePlan: ["DELETE", "/plans/{key}"],
+  listPlans: ["GET", "/plans"],
+  createServiceKey: ["POST", "/service-keys"],
+  listServiceKeys: ["GET", "/service-keys"],
+  revokeServiceKey: ["DELETE", "/service-keys/{keyId}"],
+  rotateServiceKey: ["POST", "/service-keys/{keyId}/rotate"],
+  putModel: ["PUT", "/models/{name}"],
+  deleteModel: ["DELETE", "/models/{name}"],
+  listModels: ["GET", "/models"],
+  createWebhookEndpoint: ["POST", "/webhook-endpoints"],
+  listWebhookEndpoints: ["GET", "/webhook-endpoints"],
+  updateWebhookEndpoint: ["PATCH", "/webhook-endpoints/{endpointId}"],
+  deleteWebhookEndpoint: ["DELETE", "/webhook-endpoints/{endpointId}"],
+  testWebhookEndpoint: ["POST", "/webhook-endpoints/{endpointId}/test"],
+  listWebhookDeliveries: ["GET", "/webhook-endpoints/{endpointId}/deliveries", {"items":"deliveries"}],
+  replayWebhookDelivery: ["POST", "/webhook-deliveries/{deliveryId}/replay"],
   createLink: ["POST", "/links"],
-  listLinks: ["GET", "/links"],
+  listLinks: ["GET", "/links", {"items":"links"}],
   getLink: ["GET", "/links/{linkId}"],
   updateLink: ["PATCH", "/links/{linkId}"],
   removeLink: ["DELETE", "/links/{linkId}"],
   getLinkStats: ["GET", "/links/{linkId}/stats"],
-  importLinks: ["POST", "/links/import"],
+  getQrSvg: ["GET", "/links/{linkId}/qr.svg", {"download":"text"}],
+  getQrPng: ["GET", "/links/{linkId}/qr.png", {"download":"bytes"}],
+  importLinks: ["POST", "/links/import", {"query":["dryRun"],"upload":"text/csv"}],
+  exportLinks: ["GET", "/links/export", {"download":"text"}],
   getLinkBreakdown: ["GET", "/links/{linkId}/breakdown"],
-  listEntries: ["GET", "/usage/entries"],
+  listEntries: ["GET", "/usage/entries", {"items":"entries"}],
   getEntry: ["GET", "/usage/entries/{entryId}"],
+  findLink: ["GET", "/ops/links"],
   createReminder: ["POST", "/reminders"],
-  listReminders: ["GET", "/reminders"],
+  listReminders: ["GET", "/reminders", {"items":"reminders"}],
   cancelReminder: ["DELETE", "/reminders/{reminderId}"],
-  listEvents: ["GET", "/events"],
+  listEvents: ["GET", "/events", {"items":"events"}],
+  replayEvent: ["POST", "/events/{eventId}/replay"],
+  listAllEvents: ["GET", "/ops/events", {"items":"events"}],
+  getEvent: ["GET", "/ops/events/{eventId}"],
+  replayAnyEvent: ["POST", "/ops/events/{eventId}/replay"],
+  createOperatorKey: ["POST", "/operator-keys"],
+  listOperatorKeys: ["GET", "/operator-keys"],
+  revokeOperatorKey: ["DELETE", "/operator-keys/{keyId}"],
+  createAccount: ["POST", "/accounts"],
+  listAccounts: ["GET", "/accounts", {"items":"accounts"}],
+  getAccount: ["GET", "/accounts/{accountId}"],
+  setRate: ["PATCH", "/accounts/{accountId}"],
+  setLimit: ["PUT", "/accounts/{accountId}/limits"],
+  postLimit: ["POST", "/accounts/{accountId}/limits"],
+  removeLimit: ["DELETE", "/accounts/{accountId}/limits"],
+  createApiKey: ["POST", "/accounts/{accountId}/keys"],
+  listApiKeys: ["GET", "/accounts/{accountId}/keys"],
+  revokeApiKey: ["DELETE", "/accounts/{accountId}/keys/{keyId}"],
+  rotateApiKey: ["POST", "/accounts/{accountId}/keys/{keyId}/rotate"],
+  sweep: ["POST", "/ops/sweep"],
+  report: ["POST", "/ops/report"],
+  reconcile: ["POST", "/ops/reconcile"],
+  audit: ["POST", "/ops/audit"],
+  checkDrift: ["POST", "/ops/drift"],
+  listDrift: ["GET", "/ops/drift", {"items":"evidence"}],
+  getRun: ["GET", "/ops/runs/{runId}"],
+  listReviews: ["GET", "/ops/reviews", {"items":"reviews"}],
+  decideReview: ["POST", "/ops/reviews/{reviewId}/decide"],
+  listEvidence: ["GET", "/ops/evidence", {"items":"evidence"}],
+  listAuditLog: ["GET", "/ops/audit-log", {"items":"entries"}],
+  listAlerts: ["GET", "/ops/alerts", {"items":"alerts"}],
+  getSettings: ["GET", "/ops/settings"],
+  setSettings: ["PUT", "/ops/settings"],
+  settleOverdue: ["POST", "/accounts/{accountId}/overdue/settle"],
+  getOpenApi: ["GET", "/openapi.json"],
 } as const;

@@ -5,7 +5,7 @@ import { type Fetch, fetchTransport, type HttpResponse, jsonHeaders, send } from
 export interface ApiOptions {
   /** The origin of your Holdfast site, such as `https://usage.example.com`. */
   readonly baseUrl: string | undefined;
-  /** A service key or an account key. */
+  /** A service key, an account key or an operator key. */
   readonly apiKey: string | undefined;
   /** Timeout of each attempt. Default: 20,000. */
   readonly timeoutMs?: number;
@@ -29,6 +29,23 @@ export type Call = <Id extends keyof Operations>(
   input: Input<Id> & RequestOptions,
 ) => Promise<Output<Id>>;
 
+/** Calls an operation for its CSV or NDJSON form. */
+export type CallForText = <Id extends keyof Operations>(
+  id: Id,
+  input: Input<Id> & RequestOptions & { format: "format" extends keyof Input<Id> ? "csv" | "ndjson" : never },
+) => Promise<string>;
+
+export interface RouteTraits {
+  /** The query parameters of an operation that also has a body. */
+  readonly query?: readonly string[];
+  /** The media type of a body that is a file, which is passed as `file`. */
+  readonly upload?: string;
+  /** Set if the response is a file. */
+  readonly download?: "text" | "bytes";
+  /** The field that holds the items of a page. */
+  readonly items?: string;
+}
+
 /** The longest the API takes to respond, when it first has to read a limit from the billing provider. */
 const TIMEOUT_MS = 20_000;
 const RETRY_FOR_MS = 5_000;
@@ -41,13 +58,15 @@ const IDEMPOTENT_POSTS: readonly (keyof Operations)[] = [
   "settleJob",
   "recordUsageEvents",
   "refundUsage",
+  "getOrCreateCustomer",
 ];
 
 export function createCall(options: ApiOptions): Call {
   const apiUrl = apiUrlOf(options.baseUrl);
   const apiKey = options.apiKey?.trim() ?? "";
   // Validated here because fetch quotes an invalid header value in its error message.
-  if (!/^[!-~]+$/.test(apiKey)) throw new TypeError("apiKey must be a Holdfast service key or account key");
+  if (!/^[!-~]+$/.test(apiKey))
+    throw new TypeError("apiKey must be a Holdfast service key, account key or operator key");
 
   return async (id, input) => {
     const {
@@ -59,22 +78,25 @@ export function createCall(options: ApiOptions): Call {
     } = input as RequestOptions & Record<string, unknown>;
     requireInteger("timeoutMs", timeoutMs, 1);
     requireInteger("retryForMs", retryForMs);
-    const [method, template] = ROUTES[id];
+    if (!Object.hasOwn(ROUTES, id)) throw new TypeError(`${id} is not an operation of the API`);
+    const [method, template, traits = {}]: readonly [string, string, RouteTraits?] = ROUTES[id];
     const path = template.replaceAll(/\{(\w+)\}/g, (_, name: string) => {
       const segment = encodeId(name, fields[name]);
       delete fields[name];
       return segment;
     });
-    const json = JSON.stringify(fields, rejectNonFinite);
-    const hasBody = method !== "GET" && method !== "DELETE";
-    const response = await send(fetchTransport(options.fetch ?? fetch), {
+    const { query, body } = encodeFields(method, fields, traits);
+    const isText = fields.format === "csv" || fields.format === "ndjson";
+    const download = isText ? "text" : traits.download;
+    const response = await send(fetchTransport(options.fetch ?? fetch, download), {
       method,
-      url: apiUrl + path + (hasBody ? "" : queryString(fields)),
+      url: apiUrl + path + query,
       headers: {
         ...jsonHeaders(apiKey),
+        ...(traits.upload !== undefined && { "content-type": `${traits.upload}; charset=utf-8` }),
         ...(customer !== undefined && { "holdfast-customer": encodeId("customer", customer) }),
       },
-      body: hasBody ? json : undefined,
+      body,
       isIdempotent:
         method !== "POST" || IDEMPOTENT_POSTS.includes(id) || (fields.key ?? fields.heldUnits) !== undefined,
       retryRateLimits: true,
@@ -82,7 +104,9 @@ export function createCall(options: ApiOptions): Call {
       retryForMs,
       signal,
     });
-    return unwrap(response, apiUrl) as Output<typeof id>;
+    return (download && response.status === 200 ? response.body : unwrap(response, apiUrl)) as Output<
+      typeof id
+    >;
   };
 }
 
@@ -100,6 +124,23 @@ function encodeId(name: string, value: unknown): string {
     throw new TypeError(`${name} must be a non-empty string other than "." and ".."`);
   }
   return encodeURIComponent(value);
+}
+
+function encodeFields(
+  method: string,
+  fields: Record<string, unknown>,
+  { query: queryNames = [], upload }: RouteTraits,
+): { query: string; body: string | undefined } {
+  const json = JSON.stringify(fields, rejectNonFinite);
+  if (method === "GET" || method === "DELETE") return { query: queryString(fields), body: undefined };
+  if (queryNames.length === 0 && upload === undefined) return { query: "", body: json };
+  const pick = (isInQuery: boolean): Record<string, unknown> =>
+    Object.fromEntries(Object.entries(fields).filter(([name]) => queryNames.includes(name) === isInQuery));
+  if (upload === undefined) return { query: queryString(pick(true)), body: JSON.stringify(pick(false)) };
+  // Every other field goes to the server, which refuses a misspelled `dryRun`.
+  const { file, ...query } = fields;
+  if (typeof file !== "string") throw new TypeError("file must be a string with the contents of the file");
+  return { query: queryString(query), body: file };
 }
 
 /** JSON turns NaN, infinities and invalid dates into null, which the API reads as "unlimited" or "never". */

@@ -1,6 +1,14 @@
 import type { Operations } from "./api.generated.ts";
-import { type ApiOptions, type Call, createCall, type Input, type RequestOptions } from "./api.ts";
+import {
+  type ApiOptions,
+  type Call,
+  type CallForText,
+  createCall,
+  type Input,
+  type RequestOptions,
+} from "./api.ts";
 import type { RunningJob, StartedJob } from "./job.ts";
+import { iterate, type ListItem, type ListOperation, type ListParams } from "./pages.ts";
 import { type JobOptions, startJob } from "./start-job.ts";
 
 export interface HoldfastOptions extends ApiOptions {
@@ -14,18 +22,21 @@ type Params<Id extends keyof Operations> = Omit<Input<Id>, "externalId" | "linkI
 export type UsageEvent = Input<"recordUsageEvents">["events"][number];
 
 export class Holdfast {
-  /** Calls any account or service operation of the API by its OpenAPI id. */
-  readonly call: Call;
+  /** Calls any operation of the API by its OpenAPI id. */
+  readonly call: CallForText & Call;
   readonly #onError: (error: unknown) => void;
   readonly #deferred = new Set<Promise<unknown>>();
 
   constructor(options: HoldfastOptions) {
-    this.call = createCall(options);
+    this.call = createCall(options) as CallForText & Call;
     // oxlint-disable-next-line no-console -- unbilled usage must be visible by default
     this.#onError = options.onError ?? ((error) => console.error("[holdfast]", error));
   }
 
   readonly customers = {
+    /** Creates the customer with `params`, or returns the existing one unchanged. Use it at sign-up. */
+    getOrCreate: (externalId: string, params?: Params<"getOrCreateCustomer">) =>
+      this.call("getOrCreateCustomer", { ...params, externalId }),
     upsert: (externalId: string, params?: Params<"putCustomer">) =>
       this.call("putCustomer", { ...params, externalId }),
     get: (externalId: string, params?: Params<"getCustomer">) =>
@@ -66,6 +77,8 @@ export class Holdfast {
     get: (params: Params<"getUsage"> = {}) => this.call("getUsage", params),
     summary: (params: Params<"getUsageSummary"> = {}) => this.call("getUsageSummary", params),
     entries: (params: Omit<Params<"listEntries">, "format"> = {}) => this.call("listEntries", params),
+    /** What the customer owes for a cycle, by default the current one. */
+    statement: (params: Omit<Params<"getStatement">, "format"> = {}) => this.call("getStatement", params),
     /** Returns the units of one job or event to whatever paid for them. */
     refund: (params: Input<"refundUsage"> & RequestOptions) => this.call("refundUsage", params),
   };
@@ -97,6 +110,11 @@ export class Holdfast {
     stats: (linkId: string, params?: Params<"getLinkStats">) =>
       this.call("getLinkStats", { ...params, linkId }),
   };
+
+  /** Yields every item of a paged list. `limit` is the size of a page. */
+  iterate<Id extends ListOperation>(id: Id, params: ListParams<Id>): AsyncGenerator<ListItem<Id>, void> {
+    return iterate(this.call, id, params);
+  }
 
   /** Holds units, runs `work`, and settles with what it charged or reported, whether it returns or throws. */
   async run<Result>(

@@ -10,6 +10,7 @@ export {
   isApiError,
 } from "./errors.ts";
 export type { Charge, Outcome, RunningJob, StartedJob } from "./job.ts";
+export type { ListItem, ListOperation } from "./pages.ts";
 export type { JobOptions } from "./start-job.ts";
 export type { TypedWebhookEvent, WebhookEvent, WebhookEventData } from "./webhook-events.ts";
 export { verifyWebhook, type WebhookDelivery } from "./webhooks.ts";

@@ -3,7 +3,10 @@ import { HoldfastConnectionError } from "./errors.ts";
 export type Fetch = (
   url: string,
   init: RequestInit & { signal: AbortSignal },
-) => Promise<Pick<Response, "status" | "text"> & { readonly headers: Pick<Headers, "get"> }>;
+) => Promise<
+  Pick<Response, "status" | "text"> &
+    Partial<Pick<Response, "arrayBuffer">> & { readonly headers: Pick<Headers, "get"> }
+>;
 
 /** Sends a request once and rejects when no response arrives within its timeout. */
 export type Transport = (request: HttpRequest) => Promise<HttpResponse>;
@@ -25,7 +28,7 @@ export interface HttpRequest {
 
 export interface HttpResponse {
   readonly status: number;
-  /** Parsed JSON, or the text of any other body. */
+  /** Parsed JSON, the bytes of a binary download, or the text of any other body. */
   readonly body: unknown;
   readonly requestId: string | null;
   readonly retryAfterMs: number | null;
@@ -66,7 +69,8 @@ export async function send(transport: Transport, request: HttpRequest): Promise<
   }
 }
 
-export function fetchTransport(fetch: Fetch): Transport {
+/** With `download`, a 200 response is a file and is not parsed. */
+export function fetchTransport(fetch: Fetch, download?: "text" | "bytes"): Transport {
   return async ({ method, url, headers, body, timeoutMs, signal }) => {
     const attempt = new AbortController();
     const abort = (): void => attempt.abort();
@@ -81,12 +85,26 @@ export function fetchTransport(fetch: Fetch): Transport {
         redirect: "manual",
         signal: attempt.signal,
       });
-      return parseResponse(response.status, await response.text(), (name) => response.headers.get(name));
+      const header = (name: string): string | null => response.headers.get(name);
+      if (download === undefined || response.status !== 200)
+        return parseResponse(response.status, await response.text(), header);
+      return { ...parseResponse(200, "", header), body: await readFile(response, download) };
     } finally {
       clearTimeout(timer);
       signal?.removeEventListener("abort", abort);
     }
   };
+}
+
+async function readFile(
+  response: Awaited<ReturnType<Fetch>>,
+  as: "text" | "bytes",
+): Promise<string | Uint8Array> {
+  if (response.arrayBuffer === undefined)
+    throw new TypeError("fetch must support arrayBuffer() to download a file");
+  const bytes = new Uint8Array(await response.arrayBuffer());
+  // text() would drop the byte order mark that `bom` asks for.
+  return as === "bytes" ? bytes : new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes);
 }
 
 export function jsonHeaders(apiKey: string): Record<string, string> {

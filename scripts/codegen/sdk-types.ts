@@ -1,6 +1,8 @@
 // Generates the SDK's types and route table from the OpenAPI document.
 import { compile, type JSONSchema } from "json-schema-to-typescript";
+import type { RouteTraits } from "../../lib/sdk/api.ts";
 import { openApiDocument } from "../../lib/server/api/router.ts";
+import { assert } from "../../lib/shared/assert.ts";
 
 export const SDK_TYPES_PATH = "lib/sdk/api.generated.ts";
 
@@ -12,12 +14,11 @@ interface Parameter {
 }
 
 interface Payload {
-  readonly content?: Record<string, { schema: JSONSchema } | undefined>;
+  readonly content?: Record<string, { schema?: JSONSchema } | undefined>;
 }
 
 interface Operation {
   readonly operationId: string;
-  readonly security: object[];
   readonly parameters?: Parameter[];
   readonly requestBody?: Payload;
   readonly responses: Record<string, Payload | undefined>;
@@ -28,17 +29,19 @@ interface OpenApi {
   readonly components: { schemas: Record<string, JSONSchema>; responses: Record<string, Payload> };
 }
 
-/** Covers every JSON operation that an account key or a service key can call. */
+/** Covers every operation. */
 export async function generateSdkTypes(): Promise<string> {
   const { paths, components } = structuredClone(openApiDocument()) as unknown as OpenApi;
   const operations: Record<string, JSONSchema> = {};
   const routes: string[] = [];
   for (const [path, { parameters = [], ...methods }] of Object.entries(paths)) {
     for (const [method, operation] of Object.entries<Operation>(methods)) {
-      const output = schemaOf(operation.responses[200] ?? operation.responses[201]);
-      if (!output || operation.security.every((scheme) => "operatorKey" in scheme)) continue;
-      operations[operation.operationId] = objectOf({ input: inputOf(operation, parameters), output });
-      routes.push(`  ${operation.operationId}: ["${method.toUpperCase()}", "${path}"],\n`);
+      const { operationId } = operation;
+      const output = outputOf(operation);
+      operations[operationId] = objectOf({ input: inputOf(operation, parameters), output });
+      const traits = JSON.stringify(traitsOf(operation, output));
+      const rest = traits === "{}" ? "" : `, ${traits}`;
+      routes.push(`  ${operationId}: ["${method.toUpperCase()}", "${path}"${rest}],\n`);
     }
   }
   const problems = Object.entries(components.responses).map(
@@ -57,12 +60,56 @@ export async function generateSdkTypes(): Promise<string> {
   return `${types}\nexport const ROUTES = {\n${routes.join("")}} as const;\n`;
 }
 
+const BYTES: JSONSchema = { tsType: "Uint8Array" };
+
+function successesOf({ responses }: Operation): Payload[] {
+  return Object.entries(responses).flatMap(([status, payload]) =>
+    status.startsWith("2") ? (payload ?? []) : [],
+  );
+}
+
+/** The media type of a body that is never JSON. */
+function fileTypeOf(payload: Payload | undefined): string | undefined {
+  const types = Object.keys(payload?.content ?? {});
+  return types.includes("application/json") ? undefined : types[0];
+}
+
+function outputOf(operation: Operation): JSONSchema {
+  const schemas = successesOf(operation).map((payload): JSONSchema => {
+    const fileType = fileTypeOf(payload);
+    if (fileType !== undefined) return /^text\/|\+xml$/.test(fileType) ? { type: "string" } : BYTES;
+    const schema = schemaOf(payload) ?? {};
+    const isDescribed = Object.keys(schema).some((keyword) => keyword !== "type");
+    return isDescribed ? schema : { type: "object", additionalProperties: true };
+  });
+  const distinct = [...new Map(schemas.map((schema) => [JSON.stringify(schema), schema])).values()];
+  return distinct.length === 1 ? distinct[0]! : { anyOf: distinct };
+}
+
+/** What the client cannot tell from the method and the path. `RouteTraits` describes the fields. */
+function traitsOf(operation: Operation, output: JSONSchema): RouteTraits {
+  const { operationId, parameters = [], requestBody } = operation;
+  const query = parameters.filter((one) => one.in === "query").map(({ name }) => name);
+  const lists = Object.entries(output.properties ?? {}).filter(([, { type }]) => type === "array");
+  const isPaged = query.includes("cursor");
+  assert(!isPaged || lists.length === 1, `${operationId} takes a cursor, so it must return exactly one list`);
+  return {
+    query: requestBody !== undefined && query.length > 0 ? query : undefined,
+    upload: fileTypeOf(requestBody),
+    download: output === BYTES ? "bytes" : output.type === "string" ? "text" : undefined,
+    items: isPaged ? lists[0]?.[0] : undefined,
+  };
+}
+
 /** Path parameters, query parameters and body fields as one object. */
 function inputOf(operation: Operation, pathParameters: Parameter[]): JSONSchema {
   const parameters = [...pathParameters, ...(operation.parameters ?? [])].filter(
     (one) => one.in === "path" || one.in === "query",
   );
-  const body = schemaOf(operation.requestBody);
+  const body =
+    fileTypeOf(operation.requestBody) === undefined
+      ? schemaOf(operation.requestBody)
+      : objectOf({ file: { type: "string", description: "The contents of the file" } });
   return objectOf(
     { ...Object.fromEntries(parameters.map(({ name, schema }) => [name, schema])), ...body?.properties },
     [

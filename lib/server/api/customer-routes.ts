@@ -42,7 +42,7 @@ export const customerSchema = z
   })
   .describe("One of your customers");
 
-const customerBody = z
+export const customerBody = z
   .strictObject({
     name: text(NAME_LENGTH_MAX).optional(),
     email: emailAddress.nullable().optional(),

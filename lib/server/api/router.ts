@@ -27,6 +27,7 @@ import { portalRoutes } from "./portal-routes.ts";
 import { reminderRoutes } from "./reminder-routes.ts";
 import { route, type CallerBackend, type Route } from "./route.ts";
 import { runRoutes } from "./run-routes.ts";
+import { signUpRoute } from "./sign-up-route.ts";
 import { usageRoutes } from "./usage-routes.ts";
 import { percentDecoded, validate } from "./validate.ts";
 import { webhookRoutes } from "./webhook-routes.ts";
@@ -58,6 +59,7 @@ export const routes: readonly Route[] = [
   ...jobRoutes,
   ...usageRoutes,
   ...customerRoutes,
+  signUpRoute,
   ...grantRoutes,
   ...portalRoutes,
   ...catalogRoutes,

@@ -5,6 +5,7 @@ import { grantRoutes } from "../../../lib/server/api/grant-routes.ts";
 import { operatorKeyRoutes } from "../../../lib/server/api/operator-key-routes.ts";
 import { portalRoutes } from "../../../lib/server/api/portal-routes.ts";
 import { customerRoutes } from "../../../lib/server/api/customer-routes.ts";
+import { signUpRoute } from "../../../lib/server/api/sign-up-route.ts";
 import { usageRoutes } from "../../../lib/server/api/usage-routes.ts";
 import { webhookRoutes } from "../../../lib/server/api/webhook-routes.ts";
 import { hashApiKey } from "../../../lib/server/auth/api-keys.ts";
@@ -469,6 +470,7 @@ describe("a good request makes one Convex call and its answer has the documented
             ...operatorKeyRoutes,
             ...linkDataRoutes,
             ...customerRoutes,
+            signUpRoute,
             ...grantRoutes,
             ...portalRoutes,
             ...catalogRoutes,

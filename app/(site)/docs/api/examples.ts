@@ -35,6 +35,7 @@ const examplesAt = (nowMs: number): Readonly<Record<string, Example>> => ({
   recordUsageEvents: { body: { events: [{ key: "image-1", feature: "images", units: 2 }] } },
   refundUsage: { body: { eventKey: "image-1" } },
   putCustomer: { body: { name: "Acme", email: "billing@example.com", plan: "pro" } },
+  getOrCreateCustomer: { body: { name: "Acme", plan: "pro" } },
   createCustomerKey: { body: { name: "Chat client" } },
   putGrant: { body: { feature: "tokens", units: 50_000 } },
   createPortalSession: { body: { expiresInSeconds: 900 } },

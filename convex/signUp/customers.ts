@@ -1,0 +1,20 @@
+import { serviceMutation } from "../lib/functions";
+import { findCustomerAccount } from "../lib/lookups";
+import {
+  customerArgs,
+  saveCustomer,
+  savedCustomerValidator,
+  viewCustomer,
+} from "../model/customers/customers";
+
+/** One transaction, so a repeated sign-up cannot overwrite a plan that was bought in between. */
+export const getOrCreate = serviceMutation({
+  args: customerArgs,
+  returns: savedCustomerValidator,
+  handler: async (ctx, fields) => {
+    const account = await findCustomerAccount(ctx, fields.externalId);
+    return account === null
+      ? await saveCustomer(ctx, fields, null, ctx.actor, Date.now())
+      : { customer: await viewCustomer(ctx, account), created: false };
+  },
+});
