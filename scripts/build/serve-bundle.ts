@@ -7,6 +7,8 @@ import { isPrebuilt } from "./stamp.ts";
 /** As far below the root as scripts/support, from where the code inside finds the root. */
 export const SERVE_FILE = ".next/holdfast/serve.mjs";
 export const ENGINE_BUNDLE = ".next/holdfast/local-convex.mjs";
+/** What package.json exports as `holdfast/testing`. */
+const TESTING_BUNDLE = ".next/holdfast/testing.mjs";
 
 /**
  * Writes the web process as one file of plain JavaScript. Run from its sources through tsx it names each function again
@@ -18,11 +20,12 @@ export function bundleServe(root: string): void {
   bundle(root, "scripts/serve.ts", SERVE_FILE);
 }
 
-/** The web process and the engine. */
+/** The web process, the engine, and the two in one for users' tests. */
 export function bundleProcesses(root: string): void {
   if (isPrebuilt(root)) return;
   bundleServe(root);
   bundle(root, "lib/local-convex/main.ts", ENGINE_BUNDLE);
+  bundle(root, "lib/testing/start-holdfast.ts", TESTING_BUNDLE);
 }
 
 /** Writes `entry` and its imports, except packages, to one file. Both paths are relative to `root`. */

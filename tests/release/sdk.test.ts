@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from "vitest";
 import type * as AiSdk from "../../lib/sdk/ai/index.ts";
 import type * as Sdk from "../../lib/sdk/index.ts";
 import { openReceiver, statuses } from "../helpers/product.ts";
-import { startHoldfast } from "../sdk/holdfast-server.ts";
+import { startProxiedHoldfast } from "../sdk/holdfast-server.ts";
 import { startModel, WORD } from "../sdk/model-server.ts";
 import { unpack } from "./releases.ts";
 
@@ -17,14 +17,14 @@ test.each(["dd609f6e", "99a81782"])(
     const sdk = (await import(join(folder, "package/dist/index.js"))) as typeof Sdk;
     const { holdfastMiddleware } = (await import(join(folder, "package/dist/ai/index.js"))) as typeof AiSdk;
     const [server, modelServer, receiver] = await Promise.all([
-      startHoldfast(),
+      startProxiedHoldfast(),
       startModel(),
       openReceiver(),
     ]);
     onTestFinished(() => server.close());
     onTestFinished(() => modelServer.close());
-    const endpoint = { url: receiver.url, events: ["usage.threshold_reached"], thresholds: [80] };
-    const { secret } = await server.operator<{ secret: string }>("POST", "/webhook-endpoints", endpoint);
+    const endpoint = { url: receiver.url, events: ["usage.threshold_reached" as const], thresholds: [80] };
+    const { secret } = await server.operator.call("createWebhookEndpoint", endpoint);
 
     const errors: unknown[] = [];
     const { baseUrl, apiKey } = server;
@@ -64,7 +64,7 @@ test.each(["dd609f6e", "99a81782"])(
     expect(refusal).toMatchObject({ status: 402, problem: { freeUnits: 100 } });
 
     await expect.poll(() => receiver.requests).toHaveLength(1);
-    const delivery = { ...receiver.requests[0]!, secret, nowMs: server.backend.nowMs() };
+    const delivery = { ...receiver.requests[0]!, secret, nowMs: server.nowMs() };
     expect(await sdk.verifyWebhook(delivery)).toMatchObject({
       data: { customer, threshold: 80, usedUnits: 900 },
     });

@@ -5,10 +5,10 @@ import { afterAll, afterEach, describe, expect, onTestFinished, test, vi } from 
 import { z } from "zod";
 import type { Job } from "../../lib/sdk/index.ts";
 import { AI_VERSIONS, gatedModel } from "./gated-model.ts";
-import { startHoldfast } from "./holdfast-server.ts";
+import { startProxiedHoldfast } from "./holdfast-server.ts";
 import { INPUT_TOKENS, type Reply, startModel, WORD } from "./model-server.ts";
 
-const holdfast = await startHoldfast();
+const holdfast = await startProxiedHoldfast();
 afterAll(() => holdfast.close());
 afterEach(() => void vi.useRealTimers());
 
@@ -154,9 +154,9 @@ const ENDINGS: Ending[] = [
       const { text } = call.stream();
       await call.progressCharged();
       for (let beat = 0; beat < 4; beat++) {
-        await holdfast.backend.advanceMs(40_000);
+        await holdfast.advanceMs(40_000);
         vi.advanceTimersByTime(40_000);
-        const renewedUntilMs = holdfast.backend.nowMs() + 120_000;
+        const renewedUntilMs = holdfast.nowMs() + 120_000;
         await vi.waitUntil(async () => (await call.jobs())[0]?.leaseExpiresAtMs === renewedUntilMs, 20_000);
       }
       call.server.release();
@@ -195,7 +195,7 @@ const ENDINGS: Ending[] = [
       const caller = spawn(process.execPath, ["--import", "tsx", script, settings], { stdio: "inherit" });
       await progressCharged().finally(() => caller.kill("SIGKILL"));
       await once(caller, "exit");
-      await holdfast.backend.advanceMs(180_000);
+      await holdfast.advanceMs(180_000);
     },
     jobs: [["expired", PROGRESS]],
   },

@@ -2,10 +2,10 @@ import { afterAll, describe, expect, onTestFinished, test } from "vitest";
 import { type MiddlewareOptions, refusalResponse } from "../../lib/sdk/ai/index.ts";
 import { Holdfast } from "../../lib/sdk/index.ts";
 import { AI_VERSIONS, gatedModel } from "./gated-model.ts";
-import { startHoldfast } from "./holdfast-server.ts";
+import { startProxiedHoldfast } from "./holdfast-server.ts";
 import { INPUT_TOKENS, type Reply, startModel, WORD } from "./model-server.ts";
 
-const holdfast = await startHoldfast();
+const holdfast = await startProxiedHoldfast();
 afterAll(() => holdfast.close());
 
 describe.each(AI_VERSIONS)("AI SDK %i", (version) => {

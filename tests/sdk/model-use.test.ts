@@ -1,10 +1,10 @@
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { holdfastMiddleware, type MiddlewareOptions } from "../../lib/sdk/ai/index.ts";
 import { gatedModel } from "./gated-model.ts";
-import { startHoldfast } from "./holdfast-server.ts";
+import { startProxiedHoldfast } from "./holdfast-server.ts";
 import { type Reply, startModel } from "./model-server.ts";
 
-const holdfast = await startHoldfast();
+const holdfast = await startProxiedHoldfast();
 afterAll(() => holdfast.close());
 
 const USE = { name: "tiny", tokens: { input: 5, cacheRead: 15, cacheWrite: 0, output: 30, reasoning: 0 } };

@@ -4,12 +4,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, expect, test } from "vitest";
-import { OPERATOR_KEY, startHoldfast } from "./holdfast-server.ts";
+import { startHoldfast } from "../../lib/testing/start-holdfast.ts";
 
-const holdfast = await startHoldfast(Date.now());
+const holdfast = await startHoldfast();
 const folder = mkdtempSync(join(tmpdir(), "recipes-"));
 mkdirSync(join(folder, ".holdfast"));
-writeFileSync(join(folder, ".holdfast/operator-key"), OPERATOR_KEY);
+writeFileSync(join(folder, ".holdfast/operator-key"), holdfast.operatorKey);
 afterAll(async () => {
   rmSync(folder, { recursive: true });
   await holdfast.close();

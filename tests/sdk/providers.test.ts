@@ -17,7 +17,7 @@ import * as openai7 from "openai-v4";
 import { afterAll, describe, expect, test, vi } from "vitest";
 import { holdfastMiddleware } from "../../lib/sdk/ai/index.ts";
 import { AI_VERSIONS } from "./gated-model.ts";
-import { startHoldfast } from "./holdfast-server.ts";
+import { startProxiedHoldfast } from "./holdfast-server.ts";
 
 /** Replies in each protocol, for 20 input tokens and 40 output tokens, of which 30 are reasoning. */
 const REPLIES = {
@@ -71,7 +71,7 @@ const server = createServer((request, response) => {
   });
 });
 await once(server.listen(0, "127.0.0.1"), "listening");
-const holdfast = await startHoldfast();
+const holdfast = await startProxiedHoldfast();
 vi.stubGlobal("AI_SDK_LOG_WARNINGS", false);
 afterAll(async () => {
   vi.unstubAllGlobals();

@@ -1,8 +1,8 @@
 import { afterAll, expect, test } from "vitest";
 import { Holdfast, isApiError } from "../../lib/sdk/index.ts";
-import { startHoldfast } from "./holdfast-server.ts";
+import { startProxiedHoldfast } from "./holdfast-server.ts";
 
-const holdfast = await startHoldfast();
+const holdfast = await startProxiedHoldfast();
 afterAll(() => holdfast.close());
 
 test.each(["auth0|42", "a+b@example.com", "Köln/東京 50%"])(
@@ -40,7 +40,7 @@ test("grants units, works within a cap, and refunds a job after a lost response"
 
 test("records events for any feature", async () => {
   const { client, customer } = await holdfast.createCustomer(0);
-  await holdfast.operator("PUT", "/features/images", { name: "Images" });
+  await holdfast.operator.call("putFeature", { key: "images", name: "Images" });
   await client.customers.upsert(customer, { limits: { images: 5 } });
   const event = { customer, key: "a", feature: "images", units: 3, enforce: true };
   const { results } = await client.events.record([event, event, { ...event, key: "b" }]);
@@ -52,10 +52,8 @@ test("records events for any feature", async () => {
 });
 
 test("manages links with an account key", async () => {
-  const { account } = await holdfast.operator<{ account: { id: string } }>("POST", "/accounts", {
-    name: "Links",
-  });
-  const { secret } = await holdfast.operator<{ secret: string }>("POST", `/accounts/${account.id}/keys`, {});
+  const { account } = await holdfast.operator.call("createAccount", { name: "Links" });
+  const { secret } = await holdfast.operator.call("createApiKey", { accountId: account.id });
   const { links } = new Holdfast({ baseUrl: holdfast.baseUrl, apiKey: secret });
   const { link } = await links.create({ target: "https://example.com/" });
   await links.update(link.id, { title: "Home" });

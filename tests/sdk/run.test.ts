@@ -1,9 +1,9 @@
 import { once } from "node:events";
 import { afterAll, afterEach, describe, expect, test, vi } from "vitest";
 import { HoldfastConnectionError, type RunningJob } from "../../lib/sdk/index.ts";
-import { startHoldfast } from "./holdfast-server.ts";
+import { startProxiedHoldfast } from "./holdfast-server.ts";
 
-const holdfast = await startHoldfast();
+const holdfast = await startProxiedHoldfast();
 afterAll(() => holdfast.close());
 afterEach(() => void vi.useRealTimers());
 
@@ -112,7 +112,7 @@ describe("a lost lease", () => {
   test("rejects and leaves the unbilled usage on the job", async () => {
     const { client, customer, jobs } = await holdfast.createCustomer(100);
     const run = client.run({ customer, units: 10 }, async (job) => {
-      await holdfast.backend.advanceMs(120_000);
+      await holdfast.advanceMs(120_000);
       job.report(9);
     });
     await expect(run).rejects.toMatchObject({ code: "lease_lost" });

@@ -4,15 +4,28 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { bundleProcesses } from "../../scripts/build/serve-bundle.ts";
 import { ROOT } from "../../scripts/support/root.ts";
-import { startHoldfast } from "../sdk/holdfast-server.ts";
+import { startHoldfast } from "../../lib/testing/start-holdfast.ts";
 import { startModel, WORD } from "../sdk/model-server.ts";
 
 const exec = promisify(execFile);
 const EXAMPLE = readFileSync(join(ROOT, "examples/quickstart.mjs"), "utf8");
+const BILLING_TEST = readFileSync(join(ROOT, "examples/billing.test.mjs"), "utf8");
 const folder = mkdtempSync(join(tmpdir(), "holdfast-sdk-"));
 const installed = join(folder, "installed");
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
+
+function link(project: string, name: string, source = name): void {
+  const path = join(project, "node_modules", name);
+  mkdirSync(dirname(path), { recursive: true });
+  symlinkSync(join(ROOT, "node_modules", source), path);
+}
+
+async function typeCheck(cwd: string, file: string): Promise<void> {
+  const flags = ["--noEmit", "--strict", "--skipLibCheck", "--module", "nodenext"];
+  expect((await exec(join(ROOT, "node_modules/.bin/tsc"), [...flags, file], { cwd })).stdout).toBe("");
+}
 
 beforeAll(async () => {
   // Packs a copy, because files that appear under lib/ would invalidate the web build of other tests.
@@ -40,11 +53,8 @@ test.for([
   async ({ version, ai, provider }, { onTestFinished }) => {
     const cwd = join(folder, `ai-${version}`);
     cpSync(installed, cwd, { recursive: true });
-    for (const [name, source] of Object.entries({ ai, "@ai-sdk/openai-compatible": provider })) {
-      const link = join(cwd, "node_modules", name);
-      mkdirSync(dirname(link), { recursive: true });
-      symlinkSync(join(ROOT, "node_modules", source), link);
-    }
+    link(cwd, "ai", ai);
+    link(cwd, "@ai-sdk/openai-compatible", provider);
     writeFileSync(join(cwd, "quickstart.mjs"), EXAMPLE);
     writeFileSync(
       join(cwd, "typed.ts"),
@@ -56,9 +66,7 @@ test.for([
     // @ts-expect-error The types must not degrade to any.
     usage.unknownField;`,
     );
-    const flags = ["--noEmit", "--strict", "--skipLibCheck", "--module", "nodenext"];
-    const checked = await exec(join(ROOT, "node_modules/.bin/tsc"), [...flags, "typed.ts"], { cwd });
-    expect(checked.stdout).toBe("");
+    await typeCheck(cwd, "typed.ts");
 
     const [holdfast, model] = await Promise.all([startHoldfast(), startModel()]);
     onTestFinished(() => holdfast.close());
@@ -81,6 +89,36 @@ test.for([
   },
 );
 
-test("the quickstart page shows the example that is tested", () => {
+test("a user's Vitest test type-checks and passes with both tarballs", { timeout: 180_000 }, async () => {
+  const cwd = join(folder, "vitest");
+  const server = join(cwd, "node_modules/holdfast");
+  cpSync(installed, cwd, { recursive: true });
+  mkdirSync(server);
+  bundleProcesses(ROOT);
+  const pack = ["pack", "--silent", "--ignore-scripts", "--pack-destination", folder];
+  const { stdout: tarball } = await exec("npm", pack, { cwd: ROOT });
+  await exec("tar", ["-xzf", join(folder, tarball.trim()), "--strip-components=1"], { cwd: server });
+  // Linking the declared dependencies needs no registry and does not compile SQLite again.
+  const { dependencies } = JSON.parse(readFileSync(join(server, "package.json"), "utf8"));
+  for (const name of [...Object.keys(dependencies), "vitest"]) link(cwd, name);
+
+  writeFileSync(
+    join(cwd, "billing.test.ts"),
+    `${BILLING_TEST}
+    // @ts-expect-error The types must not degrade to any.
+    holdfast.unknownField;`,
+  );
+  await typeCheck(cwd, "billing.test.ts");
+  const vitest = ["node_modules/vitest/vitest.mjs", "run", "--reporter=json"];
+  const { stdout, stderr } = await exec(process.execPath, vitest, {
+    cwd,
+    env: { PATH: process.env.PATH, NODE_ENV: "test" },
+  });
+  expect(JSON.parse(stdout)).toMatchObject({ numPassedTests: 1, numFailedTests: 0 });
+  expect(stderr).toBe("");
+});
+
+test("the guides show the examples that are tested", () => {
+  expect(readFileSync(join(ROOT, "docs/testing-your-app.md"), "utf8")).toContain(BILLING_TEST);
   expect(readFileSync(join(ROOT, "docs/quickstart.md"), "utf8")).toContain(EXAMPLE);
 });

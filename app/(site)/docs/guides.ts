@@ -15,6 +15,7 @@ const ORDER = [
   "gateway",
   "model-costs",
   "sdk",
+  "testing-your-app",
   "usage-and-customers",
   "pricing",
   "statements",

@@ -41,15 +41,24 @@ export function callContext(
   };
 }
 
+export function gatewayContext(
+  visit: Visit,
+  settings: GatewaySettings,
+  drain: Drain,
+  waitUntil?: GatewayContext["waitUntil"],
+): GatewayContext {
+  return {
+    settings,
+    silenceMs: SILENCE_MS_MAX,
+    chargeEveryMs: CHARGE_EVERY_MS,
+    ...callContext(visit, drain, waitUntil),
+  };
+}
+
 /** The handler with the dependencies of this process. */
 export function gatewayHandler(waitUntil?: GatewayContext["waitUntil"]): FastRoute["handle"] {
   return (request, visit) => {
-    const context: GatewayContext = {
-      settings: processSettings(),
-      silenceMs: SILENCE_MS_MAX,
-      chargeEveryMs: CHARGE_EVERY_MS,
-      ...callContext(visit, processDrain(), waitUntil),
-    };
+    const context = gatewayContext(visit, processSettings(), processDrain(), waitUntil);
     return guarded((plain, deps) => handleGateway(plain, deps, context))(request);
   };
 }

@@ -58,12 +58,12 @@ const keys = keyGuard(createKeyOwners(currentDeps));
 const answerApi = guarded(handleApi);
 
 /** What anybody may read, as often as it pleases. */
-const openApiRoute: FastRoute = {
+export const openApiRoute: FastRoute = {
   matches: (pathname, method) => openPaths.has(pathname) && API_METHODS.has(method),
   handle: answerApi,
 };
 
-const apiRoute: FastRoute = {
+export const apiRoute: FastRoute = {
   matches: (pathname, method) =>
     (pathname === API_PREFIX || pathname.startsWith(`${API_PREFIX}/`)) && API_METHODS.has(method),
   handle: answerApi,

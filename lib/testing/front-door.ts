@@ -1,0 +1,25 @@
+import type { RequestListener } from "node:http";
+import { handleApi } from "../server/api/router.ts";
+import { createKeyOwners } from "../server/auth/key-owners.ts";
+import type { ServerDeps } from "../server/deps.ts";
+import type { Drain } from "../server/drain.ts";
+import { handleGateway } from "../server/gateway/handler.ts";
+import { gatewayContext, gatewayRoute } from "../server/gateway/route.ts";
+import type { GatewaySettings } from "../server/gateway/settings.ts";
+import { apiRoute, createFrontDoor, type FastRoute, openApiRoute } from "../server/http/fast-path.ts";
+import { keyGuard } from "../server/rate-limit/guards.ts";
+
+/** The production routes of the API and the gateway, bound to one instance instead of the process's environment. */
+export function testFrontDoor(deps: ServerDeps, settings: GatewaySettings, drain: Drain): RequestListener {
+  const keys = keyGuard(createKeyOwners(() => deps));
+  const handle: FastRoute["handle"] = (request) => handleApi(request, deps);
+  const routes: FastRoute[] = [
+    { ...openApiRoute, handle },
+    { ...apiRoute, handle, guard: keys },
+    {
+      ...gatewayRoute(keys, () => settings),
+      handle: (request, visit) => handleGateway(request, deps, gatewayContext(visit, settings, drain)),
+    },
+  ];
+  return createFrontDoor({ routes, siteUrl: undefined, headers: {} });
+}
