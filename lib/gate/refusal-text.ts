@@ -64,6 +64,12 @@ export function refusalText(
         detail: `This account can start at most ${count(refusal.limitPerMinute)} jobs per minute.`,
         next: `Try again in ${seconds(refusal.retryAfterMs)}.`,
       };
+    case "too_many_running_jobs":
+      return {
+        title: "Too many running jobs",
+        detail: `This account can run at most ${count(refusal.maxRunningJobs)} ${refusal.maxRunningJobs === 1 ? "job" : "jobs"} at a time.`,
+        next: refusal.maxRunningJobs === 0 ? "Choose a plan that allows jobs." : "Wait for a job to end.",
+      };
     case "cycle_ended":
       return {
         title: "The job's billing cycle has ended",

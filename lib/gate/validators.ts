@@ -194,6 +194,12 @@ export const refusalValidator = v.union(
     limitPerMinute: v.number(),
     retryAfterMs: v.number(),
   }),
+  v.object({
+    code: v.literal("too_many_running_jobs"),
+    feature,
+    maxRunningJobs: v.number(),
+    retryAfterMs: v.number(),
+  }),
   v.object({ code: v.literal("no_plan"), feature }),
   v.object({ code: v.literal("cycle_ended"), feature, cycle: v.string() }),
   v.object({

@@ -32,6 +32,7 @@ export const PROBLEMS = {
   too_large: { status: 413, title: "The request body is too large" },
   unsupported_encoding: { status: 415, title: "The content encoding is not supported" },
   rate_limited: { status: 429, title: "Job rate limit exceeded" },
+  too_many_running_jobs: { status: 429, title: "Too many running jobs" },
   too_many_requests: { status: 429, title: "Too many requests" },
   internal: { status: 500, title: "Internal server error" },
   limit_unknown: { status: 503, title: "The usage limit is temporarily unavailable" },

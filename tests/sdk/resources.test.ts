@@ -1,6 +1,7 @@
 import { afterAll, expect, test } from "vitest";
 import { Holdfast, isApiError } from "../../lib/sdk/index.ts";
 import { startProxiedHoldfast } from "./holdfast-server.ts";
+import { refusalCounts } from "../../lib/server/observability/request-counts.ts";
 
 const holdfast = await startProxiedHoldfast();
 afterAll(() => holdfast.close());
@@ -20,6 +21,18 @@ test.each(["auth0|42", "a+b@example.com", "Köln/東京 50%"])(
     await expect(client.start({ customer, units: 1 })).rejects.toSatisfy(isApiError);
   },
 );
+
+test("retries a start until a place under maxRunningJobs is free", async () => {
+  const { client, customer } = await holdfast.createCustomer(100);
+  await client.customers.upsert(customer, { maxRunningJobs: 1 });
+  const before = refusalCounts().too_many_running_jobs;
+  let second: Promise<string> | undefined;
+  await client.run({ customer, units: 1 }, async () => {
+    second = client.run({ customer, units: 1 }, () => Promise.resolve("ran"));
+    await expect.poll(() => refusalCounts().too_many_running_jobs).toBeGreaterThan(before);
+  });
+  expect(await second).toBe("ran");
+});
 
 test("grants units, works within a cap, and refunds a job after a lost response", async () => {
   const { client, customer } = await holdfast.createCustomer(0);

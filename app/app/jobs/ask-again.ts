@@ -12,6 +12,7 @@ export function askAgainAtMs(refusal: Refusal, nowMs: number): number | null {
     case "limit_reached":
       return lookAgainAtMs(refusal.nextCycleStartMs, nowMs);
     case "rate_limited":
+    case "too_many_running_jobs":
     case "limit_unknown":
       return nowMs - (nowMs % EVERY_MS);
     default:

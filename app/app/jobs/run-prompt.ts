@@ -38,7 +38,7 @@ export async function runPrompt(
 
 async function failureOf(response: Response): Promise<Partial<PromptState>> {
   const problem = (await response.json()) as Parameters<typeof refusalWords>[0] & { detail: string };
-  if (response.status !== 402 && problem.code !== "rate_limited")
+  if (response.status !== 402 && problem.code !== "rate_limited" && problem.code !== "too_many_running_jobs")
     return { status: "failed", note: problem.detail };
   const { title, detail, next } = refusalWords(problem);
   return { status: "refused", note: `${title}. ${detail} ${next}` };

@@ -15,6 +15,8 @@ export function refusalReason(refusal: Refusal): string {
       return refusal.limitPerMinute === 0
         ? "Paused: the job rate is set to 0"
         : `More than ${formatUnits(refusal.limitPerMinute)} jobs per minute`;
+    case "too_many_running_jobs":
+      return `Running jobs are limited to ${formatUnits(refusal.maxRunningJobs)}`;
     case "no_plan":
       return "No plan";
     case "cycle_ended":

@@ -4,6 +4,7 @@ import { type AdmissionDecision, decideAdmission, decideReplay, type NoHold } fr
 import { viewJob } from "../../../lib/gate/job-view";
 import { usableLimit } from "../../../lib/gate/limit-cache";
 import type { AdmissionRequest } from "../../../lib/gate/request";
+import { waitsForJobs } from "../../../lib/gate/running-jobs";
 import { packSlices } from "../../../lib/gate/slices";
 import type { LimitView, Refusal } from "../../../lib/gate/types";
 import { internal } from "../../_generated/api";
@@ -44,12 +45,16 @@ export async function admitJob(
   let decision = await decide();
   // Looking for expired jobs costs a read, which only a request that does not fit needs.
   if (isShortOfQuota(decision) && (await expireLapsedJobs(unit)) > 0) decision = await decide();
+  // Checked last, so that a request that cannot succeed later is not told to retry.
+  const crowded = decision.kind === "hold" ? await unit.checkRunningJobs() : null;
+  if (crowded !== null) decision = { kind: "refused", refusal: crowded };
   if (decision.kind !== "hold")
     return await decline(unit, { ...refused, willRetry: request.wait?.willRetry }, decision);
 
   const slices = packSlices(await unit.hold(feature, unit.cycle.name, decision.portions, metadata));
   const job = { slices, startedByService: isService || undefined, ...decision.job };
   const jobId = await ctx.db.insert("jobs", { accountId: account._id, ...job, runnerStepId: null });
+  unit.runningJobIds?.add(jobId);
   unit.countJob(decision.rate, !(await awaitsProvider(unit, feature)));
   if (job.runner !== null) {
     const next = { jobId, step: 1, fence: job.fence };
@@ -72,7 +77,7 @@ export async function decline(
   const refusal = await completeRefusal(unit, feature, decision.refusal, () =>
     earliestLeaseEndMs(unit, feature, askingJobId),
   );
-  if (!willRetry || refusal.code !== "held_by_running_jobs") unit.addRefusal({ ...request, refusal });
+  if (!willRetry || !waitsForJobs(refusal)) unit.addRefusal({ ...request, refusal });
   return { kind: "refused", refusal };
 }
 

@@ -36,6 +36,7 @@ export async function endJob(
   const overCapUnits = Math.min(UNITS_MAX, end.overCapUnits + (end.usedUnits - usedUnits));
   const patch = { ...changes, ...end, usedUnits, overCapUnits, runnerStepId: null };
   await unit.ctx.db.patch(jobId, patch);
+  unit.runningJobIds?.delete(jobId);
 
   const use = changes.model && { model: changes.model, modelCost: changes.modelCost };
   if (charge !== null && usedUnits > 0)

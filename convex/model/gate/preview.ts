@@ -26,6 +26,9 @@ export async function previewJob(
   if (decision.kind === "refused")
     return { kind: "would_refuse", refusal: await completeRefusal(state, feature, decision.refusal) };
   if (decision.kind !== "hold") return { kind: "refresh_needed" };
+  const crowded = await state.checkRunningJobs();
+  if (crowded !== null)
+    return { kind: "would_refuse", refusal: await completeRefusal(state, feature, crowded) };
   return {
     kind: "would_admit",
     requestedUnits: request.units,

@@ -27,16 +27,12 @@ export async function completeRefusal(
 
 /** A job that asks for more does not wait for itself. */
 export async function earliestLeaseEndMs(
-  { ctx, account, cycle, nowMs }: GateState,
+  state: GateState,
   feature: string,
   askingJobId?: Id<"jobs">,
 ): Promise<number> {
-  const running = await ctx.db
-    .query("jobs")
-    .withIndex("by_account_status_lease", (q) =>
-      q.eq("accountId", account._id).eq("status", "running").gt("leaseExpiresAtMs", nowMs),
-    )
-    .take(EXPIRE_BATCH_MAX);
+  const { cycle, nowMs } = state;
+  const running = await state.runningJobs(EXPIRE_BATCH_MAX);
   // Jobs of other features and cycles can come first. If none of these matches, the first is a lower bound.
   const others = running.filter(({ _id }) => _id !== askingJobId);
   const earliest = others.find((job) => job.cycle === cycle.name && job.feature === feature) ?? others[0];

@@ -1,10 +1,12 @@
+import { RUNNING_JOBS_MAX } from "../../../lib/billing/access";
 import type { HoldState } from "../../../lib/gate/admit";
 import { capIdentity, capUnits, capValue, hoursOf, windowAt } from "../../../lib/gate/caps";
 import { grantEndMs, OPEN_GRANTS_MAX } from "../../../lib/gate/grants";
 import { judgeLimit, type LimitJudgement, type LimitRow } from "../../../lib/gate/limit-cache";
 import type { CapWindow, GrantBalance, Sources } from "../../../lib/gate/quota";
 import type { RateWindow } from "../../../lib/gate/rate";
-import type { BalanceId, Cap, WindowId } from "../../../lib/gate/types";
+import { runningJobsRefusal } from "../../../lib/gate/running-jobs";
+import type { BalanceId, Cap, Refusal, WindowId } from "../../../lib/gate/types";
 import type { Parts } from "../../../lib/ledger/parts";
 import { must } from "../../../lib/shared/assert";
 import { ownValue } from "../../../lib/shared/own-value";
@@ -25,6 +27,9 @@ export type NewWindow = Omit<Doc<"capWindows">, "_id" | "_creationTime">;
 /** Refunds can reopen grants, so more can be open than can be created. */
 const GRANTS_READ_MAX = 2 * OPEN_GRANTS_MAX;
 
+/** More than the highest maximum, so the count stays at or above it however many jobs one batch ends. */
+const RUNNING_READ_MAX = 2 * RUNNING_JOBS_MAX;
+
 export const isGrant = (row: BalanceRow): row is Doc<"grants"> => "expiresAtMs" in row;
 
 /** The grants ever created for a feature. The gate looks for grants only where there are some. */
@@ -39,11 +44,31 @@ export function grantCountOf(account: Doc<"accounts">, feature: string): number 
 export class GateState<Ctx extends Pick<QueryCtx, "db"> = Pick<QueryCtx, "db">> extends AccountReader<Ctx> {
   readonly changedBudgets = new Set<BudgetRow>();
   readonly changedBalances = new Set<BalanceRow>();
+  /** The jobs with an unexpired lease, once they have been read. Whoever starts or ends a job updates it. */
+  runningJobIds: Set<Id<"jobs">> | undefined;
 
   async rate(): Promise<RateWindow> {
     const billing = await this.billing();
     const { windowStartMs = 0, count = 0 } = billing ?? {};
     return { limitPerMinute: rateOf(billing, await this.plan()), windowStartMs, count };
+  }
+
+  /** Why no further job may run now, or null. Without a maximum it reads no job. */
+  async checkRunningJobs(): Promise<Refusal | null> {
+    const maximum = this.account.maxRunningJobs ?? (await this.plan())?.maxRunningJobs;
+    if (maximum === undefined) return null;
+    this.runningJobIds ??= new Set((await this.runningJobs(RUNNING_READ_MAX)).map(({ _id }) => _id));
+    return runningJobsRefusal(this.runningJobIds.size, maximum);
+  }
+
+  /** Jobs with an unexpired lease, the soonest to expire first. */
+  runningJobs(countMax: number): Promise<Doc<"jobs">[]> {
+    return this.ctx.db
+      .query("jobs")
+      .withIndex("by_account_status_lease", (q) =>
+        q.eq("accountId", this.account._id).eq("status", "running").gt("leaseExpiresAtMs", this.nowMs),
+      )
+      .take(countMax);
   }
 
   async limitRow(feature: string): Promise<LimitRow | null> {

@@ -144,6 +144,12 @@ export const refusal = z
       limitPerMinute: z.number(),
       retryAfterMs: z.number(),
     }),
+    z.object({
+      code: z.literal("too_many_running_jobs"),
+      feature,
+      maxRunningJobs: z.number().int(),
+      retryAfterMs: z.number(),
+    }),
     z.object({ code: z.literal("no_plan"), feature }),
     z.object({ code: z.literal("cycle_ended"), feature, cycle: z.string() }),
     z.object({

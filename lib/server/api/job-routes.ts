@@ -38,6 +38,7 @@ export const jobRoutes: readonly Route[] = [
       "no_plan",
       "key_conflict",
       "rate_limited",
+      "too_many_running_jobs",
       "limit_unknown",
     ],
     async handle({ body, backend, deps }) {

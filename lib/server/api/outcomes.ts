@@ -47,6 +47,8 @@ export function refusalDetail(refused: Refusal): string {
       return refused.limitPerMinute === 0
         ? "An operator has paused new jobs for this account."
         : `This account can start at most ${refused.limitPerMinute} jobs per minute.`;
+    case "too_many_running_jobs":
+      return refusalText(refused, String).detail;
     case "cycle_ended":
       return `The hold cannot be extended because the job's billing cycle, ${refused.cycle}, has ended.`;
     case "payment_overdue":

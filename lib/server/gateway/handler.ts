@@ -1,3 +1,4 @@
+import { WAITS_FOR_JOBS } from "../../gate/running-jobs.ts";
 import { isObject, REQUEST_LIMITS, withChanges } from "../../gateway/fields.ts";
 import { premiumsOf } from "../../gateway/premiums.ts";
 import { estimateRequest } from "../../gateway/input.ts";
@@ -131,7 +132,7 @@ async function callModel(
   const holding = { holdWaits, isAbandoned, waitUntil };
   const { call, isCheap } = await holdCall(payer, { input, output: plan }, deps, holding).catch(
     (error: unknown) => {
-      throw isDraining() && isApiError(error, "held_by_running_jobs") ? new ServerStopping() : error;
+      throw isDraining() && isApiError(error, ...WAITS_FOR_JOBS) ? new ServerStopping() : error;
     },
   );
   const { allowedTokens } = call;

@@ -1,4 +1,5 @@
 import { getFunctionName } from "convex/server";
+import { waitsForJobs } from "../../gate/running-jobs.ts";
 import { holdModelCall, holdSizer, type ModelRequest } from "../../sdk/metering/hold.ts";
 import { pricing } from "../../sdk/metering/pricing.ts";
 import { admitWithRefresh } from "../backend/admission.ts";
@@ -39,7 +40,7 @@ export async function holdCall(
   };
 }
 
-/** Makes the admission wait for other jobs' holds. This is below the API, which therefore sees and counts one request. */
+/** Makes the admission wait for other jobs to end. This is below the API, which therefore sees and counts one request. */
 function waiting(
   accountId: string,
   fullUnits: () => number,
@@ -56,7 +57,7 @@ function waiting(
           retryForCaller(() => convex.mutation(convexApi.gate.admit, { ...args, wait }, caller), deps);
         return admitWithRefresh(send, { action: (ref, sent) => convex.action(ref, sent, caller) }, deps);
       },
-      isHeld: (answer) => answer.kind === "refused" && answer.refusal.code === "held_by_running_jobs",
+      isHeld: (answer) => answer.kind === "refused" && waitsForJobs(answer.refusal),
       isAbandoned,
     });
   return {

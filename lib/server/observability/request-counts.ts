@@ -83,6 +83,7 @@ export const NO_REFUSALS: Readonly<RefusalCounts> = {
   held_by_running_jobs: 0,
   limit_unknown: 0,
   rate_limited: 0,
+  too_many_running_jobs: 0,
   no_plan: 0,
   cycle_ended: 0,
   payment_overdue: 0,

@@ -51,6 +51,25 @@ test.each<[string, firstOutput: number, terms: object | undefined, status: numbe
   expect(await gateway.backend.readAll("refusals")).toHaveLength(status === 200 ? 0 : 1);
 });
 
+const ONE_JOB = { limits: { tokens: null }, maxRunningJobs: 1 };
+
+test("a call waits for a place under maxRunningJobs", async () => {
+  const gateway = await withRunningCall(20_000, ONE_JOB);
+  const asked = gateway.ask();
+  await gateway.refused(1);
+  await gateway.finish(1);
+  expect((await asked).status).toBe(200);
+  expect(await gateway.backend.readAll("refusals")).toEqual([]);
+});
+
+test("a call that finds no place under maxRunningJobs gets a retryable 429", async () => {
+  const { ask, finish } = await withRunningCall(0, ONE_JOB);
+  const response = await ask();
+  expect([response.status, response.headers.get("retry-after")]).toEqual([429, "1"]);
+  expect(await response.json()).toMatchObject({ error: { code: "too_many_running_jobs" } });
+  await finish(1);
+});
+
 test("a call that fits does not wait", async () => {
   const { ask, upstream, finish } = await withRunningCall(20_000);
   expect((await ask(66)).status).toBe(200);

@@ -42,6 +42,8 @@ const NEXT: Record<ProblemCode, string> = {
   too_large: "Send a smaller body.",
   unsupported_encoding: "Send the body without a content encoding.",
   rate_limited: "Retry after the delay in the `Retry-After` header.",
+  too_many_running_jobs:
+    "The customer already runs `maxRunningJobs` jobs. Retry after the delay in the `Retry-After` header, or when one ends.",
   too_many_requests:
     "Too many requests from your IP address failed, too many uploads are in progress, or a customer recorded too many usage events beyond its limit. Retry after the delay in the `Retry-After` header.",
   internal: "Retry if the request is idempotent. Search the server log for the response's request ID.",
