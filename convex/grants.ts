@@ -44,6 +44,6 @@ export const revoke = serviceMutation({
   returns: v.object({ grant: grantValidator }),
   handler: async (ctx, { externalId, key }) => {
     const account = await requireCustomer(ctx, externalId);
-    return { grant: await revokeGrant(ctx, account._id, key, ctx.actor, Date.now()) };
+    return { grant: await revokeGrant(ctx, account, key, ctx.actor, Date.now()) };
   },
 });

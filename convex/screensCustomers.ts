@@ -151,7 +151,7 @@ export const revoke = operatorMutation({
   args: { ...accountArg, key: v.string() },
   returns: grantValidator,
   handler: async (ctx, { accountId, key }) =>
-    await revokeGrant(ctx, (await requireOpenAccount(ctx, accountId))._id, key, ctx.actor, Date.now()),
+    await revokeGrant(ctx, await requireOpenAccount(ctx, accountId), key, ctx.actor, Date.now()),
 });
 
 export const refundable = operatorQuery({

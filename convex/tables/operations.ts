@@ -54,6 +54,10 @@ export const operationTables = {
     ...accessFields,
     /** Grants ever created, by feature. The gate looks for grants only where there are some. */
     grantCounts: v.optional(v.record(v.string(), v.number())),
+    /** By feature, the grant count and threshold of the last `balance.low`. */
+    lowBalanceSent: v.optional(
+      v.record(v.string(), v.object({ grantCount: v.number(), thresholdUnits: v.number() })),
+    ),
     /** A test account, whose events are sent to no webhook endpoint. */
     muteWebhooks: v.optional(v.boolean()),
     /** The owner: a Kinde user id or organization code (lib/kinde/owner.ts). Unique. */

@@ -64,6 +64,21 @@ export interface WebhookEventData {
     usedUnits: number;
     expiresAtMs: number | null;
   };
+  "included.threshold_reached": {
+    feature: string;
+    cycle: string;
+    /** A percentage of the included units. Above 100, it measures overage. */
+    threshold: number;
+    usedUnits: number;
+    includedUnits: number;
+  };
+  "balance.low": {
+    feature: string;
+    /** The unspent units of all active grants, including those that jobs hold. */
+    balanceUnits: number;
+    /** The `lowBalance` of the customer or its plan. */
+    thresholdUnits: number;
+  };
   "statement.closed": AnnouncedStatement;
   /** The whole statement as it is now, and what changed since the previous revision. */
   "statement.corrected": AnnouncedStatement & { difference: Bill };

@@ -3,6 +3,8 @@ export const WEBHOOK_EVENTS = [
   "usage.threshold_reached",
   "usage.limit_reached",
   "grant.threshold_reached",
+  "included.threshold_reached",
+  "balance.low",
   "statement.closed",
   "statement.corrected",
   "job.expired",

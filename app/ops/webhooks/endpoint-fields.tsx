@@ -13,6 +13,8 @@ const EVENT_LABELS: Readonly<Record<WebhookEvent, string>> = {
   "usage.threshold_reached": "Usage reached a threshold",
   "usage.limit_reached": "A limit or cap refused a request",
   "grant.threshold_reached": "A prepaid grant is running low",
+  "included.threshold_reached": "Usage reached a threshold of the included units",
+  "balance.low": "The total prepaid balance is low",
   "statement.closed": "A cycle ended and its statement is ready",
   "statement.corrected": "A closed statement changed",
   "job.expired": "A job's lease expired",
@@ -52,7 +54,7 @@ export function EndpointFields({ endpoint }: { endpoint?: EndpointSettings }): R
         label="Usage thresholds"
         name="thresholds"
         defaultValue={(endpoint?.thresholds ?? THRESHOLDS_DEFAULT).join(", ")}
-        hint="Whole percentages of a limit or grant, separated by commas."
+        hint="Whole percentages of a limit, a grant or the included units, separated by commas."
       />
     </>
   );

@@ -14,6 +14,7 @@ import { refuse } from "../../lib/functions";
 import { nextCursor } from "../../lib/lookups";
 import { requireFeature } from "../catalog/features";
 import { recordAct } from "../records/auditLog";
+import { notifyLowBalances, watchExpiry } from "./lowBalance";
 import { GateState, grantCountOf } from "./state";
 
 /** Prepaid units. The gate spends them; this module creates, shows and revokes them. */
@@ -90,7 +91,8 @@ export async function saveGrant(
   if (error !== null) refuse("invalid", error.message);
   if (expiresAtMs !== null && !(expiresAtMs > nowMs))
     refuse("invalid", "expiresAtMs must be in the future, as a Unix time in milliseconds");
-  if ((await activeGrants(new GateState(ctx, account, nowMs), feature)).length >= OPEN_GRANTS_MAX)
+  const state = new GateState(ctx, account, nowMs);
+  if ((await activeGrants(state, feature)).length >= OPEN_GRANTS_MAX)
     refuse("customer_conflict", `A customer can have at most ${OPEN_GRANTS_MAX} active grants per feature`);
 
   const unused = { ...wanted, usedUnits: 0, heldUnits: 0, revokedAtMs: null };
@@ -99,6 +101,7 @@ export async function saveGrant(
   await ctx.db.patch(accountId, {
     grantCounts: { ...account.grantCounts, [feature]: grantCountOf(account, feature) + 1 },
   });
+  await watchExpiry(state, { _id, ...wanted });
   await recordAct(ctx, { actor, action: "grant_created", accountId, details: { key, ...wanted }, nowMs });
   return { grant: viewGrant({ _id, _creationTime: nowMs, ...fields }, nowMs), created: true };
 }
@@ -106,11 +109,12 @@ export async function saveGrant(
 /** Ends a grant now. Running jobs can still spend what they hold of it. */
 export async function revokeGrant(
   ctx: MutationCtx,
-  accountId: Id<"accounts">,
+  account: Doc<"accounts">,
   key: string,
   actor: string,
   nowMs: number,
 ): Promise<GrantView> {
+  const accountId = account._id;
   const grant = await requireGrant(ctx, accountId, key);
   if (grantEndMs(grant) <= nowMs) return viewGrant(grant, nowMs);
   const patch = { revokedAtMs: nowMs, ...grantIndexFields({ ...grant, revokedAtMs: nowMs }) };
@@ -118,6 +122,7 @@ export async function revokeGrant(
   const view = viewGrant({ ...grant, ...patch }, nowMs);
   const details = { key, feature: view.feature, freeUnits: view.freeUnits, heldUnits: view.heldUnits };
   await recordAct(ctx, { actor, action: "grant_revoked", accountId, details, nowMs });
+  await notifyLowBalances(new GateState(ctx, account, nowMs), [grant.feature]);
   return view;
 }
 

@@ -4,7 +4,7 @@ import { hasReached, type WebhookEvent } from "../../../lib/webhooks/events";
 import type { Doc } from "../../_generated/dataModel";
 import { endpointsOf, queueWebhook } from "../records/webhooks/queue";
 import type { RefusedRequest } from "./refusals";
-import { type BudgetRow, grantCountOf } from "./state";
+import { type BudgetRow, type GateState, grantCountOf } from "./state";
 import { termsAt } from "../terms/terms";
 import type { UnitOfWork } from "./unitOfWork";
 
@@ -15,15 +15,34 @@ type Row = BudgetRow | Doc<"grants"> | Doc<"capWindows">;
 /** Bounds a row whose limit changes again and again. */
 const NOTIFIED_MAX = 200;
 
-/** Queues `usage.threshold_reached` once per limit and percentage. */
 export async function notifyBudget(unit: UnitOfWork, budget: BudgetRow): Promise<void> {
+  // Today's terms say nothing about a cycle that has ended.
+  if (budget.cycle !== unit.cycle.name) return;
+  await notifyLimitUse(unit, budget);
+  await notifyIncludedUse(unit, budget);
+}
+
+/** Queues `usage.threshold_reached` once per limit and percentage. */
+async function notifyLimitUse(unit: UnitOfWork, budget: BudgetRow): Promise<void> {
   const { feature, cycle, usedUnits } = budget;
   const type = "usage.threshold_reached";
-  // Today's limit says nothing about a cycle that has ended.
-  if (cycle !== unit.cycle.name || (await subscribers(unit, type)).length === 0) return;
+  if ((await subscribers(unit, type)).length === 0) return;
   const limitUnits = (await unit.limitRow(feature))?.limitUnits ?? null;
   if (limitUnits !== null)
     await notifyThresholds(unit, budget, type, limitUnits, { feature, cycle, usedUnits, limitUnits });
+}
+
+/** Queues `included.threshold_reached` once per amount of included units and percentage. */
+async function notifyIncludedUse(unit: UnitOfWork, budget: BudgetRow): Promise<void> {
+  const { feature, cycle, includedUnits: givenUnits = 0 } = budget;
+  const type = "included.threshold_reached";
+  if ((await subscribers(unit, type)).length === 0) return;
+  const { includedUnits } = await termsAt(unit, feature);
+  if (includedUnits === null || includedUnits === 0) return;
+  // Units that were billed before an upgrade have not used up the new allowance.
+  const usedUnits = givenUnits < includedUnits ? givenUnits : budget.usedUnits;
+  const data = { feature, cycle, usedUnits, includedUnits };
+  await notifyThresholds(unit, budget, type, includedUnits, data, " included");
 }
 
 /** Queues `grant.threshold_reached` once per grant and percentage. */
@@ -81,13 +100,15 @@ async function notifyThresholds(
   row: Row,
   type: WebhookEvent,
   sizeUnits: number,
-  data: object,
+  data: { readonly usedUnits: number; readonly [field: string]: unknown },
+  nameSuffix: string = "",
 ): Promise<void> {
   const endpoints = await subscribers(unit, type);
   for (const threshold of endpoints.flatMap(({ thresholds }) => thresholds).toSorted((a, b) => a - b)) {
-    if (!hasReached(row.usedUnits, sizeUnits, threshold)) return;
+    if (!hasReached(data.usedUnits, sizeUnits, threshold)) return;
     const receivers = endpoints.filter(({ thresholds }) => thresholds.includes(threshold));
-    await notifyOnce(unit, row, `${threshold}% of ${sizeUnits}`, type, { ...data, threshold }, receivers);
+    const name = `${threshold}% of ${sizeUnits}${nameSuffix}`;
+    await notifyOnce(unit, row, name, type, { ...data, threshold }, receivers);
   }
 }
 
@@ -105,7 +126,7 @@ async function notifyOnce(
   await queueWebhook(unit.ctx, { type, account: unit.account, data, nowMs: unit.nowMs }, endpoints);
 }
 
-async function subscribers(unit: UnitOfWork, type: WebhookEvent): Promise<Doc<"webhookEndpoints">[]> {
+export async function subscribers(unit: GateState, type: WebhookEvent): Promise<Doc<"webhookEndpoints">[]> {
   const endpoints = await unit.once("endpoints", () => endpointsOf(unit.ctx, unit.account));
   return endpoints.filter(({ events }) => events.includes(type));
 }

@@ -13,6 +13,7 @@ import type { MutationCtx } from "../../_generated/server";
 import { freezeAnchor } from "../ledger/cycleAnchor";
 import { type EntryInput, recordUsage, type UsageEntry } from "../ledger/ledger";
 import { scheduleSummary } from "../ledger/summaries";
+import { notifyLowBalances } from "./lowBalance";
 import { notifyBudget, notifyGrant, notifyLimitReached } from "./notifications";
 import { grantRefreshLease, type RefreshAnswer } from "./refreshLease";
 import { type RefusedRequest, storeRefusals } from "./refusals";
@@ -134,6 +135,8 @@ export class UnitOfWork extends GateState<MutationCtx> {
         ...(isGrant(row) && { shortfallUnits: row.shortfallUnits, ...grantIndexFields(row) }),
       });
     }
+    const short = this.refusals.filter(({ refusal }) => "freeUnits" in refusal || refusal.code === "no_plan");
+    await notifyLowBalances(this, new Set([...this.entries.keys(), ...short].map(({ feature }) => feature)));
     for (const { _id, ...fields } of this.changedBudgets) {
       if (_id === null) await ctx.db.insert("budgets", fields);
       else await ctx.db.replace(_id, fields);

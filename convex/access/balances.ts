@@ -1,0 +1,13 @@
+import { v } from "convex/values";
+import { internalMutation } from "../_generated/server";
+import { notifyExpiry } from "../model/gate/lowBalance";
+
+/** Scheduled for the expiry of a grant whose customer has a `lowBalance`. */
+export const checkExpiry = internalMutation({
+  args: { grantId: v.id("grants") },
+  returns: v.null(),
+  handler: async (ctx, { grantId }): Promise<null> => {
+    await notifyExpiry(ctx, grantId, Date.now());
+    return null;
+  },
+});

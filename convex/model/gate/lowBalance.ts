@@ -1,0 +1,69 @@
+import { grantEndMs } from "../../../lib/gate/grants";
+import { unspentUnits } from "../../../lib/gate/quota";
+import { DAY_MS } from "../../../lib/shared/durations";
+import { ownValue } from "../../../lib/shared/own-value";
+import { internal } from "../../_generated/api";
+import type { Doc, Id } from "../../_generated/dataModel";
+import type { MutationCtx } from "../../_generated/server";
+import { queueWebhook } from "../records/webhooks/queue";
+import { subscribers } from "./notifications";
+import { GateState, grantCountOf } from "./state";
+
+/** `balance.low` follows the sum of a feature's grants. Holds do not count, because they can come back. */
+
+/** Convex schedules at most five years ahead. */
+const SCHEDULE_AHEAD_MS_MAX = 5 * 365 * DAY_MS;
+
+/**
+ * Queues the event for each feature whose balance is low. It is sent again only after a new grant, or for a lower
+ * threshold. A refund is not a top-up: a backend that charges a card for each event would charge it twice.
+ */
+export async function notifyLowBalances(
+  state: GateState<MutationCtx>,
+  features: Iterable<string>,
+): Promise<void> {
+  const { ctx, account, nowMs } = state;
+  const type = "balance.low";
+  let { lowBalanceSent } = account;
+  for (const feature of features) {
+    const grantCount = grantCountOf(account, feature);
+    const thresholdUnits = grantCount === 0 ? 0 : await thresholdOf(state, feature);
+    const sent = ownValue(lowBalanceSent, feature);
+    if (thresholdUnits === 0 || (sent?.grantCount === grantCount && sent.thresholdUnits <= thresholdUnits))
+      continue;
+    const balanceUnits = (await state.grants(feature))
+      .filter((grant) => grantEndMs(grant) > nowMs)
+      .reduce((sum, grant) => sum + unspentUnits(grant.units, grant), 0);
+    const endpoints = balanceUnits < thresholdUnits ? await subscribers(state, type) : [];
+    if (endpoints.length === 0) continue;
+    lowBalanceSent = { ...lowBalanceSent, [feature]: { grantCount, thresholdUnits } };
+    await ctx.db.patch(account._id, { lowBalanceSent });
+    const data = { feature, balanceUnits, thresholdUnits };
+    await queueWebhook(ctx, { type, account, data, nowMs }, endpoints);
+  }
+}
+
+/** Checks the balance when a new grant expires. Without a threshold now, a later request finds the low balance. */
+export async function watchExpiry(
+  state: GateState<MutationCtx>,
+  { _id: grantId, feature, expiresAtMs }: Pick<Doc<"grants">, "_id" | "feature" | "expiresAtMs">,
+): Promise<void> {
+  if (expiresAtMs === null || expiresAtMs - state.nowMs > SCHEDULE_AHEAD_MS_MAX) return;
+  if ((await thresholdOf(state, feature)) > 0)
+    await state.ctx.scheduler.runAt(expiresAtMs, internal.access.balances.checkExpiry, { grantId });
+}
+
+/** The grant names the account, because a merge can move it. */
+export async function notifyExpiry(ctx: MutationCtx, grantId: Id<"grants">, nowMs: number): Promise<void> {
+  const grant = await ctx.db.get(grantId);
+  if (grant === null || grant.isUsedUp || grant.revokedAtMs !== null) return;
+  const account = await ctx.db.get(grant.accountId);
+  if (account?.deletedAtMs === null)
+    await notifyLowBalances(new GateState(ctx, account, nowMs), [grant.feature]);
+}
+
+async function thresholdOf(state: GateState, feature: string): Promise<number> {
+  return (
+    ownValue(state.account.lowBalance, feature) ?? ownValue((await state.plan())?.lowBalance, feature) ?? 0
+  );
+}
