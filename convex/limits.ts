@@ -13,7 +13,7 @@ import { parseRefreshLease } from "../lib/gate/refresh-lease";
 import { must } from "../lib/shared/assert";
 import { internal } from "./_generated/api";
 import { internalMutation } from "./_generated/server";
-import { requireFeature } from "./model/catalog/features";
+import { requireLimited } from "./model/catalog/features";
 import { invalidateLimits, storeOtherLimits } from "./model/terms/limits";
 import { currentLimit } from "./model/terms/terms";
 import { learnAnchor } from "./model/ledger/cycleAnchor";
@@ -148,7 +148,7 @@ export const grantIfDue = internalMutation({
   args: { accountId: v.id("accounts"), feature: v.optional(v.string()) },
   returns: v.union(v.string(), v.null()),
   handler: async (ctx, { accountId, ...args }) => {
-    const feature = await requireFeature(ctx, args.feature);
+    const feature = await requireLimited(ctx, args.feature);
     const nowMs = Date.now();
     const account = must(await ctx.db.get(accountId), `account ${accountId} is gone`);
     const stored = await findLimit(ctx, accountId, feature);

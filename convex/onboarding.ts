@@ -4,6 +4,7 @@ import { FEATURE_TOKENS } from "../lib/billing/features";
 import { FIRST_CUSTOMER_ID } from "../lib/shared/onboarding";
 import { operatorQuery } from "./lib/functions";
 import { findCustomerAccount } from "./lib/lookups";
+import { gatedFeatures } from "./model/catalog/features";
 import { listKeys } from "./model/accounts/apiKeys";
 import { firstCycleOf } from "./model/statements/entrySearch";
 
@@ -23,8 +24,10 @@ export const progress = operatorQuery({
   }),
   handler: async (ctx) => {
     const plan = await ctx.db.query("plans").order("desc").first();
+    const metered = await gatedFeatures(ctx);
     const feature =
-      Object.entries(plan?.limits ?? {}).find(([, units]) => units !== 0)?.[0] ?? FEATURE_TOKENS;
+      Object.entries(plan?.limits ?? {}).find(([key, units]) => units !== 0 && metered.includes(key))?.[0] ??
+      FEATURE_TOKENS;
     const others = await ctx.db
       .query("accounts")
       .withIndex("by_external_id", (q) => q.gt("externalId", ""))

@@ -3,6 +3,7 @@ import { must } from "../lib/shared/assert";
 import { internal } from "./_generated/api";
 import { internalMutation } from "./_generated/server";
 import { accountSubject } from "./model/catalog/history";
+import { eraseItems } from "./model/usage/quantities";
 import { findLiveKeys } from "./lib/lookups";
 
 /**
@@ -82,6 +83,17 @@ export const eraseEarlierTerms = internalMutation({
     for (const { _id } of rows) await ctx.db.delete(_id);
     if (rows.length === BATCH)
       await ctx.scheduler.runAfter(0, internal.tombstone.eraseEarlierTerms, { accountId });
+    return null;
+  },
+});
+
+/** Item ids can name people. */
+export const eraseQuantities = internalMutation({
+  args: { accountId: v.id("accounts") },
+  returns: v.null(),
+  handler: async (ctx, { accountId }): Promise<null> => {
+    if (await eraseItems(ctx, accountId, BATCH))
+      await ctx.scheduler.runAfter(0, internal.tombstone.eraseQuantities, { accountId });
     return null;
   },
 });

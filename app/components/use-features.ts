@@ -5,8 +5,13 @@ import { usePathname } from "next/navigation";
 import { api } from "../../convex/_generated/api.js";
 import { BUILT_IN_FEATURES, type Feature } from "../../lib/billing/features.ts";
 
-/** Every feature of the installation. Only the built-in ones until the list has loaded. */
+/** The metered features. Only the built-in ones until the list has loaded. */
 export function useFeatures(): readonly Feature[] {
+  return useAllFeatures().filter(({ kind }) => kind === undefined);
+}
+
+/** On operators' screens, this includes quantity features. */
+export function useAllFeatures(): readonly Feature[] {
   // An operator who signed in with the operator key cannot call the customers' query.
   const isOperatorScreen = usePathname().startsWith("/ops");
   const forCustomers = useQuery(api.catalog.featureNames, isOperatorScreen ? "skip" : {});
@@ -15,5 +20,5 @@ export function useFeatures(): readonly Feature[] {
 }
 
 export function useFeatureName(key: string): string {
-  return useFeatures().find((feature) => feature.key === key)?.name ?? key;
+  return useAllFeatures().find((feature) => feature.key === key)?.name ?? key;
 }

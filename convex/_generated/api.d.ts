@@ -13,8 +13,11 @@ import type {
   FilterApi,
   FunctionReference,
 } from "convex/server";
+import type * as access_balances from "../access/balances.js";
+import type * as access_entitlements from "../access/entitlements.js";
 import type * as access_keys from "../access/keys.js";
 import type * as access_operatorKeys from "../access/operatorKeys.js";
+import type * as access_quantities from "../access/quantities.js";
 import type * as accountDeletion from "../accountDeletion.js";
 import type * as accounts from "../accounts.js";
 import type * as agreements from "../agreements.js";
@@ -75,6 +78,7 @@ import type * as model_catalog_pricing from "../model/catalog/pricing.js";
 import type * as model_customers_customerLink from "../model/customers/customerLink.js";
 import type * as model_customers_customers from "../model/customers/customers.js";
 import type * as model_customers_deletion from "../model/customers/deletion.js";
+import type * as model_customers_entitlements from "../model/customers/entitlements.js";
 import type * as model_customers_linkOwner from "../model/customers/linkOwner.js";
 import type * as model_customers_overrides from "../model/customers/overrides.js";
 import type * as model_dashboard_changes from "../model/dashboard/changes.js";
@@ -92,6 +96,7 @@ import type * as model_gate_extension from "../model/gate/extension.js";
 import type * as model_gate_grants from "../model/gate/grants.js";
 import type * as model_gate_jobEnds from "../model/gate/jobEnds.js";
 import type * as model_gate_jobEvents from "../model/gate/jobEvents.js";
+import type * as model_gate_lowBalance from "../model/gate/lowBalance.js";
 import type * as model_gate_modelUse from "../model/gate/modelUse.js";
 import type * as model_gate_notifications from "../model/gate/notifications.js";
 import type * as model_gate_payment from "../model/gate/payment.js";
@@ -214,6 +219,7 @@ import type * as model_usage_events from "../model/usage/events.js";
 import type * as model_usage_featureUsage from "../model/usage/featureUsage.js";
 import type * as model_usage_lateUsage from "../model/usage/lateUsage.js";
 import type * as model_usage_overLimit from "../model/usage/overLimit.js";
+import type * as model_usage_quantities from "../model/usage/quantities.js";
 import type * as model_usage_refundable from "../model/usage/refundable.js";
 import type * as model_usage_refunds from "../model/usage/refunds.js";
 import type * as onboarding from "../onboarding.js";
@@ -271,8 +277,11 @@ import type * as webhooks from "../webhooks.js";
  * ```
  */
 declare const fullApi: ApiFromModules<{
+  "access/balances": typeof access_balances;
+  "access/entitlements": typeof access_entitlements;
   "access/keys": typeof access_keys;
   "access/operatorKeys": typeof access_operatorKeys;
+  "access/quantities": typeof access_quantities;
   accountDeletion: typeof accountDeletion;
   accounts: typeof accounts;
   agreements: typeof agreements;
@@ -333,6 +342,7 @@ declare const fullApi: ApiFromModules<{
   "model/customers/customerLink": typeof model_customers_customerLink;
   "model/customers/customers": typeof model_customers_customers;
   "model/customers/deletion": typeof model_customers_deletion;
+  "model/customers/entitlements": typeof model_customers_entitlements;
   "model/customers/linkOwner": typeof model_customers_linkOwner;
   "model/customers/overrides": typeof model_customers_overrides;
   "model/dashboard/changes": typeof model_dashboard_changes;
@@ -350,6 +360,7 @@ declare const fullApi: ApiFromModules<{
   "model/gate/grants": typeof model_gate_grants;
   "model/gate/jobEnds": typeof model_gate_jobEnds;
   "model/gate/jobEvents": typeof model_gate_jobEvents;
+  "model/gate/lowBalance": typeof model_gate_lowBalance;
   "model/gate/modelUse": typeof model_gate_modelUse;
   "model/gate/notifications": typeof model_gate_notifications;
   "model/gate/payment": typeof model_gate_payment;
@@ -472,6 +483,7 @@ declare const fullApi: ApiFromModules<{
   "model/usage/featureUsage": typeof model_usage_featureUsage;
   "model/usage/lateUsage": typeof model_usage_lateUsage;
   "model/usage/overLimit": typeof model_usage_overLimit;
+  "model/usage/quantities": typeof model_usage_quantities;
   "model/usage/refundable": typeof model_usage_refundable;
   "model/usage/refunds": typeof model_usage_refunds;
   onboarding: typeof onboarding;

@@ -19,6 +19,8 @@ export const catalogTables = {
   features: defineTable({
     key: v.string(),
     name: v.string(),
+    /** Absent on a metered feature. It never changes. */
+    kind: v.optional(v.literal("quantity")),
     /** The event name of its Stripe meter, and since when it has had one. */
     stripe: v.optional(v.object({ eventName: v.string(), sinceMs: v.number() })),
   }).index("by_key", ["key"]),

@@ -112,6 +112,19 @@ export const gateTables = {
     .index("by_entry", ["entryKey"])
     .index("by_balance", ["balanceId"]),
 
+  /** How many items of a quantity feature a customer has. Written by model/usage/quantities.ts. */
+  quantities: defineTable({ accountId: v.id("accounts"), feature: v.string(), count: v.number() }).index(
+    "by_account",
+    ["accountId", "feature"],
+  ),
+
+  /** The items. They belong to a quantity and not to an account, so that a merge moves any number of them. */
+  quantityItems: defineTable({
+    quantityId: v.id("quantities"),
+    itemId: v.string(),
+    createdAtMs: v.number(),
+  }).index("by_item", ["quantityId", "itemId"]),
+
   /** Admitted jobs, running and ended. Written by the gate only. Inserted in one place: admission.ts. */
   jobs: defineTable({
     accountId: v.id("accounts"),

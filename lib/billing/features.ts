@@ -3,9 +3,13 @@ export const FEATURE_TOKENS = "tokens";
 /** Metered by short links. It has no limit, and jobs and events cannot use it. */
 export const FEATURE_CLICKS = "clicks";
 
+export const FEATURE_KINDS = ["metered", "quantity"] as const;
+
 export interface Feature {
   readonly key: string;
   readonly name: string;
+  /** Absent on a metered feature. A quantity counts items that exist, never resets and is not billed. */
+  readonly kind?: "quantity";
 }
 
 export const BUILT_IN_FEATURES: readonly Feature[] = [

@@ -31,6 +31,8 @@ export const RETENTION = {
   grants: forEver("grant keys must stay idempotent"),
   capWindows: forEver("draws refer to them; never more rows than requests"),
   draws: forEver("audits and refunds need them; one per entry and grant or cap"),
+  quantities: bounded("one per account and quantity feature"),
+  quantityItems: forEver("an item stays until it or its customer is deleted"),
   jobs: forEver("job keys must stay idempotent, and ledger entries refer to their jobs"),
   refusals: removed(30, "all", LOOKED_BACK),
   labRuns: removed(30, "all but the newest 20", LOOKED_BACK),

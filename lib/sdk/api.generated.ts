@@ -61,6 +61,12 @@ export type Refusal =
       retryAfterMs: number;
     }
   | {
+      code: "too_many_running_jobs";
+      feature?: string;
+      maxRunningJobs: number;
+      retryAfterMs: number;
+    }
+  | {
       code: "no_plan";
       feature?: string;
     }
@@ -1379,6 +1385,95 @@ export interface Operations {
       cursor: string | null;
     };
   };
+  getEntitlements: {
+    input: {};
+    output: {
+      /**
+       * The key of the local plan, or of the plan in Kinde
+       */
+      plan: string | null;
+      /**
+       * The plan's flags, overridden by the customer's
+       */
+      flags: {
+        [k: string]: boolean;
+      };
+      /**
+       * The gateway models that the customer may call
+       */
+      models: string[];
+      /**
+       * Every quantity feature. After a downgrade, count can exceed limit
+       */
+      quantities: {
+        [k: string]: {
+          /**
+           * The customer's items of this feature
+           */
+          count: number;
+          /**
+           * null is unlimited
+           */
+          limit: number | null;
+        };
+      };
+    };
+  };
+  putQuantityItem: {
+    input: {
+      externalId: string;
+      feature: string;
+      itemId: string;
+    };
+    output: {
+      item: {
+        feature: string;
+        itemId: string;
+        createdAtMs: number;
+      };
+      /**
+       * The customer's items of this feature
+       */
+      count: number;
+      created: boolean;
+    };
+  };
+  deleteQuantityItem: {
+    input: {
+      externalId: string;
+      feature: string;
+      itemId: string;
+    };
+    output: {
+      /**
+       * The customer's items of this feature
+       */
+      count: number;
+      /**
+       * False if it had none before
+       */
+      removed: boolean;
+    };
+  };
+  listQuantityItems: {
+    input: {
+      externalId: string;
+      feature: string;
+      /**
+       * The cursor from the previous page
+       */
+      cursor?: string;
+      limit?: number;
+    };
+    output: {
+      items: {
+        feature: string;
+        itemId: string;
+        createdAtMs: number;
+      }[];
+      cursor: string | null;
+    };
+  };
   createPortalSession: {
     input: {
       externalId: string;
@@ -1713,9 +1808,13 @@ export interface Operations {
     input: {
       key: string;
       /**
-       * Required unless the request only changes stripeEventName
+       * Required unless you send kind or stripeEventName. With kind, a new feature's defaults to its key
        */
       name?: string;
+      /**
+       * A quantity counts items, never resets and is not billed. Defaults to metered, and cannot change later
+       */
+      kind?: "metered" | "quantity";
       /**
        * The event name of the Stripe meter that receives billable usage. null removes it; omit it to keep it
        */
@@ -1725,6 +1824,10 @@ export interface Operations {
       feature: {
         key: string;
         name: string;
+        /**
+         * Absent on a metered feature
+         */
+        kind?: "quantity";
         stripeEventName?: string;
       };
     };
@@ -1735,6 +1838,10 @@ export interface Operations {
       features: {
         key: string;
         name: string;
+        /**
+         * Absent on a metered feature
+         */
+        kind?: "quantity";
         stripeEventName?: string;
       }[];
     };
@@ -2645,6 +2752,8 @@ export interface Operations {
         | "usage.threshold_reached"
         | "usage.limit_reached"
         | "grant.threshold_reached"
+        | "included.threshold_reached"
+        | "balance.low"
         | "statement.closed"
         | "statement.corrected"
         | "job.expired"
@@ -2671,6 +2780,8 @@ export interface Operations {
           | "usage.threshold_reached"
           | "usage.limit_reached"
           | "grant.threshold_reached"
+          | "included.threshold_reached"
+          | "balance.low"
           | "statement.closed"
           | "statement.corrected"
           | "job.expired"
@@ -2711,6 +2822,8 @@ export interface Operations {
           | "usage.threshold_reached"
           | "usage.limit_reached"
           | "grant.threshold_reached"
+          | "included.threshold_reached"
+          | "balance.low"
           | "statement.closed"
           | "statement.corrected"
           | "job.expired"
@@ -2751,6 +2864,8 @@ export interface Operations {
         | "usage.threshold_reached"
         | "usage.limit_reached"
         | "grant.threshold_reached"
+        | "included.threshold_reached"
+        | "balance.low"
         | "statement.closed"
         | "statement.corrected"
         | "job.expired"
@@ -2779,6 +2894,8 @@ export interface Operations {
           | "usage.threshold_reached"
           | "usage.limit_reached"
           | "grant.threshold_reached"
+          | "included.threshold_reached"
+          | "balance.low"
           | "statement.closed"
           | "statement.corrected"
           | "job.expired"
@@ -5397,6 +5514,9 @@ export interface Problems {
   rate_limited: Problem & {
     code?: "rate_limited";
   } & RateLimitedProblem;
+  too_many_running_jobs: Problem & {
+    code?: "too_many_running_jobs";
+  } & TooManyRunningJobsProblem;
   too_many_requests: Problem & {
     code?: "too_many_requests";
   } & TooManyRequestsProblem;
@@ -5448,6 +5568,7 @@ export interface Problem {
     | "too_large"
     | "unsupported_encoding"
     | "rate_limited"
+    | "too_many_running_jobs"
     | "too_many_requests"
     | "internal"
     | "limit_unknown"
@@ -5613,6 +5734,12 @@ export interface RateLimitedProblem {
   limitPerMinute: number;
   retryAfterMs: number;
 }
+export interface TooManyRunningJobsProblem {
+  code: "too_many_running_jobs";
+  feature?: string;
+  maxRunningJobs: number;
+  retryAfterMs: number;
+}
 export interface TooManyRequestsProblem {
   code: "too_many_requests";
   retryAfterMs?: number;
@@ -5669,6 +5796,10 @@ export const ROUTES = {
   getGrant: ["GET", "/customers/{externalId}/grants/{key}"],
   revokeGrant: ["DELETE", "/customers/{externalId}/grants/{key}"],
   listGrants: ["GET", "/customers/{externalId}/grants", {"items":"grants"}],
+  getEntitlements: ["GET", "/entitlements"],
+  putQuantityItem: ["PUT", "/customers/{externalId}/quantities/{feature}/{itemId}"],
+  deleteQuantityItem: ["DELETE", "/customers/{externalId}/quantities/{feature}/{itemId}"],
+  listQuantityItems: ["GET", "/customers/{externalId}/quantities/{feature}", {"items":"items"}],
   createPortalSession: ["POST", "/customers/{externalId}/portal-sessions"],
   getPortalUsage: ["GET", "/portal/usage"],
   getPortalHistory: ["GET", "/portal/history"],

@@ -36,6 +36,7 @@ const SEGMENTS_MAX = 8;
 const BOUNDS: Readonly<Record<string, { readonly by: string; readonly each: number } | number>> = {
   limits: { by: "accounts", each: 2 },
   fixedLimits: { by: "accounts", each: 2 },
+  quantities: { by: "accounts", each: 32 },
   shards: { by: "meters", each: 64 },
   entrySums: { by: "entries", each: 1 },
   marks: { by: "meters", each: 1 },

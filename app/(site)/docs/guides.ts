@@ -18,6 +18,7 @@ const ORDER = [
   "testing-your-app",
   "usage-and-customers",
   "pricing",
+  "entitlements",
   "statements",
   "stripe",
   "links",

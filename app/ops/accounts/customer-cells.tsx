@@ -13,7 +13,7 @@ import { Badge, type Tone } from "../../components/badge.tsx";
 import { formatUnits } from "../../components/format.ts";
 import { MeterBar } from "../../components/meter-bar.tsx";
 import { unitName } from "../../components/usage-figures.tsx";
-import { useFeatures } from "../../components/use-features.ts";
+import { useAllFeatures } from "../../components/use-features.ts";
 import { OwnerLink } from "../owner-link.tsx";
 
 /** How the overview, the customer list and the customer page show a customer. */
@@ -37,7 +37,7 @@ export function StatusBadge({ status }: { status: CustomerStatus | null }): Reac
 }
 
 export function useUnitName(): (feature: string) => string {
-  const features = useFeatures();
+  const features = useAllFeatures();
   return (feature) => unitName(features.find(({ key }) => key === feature)?.name ?? feature);
 }
 

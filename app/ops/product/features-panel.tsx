@@ -8,13 +8,13 @@ import { Button } from "../../components/button.tsx";
 import { type FieldErrors, FieldsDialog } from "../../components/fields-dialog.tsx";
 import { Panel } from "../../components/panel.tsx";
 import { Table } from "../../components/table.tsx";
-import { useFeatures } from "../../components/use-features.ts";
+import { useAllFeatures } from "../../components/use-features.ts";
 import { useKept } from "../../components/use-kept.ts";
 import { KeyAndName, keyAndNameColumns } from "./key-and-name.tsx";
 import { readKeyAndName } from "./plan-form.ts";
 
 export function FeaturesPanel(): ReactNode {
-  const features = useFeatures();
+  const features = useAllFeatures();
   const save = useMutation(api.catalog.putFeature);
   const [editing, setEditing] = useState<Feature>();
   const shown = useKept(editing);

@@ -14,17 +14,25 @@ interface Props {
   readonly errors: FieldErrors;
 }
 
+const ROW = "grid grid-cols-2 gap-x-4 gap-y-3 border-t border-line pt-4";
+
 function valueFor<Value>(values: Record<string, Value> | undefined, { key }: Feature): Value | undefined {
   return values !== undefined && Object.hasOwn(values, key) ? values[key] : undefined;
 }
 
-/** One feature's limit, included units and price. Clicks have only a price. */
+/** One feature's limit, included units and price. Clicks have only a price, and a quantity has only a limit. */
 export function FeatureFields({ feature, plan, errors }: Props): ReactNode {
   const { key, name } = feature;
+  if (feature.kind === "quantity")
+    return (
+      <div className={ROW}>
+        <Allowance feature={feature} plan={plan} />
+      </div>
+    );
   const unitPrice = valueFor(plan?.prices, feature);
   const quoted = unitPrice === undefined ? undefined : quotedPrice(unitPrice);
   return (
-    <div className="grid grid-cols-2 gap-x-4 gap-y-3 border-t border-line pt-4">
+    <div className={ROW}>
       {key !== FEATURE_CLICKS && <Allowance feature={feature} plan={plan} />}
       <TextField
         label={`${name} price`}
@@ -45,6 +53,7 @@ export function FeatureFields({ feature, plan, errors }: Props): ReactNode {
 }
 
 function Allowance({ feature, plan }: Omit<Props, "errors">): ReactNode {
+  const isQuantity = feature.kind === "quantity";
   const limit = valueFor(plan?.limits, feature);
   const [text, setText] = useState(String(limit ?? ""));
   const [isUnlimited, setIsUnlimited] = useState(limit === null);
@@ -53,7 +62,7 @@ function Allowance({ feature, plan }: Omit<Props, "errors">): ReactNode {
     <>
       <div className="flex min-w-0 flex-col gap-1.5">
         <UnitsField
-          label={`${feature.name} per cycle`}
+          label={`${feature.name} ${isQuantity ? "at a time" : "per cycle"}`}
           name={`limit:${feature.key}`}
           placeholder={isUnlimited ? "Unlimited" : "Not available"}
           disabled={isUnlimited}
@@ -71,14 +80,16 @@ function Allowance({ feature, plan }: Omit<Props, "errors">): ReactNode {
           onChange={({ target }) => setIsUnlimited(target.checked)}
         />
       </div>
-      <UnitsField
-        label={`${feature.name} included`}
-        name={`included:${feature.key}`}
-        placeholder="None"
-        hint="The free part of the limit."
-        value={included}
-        onChange={({ target }) => setIncluded(target.value)}
-      />
+      {!isQuantity && (
+        <UnitsField
+          label={`${feature.name} included`}
+          name={`included:${feature.key}`}
+          placeholder="None"
+          hint="The free part of the limit."
+          value={included}
+          onChange={({ target }) => setIncluded(target.value)}
+        />
+      )}
     </>
   );
 }

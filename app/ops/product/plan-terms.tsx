@@ -49,7 +49,7 @@ function lines(texts: readonly string[]): ReactNode {
 
 export function termColumns(unitName: UnitName): Column<LocalPlan>[] {
   return [
-    { name: "Limits per cycle", cell: (plan) => lines(limitTexts(plan, unitName)) },
+    { name: "Limits", cell: (plan) => lines(limitTexts(plan, unitName)) },
     {
       name: "Included",
       cell: ({ included = {} }) =>

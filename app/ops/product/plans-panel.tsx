@@ -12,7 +12,7 @@ import { type FieldErrors, FieldsDialog } from "../../components/fields-dialog.t
 import { Panel } from "../../components/panel.tsx";
 import { Empty, Loading } from "../../components/states.tsx";
 import { Table } from "../../components/table.tsx";
-import { useFeatures } from "../../components/use-features.ts";
+import { useAllFeatures } from "../../components/use-features.ts";
 import { useKept } from "../../components/use-kept.ts";
 import { useUnitName } from "../accounts/customer-cells.tsx";
 import { KeyAndName, keyAndNameColumns } from "./key-and-name.tsx";
@@ -22,7 +22,7 @@ import { termColumns } from "./plan-terms.tsx";
 
 export function PlansPanel(): ReactNode {
   const plans = useQuery(api.catalog.plans, {})?.plans;
-  const features = useFeatures().toSorted(
+  const features = useAllFeatures().toSorted(
     (a, b) => Number(a.key === FEATURE_CLICKS) - Number(b.key === FEATURE_CLICKS),
   );
   const unitName = useUnitName();

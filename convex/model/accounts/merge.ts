@@ -3,6 +3,7 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { ownLimits } from "../terms/limits";
 import { ownRateOf } from "../terms/rate";
+import { moveQuantities } from "../usage/quantities";
 import { recordAct } from "../records/auditLog";
 import { findBilling } from "../../lib/lookups";
 import { buryAccount, dropSighting, ERASED } from "./softDelete";
@@ -73,6 +74,7 @@ export async function mergeAccounts(
   }
   await moveCredits(ctx, merged, survivor._id);
   await moveRate(ctx, merged, survivor._id);
+  await moveQuantities(ctx, merged._id, survivor._id, MOVED_MAX);
   for (const { _id } of await ownLimits(ctx, merged._id))
     await ctx.db.patch(_id, { accountId: survivor._id });
   await dropSighting(ctx, merged._id);

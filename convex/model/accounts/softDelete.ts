@@ -3,6 +3,7 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { linkStripeCustomer } from "../providers/stripe/links";
 import { indexCustomer } from "../records/customerIndex";
+import { quantitiesOf } from "../usage/quantities";
 
 /** What is left of who the customer was, in a row that has to stay. */
 export const ERASED = {
@@ -36,6 +37,8 @@ export async function buryAccount(
   });
   if (account.termsSinceMs !== undefined)
     await ctx.scheduler.runAfter(0, internal.tombstone.eraseEarlierTerms, { accountId: account._id });
+  if ((await quantitiesOf(ctx, account._id)).length > 0)
+    await ctx.scheduler.runAfter(0, internal.tombstone.eraseQuantities, { accountId: account._id });
   return { ...account, ...fields };
 }
 

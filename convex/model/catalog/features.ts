@@ -13,30 +13,52 @@ import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { recordAct } from "../records/auditLog";
 
-/** Built-in and added features, sorted by key. */
-export async function listFeatures(ctx: Pick<QueryCtx, "db">): Promise<Feature[]> {
+/** Built-in and added features of both kinds, sorted by key. */
+export async function allFeatures(ctx: Pick<QueryCtx, "db">): Promise<Feature[]> {
   const rows = await ctx.db.query("features").take(FEATURES_MAX);
-  const byKey = new Map([...BUILT_IN_FEATURES, ...rows].map(({ key, name }) => [key, { key, name }]));
+  const byKey = new Map([...BUILT_IN_FEATURES, ...rows].map((each) => [each.key, viewFeature(each)]));
   return [...byKey.values()].toSorted((a, b) => (a.key < b.key ? -1 : 1));
 }
 
-/** The keys of every feature, or only `wanted`. Throws `invalid` if that one is unknown. */
+function viewFeature({ key, name, kind }: Feature): Feature {
+  return { key, name, ...(kind && { kind }) };
+}
+
+/** The metered features. Usage, statements and the ledger know no others. */
+export async function listFeatures(ctx: Pick<QueryCtx, "db">): Promise<Feature[]> {
+  return (await allFeatures(ctx)).filter(({ kind }) => kind === undefined);
+}
+
+export async function quantityFeatures(ctx: Pick<QueryCtx, "db">): Promise<string[]> {
+  return (await allFeatures(ctx)).flatMap(({ key, kind }) => (kind === "quantity" ? key : []));
+}
+
+/** The keys of every metered feature, or only `wanted`. Throws `invalid` if that one is not among them. */
 export async function meteredFeatures(ctx: Pick<QueryCtx, "db">, wanted?: string): Promise<string[]> {
   const keys = (await listFeatures(ctx)).map(({ key }) => key);
   if (wanted === undefined) return keys;
-  return keys.includes(wanted) ? [wanted] : refuse("invalid", unknownFeature(wanted, keys));
+  if (keys.includes(wanted)) return [wanted];
+  const isQuantity = (await findFeature(ctx, wanted)) !== null;
+  return refuse("invalid", isQuantity ? notMetered(wanted) : unknownFeature(wanted, keys));
 }
 
-/** The features that have limits and budgets. */
+/** The features that have budgets. */
 export async function gatedFeatures(ctx: Pick<QueryCtx, "db">): Promise<string[]> {
   return (await meteredFeatures(ctx)).filter((key) => key !== FEATURE_CLICKS);
 }
 
-/** Why a job, event or limit cannot use this feature, or null. The default feature costs no read. */
+/** The features that have limits. */
+export async function limitedFeatures(ctx: Pick<QueryCtx, "db">): Promise<string[]> {
+  return (await allFeatures(ctx)).map(({ key }) => key).filter((key) => key !== FEATURE_CLICKS);
+}
+
+/** Why a job, event, grant or cap cannot use this feature, or null. The default feature costs no read. */
 export async function featureError(ctx: Pick<QueryCtx, "db">, key: string): Promise<string | null> {
   if (key === FEATURE_TOKENS) return null;
   if (key === FEATURE_CLICKS) return 'The feature "clicks" is metered by short links only and has no limit';
-  return (await findFeature(ctx, key)) === null ? unknownFeature(key, await gatedFeatures(ctx)) : null;
+  const row = await findFeature(ctx, key);
+  if (row === null) return unknownFeature(key, await gatedFeatures(ctx));
+  return row.kind === "quantity" ? notMetered(key) : null;
 }
 
 /** The feature of a request, `tokens` by default. Throws `invalid`. */
@@ -48,9 +70,26 @@ export async function requireFeature(
   return error === null ? key : refuse("invalid", error);
 }
 
+/** The same for a limit, which a quantity can also have. */
+export async function requireLimited(
+  ctx: Pick<QueryCtx, "db">,
+  key: string = FEATURE_TOKENS,
+): Promise<string> {
+  if (key === FEATURE_TOKENS || key === FEATURE_CLICKS) return await requireFeature(ctx, key);
+  const row = await findFeature(ctx, key);
+  return row === null ? refuse("invalid", unknownFeature(key, await limitedFeatures(ctx))) : key;
+}
+
+/** Throws `invalid`. */
+export async function requireQuantity(ctx: Pick<QueryCtx, "db">, key: string): Promise<void> {
+  if ((await findFeature(ctx, key))?.kind === "quantity") return;
+  const known = (await quantityFeatures(ctx)).join(", ") || 'none. Create one with "kind": "quantity"';
+  refuse("invalid", `${JSON.stringify(key)} is not a quantity feature. Quantity features: ${known}`);
+}
+
 export async function checkLimits(ctx: Pick<QueryCtx, "db">, limits: Doc<"plans">["limits"]): Promise<void> {
   for (const [feature, units] of Object.entries(limits)) {
-    await requireFeature(ctx, feature);
+    await requireLimited(ctx, feature);
     const error = units === null ? null : checkUnits(`limits.${feature}`, units);
     if (error !== null) refuse("invalid", error.message);
   }
@@ -64,19 +103,25 @@ export async function saveFeature(
   nowMs: number,
 ): Promise<void> {
   checkKeyAndName(feature);
-  const keys = await meteredFeatures(ctx);
-  if (!keys.includes(feature.key) && keys.length >= FEATURES_MAX)
+  const features = await allFeatures(ctx);
+  const known = features.find(({ key }) => key === feature.key);
+  if (known === undefined && features.length >= FEATURES_MAX)
     refuse("invalid", `An installation can have at most ${FEATURES_MAX} features`);
+  if (known !== undefined && known.kind !== feature.kind)
+    refuse(
+      "invalid",
+      `The kind of ${feature.key} is ${known.kind ?? "metered"} and cannot change. Use another key`,
+    );
   const row = await findFeature(ctx, feature.key);
   if (row?.name === feature.name) return;
   if (row === null) await ctx.db.insert("features", feature);
   else await ctx.db.patch(row._id, feature);
-  const before = row && { key: row.key, name: row.name };
+  const before = row && { ...viewFeature(row) };
   await recordAct(ctx, {
     actor,
     action: "feature_saved",
     accountId: null,
-    details: { ...feature },
+    details: { ...viewFeature(feature) },
     before,
     nowMs,
   });
@@ -95,6 +140,10 @@ export function findFeature(ctx: Pick<QueryCtx, "db">, key: string): Promise<Doc
     .query("features")
     .withIndex("by_key", (q) => q.eq("key", key))
     .unique();
+}
+
+function notMetered(key: string): string {
+  return `The feature ${JSON.stringify(key)} is a quantity, so it has only a limit and items. It has no usage, price or included units`;
 }
 
 function unknownFeature(key: string, known: readonly string[]): string {

@@ -1,7 +1,8 @@
 import { type Infer, type ObjectType, v } from "convex/values";
+import { type Feature, FEATURE_KINDS } from "../../../lib/billing/features";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
-import { listFeatures, saveFeature } from "../catalog/features";
+import { allFeatures, saveFeature } from "../catalog/features";
 import { listSentFeatures, setEventName } from "./eventNames";
 
 /** Features as operators configure them, which includes their Stripe event names. */
@@ -10,6 +11,7 @@ export const featureValidator = v.object({ key: v.string(), name: v.string() });
 
 export const configuredValidator = v.object({
   ...featureValidator.fields,
+  kind: v.optional(v.literal("quantity")),
   stripeEventName: v.optional(v.string()),
 });
 type ConfiguredFeature = Infer<typeof configuredValidator>;
@@ -17,12 +19,13 @@ type ConfiguredFeature = Infer<typeof configuredValidator>;
 export const featureArgs = {
   key: v.string(),
   name: v.optional(v.string()),
+  kind: v.optional(v.union(...FEATURE_KINDS.map((kind) => v.literal(kind)))),
   stripeEventName: v.optional(v.union(v.string(), v.null())),
 };
 
 export async function configuredFeatures(ctx: Pick<QueryCtx, "db">): Promise<ConfiguredFeature[]> {
   const sent = await listSentFeatures(ctx);
-  return (await listFeatures(ctx)).map((feature) => ({
+  return (await allFeatures(ctx)).map((feature) => ({
     ...feature,
     ...sent.find(({ key }) => key === feature.key),
   }));
@@ -36,9 +39,22 @@ export async function configureFeature(
   nowMs: number,
 ): Promise<ConfiguredFeature> {
   const known = (await configuredFeatures(ctx)).find((feature) => feature.key === key);
-  const name = change.name ?? known?.name ?? refuse("invalid", "name is required for a new feature");
-  await saveFeature(ctx, { key, name }, actor, nowMs);
-  if (stripeEventName === undefined) return { ...known, key, name };
+  const name =
+    change.name ??
+    known?.name ??
+    (change.kind ? key : refuse("invalid", "name is required for a new feature"));
+  const feature: Feature = {
+    key,
+    name,
+    ...((change.kind ?? known?.kind) === "quantity" && { kind: "quantity" }),
+  };
+  await saveFeature(ctx, feature, actor, nowMs);
+  if (stripeEventName === undefined) return { ...known, ...feature };
+  if (feature.kind === "quantity" && stripeEventName !== null)
+    refuse(
+      "invalid",
+      `The feature ${JSON.stringify(key)} is a quantity, so it has no usage to send to Stripe`,
+    );
   await setEventName(ctx, key, stripeEventName, actor, nowMs);
-  return { key, name, stripeEventName: stripeEventName ?? undefined };
+  return { ...feature, stripeEventName: stripeEventName ?? undefined };
 }

@@ -6,7 +6,7 @@ import { ownValue } from "../../../lib/shared/own-value";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { findFixedLimit, findLimit } from "../../lib/lookups";
-import { gatedFeatures } from "../catalog/features";
+import { limitedFeatures } from "../catalog/features";
 import type { OwnTerms } from "../catalog/history";
 import type { AccountReader } from "./reader";
 
@@ -67,7 +67,7 @@ export async function storeOtherLimits(
   read: { feature: string; sentAtMs: number; planKey: string | null; entitlements: readonly Entitlement[] },
   nowMs: number,
 ): Promise<void> {
-  for (const feature of await gatedFeatures(ctx)) {
+  for (const feature of await limitedFeatures(ctx)) {
     const isPriced = read.entitlements.some(
       ({ featureKey, unitCents = 0 }) => featureKey === feature && unitCents > 0,
     );

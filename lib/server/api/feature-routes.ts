@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { FEATURE_KINDS } from "../../billing/features.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import { jsonResponse } from "./answers.ts";
 import { NAME_LENGTH_MAX, text } from "./request-schemas.ts";
@@ -7,10 +8,25 @@ import { type Route, route } from "./route.ts";
 const { catalog } = convexApi;
 
 const name = text(NAME_LENGTH_MAX);
-const feature = z.object({ key: z.string(), name: z.string(), stripeEventName: z.string().optional() });
+const feature = z.object({
+  key: z.string(),
+  name: z.string(),
+  kind: z.literal("quantity").optional().describe("Absent on a metered feature"),
+  stripeEventName: z.string().optional(),
+});
 const featureBody = z
   .strictObject({
-    name: name.optional().describe("Required unless the request only changes stripeEventName"),
+    name: name
+      .optional()
+      .describe(
+        "Required unless you send kind or stripeEventName. With kind, a new feature's defaults to its key",
+      ),
+    kind: z
+      .enum(FEATURE_KINDS)
+      .optional()
+      .describe(
+        "A quantity counts items, never resets and is not billed. Defaults to metered, and cannot change later",
+      ),
     stripeEventName: z
       .string()
       .regex(/^[!-~]{1,100}$/, "Must have 1 to 100 ASCII characters and no spaces")
@@ -20,10 +36,13 @@ const featureBody = z
         "The event name of the Stripe meter that receives billable usage. null removes it; omit it to keep it",
       ),
   })
-  .refine((body) => body.name !== undefined || body.stripeEventName !== undefined, {
-    path: ["name"],
-    message: "name is required",
-  });
+  .refine(
+    (body) => body.name !== undefined || body.kind !== undefined || body.stripeEventName !== undefined,
+    {
+      path: ["name"],
+      message: "name is required",
+    },
+  );
 
 export const featureRoutes: readonly Route[] = [
   route({

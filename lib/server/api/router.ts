@@ -13,6 +13,7 @@ import { catalogRoutes } from "./catalog-routes.ts";
 import { customerRoutes } from "./customer-routes.ts";
 import { grantRoutes } from "./grant-routes.ts";
 import { jobRoutes } from "./job-routes.ts";
+import { entitlementRoutes } from "./entitlement-routes.ts";
 import { entryRoutes } from "./entry-routes.ts";
 import { eventRoutes } from "./event-routes.ts";
 import { buildOpenApi } from "./openapi.ts";
@@ -40,7 +41,7 @@ const UNAVAILABLE_RETRY_AFTER_MS = 2000;
 const DOCUMENT_ID = /^[0-9a-z]{31,37}$/;
 
 /** Path parameters that the caller chooses. Their handlers validate them. */
-const OWN_IDS = new Set(["{key}", "{name}", "{externalId}"]);
+const OWN_IDS = new Set(["{key}", "{name}", "{externalId}", "{feature}", "{itemId}"]);
 
 const openApiRoute = route({
   method: "GET",
@@ -61,6 +62,7 @@ export const routes: readonly Route[] = [
   ...customerRoutes,
   signUpRoute,
   ...grantRoutes,
+  ...entitlementRoutes,
   ...portalRoutes,
   ...catalogRoutes,
   ...modelRoutes,

@@ -81,6 +81,11 @@ test("every example of the API reference succeeds, and its sample has the fields
     },
     getAccountSummary: () => ({ ACCOUNT_ID: responses["putCustomer"].customer.accountId }),
     getAccountStatement: () => ({ ACCOUNT_ID: responses["putCustomer"].customer.accountId }),
+    async getEntitlements() {
+      await operator("PUT /features/domains", { kind: "quantity" });
+      await operator("PATCH /plans/pro", { limits: { domains: 10 } });
+      return {};
+    },
     rotateCustomerKey: keyOf("createCustomerKey"),
     revokeCustomerKey: keyOf("rotateCustomerKey"),
     getPortalUsage: () => ({ PORTAL_TOKEN: new URL(responses["createPortalSession"].url).hash.slice(1) }),

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { catalogRoutes } from "../../../lib/server/api/catalog-routes.ts";
+import { entitlementRoutes } from "../../../lib/server/api/entitlement-routes.ts";
 import { modelRoutes } from "../../../lib/server/api/model-routes.ts";
 import { grantRoutes } from "../../../lib/server/api/grant-routes.ts";
 import { operatorKeyRoutes } from "../../../lib/server/api/operator-key-routes.ts";
@@ -474,6 +475,7 @@ describe("a good request makes one Convex call and its answer has the documented
             ...grantRoutes,
             ...portalRoutes,
             ...catalogRoutes,
+            ...entitlementRoutes,
             ...webhookRoutes,
             ...runRoutes,
           ].includes(route),

@@ -14,6 +14,11 @@ interface Example {
 }
 
 const CUSTOMER = "acme";
+const OWN_IDS: Readonly<Record<string, string>> = {
+  externalId: CUSTOMER,
+  feature: "domains",
+  itemId: "example.com",
+};
 /** These belong to people who sign in, so their examples use an account's own key. */
 const OWN_KEY_PATH = /^\/(?:links|reminders|events)\b/;
 
@@ -45,6 +50,7 @@ const examplesAt = (nowMs: number): Readonly<Record<string, Example>> => ({
     body: {
       name: "Pro",
       limits: { tokens: 1_000_000, images: 500 },
+      flags: { sso: true },
       currency: "USD",
       prices: { tokens: "0.000002", images: "0.04" },
     },
@@ -88,7 +94,7 @@ export function exampleCommand(route: Route, apiUrl: string, nowMs: number): str
     name = NAMES[route.path.split("/")[1] ?? ""],
   } = examplesAt(nowMs)[route.operationId] ?? {};
   const path = route.path.replaceAll(/\{(\w+)\}/g, (_match, parameter: string) => {
-    if (parameter === "externalId") return CUSTOMER;
+    if (Object.hasOwn(OWN_IDS, parameter)) return `${OWN_IDS[parameter]}`;
     return /^(?:key|name)$/.test(parameter) ? `${name}` : `$${parameter.replace(/Id$/, "_ID").toUpperCase()}`;
   });
   const url = query === undefined ? apiUrl + path : `"${apiUrl}${path}?${query}"`;

@@ -1,0 +1,11 @@
+import { accountQuery } from "../lib/functions";
+import { entitlementsReadValidator, readEntitlements } from "../model/customers/entitlements";
+import { AccountReader } from "../model/terms/reader";
+import { afterArgs } from "../tables/validators";
+
+export const get = accountQuery({
+  scope: "usage:read",
+  args: afterArgs,
+  returns: entitlementsReadValidator,
+  handler: (ctx) => readEntitlements(new AccountReader(ctx, ctx.principal.account, Date.now())),
+});

@@ -1,0 +1,34 @@
+import { v } from "convex/values";
+import { requireCustomer, serviceMutation, serviceQuery } from "../lib/functions";
+import { AccountReader } from "../model/terms/reader";
+import { addedValidator, addItem, itemValidator, listItems, removeItem } from "../model/usage/quantities";
+
+/** A customer's items of a quantity feature. Only our server calls these, after it has validated the fields. */
+
+const quantityArgs = { externalId: v.string(), feature: v.string() };
+const cursorValidator = v.union(v.string(), v.null());
+
+export const put = serviceMutation({
+  args: { ...quantityArgs, itemId: v.string() },
+  returns: addedValidator,
+  handler: async (ctx, { externalId, feature, itemId }) =>
+    await addItem(
+      new AccountReader(ctx, await requireCustomer(ctx, externalId), Date.now()),
+      feature,
+      itemId,
+    ),
+});
+
+export const remove = serviceMutation({
+  args: { ...quantityArgs, itemId: v.string() },
+  returns: v.object({ count: v.number(), removed: v.boolean() }),
+  handler: async (ctx, { externalId, feature, itemId }) =>
+    await removeItem(ctx, (await requireCustomer(ctx, externalId))._id, feature, itemId),
+});
+
+export const list = serviceQuery({
+  args: { ...quantityArgs, cursor: cursorValidator, limit: v.number() },
+  returns: v.object({ items: v.array(itemValidator), cursor: cursorValidator }),
+  handler: async (ctx, { externalId, feature, ...page }) =>
+    await listItems(ctx, (await requireCustomer(ctx, externalId))._id, feature, page),
+});

@@ -1,0 +1,53 @@
+import { type Infer, v } from "convex/values";
+import { isAtProvider, NO_PLAN } from "../../../lib/billing/provider";
+import { judgeLimit } from "../../../lib/gate/limit-cache";
+import { quantityFeatures } from "../catalog/features";
+import { listNames } from "../catalog/modelAccess";
+import { lastKnownUnits } from "../terms/limits";
+import type { AccountReader } from "../terms/reader";
+import { termsAt } from "../terms/terms";
+import { quantitiesOf, quantityValidator } from "../usage/quantities";
+import { planOf } from "./customers";
+
+/** What a customer has access to now, apart from metered usage. */
+
+const viewValidator = v.object({
+  plan: v.union(v.string(), v.null()),
+  flags: v.record(v.string(), v.boolean()),
+  models: v.array(v.string()),
+  quantities: v.record(v.string(), quantityValidator),
+});
+
+export const entitlementsReadValidator = v.object({
+  entitlements: viewValidator,
+  /** A quantity whose limit is due to be read from the provider. One read refreshes all of them. */
+  staleFeature: v.union(v.string(), v.null()),
+  /** False if the provider has never returned one of the limits. */
+  isComplete: v.boolean(),
+});
+
+export async function readEntitlements(
+  reader: AccountReader,
+): Promise<Infer<typeof entitlementsReadValidator>> {
+  const { ctx, account, nowMs } = reader;
+  const plan = await reader.plan();
+  const counts = await quantitiesOf(ctx, account._id);
+  const quantities: Infer<typeof viewValidator>["quantities"] = {};
+  let staleFeature: string | null = null;
+  let isComplete = true;
+  for (const feature of await quantityFeatures(ctx)) {
+    const row = await (await termsAt(reader, feature)).limit();
+    const { kind } = judgeLimit(row, nowMs);
+    if (kind === "refresh" || kind === "pending") staleFeature ??= feature;
+    isComplete &&= row !== null && (row.readAtMs !== null || row.refreshFailure === NO_PLAN);
+    const count = counts.find((each) => each.feature === feature)?.count ?? 0;
+    quantities[feature] = { count, limit: lastKnownUnits(row) };
+  }
+  const entitlements = {
+    plan: isAtProvider(account) ? await planOf(ctx, account) : (plan?.key ?? null),
+    flags: { ...plan?.flags, ...account.flags },
+    models: (await listNames(ctx, account.models ?? plan?.models)).map(({ name }) => name),
+    quantities,
+  };
+  return { entitlements, staleFeature, isComplete };
+}

@@ -1,0 +1,162 @@
+import { type Infer, v } from "convex/values";
+import { FEATURES_MAX } from "../../../lib/billing/features";
+import { judgeLimit } from "../../../lib/gate/limit-cache";
+import type { Doc, Id } from "../../_generated/dataModel";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { nextCursor } from "../../lib/lookups";
+import { limitUnitsValidator } from "../../tables/validators";
+import { requireQuantity } from "../catalog/features";
+import type { AccountReader } from "../terms/reader";
+import { termsAt } from "../terms/terms";
+
+/** Items of quantity features. Every change writes the feature's count, so concurrent ones conflict and cannot overfill it. */
+
+type Reader = Pick<QueryCtx, "db">;
+
+export const itemValidator = v.object({ feature: v.string(), itemId: v.string(), createdAtMs: v.number() });
+type Item = Infer<typeof itemValidator>;
+
+export const addedValidator = v.union(
+  v.object({ kind: v.literal("added"), item: itemValidator, count: v.number(), created: v.boolean() }),
+  v.object({ kind: v.literal("full"), count: v.number(), limit: v.number(), nextCycleStartMs: v.number() }),
+  v.object({ kind: v.union(v.literal("no_plan"), v.literal("limit_unknown")) }),
+);
+
+export const quantityValidator = v.object({ count: v.number(), limit: limitUnitsValidator });
+
+/** Takes one place. An item that exists keeps its place, whatever the limit is now. */
+export async function addItem(
+  reader: AccountReader<MutationCtx>,
+  feature: string,
+  itemId: string,
+): Promise<Infer<typeof addedValidator>> {
+  const { ctx, account, nowMs } = reader;
+  await requireQuantity(ctx, feature);
+  const quantity = await findQuantity(ctx, account._id, feature);
+  const count = quantity?.count ?? 0;
+  const existing = quantity && (await findItem(ctx, quantity._id, itemId));
+  if (existing !== null) return { kind: "added", item: viewItem(feature, existing), count, created: false };
+
+  const judged = judgeLimit(await (await termsAt(reader, feature)).limit(), nowMs);
+  if (judged.kind === "unknown") return { kind: judged.refusal.code };
+  // As for a preview, a provider's limit can be up to ten minutes old.
+  const known = judged.kind === "use" ? judged.limit : judged.kind === "refresh" ? judged.usable : null;
+  if (known === null) return { kind: "limit_unknown" };
+  if (known.limitUnits !== null && count >= known.limitUnits)
+    return { kind: "full", count, limit: known.limitUnits, nextCycleStartMs: reader.cycle.endMs };
+
+  if (quantity !== null) await ctx.db.patch(quantity._id, { count: count + 1 });
+  const quantityId =
+    quantity?._id ?? (await ctx.db.insert("quantities", { accountId: account._id, feature, count: 1 }));
+  await ctx.db.insert("quantityItems", { quantityId, itemId, createdAtMs: nowMs });
+  return { kind: "added", item: { feature, itemId, createdAtMs: nowMs }, count: count + 1, created: true };
+}
+
+/** Frees the item's place, if it has one. */
+export async function removeItem(
+  ctx: MutationCtx,
+  accountId: Id<"accounts">,
+  feature: string,
+  itemId: string,
+): Promise<{ count: number; removed: boolean }> {
+  await requireQuantity(ctx, feature);
+  const quantity = await findQuantity(ctx, accountId, feature);
+  const item = quantity && (await findItem(ctx, quantity._id, itemId));
+  if (quantity === null || item === null) return { count: quantity?.count ?? 0, removed: false };
+  await ctx.db.delete(item._id);
+  await ctx.db.patch(quantity._id, { count: quantity.count - 1 });
+  return { count: quantity.count - 1, removed: true };
+}
+
+/** A page of items, ordered by id. */
+export async function listItems(
+  ctx: Reader,
+  accountId: Id<"accounts">,
+  feature: string,
+  { cursor, limit }: { cursor: string | null; limit: number },
+): Promise<{ items: Item[]; cursor: string | null }> {
+  await requireQuantity(ctx, feature);
+  const quantity = await findQuantity(ctx, accountId, feature);
+  if (quantity === null) return { items: [], cursor: null };
+  const page = await itemsOf(ctx, quantity._id).paginate({ numItems: limit, cursor });
+  return { items: page.page.map((item) => viewItem(feature, item)), cursor: nextCursor(page) };
+}
+
+export function quantitiesOf(ctx: Reader, accountId: Id<"accounts">): Promise<Doc<"quantities">[]> {
+  return ctx.db
+    .query("quantities")
+    .withIndex("by_account", (q) => q.eq("accountId", accountId))
+    .take(FEATURES_MAX);
+}
+
+/** For a merge. Only if both accounts have items of a feature are those moved one by one, up to `movedMax`. */
+export async function moveQuantities(
+  ctx: MutationCtx,
+  fromId: Id<"accounts">,
+  accountId: Id<"accounts">,
+  movedMax: number,
+): Promise<void> {
+  for (const from of await quantitiesOf(ctx, fromId)) {
+    const to = await findQuantity(ctx, accountId, from.feature);
+    if (to === null) {
+      await ctx.db.patch(from._id, { accountId });
+      continue;
+    }
+    if (from.count > movedMax) throw new Error(`account ${fromId} has too many ${from.feature} to merge`);
+    let { count } = to;
+    for (const { _id, itemId } of await itemsOf(ctx, from._id).take(movedMax)) {
+      if ((await findItem(ctx, to._id, itemId)) !== null) await ctx.db.delete(_id);
+      else {
+        await ctx.db.patch(_id, { quantityId: to._id });
+        count += 1;
+      }
+    }
+    await ctx.db.patch(to._id, { count });
+    await ctx.db.delete(from._id);
+  }
+}
+
+/** Deletes up to `countMax` items of a deleted customer. Returns whether there may be more. */
+export async function eraseItems(
+  ctx: MutationCtx,
+  accountId: Id<"accounts">,
+  countMax: number,
+): Promise<boolean> {
+  const [quantity, next] = await quantitiesOf(ctx, accountId);
+  if (quantity === undefined) return false;
+  const items = await itemsOf(ctx, quantity._id).take(countMax);
+  for (const { _id } of items) await ctx.db.delete(_id);
+  if (items.length === countMax) return true;
+  await ctx.db.delete(quantity._id);
+  return next !== undefined;
+}
+
+function viewItem(feature: string, { itemId, createdAtMs }: Doc<"quantityItems">): Item {
+  return { feature, itemId, createdAtMs };
+}
+
+function findQuantity(
+  ctx: Reader,
+  accountId: Id<"accounts">,
+  feature: string,
+): Promise<Doc<"quantities"> | null> {
+  return ctx.db
+    .query("quantities")
+    .withIndex("by_account", (q) => q.eq("accountId", accountId).eq("feature", feature))
+    .unique();
+}
+
+function itemsOf(ctx: Reader, quantityId: Id<"quantities">) {
+  return ctx.db.query("quantityItems").withIndex("by_item", (q) => q.eq("quantityId", quantityId));
+}
+
+function findItem(
+  ctx: Reader,
+  quantityId: Id<"quantities">,
+  itemId: string,
+): Promise<Doc<"quantityItems"> | null> {
+  return ctx.db
+    .query("quantityItems")
+    .withIndex("by_item", (q) => q.eq("quantityId", quantityId).eq("itemId", itemId))
+    .unique();
+}
