@@ -1,5 +1,5 @@
 import { v } from "convex/values";
-import { operatorMutation, operatorQuery, signedInQuery } from "./lib/functions";
+import { operatorMutation, operatorOrServiceQuery, operatorQuery, signedInQuery } from "./lib/functions";
 import { listFeatures } from "./model/catalog/features";
 import { patchPlan, planPatchArgs } from "./model/catalog/planPatch";
 import {
@@ -10,6 +10,13 @@ import {
   savedPlanValidator,
   savePlan,
 } from "./model/catalog/plans";
+import {
+  previewPriceList,
+  priceListArgs,
+  type Pushed,
+  pushedValidator,
+  pushPriceList,
+} from "./model/operations/priceList";
 import {
   configuredFeatures,
   configuredValidator,
@@ -61,9 +68,21 @@ export const removePlan = operatorMutation({
   },
 });
 
-export const plans = operatorQuery({
+/** A service key lists plans for a public pricing page, so it does not get overrides, which name people. */
+export const plans = operatorOrServiceQuery({
   allowReadOnly: true,
   args: {},
   returns: v.object({ plans: v.array(planValidator) }),
-  handler: async (ctx) => ({ plans: await listPlans(ctx) }),
+  handler: async (ctx) => ({
+    plans: (await listPlans(ctx)).map((plan) =>
+      ctx.isOperator ? plan : { ...plan, caps: plan.caps?.map(({ overrides: _overrides, ...cap }) => cap) },
+    ),
+  }),
+});
+
+export const push = operatorMutation({
+  args: { ...priceListArgs, dryRun: v.boolean() },
+  returns: pushedValidator,
+  handler: (ctx, { dryRun, ...list }): Promise<Pushed> =>
+    dryRun ? previewPriceList(ctx, list, ctx.actor) : pushPriceList(ctx, list, ctx.actor, Date.now()),
 });

@@ -168,6 +168,7 @@ import type * as model_operations_backlog from "../model/operations/backlog.js";
 import type * as model_operations_idleChecks from "../model/operations/idleChecks.js";
 import type * as model_operations_operationRuns from "../model/operations/operationRuns.js";
 import type * as model_operations_operationSteps from "../model/operations/operationSteps.js";
+import type * as model_operations_priceList from "../model/operations/priceList.js";
 import type * as model_operations_retention from "../model/operations/retention.js";
 import type * as model_providers_directory from "../model/providers/directory.js";
 import type * as model_providers_events from "../model/providers/events.js";
@@ -432,6 +433,7 @@ declare const fullApi: ApiFromModules<{
   "model/operations/idleChecks": typeof model_operations_idleChecks;
   "model/operations/operationRuns": typeof model_operations_operationRuns;
   "model/operations/operationSteps": typeof model_operations_operationSteps;
+  "model/operations/priceList": typeof model_operations_priceList;
   "model/operations/retention": typeof model_operations_retention;
   "model/providers/directory": typeof model_providers_directory;
   "model/providers/events": typeof model_providers_events;

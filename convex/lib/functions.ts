@@ -361,10 +361,10 @@ export const operatorOrServiceQuery = customQuery(query, {
   args: vouchedArgs,
   input: async (ctx, args, needs: NeedsRole) => {
     const keyHash = vouchedKey(args);
-    if (keyHash === null || (await findOperator(ctx, keyHash)) !== null)
-      await requireOperator(ctx, args, needs);
+    const isOperator = keyHash === null || (await findOperator(ctx, keyHash)) !== null;
+    if (isOperator) await requireOperator(ctx, args, needs);
     else await requireServiceKey(ctx, args);
-    return { ctx: {}, args: {} };
+    return { ctx: { isOperator }, args: {} };
   },
 });
 

@@ -2737,6 +2737,304 @@ export interface Operations {
       }[];
     };
   };
+  pushPriceList: {
+    input: {
+      /**
+       * At most 32 features by key
+       */
+      features?: {
+        [k: string]: {
+          /**
+           * Required unless you send kind or stripeEventName. With kind, a new feature's defaults to its key
+           */
+          name?: string;
+          /**
+           * A quantity counts items, never resets and is not billed. Defaults to metered, and cannot change later
+           */
+          kind?: "metered" | "quantity";
+          /**
+           * The event name of the Stripe meter that receives billable usage. null removes it; omit it to keep it
+           */
+          stripeEventName?: string | null;
+        };
+      };
+      /**
+       * At most 50 plans by key
+       */
+      plans?: {
+        [k: string]: {
+          name: string;
+          /**
+           * Units per cycle by feature. null is unlimited; an omitted feature has a limit of 0
+           */
+          limits: {
+            [k: string]: number | null;
+          };
+          /**
+           * ISO 4217 code, such as USD. Required with prices
+           */
+          currency?: string;
+          /**
+           * Price of one unit by feature, in the main unit of the currency: "0.002". Use "0" for free; an omitted price is unknown
+           */
+          prices?: {
+            [k: string]: string;
+          };
+          /**
+           * Units per cycle that are not billed, by feature. If omitted, it is unchanged; null clears it
+           */
+          included?: {
+            /**
+             * Units per cycle that are not billed
+             */
+            [k: string]: number;
+          } | null;
+          /**
+           * Limits per window, at most 4 per feature. If omitted, it is unchanged; null clears it
+           */
+          caps?:
+            | {
+                /**
+                 * Unique per feature. A customer's cap replaces the plan's cap with the same key
+                 */
+                key: string;
+                feature?: string;
+                /**
+                 * Units per window
+                 */
+                units: number;
+                /**
+                 * The window. It must be "day", "week", "cycle", or hours from "1h" to "744h". Days and weeks are in UTC; hours run from first use
+                 */
+                per: string;
+                /**
+                 * A metadata key, such as member. Each value has its own window
+                 */
+                by?: string;
+                /**
+                 * With plan, grants continue past the cap. Defaults to all
+                 */
+                counts?: "all" | "plan";
+                /**
+                 * Other sizes for named values of `by`. At most 200 across all caps
+                 */
+                overrides?: {
+                  /**
+                   * Units per window
+                   */
+                  [k: string]: number;
+                };
+              }[]
+            | null;
+          /**
+           * New jobs per minute. If omitted, it is unchanged; null clears it
+           */
+          jobsPerMinute?: number | null;
+          /**
+           * The gateway models that may be called. A customer's list replaces its plan's, and without either all are allowed. If omitted, it is unchanged; null clears it
+           */
+          models?: string[] | null;
+          /**
+           * At most 100 switches that your product reads from GET /entitlements. A customer's override its plan's by key. If omitted, it is unchanged; null clears it
+           */
+          flags?: {
+            [k: string]: boolean;
+          } | null;
+          /**
+           * Jobs that may run at once, across all features. If omitted, it is unchanged; null clears it
+           */
+          maxRunningJobs?: number | null;
+          /**
+           * By feature, the prepaid balance below which balance.low is sent. If omitted, it is unchanged; null clears it
+           */
+          lowBalance?: {
+            /**
+             * Prepaid units. 0 sends no event
+             */
+            [k: string]: number;
+          } | null;
+        };
+      };
+      /**
+       * At most 100 models by name
+       */
+      models?: {
+        [k: string]: {
+          /**
+           * The API that the model server speaks
+           */
+          protocol: "openai" | "anthropic";
+          /**
+           * The model server's base URL, including /v1
+           */
+          baseUrl: string;
+          /**
+           * The largest and the default output cap
+           */
+          maxOutputTokens: number;
+          /**
+           * The most input tokens that are held for a request with documents. Defaults to 200,000
+           */
+          maxInputTokens?: number;
+          /**
+           * After a client disconnects, auto (the default) reads on briefly to get the exact usage, and finish reads the whole answer
+           */
+          onDisconnect?: "auto" | "finish";
+          /**
+           * The model's name at the server. Defaults to its name here
+           */
+          upstreamModel?: string;
+          /**
+           * The Chat Completions field that the server obeys. Defaults to max_completion_tokens for OpenAI and Azure OpenAI, otherwise max_tokens
+           */
+          capField?: "max_tokens" | "max_completion_tokens";
+          /**
+           * The key of a feature. Defaults to tokens
+           */
+          feature?: string;
+          /**
+           * Units per token. input and output default to 1, and the cache weights to input
+           */
+          weights?: {
+            input?: string | number;
+            output?: string | number;
+            cacheRead?: string | number;
+            cacheWrite?: string | number;
+          };
+          /**
+           * The provider's prices in USD per million tokens. "catalog" copies them by baseUrl and upstreamModel. If omitted, it is unchanged; null clears it
+           */
+          cost?:
+            | (
+                | {
+                    /**
+                     * Uncached input
+                     */
+                    input: string | number;
+                    output: string | number;
+                    /**
+                     * Defaults to input
+                     */
+                    cacheRead?: string | number;
+                    /**
+                     * Defaults to input
+                     */
+                    cacheWrite?: string | number;
+                    /**
+                     * Cache writes that last an hour. Defaults to cacheWrite
+                     */
+                    cacheWrite1h?: string | number;
+                    /**
+                     * Defaults to input
+                     */
+                    audioInput?: string | number;
+                    /**
+                     * Defaults to output
+                     */
+                    audioOutput?: string | number;
+                    /**
+                     * Ascending tiers. A call with more input, cached or not, pays these prices for all of its tokens
+                     *
+                     * @maxItems 10
+                     */
+                    longContext?: {
+                      /**
+                       * Uncached input
+                       */
+                      input?: string | number;
+                      output?: string | number;
+                      /**
+                       * Defaults to input
+                       */
+                      cacheRead?: string | number;
+                      /**
+                       * Defaults to input
+                       */
+                      cacheWrite?: string | number;
+                      /**
+                       * Cache writes that last an hour. Defaults to cacheWrite
+                       */
+                      cacheWrite1h?: string | number;
+                      /**
+                       * Defaults to input
+                       */
+                      audioInput?: string | number;
+                      /**
+                       * Defaults to output
+                       */
+                      audioOutput?: string | number;
+                      aboveInputTokens: number;
+                    }[];
+                  }
+                | "catalog"
+              )
+            | null;
+          /**
+           * Set by cost: "catalog". The doctor compares such prices with the catalog
+           */
+          costSource?: "catalog" | null;
+          /**
+           * Instead of weights: bills the cost times this factor, in units of a millionth of a dollar. If both are omitted, it is unchanged
+           */
+          markup?: string | number | null;
+        };
+      };
+      /**
+       * Validate and return the differences, but save nothing
+       */
+      dryRun?: boolean;
+    };
+    output: {
+      dryRun: boolean;
+      /**
+       * One for each item of the request
+       */
+      changes: {
+        type: "feature" | "model" | "plan";
+        key: string;
+        action: "create" | "update" | "none";
+        fields: {
+          /**
+           * The names that lead to the field, such as ["prices", "images"]
+           */
+          path: string[];
+          /**
+           * Absent if the field was not set
+           */
+          before?: {
+            [k: string]: unknown;
+          };
+          /**
+           * Absent if the field is cleared
+           */
+          after?: {
+            [k: string]: unknown;
+          };
+          /**
+           * The change also applies to what customers owe for the open cycle so far
+           */
+          reprices: boolean;
+        }[];
+      }[];
+      /**
+       * What exists but is not in the request. It is left unchanged
+       */
+      unlisted: {
+        features: string[];
+        models: string[];
+        plans: string[];
+      };
+      /**
+       * The warnings of PUT /plans/{key}, each with its plan's key
+       */
+      warnings: {
+        code: string;
+        feature: string;
+        message: string;
+        plan: string;
+      }[];
+    };
+  };
   createWebhookEndpoint: {
     input: {
       /**
@@ -5818,6 +6116,7 @@ export const ROUTES = {
   putModel: ["PUT", "/models/{name}"],
   deleteModel: ["DELETE", "/models/{name}"],
   listModels: ["GET", "/models"],
+  pushPriceList: ["PUT", "/price-list"],
   createWebhookEndpoint: ["POST", "/webhook-endpoints"],
   listWebhookEndpoints: ["GET", "/webhook-endpoints"],
   updateWebhookEndpoint: ["PATCH", "/webhook-endpoints/{endpointId}"],

@@ -1,5 +1,5 @@
 export type * from "./api.generated.ts";
-export type { Input, Output, RequestOptions } from "./api.ts";
+export type { Input, Output, PriceList, RequestOptions } from "./api.ts";
 export { Holdfast, type HoldfastOptions, type UsageEvent } from "./client.ts";
 export {
   type ErrorCode,

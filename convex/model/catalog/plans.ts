@@ -91,9 +91,11 @@ export async function savePlan(
   if (row === null && (await listPlans(ctx)).length >= PLANS_MAX)
     refuse("invalid", `An installation can have at most ${PLANS_MAX} plans`);
   // Every request of the plan's customers reads its row, so a repeated save must not write it.
-  if (row === null || !isSameValue(viewPlan(row), plan)) await writePlan(ctx, row, plan, nowMs);
-  const [details, before] = [auditDetails(plan), row && auditDetails(row)];
-  await recordAct(ctx, { actor, action: "plan_saved", accountId: null, details, before, nowMs });
+  if (row === null || !isSameValue(viewPlan(row), plan)) {
+    await writePlan(ctx, row, plan, nowMs);
+    const [details, before] = [auditDetails(plan), row && auditDetails(row)];
+    await recordAct(ctx, { actor, action: "plan_saved", accountId: null, details, before, nowMs });
+  }
   return { plan, warnings: planWarnings(row, plan) };
 }
 

@@ -32,7 +32,16 @@ const pricing = {
 };
 const serviceKey = apiKey.omit({ scopes: true, metadata: true }).describe("A service key without its secret");
 const plan = named.extend({ limits: limitsByFeature, ...pricing, ...pricingFields });
-const savedPlan = {
+export const planBody = z.strictObject({
+  key: z.string().optional().describe("If sent, it must match the path"),
+  name,
+  limits: limitsByFeature.describe(
+    "Units per cycle by feature. null is unlimited; an omitted feature has a limit of 0",
+  ),
+  ...pricing,
+  ...pricingBody,
+});
+export const savedPlan = {
   description: "The plan",
   schema: z.object({
     plan,
@@ -58,15 +67,7 @@ export const catalogRoutes: readonly Route[] = [
     summary: "Create or replace a local plan",
     tag: "Features and plans",
     auth: "operator",
-    body: z.strictObject({
-      key: z.string().optional().describe("If sent, it must match the path"),
-      name,
-      limits: limitsByFeature.describe(
-        "Units per cycle by feature. null is unlimited; an omitted feature has a limit of 0",
-      ),
-      ...pricing,
-      ...pricingBody,
-    }),
+    body: planBody,
     answers: { 200: savedPlan },
     async handle({ params: { key = "" }, body, backend }) {
       if ((body.key ?? key) !== key)
@@ -104,8 +105,13 @@ export const catalogRoutes: readonly Route[] = [
     operationId: "getPlan",
     summary: "Retrieve a local plan",
     tag: "Features and plans",
-    auth: "operator",
-    answers: { 200: { description: "The plan", schema: z.object({ plan }) } },
+    auth: "operator or service",
+    answers: {
+      200: {
+        description: "The plan. A service key does not see the `overrides` of caps",
+        schema: z.object({ plan }),
+      },
+    },
     problems: ["not_found"],
     async handle({ params, backend }) {
       const found = (await backend.query(catalog.plans, {})).plans.find(({ key }) => key === params.key);
@@ -139,8 +145,13 @@ export const catalogRoutes: readonly Route[] = [
     operationId: "listPlans",
     summary: "List local plans",
     tag: "Features and plans",
-    auth: "operator",
-    answers: { 200: { description: "The plans", schema: z.object({ plans: z.array(plan) }) } },
+    auth: "operator or service",
+    answers: {
+      200: {
+        description: "The plans. A service key does not see the `overrides` of caps",
+        schema: z.object({ plans: z.array(plan) }),
+      },
+    },
     handle: async ({ backend }) =>
       jsonResponse({ plans: (await backend.query(catalog.plans, {})).plans.map(withCapOverrides) }),
   }),

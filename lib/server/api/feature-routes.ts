@@ -14,7 +14,7 @@ const feature = z.object({
   kind: z.literal("quantity").optional().describe("Absent on a metered feature"),
   stripeEventName: z.string().optional(),
 });
-const featureBody = z
+export const featureBody = z
   .strictObject({
     name: name
       .optional()

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { FEATURE_TOKENS } from "../../billing/features.ts";
-import { defaultCapField, withDefaults } from "../../gateway/model.ts";
+import { defaultCapField, type Model, withDefaults } from "../../gateway/model.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import { jsonResponse } from "./answers.ts";
 import { priceBody, priceFields, readPrices } from "./model-prices.ts";
@@ -28,7 +28,7 @@ const model = z.object({
   ...priceFields,
 });
 
-const modelBody = z.strictObject({
+export const modelBody = z.strictObject({
   name: z.string().optional().describe("If sent, it must match the path"),
   protocol,
   baseUrl: text(2_000).describe("The model server's base URL, including /v1"),
@@ -61,6 +61,29 @@ function readBaseUrl(text: string): string {
   return url.origin + path;
 }
 
+/** The model to save. Prices that `body` omits are those of `stored`. Throws `ApiProblem`. */
+export async function readModel(
+  name: string,
+  body: z.output<typeof modelBody>,
+  stored: Model | undefined,
+  nowMs: number,
+): Promise<Model> {
+  const baseUrl = readBaseUrl(body.baseUrl);
+  const upstreamModel = body.upstreamModel ?? name;
+  return withDefaults({
+    name,
+    protocol: body.protocol,
+    baseUrl,
+    maxOutputTokens: body.maxOutputTokens,
+    upstreamModel,
+    capField: body.capField ?? defaultCapField(baseUrl),
+    feature: body.feature ?? FEATURE_TOKENS,
+    ...(await readPrices(body, { baseUrl, upstreamModel }, stored, nowMs)),
+    maxInputTokens: body.maxInputTokens,
+    onDisconnect: body.onDisconnect,
+  });
+}
+
 export const modelRoutes: readonly Route[] = [
   route({
     method: "PUT",
@@ -73,21 +96,8 @@ export const modelRoutes: readonly Route[] = [
     answers: { 200: { description: "The model, with its defaults", schema: z.object({ model }) } },
     async handle({ params: { name = "" }, body, backend, deps }) {
       if ((body.name ?? name) !== name) throw invalidField("name", "Must match the name in the path.");
-      const baseUrl = readBaseUrl(body.baseUrl);
-      const upstreamModel = body.upstreamModel ?? name;
       const stored = (await backend.query(gateway.models, {})).find((each) => each.name === name);
-      const saved = withDefaults({
-        name,
-        protocol: body.protocol,
-        baseUrl,
-        maxOutputTokens: body.maxOutputTokens,
-        upstreamModel,
-        capField: body.capField ?? defaultCapField(baseUrl),
-        feature: body.feature ?? FEATURE_TOKENS,
-        ...(await readPrices(body, { baseUrl, upstreamModel }, stored, deps.nowMs())),
-        maxInputTokens: body.maxInputTokens,
-        onDisconnect: body.onDisconnect,
-      });
+      const saved = await readModel(name, body, stored, deps.nowMs());
       await backend.mutation(gateway.putModel, saved);
       return jsonResponse({ model: saved });
     },

@@ -25,6 +25,7 @@ import { modelRoutes } from "./model-routes.ts";
 import { operatorKeyRoutes } from "./operator-key-routes.ts";
 import { operatorRoutes } from "./operator-routes.ts";
 import { portalRoutes } from "./portal-routes.ts";
+import { priceListRoutes } from "./price-list-routes.ts";
 import { reminderRoutes } from "./reminder-routes.ts";
 import { route, type CallerBackend, type Route } from "./route.ts";
 import { runRoutes } from "./run-routes.ts";
@@ -66,6 +67,7 @@ export const routes: readonly Route[] = [
   ...portalRoutes,
   ...catalogRoutes,
   ...modelRoutes,
+  ...priceListRoutes,
   ...webhookRoutes,
   ...linkRoutes,
   ...linkDataRoutes,

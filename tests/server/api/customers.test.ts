@@ -168,7 +168,7 @@ describe("service keys", () => {
     const { operator, service, customer, client } = await openProduct();
     const { secret } = await operator(`POST /accounts/${(await customer("acme", {})).accountId}/keys`);
     const needs = (status: number, kind: string) => ({ status, detail: expect.stringContaining(kind) });
-    expect(await service("GET /plans")).toMatchObject(needs(403, "operator key"));
+    expect(await service("GET /models")).toMatchObject(needs(403, "operator key"));
     expect(await service("GET /usage")).toMatchObject(needs(400, "Holdfast-Customer"));
     expect(await operator("GET /customers")).toMatchObject(needs(403, "service key"));
     expect(await operator("GET /usage")).toMatchObject(needs(401, "service key"));

@@ -108,13 +108,13 @@ test("every path parameter is declared, and every declared one is in its path", 
 test("every route but the description asks for a key, operator routes for the operator's", () => {
   for (const { path, operation } of operations) {
     const scheme = operation.security.map((requirement) => Object.keys(requirement)).flat();
-    const isOperators = /^\/(?:accounts|ops|features|plans|models|service-keys|operator-keys|webhook)\b/.test(
-      path,
-    );
+    const isOperators =
+      /^\/(?:accounts|ops|features|plans|price-list|models|service-keys|operator-keys|webhook)\b/.test(path);
     const expected =
       path === "/openapi.json"
         ? []
-        : /^\/(?:statements|accounts\/.*\/(?:statement|summary))$/.test(path)
+        : /^\/(?:statements|accounts\/.*\/(?:statement|summary))$/.test(path) ||
+            /^(?:get|list)Plans?$/.test(operation.operationId)
           ? ["operatorKey", "serviceKey"]
           : isOperators
             ? ["operatorKey"]

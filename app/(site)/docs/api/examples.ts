@@ -55,6 +55,12 @@ const examplesAt = (nowMs: number): Readonly<Record<string, Example>> => ({
       prices: { tokens: "0.000002", images: "0.04" },
     },
   },
+  pushPriceList: {
+    body: {
+      plans: { starter: { name: "Starter", limits: { images: 100 } } },
+      dryRun: true,
+    },
+  },
   createOperatorKey: { body: { name: "Prometheus", role: "read_only" } },
   createServiceKey: { body: { name: "Production backend" } },
   putModel: { body: { protocol: "openai", baseUrl: "http://localhost:11434/v1", maxOutputTokens: 400 } },

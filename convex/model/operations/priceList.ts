@@ -1,0 +1,121 @@
+import { ConvexError, type Infer, type ObjectType, v, type Validator } from "convex/values";
+import { BUILT_IN_FEATURES } from "../../../lib/billing/features";
+import { modelValidator } from "../../../lib/gateway/model";
+import type { ContractError } from "../../../lib/shared/errors";
+import { internal } from "../../_generated/api";
+import { internalMutation, type MutationCtx } from "../../_generated/server";
+import { refuse } from "../../lib/functions";
+import { lastRowBefore, planSubject } from "../catalog/history";
+import { allModels, saveModel, viewModel } from "../catalog/models";
+import { listPlans, planArgs, planValidator, savedPlanValidator, savePlan } from "../catalog/plans";
+import { isSameValue } from "../catalog/pricing";
+import { configuredFeatures, configuredValidator, configureFeature, featureArgs } from "../stripe/features";
+
+/** Saves features, models and plans in one transaction. A dry run does the same and rolls it back. */
+
+/** More than the largest plan or model needs, so that a push is refused before Convex's own limit ends it. */
+const RESERVE = { databaseQueries: 800, documentsRead: 4_000, bytesRead: 4 * 1024 * 1024 } as const;
+
+export const priceListArgs = {
+  features: v.array(v.object(featureArgs)),
+  models: v.array(modelValidator),
+  plans: v.array(v.object(planArgs)),
+};
+type PriceList = ObjectType<typeof priceListArgs>;
+
+const edit = <Item extends Validator<unknown, "required", string>>(item: Item) =>
+  v.object({ before: v.optional(item), after: item });
+const keys = v.array(v.string());
+
+export const pushedValidator = v.object({
+  features: v.array(edit(configuredValidator)),
+  models: v.array(edit(modelValidator)),
+  plans: v.array(
+    edit(planValidator).extend({
+      warnings: savedPlanValidator.fields.warnings,
+      /** The features whose usage stays free although the plan's newest prices charge for them. */
+      freeBefore: keys,
+    }),
+  ),
+  unlisted: v.object({ features: keys, models: keys, plans: keys }),
+});
+export type Pushed = Infer<typeof pushedValidator>;
+
+export async function pushPriceList(
+  ctx: MutationCtx,
+  list: PriceList,
+  actor: string,
+  nowMs: number,
+): Promise<Pushed> {
+  const features = new Map((await configuredFeatures(ctx)).map((each) => [each.key, each]));
+  const models = new Map((await allModels(ctx)).map((row) => [row.name, viewModel(row)]));
+  const plans = new Map((await listPlans(ctx)).map((each) => [each.key, each]));
+  const pushed: Omit<Pushed, "unlisted"> = { features: [], models: [], plans: [] };
+
+  // Models refer to features, and plans to both.
+  for (const change of list.features) {
+    const after = await saveItem(ctx, `features.${change.key}`, () =>
+      configureFeature(ctx, change, actor, nowMs),
+    );
+    pushed.features.push({ before: features.get(change.key), after });
+    features.delete(change.key);
+  }
+  for (const after of list.models) {
+    const before = models.get(after.name);
+    if (!isSameValue(before ?? null, after))
+      await saveItem(ctx, `models.${after.name}`, () => saveModel(ctx, after, actor, nowMs));
+    pushed.models.push({ before, after });
+    models.delete(after.name);
+  }
+  for (const change of list.plans) {
+    const { plan, warnings } = await saveItem(ctx, `plans.${change.key}`, () =>
+      savePlan(ctx, change, actor, nowMs),
+    );
+    const { freeBefore = [] } =
+      (await lastRowBefore(ctx, planSubject(plan.key), Number.MAX_SAFE_INTEGER)) ?? {};
+    pushed.plans.push({ before: plans.get(plan.key), after: plan, warnings, freeBefore });
+    plans.delete(plan.key);
+  }
+  const added = [...features.keys()].filter((key) => !BUILT_IN_FEATURES.some((each) => each.key === key));
+  return { ...pushed, unlisted: { features: added, models: [...models.keys()], plans: [...plans.keys()] } };
+}
+
+/** Adds the item's path to a refusal. */
+async function saveItem<Saved>(ctx: MutationCtx, path: string, save: () => Promise<Saved>): Promise<Saved> {
+  const metrics = await ctx.meta.getTransactionMetrics();
+  if (
+    Object.entries(RESERVE).some(([name, needed]) => metrics[name as keyof typeof RESERVE].remaining < needed)
+  )
+    refuse(
+      "invalid",
+      `${path}: The price list is too large for one transaction. Push this and later items separately`,
+    );
+  try {
+    return await save();
+  } catch (error) {
+    if (!(error instanceof ConvexError)) throw error;
+    const { code, message } = error.data as ContractError;
+    return refuse(code, `${path}: ${message}`);
+  }
+}
+
+/** What `pushPriceList` would return or throw. */
+export async function previewPriceList(ctx: MutationCtx, list: PriceList, actor: string): Promise<Pushed> {
+  try {
+    await ctx.runMutation(internal.model.operations.priceList.pushAndRollBack, { ...list, actor });
+  } catch (error) {
+    const pushed = error instanceof ConvexError ? (error.data as { pushed?: Pushed }).pushed : undefined;
+    if (pushed === undefined) throw error;
+    return pushed;
+  }
+  throw new Error("A dry run was not rolled back");
+}
+
+/** Throwing discards a nested mutation's writes and scheduled functions, so the result travels in the error. */
+export const pushAndRollBack = internalMutation({
+  args: { ...priceListArgs, actor: v.string() },
+  returns: v.null(),
+  handler: async (ctx, { actor, ...list }): Promise<null> => {
+    throw new ConvexError({ pushed: await pushPriceList(ctx, list, actor, Date.now()) });
+  },
+});

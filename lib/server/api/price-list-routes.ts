@@ -1,0 +1,151 @@
+import { z } from "zod";
+import { FEATURES_MAX } from "../../billing/features.ts";
+import type { Model } from "../../gateway/model.ts";
+import { type Answered, convexApi } from "../backend/convex-functions.ts";
+import { ApiProblem, jsonResponse } from "./answers.ts";
+import { planBody, savedPlan } from "./catalog-routes.ts";
+import { featureBody } from "./feature-routes.ts";
+import { type FieldChange, fieldChanges } from "./field-changes.ts";
+import { modelBody, readModel } from "./model-routes.ts";
+import { withCapOverrides } from "./pricing-schemas.ts";
+import { catalogKey } from "./request-schemas.ts";
+import { type Route, route } from "./route.ts";
+import { invalidField } from "./validate.ts";
+
+/** With these, an ordinary list fits in one Convex transaction. The mutation refuses one that still does not. */
+const PLANS_PER_PUSH_MAX = 50;
+const MODELS_PER_PUSH_MAX = 100;
+const BYTES_MAX = 256 * 1024;
+
+function section<Item extends z.ZodType>(key: z.ZodString, item: Item, countMax: number, what: string) {
+  return z
+    .record(key, item, {
+      error: ({ code }) => (code === "invalid_type" ? `Must be an object of ${what}` : undefined),
+    })
+    .refine((items) => Object.keys(items).length <= countMax, `One push can have at most ${countMax} ${what}`)
+    .optional()
+    .describe(`At most ${countMax} ${what}`);
+}
+
+const listedPlan = planBody.omit({ key: true });
+const priceListBody = z.strictObject({
+  features: section(catalogKey, z.strictObject(featureBody.shape), FEATURES_MAX, "features by key"),
+  plans: section(catalogKey, listedPlan, PLANS_PER_PUSH_MAX, "plans by key"),
+  models: section(z.string(), modelBody.omit({ name: true }), MODELS_PER_PUSH_MAX, "models by name"),
+  dryRun: z.boolean().default(false).describe("Validate and return the differences, but save nothing"),
+});
+
+const keys = z.array(z.string());
+const pushResult = z.object({
+  dryRun: z.boolean(),
+  changes: z
+    .array(
+      z.object({
+        type: z.enum(["feature", "model", "plan"]),
+        key: z.string(),
+        action: z.enum(["create", "update", "none"]),
+        fields: z.array(
+          z.object({
+            path: keys.readonly().describe('The names that lead to the field, such as ["prices", "images"]'),
+            before: z.unknown().optional().describe("Absent if the field was not set"),
+            after: z.unknown().optional().describe("Absent if the field is cleared"),
+            reprices: z
+              .boolean()
+              .describe("The change also applies to what customers owe for the open cycle so far"),
+          }),
+        ),
+      }),
+    )
+    .describe("One for each item of the request"),
+  unlisted: z
+    .object({ features: keys, models: keys, plans: keys })
+    .describe("What exists but is not in the request. It is left unchanged"),
+  warnings: z
+    .array(savedPlan.schema.shape.warnings.element.extend({ plan: z.string() }))
+    .describe("The warnings of PUT /plans/{key}, each with its plan's key"),
+});
+export type PushResult = z.output<typeof pushResult>;
+type Change = PushResult["changes"][number];
+type PushedPlan = Answered<typeof convexApi.catalog.push>["plans"][number];
+
+/** PUT keeps a setting that is omitted and clears one that is null. */
+const CLEARED = Object.fromEntries(
+  Object.entries(listedPlan.shape).flatMap(([name, field]) =>
+    field.safeParse(null).success ? [[name, null]] : [],
+  ),
+);
+
+export const priceListRoutes: readonly Route[] = [
+  route({
+    method: "PUT",
+    path: "/price-list",
+    operationId: "pushPriceList",
+    summary: "Save features, plans and models in one transaction",
+    tag: "Features and plans",
+    auth: "operator",
+    body: priceListBody,
+    bodyBytesMax: BYTES_MAX,
+    answers: {
+      200: {
+        description:
+          "The differences. A field that a listed plan or model omits is cleared, and nothing is deleted",
+        schema: pushResult,
+      },
+    },
+    repeatAdvice: "It is safe to retry.",
+    async handle({ body: { features = {}, plans = {}, models = {}, dryRun }, backend, deps }) {
+      const pushed = await backend.mutation(convexApi.catalog.push, {
+        features: Object.entries(features).map(([key, feature]) => ({ ...feature, key })),
+        plans: Object.entries(plans).map(([key, plan]) => ({ ...CLEARED, ...plan, key })),
+        models: await Promise.all(
+          Object.entries(models).map(([name, model]) => listedModel(name, model, deps.nowMs())),
+        ),
+        dryRun,
+      });
+      const changes = [
+        ...pushed.features.map(({ before, after }) => changeOf("feature", after.key, before, after)),
+        ...pushed.models.map(({ before, after }) => changeOf("model", after.name, before, after)),
+        ...pushed.plans.map(planChange),
+      ];
+      const warnings = pushed.plans.flatMap(({ after, warnings: own }) =>
+        own.map((each) => ({ plan: after.key, ...each })),
+      );
+      return jsonResponse({ dryRun, changes, unlisted: pushed.unlisted, warnings });
+    },
+  }),
+];
+
+/** The stored model is ignored, so that prices which the list omits are cleared. Throws `ApiProblem`. */
+async function listedModel(name: string, body: z.output<typeof modelBody>, nowMs: number): Promise<Model> {
+  try {
+    return await readModel(name, body, undefined, nowMs);
+  } catch (error) {
+    const [fault] = error instanceof ApiProblem ? (error.options.errors ?? []) : [];
+    throw fault === undefined ? error : invalidField(`models.${name}.${fault.path}`, fault.message);
+  }
+}
+
+function changeOf(
+  type: Change["type"],
+  key: string,
+  before: object | undefined,
+  after: object,
+  reprices: (field: FieldChange) => boolean = () => false,
+): Change {
+  const id = type === "model" ? "name" : "key";
+  const fields = fieldChanges(before, after)
+    .filter(({ path }) => path[0] !== id)
+    .map((field) => ({ ...field, reprices: before !== undefined && reprices(field) }));
+  if (before === undefined) return { type, key, action: "create", fields };
+  return { type, key, action: fields.length > 0 ? "update" : "none", fields };
+}
+
+function planChange({ before, after, freeBefore }: PushedPlan): Change {
+  const prices = after.prices ?? {};
+  // A removed price stays on the usage so far, and so does no price where the feature has included units.
+  const reprices = ({ path: [name, feature = ""] }: FieldChange): boolean =>
+    name === "currency"
+      ? before?.currency !== undefined && Object.keys(prices).length > 0
+      : name === "prices" && Object.hasOwn(prices, feature) && !freeBefore.includes(feature);
+  return changeOf("plan", after.key, before && withCapOverrides(before), withCapOverrides(after), reprices);
+}
