@@ -13,7 +13,7 @@ const STATEMENT = `${SPACE}(?:(?:export[ \t]+)?(?<name>[A-Za-z_][\\w.-]*)${SPACE
 
 /** Named by the operator, or used by our own scripts and tests, so .env.example does not have to list them. */
 const OTHER_NAMES =
-  /^HOLDFAST_(?:TEST_\w+|UPSTREAM_\w+_(?:URL|KEY)|URL|API_KEY|OPERATOR_KEY_HASH|OPERATOR_JWKS|SPOOL_FSYNC|WATCHES_PARENT)$/;
+  /^HOLDFAST_(?:TEST_\w+|UPSTREAM_\w+_(?:URL|KEY)|URL|API_KEY|OPERATOR_KEY(?:_HASH)?|OPERATOR_JWKS|SPOOL_FSYNC|WATCHES_PARENT)$/;
 
 /** Reads a file like .env.example. Empty values are omitted, so they override nothing. Throws CliError. */
 export function readEnvFile(file: string): Record<string, string> {
@@ -50,7 +50,8 @@ export function unknownVariableWarnings(env: Readonly<Record<string, string | un
     .map((name) => `warning: ${name} is not a known setting; check its spelling against .env.example`);
 }
 
-function readText(file: string): string {
+/** UTF-8 or UTF-16, without its byte order mark. Throws CliError. */
+export function readText(file: string): string {
   let bytes: Buffer;
   try {
     bytes = readFileSync(file);

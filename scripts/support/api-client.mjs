@@ -87,19 +87,22 @@ export async function mustCall(client, call) {
 
 /**
  * The operator key: given, or from the data directory of this machine's installation.
- * @param {{operatorKey: string | undefined, dataDir: string}} from
+ * @param {{operatorKey: string | undefined, dataDir: string, otherwise?: string}} from
  * @returns {string}
  */
-export function readOperatorKey({ operatorKey, dataDir }) {
+export function readOperatorKey({
+  operatorKey,
+  dataDir,
+  otherwise = "pass --operator-key, --data-dir or --api-key",
+}) {
   if (operatorKey !== undefined) return operatorKey;
   const path = join(resolve(dataDir), "operator-key");
   try {
     return readFileSync(path, "utf8").trim();
   } catch (cause) {
     const code = cause instanceof Error && "code" in cause ? String(cause.code) : String(cause);
-    throw new CliError(
-      `no operator key in ${path} (${code}); start the server once, or pass --operator-key, --data-dir or --api-key`,
-      { cause },
-    );
+    throw new CliError(`no operator key in ${path} (${code}); start the server once, or ${otherwise}`, {
+      cause,
+    });
   }
 }

@@ -5,7 +5,7 @@ import { parseArgs } from "node:util";
 /**
  * @typedef {{type: "integer", minimum?: number, maximum?: number, default?: number, help: string}} IntegerOption
  * @typedef {{type: "number", minimum?: number, maximum?: number, default?: number, help: string}} NumberOption
- * @typedef {{type: "string", default?: string, help: string}} StringOption
+ * @typedef {{type: "string", default?: string, positional?: true, help: string}} StringOption  a positional one is given without its name
  * @typedef {{type: "url", default?: string, help: string}} UrlOption
  * @typedef {{type: "duration", default?: number, help: string}} DurationOption  the value is milliseconds
  * @typedef {{type: "boolean", help: string}} BooleanOption
@@ -80,11 +80,17 @@ function rawValues(specs, argv) {
   for (const [name, spec] of Object.entries(specs)) {
     options[name] = { type: spec.type === "boolean" ? "boolean" : "string" };
   }
+  const [positional] = Object.entries(specs).find(([, spec]) => "positional" in spec) ?? [];
+  if (positional !== undefined) delete options[positional];
+  let parsed;
   try {
-    return parseArgs({ args: [...argv], options, allowPositionals: false }).values;
+    parsed = parseArgs({ args: [...argv], options, allowPositionals: positional !== undefined });
   } catch (error) {
     throw usageError(argumentFault(error, argv));
   }
+  const [first, second] = parsed.positionals;
+  if (second !== undefined) throw usageError(`unexpected argument ${second}`);
+  return positional === undefined ? parsed.values : { ...parsed.values, [positional]: first };
 }
 
 /**
@@ -118,7 +124,7 @@ function parseValue(name, spec, text) {
     case "duration":
       return parseDuration(name, text);
     case "url":
-      return parseUrl(name, text);
+      return parseUrl(`--${name}`, text);
     default:
       if (text === "") throw usageError(`--${name} must not be empty`);
       return text;
@@ -160,13 +166,13 @@ function parseDuration(name, text) {
 }
 
 /**
- * @param {string} name
+ * @param {string} name the option or variable, for the error
  * @param {string} text
  */
-function parseUrl(name, text) {
+export function parseUrl(name, text) {
   const url = URL.canParse(text) ? new URL(text) : null;
   if (!url || (url.protocol !== "http:" && url.protocol !== "https:")) {
-    throw usageError(`--${name} must be an http or https URL, not "${text}"`);
+    throw usageError(`${name} must be an http or https URL, not "${text}"`);
   }
   return `${url.origin}${url.pathname.replace(/\/+$/, "")}`;
 }
@@ -178,6 +184,7 @@ function parseUrl(name, text) {
  */
 export function helpText(usage, specs) {
   const rows = Object.entries(specs).map(([name, spec]) => {
+    if ("positional" in spec) return [name.toUpperCase(), spec.help];
     const value = spec.type === "boolean" ? "" : ` <${spec.type}>`;
     const fallback = "default" in spec && spec.default !== undefined ? ` (default ${typed(spec)})` : "";
     return [`--${name}${value}`, `${spec.help}${fallback}`];

@@ -7,7 +7,7 @@ import { ROOT } from "../../scripts/support/root.ts";
 const holdfast = (...args: string[]) =>
   spawnSync(join(ROOT, "scripts/holdfast.mjs"), args, { cwd: tmpdir(), encoding: "utf8" });
 
-test.each(["start", "doctor", "backup", "restore", "export", "load", "lab"])(
+test.each(["start", "doctor", "push", "backup", "restore", "export", "load", "lab"])(
   "holdfast %s runs from any directory",
   (command) => {
     expect(holdfast(command, "--help")).toMatchObject({

@@ -1,0 +1,67 @@
+// `npm run push -- FILE`: applies a file of features, plans and models to a running server.
+import { HoldfastConnectionError } from "../lib/sdk/errors.ts";
+import type { PushResult } from "../lib/server/api/price-list-routes.ts";
+import type { FieldError } from "../lib/shared/problem.ts";
+import { readPriceList } from "./push/file.ts";
+import { reportOf } from "./push/report.ts";
+import { answerFault, type Call, createApiClient, readOperatorKey } from "./support/api-client.mjs";
+import { CliError, parseUrl, runCommand, usageError } from "./support/cli.mjs";
+
+const OPTIONS = {
+  file: {
+    type: "string",
+    positional: true,
+    help: "a .ts or .js file with a default export, or a .json file",
+  },
+  "dry-run": { type: "boolean", help: "validate and show the differences, but save nothing" },
+  url: { type: "url", help: "server URL (default HOLDFAST_URL, or http://localhost:3000)" },
+  "data-dir": { type: "string", help: "directory containing the operator key (default .holdfast)" },
+  json: { type: "boolean", help: "print the result as JSON only" },
+} as const;
+
+const USAGE = `npm run push -- FILE [options]: applies a file of features, plans and models in one transaction.
+It deletes nothing. A field that a listed plan or model omits is cleared.
+Without --data-dir, the operator key is read from HOLDFAST_OPERATOR_KEY if that is set.`;
+
+await runCommand("push", USAGE, OPTIONS, async (options) => {
+  if (options.file === undefined) throw usageError("name the file to push (see --help)");
+  const url = options.url ?? parseUrl("HOLDFAST_URL", process.env["HOLDFAST_URL"] || "http://localhost:3000");
+  const body = { ...(await readPriceList(options.file)), dryRun: options["dry-run"] };
+  const result = await send(url, {
+    method: "PUT",
+    path: "/price-list",
+    token: operatorKey(options["data-dir"]),
+    body,
+  });
+  console.log(options.json ? JSON.stringify(result, null, 2) : reportOf(result, url));
+  return 0;
+});
+
+function operatorKey(dataDir: string | undefined): string {
+  const given = dataDir === undefined ? process.env["HOLDFAST_OPERATOR_KEY"]?.trim() : undefined;
+  return readOperatorKey({
+    operatorKey: given || undefined,
+    dataDir: dataDir ?? ".holdfast",
+    otherwise: "set HOLDFAST_OPERATOR_KEY or pass --data-dir",
+  });
+}
+
+/** Not retried, because a repeat of a push that was saved would not show its differences. */
+async function send(url: string, call: Call): Promise<PushResult> {
+  const client = createApiClient({ url, connections: 1, timeoutMs: 60_000 });
+  try {
+    const answer = await client.call(call);
+    if (answer.status === 200 && Array.isArray(answer.body?.changes)) return answer.body as PushResult;
+    const errors = (answer.body?.errors ?? []) as FieldError[];
+    if (errors.length === 0) throw new CliError(answerFault(call, answer));
+    const lines = errors.map(({ path, message }) => `\n  ${path && `${path}: `}${message}`);
+    throw new CliError(`the file is invalid, so nothing was saved${lines.join("")}`);
+  } catch (cause) {
+    if (!(cause instanceof HoldfastConnectionError)) throw cause;
+    throw new CliError(`no response from ${url} (${cause.reason}); check --url. It is safe to push again`, {
+      cause,
+    });
+  } finally {
+    client.close();
+  }
+}

@@ -1,0 +1,74 @@
+import { extname, resolve } from "node:path";
+import { pathToFileURL } from "node:url";
+import { type Loader, type Message, transform, type TransformFailure } from "esbuild";
+import { tsImport } from "tsx/esm/api";
+import { spoilRoundedNumbers } from "../../lib/server/api/exact-numbers.ts";
+import { JSON_LIMITS } from "../../lib/shared/json.ts";
+import { readText } from "../stack/env-file.ts";
+import { CliError } from "../support/cli.mjs";
+
+const SECTIONS = ["features", "plans", "models"];
+
+/** Reads a price list from JSON, or from a module's default export. The server validates it. Throws `CliError`. */
+export async function readPriceList(file: string): Promise<Record<string, unknown>> {
+  const loader = /^\.(?:json$|[cm]?([jt]s)$)/i.exec(extname(file));
+  if (loader === null) throw new CliError(`${file} must be a .ts, .js or .json file`);
+  const language = (loader[1]?.toLowerCase() ?? "json") as Loader;
+  const text = readText(file);
+  await checkSyntax(file, text, language);
+  const list: unknown =
+    language === "json" ? JSON.parse(spoilRoundedNumbers(text)) : await importDefault(file);
+  if (!isPlainObject(list)) {
+    const verb = language === "json" ? "contain" : "have a default export that is";
+    throw new CliError(`${file} must ${verb} an object with features, plans or models`);
+  }
+  const unknown = Object.keys(list).find((name) => !SECTIONS.includes(name));
+  if (unknown !== undefined)
+    throw new CliError(`${file} has the unknown field "${unknown}"; use features, plans and models`);
+  checkJsonValues(file, list, []);
+  return list;
+}
+
+/** Both `JSON.parse` and JavaScript would silently keep the last of two equal keys. */
+async function checkSyntax(file: string, text: string, loader: Loader): Promise<void> {
+  const faults = await transform(text, { loader, logOverride: { "duplicate-object-key": "error" } }).then(
+    (): Message[] => [],
+    (failure: TransformFailure) => failure.errors ?? Promise.reject(failure),
+  );
+  const [first] = faults;
+  if (first === undefined) return;
+  const place = first.location ? `:${first.location.line}:${first.location.column + 1}` : "";
+  throw new CliError(`${file}${place}: ${first.text}`);
+}
+
+async function importDefault(file: string): Promise<unknown> {
+  try {
+    const url = pathToFileURL(resolve(file)).href;
+    const { default: exported } = (await tsImport(url, import.meta.url)) as { default?: unknown };
+    // In a CommonJS project, the default import is the object of all exports.
+    const isExports = typeof exported === "object" && exported !== null && "__esModule" in exported;
+    return isExports ? (exported as { default?: unknown }).default : exported;
+  } catch (cause) {
+    throw new CliError(`cannot load ${file}: ${cause instanceof Error ? cause.message : String(cause)}`, {
+      cause,
+    });
+  }
+}
+
+function isPlainObject(value: unknown): value is Record<string, unknown> {
+  return Object.prototype.toString.call(value) === "[object Object]";
+}
+
+/** JSON would turn NaN into null, which is an unlimited limit, and a Map or a promise into an empty object. */
+function checkJsonValues(file: string, value: unknown, path: readonly string[]): void {
+  const refuse = (fault: string): never => {
+    throw new CliError(`${file}: ${path.join(".")} ${fault}`);
+  };
+  if (path.length > JSON_LIMITS.depthMax) refuse("is nested too deeply");
+  if (Array.isArray(value) || isPlainObject(value))
+    for (const [name, inner] of Object.entries(value)) checkJsonValues(file, inner, [...path, name]);
+  else if (typeof value === "number" && !Number.isFinite(value))
+    refuse("is not a finite, exact number; for an unlimited limit, use null");
+  else if (value !== null && !["string", "number", "boolean", "undefined"].includes(typeof value))
+    refuse("must be a string, number, boolean, null, array or plain object");
+}

@@ -1,0 +1,32 @@
+import type { PushResult } from "../../lib/server/api/price-list-routes.ts";
+
+type Change = PushResult["changes"][number];
+
+/** What `holdfast push` prints. */
+export function reportOf({ dryRun, changes, unlisted, warnings }: PushResult, url: string): string {
+  const count = (action: Change["action"]): number => changes.filter((each) => each.action === action).length;
+  const [created, updated, unchanged] = [count("create"), count("update"), count("none")];
+  const others = Object.entries(unlisted).filter(([, keys]) => keys.length > 0);
+  const sections = [
+    changes.flatMap(linesOf),
+    others.map(([section, keys]) => `Not in the file, left unchanged: ${section} ${keys.join(", ")}`),
+    warnings.map(({ plan, message }) => `Warning: plan ${plan}: ${message}.`),
+    [
+      dryRun
+        ? `Dry run on ${url}: ${created} to create, ${updated} to update, ${unchanged} unchanged. Nothing was saved.`
+        : `Pushed to ${url}: ${created} created, ${updated} updated, ${unchanged} unchanged.`,
+    ],
+  ];
+  return sections.flatMap((lines) => (lines.length > 0 ? lines.join("\n") : [])).join("\n\n");
+}
+
+function linesOf({ type, key, action, fields }: Change): string[] {
+  if (action === "none") return [];
+  const lines = fields.map(({ path, before, after, reprices }) => {
+    const values = action === "create" ? shown(after) : `${shown(before)} -> ${shown(after)}`;
+    return `    ${path.join(".")}: ${values}${reprices ? "  (reprices the open cycle)" : ""}`;
+  });
+  return [`${action === "create" ? "+" : "~"} ${type} ${key}`, ...lines];
+}
+
+const shown = (value: unknown): string => (value === undefined ? "not set" : JSON.stringify(value));

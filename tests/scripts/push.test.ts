@@ -1,0 +1,95 @@
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { afterAll, expect, test } from "vitest";
+import { startHoldfast } from "../../lib/testing/start-holdfast.ts";
+import { readPriceList } from "../../scripts/push/file.ts";
+import { ROOT } from "../../scripts/support/root.ts";
+import { runScript } from "./run-script.ts";
+
+const holdfast = await startHoldfast();
+const folder = mkdtempSync(join(tmpdir(), "push-"));
+afterAll(async () => {
+  rmSync(folder, { recursive: true });
+  await holdfast.close();
+});
+
+function write(name: string, content: string | Buffer): string {
+  const file = join(folder, name);
+  mkdirSync(dirname(file), { recursive: true });
+  writeFileSync(file, content);
+  return file;
+}
+
+const push = (...args: string[]) =>
+  runScript([join(ROOT, "scripts/holdfast.mjs"), "push", ...args], {
+    HOLDFAST_URL: holdfast.baseUrl,
+    HOLDFAST_OPERATOR_KEY: holdfast.operatorKey,
+  });
+
+test("the guide's file is pushed, and the dry run of its edit prints what the guide shows", async () => {
+  const guide = readFileSync(join(ROOT, "docs/plans-as-code.md"), "utf8");
+  const block = (language: string) => guide.split(`\`\`\`${language}\n`)[1]!.split("```")[0]!;
+  // Without a package.json, the file is CommonJS.
+  const pushed = await push(write("pricing.ts", block("ts")));
+  expect(pushed).toMatchObject({ status: 0, stderr: "", stdout: expect.stringContaining("4 created") });
+  expect(pushed.stdout).not.toContain("Warning");
+  expect(await push("--dry-run", write("pricing.ts", block("ts").replace('"0.04"', '"0.05"')))).toEqual({
+    status: 0,
+    stderr: "",
+    stdout: block("text").replace("http://localhost:3000", holdfast.baseUrl),
+  });
+}, 60_000);
+
+test("an ES module with imports is previewed with the plans' warnings and what it does not list", async () => {
+  await push(write("other.json", '{"plans":{"other":{"name":"Other","limits":{}}}}'));
+  write("esm/package.json", '{"type":"module"}');
+  write(
+    "esm/basic.ts",
+    'export const basic: object = { name: "Basic", limits: {}, included: { tokens: 5 } };',
+  );
+  const file = write("esm/list.ts", 'import { basic } from "./basic";\nexport default { plans: { basic } };');
+  const dataDir = dirname(write("data/operator-key", `${holdfast.operatorKey}\n`));
+  const { stdout } = await push(file, "--dry-run", "--data-dir", dataDir);
+  expect(stdout).toMatch(/^\+ plan basic\n.*Not in the file.*other.*Warning: plan basic: tokens/s);
+}, 60_000);
+
+test("a list that the server refuses exits with 1 and names each field", async () => {
+  const file = write("bad.json", '{"plans":{"a":{"limits":{}},"b":{"name":"B","limits":{"tokens":-1}}}}');
+  expect(await push(file)).toEqual({
+    status: 1,
+    stdout: "",
+    stderr: expect.stringMatching(/\n {2}plans\.a\.name: .*\n {2}plans\.b\.limits\.tokens: /),
+  });
+}, 60_000);
+
+const JSON_LIST = '{\r\n"features": {"a": {"name": "Café"}}}';
+
+test.each([
+  ["bom.json", `\uFEFF${JSON_LIST}`],
+  ["utf16.JSON", Buffer.from(`\uFEFF${JSON_LIST}`, "utf16le")],
+  ["list.mjs", `export default ${JSON_LIST}`],
+  ["list.cjs", `module.exports = ${JSON_LIST}`],
+])("%s is read", async (name, content) => {
+  expect(await readPriceList(write(name, content))).toEqual({ features: { a: { name: "Café" } } });
+});
+
+test.each([
+  ["twice.json", '{"plans":{"a":{},\n"a":{}}}', /twice\.json:2:1: Duplicate key "a"/],
+  ["twice.mjs", "export default { plans: { a: {}, a: {} } }", /Duplicate key "a"/],
+  ["comma.json", '{"plans":{},}', /comma\.json:1:12: /],
+  ["empty.json", "", /empty\.json:1:1: /],
+  ["rounded.json", '{"plans":{"a":{"limits":{"tokens":9007199254740990.6}}}}', /plans\.a\.limits\.tokens/],
+  ["nan.mjs", "export default { plans: { a: { limits: { tokens: NaN } } } }", /plans\.a\.limits\.tokens/],
+  ["map.mjs", "export default { plans: new Map() }", /plans must be/],
+  ["circle.mjs", "const plans = {}; plans.a = plans; export default { plans }", /nested too deeply/],
+  ["named.mjs", "export const plans = {}", /default export/],
+  ["throws.mjs", 'throw new Error("no price")', /throws\.mjs: no price/],
+  ["mode.json", '{"dryRun":true}', /unknown field "dryRun"/],
+  ["list.yaml", "plans: {}", /\.ts, \.js or \.json/],
+])("%s is refused", async (name, content, message) => {
+  await expect(readPriceList(write(name, content))).rejects.toMatchObject({
+    name: "CliError",
+    message: expect.stringMatching(message),
+  });
+});
