@@ -19,6 +19,8 @@ const ORDER = [
   "usage-and-customers",
   "pricing",
   "entitlements",
+  "plans-as-code",
+  "migrating",
   "statements",
   "stripe",
   "links",
