@@ -39,6 +39,8 @@ await runCommand("push", USAGE, OPTIONS, async (options) => {
 
 function operatorKey(dataDir: string | undefined): string {
   const given = dataDir === undefined ? process.env["HOLDFAST_OPERATOR_KEY"]?.trim() : undefined;
+  if (given && !/^[!-~]+$/.test(given))
+    throw new CliError("HOLDFAST_OPERATOR_KEY has spaces or other characters that no key has");
   return readOperatorKey({
     operatorKey: given || undefined,
     dataDir: dataDir ?? ".holdfast",
