@@ -40,7 +40,7 @@ export const get = serviceQuery({
     const account = await requireCustomer(ctx, externalId);
     const nowMs = Date.now();
     return {
-      customer: await viewCustomer(ctx, account),
+      customer: await viewCustomer(ctx, account, nowMs),
       usage: [...(await usageOfAllFeatures(ctx, account, nowMs)), await clickUsage(ctx, account, nowMs)],
     };
   },
@@ -53,7 +53,7 @@ export const list = serviceQuery({
   handler: async (ctx, { cursor, limit, query = "" }) => {
     if (query.trim() !== "") {
       const matches = matchingAccounts(ctx, query).map(async (account) =>
-        account.externalId === undefined ? null : await viewCustomer(ctx, account),
+        account.externalId === undefined ? null : await viewCustomer(ctx, account, Date.now()),
       );
       const found = await livePage(matches, { cursor, numItems: limit, maximumRowsRead: TERMS_READ_MAX });
       return { customers: found.rows, cursor: found.cursor };
@@ -62,7 +62,7 @@ export const list = serviceQuery({
       .query("accounts")
       .withIndex("by_external_id", (q) => q.gt("externalId", ""))
       .paginate({ numItems: limit, cursor });
-    const customers = await Promise.all(page.page.map((account) => viewCustomer(ctx, account)));
+    const customers = await Promise.all(page.page.map((account) => viewCustomer(ctx, account, Date.now())));
     return { customers, cursor: nextCursor(page) };
   },
 });

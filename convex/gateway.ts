@@ -12,10 +12,11 @@ import {
 } from "./lib/functions";
 import { findCustomerAccount } from "./lib/lookups";
 import { saveCustomer } from "./model/customers/customers";
-import { allowedModels, findAllowedModel, listNames, namesValidator } from "./model/catalog/modelAccess";
+import { findAllowedModel, listNames, namesValidator } from "./model/catalog/modelAccess";
 import { findLocalPlan } from "./model/catalog/plans";
 import { allModels, deleteModel, saveModel, viewModel } from "./model/catalog/models";
 import { settleArgs, transaction } from "./model/gate/calls";
+import { allowedModels } from "./model/terms/models";
 import { settleOrRecord } from "./model/usage/lateUsage";
 
 /** The model gateway: its catalog and its callers. Holds and settlements go through gate.ts. */
@@ -50,7 +51,7 @@ export const names = accountQuery({
   args: { name: v.optional(v.string()) },
   returns: namesValidator,
   handler: async (ctx, { name }) =>
-    await listNames(ctx, await allowedModels(ctx, ctx.principal.account), name),
+    await listNames(ctx, await allowedModels(ctx, ctx.principal.account, Date.now()), name),
 });
 
 /** A customer that does not exist yet gets the models of the plan on which its first call would create it. */
@@ -64,7 +65,7 @@ export const namesForService = serviceQuery({
   handler: async (ctx, { name, customer, defaultPlan }) => {
     if (customer === undefined) return await listNames(ctx, undefined, name);
     const account = await findCustomerAccount(ctx, customer);
-    if (account !== null) return await listNames(ctx, await allowedModels(ctx, account), name);
+    if (account !== null) return await listNames(ctx, await allowedModels(ctx, account, Date.now()), name);
     const plan = defaultPlan === undefined ? null : await findLocalPlan(ctx, defaultPlan);
     return await listNames(ctx, plan?.models, name);
   },
@@ -86,7 +87,7 @@ export const resolve = accountMutation({
   handler: async (ctx, { name }) => {
     if ((await ctx.auth.getUserIdentity()) !== null) refuse("forbidden", "The gateway requires an API key");
     const { accountId, account, keyMetadata } = ctx.principal;
-    const row = await findAllowedModel(ctx, await allowedModels(ctx, account), name);
+    const row = await findAllowedModel(ctx, await allowedModels(ctx, account, Date.now()), name);
     return { accountId, externalId: account.externalId, keyMetadata, model: row && viewModel(row) };
   },
 });

@@ -6,6 +6,7 @@ import { isAtProvider } from "../lib/billing/provider";
 import type { Doc } from "./_generated/dataModel";
 import type { QueryCtx } from "./_generated/server";
 import { accountQuery, requireCustomer, serviceQuery } from "./lib/functions";
+import { accountAt } from "./model/terms/nextPlan";
 import { accountSubject } from "./model/catalog/history";
 import { findLocalPlan, findPlanOf } from "./model/catalog/plans";
 import { listFeatures } from "./model/catalog/features";
@@ -45,14 +46,14 @@ export const usage = accountQuery({
         usedUnits + heldUnits + prepaidUsedUnits + grants.length > 0 ||
         (feature !== FEATURE_CLICKS && limit !== null && limit.limitUnits !== 0),
     );
-    const plan = await findPlanOf(ctx, account);
+    const plan = await findPlanOf(ctx, accountAt(account, nowMs));
     return {
       name: account.name,
       plan: plan?.key ?? null,
       plans: [plan, ...(await earlierPlans(ctx, account))].flatMap((each) =>
         each === null ? [] : { key: each.key, name: each.name },
       ),
-      currentCycle: cycleAt(account.cycleAnchorMs, nowMs).name,
+      currentCycle: cycleAt(account, nowMs).name,
       firstCycle: await firstCycleOf(ctx, account._id),
       needsRefresh: isAtProvider(account) && all.some(({ limit }) => limit === null || limit.stale),
       features: own.map((each) => ({ ...each, name: names.get(each.feature) ?? each.feature })),

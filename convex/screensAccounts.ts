@@ -128,7 +128,7 @@ export const get = operatorQuery({
       .order("desc")
       .take(AGREEMENTS_SHOWN);
     const { kindeUserId, customerId, cycleAnchorSource, cycleAnchorFrozenAtMs } = account;
-    const { name, startMs, endMs } = cycleAt(account.cycleAnchorMs, nowMs);
+    const { name, startMs, endMs } = cycleAt(account, nowMs);
     const { refreshFailure: reason = null, refreshFailedAtMs: atMs = null } = cached ?? {};
     return {
       ...summary,

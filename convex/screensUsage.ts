@@ -108,7 +108,7 @@ export const meters = accountQuery({
   }),
   handler: async (ctx) => {
     const { account, accountId } = ctx.principal;
-    const { name, endMs } = cycleAt(account.cycleAnchorMs, Date.now());
+    const { name, endMs } = cycleAt(account, Date.now());
     const shown = [];
     for (const feature of await meteredFeatures(ctx)) {
       const rows = await ctx.db

@@ -7,12 +7,13 @@ import { operatorOrServiceQuery, refuse } from "./lib/functions";
 import { findAccount, nextCursor } from "./lib/lookups";
 import { checkPageSize } from "./lib/pagination";
 import { withRun } from "./lib/runs";
-import { announceStatement, metersToAnnounce } from "./model/statements/closing";
+import { announceMeter, metersToAnnounce } from "./model/statements/closing";
 import {
   customerStatementValidator,
   listStatements,
   readCustomerStatement,
 } from "./model/statements/customerStatements";
+import { announceFees, feesToAnnounce } from "./model/statements/feeStatements";
 import { afterArgs } from "./tables/validators";
 
 /** Statements of any customer, and the worker that announces those of ended cycles. */
@@ -20,7 +21,10 @@ import { afterArgs } from "./tables/validators";
 const cursorValidator = v.union(v.string(), v.null());
 const cycleArgs = { cycle: v.optional(v.string()), ...afterArgs };
 
-/** One run takes up to 5,000 meters. The next starts within a minute. */
+const dueIdValidator = v.union(v.id("meters"), v.id("feeStatements"));
+type DueId = Id<"meters"> | Id<"feeStatements">;
+
+/** One run takes up to 5,000 meters and as many fees. The next starts within a minute. */
 const PAGE = 100;
 const PAGES_MAX = 50;
 
@@ -53,20 +57,22 @@ export const run = internalAction({
       const nowMs = Date.now();
       const errors: unknown[] = [];
       let announced = 0;
-      let cursor: string | null = null;
-      for (let pages = 0; pages === 0 || (cursor !== null && pages < PAGES_MAX); pages += 1) {
-        const page: { meterIds: Id<"meters">[]; cursor: string | null } = await ctx.runQuery(
-          internal.statements.listDue,
-          { nowMs, cursor },
-        );
-        for (const meterId of page.meterIds) {
-          try {
-            if (await ctx.runMutation(internal.statements.announce, { meterId })) announced += 1;
-          } catch (error) {
-            errors.push(error);
+      for (const table of ["meters", "feeStatements"] as const) {
+        let cursor: string | null = null;
+        for (let pages = 0; pages === 0 || (cursor !== null && pages < PAGES_MAX); pages += 1) {
+          const page: { ids: DueId[]; cursor: string | null } = await ctx.runQuery(
+            internal.statements.listDue,
+            { table, nowMs, cursor },
+          );
+          for (const id of page.ids) {
+            try {
+              if (await ctx.runMutation(internal.statements.announce, { id })) announced += 1;
+            } catch (error) {
+              errors.push(error);
+            }
           }
+          ({ cursor } = page);
         }
-        ({ cursor } = page);
       }
       if (errors.length > 0) throw errors[0];
       return { announced };
@@ -76,19 +82,27 @@ export const run = internalAction({
 });
 
 export const listDue = internalQuery({
-  args: { nowMs: v.number(), cursor: cursorValidator },
-  returns: v.object({ meterIds: v.array(v.id("meters")), cursor: cursorValidator }),
-  handler: async (ctx, { nowMs, cursor }) => {
-    const page = await metersToAnnounce(ctx, nowMs).paginate({ numItems: PAGE, cursor });
-    return { meterIds: page.page.map(({ _id }) => _id), cursor: nextCursor(page) };
+  args: {
+    table: v.union(v.literal("meters"), v.literal("feeStatements")),
+    nowMs: v.number(),
+    cursor: cursorValidator,
+  },
+  returns: v.object({ ids: v.array(dueIdValidator), cursor: cursorValidator }),
+  handler: async (ctx, { table, nowMs, cursor }) => {
+    const due = table === "meters" ? metersToAnnounce(ctx, nowMs) : feesToAnnounce(ctx, nowMs);
+    const page = await due.paginate({ numItems: PAGE, cursor });
+    return { ids: page.page.map(({ _id }) => _id), cursor: nextCursor(page) };
   },
 });
 
 export const announce = internalMutation({
-  args: { meterId: v.id("meters") },
+  args: { id: dueIdValidator },
   returns: v.boolean(),
-  handler: async (ctx, { meterId }) => {
-    const meter = await ctx.db.get(meterId);
-    return meter !== null && (await announceStatement(ctx, meter, Date.now()));
+  handler: async (ctx, { id }) => {
+    const row = await ctx.db.get(id);
+    if (row === null) return false;
+    return await ("feature" in row
+      ? announceMeter(ctx, row, Date.now())
+      : announceFees(ctx, row, Date.now()));
   },
 });

@@ -6,6 +6,7 @@ import type { Doc } from "./_generated/dataModel";
 import { internalMutation, type MutationCtx } from "./_generated/server";
 import { waitingAlerts } from "./model/records/webhooks/queue";
 import { metersToAnnounce } from "./model/statements/closing";
+import { feesToAnnounce } from "./model/statements/feeStatements";
 import { eventsDue } from "./model/inbox/worker";
 import { remindersDue } from "./model/accounts/reminders";
 import { isClosingSoon } from "./model/metering/flushes";
@@ -45,7 +46,9 @@ const WORKERS = {
   },
   statements: {
     run: internal.statements.run,
-    isWanted: async (ctx: MutationCtx) => (await metersToAnnounce(ctx, Date.now()).first()) !== null,
+    isWanted: async (ctx: MutationCtx) =>
+      ((await metersToAnnounce(ctx, Date.now()).first()) ??
+        (await feesToAnnounce(ctx, Date.now()).first())) !== null,
   },
   alerts: {
     run: internal.alerts.run,

@@ -15,6 +15,6 @@ export const getOrCreate = serviceMutation({
     const account = await findCustomerAccount(ctx, fields.externalId);
     return account === null
       ? await saveCustomer(ctx, fields, null, ctx.actor, Date.now())
-      : { customer: await viewCustomer(ctx, account), created: false };
+      : { customer: await viewCustomer(ctx, account, Date.now()), created: false };
   },
 });

@@ -1,14 +1,14 @@
 import { defineTable } from "convex/server";
 import { v } from "convex/values";
 
+import { feeLineValidator } from "../../lib/billing/fees";
 import { storedModelValidator } from "../../lib/gateway/model";
 import {
   billedLineFields,
-  accessFields,
+  planTermsFields,
+  seatFields,
   planShareValidator,
-  limitsValidator,
   priceFields,
-  pricingFields,
   endpointDisabledValidator,
   webhookEventValidator,
 } from "./validators";
@@ -29,15 +29,14 @@ export const catalogTables = {
   plans: defineTable({
     key: v.string(),
     name: v.string(),
-    limits: limitsValidator,
-    ...priceFields,
-    ...pricingFields,
-    ...accessFields,
-    jobsPerMinute: v.optional(v.number()),
+    ...planTermsFields,
     /** The revision of its newest row in `priceTerms`. */
     priceRevision: v.optional(v.number()),
-    /** When its limits, included units, caps or prices last changed. */
+    /** When its terms last changed. */
     termsSinceMs: v.optional(v.number()),
+    /** When it was last edited with effect from each customer's next cycle. */
+    deferredAtMs: v.optional(v.number()),
+    hadFee: v.optional(v.literal(true)),
   }).index("by_key", ["key"]),
 
   /** The terms that a plan or a customer had before an edit, for backdated usage. Written by model/catalog/history.ts. */
@@ -45,20 +44,23 @@ export const catalogTables = {
     subject: v.string(),
     fromMs: v.number(),
     untilMs: v.number(),
-    limits: limitsValidator,
-    ...pricingFields,
-    prices: priceFields.prices,
+    /** The edit takes effect at each customer's next cycle. */
+    isDeferred: v.optional(v.literal(true)),
+    ...planTermsFields,
+    ...seatFields,
     priceRevision: v.optional(v.number()),
   })
     .index("by_subject", ["subject", "untilMs"])
     .index("by_until", ["untilMs"]),
 
-  /** The prices of plans, and the plans of customers, over time. Append only; written by model/catalog/history.ts. */
+  /** The prices of plans, and the plans and seats of customers, over time. Append only; written by model/catalog/history.ts. */
   priceTerms: defineTable({
     subject: v.string(),
     fromMs: v.number(),
     planKey: v.union(v.string(), v.null()),
     ...priceFields,
+    seats: seatFields.seats,
+    isDeferred: v.optional(v.literal(true)),
     /** Counts a subject's rows from 1. Absent on a provider's prices, and on rows from version 0.2 and earlier. */
     revision: v.optional(v.number()),
     /** The features that the plan has ever had a price above 0 for. */
@@ -85,8 +87,15 @@ export const catalogTables = {
     revision: v.number(),
     currency: billedLineFields.currency,
     amount: billedLineFields.amount,
+    total: v.optional(billedLineFields.amount),
+    fees: v.optional(v.array(feeLineValidator)),
     lines: v.array(v.object(billedLineFields)),
   }).index("by_account", ["accountId", "cycle"]),
+
+  /** For each customer with a fee, an instant of its oldest cycle that has not been announced, and that cycle's end. */
+  feeStatements: defineTable({ accountId: v.id("accounts"), fromMs: v.number(), cycleEndMs: v.number() })
+    .index("by_account", ["accountId"])
+    .index("by_end", ["cycleEndMs"]),
 
   /** Models that the gateway offers. Written by operators. Upstream keys are never stored. */
   models: defineTable(storedModelValidator).index("by_name", ["name"]),

@@ -58,6 +58,8 @@ export const gateTables = {
     overCapUnits: v.optional(v.number()),
     /** Usage of jobs that ended after this cycle, and so were billed in the next one. */
     nextCycleUnits: v.optional(v.number()),
+    /** After a restart: usage of jobs that started in earlier cycles and is billed in this one. */
+    earlierCycleUnits: v.optional(v.number()),
     /** Paces the checkpoints of usage summaries. Not a total: older entries are not counted. */
     entryCount: v.optional(v.number()),
     /** The thresholds for which a webhook was queued. */
@@ -95,6 +97,8 @@ export const gateTables = {
     value: v.union(v.string(), v.null()),
     startMs: v.number(),
     endMs: v.number(),
+    /** Set on a window per cycle once the account has had a restart, which does not shorten `endMs`. */
+    cycleName: v.optional(v.string()),
     usedUnits: v.number(),
     heldUnits: v.number(),
     notified: v.optional(v.array(v.string())),

@@ -9,6 +9,7 @@ import {
   pricingFields,
   providerActValidator,
   reviewStatusValidator,
+  seatFields,
   scopeValidator,
 } from "./validators";
 
@@ -47,7 +48,14 @@ export const operationTables = {
     localPlanKey: v.optional(v.string()),
     /** When `localPlanKey` last changed. Older releases did not always set it. */
     planChangedAtMs: v.optional(v.number()),
-    /** When its own limits, included units or caps last changed. */
+    /** A scheduled change to this plan, or to none. Read the plan through model/terms/nextPlan.ts. */
+    nextPlanKey: v.optional(v.string()),
+    nextPlanAtMs: v.optional(v.number()),
+    nextPlanJobId: v.optional(v.id("_scheduled_functions")),
+    ...seatFields,
+    /** Set when it joins or leaves a plan that has had a fee. */
+    hadFee: v.optional(v.literal(true)),
+    /** When its own limits, included units, caps or seats last changed. */
     termsSinceMs: v.optional(v.number()),
     /** The customer's own settings, which override the plan's. */
     ...pricingFields,
@@ -68,7 +76,9 @@ export const operationTables = {
     mergedIntoAccountId: v.union(v.id("accounts"), v.null()),
     cycleAnchorMs: v.number(),
     cycleAnchorSource: anchorSourceValidator,
-    /** Set by the first job. From then on the anchor never moves. */
+    /** `Restart` of lib/billing/cycle.ts, oldest first. */
+    cycleRestarts: v.optional(v.array(v.object({ atMs: v.number(), anchorMs: v.number() }))),
+    /** Set by the first job. From then on only a restart moves the anchor. */
     cycleAnchorFrozenAtMs: v.union(v.number(), v.null()),
     /** When the provider last listed no agreement in force; left out while it never did. Written by agreements.ts. */
     noAgreementAtMs: v.optional(v.number()),
@@ -96,6 +106,7 @@ export const operationTables = {
     .index("by_external_id", ["externalId"])
     .index("by_stripe_customer", ["stripeCustomerId"])
     .index("by_local_plan", ["localPlanKey", "deletedAtMs"])
+    .index("by_next_plan", ["nextPlanKey"])
     .index("by_email", ["email"])
     .index("by_throw_away", ["isThrowAway"])
     .index("by_throw_away_customer", ["isThrowAway", "customerId"]),

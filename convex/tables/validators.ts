@@ -1,4 +1,7 @@
 import { type Infer, v } from "convex/values";
+import { feeValidator } from "../../lib/billing/fees";
+import { breakdownFields, priceRuleValidator } from "../../lib/billing/prices";
+import { seatUseValidator } from "../../lib/billing/seats";
 import {
   capValidator,
   jobViewValidator,
@@ -31,7 +34,7 @@ export const pricingFields = {
   included: v.optional(includedValidator),
   caps: v.optional(v.array(capValidator)),
 };
-/** The shared settings that never affect a price, and so have no history. */
+/** The shared settings that never affect a price. */
 export const accessFields = {
   /** The gateway models that may be called. */
   models: v.optional(v.array(v.string())),
@@ -52,6 +55,7 @@ export const billedLineFields = {
   ...partsFields,
   currency: nullableString,
   unitPrice: nullableString,
+  ...breakdownFields,
   amount: nullableString,
 };
 /** The part of a meter that belongs to one plan period. */
@@ -66,6 +70,7 @@ export const planShareValidator = v.object({
 export const meterLineValidator = v.object({
   planKey: nullableString,
   priceRevision: v.number(),
+  baseRevision: v.optional(v.number()),
   isPriceFixed: v.optional(v.boolean()),
   sinceMs: v.number(),
   parts: v.union(v.object(partsFields), v.null()),
@@ -107,8 +112,22 @@ export const entitlementsValidator = v.array(
 /** Unit prices by feature, as decimal strings (lib/billing/money.ts). */
 export const priceFields = {
   currency: v.optional(v.string()),
-  prices: v.optional(v.record(v.string(), v.string())),
+  prices: v.optional(v.record(v.string(), priceRuleValidator)),
+  fee: v.optional(feeValidator),
 };
+
+/** Everything that an edit of a plan can change for its customers. */
+export const planTermsFields = {
+  limits: limitsValidator,
+  ...priceFields,
+  ...pricingFields,
+  ...accessFields,
+  includedPerSeat: v.optional(includedValidator),
+  jobsPerMinute: v.optional(v.number()),
+};
+
+/** `seats` is absent for one seat. */
+export const seatFields = { seats: v.optional(v.number()), seatUse: v.optional(seatUseValidator) };
 
 /** The words of lib/gate/limit-state.ts. */
 export const limitStateValidator = v.union(v.literal("known"), v.literal("unlimited"), v.literal("unknown"));

@@ -4,7 +4,7 @@
  * is always taken from the anchor, never from the cycle before, so day 31 is back after each short month.
  *
  * That start never leaves its month: the day is at most the month's last, the time of day is under 24 hours, and UTC
- * has no shifts. So every month holds exactly one start, which makes names unique and makes the cycles tile.
+ * has no shifts. So every month holds exactly one such start. A restart adds another, and can change the anchor.
  */
 
 const DAY_MS = 86_400_000;
@@ -13,7 +13,7 @@ const DATE_MS_MAX = 8_640_000_000_000_000;
 const DAYS_IN_400_YEARS = 146_097;
 
 export interface Cycle {
-  /** The UTC month the cycle starts in: "2026-10". */
+  /** The UTC month the cycle starts in: "2026-10". A month's second cycle is "2026-10.2". */
   name: string;
   /** The first instant of the cycle. */
   startMs: number;
@@ -21,34 +21,92 @@ export interface Cycle {
   endMs: number;
 }
 
+/** A cycle was ended early at `atMs`. `anchorMs` is the anchor until then. */
+export interface Restart {
+  readonly atMs: number;
+  readonly anchorMs: number;
+}
+
+/** An account, or only an anchor. A null anchor means calendar months. */
+export type Schedule =
+  | number
+  | null
+  | { readonly cycleAnchorMs: number; readonly cycleRestarts?: readonly Restart[] };
+
+/** With one digit, names sort in the order of their cycles. */
+export const CYCLES_PER_MONTH_MAX = 9;
+export const CYCLE_NAME_PATTERN = /^\d{4}-(?:0[1-9]|1[0-2])(?:\.[2-9])?$/;
+
 /**
- * The cycle that contains an instant; a border belongs to the cycle it starts. `anchorMs` null means calendar months.
- * Before the anchor the same rhythm is continued backwards, so late facts from before it have a cycle as well.
+ * The cycle that contains an instant; a border belongs to the cycle it starts. Before the anchor the same rhythm is
+ * continued backwards, so late facts from before it have a cycle as well.
  * Throws RangeError for an instant or an anchor outside the span of dates.
  */
-export function cycleAt(anchorMs: number | null, atMs: number): Cycle {
+export function cycleAt(schedule: Schedule, atMs: number): Cycle {
   assertDate(atMs);
   const at = new Date(atMs);
   const year = at.getUTCFullYear();
   const month = at.getUTCMonth();
-  const rhythm = rhythmOf(anchorMs);
-  return atMs < startOf(rhythm, year, month)
-    ? cycleOf(rhythm, year, month - 1)
-    : cycleOf(rhythm, year, month);
+  const started = cyclesIn(schedule, year, month).findLast(({ startMs }) => startMs <= atMs);
+  return started ?? cyclesIn(schedule, year, month - 1).at(-1)!;
 }
 
-/** The cycle with this name, or null when the text is not the name of a cycle. Throws as `cycleAt` for the anchor. */
-export function cycleByName(anchorMs: number | null, name: string): Cycle | null {
-  const match = /^(-?\d{4,6})-(0[1-9]|1[0-2])$/.exec(name);
-  if (match === null) return null;
-  const cycle = cycleOf(rhythmOf(anchorMs), Number(match[1]), Number(match[2]) - 1);
-  // A year with needless zeros gives a cycle of another name.
-  return cycle.name === name && Math.abs(cycle.startMs) <= DATE_MS_MAX ? cycle : null;
+/** The cycle with this name, or null if there is none. Throws as `cycleAt` for the anchor. */
+export function cycleByName(schedule: Schedule, name: string): Cycle | null {
+  return cyclesOfMonth(schedule, name).find((cycle) => cycle.name === name) ?? null;
+}
+
+/** The cycles that start in the month of a cycle's name, oldest first. */
+export function cyclesOfMonth(schedule: Schedule, name: string): Cycle[] {
+  const match = /^(-?\d{4,6})-(0[1-9]|1[0-2])(?:\.\d+)?$/.exec(name);
+  if (match === null) return [];
+  const cycles = cyclesIn(schedule, Number(match[1]), Number(match[2]) - 1);
+  return cycles.filter(({ startMs }) => Math.abs(startMs) <= DATE_MS_MAX);
 }
 
 /** The cycle that starts where this one ends. */
-export function nextCycle(anchorMs: number | null, cycle: Cycle): Cycle {
-  return cycleAt(anchorMs, cycle.endMs);
+export function nextCycle(schedule: Schedule, cycle: Cycle): Cycle {
+  return cycleAt(schedule, cycle.endMs);
+}
+
+/** The anchor's full period that a cycle is part of. It is longer than the cycle if a restart began or ended that. */
+export function periodOf(schedule: Schedule, { startMs }: Pick<Cycle, "startMs">): Cycle {
+  const anchorMs = restartsOf(schedule).find(({ atMs }) => atMs > startMs)?.anchorMs ?? anchorOf(schedule);
+  return cycleAt(anchorMs, startMs);
+}
+
+export function followsRestart(schedule: Schedule, { startMs }: Pick<Cycle, "startMs">): boolean {
+  return startMs >= (restartsOf(schedule)[0]?.atMs ?? Infinity);
+}
+
+function anchorOf(schedule: Schedule): number | null {
+  return typeof schedule === "object" && schedule !== null ? schedule.cycleAnchorMs : schedule;
+}
+
+function restartsOf(schedule: Schedule): readonly Restart[] {
+  return (typeof schedule === "object" && schedule?.cycleRestarts) || [];
+}
+
+/** Never empty. A cycle that was restarted at its first instant has no length, but keeps its name and its usage. */
+function cyclesIn(schedule: Schedule, year: number, month: number): Cycle[] {
+  const regular = cycleOf(rhythmOf(anchorOf(schedule)), year, month);
+  const restarts = restartsOf(schedule);
+  if (restarts.length === 0) return [regular];
+  const [firstMs, lastMs] = [monthStart(year, month), monthStart(year, month + 1) - 1];
+  const spans: Omit<Cycle, "name">[] = [];
+  for (let index = 0; index <= restarts.length; index += 1) {
+    const fromMs = restarts[index - 1]?.atMs ?? -Infinity;
+    const { atMs: untilMs = Infinity, anchorMs = anchorOf(schedule) } = restarts[index] ?? {};
+    if (fromMs > lastMs || untilMs < firstMs) continue;
+    if (fromMs >= firstMs)
+      spans.push({ startMs: fromMs, endMs: Math.min(untilMs, cycleAt(anchorMs, fromMs).endMs) });
+    const { startMs, endMs } = cycleOf(rhythmOf(anchorMs), year, month);
+    if (startMs > fromMs && startMs <= untilMs) spans.push({ startMs, endMs: Math.min(untilMs, endMs) });
+  }
+  return spans.map((span, index) => ({
+    name: index === 0 ? regular.name : `${regular.name}.${index + 1}`,
+    ...span,
+  }));
 }
 
 /**

@@ -1,4 +1,4 @@
-/* Money is a decimal string in the currency's main unit, such as "0.0025". Arithmetic is exact and never rounds. */
+/* Money is a decimal string in the currency's main unit, such as "0.0025". Only `rounded` rounds. */
 
 /** Twelve decimal places of a cent. */
 const DECIMALS = 14;
@@ -9,22 +9,8 @@ export const PRICE_RULE = `must be a decimal such as "0.002", with at most ${DEC
 export const CURRENCY_PATTERN = /^[A-Z]{3}$/;
 export const CURRENCY_RULE = "must be an ISO 4217 code in capitals, such as USD";
 
-export interface Price {
-  readonly unitPrice: string;
-  readonly currency: string;
-}
-
 export function times(unitPrice: string, units: number): string {
   return fromScaled(toScaled(unitPrice) * BigInt(units));
-}
-
-export function isZeroPrice(unitPrice: string): boolean {
-  return Number(unitPrice) === 0;
-}
-
-/** Equal for equal prices, such as "0.05" and "0.050". Unknown prices count as equal. */
-export function priceKey(price: Price | null): string {
-  return price === null ? "unknown" : `${times(price.unitPrice, 1)} ${price.currency}`;
 }
 
 export function sum(amounts: readonly string[]): string {
@@ -48,6 +34,24 @@ export function formatMoney(amount: string, currency: string): string {
     maximumFractionDigits: DECIMALS,
   });
   return format.format(amount as `${number}`);
+}
+
+export function isCurrency(code: string): boolean {
+  return Intl.supportedValuesOf("currency").includes(code);
+}
+
+/** `amount` times `part / whole`, rounded half up to the currency's minor unit and written with all of its digits. */
+export function rounded(amount: string, currency: string, part: number = 1, whole: number = 1): string {
+  const format = new Intl.NumberFormat("en-US", { style: "currency", currency });
+  const digits = format.resolvedOptions().maximumFractionDigits ?? 2;
+  const minorUnit = 10n ** BigInt(DECIMALS - digits);
+  const [scaled, divisor] = [toScaled(amount) * BigInt(part), minorUnit * BigInt(whole)];
+  // A credit is rounded like the charge that it returns.
+  const sign = scaled < 0n ? -1n : 1n;
+  const [main, fraction = ""] = fromScaled(
+    sign * ((2n * sign * scaled + divisor) / (2n * divisor)) * minorUnit,
+  ).split(".");
+  return digits === 0 ? `${main}` : `${main}.${fraction.padEnd(digits, "0")}`;
 }
 
 export function hasCents(currency: string): boolean {

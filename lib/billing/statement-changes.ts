@@ -1,8 +1,10 @@
 import { isEmpty, negateParts, type Parts, sumParts } from "../ledger/parts.ts";
-import { sum, times } from "./money.ts";
+import { rounded, sum, times } from "./money.ts";
+import type { Breakdown } from "./prices.ts";
+import { invoiceTotal } from "./statement.ts";
 
 /** What a statement webhook says about one feature under one plan. */
-export interface BilledLine extends Required<Parts> {
+export interface BilledLine extends Required<Parts>, Breakdown {
   readonly feature: string;
   readonly plan: string | null;
   readonly agreementId: string | null;
@@ -14,29 +16,54 @@ export interface BilledLine extends Required<Parts> {
 export interface Bill {
   readonly currency: string | null;
   readonly amount: string | null;
+  /** Absent on a bill from version 0.2 or earlier, which had no fees. */
+  readonly total?: string | null;
   readonly lines: BilledLine[];
 }
 
 /** What must be added to `before` to get `after`. It has no lines if they are the same. */
 export function billDifference(before: Bill, after: Bill): Bill {
   const lines = new Map<string, BilledLine>();
-  const reversed = before.lines.map((line) => ({ ...line, ...sumParts([negateParts(line)]) }));
-  for (const line of [...reversed, ...after.lines]) {
+  const reversed = before.lines.map((line) => ({
+    ...line,
+    ...sumParts([negateParts(line)]),
+    amount: line.amount && times(line.amount, -1),
+  }));
+  for (const { tiers: _tiers, packages: _packages, ...line } of [...reversed, ...after.lines]) {
     const name = JSON.stringify([line.feature, line.plan, line.agreementId, line.currency, line.unitPrice]);
-    const parts = sumParts([lines.get(name) ?? { units: 0 }, line]);
-    lines.set(name, {
-      ...line,
-      ...parts,
-      amount: line.unitPrice === null ? null : times(line.unitPrice, parts.units),
-    });
+    const earlier = lines.get(name);
+    const amount = line.amount && sum([earlier?.amount ?? "0", line.amount]);
+    lines.set(name, { ...line, ...sumParts([earlier ?? { units: 0 }, line]), amount });
   }
-  return { ...totalDifference(before, after), lines: [...lines.values()].filter((line) => !isEmpty(line)) };
+  const changed = [...lines.values()].filter((line) => !isEmpty(line) || Number(line.amount) !== 0);
+  return { ...amountDifference(before, after), total: totalDifference(before, after), lines: changed };
 }
 
 /** A bill on which nothing has a price counts as zero. One that lacks only some prices has an unknown total. */
-function totalDifference(before: Bill, after: Bill): Pick<Bill, "currency" | "amount"> {
-  const priced = [before, after].filter(({ lines }) => lines.some(({ unitPrice }) => unitPrice !== null));
-  const [currency = null, ...others] = new Set(priced.map((bill) => bill.currency));
+function amountDifference(before: Bill, after: Bill): Pick<Bill, "currency" | "amount"> {
+  const priced = [before, after].filter(({ lines }) => lines.some(({ amount }) => amount !== null));
+  const [currency = null, ...others] = new Set(
+    priced.map((bill) => (bill.amount === null ? null : bill.currency)),
+  );
   if (currency === null || others.length > 0) return { currency: null, amount: null };
   return { currency, amount: sum([after.amount ?? "0", times(before.amount ?? "0", -1)]) };
+}
+
+function totalDifference(before: Bill, after: Bill): string | null {
+  const signed = [
+    [before, -1],
+    [after, 1],
+  ] as const;
+  const totals = signed.flatMap(([bill, sign]) => {
+    const { currency, total = earlierTotal(bill) } = bill;
+    return total === "0" ? [] : { currency, amount: total && times(total, sign) };
+  });
+  return invoiceTotal(totals).total;
+}
+
+function earlierTotal({ currency, amount, lines }: Bill): string | null {
+  if (currency === null || amount === null) return lines.some((line) => line.amount !== null) ? null : "0";
+  return sum(
+    lines.flatMap((line) => (line.agreementId === null ? [] : rounded(line.amount ?? "0", currency))),
+  );
 }

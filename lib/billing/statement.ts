@@ -1,6 +1,6 @@
 import { DAY_MS } from "../shared/durations.ts";
 import { UNITS_MAX } from "../shared/units.ts";
-import { sum } from "./money.ts";
+import { rounded, sum } from "./money.ts";
 
 /** The further units expected by `untilMs`, at the average rate since `fromMs`. */
 export function expectedUnits(
@@ -29,4 +29,21 @@ export function totalOf(lines: readonly Amounts[]): Amounts {
     amount: sum(lines.flatMap(({ amount }) => amount ?? [])),
     projectedAmount: sum(lines.flatMap(({ projectedAmount }) => projectedAmount ?? [])),
   };
+}
+
+interface Charged {
+  readonly currency: string | null;
+  readonly amount: string | null;
+}
+
+/** The sum of the lines, each rounded as on an invoice. Null if a price is unknown, or amounts have different currencies. */
+export function invoiceTotal(lines: readonly Charged[]): { currency: string | null; total: string | null } {
+  const known = lines.flatMap(({ currency, amount }) =>
+    currency === null || amount === null ? [] : { currency, amount: rounded(amount, currency) },
+  );
+  const owed = known.filter(({ amount }) => Number(amount) !== 0);
+  const [currency = known.at(-1)?.currency, ...others] = new Set(owed.map((line) => line.currency));
+  if (known.length < lines.length || others.length > 0) return { currency: null, total: null };
+  if (currency === undefined) return { currency: null, total: "0" };
+  return { currency, total: rounded(sum(owed.map(({ amount }) => amount)), currency) };
 }

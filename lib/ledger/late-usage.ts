@@ -1,4 +1,4 @@
-import { type Price, priceKey } from "../billing/money.ts";
+import { type Price, priceKey } from "../billing/prices.ts";
 import type { LateUsage } from "./report.ts";
 import { netByPrice, type UnreportedLine } from "./unreported.ts";
 
@@ -94,9 +94,13 @@ function carryOver(removed: readonly UnreportedLine[], { current, hasAgreement }
     const message = "There is no active agreement to bill the usage under. Write it off or accept the review";
     return refused("no_agreement", message);
   }
-  const other = removed.find(({ price }) => priceKey(price) !== priceKey(current.price));
+  // In tiers or packages, the same units would cost something else in another cycle.
+  const isCounted = typeof current.price?.rule === "object";
+  const other = removed.find(({ price }) => isCounted || priceKey(price) !== priceKey(current.price));
   if (hasAgreement && other !== undefined) {
-    const prices = `its price is ${priceKey(other.price)}, and the current price is ${priceKey(current.price)}`;
+    const prices = isCounted
+      ? "the current price depends on the usage of its cycle"
+      : `its price is ${priceKey(other.price)}, and the current price is ${priceKey(current.price)}`;
     const alternatives =
       lateUnits > 0
         ? "Write it off, or accept the review and invoice it yourself"

@@ -10,6 +10,8 @@ import { negateParts, type Parts, sumParts } from "./parts.ts";
 export interface LineKey {
   readonly planKey: string | null;
   readonly priceRevision: number;
+  /** Set if later revisions were deferred to the next cycle. Only the immediate edits since this one apply. */
+  readonly baseRevision?: number;
   /** Later edits do not reprice the line: its units were carried over at that price, or were kept from a provider as free. */
   readonly isPriceFixed?: boolean;
 }
@@ -30,7 +32,7 @@ export const NO_LOCAL_PLAN: LineKey = { planKey: null, priceRevision: 0 };
 export type CountedLine = MeterLine & { readonly parts: Required<Parts> };
 
 export function newLine(
-  { planKey, priceRevision, isPriceFixed }: LineKey,
+  { planKey, priceRevision, baseRevision, isPriceFixed }: LineKey,
   sinceMs: number,
   isOpen: boolean,
 ): MeterLine {
@@ -38,6 +40,7 @@ export function newLine(
   return {
     planKey,
     priceRevision,
+    ...(baseRevision !== undefined && { baseRevision }),
     ...(isPriceFixed && { isPriceFixed }),
     sinceMs,
     parts,
@@ -48,8 +51,11 @@ export function newLine(
 
 export function indexOfLine(lines: readonly LineKey[], key: LineKey): number {
   return lines.findIndex(
-    ({ planKey, priceRevision, isPriceFixed }) =>
-      planKey === key.planKey && priceRevision === key.priceRevision && !isPriceFixed === !key.isPriceFixed,
+    ({ planKey, priceRevision, baseRevision, isPriceFixed }) =>
+      planKey === key.planKey &&
+      priceRevision === key.priceRevision &&
+      baseRevision === key.baseRevision &&
+      !isPriceFixed === !key.isPriceFixed,
   );
 }
 

@@ -1,4 +1,4 @@
-import { type Cycle, cycleAt } from "../billing/cycle.ts";
+import { type Cycle, cycleAt, type Restart } from "../billing/cycle.ts";
 import { MINUTE_MS } from "../shared/durations.ts";
 
 /** A total that a provider counts separately. These four fields identify it. */
@@ -24,6 +24,7 @@ export interface AgreementSpan {
 export interface MeteredAccount {
   readonly accountId: string;
   readonly anchorMs: number | null;
+  readonly restarts?: readonly Restart[];
   readonly agreements: readonly AgreementSpan[];
 }
 
@@ -56,12 +57,16 @@ export function movableFromMs(changedMs: number): number {
 }
 
 /** The finder remembers the last cycle, because computing it is most of the work and a batch usually shares one. */
-export function meterFinder({ accountId, agreements, anchorMs }: MeteredAccount, feature: string): MeterOf {
+export function meterFinder(
+  { accountId, agreements, anchorMs, restarts }: MeteredAccount,
+  feature: string,
+): MeterOf {
+  const schedule = anchorMs === null ? null : { cycleAnchorMs: anchorMs, cycleRestarts: restarts };
   let cycle: Cycle | null = null;
   return (atMs, sinceMs = atMs) => {
     const countedMs = countedAtMs(agreements, atMs, sinceMs);
     if (cycle === null || !(countedMs >= cycle.startMs && countedMs < cycle.endMs))
-      cycle = cycleAt(anchorMs, countedMs);
+      cycle = cycleAt(schedule, countedMs);
     return { accountId, agreementId: agreementAt(agreements, countedMs), feature, cycle: cycle.name };
   };
 }

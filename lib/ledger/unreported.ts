@@ -1,4 +1,4 @@
-import { type Price, priceKey } from "../billing/money.ts";
+import { type Price, priceKey } from "../billing/prices.ts";
 import { groupBy } from "../shared/group-by.ts";
 
 /* A provider has one total per meter, but the meter's lines can have different prices. Units of one price offset each other. */

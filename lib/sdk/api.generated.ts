@@ -607,7 +607,7 @@ export interface Operations {
        */
       feature?: string;
       /**
-       * The UTC month in which the cycle starts. Defaults to the current cycle
+       * The UTC month in which the cycle starts. After a restart, its second cycle is 2026-10.2. Defaults to the current cycle
        */
       cycle?: string;
       groupBy?: string;
@@ -707,7 +707,7 @@ export interface Operations {
        */
       feature?: string;
       /**
-       * The UTC month in which the cycle starts. Defaults to the current cycle
+       * The UTC month in which the cycle starts. After a restart, its second cycle is 2026-10.2. Defaults to the current cycle
        */
       cycle?: string;
       groupBy?: string;
@@ -802,7 +802,7 @@ export interface Operations {
   getStatement: {
     input: {
       /**
-       * The UTC month in which the cycle starts. Defaults to the current cycle
+       * The UTC month in which the cycle starts. After a restart, its second cycle is 2026-10.2. Defaults to the current cycle
        */
       cycle?: string;
       /**
@@ -818,7 +818,7 @@ export interface Operations {
       };
       isOpen: boolean;
       /**
-       * Excludes subscription fees, discounts, taxes and the provider's rounding
+       * Excludes discounts, taxes and fees that only the billing provider knows
        */
       isEstimate: true;
       currency: string | null;
@@ -830,6 +830,31 @@ export interface Operations {
        * An exact decimal in the main unit of the currency; null if unknown
        */
       projectedAmount: string | null;
+      /**
+       * The sum of the fees and usage lines, each rounded. amount covers only usage
+       */
+      total: string | null;
+      /**
+       * The plan's fee, and each rise of it within the cycle
+       */
+      fees: {
+        plan: string;
+        /**
+         * null unless the fee is per seat
+         */
+        seats: number | null;
+        fromMs: number;
+        untilMs: number;
+        currency: string;
+        /**
+         * What the line adds to the fee of a full month
+         */
+        monthlyAmount: string;
+        /**
+         * Prorated, and rounded to the currency's minor unit
+         */
+        amount: string;
+      }[];
       /**
        * One per feature, agreement and plan
        */
@@ -859,9 +884,27 @@ export interface Operations {
          */
         projectedUnits: number;
         /**
-         * An exact decimal in the main unit of the currency; null if unknown
+         * null if the price is unknown, or is in tiers or packages
          */
         unitPrice: string | null;
+        /**
+         * The tiers that the units fall into
+         */
+        tiers?: {
+          upTo: number | null;
+          units: number;
+          unitPrice: string;
+          amount: string;
+        }[];
+        packages?: {
+          count: number;
+          perUnits: number;
+          price: string;
+        };
+        /**
+         * The amount, rounded to the currency's minor unit
+         */
+        total: string | null;
         /**
          * An exact decimal in the main unit of the currency; null if unknown
          */
@@ -913,7 +956,7 @@ export interface Operations {
     input: {
       accountId: string;
       /**
-       * The UTC month in which the cycle starts. Defaults to the current cycle
+       * The UTC month in which the cycle starts. After a restart, its second cycle is 2026-10.2. Defaults to the current cycle
        */
       cycle?: string;
       /**
@@ -926,7 +969,7 @@ export interface Operations {
   listStatements: {
     input: {
       /**
-       * The UTC month in which the cycle starts. Defaults to the current cycle
+       * The UTC month in which the cycle starts. After a restart, its second cycle is 2026-10.2. Defaults to the current cycle
        */
       cycle?: string;
       /**
@@ -953,6 +996,27 @@ export interface Operations {
        * The key of a local plan; null removes it
        */
       plan?: string | null;
+      /**
+       * Changes the plan later. null or another plan cancels it
+       */
+      nextPlan?: {
+        /**
+         * null removes the plan
+         */
+        plan: string | null;
+        /**
+         * An ISO 8601 time. A request can also send "cycle_end", and a past time means now
+         */
+        at: string;
+      } | null;
+      /**
+       * Defaults to 1
+       */
+      seats?: number | null;
+      /**
+       * Ends the open cycle now, if the request changes plan or cycleAnchor. The anchor defaults to now
+       */
+      restartCycle?: boolean;
       /**
        * Replaces all of the customer's own limits. null is unlimited
        */
@@ -1155,6 +1219,27 @@ export interface Operations {
        * The key of a local plan; null removes it
        */
       plan?: string | null;
+      /**
+       * Changes the plan later. null or another plan cancels it
+       */
+      nextPlan?: {
+        /**
+         * null removes the plan
+         */
+        plan: string | null;
+        /**
+         * An ISO 8601 time. A request can also send "cycle_end", and a past time means now
+         */
+        at: string;
+      } | null;
+      /**
+       * Defaults to 1
+       */
+      seats?: number | null;
+      /**
+       * Ends the open cycle now, if the request changes plan or cycleAnchor. The anchor defaults to now
+       */
+      restartCycle?: boolean;
       /**
        * Replaces all of the customer's own limits. null is unlimited
        */
@@ -1393,6 +1478,20 @@ export interface Operations {
        */
       plan: string | null;
       /**
+       * A scheduled plan change
+       */
+      nextPlan: {
+        /**
+         * null removes the plan
+         */
+        plan: string | null;
+        /**
+         * An ISO 8601 time. A request can also send "cycle_end", and a past time means now
+         */
+        at: string;
+      } | null;
+      seats: number;
+      /**
        * The plan's flags, overridden by the customer's
        */
       flags: {
@@ -1603,7 +1702,7 @@ export interface Operations {
        */
       feature?: string;
       /**
-       * The UTC month in which the cycle starts. Defaults to the current cycle
+       * The UTC month in which the cycle starts. After a restart, its second cycle is 2026-10.2. Defaults to the current cycle
        */
       cycle?: string;
     };
@@ -1697,7 +1796,7 @@ export interface Operations {
   getPortalStatement: {
     input: {
       /**
-       * The UTC month in which the cycle starts. Defaults to the current cycle
+       * The UTC month in which the cycle starts. After a restart, its second cycle is 2026-10.2. Defaults to the current cycle
        */
       cycle?: string;
       /**
@@ -1713,7 +1812,7 @@ export interface Operations {
       };
       isOpen: boolean;
       /**
-       * Excludes subscription fees, discounts, taxes and the provider's rounding
+       * Excludes discounts, taxes and fees that only the billing provider knows
        */
       isEstimate: true;
       currency: string | null;
@@ -1725,6 +1824,31 @@ export interface Operations {
        * An exact decimal in the main unit of the currency; null if unknown
        */
       projectedAmount: string | null;
+      /**
+       * The sum of the fees and usage lines, each rounded. amount covers only usage
+       */
+      total: string | null;
+      /**
+       * The plan's fee, and each rise of it within the cycle
+       */
+      fees: {
+        plan: string;
+        /**
+         * null unless the fee is per seat
+         */
+        seats: number | null;
+        fromMs: number;
+        untilMs: number;
+        currency: string;
+        /**
+         * What the line adds to the fee of a full month
+         */
+        monthlyAmount: string;
+        /**
+         * Prorated, and rounded to the currency's minor unit
+         */
+        amount: string;
+      }[];
       /**
        * One per feature, agreement and plan
        */
@@ -1754,9 +1878,27 @@ export interface Operations {
          */
         projectedUnits: number;
         /**
-         * An exact decimal in the main unit of the currency; null if unknown
+         * null if the price is unknown, or is in tiers or packages
          */
         unitPrice: string | null;
+        /**
+         * The tiers that the units fall into
+         */
+        tiers?: {
+          upTo: number | null;
+          units: number;
+          unitPrice: string;
+          amount: string;
+        }[];
+        packages?: {
+          count: number;
+          perUnits: number;
+          price: string;
+        };
+        /**
+         * The amount, rounded to the currency's minor unit
+         */
+        total: string | null;
         /**
          * An exact decimal in the main unit of the currency; null if unknown
          */
@@ -1860,14 +2002,35 @@ export interface Operations {
         [k: string]: number | null;
       };
       /**
-       * ISO 4217 code, such as USD. Required with prices
+       * ISO 4217 code, such as USD. Required with prices or a fee
        */
       currency?: string;
       /**
-       * Price of one unit by feature, in the main unit of the currency: "0.002". Use "0" for free; an omitted price is unknown
+       * By feature: the price of one unit in the main unit of the currency ("0.002"), a package or tiers. Use "0" for free; an omitted price is unknown
        */
       prices?: {
-        [k: string]: string;
+        [k: string]:
+          | string
+          | {
+              price: string;
+              /**
+               * The size of a package. Each started one is charged
+               */
+              perUnits: number;
+            }
+          | {
+              /**
+               * At most 20, in ascending order. They count billable units
+               */
+              tiers: {
+                upTo: number | null;
+                price: string;
+              }[];
+              /**
+               * With volume, all units take the price of the tier that is reached. Defaults to graduated
+               */
+              mode?: "graduated" | "volume";
+            };
       };
       /**
        * Units per cycle that are not billed, by feature. If omitted, it is unchanged; null clears it
@@ -1942,6 +2105,29 @@ export interface Operations {
          */
         [k: string]: number;
       } | null;
+      /**
+       * A monthly fee. If omitted, it is unchanged; null clears it
+       */
+      fee?: {
+        /**
+         * Per month, in the plan's currency
+         */
+        amount: string;
+        perSeat?: boolean;
+      } | null;
+      /**
+       * Added to included for each seat. If omitted, it is unchanged; null clears it
+       */
+      includedPerSeat?: {
+        /**
+         * Units per cycle that are not billed
+         */
+        [k: string]: number;
+      } | null;
+      /**
+       * With next_cycle, each customer gets the edit at its next cycle, and a joining one at once. Defaults to now
+       */
+      effective?: "now" | "next_cycle";
     };
     output: {
       plan: {
@@ -1951,14 +2137,48 @@ export interface Operations {
           [k: string]: number | null;
         };
         /**
-         * ISO 4217 code, such as USD. Required with prices
+         * ISO 4217 code, such as USD. Required with prices or a fee
          */
         currency?: string;
         /**
-         * Price of one unit by feature, in the main unit of the currency: "0.002". Use "0" for free; an omitted price is unknown
+         * By feature: the price of one unit in the main unit of the currency ("0.002"), a package or tiers. Use "0" for free; an omitted price is unknown
          */
         prices?: {
-          [k: string]: string;
+          [k: string]:
+            | string
+            | {
+                price: string;
+                /**
+                 * The size of a package. Each started one is charged
+                 */
+                perUnits: number;
+              }
+            | {
+                /**
+                 * At most 20, in ascending order. They count billable units
+                 */
+                tiers: {
+                  upTo: number | null;
+                  price: string;
+                }[];
+                /**
+                 * With volume, all units take the price of the tier that is reached. Defaults to graduated
+                 */
+                mode?: "graduated" | "volume";
+              };
+        };
+        fee?: {
+          /**
+           * Per month, in the plan's currency
+           */
+          amount: string;
+          perSeat?: boolean;
+        };
+        includedPerSeat?: {
+          /**
+           * Units per cycle that are not billed
+           */
+          [k: string]: number;
         };
         included?: {
           /**
@@ -2032,14 +2252,36 @@ export interface Operations {
         [k: string]: number | null;
       };
       /**
-       * ISO 4217 code. To change it, also send every price
+       * ISO 4217 code. To change it, also send every price and the fee
        */
       currency?: string;
       /**
        * Merged by feature. null removes one feature's value, or all of them
        */
       prices?: {
-        [k: string]: string | null;
+        [k: string]:
+          | string
+          | {
+              price: string;
+              /**
+               * The size of a package. Each started one is charged
+               */
+              perUnits: number;
+            }
+          | {
+              /**
+               * At most 20, in ascending order. They count billable units
+               */
+              tiers: {
+                upTo: number | null;
+                price: string;
+              }[];
+              /**
+               * With volume, all units take the price of the tier that is reached. Defaults to graduated
+               */
+              mode?: "graduated" | "volume";
+            }
+          | null;
       } | null;
       /**
        * Merged by feature. null removes one feature's value, or all of them
@@ -2108,6 +2350,26 @@ export interface Operations {
       lowBalance?: {
         [k: string]: number | null;
       } | null;
+      /**
+       * A monthly fee. If omitted, it is unchanged; null clears it
+       */
+      fee?: {
+        /**
+         * Per month, in the plan's currency
+         */
+        amount: string;
+        perSeat?: boolean;
+      } | null;
+      /**
+       * Merged by feature. null removes one feature's value, or all of them
+       */
+      includedPerSeat?: {
+        [k: string]: number | null;
+      } | null;
+      /**
+       * With next_cycle, each customer gets the edit at its next cycle, and a joining one at once. Defaults to now
+       */
+      effective?: "now" | "next_cycle";
     };
     output: {
       plan: {
@@ -2117,14 +2379,48 @@ export interface Operations {
           [k: string]: number | null;
         };
         /**
-         * ISO 4217 code, such as USD. Required with prices
+         * ISO 4217 code, such as USD. Required with prices or a fee
          */
         currency?: string;
         /**
-         * Price of one unit by feature, in the main unit of the currency: "0.002". Use "0" for free; an omitted price is unknown
+         * By feature: the price of one unit in the main unit of the currency ("0.002"), a package or tiers. Use "0" for free; an omitted price is unknown
          */
         prices?: {
-          [k: string]: string;
+          [k: string]:
+            | string
+            | {
+                price: string;
+                /**
+                 * The size of a package. Each started one is charged
+                 */
+                perUnits: number;
+              }
+            | {
+                /**
+                 * At most 20, in ascending order. They count billable units
+                 */
+                tiers: {
+                  upTo: number | null;
+                  price: string;
+                }[];
+                /**
+                 * With volume, all units take the price of the tier that is reached. Defaults to graduated
+                 */
+                mode?: "graduated" | "volume";
+              };
+        };
+        fee?: {
+          /**
+           * Per month, in the plan's currency
+           */
+          amount: string;
+          perSeat?: boolean;
+        };
+        includedPerSeat?: {
+          /**
+           * Units per cycle that are not billed
+           */
+          [k: string]: number;
         };
         included?: {
           /**
@@ -2199,14 +2495,48 @@ export interface Operations {
           [k: string]: number | null;
         };
         /**
-         * ISO 4217 code, such as USD. Required with prices
+         * ISO 4217 code, such as USD. Required with prices or a fee
          */
         currency?: string;
         /**
-         * Price of one unit by feature, in the main unit of the currency: "0.002". Use "0" for free; an omitted price is unknown
+         * By feature: the price of one unit in the main unit of the currency ("0.002"), a package or tiers. Use "0" for free; an omitted price is unknown
          */
         prices?: {
-          [k: string]: string;
+          [k: string]:
+            | string
+            | {
+                price: string;
+                /**
+                 * The size of a package. Each started one is charged
+                 */
+                perUnits: number;
+              }
+            | {
+                /**
+                 * At most 20, in ascending order. They count billable units
+                 */
+                tiers: {
+                  upTo: number | null;
+                  price: string;
+                }[];
+                /**
+                 * With volume, all units take the price of the tier that is reached. Defaults to graduated
+                 */
+                mode?: "graduated" | "volume";
+              };
+        };
+        fee?: {
+          /**
+           * Per month, in the plan's currency
+           */
+          amount: string;
+          perSeat?: boolean;
+        };
+        includedPerSeat?: {
+          /**
+           * Units per cycle that are not billed
+           */
+          [k: string]: number;
         };
         included?: {
           /**
@@ -2280,14 +2610,48 @@ export interface Operations {
           [k: string]: number | null;
         };
         /**
-         * ISO 4217 code, such as USD. Required with prices
+         * ISO 4217 code, such as USD. Required with prices or a fee
          */
         currency?: string;
         /**
-         * Price of one unit by feature, in the main unit of the currency: "0.002". Use "0" for free; an omitted price is unknown
+         * By feature: the price of one unit in the main unit of the currency ("0.002"), a package or tiers. Use "0" for free; an omitted price is unknown
          */
         prices?: {
-          [k: string]: string;
+          [k: string]:
+            | string
+            | {
+                price: string;
+                /**
+                 * The size of a package. Each started one is charged
+                 */
+                perUnits: number;
+              }
+            | {
+                /**
+                 * At most 20, in ascending order. They count billable units
+                 */
+                tiers: {
+                  upTo: number | null;
+                  price: string;
+                }[];
+                /**
+                 * With volume, all units take the price of the tier that is reached. Defaults to graduated
+                 */
+                mode?: "graduated" | "volume";
+              };
+        };
+        fee?: {
+          /**
+           * Per month, in the plan's currency
+           */
+          amount: string;
+          perSeat?: boolean;
+        };
+        includedPerSeat?: {
+          /**
+           * Units per cycle that are not billed
+           */
+          [k: string]: number;
         };
         included?: {
           /**
@@ -2771,14 +3135,35 @@ export interface Operations {
             [k: string]: number | null;
           };
           /**
-           * ISO 4217 code, such as USD. Required with prices
+           * ISO 4217 code, such as USD. Required with prices or a fee
            */
           currency?: string;
           /**
-           * Price of one unit by feature, in the main unit of the currency: "0.002". Use "0" for free; an omitted price is unknown
+           * By feature: the price of one unit in the main unit of the currency ("0.002"), a package or tiers. Use "0" for free; an omitted price is unknown
            */
           prices?: {
-            [k: string]: string;
+            [k: string]:
+              | string
+              | {
+                  price: string;
+                  /**
+                   * The size of a package. Each started one is charged
+                   */
+                  perUnits: number;
+                }
+              | {
+                  /**
+                   * At most 20, in ascending order. They count billable units
+                   */
+                  tiers: {
+                    upTo: number | null;
+                    price: string;
+                  }[];
+                  /**
+                   * With volume, all units take the price of the tier that is reached. Defaults to graduated
+                   */
+                  mode?: "graduated" | "volume";
+                };
           };
           /**
            * Units per cycle that are not billed, by feature. If omitted, it is unchanged; null clears it
@@ -2853,6 +3238,29 @@ export interface Operations {
              */
             [k: string]: number;
           } | null;
+          /**
+           * A monthly fee. If omitted, it is unchanged; null clears it
+           */
+          fee?: {
+            /**
+             * Per month, in the plan's currency
+             */
+            amount: string;
+            perSeat?: boolean;
+          } | null;
+          /**
+           * Added to included for each seat. If omitted, it is unchanged; null clears it
+           */
+          includedPerSeat?: {
+            /**
+             * Units per cycle that are not billed
+             */
+            [k: string]: number;
+          } | null;
+          /**
+           * With next_cycle, each customer gets the edit at its next cycle, and a joining one at once. Defaults to now
+           */
+          effective?: "now" | "next_cycle";
         };
       };
       /**
@@ -3555,7 +3963,7 @@ export interface Operations {
   listEntries: {
     input: {
       /**
-       * The UTC month in which the cycle starts. Defaults to the current cycle
+       * The UTC month in which the cycle starts. After a restart, its second cycle is 2026-10.2. Defaults to the current cycle
        */
       cycle?: string;
       /**
@@ -5307,7 +5715,7 @@ export interface CustomerStatement {
   };
   isOpen: boolean;
   /**
-   * Excludes subscription fees, discounts, taxes and the provider's rounding
+   * Excludes discounts, taxes and fees that only the billing provider knows
    */
   isEstimate: true;
   currency: string | null;
@@ -5319,6 +5727,31 @@ export interface CustomerStatement {
    * An exact decimal in the main unit of the currency; null if unknown
    */
   projectedAmount: string | null;
+  /**
+   * The sum of the fees and usage lines, each rounded. amount covers only usage
+   */
+  total: string | null;
+  /**
+   * The plan's fee, and each rise of it within the cycle
+   */
+  fees: {
+    plan: string;
+    /**
+     * null unless the fee is per seat
+     */
+    seats: number | null;
+    fromMs: number;
+    untilMs: number;
+    currency: string;
+    /**
+     * What the line adds to the fee of a full month
+     */
+    monthlyAmount: string;
+    /**
+     * Prorated, and rounded to the currency's minor unit
+     */
+    amount: string;
+  }[];
   /**
    * One per feature, agreement and plan
    */
@@ -5348,9 +5781,27 @@ export interface CustomerStatement {
      */
     projectedUnits: number;
     /**
-     * An exact decimal in the main unit of the currency; null if unknown
+     * null if the price is unknown, or is in tiers or packages
      */
     unitPrice: string | null;
+    /**
+     * The tiers that the units fall into
+     */
+    tiers?: {
+      upTo: number | null;
+      units: number;
+      unitPrice: string;
+      amount: string;
+    }[];
+    packages?: {
+      count: number;
+      perUnits: number;
+      price: string;
+    };
+    /**
+     * The amount, rounded to the currency's minor unit
+     */
+    total: string | null;
     /**
      * An exact decimal in the main unit of the currency; null if unknown
      */
@@ -5421,6 +5872,20 @@ export interface Customer {
    * The key of the local plan, or of the plan in Kinde
    */
   plan: string | null;
+  /**
+   * A scheduled plan change
+   */
+  nextPlan: {
+    /**
+     * null removes the plan
+     */
+    plan: string | null;
+    /**
+     * An ISO 8601 time. A request can also send "cycle_end", and a past time means now
+     */
+    at: string;
+  } | null;
+  seats: number;
   /**
    * The customer's own limits, which override the plan's
    */

@@ -13,7 +13,10 @@ export interface WebhookEvent {
 /** Amounts are exact decimals in the main unit of the currency, or null if a price is unknown. */
 interface Bill {
   currency: string | null;
+  /** The exact amount of the usage. */
   amount: string | null;
+  /** The sum of the fees and lines, each rounded to the currency's minor unit. */
+  total: string | null;
   lines: {
     feature: string;
     plan: string | null;
@@ -23,6 +26,8 @@ interface Bill {
     prepaidUnits: number;
     currency: string | null;
     unitPrice: string | null;
+    tiers?: { upTo: number | null; units: number; unitPrice: string; amount: string }[];
+    packages?: { count: number; perUnits: number; price: string };
     amount: string | null;
   }[];
 }
@@ -33,6 +38,15 @@ interface AnnouncedStatement extends Bill {
   cycleEndMs: number;
   /** 1 when the cycle closes, and one more with each correction. */
   revision: number;
+  fees: {
+    plan: string;
+    seats: number | null;
+    fromMs: number;
+    untilMs: number;
+    currency: string;
+    monthlyAmount: string;
+    amount: string;
+  }[];
 }
 
 /** The fields of `data` for each event type, besides `customer` and `accountId`. */

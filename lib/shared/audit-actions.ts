@@ -26,6 +26,7 @@ export const AUDIT_ACTIONS = [
   "review_withdrawn",
   "totals_reported",
   "customer_saved",
+  "next_plan_applied",
   "feature_saved",
   "plan_saved",
   "plan_deleted",

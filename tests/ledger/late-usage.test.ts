@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { decideLateUsage, type LateDecision } from "../../lib/ledger/late-usage.ts";
 import { reportedByLine } from "../../lib/ledger/unreported.ts";
 
-const usd = (unitPrice: string | null) => (unitPrice === null ? null : { unitPrice, currency: "USD" });
+const usd = (unitPrice: string | null) => (unitPrice === null ? null : { rule: unitPrice, currency: "USD" });
 
 /** A meter that closed with 100 units reported. `lines` are its unreported units and their prices. */
 function decide(
@@ -50,7 +50,7 @@ test.each<[string, Parameters<typeof decide>, unknown]>([
   ["usage is carried over to a negative meter", ["carry_over", [[5, null]], current(-20, null)], { 0: 5 }],
   ["a credit cannot exceed the current meter", ["carry_over", [[-21, "0.05"]]], "too_much_back"],
   ["one line at another price prevents carrying over", ["carry_over", [[5, "0.05"], [1, "0.01"]]], "price_differs"],
-  ["so does another currency", ["carry_over", [[5, "0.05"]], current(0, { unitPrice: "0.05", currency: "EUR" })], "price_differs"],
+  ["so does another currency", ["carry_over", [[5, "0.05"]], current(0, { rule: "0.05", currency: "EUR" })], "price_differs"],
   ["so does a price that only one side has", ["carry_over", [[5, null]]], "price_differs"],
   ["usage under no agreement takes the current price", ["carry_over", [[5, null]], { state: { hasAgreement: false } }], { 0: 5 }],
   ["carrying over needs an agreement", ["carry_over", [[5, "0.05"]], { state: { current: null } }], "no_agreement"],

@@ -50,7 +50,7 @@ export async function openShop(customer: object) {
     accountId,
     move: (plan: string | null) => change({ plan }),
     patch: (key: string, fields: object) => ok(operator(`PATCH /plans/${key}`, fields)),
-    use: (units: number, fields: object = {}) => world.use("acme", units, fields),
+    use: (units: number, fields: object = {}, customer = "acme") => world.use(customer, units, fields),
     /** Reports usage from a minute earlier. */
     backdate: (units: number, fields: object = {}) =>
       world.use("acme", units, { atMs: now() - MINUTE_MS, ...fields }),
@@ -60,7 +60,7 @@ export async function openShop(customer: object) {
       const { secret } = await operator(`POST /accounts/${accountId}/keys`);
       return await event(units, fields, world.client(secret));
     },
-    refund: (eventKey: string) => world.refund("acme", eventKey),
+    refund: (eventKey: string, customer = "acme") => world.refund(customer, eventKey),
     hold: async (units: number, fields: object = {}) =>
       (await ok(acme("POST /jobs", { key: `j${count++}`, units, ...fields }))).job,
     settle: async ({ id }: { id: string }, usedUnits: number) =>

@@ -18,6 +18,7 @@ const ORDER = [
   "testing-your-app",
   "usage-and-customers",
   "pricing",
+  "price-lists",
   "entitlements",
   "plans-as-code",
   "migrating",

@@ -4,8 +4,12 @@
  */
 export function cyclesBefore(name: string, first: string | null): string[] {
   if (first === null) return [];
-  const cycles: string[] = [];
-  for (let cycle = monthBefore(name); cycle >= first; cycle = monthBefore(cycle)) cycles.push(cycle);
+  // A restart adds cycles to a month, such as 2026-03.2.
+  const [month = name, number = "1"] = name.split(".");
+  const cycles = Array.from({ length: Number(number) - 1 }, (_, index) =>
+    index === 0 ? month : `${month}.${index + 1}`,
+  ).toReversed();
+  for (let cycle = monthBefore(month); cycle >= first; cycle = monthBefore(cycle)) cycles.push(cycle);
   return cycles;
 }
 

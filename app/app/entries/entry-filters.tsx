@@ -8,7 +8,7 @@ import { cyclesBefore } from "./cycles-before.ts";
 import type { EntryFilter } from "./entry-list.tsx";
 
 /** A cycle has the name of the month it starts in. */
-const CYCLE = /^\d{4}-(0[1-9]|1[0-2])$/;
+const CYCLE = /^\d{4}-(0[1-9]|1[0-2])(\.[2-9])?$/;
 const UNCOUNTED = { shown: true, hidden: true };
 
 interface ChosenEntries {

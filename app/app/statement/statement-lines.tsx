@@ -3,11 +3,12 @@
 import Link from "next/link";
 import type { ReactNode } from "react";
 import type { Statement } from "../../../convex/model/statements/statement.ts";
+import type { FeeLine } from "../../../lib/billing/fees.ts";
 import { formatMoney } from "../../../lib/billing/money.ts";
 import type { Standing } from "../../../lib/ledger/standing.ts";
 import { Badge, type Tone } from "../../components/badge.tsx";
 import { linkClass } from "../../components/button.tsx";
-import { countOf, formatUnits } from "../../components/format.ts";
+import { countOf, formatInstant, formatUnits } from "../../components/format.ts";
 import { type Column, Table } from "../../components/table.tsx";
 import { planName } from "../plan/plans.ts";
 
@@ -39,6 +40,21 @@ function withNote(value: ReactNode, note: ReactNode): ReactNode {
       <span className="block text-xs text-muted">{note}</span>
     </>
   );
+}
+
+/** The tiers or packages of a line that has no single unit price. */
+function breakdownOf({ tiers, packages, currency }: Line): ReactNode {
+  if (packages !== undefined)
+    return withNote(
+      `${formatUnits(packages.count)} × ${moneyText(packages.price, currency)}`,
+      `per ${formatUnits(packages.perUnits)} units`,
+    );
+  if (tiers?.length === 0) return "In tiers";
+  return tiers?.map(({ upTo, units, unitPrice }) => (
+    <span key={upTo} className="block">
+      {formatUnits(units)} × {moneyText(unitPrice, currency)}
+    </span>
+  ));
 }
 
 const UNBILLED: readonly Column<Line>[] = [
@@ -82,7 +98,7 @@ function columnsOf({
     cell: (line) => withNote(money(line.projectedAmount, line), countOf(line.projectedUnits, "unit")),
   };
   const charges: Column<Line>[] = [
-    { name: "Unit price", isNumber: true, cell: (line) => money(line.unitPrice, line) },
+    { name: "Unit price", isNumber: true, cell: (line) => breakdownOf(line) ?? money(line.unitPrice, line) },
     {
       name: "Amount",
       isNumber: true,
@@ -91,7 +107,7 @@ function columnsOf({
     ...(isOpen ? [projected] : []),
   ];
   // No provider has a price for these lines either, so their amounts are absent and not unknown.
-  const isFree = lines.every((line) => line.unitPrice === null && line.reconciliation === "kept_here");
+  const isFree = lines.every((line) => line.amount === null && line.reconciliation === "kept_here");
   const hasUnbilled = lines.some((line) => line.includedUnits !== 0 || line.prepaidUnits !== 0);
   return [
     {
@@ -131,13 +147,43 @@ function columnsOf({
   ];
 }
 
+function feeColumns({ nameOfPlan = planName }: Props): Column<FeeLine>[] {
+  return [
+    {
+      name: "Fee",
+      cell: ({ plan, seats }) =>
+        withNote(`${nameOfPlan(plan)} plan`, seats !== null && countOf(seats, "seat")),
+    },
+    { name: "From", cell: ({ fromMs }) => formatInstant(fromMs) },
+    { name: "Added per month", isNumber: true, cell: (fee) => moneyText(fee.monthlyAmount, fee.currency) },
+    {
+      name: "Amount",
+      isNumber: true,
+      cell: (fee) => <span className="font-semibold">{moneyText(fee.amount, fee.currency)}</span>,
+    },
+  ];
+}
+
 export function StatementLines(props: Props): ReactNode {
+  const { fees, lines } = props.statement;
   return (
-    <Table
-      label="Usage charges"
-      columns={columnsOf(props)}
-      rows={props.statement.lines}
-      keyOf={(line) => `${line.feature} ${line.agreementId} ${line.plan}`}
-    />
+    <>
+      {fees.length > 0 && (
+        <Table
+          label="Fees"
+          columns={feeColumns(props)}
+          rows={fees}
+          keyOf={(fee) => String(fees.indexOf(fee))}
+        />
+      )}
+      {lines.length > 0 && (
+        <Table
+          label="Usage charges"
+          columns={columnsOf(props)}
+          rows={lines}
+          keyOf={(line) => String(lines.indexOf(line))}
+        />
+      )}
+    </>
   );
 }

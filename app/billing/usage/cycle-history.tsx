@@ -31,6 +31,8 @@ export function CycleHistory({
   const read = usePortal<Statement>(token, `statement?cycle=${cycle}`);
   if (read.kind !== "read") return <NotRead kind={read.kind} what="the statement" />;
   const statement = read.value;
+  const hasFees = statement.fees.length > 0;
+  const [title, amount] = hasFees ? ["Total", statement.total] : ["Usage charges", statement.amount];
   const features = new Map(statement.lines.map(({ feature, name }) => [feature, name]));
   return (
     <>
@@ -39,14 +41,14 @@ export function CycleHistory({
         title="Statement"
         about={`${formatInstant(statement.cycle.startMs)} to ${formatInstant(statement.cycle.endMs)}`}
       >
-        {statement.lines.length === 0 ? (
+        {statement.lines.length === 0 && !hasFees ? (
           <Empty icon={ReceiptText} title="No usage in this cycle" />
         ) : (
           <>
-            {statement.amount !== null && statement.currency !== null && (
+            {amount !== null && statement.currency !== null && (
               <Figures>
-                <Figure name={statement.isOpen ? "Usage charges so far" : "Usage charges"}>
-                  {moneyText(statement.amount, statement.currency)}
+                <Figure name={statement.isOpen ? `${title} so far` : title}>
+                  {moneyText(amount, statement.currency)}
                 </Figure>
               </Figures>
             )}
@@ -57,7 +59,7 @@ export function CycleHistory({
               nameOfPlan={nameOfPlan}
             />
             <p className="text-xs text-muted">
-              Amounts are estimates, without subscription fees, discounts or taxes.
+              Amounts are estimates, without {hasFees ? "" : "subscription fees, "}discounts or taxes.
             </p>
           </>
         )}

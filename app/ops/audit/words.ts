@@ -29,6 +29,7 @@ export const ACTIONS: Readonly<Record<AuditAction, string>> = {
   review_decided: "Review resolved",
   review_withdrawn: "Review withdrawn",
   customer_saved: "Customer saved",
+  next_plan_applied: "Scheduled plan change applied",
   feature_saved: "Feature saved",
   plan_saved: "Plan saved",
   plan_deleted: "Plan deleted",

@@ -29,8 +29,9 @@ export function FeatureFields({ feature, plan, errors }: Props): ReactNode {
         <Allowance feature={feature} plan={plan} />
       </div>
     );
-  const unitPrice = valueFor(plan?.prices, feature);
-  const quoted = unitPrice === undefined ? undefined : quotedPrice(unitPrice);
+  const rule = valueFor(plan?.prices, feature);
+  const quoted = typeof rule === "string" ? quotedPrice(rule) : undefined;
+  const isFixed = typeof rule === "object";
   return (
     <div className={ROW}>
       {key !== FEATURE_CLICKS && <Allowance feature={feature} plan={plan} />}
@@ -39,11 +40,17 @@ export function FeatureFields({ feature, plan, errors }: Props): ReactNode {
         name={`price:${key}`}
         inputMode="decimal"
         autoComplete="off"
-        placeholder="No price"
+        placeholder={isFixed ? "Set through the API" : "No price"}
+        disabled={isFixed}
         defaultValue={quoted?.price}
         error={errors[`price:${key}`]}
       />
-      <SelectField label={`${name} priced per`} name={`per:${key}`} defaultValue={quoted?.per}>
+      <SelectField
+        label={`${name} priced per`}
+        name={`per:${key}`}
+        defaultValue={quoted?.per}
+        disabled={isFixed}
+      >
         <option value="unit">Unit</option>
         <option value="thousand">Thousand</option>
         <option value="million">Million</option>

@@ -28,6 +28,7 @@ export function readPlanForm(
   form: FormData,
   features: readonly Feature[],
   taken: readonly string[],
+  stored?: LocalPlan,
 ): { plan: PlanFields; errors: Errors } {
   const { errors, ...named } = readKeyAndName(form, taken);
   const unitsIn = (field: string): number | undefined => {
@@ -37,7 +38,10 @@ export function readPlanForm(
   };
   const limits: LocalPlan["limits"] = {};
   const included: Record<string, number> = {};
-  const prices: Record<string, string> = {};
+  // The form has no fields for tiers and packages, so it keeps them.
+  const prices = Object.fromEntries(
+    Object.entries(stored?.prices ?? {}).filter(([, rule]) => typeof rule === "object"),
+  );
   for (const { key } of features) {
     const limit = form.has(`unlimited:${key}`) ? null : unitsIn(`limit:${key}`);
     if (limit !== undefined) limits[key] = limit;

@@ -1,6 +1,7 @@
 import type { ReactNode } from "react";
 import type { LocalPlan } from "../../../convex/model/catalog/plans.ts";
 import { formatMoney } from "../../../lib/billing/money.ts";
+import type { PriceRule } from "../../../lib/billing/prices.ts";
 import { quotedPrice } from "../../../lib/business/price-per.ts";
 import { hoursOf } from "../../../lib/gate/caps.ts";
 import type { Cap } from "../../../lib/gate/types.ts";
@@ -18,15 +19,24 @@ export function limitTexts({ limits }: LocalPlan, unitName: UnitName): string[] 
   );
 }
 
-export function priceTexts({ prices = {}, currency }: LocalPlan, unitName: UnitName): string[] {
+export function priceTexts({ prices = {}, currency, fee }: LocalPlan, unitName: UnitName): string[] {
   if (currency === undefined) return [];
-  return Object.entries(prices).map(([feature, unitPrice]) => {
-    const { price, per } = quotedPrice(unitPrice);
-    const money = formatMoney(price, currency);
-    return per === "unit"
-      ? `${money} each for ${unitName(feature)}`
-      : `${money} per ${per} ${unitName(feature)}`;
-  });
+  const fees = fee ? [`${formatMoney(fee.amount, currency)} ${fee.perSeat ? "per seat " : ""}a month`] : [];
+  return [
+    ...fees,
+    ...Object.entries(prices).map(([feature, rule]) => priceText(rule, currency, unitName(feature))),
+  ];
+}
+
+function priceText(rule: PriceRule, currency: string, units: string): string {
+  if (typeof rule !== "string") {
+    return "perUnits" in rule
+      ? `${formatMoney(rule.price, currency)} per started ${formatUnits(rule.perUnits)} ${units}`
+      : `${countOf(rule.tiers.length, `${rule.mode ?? "graduated"} tier`)} for ${units}`;
+  }
+  const { price, per } = quotedPrice(rule);
+  const money = formatMoney(price, currency);
+  return per === "unit" ? `${money} each for ${units}` : `${money} per ${per} ${units}`;
 }
 
 /** Such as "300 tokens per member per day". */

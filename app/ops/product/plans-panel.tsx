@@ -32,7 +32,7 @@ export function PlansPanel(): ReactNode {
 
   async function submit(form: FormData): Promise<FieldErrors | null> {
     const taken = (plans ?? []).map(({ key }) => key).filter((key) => key !== shown?.key);
-    const { plan, errors } = readPlanForm(form, features, taken);
+    const { plan, errors } = readPlanForm(form, features, taken, shown);
     if (Object.keys(errors).length > 0) return errors;
     await save(plan);
     return null;

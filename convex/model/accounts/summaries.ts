@@ -27,7 +27,7 @@ export async function summaryOf(
   nowMs: number,
 ) {
   const { _id: id, email, source, provider, planKey, createdAtMs, overdueSinceMs, deletedAtMs } = account;
-  const cycle = cycleAt(account.cycleAnchorMs, nowMs);
+  const cycle = cycleAt(account, nowMs);
   const budget = await findBudget(ctx, id, FEATURE_TOKENS, cycle.name);
   const who = { id, email, source, provider, planKey, createdAtMs, overdueSinceMs, deletedAtMs };
   return {

@@ -1,6 +1,8 @@
-import { isZeroPrice } from "../../../lib/billing/money";
+import type { ObjectType } from "convex/values";
+import { isZeroPrice } from "../../../lib/billing/prices";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { planTermsFields } from "../../tables/validators";
 import { isSameValue } from "./pricing";
 
 /**
@@ -11,8 +13,10 @@ import { isSameValue } from "./pricing";
 type Reader = Pick<QueryCtx, "db">;
 export type PriceRow = Doc<"priceTerms">;
 
-/** The terms of a plan or a customer that can be edited. */
-export type OwnTerms = Pick<Doc<"earlierTerms">, "limits" | "included" | "caps" | "prices" | "priceRevision">;
+/** A customer's settings that affect a price. */
+export type OwnTerms = Pick<Doc<"earlierTerms">, "limits" | "included" | "caps" | "seats" | "seatUse">;
+export type PlanTerms = ObjectType<typeof planTermsFields> & { priceRevision?: number };
+type Prices = Pick<PriceRow, "planKey" | "currency" | "prices" | "fee" | "seats">;
 
 export const accountSubject = (accountId: Id<"accounts">): string => `account ${accountId}`;
 export const planSubject = (planKey: string): string => `plan ${planKey}`;
@@ -22,7 +26,7 @@ export const planSubject = (planKey: string): string => `plan ${planKey}`;
 export async function recordRevision(
   ctx: MutationCtx,
   subject: string,
-  fields: Pick<PriceRow, "planKey" | "currency" | "prices">,
+  fields: Prices & Pick<PriceRow, "isDeferred">,
   nowMs: number,
   plan?: { readonly includedFeatures: readonly string[]; readonly isNew: boolean },
 ): Promise<number | undefined> {
@@ -42,16 +46,18 @@ export async function recordRevision(
   return revision;
 }
 
-function chargedIn(prices: Record<string, string> = {}): string[] {
+function chargedIn(prices: PriceRow["prices"] = {}): string[] {
   return Object.entries(prices).flatMap(([feature, price]) => (isZeroPrice(price) ? [] : feature));
 }
 
-export function hasSamePrices(...rows: Pick<PriceRow, "planKey" | "currency" | "prices">[]): boolean {
-  const [one = null, other = null] = rows.map(({ planKey, currency = null, prices = {} }) => [
+export function hasSamePrices(...rows: Prices[]): boolean {
+  const [one = null, other = null] = rows.map(({ planKey, currency, prices = {}, fee, seats }) => ({
     planKey,
     currency,
     prices,
-  ]);
+    fee,
+    seats,
+  }));
   return isSameValue(one, other);
 }
 
@@ -72,21 +78,48 @@ export function lastUnnumberedRow(ctx: Reader, subject: string, endMs: number): 
     .first();
 }
 
-/** Stores the terms that an edit replaces, if it changes them. Returns the owner's new `termsSinceMs`. */
-export async function keepEarlierTerms(
+/** Stores the settings that an edit of a customer replaces, if it changes them. Returns its new `termsSinceMs`. */
+export async function keepOwnTerms(
   ctx: MutationCtx,
   subject: string,
   before: OwnTerms & { termsSinceMs?: number },
-  after: OwnTerms | null,
+  after: OwnTerms,
   nowMs: number,
 ): Promise<number | undefined> {
-  if (after !== null && isSameValue(ownTermsOf(before), ownTermsOf(after))) return before.termsSinceMs;
+  if (isSameValue(ownTermsOf(before), ownTermsOf(after))) return before.termsSinceMs;
   const fromMs = before.termsSinceMs ?? 0;
   if (fromMs >= nowMs) return fromMs;
   await ctx.db.insert("earlierTerms", { subject, fromMs, untilMs: nowMs, ...ownTermsOf(before) });
   return nowMs;
 }
 
-function ownTermsOf({ limits, included, caps, prices, priceRevision }: OwnTerms): OwnTerms {
-  return { limits, included, caps, prices, priceRevision };
+/** The same for a plan. A version that lasted no time is stored too, because a deferred edit keeps it in force. */
+export async function keepPlanTerms(
+  ctx: MutationCtx,
+  before: Doc<"plans">,
+  after: PlanTerms | null,
+  { isDeferred, nowMs }: { isDeferred?: true; nowMs: number },
+): Promise<number | undefined> {
+  const terms = planTermsOf(before);
+  if (after !== null && isSameValue(terms, planTermsOf(after))) return before.termsSinceMs;
+  const fromMs = before.termsSinceMs ?? 0;
+  const untilMs = Math.max(fromMs, nowMs);
+  await ctx.db.insert("earlierTerms", {
+    subject: planSubject(before.key),
+    fromMs,
+    untilMs,
+    isDeferred,
+    ...terms,
+  });
+  return untilMs;
+}
+
+function ownTermsOf({ limits, included, caps, seats, seatUse }: OwnTerms): OwnTerms {
+  return { limits, included, caps, seats, seatUse };
+}
+
+/** Has every field, also those that are undefined. */
+export function planTermsOf(plan: PlanTerms): PlanTerms {
+  const names = [...Object.keys(planTermsFields), "priceRevision"] as (keyof PlanTerms)[];
+  return Object.fromEntries(names.map((name) => [name, plan[name]])) as PlanTerms;
 }

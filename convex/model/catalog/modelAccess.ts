@@ -3,7 +3,6 @@ import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { allModels, findModel } from "./models";
-import { findPlanOf } from "./plans";
 
 /** Which gateway models a customer may call. */
 
@@ -12,11 +11,6 @@ type Reader = Pick<QueryCtx, "db">;
 type Allowed = readonly string[] | undefined;
 
 export const namesValidator = v.array(v.object({ name: v.string(), createdAtMs: v.number() }));
-
-/** A customer's own list replaces its plan's. */
-export async function allowedModels(ctx: Reader, account: Doc<"accounts">): Promise<Allowed> {
-  return account.models ?? (await findPlanOf(ctx, account))?.models;
-}
 
 /** Null if no model has this name. Throws `model_not_allowed`. */
 export async function findAllowedModel(

@@ -1,18 +1,21 @@
 import { type ObjectType, v } from "convex/values";
+import { priceRuleValidator } from "../../../lib/billing/prices";
 import type { MutationCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { limitsValidator } from "../../tables/validators";
-import { findLocalPlan, type SavedPlan, savePlan } from "./plans";
+import { findLocalPlan, planChangeArgs, type SavedPlan, savePlan } from "./plans";
 import { pricingArgs } from "./pricing";
 
 export const planPatchArgs = {
   ...pricingArgs,
+  ...planChangeArgs,
   key: v.string(),
   name: v.optional(v.string()),
   limits: v.optional(limitsValidator),
   currency: v.optional(v.string()),
-  prices: v.optional(v.union(v.record(v.string(), v.union(v.string(), v.null())), v.null())),
+  prices: v.optional(v.union(v.record(v.string(), v.union(priceRuleValidator, v.null())), v.null())),
   included: v.optional(v.union(v.record(v.string(), v.union(v.number(), v.null())), v.null())),
+  includedPerSeat: v.optional(v.union(v.record(v.string(), v.union(v.number(), v.null())), v.null())),
   flags: v.optional(v.union(v.record(v.string(), v.union(v.boolean(), v.null())), v.null())),
   lowBalance: v.optional(v.union(v.record(v.string(), v.union(v.number(), v.null())), v.null())),
 };
@@ -35,9 +38,10 @@ export async function patchPlan(
     refuse("invalid", `To change the currency, also send the prices of: ${kept.join(", ")}`);
   const limits = { ...plan.limits, ...patch.limits };
   const included = merged(plan.included, patch.included) ?? null;
+  const includedPerSeat = merged(plan.includedPerSeat, patch.includedPerSeat) ?? null;
   const flags = merged(plan.flags, patch.flags) ?? null;
   const lowBalance = merged(plan.lowBalance, patch.lowBalance) ?? null;
-  const change = { ...patch, name, currency, limits, prices, included, flags, lowBalance };
+  const change = { ...patch, name, currency, limits, prices, included, includedPerSeat, flags, lowBalance };
   return await savePlan(ctx, change, actor, nowMs);
 }
 

@@ -1,32 +1,33 @@
 import { type Infer, type ObjectType, v } from "convex/values";
+import { feeValidator } from "../../../lib/billing/fees";
+import { priceRuleError } from "../../../lib/billing/prices";
 import { isAtProvider } from "../../../lib/billing/provider";
+import { checkUnits } from "../../../lib/shared/units";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
-import { limitsValidator, accessFields, priceFields, pricingFields } from "../../tables/validators";
+import { includedValidator, planTermsFields } from "../../tables/validators";
 import { recordAct } from "../records/auditLog";
-import { checkKeyAndName, checkLimits, meteredFeatures } from "./features";
+import { checkKeyAndName, checkLimits, meteredFeatures, requireFeature } from "./features";
 import { changedModels } from "./models";
 import { planWarnings, warningValidator } from "./planWarnings";
 import { changed, changedAccess, checkPricing, isSameValue, pricingArgs, pricingDetails } from "./pricing";
-import { CURRENCY_PATTERN, CURRENCY_RULE, PRICE_PATTERN, PRICE_RULE } from "../../../lib/billing/money";
-import { keepEarlierTerms, planSubject, recordRevision } from "./history";
+import { CURRENCY_RULE, isCurrency, PRICE_PATTERN, PRICE_RULE } from "../../../lib/billing/money";
+import { keepPlanTerms, planSubject, recordRevision } from "./history";
 import { markPlanChanged } from "../records/customerIndex";
 
 const PLANS_MAX = 200;
 
-export const planValidator = v.object({
-  key: v.string(),
-  name: v.string(),
-  limits: limitsValidator,
-  ...priceFields,
-  ...pricingFields,
-  ...accessFields,
-  jobsPerMinute: v.optional(v.number()),
-});
+export const planValidator = v.object({ key: v.string(), name: v.string(), ...planTermsFields });
 export type LocalPlan = Infer<typeof planValidator>;
 
-export const planArgs = { ...planValidator.fields, ...pricingArgs };
+/** What only a plan has, besides the fields that a `PUT` replaces. */
+export const planChangeArgs = {
+  fee: v.optional(v.union(feeValidator, v.null())),
+  includedPerSeat: v.optional(v.union(includedValidator, v.null())),
+  effective: v.optional(v.union(v.literal("now"), v.literal("next_cycle"))),
+};
+export const planArgs = { ...planValidator.fields, ...pricingArgs, ...planChangeArgs };
 
 export const savedPlanValidator = v.object({
   plan: planValidator,
@@ -57,7 +58,15 @@ export async function listPlans(ctx: Pick<QueryCtx, "db">): Promise<LocalPlan[]>
 }
 
 export function viewPlan(row: Doc<"plans">): LocalPlan {
-  const { _id, _creationTime, priceRevision: _revision, termsSinceMs: _sinceMs, ...plan } = row;
+  const {
+    _id,
+    _creationTime,
+    priceRevision: _revision,
+    termsSinceMs: _sinceMs,
+    deferredAtMs: _deferredAtMs,
+    hadFee: _hadFee,
+    ...plan
+  } = row;
   return plan;
 }
 
@@ -71,15 +80,23 @@ export async function requirePlan(ctx: Pick<QueryCtx, "db">, key: string): Promi
 /** Creates or replaces a plan. The gate reads plans directly, so new limits apply to the next request. */
 export async function savePlan(
   ctx: MutationCtx,
-  change: ObjectType<typeof planArgs>,
+  { effective, ...change }: ObjectType<typeof planArgs>,
   actor: string,
   nowMs: number,
 ): Promise<SavedPlan> {
   checkKeyAndName(change);
   await checkPricing(ctx, change);
   const row = await findLocalPlan(ctx, change.key);
+  const fee = changed(row?.fee, change.fee);
+  const { currency = fee && row?.currency } = change;
+  // The fee is an amount of the plan's currency, so relabelling it would be a guess.
+  if (fee !== undefined && change.fee === undefined && currency !== row?.currency)
+    refuse("invalid", "To change the currency, also send the fee");
   const plan: LocalPlan = {
     ...change,
+    currency,
+    fee,
+    includedPerSeat: changed(row?.includedPerSeat, change.includedPerSeat),
     included: changed(row?.included, change.included),
     caps: changed(row?.caps, change.caps),
     jobsPerMinute: changed(row?.jobsPerMinute, change.jobsPerMinute),
@@ -87,13 +104,17 @@ export async function savePlan(
     ...changedAccess(row, change),
   };
   await checkLimits(ctx, plan.limits);
-  await checkPrices(ctx, plan);
+  await checkPrices(ctx, row, plan);
   if (row === null && (await listPlans(ctx)).length >= PLANS_MAX)
     refuse("invalid", `An installation can have at most ${PLANS_MAX} plans`);
   // Every request of the plan's customers reads its row, so a repeated save must not write it.
   if (row === null || !isSameValue(viewPlan(row), plan)) {
-    await writePlan(ctx, row, plan, nowMs);
-    const [details, before] = [auditDetails(plan), row && auditDetails(row)];
+    const isForNextCycle = effective === "next_cycle";
+    await writePlan(ctx, row, plan, isForNextCycle, nowMs);
+    const [details, before] = [
+      { ...auditDetails(plan), ...(isForNextCycle && { effective }) },
+      row && auditDetails(row),
+    ];
     await recordAct(ctx, { actor, action: "plan_saved", accountId: null, details, before, nowMs });
   }
   return { plan, warnings: planWarnings(row, plan) };
@@ -103,21 +124,31 @@ async function writePlan(
   ctx: MutationCtx,
   row: Doc<"plans"> | null,
   plan: LocalPlan,
+  isForNextCycle: boolean,
   nowMs: number,
 ): Promise<void> {
-  const { key: planKey, currency, prices } = plan;
-  const subject = planSubject(planKey);
-  const included = [row, plan].flatMap((each) => Object.entries(each?.included ?? {}));
+  const { key: planKey, currency, prices, fee } = plan;
+  const isDeferred = (isForNextCycle && row !== null) || undefined;
+  const included = [row, plan].flatMap((each) =>
+    [each?.included, each?.includedPerSeat].flatMap((units) => Object.entries(units ?? {})),
+  );
   const includedFeatures = included.flatMap(([feature, units]) => (units > 0 ? feature : []));
-  const priceRevision = await recordRevision(ctx, subject, { planKey, currency, prices }, nowMs, {
-    includedFeatures,
-    isNew: row === null,
-  });
-  const revised = { ...plan, priceRevision };
+  const priceRevision = await recordRevision(
+    ctx,
+    planSubject(planKey),
+    { planKey, currency, prices, fee, isDeferred },
+    nowMs,
+    {
+      includedFeatures,
+      isNew: row === null,
+    },
+  );
+  const revised = { ...plan, priceRevision, hadFee: fee === undefined ? row?.hadFee : (true as const) };
   if (row === null) await ctx.db.insert("plans", { ...revised, termsSinceMs: nowMs });
   else {
-    const termsSinceMs = await keepEarlierTerms(ctx, subject, row, revised, nowMs);
-    await ctx.db.replace(row._id, { ...revised, termsSinceMs });
+    const termsSinceMs = await keepPlanTerms(ctx, row, revised, { isDeferred, nowMs });
+    const deferredAtMs = isDeferred ? termsSinceMs : row.deferredAtMs;
+    await ctx.db.replace(row._id, { ...revised, termsSinceMs, deferredAtMs });
   }
   await markPlanChanged(ctx, planKey);
 }
@@ -134,29 +165,54 @@ export async function deletePlan(ctx: MutationCtx, key: string, actor: string, n
       "plan_in_use",
       `Move the plan's customers to another plan first, such as ${JSON.stringify(customer.externalId)}`,
     );
-  await keepEarlierTerms(ctx, planSubject(key), plan, null, nowMs);
+  const joining = await ctx.db
+    .query("accounts")
+    .withIndex("by_next_plan", (q) => q.eq("nextPlanKey", key))
+    .first();
+  if (joining !== null)
+    refuse(
+      "plan_in_use",
+      `This plan is the nextPlan of customers, such as ${JSON.stringify(joining.externalId)}`,
+    );
+  await keepPlanTerms(ctx, plan, null, { nowMs });
   await ctx.db.delete(plan._id);
   const before = auditDetails(plan);
   await recordAct(ctx, { actor, action: "plan_deleted", accountId: null, details: { key }, before, nowMs });
 }
 
 function auditDetails(plan: LocalPlan): Doc<"audit">["details"] {
-  const { key, name, limits, currency, prices } = plan;
+  const { key, name, limits, currency, prices, fee, includedPerSeat } = plan;
   return {
     key,
     name,
     limits: JSON.stringify(limits),
     ...(prices && { prices: `${currency} ${JSON.stringify(prices)}` }),
+    ...(fee && { fee: `${currency} ${JSON.stringify(fee)}` }),
+    ...(includedPerSeat && { includedPerSeat: JSON.stringify(includedPerSeat) }),
     ...pricingDetails(plan),
   };
 }
 
-async function checkPrices(ctx: Pick<QueryCtx, "db">, { currency, prices = {} }: LocalPlan): Promise<void> {
-  if (currency !== undefined && !CURRENCY_PATTERN.test(currency))
+async function checkPrices(
+  ctx: Pick<QueryCtx, "db">,
+  before: LocalPlan | null,
+  plan: LocalPlan,
+): Promise<void> {
+  const { currency, prices = {}, fee, includedPerSeat = {} } = plan;
+  // Earlier versions accepted any three letters.
+  if (currency !== undefined && currency !== before?.currency && !isCurrency(currency))
     refuse("invalid", `currency ${CURRENCY_RULE}`);
-  for (const [feature, price] of Object.entries(prices)) {
+  for (const [feature, rule] of Object.entries(prices)) {
     await meteredFeatures(ctx, feature);
-    if (!PRICE_PATTERN.test(price)) refuse("invalid", `The price of ${feature} ${PRICE_RULE}`);
+    const error = priceRuleError(rule);
+    if (error !== null) refuse("invalid", `The price of ${feature} ${error}`);
     if (currency === undefined) refuse("invalid", "A plan with prices needs a currency");
+  }
+  if (fee !== undefined && !PRICE_PATTERN.test(fee.amount)) refuse("invalid", `fee.amount ${PRICE_RULE}`);
+  if (fee !== undefined && currency === undefined) refuse("invalid", "A plan with a fee needs a currency");
+  for (const [feature, units] of Object.entries(includedPerSeat)) {
+    await requireFeature(ctx, feature);
+    const error = checkUnits(`includedPerSeat.${feature}`, units);
+    if (error !== null) refuse("invalid", error.message);
   }
 }

@@ -64,7 +64,7 @@ export const findLinked = internalQuery({
   handler: async (ctx, { externalId, ownerId }) => {
     const account = await findCustomerAccount(ctx, externalId);
     return account?.kindeUserId === ownerId && account.customerId !== null
-      ? await viewCustomer(ctx, account)
+      ? await viewCustomer(ctx, account, Date.now())
       : null;
   },
 });

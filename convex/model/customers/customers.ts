@@ -10,10 +10,9 @@ import { refuse } from "../../lib/functions";
 import { agreementsOf, findBilling, findCustomerAccount, findLimit } from "../../lib/lookups";
 import { providerValidator } from "../../../lib/gate/validators";
 import { limitsValidator, accessFields, pricingFields } from "../../tables/validators";
-import { queueWebhook } from "../records/webhooks/queue";
 import { changedModels } from "../catalog/models";
 import { checkLimits } from "../catalog/features";
-import { type LocalPlan, requirePlan } from "../catalog/plans";
+import type { LocalPlan } from "../catalog/plans";
 import {
   changed,
   changedAccess,
@@ -25,15 +24,17 @@ import {
 import { ownLimits } from "../terms/limits";
 import { ownRateOf } from "../terms/rate";
 import { recordAct } from "../records/auditLog";
-import { setAnchor } from "../ledger/cycleAnchor";
-import { anchorFrom, insertAccount } from "../accounts/accounts";
+import { insertAccount } from "../accounts/accounts";
 import { obstaclesOf } from "./deletion";
 import { type KindeOwner, linkOwner } from "./linkOwner";
 import { hasUsage, mergeAccounts } from "../accounts/merge";
 import { buryAccount } from "../accounts/softDelete";
-import { accountSubject, keepEarlierTerms, recordRevision } from "../catalog/history";
+import { accountSubject, keepOwnTerms } from "../catalog/history";
 import { linkStripeCustomer } from "../providers/stripe/links";
 import { indexCustomer } from "../records/customerIndex";
+import { accountAt } from "../terms/nextPlan";
+import { applyDuePlan, endSubscription } from "./planChanges";
+import { changeSubscription, nextPlanValidator, subscriptionArgs, viewNextPlan } from "./subscription";
 
 /** Accounts that the developer's backend addresses by its own ids. */
 
@@ -45,6 +46,8 @@ export const customerValidator = v.object({
   name: v.string(),
   email: nullableString,
   plan: nullableString,
+  nextPlan: v.union(nextPlanValidator, v.null()),
+  seats: v.number(),
   limits: limitsValidator,
   ...pricingFields,
   ...accessFields,
@@ -62,10 +65,9 @@ export const customerArgs = {
   externalId: v.string(),
   name: v.optional(v.string()),
   email: v.optional(nullableString),
-  plan: v.optional(nullableString),
+  ...subscriptionArgs,
   limits: v.optional(limitsValidator),
   ...pricingArgs,
-  cycleAnchor: v.optional(v.string()),
   stripeCustomerId: v.optional(nullableString),
 };
 export type CustomerChange = ObjectType<typeof customerArgs>;
@@ -75,8 +77,10 @@ export type SavedCustomer = Infer<typeof savedCustomerValidator>;
 
 export async function viewCustomer(
   ctx: Pick<QueryCtx, "db">,
-  account: Doc<"accounts">,
+  stored: Doc<"accounts">,
+  nowMs: number,
 ): Promise<Infer<typeof customerValidator>> {
+  const account = accountAt(stored, nowMs);
   const { _id: accountId, name, email, provider, createdAtMs } = account;
   return {
     externalId: must(account.externalId, `account ${accountId} has no external id`),
@@ -84,6 +88,8 @@ export async function viewCustomer(
     name,
     email,
     plan: await planOf(ctx, account),
+    nextPlan: viewNextPlan(account),
+    seats: account.seats ?? 1,
     limits: Object.fromEntries((await ownLimits(ctx, accountId)).map((row) => [row.feature, row.limitUnits])),
     included: account.included,
     caps: account.caps,
@@ -115,10 +121,11 @@ export async function saveCustomer(
   actor: string,
   nowMs: number,
 ): Promise<SavedCustomer> {
-  const { externalId, plan, limits } = change;
+  const { externalId, limits } = change;
   await checkPricing(ctx, change);
-  const known = await findCustomerAccount(ctx, externalId);
-  const before = known === null ? null : await viewCustomer(ctx, known);
+  const existing = await findCustomerAccount(ctx, externalId);
+  const known = existing && (await applyDuePlan(ctx, existing, nowMs));
+  const before = known && (await viewCustomer(ctx, known, nowMs));
   const accountId =
     owner !== null
       ? await linkCustomer(ctx, known, owner, actor, nowMs)
@@ -133,32 +140,22 @@ export async function saveCustomer(
           nowMs,
         })));
   const found = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
-  const stored = change.cycleAnchor === undefined ? found : await moveAnchor(ctx, found, change.cycleAnchor);
-
-  if (typeof plan === "string") {
-    if (isAtProvider(stored))
-      refuse("limit_of_plan", "Kinde sets this customer's plan. Change it there, or override it with limits");
-    await requirePlan(ctx, plan);
-  }
+  await changeSubscription(ctx, found, change, known === null, nowMs);
+  const stored = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
   const { name = (known ?? stored).name, email = known?.email ?? stored.email } = change;
-  const localPlanKey = plan === undefined ? stored.localPlanKey : (plan ?? undefined);
   const included = changed(stored.included, change.included);
   const caps = changed(stored.caps, change.caps);
   const models = await changedModels(ctx, stored.models, change.models);
   const subject = accountSubject(accountId);
-  const isPlanChanged = localPlanKey !== stored.localPlanKey;
-  const planChangedAtMs = isPlanChanged ? nowMs : stored.planChangedAtMs;
-  const own = { limits: limits ?? before?.limits ?? {}, included, caps };
+  const own = { ...stored, limits: limits ?? before?.limits ?? {}, included, caps };
   const termsSinceMs =
     before === null
       ? stored.termsSinceMs
-      : await keepEarlierTerms(ctx, subject, { ...stored, limits: before.limits }, own, nowMs);
+      : await keepOwnTerms(ctx, subject, { ...found, limits: before.limits }, own, nowMs);
   const fields = {
     externalId,
     name,
     email,
-    localPlanKey,
-    planChangedAtMs,
     included,
     caps,
     models,
@@ -167,54 +164,35 @@ export async function saveCustomer(
   };
   const account = { ...stored, ...fields };
   // Every request of the customer reads this row, so a repeated upsert must not write it.
-  if (!isSameValue(account, stored)) {
+  if (!isSameValue(account, found)) {
     await ctx.db.patch(accountId, fields);
     await indexCustomer(ctx, accountId);
   }
   if (change.jobsPerMinute !== undefined) await setOwnRate(ctx, accountId, change.jobsPerMinute);
-  if (isPlanChanged) await recordRevision(ctx, subject, { planKey: localPlanKey ?? null }, nowMs);
   if (limits !== undefined) await replaceLimits(ctx, accountId, limits, nowMs);
 
   const stripeCustomerId = await linkStripeCustomer(ctx, stored, change.stripeCustomerId, nowMs);
-  const customer = await viewCustomer(ctx, { ...account, stripeCustomerId });
+  const customer = await viewCustomer(ctx, { ...account, stripeCustomerId }, nowMs);
   if (!isSameValue(customer, before)) {
-    const values = { details: auditDetails(customer), before: before && auditDetails(before) };
+    const isRestarted = found.cycleRestarts?.length !== stored.cycleRestarts?.length;
+    const details = { ...auditDetails(customer), ...(isRestarted && { restartCycle: true }) };
+    const values = { details, before: before && auditDetails(before) };
     await recordAct(ctx, { actor, action: "customer_saved", accountId, ...values, nowMs });
-  }
-  if (known !== null && isPlanChanged) {
-    const data = { plan: localPlanKey ?? null, previousPlan: stored.localPlanKey ?? null };
-    await queueWebhook(ctx, { type: "plan.changed", account, data, nowMs });
   }
   return { customer, created: known === null };
 }
 
 /** Names and emails are left out, because the audit log outlives a customer's deletion. */
 function auditDetails(customer: SavedCustomer["customer"]): Doc<"audit">["details"] {
-  const { plan, limits, stripeCustomerId } = customer;
+  const { plan, nextPlan, seats, limits, stripeCustomerId } = customer;
   return {
     plan,
     limits: JSON.stringify(limits),
+    ...(nextPlan && { nextPlan: JSON.stringify(nextPlan) }),
+    ...(seats !== 1 && { seats }),
     ...pricingDetails(customer),
     ...(stripeCustomerId && { stripeCustomerId }),
   };
-}
-
-/** Budgets and meters are named after their cycles, so the anchor cannot move once there is usage. */
-async function moveAnchor(
-  ctx: MutationCtx,
-  account: Doc<"accounts">,
-  cycleAnchor: string,
-): Promise<Doc<"accounts">> {
-  const cycleAnchorMs = anchorFrom(cycleAnchor);
-  if (cycleAnchorMs === account.cycleAnchorMs) return account;
-  if (account.cycleAnchorFrozenAtMs !== null || (await hasUsage(ctx, account._id))) {
-    const current = new Date(account.cycleAnchorMs).toISOString();
-    refuse(
-      "customer_conflict",
-      `cycleAnchor cannot change after the first usage. This customer's is ${current}`,
-    );
-  }
-  return await setAnchor(ctx, account, { cycleAnchorMs, cycleAnchorSource: "operator" });
 }
 
 export async function setOwnRate(
@@ -260,6 +238,7 @@ async function linkCustomer(
         "This customer already has usage in its own billing cycles. Delete it, then create it again with the Kinde id",
       );
     }
+    await changeSubscription(ctx, known, { plan: null, nextPlan: null }, false, nowMs);
     for (const { _id } of await agreementsOf(ctx, known._id)) await ctx.db.delete(_id);
     await mergeAccounts(ctx, { survivor: account, merged: known, actor, nowMs });
   }
@@ -293,6 +272,6 @@ export async function deleteCustomer(
     refuse("customer_conflict", `Cancel the plan ${obstacle.planKey} in Kinde first`);
   if (obstacle?.code === "jobs_running")
     refuse("customer_conflict", "This customer has running jobs. Settle them first");
-  await buryAccount(ctx, account, nowMs);
+  await buryAccount(ctx, await endSubscription(ctx, account, nowMs), nowMs);
   await recordAct(ctx, { actor, action: "account_deleted", accountId: account._id, details: {}, nowMs });
 }

@@ -8,11 +8,14 @@ import type { AccountReader } from "../terms/reader";
 import { termsAt } from "../terms/terms";
 import { quantitiesOf, quantityValidator } from "../usage/quantities";
 import { planOf } from "./customers";
+import { nextPlanValidator, viewNextPlan } from "./subscription";
 
 /** What a customer has access to now, apart from metered usage. */
 
 const viewValidator = v.object({
   plan: v.union(v.string(), v.null()),
+  nextPlan: v.union(nextPlanValidator, v.null()),
+  seats: v.number(),
   flags: v.record(v.string(), v.boolean()),
   models: v.array(v.string()),
   quantities: v.record(v.string(), quantityValidator),
@@ -45,6 +48,8 @@ export async function readEntitlements(
   }
   const entitlements = {
     plan: isAtProvider(account) ? await planOf(ctx, account) : (plan?.key ?? null),
+    nextPlan: viewNextPlan(account),
+    seats: account.seats ?? 1,
     flags: { ...plan?.flags, ...account.flags },
     models: (await listNames(ctx, account.models ?? plan?.models)).map(({ name }) => name),
     quantities,

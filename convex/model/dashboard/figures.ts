@@ -67,20 +67,24 @@ function lastKnownLimit(row: LimitRow | null): FeatureBalance["limitUnits"] {
 }
 
 /** `dueAtMs` is when time alone changes the figures. A customer without usage or expiring grants has none. */
-export async function readFigures(state: GateState): Promise<Figures & { dueAtMs: number | null }> {
+export async function readFigures(
+  state: GateState,
+): Promise<Figures & { dueAtMs: number | null; hasFees: boolean }> {
   const { statement, billed } = await readBilledStatement(state.ctx, state.account, undefined, state.nowMs);
   const { status, gauge, balances, endsMs } = await readStanding(state);
   const charges = sumByKey(
-    billed.flatMap(({ currency, amount }) =>
+    [...billed, ...statement.fees].flatMap(({ currency, amount }) =>
       currency === null || amount === null ? [] : [[currency, amount]],
     ),
   );
   const prepaid = sumByKey(balances.map((each) => [each.feature, String(each.prepaidLeftUnits)]));
   const counts = { [status]: "1", ...(billed.some(({ amount }) => amount === null) && { unpriced: "1" }) };
   const [largest] = largestFirst(charges);
+  const hasFees = statement.fees.length > 0;
   const hasUsage =
     statement.lines.length > 0 || balances.some((each) => each.usedUnits + each.prepaidUsedUnits > 0);
-  const changesMs = hasUsage ? [...endsMs, state.cycle.endMs] : endsMs;
+  const isEditPending = ((await state.plan())?.deferredAtMs ?? -Infinity) >= state.cycle.startMs;
+  const changesMs = hasUsage || hasFees || isEditPending ? [...endsMs, state.cycle.endMs] : endsMs;
   return {
     status,
     gauge,
@@ -89,6 +93,7 @@ export async function readFigures(state: GateState): Promise<Figures & { dueAtMs
     amount: Number(largest?.[1] ?? 0),
     usedUnits: statement.lines.reduce((total, line) => total + usageOf(line) - line.correctionUnits, 0),
     share: shareOf(gauge),
+    hasFees,
     dueAtMs: changesMs.length === 0 ? null : changesMs.reduce((a, b) => Math.min(a, b)),
   };
 }

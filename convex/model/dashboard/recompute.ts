@@ -8,6 +8,8 @@ import { figureFields } from "../../tables/business";
 import { planOf } from "../customers/customers";
 import { listFeatures } from "../catalog/features";
 import { GateState } from "../gate/state";
+import { watchFees } from "../statements/feeStatements";
+import { accountAt } from "../terms/nextPlan";
 import { readFigures } from "./figures";
 
 /** A query computes customers and a mutation stores the results, so the rollup never conflicts with an admission. */
@@ -23,6 +25,7 @@ const RETRY_MS = 5 * MINUTE_MS;
 export const computedValidator = v.object({
   id: v.id("customerRollups"),
   version: v.number(),
+  hasFees: v.optional(v.boolean()),
   /** Null if they could not be computed. */
   figures: v.union(
     v.object({
@@ -48,8 +51,13 @@ export async function computeDue(ctx: Reader, nowMs: number): Promise<Computed[]
   for (const { _id: id, accountId, version } of await dueRollups(ctx, nowMs, count)) {
     try {
       const account = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
-      const figures = await readFigures(new GateState(ctx, account, nowMs));
-      computed.push({ id, version, figures: { ...figures, planKey: await planOf(ctx, account) } });
+      const { hasFees, ...figures } = await readFigures(new GateState(ctx, account, nowMs));
+      computed.push({
+        id,
+        version,
+        hasFees,
+        figures: { ...figures, planKey: await planOf(ctx, accountAt(account, nowMs)) },
+      });
     } catch (error) {
       // The customers before it may have used up the read limits. It comes first in the next batch.
       if (computed.length > 0) break;
@@ -69,9 +77,11 @@ export async function storeComputed(
   nowMs: number,
 ): Promise<void> {
   let { totals } = state;
-  for (const { id, version, figures } of computed) {
+  for (const { id, version, hasFees, figures } of computed) {
     const row = await ctx.db.get(id);
     if (row?.version !== version) continue;
+    // An edit that adds a fee writes only its plan, so this is where its customers are found.
+    if (hasFees) await watchFees(ctx, row.accountId, nowMs);
     const change = figures ?? {
       totals: { ...row.totals, counts: { ...row.totals.counts, failed: "1" } },
       dueAtMs: nowMs + RETRY_MS,

@@ -8,7 +8,7 @@ import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "../../_generated/server";
 import { findRunningJobs, nextCursor } from "../../lib/lookups";
-import { findPlanOf } from "../catalog/plans";
+import { AccountReader } from "../terms/reader";
 import { catchUpSum, ENTRIES_MAX, sumEntries, TAIL_MAX } from "../ledger/entrySums";
 import { recordAct } from "../records/auditLog";
 import { openReview } from "../records/reviews";
@@ -27,7 +27,10 @@ export type BalanceGroup = Infer<typeof balanceGroupValidator>;
 type Reader = Pick<QueryCtx, "db">;
 
 export async function balanceGroupsOf(ctx: Reader, account: Doc<"accounts">): Promise<BalanceGroup[]> {
-  const caps = [...((await findPlanOf(ctx, account))?.caps ?? []), ...(account.caps ?? [])];
+  const caps = [
+    ...((await new AccountReader(ctx, account, Date.now()).plan())?.caps ?? []),
+    ...(account.caps ?? []),
+  ];
   const groups = caps.map((cap) => ({ feature: cap.feature, cap: capIdentity(cap) }));
   return account.grantCounts === undefined ? groups : [null, ...groups];
 }

@@ -92,10 +92,7 @@ export const compare = internalQuery({
     }
     const running = await findRunningJobs(ctx, accountId, TAIL_MAX);
     const jobs = running.filter((job) => job.feature === feature);
-    const [firstOpen = ""] = [
-      cycleAt(account.cycleAnchorMs, nowMs).name,
-      ...running.map(({ cycle }) => cycle),
-    ].toSorted();
+    const [firstOpen = ""] = [cycleAt(account, nowMs).name, ...running.map(({ cycle }) => cycle)].toSorted();
     let entries = 0;
     for (const cycle of await cyclesFrom(ctx, accountId, feature, jobs, fromCycle ?? firstOpen)) {
       if (page.budgets === CYCLES_MAX || entries >= ENTRIES_PER_QUERY) return { ...page, nextCycle: cycle };

@@ -44,7 +44,7 @@ export async function endJob(
   else if (use !== undefined) await recordUnbilledUse(unit, job, jobId, use);
   const budget = await unit.budget(feature, cycle);
   unit.tally(budget, "overCapUnits", overCapUnits);
-  if (cycle !== unit.cycle.name) unit.tally(budget, "nextCycleUnits", usedUnits);
+  await unit.tallyAcrossCycles(budget, unit.cycle.name, usedUnits);
   return { ...job, ...patch };
 }
 

@@ -1,4 +1,5 @@
 import { RUNNING_JOBS_MAX } from "../../../lib/billing/access";
+import { followsRestart } from "../../../lib/billing/cycle";
 import type { HoldState } from "../../../lib/gate/admit";
 import { capIdentity, capUnits, capValue, hoursOf, windowAt } from "../../../lib/gate/caps";
 import { grantEndMs, OPEN_GRANTS_MAX } from "../../../lib/gate/grants";
@@ -168,13 +169,23 @@ export class GateState<Ctx extends Pick<QueryCtx, "db"> = Pick<QueryCtx, "db">> 
   async openWindow({ id, cap, value, startMs, endMs }: CapWindow): Promise<Doc<"capWindows">> {
     if (id !== null) return must(await this.balance(id), `cap window ${id} is missing`) as Doc<"capWindows">;
     const identity = { accountId: this.account._id, feature: cap.feature, cap: capIdentity(cap), value };
-    const fields = { ...identity, startMs, endMs, usedUnits: 0, heldUnits: 0 };
+    const fields = {
+      ...identity,
+      startMs,
+      endMs,
+      cycleName: this.cycleNameOf(cap, startMs),
+      usedUnits: 0,
+      heldUnits: 0,
+    };
     const row = await this.track({
       _id: await this.insertWindow(fields),
       _creationTime: this.nowMs,
       ...fields,
     });
-    this.remember(windowName(cap, value, endMs > this.nowMs ? "now" : startMs), row);
+    this.remember(
+      windowName(cap, value, endMs > this.nowMs && this.isWindowAt(cap, row, this.nowMs) ? "now" : startMs),
+      row,
+    );
     return row;
   }
 
@@ -234,7 +245,7 @@ export class GateState<Ctx extends Pick<QueryCtx, "db"> = Pick<QueryCtx, "db">> 
     value: string | null,
     atMs: number,
   ): Promise<Doc<"capWindows"> | null> {
-    const stored = await this.ctx.db
+    const windows = this.ctx.db
       .query("capWindows")
       .withIndex("by_value", (q) =>
         q
@@ -243,9 +254,26 @@ export class GateState<Ctx extends Pick<QueryCtx, "db"> = Pick<QueryCtx, "db">> 
           .eq("cap", capIdentity(cap))
           .eq("value", value)
           .gt("endMs", atMs),
-      )
-      .first();
-    return stored === null ? null : await this.track(stored);
+      );
+    const stored =
+      this.cycleNameOf(cap, atMs) === undefined
+        ? await windows.first()
+        : (await windows.collect()).find((row) => this.isWindowAt(cap, row, atMs));
+    return stored ? await this.track(stored) : null;
+  }
+
+  /** After a restart, the windows of a cap per cycle overlap in time, so they carry their cycle's name. */
+  private cycleNameOf(cap: Cap, atMs: number): string | undefined {
+    return cap.per === "cycle" && this.account.cycleRestarts !== undefined
+      ? this.cycleAt(atMs).name
+      : undefined;
+  }
+
+  /** Whether a row that ends after an instant is not that of another cycle. */
+  isWindowAt(cap: Cap, row: Doc<"capWindows">, atMs: number): boolean {
+    const name = this.cycleNameOf(cap, atMs);
+    if (name === undefined || row.cycleName !== undefined) return row.cycleName === name;
+    return !followsRestart(this.account, this.cycleAt(atMs));
   }
 }
 

@@ -95,10 +95,22 @@ export class UnitOfWork extends GateState<MutationCtx> {
   }
 
   /** These counters are informational, so they saturate instead of failing a settlement. */
-  tally(budget: BudgetRow, field: "lateUnits" | "overCapUnits" | "nextCycleUnits", units: number): void {
+  tally(
+    budget: BudgetRow,
+    field: "lateUnits" | "overCapUnits" | "nextCycleUnits" | "earlierCycleUnits",
+    units: number,
+  ): void {
     if (units === 0) return;
     budget[field] = Math.max(0, Math.min(UNITS_MAX, (budget[field] ?? 0) + units));
     this.changedBudgets.add(budget);
+  }
+
+  /** Counts usage of a job that is billed in a later cycle than that of its budget. */
+  async tallyAcrossCycles(budget: BudgetRow, billedCycle: string, units: number): Promise<void> {
+    if (billedCycle === budget.cycle) return;
+    this.tally(budget, "nextCycleUnits", units);
+    if (this.account.cycleRestarts !== undefined)
+      this.tally(await this.budget(budget.feature, billedCycle), "earlierCycleUnits", units);
   }
 
   addRefusal(refused: RefusedRequest): void {

@@ -37,7 +37,7 @@ export async function readBooks(
   ctx: Reader,
   account: Doc<"accounts">,
 ): Promise<{ countedUnits: number; heldUnits: number }> {
-  const { name } = cycleAt(account.cycleAnchorMs, Date.now());
+  const { name } = cycleAt(account, Date.now());
   const budget = await findBudget(ctx, account._id, FEATURE_TOKENS, name);
   return { countedUnits: budget?.usedUnits ?? 0, heldUnits: budget?.heldUnits ?? 0 };
 }

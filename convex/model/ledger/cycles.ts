@@ -1,5 +1,11 @@
 import { type ObjectType, v } from "convex/values";
-import { type Cycle, cycleAt, cycleByName } from "../../../lib/billing/cycle";
+import {
+  type Cycle,
+  CYCLE_NAME_PATTERN,
+  cycleAt,
+  cycleByName,
+  followsRestart,
+} from "../../../lib/billing/cycle";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
@@ -19,21 +25,23 @@ export async function cycleDifferenceOf(
   feature: string,
   cycle: Pick<Cycle, "name" | "startMs">,
 ): Promise<ObjectType<typeof cycleDifferenceFields>> {
-  const unitsOf = async (name: string): Promise<number> =>
-    (await findBudget(ctx, account._id, feature, name))?.nextCycleUnits ?? 0;
-  const hasPrevious = cycle.startMs > account.createdAtMs;
-  return {
-    fromPreviousCycleUnits: hasPrevious
-      ? await unitsOf(cycleAt(account.cycleAnchorMs, cycle.startMs - 1).name)
-      : 0,
-    toNextCycleUnits: await unitsOf(cycle.name),
-  };
+  const budgetOf = (name: string): Promise<Doc<"budgets"> | null> =>
+    findBudget(ctx, account._id, feature, name);
+  const own = await budgetOf(cycle.name);
+  const toNextCycleUnits = own?.nextCycleUnits ?? 0;
+  // A restart makes cycles short enough for a job to outlast several.
+  if (followsRestart(account, cycle))
+    return { fromPreviousCycleUnits: own?.earlierCycleUnits ?? 0, toNextCycleUnits };
+  const previous =
+    cycle.startMs > account.createdAtMs ? await budgetOf(cycleAt(account, cycle.startMs - 1).name) : null;
+  return { fromPreviousCycleUnits: previous?.nextCycleUnits ?? 0, toNextCycleUnits };
 }
 
 /** The named cycle of an account, or the current one. Throws `invalid`. */
 export function requireCycle(account: Doc<"accounts">, name: string | undefined, nowMs: number): Cycle {
-  if (name === undefined) return cycleAt(account.cycleAnchorMs, nowMs);
-  return (
-    cycleByName(account.cycleAnchorMs, name) ?? refuse("invalid", "cycle must be a month, such as 2026-10")
-  );
+  if (name === undefined) return cycleAt(account, nowMs);
+  const cycle = cycleByName(account, name);
+  if (cycle !== null) return cycle;
+  if (CYCLE_NAME_PATTERN.test(name)) refuse("not_found", `This customer has no cycle ${name}`);
+  return refuse("invalid", "cycle must be a month, such as 2026-10");
 }

@@ -19,7 +19,12 @@ export async function meteredAccount(
 ): Promise<Omit<MeteredAccount, "agreements"> & { agreements: Doc<"agreements">[] }> {
   const isUnmetered = account.source === "lab" || isAnchorOpen(account);
   const agreements = isUnmetered ? [] : await readAgreements();
-  return { accountId: account._id, anchorMs: account.cycleAnchorMs, agreements };
+  return {
+    accountId: account._id,
+    anchorMs: account.cycleAnchorMs,
+    restarts: account.cycleRestarts,
+    agreements,
+  };
 }
 
 /** Usage at a price of 0 skips a link to another provider, and so stays with the account's own agreement. */
@@ -54,7 +59,7 @@ export async function openMeter(
     )
     .unique();
   if (found !== null) return found;
-  const span = must(cycleByName(account.cycleAnchorMs, cycle), `${cycle} is not a cycle of ${account._id}`);
+  const span = must(cycleByName(account, cycle), `${cycle} is not a cycle of ${account._id}`);
   const { startMs: cycleStartMs, endMs: cycleEndMs } = span;
   const fields = { accountId: account._id, agreementId, feature, cycle, cycleStartMs, cycleEndMs };
   const meterId = await ctx.db.insert("meters", { ...fields, lines: [] });

@@ -1,5 +1,5 @@
 import type { NamedTableInfo, Query } from "convex/server";
-import { isZeroPrice } from "../../../lib/billing/money";
+import { isZeroPrice } from "../../../lib/billing/prices";
 import { netByPrice, reportedByLine, type UnreportedLine } from "../../../lib/ledger/unreported";
 import type { DataModel, Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
@@ -126,7 +126,7 @@ export function decidedLateReviews(
  * ones that cost nothing. Without a plan, the cost is unknown.
  */
 export function unitsWithoutReview({ parts, lateUnits, plan, price, isFree }: PricedLine): number {
-  const costsNothing = price === null ? isFree && plan !== null : isZeroPrice(price.unitPrice);
+  const costsNothing = price === null ? isFree && plan !== null : isZeroPrice(price.rule);
   return costsNothing ? parts.units : parts.units - lateUnits;
 }
 

@@ -1,4 +1,5 @@
 import { type Infer, v } from "convex/values";
+import { unitPriceIn } from "../../../lib/billing/prices";
 
 import { lastSent } from "../../../lib/ledger/report-state";
 import { type LastReading, STANDINGS, standingOf } from "../../../lib/ledger/standing";
@@ -121,7 +122,9 @@ async function view(reader: AccountReader, meter: Doc<"meters">): Promise<MeterS
   const agreement = agreementId === null ? null : await findAgreement(ctx, agreementId);
   const planKey = agreement?.planKey ?? null;
   const identity = { id, feature, cycle, cycleEndMs, agreementId, planKey, isAtProvider: isThere };
-  const price = (await pricedLinesOf(reader, meter)).at(-1)?.price ?? null;
+  const newest = (await pricedLinesOf(reader, meter)).at(-1)?.price ?? null;
+  const unitPrice = unitPriceIn(newest);
+  const price = newest === null || unitPrice === null ? null : { unitPrice, currency: newest.currency };
   return { ...identity, price, ledgerUnits, sent, sendError, reading: shown, standing };
 }
 

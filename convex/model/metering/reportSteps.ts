@@ -126,9 +126,8 @@ async function rewriteNextCycle(
   account: Doc<"accounts">,
   nowMs: number,
 ): Promise<void> {
-  const anchorMs = account.cycleAnchorMs;
-  const cycle = must(cycleByName(anchorMs, meter.cycle), `${meter.cycle} is not a cycle of ${account._id}`);
-  const next = await openMeter(ctx, account, { ...meter, cycle: nextCycle(anchorMs, cycle).name });
+  const cycle = must(cycleByName(account, meter.cycle), `${meter.cycle} is not a cycle of ${account._id}`);
+  const next = await openMeter(ctx, account, { ...meter, cycle: nextCycle(account, cycle).name });
   await saveReportState(ctx, next._id, withStraddler(await reportStateOf(ctx, next._id), nowMs));
   await markMeter(ctx, next._id, nowMs);
 }

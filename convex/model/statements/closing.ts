@@ -3,6 +3,7 @@ import { must } from "../../../lib/shared/assert";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { endpointsOf, queueWebhook } from "../records/webhooks/queue";
+import { freezeAnchor } from "../ledger/cycleAnchor";
 import { SETTLED_AGE_MS } from "../ledger/entrySums";
 import { readStatement, type Statement } from "./statement";
 
@@ -18,16 +19,23 @@ export function metersToAnnounce(ctx: Pick<QueryCtx, "db">, nowMs: number) {
     );
 }
 
-/** Compares the statement of a meter's cycle with the last announced one. Returns whether it differed. */
-export async function announceStatement(
-  ctx: MutationCtx,
-  meter: Doc<"meters">,
-  nowMs: number,
-): Promise<boolean> {
-  const { accountId, cycle } = meter;
+/** Returns whether the statement of the meter's cycle differed from the last announced one. */
+export async function announceMeter(ctx: MutationCtx, meter: Doc<"meters">, nowMs: number): Promise<boolean> {
+  const { accountId, cycle, _creationTime } = meter;
   await ctx.db.patch(meter._id, { isAnnounced: true });
   const account = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
-  if (account.source === "lab") return false;
+  return account.source !== "lab" && (await announceStatement(ctx, account, cycle, _creationTime, nowMs));
+}
+
+/** Compares a cycle's statement with the last announced one. `sinceMs` is when there first was something to announce. */
+export async function announceStatement(
+  ctx: MutationCtx,
+  account: Doc<"accounts">,
+  cycle: string,
+  sinceMs: number,
+  nowMs: number,
+): Promise<boolean> {
+  const accountId = account._id;
   const statement = await readStatement(ctx, account, cycle, nowMs);
   // The cycle was moved after this meter opened. The meters that its usage moved to end with the new one.
   if (statement.isOpen) return false;
@@ -38,7 +46,7 @@ export async function announceStatement(
     .unique();
   const bill = billOf(statement, stored?.currency ?? null);
   const difference = billDifference(stored ?? { currency: null, amount: null, lines: [] }, bill);
-  if (difference.lines.length === 0) return false;
+  if (difference.lines.length === 0 && (stored !== null || bill.fees.length === 0)) return false;
   const revision = (stored?.revision ?? 0) + 1;
   const { startMs: cycleStartMs, endMs: cycleEndMs } = statement.cycle;
   const data = { cycle, cycleStartMs, cycleEndMs, revision, ...bill };
@@ -47,9 +55,11 @@ export async function announceStatement(
     await queueWebhook(ctx, { type: "statement.corrected", account, data: { ...data, difference }, nowMs });
     return true;
   }
+  // The fee was billed for these dates, with or without usage.
+  if (bill.fees.length > 0) await freezeAnchor(ctx, account, nowMs);
   await ctx.db.insert("closedStatements", { accountId, cycle, revision, ...bill });
   // An upgrade or a long outage leaves old cycles to announce. A newer endpoint must not bill them.
-  const dueAtMs = Math.max(cycleEndMs, meter._creationTime) + SETTLED_AGE_MS;
+  const dueAtMs = Math.max(cycleEndMs, sinceMs) + SETTLED_AGE_MS;
   const type = "statement.closed";
   const endpoints = (await endpointsOf(ctx, account)).filter(
     ({ events, createdAtMs }) => events.includes(type) && createdAtMs <= dueAtMs,
@@ -59,21 +69,27 @@ export async function announceStatement(
 }
 
 /** A statement whose usage was all refunded comes to zero in its earlier currency. */
-function billOf({ currency, amount, lines }: Statement, earlierCurrency: string | null): Bill {
-  if (lines.length === 0) return { currency: earlierCurrency, amount: earlierCurrency && "0", lines: [] };
+function billOf(statement: Statement, earlierCurrency: string | null): Bill & Pick<Statement, "fees"> {
+  const { currency, amount, total, fees, lines } = statement;
+  if (lines.length === 0 && fees.length === 0)
+    return { currency: earlierCurrency, amount: earlierCurrency && "0", total, fees, lines: [] };
   return {
     currency,
     amount,
+    total,
+    fees,
     lines: lines.map((line) => {
-      const { feature, plan, agreementId, units, includedUnits, prepaidUnits, unitPrice } = line;
+      const { feature, plan, agreementId, units, includedUnits, prepaidUnits, unitPrice, tiers, packages } =
+        line;
+      const parts = { units, includedUnits, prepaidUnits };
       return {
         feature,
         plan,
         agreementId,
-        units,
-        includedUnits,
-        prepaidUnits,
+        ...parts,
         unitPrice,
+        tiers,
+        packages,
         currency: line.currency,
         amount: line.amount,
       };

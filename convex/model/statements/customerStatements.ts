@@ -1,4 +1,5 @@
 import { type Infer, v } from "convex/values";
+import { CYCLE_NAME_PATTERN, cyclesOfMonth } from "../../../lib/billing/cycle";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { nextCursor } from "../../lib/lookups";
@@ -45,15 +46,23 @@ export async function listStatements(
     .withIndex("by_throw_away", (q) => q.eq("isThrowAway", undefined))
     .paginate({ numItems: Math.min(limit, Math.floor(READS_MAX / readsEach)), cursor });
   const statements = await Promise.all(
-    page.page.map(async (account) => {
-      const statement = await readCustomerStatement(ctx, account, cycle, nowMs);
-      const { startMs, endMs } = statement.cycle;
-      const existed =
-        account.mergedIntoAccountId === null &&
-        account.createdAtMs < endMs &&
-        (account.deletedAtMs ?? Infinity) >= startMs;
-      return existed || statement.lines.length > 0 ? [statement] : [];
-    }),
+    page.page.flatMap((account) =>
+      namesOf(account, cycle).map(async (name) => {
+        const statement = await readCustomerStatement(ctx, account, name, nowMs);
+        const { startMs, endMs } = statement.cycle;
+        const existed =
+          account.mergedIntoAccountId === null &&
+          account.createdAtMs < endMs &&
+          (account.deletedAtMs ?? Infinity) >= startMs;
+        return existed || statement.lines.length > 0 ? [statement] : [];
+      }),
+    ),
   );
   return { statements: statements.flat(), cursor: nextCursor(page) };
+}
+
+/** A month stands for all of an account's cycles that start in it. */
+function namesOf(account: Doc<"accounts">, cycle: string | undefined): (string | undefined)[] {
+  if (cycle === undefined || !CYCLE_NAME_PATTERN.test(cycle)) return [cycle];
+  return cyclesOfMonth(account, cycle).flatMap(({ name }) => (name.startsWith(cycle) ? name : []));
 }

@@ -1,5 +1,4 @@
 import type { IndexRange, IndexRangeBuilder } from "convex/server";
-import { cycleAt, cycleByName } from "../../../lib/billing/cycle";
 import {
   entryCursorText,
   type EntryPosition,
@@ -10,6 +9,7 @@ import { isEmpty } from "../../../lib/ledger/parts";
 import type { CostReader } from "../../../lib/usage/model-use";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
+import { requireCycle } from "../ledger/cycles";
 import { meteredFeatures } from "../catalog/features";
 import { entryReader, whyFactsOf } from "./entryViews";
 import { type Principal, refuse } from "../../lib/functions";
@@ -42,14 +42,10 @@ interface PageArgs {
 
 export async function readPage(ctx: QueryCtx, principal: Principal, args: PageArgs, countMax: number) {
   const { account } = principal;
-  const anchorMs = account.cycleAnchorMs;
   const after = args.cursor === null ? null : (parseEntryCursor(args.cursor) ?? refuseCursor());
   // The current cycle may end between two pages: the second goes on in that of the first.
   const name = args.cycle ?? (after === null ? undefined : await cycleOfEntry(ctx, account, after.id));
-  const cycle =
-    name === undefined
-      ? cycleAt(anchorMs, args.nowMs ?? Date.now())
-      : (cycleByName(anchorMs, name) ?? refuse("invalid", "cycle must be a month, such as 2026-10"));
+  const cycle = requireCycle(account, name, args.nowMs ?? Date.now());
   const features = await meteredFeatures(ctx, args.feature);
   const rows = inEntryOrder(
     features.map((feature) => entriesAfter(ctx, account._id, feature, cycle.name, after)),

@@ -1,9 +1,9 @@
 import { isEmpty } from "../../../lib/ledger/parts";
 import { mergedStream, stream } from "convex-helpers/server/stream";
 import { type ObjectType, v } from "convex/values";
-import { cycleAt, cycleByName } from "../../../lib/billing/cycle";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
+import { requireCycle } from "../ledger/cycles";
 import { meteredFeatures } from "../catalog/features";
 import { entryReader, type EntryView } from "./entryViews";
 import { refuse } from "../../lib/functions";
@@ -44,11 +44,7 @@ export async function readPage(
   account: Doc<"accounts">,
   { cycle: named, feature, all, linkId, text, cursor }: ObjectType<typeof filterArgs>,
 ) {
-  const cycle =
-    named === undefined
-      ? cycleAt(account.cycleAnchorMs, Date.now())
-      : (cycleByName(account.cycleAnchorMs, named) ??
-        refuse("invalid", "cycle must be a month, such as 2026-10"));
+  const cycle = requireCycle(account, named, Date.now());
   const view = entryReader(ctx);
   const features = await meteredFeatures(ctx, feature);
   const rows = mergedStream(

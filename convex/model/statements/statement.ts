@@ -1,7 +1,9 @@
 import { type Infer, v } from "convex/values";
 import { FEATURE_CLICKS } from "../../../lib/billing/features";
-import { times } from "../../../lib/billing/money";
-import { expectedUnits, totalOf } from "../../../lib/billing/statement";
+import { feeLineValidator } from "../../../lib/billing/fees";
+import { rounded, sum, times } from "../../../lib/billing/money";
+import { chargeFor, isZeroPrice, priceKey, unitPriceIn } from "../../../lib/billing/prices";
+import { expectedUnits, invoiceTotal, totalOf } from "../../../lib/billing/statement";
 import { prepaidUnitsOf } from "../../../lib/gate/quota";
 import { agreementAt } from "../../../lib/ledger/meter";
 import { isEmpty, type Parts, sumParts, usageOf } from "../../../lib/ledger/parts";
@@ -15,6 +17,7 @@ import { cycleDifferenceFields, cycleDifferenceOf, requireCycle } from "../ledge
 import { type PricedLine, pricedLinesOf } from "../ledger/lines";
 import { metersOfCycle } from "../ledger/meterState";
 import { proofOf, standingValidator } from "../metering/meterStatus";
+import { feesOf } from "../terms/fees";
 import { lastKnownUnits } from "../terms/limits";
 import { priceOfLine } from "../terms/prices";
 import { termsAt } from "../terms/terms";
@@ -30,10 +33,13 @@ export const statementValidator = v.object({
   currency: nullableString,
   amount: nullableString,
   projectedAmount: nullableString,
+  total: nullableString,
+  fees: v.array(feeLineValidator),
   lines: v.array(
     v.object({
       ...billedLineFields,
       name: v.string(),
+      total: nullableString,
       correctionUnits: v.number(),
       projectedUnits: v.number(),
       correctionAmount: nullableString,
@@ -81,15 +87,25 @@ export async function readBilledStatement(
   }
   // Usage under no agreement reaches no invoice, and a line with nothing to pay needs no price.
   const counted = lines.filter(
-    (line) => line.agreementId !== null && !line.isFree && (line.units !== 0 || line.unitPrice !== null),
+    (line) => line.agreementId !== null && !line.isFree && (line.units !== 0 || line.amount !== null),
   );
   const billed = counted.filter(({ isHidden }) => !isHidden);
+  // If all priced usage was refunded, the amount is 0 in its currency.
+  const summed = billed.length > 0 ? billed : counted.slice(-1);
+  const usage = totalOf(summed);
+  const fees = await feesOf(state, cycle);
+  const { currency, total } = invoiceTotal([...summed, ...fees]);
+  const isOnlyFees = fees.length > 0 && total !== null && summed.every(({ amount }) => Number(amount) === 0);
   const statement: Statement = {
     cycle,
     isOpen: nowMs < cycle.endMs,
     isEstimate: true,
-    // If all priced usage was refunded, the total is 0 in its currency.
-    ...totalOf(billed.length > 0 ? billed : counted.slice(-1)),
+    ...usage,
+    ...(isOnlyFees &&
+      usage.currency !== currency && { amount: "0", projectedAmount: summed.length === 0 ? "0" : null }),
+    currency: currency ?? usage.currency,
+    total,
+    fees,
     lines: lines.flatMap(({ isFree: _isFree, isHidden, ...line }) => (isHidden ? [] : line)),
     cycleDifferences,
   };
@@ -108,27 +124,42 @@ async function linesOfMeter(
   const current = await currentLineOf(state, meter, all);
   const furtherUnits = current === undefined ? 0 : await projectBillable(state, meter, all, current);
 
-  const groups = [...groupBy(all, ({ plan, price }) => JSON.stringify([plan, price])).values()];
+  const groups = [...groupBy(all, ({ plan, price }) => `${plan} ${priceKey(price)}`).values()];
   const isUsed = (usage: PlanUsage): boolean => !isEmpty(usage) || usage.correctionUnits !== 0;
   // The provider's total must be visible even if the ledger has nothing.
   const showsProvider = (providerUnits ?? 0) !== 0 && !groups.map(sumUsage).some(isUsed);
-  const lines = groups.map((group) => {
+  const projectedOf = (group: readonly PricedLine[]): number =>
+    sumUsage(group).units + (group.some((line) => line === current) ? furtherUnits : 0);
+  const lines = groups.map((group, index) => {
     const [{ plan, price }] = group;
     const isFree = price === null && group.every((line) => line.isFree || line.parts.units === 0);
     const usage = sumUsage(group);
-    const priced = (units: number): string | null => (price === null ? null : times(price.unitPrice, units));
-    const projectedUnits = usage.units + (group.some((line) => line === current) ? furtherUnits : 0);
+    // Tiers and packages count all of a plan's units that cost money, whatever edits divide them into lines.
+    const charge = (
+      unitsOf: (each: readonly PricedLine[]) => number,
+    ): ReturnType<typeof chargeFor> | null => {
+      const count = (others: typeof groups): number =>
+        others
+          .filter(([line]) => line.plan === plan && line.price !== null && !isZeroPrice(line.price.rule))
+          .reduce((units, each) => units + Math.max(0, unitsOf(each)), 0);
+      const [beforeUnits, afterUnits] = [count(groups.slice(0, index)), count(groups.slice(index + 1))];
+      return price && chargeFor(price.rule, { beforeUnits, units: unitsOf(group), afterUnits });
+    };
+    const { amount = null, ...breakdown } = charge((each) => sumUsage(each).units) ?? {};
+    const uncorrected = charge((each) => sumUsage(each).units - (each === group ? usage.correctionUnits : 0));
     return {
       feature,
       plan,
       agreementId,
       ...usage,
-      projectedUnits,
+      projectedUnits: projectedOf(group),
       currency: price?.currency ?? null,
-      unitPrice: priced(1),
-      amount: priced(usage.units),
-      correctionAmount: priced(usage.correctionUnits),
-      projectedAmount: priced(projectedUnits),
+      unitPrice: unitPriceIn(price),
+      ...breakdown,
+      amount,
+      total: amount && price && rounded(amount, price.currency),
+      correctionAmount: amount && uncorrected && sum([amount, times(uncorrected.amount, -1)]),
+      projectedAmount: charge(projectedOf)?.amount ?? null,
       reconciliation,
       providerUnits,
       isFree,
@@ -140,7 +171,7 @@ async function linesOfMeter(
 }
 
 function sumUsage(lines: readonly PricedLine[]): PlanUsage {
-  const correctionUnits = lines.reduce((sum, line) => sum + line.correctionUnits, 0);
+  const correctionUnits = lines.reduce((units, line) => units + line.correctionUnits, 0);
   return { ...sumParts(lines.map(({ parts }) => parts)), correctionUnits };
 }
 
@@ -156,7 +187,7 @@ async function currentLineOf(
   const agreements = (await state.agreements()).filter(({ provider }) => !(provider && terms.isZeroPriced));
   if (agreementAt(agreements, nowMs) !== meter.agreementId) return undefined;
   const { plan, price } = await priceOfLine(state, meter, terms);
-  return lines.findLast((line) => line.plan === plan && line.price?.unitPrice === price?.unitPrice);
+  return lines.findLast((line) => line.plan === plan && priceKey(line.price) === priceKey(price));
 }
 
 /** Further billable units by the end of the cycle, at the rate under the current plan and agreement so far. */

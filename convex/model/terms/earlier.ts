@@ -2,6 +2,7 @@ import { isAtProvider } from "../../../lib/billing/provider";
 import type { Doc } from "../../_generated/dataModel";
 import { accountSubject, lastRowBefore, type OwnTerms, planSubject } from "../catalog/history";
 import { findLocalPlan } from "../catalog/plans";
+import { type EffectiveTerms, withoutDeferredEdits } from "./deferred";
 import type { AccountReader } from "./reader";
 
 /** Reads the history of a customer and its plans. A batch reads each version once, however many events fall into it. */
@@ -31,18 +32,26 @@ export async function planKeyAt(reader: AccountReader, atMs: number): Promise<st
 
 /** The plan that was removed while a job ran, and when. Null if the customer has a plan, or had none meanwhile. */
 export async function removedPlanOf(
-  { ctx, account }: AccountReader,
+  { ctx, account, stored }: AccountReader,
   job: Pick<Doc<"jobs">, "_creationTime" | "startedAtMs">,
 ): Promise<{ planKey: string; untilMs: number } | null> {
   if (account.localPlanKey !== undefined || (account.planChangedAtMs ?? -Infinity) < job.startedAtMs)
     return null;
-  const [removal, previous] = await ctx.db
+  if (stored.localPlanKey !== undefined)
+    return { planKey: stored.localPlanKey, untilMs: account.planChangedAtMs ?? 0 };
+  const newestFirst = ctx.db
     .query("priceTerms")
     .withIndex("by_subject", (q) => q.eq("subject", accountSubject(account._id)))
-    .order("desc")
-    .take(2);
-  if (removal === undefined || removal._creationTime < job._creationTime || !previous?.planKey) return null;
-  return { planKey: previous.planKey, untilMs: removal.fromMs };
+    .order("desc");
+  let removal: Doc<"priceTerms"> | undefined;
+  // Seats can have changed after the removal.
+  for await (const row of newestFirst) {
+    if (row.planKey !== null)
+      return removal === undefined ? null : { planKey: row.planKey, untilMs: removal.fromMs };
+    if (row._creationTime < job._creationTime) break;
+    removal = row;
+  }
+  return null;
 }
 
 /** Null for a plan that was deleted without a history. */
@@ -50,14 +59,15 @@ export async function planTermsAt(
   reader: AccountReader,
   key: string,
   atMs: number,
-): Promise<OwnTerms | null> {
-  const plan = await (key === reader.account.localPlanKey
-    ? reader.plan()
-    : reader.once(`plan ${key}`, () => findLocalPlan(reader.ctx, key)));
-  return (
+): Promise<EffectiveTerms | null> {
+  const isOwn = key === reader.account.localPlanKey;
+  if (isOwn && atMs >= reader.nowMs) return await reader.plan();
+  const plan = await reader.once(`plan ${key}`, () => findLocalPlan(reader.ctx, key));
+  const terms =
     (await replacedTermsAt(reader, planSubject(key), plan === null ? Infinity : plan.termsSinceMs, atMs)) ??
-    plan
-  );
+    plan;
+  const isDeferred = plan === null || (plan.deferredAtMs ?? -Infinity) >= reader.cycleAt(atMs).startMs;
+  return terms !== null && isDeferred ? await withoutDeferredEdits(reader, key, terms, atMs) : terms;
 }
 
 /** The customer's own terms, if they have been edited since. */
@@ -71,7 +81,7 @@ async function replacedTermsAt(
   subject: string,
   termsSinceMs: number | undefined,
   atMs: number,
-): Promise<OwnTerms | null> {
+): Promise<Doc<"earlierTerms"> | null> {
   if (atMs >= Math.min(termsSinceMs ?? 0, reader.nowMs)) return null;
   const { row } = await spanAt(reader, `terms of ${subject}`, atMs, async () => {
     const found = await reader.ctx.db

@@ -21,7 +21,7 @@ export async function limitUnder(
   reader: AccountReader,
   feature: string,
   planKey: string | null,
-  plan: OwnTerms | null,
+  plan: Pick<OwnTerms, "limits"> | null,
   earlier: OwnTerms | null,
 ): Promise<LimitRow | null> {
   const { ctx, account, nowMs } = reader;

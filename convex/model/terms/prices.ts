@@ -1,12 +1,13 @@
-import { isZeroPrice, type Price, priceKey } from "../../../lib/billing/money";
+import { isZeroPrice, type Price, priceKey } from "../../../lib/billing/prices";
 import { isAtProvider } from "../../../lib/billing/provider";
-import { JOB_MS_MAX } from "../../../lib/gate/lease";
 import type { LineKey } from "../../../lib/ledger/lines";
 import { ownValue } from "../../../lib/shared/own-value";
 import type { Doc } from "../../_generated/dataModel";
-import { accountSubject, lastUnnumberedRow, planSubject, type PriceRow } from "../catalog/history";
+import { lastUnnumberedRow, planSubject, type PriceRow } from "../catalog/history";
+import { isSameValue } from "../catalog/pricing";
 import { providerSubject } from "./providerPrices";
 import type { AccountReader } from "./reader";
+import { accountRows, inOrderOfEffect, planRows } from "./revisions";
 
 export interface LinePrice {
   /** The local plan, or the plan of the provider's agreement. */
@@ -23,7 +24,7 @@ export interface LinePrice {
 export async function priceOfLine(
   reader: AccountReader,
   meter: Pick<Doc<"meters">, "feature" | "agreementId" | "cycleStartMs" | "cycleEndMs">,
-  { planKey, priceRevision, isPriceFixed }: LineKey,
+  { planKey, priceRevision, baseRevision = priceRevision, isPriceFixed }: LineKey,
 ): Promise<LinePrice> {
   const { ctx, account } = reader;
   const { feature, cycleEndMs } = meter;
@@ -37,52 +38,61 @@ export async function priceOfLine(
   if (planKey === null) return { plan: null, price: null, isFree: true };
 
   const history = await historyOf(reader, planKey, meter);
-  const first = await rowOfRevision(reader, planKey, priceRevision, history, cycleEndMs);
+  const first = await rowOfRevision(reader, planKey, baseRevision, history, cycleEndMs);
+  const immediate = history.filter(({ row }) => (row.revision ?? 0) > baseRevision && !row.isDeferred);
+  const isBeforeUsage = ({ row }: Revision): boolean => (row.revision ?? 0) <= priceRevision;
+  const changed = immediate.findLast((each) => isBeforeUsage(each) && each.isChanged);
+  const startPrice = priceIn(changed?.row ?? first, feature);
   const untilMs = isPriceFixed ? 0 : Math.min(endMs, account.deletedAtMs ?? Infinity);
-  const edits = history.filter(
-    ({ row, wasOnPlan }) => wasOnPlan && (row.revision ?? 0) > priceRevision && row.fromMs < untilMs,
+  const edits = immediate.filter(
+    (each) => !isBeforeUsage(each) && each.wasOnPlan && each.row.fromMs < untilMs,
   );
-  const changes = edits.filter(({ newPrice }) => newPrice !== null);
-  const [startPrice, last] = [priceIn(first, feature), changes.at(-1)];
+  const last = edits.findLast(({ newPrice }) => newPrice !== null);
   // The first price counts even if the customer was away for it, or a later edit would bill usage from before it.
   const staysFree =
-    (startPrice === null || isZeroPrice(startPrice.unitPrice)) &&
-    history.some(
-      ({ row: { revision = 0, freeBefore } }) =>
-        revision > priceRevision && revision <= (last?.row.revision ?? 0) && freeBefore?.includes(feature),
-    );
+    (startPrice === null || isZeroPrice(startPrice.rule)) &&
+    history.some(({ row: { revision = 0, freeBefore, isDeferred } }) => {
+      const isAfterUsage = revision > (isDeferred ? baseRevision : priceRevision);
+      return isAfterUsage && revision <= (last?.row.revision ?? 0) && freeBefore?.includes(feature);
+    });
   if (staysFree && last?.newPrice)
-    return { plan: planKey, price: { ...last.newPrice, unitPrice: "0" }, isFree: false };
+    return { plan: planKey, price: { ...last.newPrice, rule: "0" }, isFree: false };
   const price = last?.newPrice ?? startPrice;
-  const isFree = price === null && Object.keys((edits.at(-1)?.row ?? first)?.prices ?? {}).length === 0;
+  const listed =
+    [...immediate.filter(isBeforeUsage), ...edits].findLast(({ changesPrices }) => changesPrices)?.row ??
+    first;
+  const isFree = price === null && Object.keys(listed?.prices ?? {}).length === 0;
   return { plan: planKey, price, isFree };
 }
 
 interface Revision {
   readonly row: PriceRow;
+  /** The revision changed, added or removed the feature's price. */
+  readonly isChanged: boolean;
   /** The feature's price, if this revision changed or added it. */
   readonly newPrice: Price | null;
+  /** False if it changed only the fee. */
+  readonly changesPrices: boolean;
   readonly wasOnPlan: boolean;
 }
 
-/** The plan's revisions that a meter's lines can have, oldest first. A job can keep a plan from before its cycle. */
+/** The plan's revisions that a meter's lines can have, oldest first. */
 function historyOf(
   reader: AccountReader,
   planKey: string,
   { feature, cycleStartMs, cycleEndMs }: Pick<Doc<"meters">, "feature" | "cycleStartMs" | "cycleEndMs">,
 ): Promise<Revision[]> {
-  const sinceMs = cycleStartMs - JOB_MS_MAX;
-  return reader.once(`price history ${planKey} ${feature} ${cycleEndMs}`, async () => {
-    const rows = await rowsBetween(reader, planSubject(planKey), sinceMs, cycleEndMs);
+  const cycle = { startMs: cycleStartMs, endMs: cycleEndMs };
+  return reader.once(`price history ${planKey} ${feature} ${cycleStartMs} ${cycleEndMs}`, async () => {
+    const rows = await planRows(reader, planKey, cycle);
     const hasEdits = rows.some(({ revision }, index) => index > 0 && revision !== undefined);
-    const plans = hasEdits
-      ? await rowsBetween(reader, accountSubject(reader.account._id), sinceMs, cycleEndMs)
-      : [];
+    const plans = hasEdits ? await accountRows(reader, cycle) : [];
     return rows.map((row, index) => {
       const price = priceIn(row, feature);
       const isChanged = priceKey(price) !== priceKey(priceIn(rows[index - 1] ?? null, feature));
-      const wasOnPlan = plans.findLast((change) => isBefore(change, row))?.planKey === planKey;
-      return { row, newPrice: isChanged ? price : null, wasOnPlan };
+      const wasOnPlan = plans.findLast((change) => inOrderOfEffect(change, row) < 0)?.planKey === planKey;
+      const changesPrices = !isSameValue(row.prices ?? {}, rows[index - 1]?.prices ?? {});
+      return { row, isChanged, changesPrices, newPrice: isChanged ? price : null, wasOnPlan };
     });
   });
 }
@@ -106,34 +116,6 @@ async function rowOfRevision(
 }
 
 function priceIn(row: PriceRow | null, feature: string): Price | null {
-  const unitPrice = ownValue(row?.prices, feature);
-  return unitPrice === undefined || row?.currency === undefined
-    ? null
-    : { unitPrice, currency: row.currency };
-}
-
-/** A subject's rows in a span, and the one that was in force at its start. Oldest first. */
-function rowsBetween(
-  reader: AccountReader,
-  subject: string,
-  sinceMs: number,
-  endMs: number,
-): Promise<PriceRow[]> {
-  return reader.once(`rows of ${subject} ${endMs}`, async () => {
-    const rows: PriceRow[] = [];
-    const newestFirst = reader.ctx.db
-      .query("priceTerms")
-      .withIndex("by_subject", (q) => q.eq("subject", subject).lt("fromMs", endMs))
-      .order("desc");
-    for await (const row of newestFirst) {
-      rows.push(row);
-      if (row.fromMs < sinceMs) break;
-    }
-    return rows.toReversed();
-  });
-}
-
-/** The creation time orders a plan change and an edit in the same millisecond. */
-function isBefore(one: PriceRow, other: PriceRow): boolean {
-  return one.fromMs === other.fromMs ? one._creationTime < other._creationTime : one.fromMs < other.fromMs;
+  const rule = ownValue(row?.prices, feature);
+  return rule === undefined || row?.currency === undefined ? null : { rule, currency: row.currency };
 }

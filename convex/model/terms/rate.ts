@@ -1,8 +1,7 @@
 import { JOBS_PER_MINUTE_DEFAULT } from "../../../lib/gate/rate";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
-import { findBilling } from "../../lib/lookups";
-import { findPlanOf } from "../catalog/plans";
+import { AccountReader } from "./reader";
 
 /** The job rate restricts only new requests, so it has no history. */
 
@@ -19,5 +18,6 @@ export function rateOf(billing: Doc<"billing"> | null, plan: Doc<"plans"> | null
 }
 
 export async function readRate(ctx: Pick<QueryCtx, "db">, account: Doc<"accounts">): Promise<number> {
-  return rateOf(await findBilling(ctx, account._id), await findPlanOf(ctx, account));
+  const reader = new AccountReader(ctx, account, Date.now());
+  return rateOf(await reader.billing(), await reader.plan());
 }

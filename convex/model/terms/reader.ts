@@ -3,21 +3,28 @@ import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { agreementsOf, findBilling } from "../../lib/lookups";
 import { findPlanOf } from "../catalog/plans";
+import { type EffectiveTerms, withoutDeferredEdits } from "./deferred";
+import { accountAt } from "./nextPlan";
 
 /** One account as one transaction sees it. Each row is read once, however many requests of a batch need it. */
 export class AccountReader<Ctx extends Pick<QueryCtx, "db"> = Pick<QueryCtx, "db">> {
   private readonly reads = new Map<string, Promise<unknown>>();
   private currentCycle: Cycle | undefined;
 
+  /** The account as it is now, which `stored` is not if a scheduled plan change is due. */
+  readonly account: Doc<"accounts">;
+
   constructor(
     readonly ctx: Ctx,
-    readonly account: Doc<"accounts">,
+    readonly stored: Doc<"accounts">,
     readonly nowMs: number,
-  ) {}
+  ) {
+    this.account = accountAt(stored, nowMs);
+  }
 
   /** Computed on first use, because a charge or a heartbeat does not need it. */
   get cycle(): Cycle {
-    return (this.currentCycle ??= cycleAt(this.account.cycleAnchorMs, this.nowMs));
+    return (this.currentCycle ??= cycleAt(this.account, this.nowMs));
   }
 
   /** About as many as the reads that the transaction has made, plus the rows that it may write back. */
@@ -27,7 +34,7 @@ export class AccountReader<Ctx extends Pick<QueryCtx, "db"> = Pick<QueryCtx, "db
 
   cycleAt(atMs: number): Cycle {
     const { cycle } = this;
-    return atMs >= cycle.startMs && atMs < cycle.endMs ? cycle : cycleAt(this.account.cycleAnchorMs, atMs);
+    return atMs >= cycle.startMs && atMs < cycle.endMs ? cycle : cycleAt(this.account, atMs);
   }
 
   /** Runs `read` once per transaction and name. */
@@ -41,8 +48,13 @@ export class AccountReader<Ctx extends Pick<QueryCtx, "db"> = Pick<QueryCtx, "db
     this.reads.set(name, Promise.resolve(value));
   }
 
-  plan(): Promise<Doc<"plans"> | null> {
-    return this.once("plan", () => findPlanOf(this.ctx, this.account));
+  /** The customer's plan as it applies now, without edits that wait for its next cycle. */
+  plan(): Promise<(Doc<"plans"> & EffectiveTerms) | null> {
+    return this.once("plan", async () => {
+      const plan = await findPlanOf(this.ctx, this.account);
+      if (plan?.deferredAtMs === undefined || plan.deferredAtMs < this.cycle.startMs) return plan;
+      return { ...plan, ...(await withoutDeferredEdits(this, plan.key, plan, this.nowMs)) };
+    });
   }
 
   billing(): Promise<Doc<"billing"> | null> {

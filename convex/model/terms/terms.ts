@@ -1,16 +1,19 @@
-import { isZeroPrice } from "../../../lib/billing/money";
+import { periodOf } from "../../../lib/billing/cycle";
+import { isZeroPrice } from "../../../lib/billing/prices";
 import { isAtProvider } from "../../../lib/billing/provider";
+import { includedBySeats } from "../../../lib/billing/seats";
 import { effectiveCaps } from "../../../lib/gate/caps";
 import type { LimitRow } from "../../../lib/gate/limit-cache";
 import type { Cap } from "../../../lib/gate/types";
 import type { LineKey } from "../../../lib/ledger/lines";
 import { agreementAt } from "../../../lib/ledger/meter";
 import { ownValue } from "../../../lib/shared/own-value";
+import { UNITS_MAX } from "../../../lib/shared/units";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { findLimit } from "../../lib/lookups";
 import { findFeature } from "../catalog/features";
-import type { OwnTerms } from "../catalog/history";
+import type { OwnTerms, PlanTerms } from "../catalog/history";
 import { earlierOwnTerms, planKeyAt, planTermsAt, removedPlanOf } from "./earlier";
 import { limitUnder } from "./limits";
 import { AccountReader } from "./reader";
@@ -71,17 +74,31 @@ async function readTerms(
   const { account } = reader;
   const plan = planKey === null ? null : await planTermsAt(reader, planKey, planAtMs);
   const earlier = await earlierOwnTerms(reader, atMs);
-  const own = earlier ?? account;
+  const own: Omit<OwnTerms, "limits"> = earlier ?? account;
   const price = ownValue(plan?.prices, feature);
   const priceRevision = plan?.priceRevision ?? 0;
   const current = await reader.plan();
+  let includedUnits = ownValue(own.included, feature) ?? ownValue(plan?.included, feature) ?? null;
+  const unitsPerSeat = ownValue(plan?.includedPerSeat, feature);
+  if (unitsPerSeat !== undefined) {
+    const cycle = reader.cycleAt(atMs);
+    const period = { ...periodOf(account, cycle), name: cycle.name };
+    includedUnits = Math.min(
+      UNITS_MAX,
+      (includedUnits ?? 0) + includedBySeats(unitsPerSeat, own, planKey, period),
+    );
+  }
   return {
     feature,
     atMs,
     planKey,
     priceRevision,
-    isCurrent: planKey === (current?.key ?? null) && priceRevision === (current?.priceRevision ?? 0),
-    includedUnits: ownValue(own.included, feature) ?? ownValue(plan?.included, feature) ?? null,
+    baseRevision: plan?.baseRevision,
+    isCurrent:
+      planKey === (current?.key ?? null) &&
+      priceRevision === (current?.priceRevision ?? 0) &&
+      plan?.baseRevision === current?.baseRevision,
+    includedUnits,
     caps: effectiveCaps(feature, plan?.caps, own.caps),
     isZeroPriced: price !== undefined && isZeroPrice(price),
     limit: () => limitUnder(reader, feature, planKey, plan, earlier),
@@ -93,7 +110,7 @@ async function isPriced(
   reader: AccountReader,
   feature: string,
   atMs: number,
-  plan: OwnTerms | null,
+  plan: PlanTerms | null,
 ): Promise<boolean> {
   const { ctx, account } = reader;
   if (isAtProvider(account))

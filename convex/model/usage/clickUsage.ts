@@ -13,7 +13,7 @@ export async function clickUsage(
   account: Doc<"accounts">,
   nowMs: number,
 ): Promise<Infer<typeof featureUsageValidator>> {
-  const { name, startMs, endMs } = cycleAt(account.cycleAnchorMs, nowMs);
+  const { name, startMs, endMs } = cycleAt(account, nowMs);
   const meters = await metersOfCycle(ctx, account._id, FEATURE_CLICKS, name);
   let usedUnits = 0;
   for (const meter of meters) {

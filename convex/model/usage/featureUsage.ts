@@ -108,7 +108,7 @@ async function windowsOfCap(state: GateState, unnamed: CapWindow): Promise<CapWi
         .gt("endMs", state.nowMs),
     )
     .take(CAP_VALUES_LISTED_MAX);
-  const named = rows.filter(({ value }) => value !== null);
+  const named = rows.filter((row) => row.value !== null && state.isWindowAt(cap, row, state.nowMs));
   return [unnamed, ...(await Promise.all(named.map((row) => state.window(cap, row.value, row))))];
 }
 

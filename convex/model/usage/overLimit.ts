@@ -63,7 +63,7 @@ async function addedOverdraftUnits(
   const limitUnits = lastKnownUnits(await unit.limitRow(feature)) ?? Infinity;
   let overUnits = 0;
   const times = new Set([nowMs, ...events.map((event) => eventTimeMs(event, account.createdAtMs, nowMs))]);
-  for (const cycle of new Set([...times].map((atMs) => cycleAt(account.cycleAnchorMs, atMs).name))) {
+  for (const cycle of new Set([...times].map((atMs) => cycleAt(account, atMs).name))) {
     const budget = await unit.budget(feature, cycle);
     if (budget.usedUnits <= limitUnits) continue;
     // The unit of work has not written yet, so the stored row is the one from before the batch.

@@ -74,7 +74,7 @@ export async function reverseEntry(
   const returned = draws.map(({ balanceId, units }) => ({ balanceId, units: -units }));
   const budget = await unit.budget(feature, budgetCycle);
   await unit.reverse(budget, key, negateParts(entry), returned);
-  if (entry.cycle !== budgetCycle) unit.tally(budget, "nextCycleUnits", -refund.refundedUnits);
+  await unit.tallyAcrossCycles(budget, entry.cycle, -refund.refundedUnits);
   const details = { entryId: correctsEntryId, ...refund };
   await recordAct(ctx, { actor, action: "usage_refunded", accountId, details, nowMs });
   return { refund, replayed: false };

@@ -4,34 +4,84 @@ import { convexApi } from "../backend/convex-functions.ts";
 import { apiKey } from "./answer-schemas.ts";
 import { invalidResponse, jsonResponse, problemResponse } from "./answers.ts";
 import { featureRoutes } from "./feature-routes.ts";
-import { catalogKey, limitsByFeature, NAME_LENGTH_MAX, text } from "./request-schemas.ts";
+import { catalogKey, limitsByFeature, NAME_LENGTH_MAX, text, units } from "./request-schemas.ts";
 import { type Route, route } from "./route.ts";
 import {
   accessPatchBody,
   includedUnits,
+  KEPT,
   pricingBody,
   pricingFields,
   withCapOverrides,
 } from "./pricing-schemas.ts";
 import { PRICE_RULE } from "../../billing/money.ts";
+import { TIERS_MAX } from "../../billing/prices.ts";
 
 const { catalog, apiKeys } = convexApi;
 
 const name = text(NAME_LENGTH_MAX);
 const named = z.object({ key: z.string(), name: z.string() });
-const price = z.string(`A price is a string and ${PRICE_RULE}`);
+const decimal = z.string(`A price is a string and ${PRICE_RULE}`);
+const price = z.union(
+  [
+    decimal,
+    z.strictObject({
+      price: decimal,
+      perUnits: units(1, "The size of a package. Each started one is charged"),
+    }),
+    z.strictObject({
+      tiers: z
+        .array(
+          z.strictObject({ upTo: units(1, "Inclusive. null in the last tier").nullable(), price: decimal }),
+        )
+        .describe(`At most ${TIERS_MAX}, in ascending order. They count billable units`),
+      mode: z
+        .enum(["graduated", "volume"])
+        .optional()
+        .describe("With volume, all units take the price of the tier that is reached. Defaults to graduated"),
+    }),
+  ],
+  {
+    error: `A price is a string and ${PRICE_RULE}, a package such as {"price":"0.9","perUnits":1000}, or {"tiers":[{"upTo":null,"price":"0.002"}]}`,
+  },
+);
+const fee = z.strictObject({
+  amount: z.string(`A fee is a string and ${PRICE_RULE}`).describe("Per month, in the plan's currency"),
+  perSeat: z.boolean().optional(),
+});
+const includedPerSeat = z.record(catalogKey, includedUnits);
+const planChange = {
+  fee: fee.nullable().optional().describe(`A monthly fee. ${KEPT}`),
+  includedPerSeat: includedPerSeat.nullable().optional().describe(`Added to included for each seat. ${KEPT}`),
+  effective: z
+    .enum(["now", "next_cycle"])
+    .optional()
+    .describe(
+      "With next_cycle, each customer gets the edit at its next cycle, and a joining one at once. Defaults to now",
+    ),
+};
 const MERGED = "Merged by feature. null removes one feature's value, or all of them";
 const pricing = {
-  currency: z.string().toUpperCase().optional().describe("ISO 4217 code, such as USD. Required with prices"),
+  currency: z
+    .string()
+    .toUpperCase()
+    .optional()
+    .describe("ISO 4217 code, such as USD. Required with prices or a fee"),
   prices: z
     .record(catalogKey, price)
     .optional()
     .describe(
-      'Price of one unit by feature, in the main unit of the currency: "0.002". Use "0" for free; an omitted price is unknown',
+      'By feature: the price of one unit in the main unit of the currency ("0.002"), a package or tiers. Use "0" for free; an omitted price is unknown',
     ),
 };
 const serviceKey = apiKey.omit({ scopes: true, metadata: true }).describe("A service key without its secret");
-const plan = named.extend({ limits: limitsByFeature, ...pricing, ...pricingFields });
+const plan = named.extend({
+  limits: limitsByFeature,
+  ...pricing,
+  fee: fee.optional(),
+  includedPerSeat: includedPerSeat.optional(),
+  ...pricingFields,
+});
 export const planBody = z.strictObject({
   key: z.string().optional().describe("If sent, it must match the path"),
   name,
@@ -40,6 +90,7 @@ export const planBody = z.strictObject({
   ),
   ...pricing,
   ...pricingBody,
+  ...planChange,
 });
 export const savedPlan = {
   description: "The plan",
@@ -86,10 +137,12 @@ export const catalogRoutes: readonly Route[] = [
     body: z.strictObject({
       name: name.optional(),
       limits: limitsByFeature.optional().describe("Merged by feature. null is unlimited"),
-      currency: pricing.currency.describe("ISO 4217 code. To change it, also send every price"),
+      currency: pricing.currency.describe("ISO 4217 code. To change it, also send every price and the fee"),
       prices: z.record(catalogKey, price.nullable()).nullable().optional().describe(MERGED),
       ...pricingBody,
       ...accessPatchBody,
+      ...planChange,
+      includedPerSeat: z.record(catalogKey, includedUnits.nullable()).nullable().optional().describe(MERGED),
       included: z.record(catalogKey, includedUnits.nullable()).nullable().optional().describe(MERGED),
     }),
     answers: { 200: savedPlan },

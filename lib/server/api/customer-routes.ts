@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { SEATS_MAX } from "../../billing/seats.ts";
 import { isAtProvider } from "../../billing/provider.ts";
 import { isOrgCode } from "../../kinde/owner.ts";
 import { emailAddress } from "../../shared/email.ts";
@@ -16,7 +17,7 @@ import {
   text,
 } from "./request-schemas.ts";
 import { customerKeyRoutes } from "./customer-key-routes.ts";
-import { pricingBody, pricingFields, withCapOverrides } from "./pricing-schemas.ts";
+import { nextPlan, pricingBody, pricingFields, withCapOverrides } from "./pricing-schemas.ts";
 import { type Route, route } from "./route.ts";
 import { validate } from "./validate.ts";
 import { emulatorControl } from "../backend/emulator-control.ts";
@@ -31,6 +32,8 @@ export const customerSchema = z
     name: z.string(),
     email: z.string().nullable(),
     plan: z.string().nullable().describe("The key of the local plan, or of the plan in Kinde"),
+    nextPlan: nextPlan.nullable().describe("A scheduled plan change"),
+    seats: z.number().int(),
     limits: limitsByFeature.describe("The customer's own limits, which override the plan's"),
     ...pricingFields,
     kindeUserId: z.string().nullable(),
@@ -47,6 +50,17 @@ export const customerBody = z
     name: text(NAME_LENGTH_MAX).optional(),
     email: emailAddress.nullable().optional(),
     plan: catalogKey.nullable().optional().describe("The key of a local plan; null removes it"),
+    nextPlan: nextPlan
+      .nullable()
+      .optional()
+      .describe("Changes the plan later. null or another plan cancels it"),
+    seats: z.number().int().min(1).max(SEATS_MAX).nullable().optional().describe("Defaults to 1"),
+    restartCycle: z
+      .boolean()
+      .optional()
+      .describe(
+        "Ends the open cycle now, if the request changes plan or cycleAnchor. The anchor defaults to now",
+      ),
     limits: limitsByFeature
       .optional()
       .describe("Replaces all of the customer's own limits. null is unlimited"),

@@ -45,7 +45,7 @@ const flags = z.record(catalogKey, flag);
 const maxRunningJobs = z.number().int().min(0).max(RUNNING_JOBS_MAX);
 const lowBalanceUnits = units(0, "Prepaid units. 0 sends no event");
 const lowBalance = z.record(catalogKey, lowBalanceUnits);
-const KEPT = "If omitted, it is unchanged; null clears it";
+export const KEPT = "If omitted, it is unchanged; null clears it";
 
 export const pricingFields = {
   included: included.optional(),
@@ -114,3 +114,8 @@ export function withCapOverrides<Owner extends { caps?: Cap[] }>({
     })),
   };
 }
+
+export const nextPlan = z.strictObject({
+  plan: catalogKey.nullable().describe("null removes the plan"),
+  at: z.string().describe('An ISO 8601 time. A request can also send "cycle_end", and a past time means now'),
+});

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { CYCLE_NAME_PATTERN } from "../../billing/cycle.ts";
 import { KEY_PATTERN, KEY_RULE } from "../../billing/features.ts";
 import { LEASE_MS_MAX, LEASE_MS_MIN } from "../../gate/lease.ts";
 import { JOBS_PER_MINUTE_MAX } from "../../gate/rate.ts";
@@ -185,9 +186,11 @@ export const pageQuery = z.strictObject({ cursor, limit: pageLimit });
 export const entriesQuery = z.strictObject({
   cycle: z
     .string()
-    .regex(/^\d{4}-(?:0[1-9]|1[0-2])$/, "Must be a month, such as 2026-10")
+    .regex(CYCLE_NAME_PATTERN, "Must be a month, such as 2026-10")
     .optional()
-    .describe("The UTC month in which the cycle starts. Defaults to the current cycle"),
+    .describe(
+      "The UTC month in which the cycle starts. After a restart, its second cycle is 2026-10.2. Defaults to the current cycle",
+    ),
   feature: featureField.describe("Defaults to all features"),
   all: z
     .enum(["true", "false"])

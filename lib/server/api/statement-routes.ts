@@ -27,11 +27,34 @@ const line = z.object({
   prepaidUnits: z.number().int().describe("Further usage that grants paid for"),
   correctionUnits: z.number().int().describe("Written off or carried over by an operator"),
   projectedUnits: z.number().int().describe("Expected at the end of the cycle"),
-  unitPrice: money,
+  unitPrice: money.describe("null if the price is unknown, or is in tiers or packages"),
+  tiers: z
+    .array(
+      z.object({
+        upTo: z.number().nullable(),
+        units: z.number().int(),
+        unitPrice: z.string(),
+        amount: z.string(),
+      }),
+    )
+    .optional()
+    .describe("The tiers that the units fall into"),
+  packages: z.object({ count: z.number().int(), perUnits: z.number().int(), price: z.string() }).optional(),
+  total: money.describe("The amount, rounded to the currency's minor unit"),
   correctionAmount: money,
   ...amounts,
   reconciliation: z.enum(STANDINGS),
   providerUnits: z.number().int().nullable().describe("The provider's meter at its last check"),
+});
+
+const fee = z.object({
+  plan: z.string(),
+  seats: z.number().int().nullable().describe("null unless the fee is per seat"),
+  fromMs: z.number(),
+  untilMs: z.number(),
+  currency: z.string(),
+  monthlyAmount: z.string().describe("What the line adds to the fee of a full month"),
+  amount: z.string().describe("Prorated, and rounded to the currency's minor unit"),
 });
 
 const statement = z.object({
@@ -39,8 +62,10 @@ const statement = z.object({
   isOpen: z.boolean(),
   isEstimate: z
     .literal(true)
-    .describe("Excludes subscription fees, discounts, taxes and the provider's rounding"),
+    .describe("Excludes discounts, taxes and fees that only the billing provider knows"),
   ...amounts,
+  total: money.describe("The sum of the fees and usage lines, each rounded. amount covers only usage"),
+  fees: z.array(fee).describe("The plan's fee, and each rise of it within the cycle"),
   lines: z.array(line).describe("One per feature, agreement and plan"),
   cycleDifferences: z
     .array(z.object({ feature: z.string(), ...cycleDifference }))
@@ -55,10 +80,16 @@ export const customerStatement = statement.extend({
   deletedAtMs: z.number().nullable(),
 });
 
-const decimal = (amount: string | null): Cell => (amount === null ? null : { decimal: amount });
+const decimal = (amount?: string | null): Cell => (typeof amount === "string" ? { decimal: amount } : null);
+
+/** A usage line or a fee. A fee has no `estimatedAmount`, so that column still adds up to the usage amount. */
+type Row = Partial<z.output<typeof line>> & {
+  readonly type: "usage" | "fee";
+  readonly seats?: number | null;
+};
 
 /** The names and order of the columns are part of the API. */
-const COLUMNS: Readonly<Record<string, (row: z.output<typeof line>) => Cell>> = {
+const COLUMNS: Readonly<Record<string, (row: Row) => Cell | undefined>> = {
   feature: (row) => row.feature,
   plan: (row) => row.plan,
   units: (row) => row.units,
@@ -73,7 +104,23 @@ const COLUMNS: Readonly<Record<string, (row: z.output<typeof line>) => Cell>> = 
   providerUnits: (row) => row.providerUnits,
   includedUnits: (row) => row.includedUnits,
   prepaidUnits: (row) => row.prepaidUnits,
+  type: (row) => row.type,
+  seats: (row) => row.seats,
+  total: (row) => decimal(row.total),
 };
+
+function rowsOf({ lines, fees }: z.output<typeof statement>): Row[] {
+  return [
+    ...lines.map((row): Row => ({ type: "usage", ...row })),
+    ...fees.map(({ plan, seats, currency, amount }): Row => ({
+      type: "fee",
+      plan,
+      seats,
+      currency,
+      total: amount,
+    })),
+  ];
+}
 
 const CUSTOMER_COLUMNS: Readonly<Record<string, (row: z.output<typeof customerStatement>) => Cell>> = {
   accountId: (row) => row.accountId,
@@ -87,11 +134,13 @@ const CUSTOMER_HEADER = csvRow([...Object.keys(CUSTOMER_COLUMNS), ...Object.keys
 /** The most that a page can have. */
 const EXPORT_PAGE = 100;
 
-const cellsOf = <Row>(columns: Readonly<Record<string, (row: Row) => Cell>>, row: Row): Cell[] =>
-  Object.values(columns).map((cellOf) => cellOf(row));
+const cellsOf = <Each>(
+  columns: Readonly<Record<string, (row: Each) => Cell | undefined>>,
+  row: Each,
+): Cell[] => Object.values(columns).map((cellOf) => cellOf(row) ?? null);
 
 function customerRows(each: z.output<typeof customerStatement>): string {
-  return each.lines
+  return rowsOf(each)
     .map((row) => csvRow([...cellsOf(CUSTOMER_COLUMNS, each), ...cellsOf(COLUMNS, row)]))
     .join("");
 }
@@ -99,7 +148,7 @@ function customerRows(each: z.output<typeof customerStatement>): string {
 const statementQuery = entriesQuery.pick({ cycle: true }).extend({
   format: z.enum(["json", "csv"]).optional().describe("Defaults to the Accept header, else JSON"),
 });
-const texts = { "text/csv": "One row per line" };
+const texts = { "text/csv": "One row per usage line and fee" };
 
 function wantsCsv({ format }: z.output<typeof statementQuery>, headers: PlainRequest["headers"]): boolean {
   return (format ?? wantedFormat(headers.get("accept"))) === "csv";
@@ -109,7 +158,7 @@ const ownStatement = route({
   method: "GET",
   path: "/usage/statement",
   operationId: "getStatement",
-  summary: "Estimate the usage charges of a cycle",
+  summary: "Retrieve the statement of a cycle",
   tag: "Usage",
   auth: "account",
   acceptsSession: true,
@@ -123,12 +172,12 @@ const ownStatement = route({
     const found = await askWithLimit(
       read,
       ({ isOpen, lines }) =>
-        isOpen && lines.some((row) => row.unitPrice === null && row.reconciliation !== "kept_here"),
+        isOpen && lines.some((row) => row.amount === null && row.reconciliation !== "kept_here"),
       () => backend.action(convexApi.limits.refreshForUsage, {}),
       deps,
     );
     if (!wantsCsv(query, headers)) return jsonResponse(found);
-    const rows = found.lines.map((row) => [found.cycle.name, ...cellsOf(COLUMNS, row)]);
+    const rows = rowsOf(found).map((row) => [found.cycle.name, ...cellsOf(COLUMNS, row)]);
     const text = [["cycle", ...Object.keys(COLUMNS)], ...rows].map(csvRow).join("");
     return { status: 200, headers: downloadHeaders(CSV_TYPE, `statement-${found.cycle.name}.csv`), text };
   },

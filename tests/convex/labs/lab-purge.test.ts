@@ -126,6 +126,7 @@ test("every table that points at an account, or at what belongs to one, is known
     "grants",
     "planPeriods",
     "closedStatements",
+    "feeStatements",
     "reportSnapshots",
     "stripeOutboxes",
     "capWindows",

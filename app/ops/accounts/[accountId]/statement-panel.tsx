@@ -40,11 +40,17 @@ export function StatementPanel({ accountId, cycle }: { accountId: string; cycle:
     >
       {statement === undefined ? (
         <Loading what="the statement" rows={1} />
-      ) : statement.lines.length === 0 ? (
+      ) : statement.lines.length + statement.fees.length === 0 ? (
         <p className="text-sm text-muted">No usage in this cycle.</p>
       ) : (
         <>
-          {statement.amount === null ? (
+          {statement.fees.length > 0 && statement.total !== null ? (
+            <Figures>
+              <Figure name={statement.isOpen ? "Total so far" : "Total"}>
+                {moneyText(statement.total, statement.currency)}
+              </Figure>
+            </Figures>
+          ) : statement.amount === null || statement.fees.length > 0 ? (
             <p className="text-sm text-muted">
               There is no total, because some usage has no price or the currencies differ.
             </p>

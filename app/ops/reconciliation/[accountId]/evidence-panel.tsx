@@ -21,7 +21,7 @@ import {
   STATUS_TITLES,
   VERDICTS,
 } from "../words.ts";
-import { formatMoney, type Price, times } from "../../../../lib/billing/money.ts";
+import { formatMoney, times } from "../../../../lib/billing/money.ts";
 
 type Evidence = FunctionReturnType<typeof api.evidence.list>["evidence"][number];
 
@@ -126,7 +126,7 @@ function Readings({
   evidence: { meterUnits, ledgerUnits, counterUnits, sentUnits, isAtProvider },
   price,
 }: {
-  price: Price | null;
+  price: { unitPrice: string; currency: string } | null;
   evidence: Evidence;
 }) {
   return (

@@ -1,0 +1,132 @@
+import { v } from "convex/values";
+import { cycleAt, CYCLES_PER_MONTH_MAX, cyclesOfMonth } from "../../../lib/billing/cycle";
+import { must } from "../../../lib/shared/assert";
+import { internal } from "../../_generated/api";
+import type { Doc } from "../../_generated/dataModel";
+import { internalMutation, type MutationCtx } from "../../_generated/server";
+import { refuse } from "../../lib/functions";
+import { meteredFeatures } from "../catalog/features";
+import { accountSubject, recordRevision } from "../catalog/history";
+import { findLocalPlan, findPlanOf } from "../catalog/plans";
+import { markMeter, metersOfCycle } from "../ledger/meterState";
+import { recordAct } from "../records/auditLog";
+import { indexCustomer } from "../records/customerIndex";
+import { queueWebhook } from "../records/webhooks/queue";
+import { watchFees } from "../statements/feeStatements";
+import { accountAt, isNextPlanDue, NO_NEXT_PLAN } from "../terms/nextPlan";
+
+/** Changes of a customer's plan, seats and cycle, now or later. */
+
+type Account = Doc<"accounts">;
+
+/** Writes the history of a change of plan or seats, which `after` already has. `before` is null for a new customer. */
+export async function recordPlanChange(
+  ctx: MutationCtx,
+  before: Account | null,
+  after: Account,
+  atMs: number,
+  nowMs: number,
+): Promise<void> {
+  const { _id: accountId, localPlanKey: plan = null, seats } = after;
+  const previousPlan = before?.localPlanKey ?? null;
+  if (plan === previousPlan && seats === before?.seats) return;
+  await recordRevision(ctx, accountSubject(accountId), { planKey: plan, seats }, atMs);
+  const plans = await Promise.all(
+    [previousPlan, plan].flatMap((key) => (key === null ? [] : findLocalPlan(ctx, key))),
+  );
+  if (plans.some((each) => each?.hadFee)) {
+    if (!after.hadFee) await ctx.db.patch(accountId, { hadFee: true });
+    await watchFees(ctx, accountId, nowMs);
+  }
+  if (before !== null && plan !== previousPlan)
+    await queueWebhook(ctx, { type: "plan.changed", account: after, data: { plan, previousPlan }, nowMs });
+}
+
+/** Writes a scheduled change that has taken effect. Returns the account as it is stored now. */
+export async function applyDuePlan(ctx: MutationCtx, account: Account, nowMs: number): Promise<Account> {
+  if (!isNextPlanDue(account, nowMs)) return account;
+  const { _id: accountId, nextPlanAtMs } = account;
+  const after = accountAt(account, nowMs);
+  await ctx.db.patch(accountId, {
+    ...NO_NEXT_PLAN,
+    localPlanKey: after.localPlanKey,
+    planChangedAtMs: nextPlanAtMs,
+  });
+  await recordPlanChange(ctx, account, after, nextPlanAtMs, nowMs);
+  await indexCustomer(ctx, accountId);
+  const [details, before] = [{ plan: after.localPlanKey ?? null }, { plan: account.localPlanKey ?? null }];
+  await recordAct(ctx, { actor: "schedule", action: "next_plan_applied", accountId, details, before, nowMs });
+  return must(await ctx.db.get(accountId), `account ${accountId} is missing`);
+}
+
+export const applyNextPlan = internalMutation({
+  args: { accountId: v.id("accounts") },
+  returns: v.null(),
+  handler: async (ctx, { accountId }) => {
+    const account = await ctx.db.get(accountId);
+    if (account !== null) await applyDuePlan(ctx, account, Date.now());
+    return null;
+  },
+});
+
+/** Replaces the scheduled change, or removes it. */
+export async function scheduleNextPlan(
+  ctx: MutationCtx,
+  account: Account,
+  next: { readonly planKey: string | undefined; readonly atMs: number } | null,
+): Promise<void> {
+  const { _id: accountId, nextPlanJobId } = account;
+  if (account.nextPlanAtMs === next?.atMs && account.nextPlanKey === next?.planKey) return;
+  if (nextPlanJobId !== undefined) await ctx.scheduler.cancel(nextPlanJobId);
+  if (next === null) return await ctx.db.patch(accountId, NO_NEXT_PLAN);
+  const { applyNextPlan: apply } = internal.model.customers.planChanges;
+  const jobId = await ctx.scheduler.runAt(next.atMs, apply, { accountId });
+  await ctx.db.patch(accountId, { nextPlanKey: next.planKey, nextPlanAtMs: next.atMs, nextPlanJobId: jobId });
+}
+
+/** Ends the open cycle now. The next one runs until the next instant of the anchor. */
+export async function restartCycle(
+  ctx: MutationCtx,
+  account: Account,
+  anchorMs: number,
+  nowMs: number,
+): Promise<Account> {
+  const { _id: accountId, cycleRestarts: restarts = [] } = account;
+  if (nowMs < (restarts.at(-1)?.atMs ?? 0))
+    refuse(
+      "customer_conflict",
+      "The server's clock is earlier than this customer's last restart. Try again later",
+    );
+  const ended = cycleAt(account, nowMs);
+  const fields = {
+    cycleAnchorMs: anchorMs,
+    cycleAnchorSource: "operator" as const,
+    cycleAnchorFrozenAtMs: account.cycleAnchorFrozenAtMs ?? nowMs,
+    cycleRestarts: [...restarts, { atMs: nowMs, anchorMs: account.cycleAnchorMs }],
+  };
+  const restarted = { ...account, ...fields };
+  if (cyclesOfMonth(restarted, cycleAt(null, nowMs).name).length > CYCLES_PER_MONTH_MAX)
+    refuse(
+      "customer_conflict",
+      `A customer can have at most ${CYCLES_PER_MONTH_MAX} cycles that start in one month`,
+    );
+  await ctx.db.patch(accountId, fields);
+  for (const feature of await meteredFeatures(ctx)) {
+    for (const { _id: meterId } of await metersOfCycle(ctx, accountId, feature, ended.name)) {
+      await ctx.db.patch(meterId, { cycleEndMs: nowMs });
+      await markMeter(ctx, meterId, nowMs);
+    }
+  }
+  return restarted;
+}
+
+/** Before a deletion. The plan stays for the last statement, whose fee must outlive the plan's deletion. */
+export async function endSubscription(ctx: MutationCtx, stored: Account, nowMs: number): Promise<Account> {
+  const account = await applyDuePlan(ctx, stored, nowMs);
+  await scheduleNextPlan(ctx, account, null);
+  if ((await findPlanOf(ctx, account))?.hadFee) {
+    await ctx.db.patch(account._id, { hadFee: true });
+    await watchFees(ctx, account._id, nowMs);
+  }
+  return account;
+}

@@ -1,0 +1,131 @@
+import { type ObjectType, v } from "convex/values";
+import { cycleAt, parseAnchor, periodOf } from "../../../lib/billing/cycle";
+import { isAtProvider } from "../../../lib/billing/provider";
+import { SEATS_MAX, seatUseAfter } from "../../../lib/billing/seats";
+import { DAY_MS } from "../../../lib/shared/durations";
+import { checkUnits } from "../../../lib/shared/units";
+import type { Doc } from "../../_generated/dataModel";
+import type { MutationCtx } from "../../_generated/server";
+import { refuse } from "../../lib/functions";
+import { anchorFrom } from "../accounts/accounts";
+import { hasUsage } from "../accounts/merge";
+import { requirePlan } from "../catalog/plans";
+import { changed } from "../catalog/pricing";
+import { setAnchor } from "../ledger/cycleAnchor";
+import { watchFees } from "../statements/feeStatements";
+import { mayOweFees } from "../terms/fees";
+import { AccountReader } from "../terms/reader";
+import { recordPlanChange, restartCycle, scheduleNextPlan } from "./planChanges";
+
+/** The part of the customer upsert that sets the plan, the seats and the cycle. */
+
+type Account = Doc<"accounts">;
+
+const nullableString = v.union(v.string(), v.null());
+
+export const nextPlanValidator = v.object({ plan: nullableString, at: v.string() });
+
+export const subscriptionArgs = {
+  plan: v.optional(nullableString),
+  seats: v.optional(v.union(v.number(), v.null())),
+  nextPlan: v.optional(v.union(nextPlanValidator, v.null())),
+  cycleAnchor: v.optional(v.string()),
+  restartCycle: v.optional(v.boolean()),
+};
+type Change = ObjectType<typeof subscriptionArgs>;
+
+/** Convex schedules at most five years ahead. */
+const NEXT_PLAN_DAYS_MAX = 4 * 365;
+
+export function viewNextPlan({
+  nextPlanKey,
+  nextPlanAtMs,
+}: Account): { plan: string | null; at: string } | null {
+  return nextPlanAtMs === undefined
+    ? null
+    : { plan: nextPlanKey ?? null, at: new Date(nextPlanAtMs).toISOString() };
+}
+
+/** `before` has no scheduled change that is due. */
+export async function changeSubscription(
+  ctx: MutationCtx,
+  before: Account,
+  change: Change,
+  isNew: boolean,
+  nowMs: number,
+): Promise<void> {
+  await checkChange(ctx, before, change);
+  const { nextPlan } = change;
+  const datedMs = nextPlan && nextPlan.at !== "cycle_end" ? instantOf(nextPlan.at, nowMs) : undefined;
+  const isDue = datedMs !== undefined && datedMs <= nowMs;
+  const localPlanKey = changed(before.localPlanKey, isDue ? nextPlan?.plan : change.plan);
+  const isPlanChanged = localPlanKey !== before.localPlanKey;
+
+  const anchorMs = change.cycleAnchor === undefined ? undefined : anchorFrom(change.cycleAnchor);
+  const isAnchorChanged = anchorMs !== undefined && anchorMs !== before.cycleAnchorMs;
+  // A retry changes neither, and so gets no second allowance.
+  const isRestart = change.restartCycle === true && !isNew && (isPlanChanged || isAnchorChanged);
+  let account = before;
+  if (isRestart) account = await restartCycle(ctx, before, anchorMs ?? nowMs, nowMs);
+  else if (isAnchorChanged) account = await moveAnchor(ctx, before, anchorMs);
+  const cycle = cycleAt(account, nowMs);
+
+  const seats = change.seats === 1 ? undefined : changed(before.seats, change.seats);
+  if (isPlanChanged || seats !== before.seats) {
+    const isWholeCycle = isNew || isRestart || nowMs === cycle.startMs;
+    const seatUse =
+      seats === before.seats
+        ? before.seatUse
+        : seatUseAfter(
+            { ...before, planKey: before.localPlanKey ?? null },
+            { seats: seats ?? 1, planKey: localPlanKey ?? null },
+            { ...periodOf(account, cycle), name: cycle.name },
+            nowMs,
+          );
+    const planChangedAtMs = isPlanChanged ? nowMs : before.planChangedAtMs;
+    const fields = { localPlanKey, planChangedAtMs, seats, seatUse: isWholeCycle ? undefined : seatUse };
+    await ctx.db.patch(before._id, fields);
+    await recordPlanChange(ctx, isNew ? null : before, { ...account, ...fields }, nowMs, nowMs);
+  }
+  if (account !== before && (await mayOweFees(new AccountReader(ctx, account, nowMs))))
+    await watchFees(ctx, before._id, nowMs);
+
+  if (nextPlan && !isDue)
+    await scheduleNextPlan(ctx, before, {
+      planKey: nextPlan.plan ?? undefined,
+      atMs: datedMs ?? cycle.endMs,
+    });
+  else if (nextPlan !== undefined || isPlanChanged) await scheduleNextPlan(ctx, before, null);
+  else if (before.nextPlanAtMs === cycleAt(before, nowMs).endMs)
+    await scheduleNextPlan(ctx, before, { planKey: before.nextPlanKey, atMs: cycle.endMs });
+}
+
+async function checkChange(ctx: MutationCtx, account: Account, change: Change): Promise<void> {
+  const { plan, nextPlan, seats } = change;
+  if (isAtProvider(account) && (typeof plan === "string" || nextPlan || change.restartCycle))
+    refuse("limit_of_plan", "Kinde sets this customer's plan. Change it there, or override it with limits");
+  for (const key of [plan, nextPlan?.plan]) if (typeof key === "string") await requirePlan(ctx, key);
+  const error = checkUnits("seats", seats ?? 1, { minimum: 1, maximum: SEATS_MAX });
+  if (error !== null) refuse("invalid", error.message);
+}
+
+function instantOf(at: string, nowMs: number): number {
+  const parsed = parseAnchor(at);
+  if (!parsed.ok) refuse("invalid", `nextPlan.at is not "cycle_end" or a valid time: ${parsed.message}`);
+  if (parsed.anchorMs > nowMs + NEXT_PLAN_DAYS_MAX * DAY_MS)
+    refuse("invalid", "nextPlan.at must be within four years");
+  return parsed.anchorMs;
+}
+
+/** Budgets and meters are named after their cycles, so the anchor cannot move once there is usage. */
+async function moveAnchor(ctx: MutationCtx, account: Account, cycleAnchorMs: number): Promise<Account> {
+  if (account.cycleAnchorFrozenAtMs !== null || (await hasUsage(ctx, account._id))) {
+    const current = new Date(account.cycleAnchorMs).toISOString();
+    const advice = isAtProvider(account) ? "" : " without restartCycle";
+    refuse(
+      "customer_conflict",
+      `cycleAnchor cannot change after the first usage${advice}. This customer's is ${current}`,
+    );
+  }
+  return await setAnchor(ctx, account, { cycleAnchorMs, cycleAnchorSource: "operator" });
+}

@@ -1,0 +1,52 @@
+import type { OrderedQuery, NamedTableInfo } from "convex/server";
+import { cycleAt } from "../../../lib/billing/cycle";
+import { must } from "../../../lib/shared/assert";
+import type { DataModel, Doc, Id } from "../../_generated/dataModel";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { SETTLED_AGE_MS } from "../ledger/entrySums";
+import { feesOf } from "../terms/fees";
+import { AccountReader } from "../terms/reader";
+import { announceStatement } from "./closing";
+
+/** A fee is owed without usage, and so without a meter. A row of `feeStatements` follows such a customer's cycles instead. */
+
+/** Call it when a customer gets a fee or its cycle changes. */
+export async function watchFees(ctx: MutationCtx, accountId: Id<"accounts">, nowMs: number): Promise<void> {
+  const account = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
+  const row = await ctx.db
+    .query("feeStatements")
+    .withIndex("by_account", (q) => q.eq("accountId", accountId))
+    .unique();
+  // The fee of a plan edit can have begun just before the cycle did.
+  const fromMs = row?.fromMs ?? Math.max(account.createdAtMs, cycleAt(account, nowMs).startMs - 1);
+  const cycleEndMs = cycleAt(account, fromMs).endMs;
+  if (row === null) await ctx.db.insert("feeStatements", { accountId, fromMs, cycleEndMs });
+  else if (row.cycleEndMs !== cycleEndMs) await ctx.db.patch(row._id, { cycleEndMs });
+}
+
+export function feesToAnnounce(
+  ctx: Pick<QueryCtx, "db">,
+  nowMs: number,
+): OrderedQuery<NamedTableInfo<DataModel, "feeStatements">> {
+  return ctx.db
+    .query("feeStatements")
+    .withIndex("by_end", (q) => q.lte("cycleEndMs", nowMs - SETTLED_AGE_MS));
+}
+
+/** Announces the row's cycle if it has ended and has fees, and moves on to the next. Returns whether it was announced. */
+export async function announceFees(
+  ctx: MutationCtx,
+  row: Doc<"feeStatements">,
+  nowMs: number,
+): Promise<boolean> {
+  const account = must(await ctx.db.get(row.accountId), `account ${row.accountId} is missing`);
+  const reader = new AccountReader(ctx, account, nowMs);
+  const cycle = cycleAt(account, row.fromMs);
+  const hasEnded = cycle.endMs <= nowMs - SETTLED_AGE_MS;
+  const next = hasEnded ? cycleAt(account, cycle.endMs) : cycle;
+  const isLast = next.endMs > nowMs && (await feesOf(reader, next)).length === 0;
+  if (isLast) await ctx.db.delete(row._id);
+  else await ctx.db.patch(row._id, { fromMs: next.startMs, cycleEndMs: next.endMs });
+  if (!hasEnded || (await feesOf(reader, cycle)).length === 0) return false;
+  return await announceStatement(ctx, account, cycle.name, cycle.endMs, nowMs);
+}

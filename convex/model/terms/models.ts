@@ -1,0 +1,12 @@
+import type { Doc } from "../../_generated/dataModel";
+import type { QueryCtx } from "../../_generated/server";
+import { AccountReader } from "./reader";
+
+/** A customer's own list replaces its plan's. Undefined allows every model. */
+export async function allowedModels(
+  ctx: Pick<QueryCtx, "db">,
+  account: Doc<"accounts">,
+  nowMs: number,
+): Promise<string[] | undefined> {
+  return account.models ?? (await new AccountReader(ctx, account, nowMs).plan())?.models;
+}

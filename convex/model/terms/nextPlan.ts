@@ -1,0 +1,23 @@
+import type { Doc } from "../../_generated/dataModel";
+
+/** A scheduled plan change takes effect at its instant, whether or not it has been written to the account. */
+
+export function isNextPlanDue(
+  account: Doc<"accounts">,
+  nowMs: number,
+): account is Doc<"accounts"> & { nextPlanAtMs: number } {
+  return account.nextPlanAtMs !== undefined && account.nextPlanAtMs <= nowMs;
+}
+
+export const NO_NEXT_PLAN = { nextPlanKey: undefined, nextPlanAtMs: undefined, nextPlanJobId: undefined };
+
+/** The account with a change that is due applied. */
+export function accountAt(account: Doc<"accounts">, nowMs: number): Doc<"accounts"> {
+  if (!isNextPlanDue(account, nowMs)) return account;
+  return {
+    ...account,
+    ...NO_NEXT_PLAN,
+    localPlanKey: account.nextPlanKey,
+    planChangedAtMs: account.nextPlanAtMs,
+  };
+}
