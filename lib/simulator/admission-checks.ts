@@ -39,6 +39,9 @@ interface Pricing {
 /** `later` is what the commit spent from each row after this admission. */
 export function checkAdmission(mirror: Mirror, admission: Admission, later: Sums): void {
   const { id, accountId, feature, metadata, atMs, kind, units, budget, taken } = admission;
+  // A scheduled change can be in effect before the account's row shows it. The judge covers those moments.
+  const nextPlanAtMs = mirror.rows("accounts").get(accountId)!["nextPlanAtMs"] as number | undefined;
+  if (nextPlanAtMs !== undefined && nextPlanAtMs <= (atMs ?? Infinity) + DELIVERY_MS_MAX) return;
   const isChecked = kind === "hold" || kind === "enforced";
   const fits = (row: BalanceRow, size: number | null, rule: string, countsHolds = kind === "hold"): void => {
     const sum = row.usedUnits + (countsHolds ? row.heldUnits : 0) - later.of(row._id);

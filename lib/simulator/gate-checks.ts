@@ -8,7 +8,7 @@ import { check } from "./violation.ts";
 
 const budgetName = named("accountId", "feature", "cycle");
 const budgetNameOf = (entry: EntryRow): string => budgetName({ ...entry, cycle: entry.budgetCycle });
-const windowSeries = named("accountId", "feature", "cap", "value");
+const windowSeries = named("accountId", "feature", "cap", "value", "cycleName");
 
 /** The invariants of jobs, budgets, grants and cap windows, checked at every commit. */
 export class GateChecks {

@@ -4,7 +4,7 @@ import type { Chance } from "./chance.ts";
 import { FEATURES } from "./features.ts";
 import type { Allowances, CapSetting, CustomerRequest, PlanRequest } from "./judge/operations.ts";
 import type { Actor, Scene } from "./perform.ts";
-import { pickCustomer } from "./pricing-acts.ts";
+import { mutate, pickCustomer } from "./pricing-acts.ts";
 import { OPERATOR_KEY_HASH, SERVICE_KEY_HASH } from "./server.ts";
 import type { World } from "./world.ts";
 
@@ -13,7 +13,26 @@ export const LOCAL_PLANS = ["pro", "metered", "free"] as const;
 export const STRIPE_CUSTOMER = "team";
 
 /** Prices repeat, so that usage can often be carried over. */
-const PRICES = ["0.01", "0.01", "0.01", "0.05", "0", undefined] as const;
+const FLAT_PRICES = ["0.01", "0.01", "0.01", "0.05", "0", undefined] as const;
+const TIERS = [
+  { upTo: 300, price: "0.05" },
+  { upTo: 1_500, price: "0.02" },
+  { upTo: null, price: "0.01" },
+];
+const PRICES = [
+  ...FLAT_PRICES,
+  { tiers: TIERS },
+  { tiers: TIERS, mode: "volume" },
+  { price: "0.9", perUnits: 250 },
+] as const;
+/** Large enough for the last minutes of a cycle to cost some cents. */
+const FEES = [
+  null,
+  null,
+  { amount: "500", perSeat: true },
+  { amount: "900", perSeat: false },
+  { amount: "3000", perSeat: false },
+];
 
 /**
  * Included units and caps that a run reaches. Caps keep their keys, so a change resizes, adds or removes them. The judge
@@ -39,17 +58,36 @@ export function pickAllowances(chance: Chance, isLocal: boolean): Allowances {
   return { included: Object.fromEntries(included), caps: caps.filter(() => chance.strikes(0.5)) };
 }
 
+const editing = new WeakSet<World>();
+
 /** Replaces a whole plan, so prices are changed, added and removed, alone or together with included units. */
 export async function editPlan(world: World, key: string, chance: Chance): Promise<void> {
+  // A deferred edit copies from the stored plan, which must not change on the way.
+  if (editing.has(world)) return;
+  editing.add(world);
+  await sendEdit(world, key, chance).finally(() => editing.delete(world));
+}
+
+async function sendEdit(world: World, key: string, chance: Chance): Promise<void> {
   const byFeature = <Value>(values: readonly Value[]): Record<string, Exclude<Value, undefined>> =>
     Object.fromEntries(
       FEATURES.map((feature) => [feature, chance.pick(values)]).filter(([, value]) => value !== undefined),
     );
+  const stored = [...world.checks.mirror.rows("plans").values()].find((row) => row["key"] === key) as
+    | PlanRequest
+    | undefined;
+  // The checks of an admission read limits and caps from the plan's row, so a deferred edit leaves them alone.
+  const isDeferred = stored !== undefined && chance.strikes(0.3);
   const request: PlanRequest = {
     key,
     limits: byFeature([null, null, 3_000, 10_000]),
-    ...(chance.strikes(key === "free" ? 0.3 : 0.85) && { prices: byFeature(PRICES) }),
+    ...(chance.strikes(key === "free" ? 0.3 : 0.85) && {
+      prices: byFeature(chance.pick([FLAT_PRICES, PRICES])),
+    }),
     ...pickAllowances(chance, true),
+    fee: chance.pick(FEES),
+    includedPerSeat: byFeature([undefined, undefined, 300]),
+    ...(isDeferred && { effective: "next_cycle", limits: stored.limits, caps: stored.caps }),
   };
   const { plans } = world.checks.history;
   const name = `edit ${plans.size}`;
@@ -72,7 +110,18 @@ export function customerArgs(
 
 export function changeLocalPlan(world: World, { externalId }: Actor, chance: Chance): Promise<void> {
   const plan = chance.strikes(0.15) ? null : chance.pick(LOCAL_PLANS);
-  return changeCustomer(world, externalId, { plan });
+  const soon = new Date(world.clock.nowMs() + chance.between(-5, 40) * 1_000).toISOString();
+  const seats = chance.between(1, 5);
+  const requests: CustomerRequest[] = [
+    { plan },
+    { plan },
+    { plan, seats },
+    { seats },
+    { nextPlan: { plan, at: chance.pick([soon, soon, "cycle_end"]) } },
+    // Stripe's events could not be assigned to cycles of less than a minute.
+    { plan, restartCycle: externalId !== STRIPE_CUSTOMER },
+  ];
+  return changeCustomer(world, externalId, chance.pick(requests));
 }
 
 export function changePricing(scene: Scene, chance: Chance): Promise<void> {
@@ -95,6 +144,13 @@ async function changeCustomer(
   externalId: Actor["externalId"],
   request: CustomerRequest,
 ): Promise<void> {
-  await world.server.as(SERVICE_KEY_HASH).mutation("customers:put", customerArgs(world, externalId, request));
+  const args = customerArgs(world, externalId, request);
+  await mutate(
+    world,
+    SERVICE_KEY_HASH,
+    "customers:put",
+    args,
+    request.restartCycle ? ["customer_conflict"] : [],
+  );
   world.trace.note(`customer ${externalId} ${JSON.stringify(request)}`);
 }

@@ -10,6 +10,8 @@ const plan = (minute: number, key: string, price?: string, included?: number): O
   atMs: at(minute),
   request: {
     key,
+    fee: null,
+    includedPerSeat: {},
     limits: { tokens: null },
     prices: price ? { tokens: price } : {},
     included: included ? { tokens: included } : {},
@@ -30,7 +32,7 @@ const grant = (expiryMinute: number): Operation => ({
   kind: "grant",
   request: { key: "grant", feature: "tokens", units: 1000, expiresAtMs: at(expiryMinute) },
 });
-const start: Operation = { kind: "hold", jobId: "job", parts: [{ units: 200, grantKey: null }] };
+const start: Operation = { kind: "hold", atMs: at(0), jobId: "job", parts: [{ units: 200, grantKey: null }] };
 const settle = (minute: number, units: number): Operation => ({
   kind: "settle",
   jobId: "job",
@@ -56,7 +58,7 @@ function dollarsOf(operations: Operation[]): number[] {
   return ["2026-10", "2026-11"].map((name) =>
     bill.charges.all
       .filter(({ cycle }) => cycle === name)
-      .reduce((sum, charge) => sum + (charge.units * (bill.timeline.priceOf(charge).cents ?? 0)) / 100, 0),
+      .reduce((sum, charge) => sum + (charge.units * Number(bill.timeline.priceOf(charge).price)) / 100, 0),
   );
 }
 

@@ -10,17 +10,8 @@ import type {
   Recorded,
   Settlement,
 } from "./operations.ts";
-import {
-  capsOf,
-  centsOf,
-  includedOf,
-  limitOf,
-  type Line,
-  nextVersion,
-  type Plan,
-  type Terms,
-  Timeline,
-} from "./terms.ts";
+import { priceIn } from "./plans.ts";
+import { capsOf, includedOf, limitOf, type Line, type Terms, Timeline } from "./terms.ts";
 
 interface Usage {
   readonly line: Line;
@@ -46,6 +37,7 @@ type Draw = readonly [balance: string, units: number];
 
 interface HoldWithTerms extends Hold {
   readonly terms: Terms;
+  readonly budgetCycle: string;
   readonly revoked: ReadonlySet<string>;
 }
 
@@ -55,7 +47,6 @@ export class Bill {
   readonly grants: GrantRequest[] = [];
   /** What each balance has given, by names such as `used tokens 2026-10` and `grant top-up`. */
   readonly spent: Sums = new Sums();
-  private readonly plans = new Map<string, Plan>();
   private readonly revoked = new Set<string>();
   /** Of running jobs. */
   private holds: HoldWithTerms[] = [];
@@ -67,17 +58,14 @@ export class Bill {
 
   apply(operation: Operation): void {
     const { timeline } = this;
+    if ("atMs" in operation) timeline.advance(operation.atMs);
     switch (operation.kind) {
-      case "plan": {
-        const plan = nextVersion(this.plans.get(operation.request.key), operation.request);
-        this.plans.set(plan.key, plan);
-        if (timeline.current.plan?.key === plan.key) timeline.add(operation.atMs, { plan });
+      case "time":
         return;
-      }
-      case "customer": {
-        const own = { ...timeline.current.own, ...operation.request };
-        return timeline.add(operation.atMs, { own, plan: this.plans.get(own.plan ?? "") ?? null });
-      }
+      case "plan":
+        return timeline.editPlan(operation.atMs, operation.request);
+      case "customer":
+        return timeline.changeCustomer(operation.atMs, operation.request);
       case "grant":
         return void this.grants.push(operation.request);
       case "revoke":
@@ -86,6 +74,7 @@ export class Bill {
         return void this.holds.push({
           ...operation,
           terms: timeline.current,
+          budgetCycle: timeline.cycleAt(operation.atMs),
           revoked: new Set(this.revoked),
         });
       case "event":
@@ -109,7 +98,7 @@ export class Bill {
     const { feature, units, metadata } = request;
     // An enforced event counts now, and only the service reaches expired grants and earlier windows.
     const datedMs = request.enforce ? undefined : request.atMs;
-    const terms = datedMs === undefined ? timeline.current : timeline.at(datedMs);
+    const terms = datedMs === undefined ? timeline.now(nowMs) : timeline.at(datedMs);
     const line = timeline.lineOf(terms, feature, datedMs ?? nowMs);
     const paidAtMs = request.isService ? (datedMs ?? nowMs) : nowMs;
     const caps = cycleCapsOf(request.isService ? terms : timeline.current, feature);
@@ -138,10 +127,12 @@ export class Bill {
     this.holds = this.holds.filter((hold) => hold.jobId !== jobId);
     const first = holds[0]!;
     // A job whose plan was removed is billed under that plan.
-    const billed = timeline.since(first.terms).findLast(({ plan }) => plan !== null) ?? timeline.current;
+    const now = timeline.now(atMs);
+    const billed =
+      now.plan === null ? (timeline.since(first.terms).findLast(({ plan }) => plan !== null) ?? now) : now;
     const line = { ...timeline.lineOf(timeline.current, feature, atMs), terms: billed };
-    const terms = { ...billed, own: timeline.current.own };
-    const budgetCycle = timeline.cycleAt(startedAtMs);
+    const terms = { ...billed, own: now.own, paidSeats: now.paidSeats };
+    const { budgetCycle } = first;
     const nameOf = (cap: CapSetting, cycle = budgetCycle): string =>
       windowName(feature, cap.key, cycle, cap.by && member);
     // A cap on the plan's units counts in the window that the job held, or else in the current one.
@@ -207,9 +198,9 @@ export class Bill {
         left(`used ${budget}`, limitUnits),
         ...[...planWindows].map(([name, size]) => left(name, size)),
       );
-    const included = includedOf(terms, feature);
+    const included = includedOf(terms, feature, line.span);
     const includedLeft = left(`included ${budget}`, included ?? 0);
-    const costsMoney = this.charges.isSentToStripe(line) || (centsOf(terms, feature) ?? 0) > 0;
+    const costsMoney = this.charges.isSentToStripe(line) || (priceIn(terms.plan, feature) ?? 0) !== 0;
     const isLimitFree = included === undefined && !costsMoney && limitOf(terms, feature) < Infinity;
     const firstUnits = Math.min(
       units,

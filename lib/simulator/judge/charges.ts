@@ -65,9 +65,13 @@ export class Charges {
         const units = owedOf(sources.length === 1 ? group : [charge]);
         charge.units -= units;
         if (carriedToMeterId === null) continue;
-        const line = { ...timeline.lineOf(timeline.current, charge.feature, atMs), isCarried: true };
-        const [from, to] = [charge, line].map((each) => timeline.priceOf(each).cents);
-        check(from === to, "usage is carried over only at the same price", () => `${from} cents, then ${to}`);
+        const line = { ...timeline.lineOf(timeline.now(atMs), charge.feature, atMs), isCarried: true };
+        const [from, to] = [charge, line].map((each) => timeline.priceOf(each).price);
+        check(
+          from === to && typeof to !== "string",
+          "usage is carried over only at the same price",
+          () => `${from}, then ${to}`,
+        );
         const carried = this.add(line, { units, includedUnits: 0, prepaidUnits: 0 }, carriedToMeterId, atMs);
         if (units > 0) charge.carried.push(carried);
       }
@@ -121,7 +125,7 @@ export class Charges {
   }
 
   private byPrice(charges: readonly Charge[]): Charge[][] {
-    const prices = charges.map((charge) => this.timeline.priceOf(charge).cents);
+    const prices = charges.map((charge) => this.timeline.priceOf(charge).price);
     return [...new Set(prices)].map((price) => charges.filter((_, index) => prices[index] === price));
   }
 }

@@ -1,5 +1,6 @@
 /** Compares each local customer's bill with what the product's public functions return and with Stripe's totals. */
 import { must } from "../../shared/assert.ts";
+import { groupBy } from "../../shared/group-by.ts";
 import type { Actor, Scene } from "../perform.ts";
 import { OPERATOR_KEY_HASH, SERVICE_KEY_HASH } from "../server.ts";
 import { STRIPE_FEATURES } from "../stripe.ts";
@@ -7,17 +8,20 @@ import { Sums } from "../sums.ts";
 import { check } from "../violation.ts";
 import type { World } from "../world.ts";
 import { Bill, windowName } from "./bill.ts";
-import { owedOf, type StripeMeter } from "./charges.ts";
+import { type Charge, owedOf, type StripeMeter } from "./charges.ts";
+import { type Cycle, Cycles } from "./cycles.ts";
 import type { Operation } from "./operations.ts";
-import { cycleOf } from "./terms.ts";
+import { centsFor, centsIn } from "./plans.ts";
 
-/** Every run starts in the first and ends in the second. */
+/** Stripe gets the usage of the first two cycles. Its customer never restarts one. */
 const CYCLES = ["2026-10", "2026-11"];
 const PARTS = ["units", "includedUnits", "prepaidUnits"] as const;
 
 interface Statement {
   readonly cycle: { readonly name: string };
   readonly amount: string | null;
+  readonly total: string | null;
+  readonly fees: readonly { readonly amount: string }[];
   readonly lines: readonly (Record<(typeof PARTS)[number], number> & {
     readonly feature: string;
     readonly plan: string | null;
@@ -43,12 +47,15 @@ export async function checkBills({ world, actors }: Scene): Promise<void> {
     const { accountId } = actor;
     const { bill, meters } = replay(world, accountId);
     for (const meter of meters) checkStripe(world, bill, meter);
-    for (const cycle of CYCLES) {
+    for (const cycle of bill.timeline.cycles
+      .until(world.clock.nowMs())
+      .filter(({ name }) => name >= CYCLES[0]!)) {
       const statement = await read<Statement>(world, OPERATOR_KEY_HASH, "statements:ofAccount", {
         accountId,
-        cycle,
+        cycle: cycle.name,
       });
       checkStatement(actor, bill, statement);
+      checkFees(actor, bill, cycle, statement);
     }
     await checkBalances(world, actor, bill);
   }
@@ -63,20 +70,32 @@ export function replay(world: World, accountId: string): { bill: Bill; meters: S
     bill.apply(operation);
     for (const meter of meters) bill.charges.matchNextEvent(meter);
   }
+  bill.timeline.advance(world.clock.nowMs());
   return { bill, meters };
 }
 
 function checkStatement({ name }: Actor, bill: Bill, { cycle, amount, lines }: Statement): void {
   const [expected, actual, unpriced] = [new Sums(), new Sums(), new Sums()];
   let totalCents: number | null = null;
-  for (const charge of bill.charges.all.filter((each) => each.cycle === cycle.name)) {
-    const line = `${charge.feature} on ${charge.terms.plan?.key ?? null}`;
-    const { cents, isFree } = bill.timeline.priceOf(charge);
-    for (const part of PARTS) expected.add(`${part} of ${line}`, charge[part]);
-    if (cents === null && !isFree) unpriced.add(line, charge.units);
-    expected.add(`cents of ${line}`, (cents ?? 0) * charge.units);
-    if (cents === null) expected.add(`units without a price of ${line}`, charge.units);
-    else if (PARTS.some((part) => charge[part] !== 0)) totalCents = (totalCents ?? 0) + cents * charge.units;
+  const charges = bill.charges.all.filter((each) => each.cycle === cycle.name && each.meterId !== "");
+  const priceOf = (charge: Charge): ReturnType<Bill["timeline"]["priceOf"]> => bill.timeline.priceOf(charge);
+  const unitsOf = (counted: readonly Charge[]): number => counted.reduce((sum, { units }) => sum + units, 0);
+  // Tiers and packages count a plan's units that cost money, one price after another.
+  for (const ofPlan of groupBy(charges, ({ meterId, terms }) => `${meterId} ${terms.plan?.key}`).values()) {
+    const line = `${ofPlan[0].feature} on ${ofPlan[0].terms.plan?.key ?? null}`;
+    const groups = [...groupBy(ofPlan, (charge) => priceOf(charge).price)];
+    const counts = groups.map(([price, group]) => (price ? Math.max(0, unitsOf(group)) : 0));
+    const countOf = (end?: number): number => counts.slice(0, end).reduce((sum, units) => sum + units, 0);
+    for (const [index, [price, group]] of groups.entries()) {
+      const cents = centsFor(price ?? 0, unitsOf(group), countOf(index), countOf());
+      expected.add(`cents of ${line}`, cents);
+      for (const charge of group) for (const part of PARTS) expected.add(`${part} of ${line}`, charge[part]);
+      if (price === null) {
+        unpriced.add(line, unitsOf(group.filter((charge) => !priceOf(charge).isFree)));
+        expected.add(`units without a price of ${line}`, unitsOf(group));
+      } else if (group.some((charge) => PARTS.some((part) => charge[part] !== 0)))
+        totalCents = (totalCents ?? 0) + cents;
+    }
   }
   for (const line of lines) {
     for (const part of PARTS) actual.add(`${part} of ${line.feature} on ${line.plan}`, line[part]);
@@ -95,18 +114,32 @@ function checkStatement({ name }: Actor, bill: Bill, { cycle, amount, lines }: S
   );
 }
 
+/** A clock that was set back can move a change by a moment, and so a prorated fee by a cent. */
+function checkFees({ name }: Actor, bill: Bill, cycle: Cycle, { amount, total, fees }: Statement): void {
+  const owed = bill.timeline.feesOf(cycle);
+  const shown = fees.map((fee) => centsIn(fee.amount));
+  const describe = (): string =>
+    `${name} ${cycle.name}: expected ${owed.join()}, got ${shown.join()} and ${total}`;
+  const isRight =
+    owed.length === shown.length && owed.every((cents, index) => Math.abs(cents - shown[index]!) <= 1);
+  check(isRight, "a statement's fees match the bill", describe);
+  const sumCents = shown.reduce((sum, cents) => sum + cents, centsIn(amount));
+  const isTotal = total === null ? amount === null : centsIn(total) === sumCents;
+  check(isTotal, "a statement's total is its fees and its usage", describe);
+}
+
 function stripeMetersOf({ stripe }: World, operations: readonly Operation[]): StripeMeter[] {
   const requests = operations.flatMap((operation) =>
     operation.kind === "customer" ? operation.request : [],
   );
   const links = new Set(requests.flatMap(({ stripeCustomerId }) => stripeCustomerId ?? []));
-  const cycleAt = (atMs: number): string => cycleOf(requests[0]!.cycleAnchor!, atMs);
+  const cycles = new Cycles(Date.parse(requests[0]!.cycleAnchor!));
   return [...links].flatMap((stripeCustomerId) =>
     STRIPE_FEATURES.flatMap((feature) =>
       CYCLES.map((cycle) => {
         const events = stripe
           .eventsOf(stripeCustomerId, feature)
-          .filter(({ seconds }) => cycleAt(seconds * 1000) === cycle);
+          .filter(({ seconds }) => cycles.at(seconds * 1000).name === cycle);
         return { stripeCustomerId, feature, cycle, eventUnits: events.map(({ units }) => units) };
       }),
     ),
@@ -168,8 +201,4 @@ async function read<Answer>(
 ): Promise<Answer> {
   const answer = await server.as(keyHash).query<Answer>(path, { ...args, afterMs: clock.nowMs() });
   return must(answer, "every call succeeds after faults have stopped");
-}
-
-function centsIn(amount: string | null): number {
-  return Math.round(Number(amount) * 100);
 }

@@ -110,6 +110,8 @@ export class History {
         const name = mirror.rows("accounts").get(row["accountId"] as string)!["name"] as string;
         return [{ kind: "customer", atMs, request: this.customers.get(name)! }];
       }
+      case "next_plan_applied":
+        return [{ kind: "time", atMs }];
       case "usage_refunded":
         return [{ kind: "refund", atMs, entryId: details.entryId }];
       case "review_decided": {
@@ -142,7 +144,7 @@ function readJob(
       const grant = mirror.rows("grants").get(grantId ?? "");
       return { units: addedUnits, grantKey: (grant?.["key"] ?? null) as string | null };
     });
-    operations.push({ kind: "hold", jobId, parts });
+    operations.push({ kind: "hold", atMs: startedAtMs, jobId, parts });
   }
   if (job.status === "running" || (before !== null && before.status !== "running")) return operations;
   const chargedUnits = (reports?.stepUnits ?? [])

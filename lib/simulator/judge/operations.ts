@@ -17,17 +17,28 @@ export interface Allowances {
   readonly caps?: readonly CapSetting[] | null;
 }
 
+export type PriceSetting =
+  | string
+  | { readonly price: string; readonly perUnits: number }
+  | { readonly tiers: readonly { upTo: number | null; price: string }[]; readonly mode?: "volume" };
+
 /** A whole plan. Prices are whole cents of one currency. */
 export interface PlanRequest extends Allowances {
   readonly key: string;
-  readonly prices?: Readonly<Record<string, string>>;
+  readonly prices?: Readonly<Record<string, PriceSetting>>;
+  readonly fee: { readonly amount: string; readonly perSeat: boolean } | null;
+  readonly includedPerSeat: Readonly<Record<string, number>>;
+  readonly effective?: "next_cycle";
 }
 
 /** An omitted field is unchanged. */
 export interface CustomerRequest extends Allowances {
   readonly plan?: string | null;
   readonly stripeCustomerId?: string | null;
-  /** Always on the first day of a month. */
+  readonly seats?: number;
+  readonly nextPlan?: { readonly plan: string | null; readonly at: string } | null;
+  readonly restartCycle?: boolean;
+  /** Only when the customer is created. */
   readonly cycleAnchor?: string;
 }
 
@@ -56,6 +67,8 @@ export interface Recorded {
 /** A job's admission or extension, with what it reserved: in the grant with this key, or else in the budget. */
 export interface Hold {
   readonly kind: "hold";
+  /** The start of the job. */
+  readonly atMs: number;
   readonly jobId: string;
   readonly parts: readonly { readonly units: number; readonly grantKey: string | null }[];
 }
@@ -80,6 +93,8 @@ export interface Decision {
 }
 
 export type Operation =
+  /** Shows only that this time has come. */
+  | { readonly kind: "time"; readonly atMs: number }
   | { readonly kind: "accept"; readonly atMs: number; readonly meterId: string }
   | { readonly kind: "plan"; readonly atMs: number; readonly request: PlanRequest }
   | { readonly kind: "customer"; readonly atMs: number; readonly request: CustomerRequest }

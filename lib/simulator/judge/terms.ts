@@ -1,25 +1,22 @@
-import { isDeepStrictEqual } from "node:util";
+import { type Cycle, Cycles } from "./cycles.ts";
 import type { CapSetting, CustomerRequest, PlanRequest } from "./operations.ts";
+import {
+  centsIn,
+  changesPrices,
+  type Edit,
+  edited,
+  nextVersion,
+  type Plan,
+  type Price,
+  priceIn,
+} from "./plans.ts";
 
-/** One version of a plan. */
-export interface Plan extends PlanRequest {
-  /** Features that have had a price above 0. */
-  readonly charged: ReadonlySet<string>;
-  /** Features that got their first such price, with this version or an earlier one, while the plan had or got included units. */
-  readonly freeSoFar: readonly string[];
-}
-
-export function nextVersion(before: Plan | undefined, request: PlanRequest): Plan {
-  const priced = Object.keys(request.prices ?? {}).filter((feature) => Number(request.prices![feature]) > 0);
-  const freeSoFar = priced.filter(
-    (feature) =>
-      !before?.charged.has(feature) && (before?.included?.[feature] || request.included?.[feature]),
-  );
-  return {
-    ...request,
-    charged: new Set([...(before?.charged ?? []), ...priced]),
-    freeSoFar: [...(before?.freeSoFar ?? []), ...freeSoFar],
-  };
+/** The seats that a cycle has paid for on a plan, and the sum of their times. */
+interface PaidSeats {
+  readonly cycle: string;
+  readonly plan: string | undefined;
+  readonly count: number;
+  readonly ms: number;
 }
 
 /** A customer's plan and own settings from `fromMs` on. */
@@ -27,12 +24,16 @@ export interface Terms {
   readonly fromMs: number;
   readonly plan: Plan | null;
   readonly own: CustomerRequest;
+  readonly paidSeats?: PaidSeats;
+  /** Why this version began, if not by a change to the customer. */
+  readonly cause?: Edit | "new cycle";
 }
 
 /** Where usage is billed. */
 export interface Line {
   readonly feature: string;
   readonly cycle: string;
+  readonly span: Cycle;
   readonly terms: Terms;
   readonly stripeCustomerId: string | null;
   readonly isCarried?: boolean;
@@ -40,7 +41,7 @@ export interface Line {
 
 /** Usage at the price "0" is not part of the customer's Stripe link. Usage with no price is. */
 export function linkOf({ terms, feature, stripeCustomerId }: Line): string | null {
-  return centsOf(terms, feature) === 0 ? null : stripeCustomerId;
+  return priceIn(terms.plan, feature) === 0 ? null : stripeCustomerId;
 }
 
 export function limitOf({ plan, own }: Terms, feature: string): number {
@@ -48,8 +49,23 @@ export function limitOf({ plan, own }: Terms, feature: string): number {
   return limit === null ? Infinity : (limit ?? 0);
 }
 
-export function includedOf({ plan, own }: Terms, feature: string): number | undefined {
-  return { ...plan?.included, ...own.included }[feature];
+export function includedOf(terms: Terms, feature: string, cycle: Cycle): number | undefined {
+  const { plan, own } = terms;
+  const units = { ...plan?.included, ...own.included }[feature];
+  const perSeat = plan?.includedPerSeat[feature];
+  if (perSeat === undefined) return units;
+  return (units ?? 0) + Math.ceil((perSeat * paidSeatsOf(terms, cycle).ms) / cycle.periodMs);
+}
+
+function paidSeatsOf({ plan, own: { seats = 1 }, paidSeats }: Terms, { name, periodMs }: Cycle): PaidSeats {
+  const isOfCycle = paidSeats?.cycle === name;
+  if (isOfCycle && paidSeats.plan === plan?.key) return paidSeats;
+  return {
+    cycle: name,
+    plan: plan?.key,
+    count: seats,
+    ms: Math.min(seats * periodMs, isOfCycle ? paidSeats.ms : Infinity),
+  };
 }
 
 export function capsOf({ plan, own }: Terms, feature: string): CapSetting[] {
@@ -57,28 +73,101 @@ export function capsOf({ plan, own }: Terms, feature: string): CapSetting[] {
   return [...new Map(caps.map((cap) => [cap.key, cap])).values()];
 }
 
-export function centsOf({ plan }: Terms, feature: string): number | undefined {
-  const price = plan?.prices?.[feature];
-  return price === undefined ? undefined : Math.round(Number(price) * 100);
-}
-
-/** Cycles are named after the month in which they start. */
-export function cycleOf(anchor: string, atMs: number): string {
-  const offsetMs = Date.parse(anchor) - Date.parse(anchor.slice(0, 7));
-  return new Date(atMs - offsetMs).toISOString().slice(0, 7);
-}
-
 /** Every version of one customer's terms. */
 export class Timeline {
   private readonly versions: Terms[] = [{ fromMs: -Infinity, plan: null, own: {} }];
+
+  private readonly plans = new Map<string, Plan>();
+  private next: { readonly plan: string | null; readonly atMs: number } | null = null;
+  /** When a deferred edit reaches the customer. */
+  private renewsAtMs = Infinity;
+  cycles: Cycles = new Cycles(0);
 
   get current(): Terms {
     return this.versions.at(-1)!;
   }
 
+  /** A request that began before a cycle's end can commit after one that began later. */
+  now(nowMs: number): Terms {
+    return this.versions.findLast(({ cause, fromMs }) => cause !== "new cycle" || fromMs <= nowMs)!;
+  }
+
+  /** Applies what time alone has changed. */
+  advance(nowMs: number): void {
+    const { next, renewsAtMs } = this;
+    if (next !== null && next.atMs <= Math.min(nowMs, renewsAtMs)) {
+      this.next = null;
+      this.changeCustomer(next.atMs, { plan: next.plan });
+    } else if (renewsAtMs <= nowMs) {
+      this.renewsAtMs = Infinity;
+      this.add(renewsAtMs, { plan: this.plans.get(this.current.plan!.key)!, cause: "new cycle" });
+    } else return;
+    this.advance(nowMs);
+  }
+
+  editPlan(atMs: number, request: PlanRequest): void {
+    const before = this.plans.get(request.key);
+    const after = nextVersion(before, request);
+    this.plans.set(request.key, after);
+    const { plan } = this.current;
+    if (before === undefined || plan?.key !== request.key) return;
+    if (request.effective === "next_cycle") this.renewsAtMs = this.cycles.at(atMs).endMs;
+    else this.add(atMs, { plan: edited(plan, { before, after }), cause: { before, after } });
+  }
+
+  changeCustomer(atMs: number, { nextPlan, restartCycle, ...request }: CustomerRequest): void {
+    const before = this.current;
+    if (this.versions.length === 1) this.cycles = new Cycles(Date.parse(request.cycleAnchor!));
+    const own = { ...before.own, ...request };
+    const dueMs = nextPlan && (nextPlan.at === "cycle_end" ? undefined : Date.parse(nextPlan.at));
+    const isDue = typeof dueMs === "number" && dueMs <= atMs;
+    if (isDue) own.plan = nextPlan!.plan;
+    const isMove = (own.plan ?? null) !== (before.plan?.key ?? null);
+    const plan = isMove ? (this.plans.get(own.plan ?? "") ?? null) : before.plan;
+    if (isMove && restartCycle) this.cycles.restart(atMs);
+    if (isMove) this.renewsAtMs = Infinity;
+    const cycle = this.cycles.at(atMs);
+    if (nextPlan && !isDue) this.next = { plan: nextPlan.plan, atMs: dueMs ?? cycle.endMs };
+    else if (isMove || nextPlan !== undefined) this.next = null;
+
+    const [seatsBefore, seats] = [before.own.seats ?? 1, own.seats ?? 1];
+    let { paidSeats } = before;
+    if (seats !== seatsBefore && atMs > cycle.startMs) {
+      const kept = paidSeatsOf(
+        {
+          ...before,
+          plan,
+          own: { seats: Math.min(seats, seatsBefore) },
+          paidSeats: paidSeatsOf(before, cycle),
+        },
+        cycle,
+      );
+      const added = Math.max(0, seats - kept.count);
+      paidSeats = { ...kept, count: kept.count + added, ms: kept.ms + added * (cycle.plannedEndMs - atMs) };
+    }
+    this.add(atMs, { own, plan, paidSeats });
+  }
+
   /** A clock that was set back does not put a change before an earlier one. */
-  add(atMs: number, change: Partial<Terms>): void {
-    this.versions.push({ ...this.current, ...change, fromMs: Math.max(atMs, this.current.fromMs) });
+  private add(atMs: number, change: Partial<Terms>): void {
+    this.versions.push({
+      ...this.current,
+      cause: undefined,
+      ...change,
+      fromMs: Math.max(atMs, this.current.fromMs),
+    });
+  }
+
+  /** The unrounded cents of a cycle's first fee and of each rise. */
+  feesOf({ startMs, endMs, plannedEndMs, periodMs }: Cycle): number[] {
+    const during = this.versions.filter(({ fromMs }) => fromMs > startMs && fromMs < endMs);
+    let highest = 0;
+    return (endMs > startMs ? [this.at(startMs), ...during] : []).flatMap(({ fromMs, plan, own }) => {
+      const rise = centsIn(plan?.fee?.amount ?? null) * (plan?.fee?.perSeat ? (own.seats ?? 1) : 1) - highest;
+      if (rise <= 0) return [];
+      highest += rise;
+      return (rise * (plannedEndMs - Math.max(startMs, fromMs))) / periodMs;
+    });
   }
 
   at(atMs: number): Terms {
@@ -91,45 +180,42 @@ export class Timeline {
   }
 
   cycleAt(atMs: number): string {
-    return cycleOf(this.current.own.cycleAnchor!, atMs);
+    return this.cycles.at(atMs).name;
   }
 
   lineOf(terms: Terms, feature: string, atMs: number): Line {
     return {
       feature,
       cycle: this.cycleAt(atMs),
+      span: this.cycles.at(atMs),
       terms,
       stripeCustomerId: terms.own.stripeCustomerId ?? null,
     };
   }
 
   /**
-   * A line's price, after the edits that its plan had while the customer was on it and the cycle and link lasted. `cents`
+   * A line's price, after the edits that its plan had while the customer was on it and the cycle and link lasted. `price`
    * is null without a price. Such usage is still free under no plan, or under one without any prices.
    */
-  priceOf(line: Line): { cents: number | null; isFree: boolean } {
+  priceOf(line: Line): { price: Price | null; isFree: boolean } {
     const { terms, feature, cycle } = line;
     const link = linkOf(line);
     // Carried usage keeps its price, and so does usage that the price "0" kept out of a link.
     const versions = line.isCarried || link !== line.stripeCustomerId ? [] : this.since(terms);
-    let cents = centsOf(terms, feature);
-    let { plan } = terms;
-    const { freeSoFar: freeAtUsage = [] } = plan ?? {};
-    for (const [index, after] of versions.slice(1).entries()) {
-      const before = versions[index]!;
+    let price = priceIn(terms.plan, feature);
+    let hasPrices = terms.plan?.hasPrices ?? false;
+    const mayStayFree = !price && !terms.plan?.freeSoFar.includes(feature);
+    for (const [index, { own, fromMs, cause }] of versions.slice(1).entries()) {
       const isUnlinked =
-        link !== null && before.own.stripeCustomerId === link && after.own.stripeCustomerId !== link;
-      if (isUnlinked || this.cycleAt(after.fromMs) > cycle) break;
-      if ([before, after].some((each) => each.plan?.key !== plan?.key)) continue;
-      if (isDeepStrictEqual(before.plan?.prices ?? {}, after.plan?.prices ?? {})) continue;
-      plan = after.plan;
-      const edited = centsOf(after, feature);
-      if (edited === undefined || edited === centsOf(before, feature)) continue;
-      if (plan?.freeSoFar.includes(feature) && !freeAtUsage.includes(feature))
-        return { cents: 0, isFree: true };
-      cents = edited;
+        link !== null && versions[index]!.own.stripeCustomerId === link && own.stripeCustomerId !== link;
+      if (isUnlinked || this.cycleAt(fromMs) > cycle) break;
+      if (typeof cause !== "object" || cause.after.key !== terms.plan?.key || !changesPrices(cause)) continue;
+      ({ hasPrices } = cause.after);
+      const newPrice = priceIn(cause.after, feature);
+      if (newPrice === undefined || newPrice === priceIn(cause.before, feature)) continue;
+      if (mayStayFree && cause.after.freeSoFar.includes(feature)) return { price: 0, isFree: true };
+      price = newPrice;
     }
-    const hasPrices = Object.keys(plan?.prices ?? {}).length > 0;
-    return { cents: cents ?? null, isFree: cents === undefined ? !hasPrices : cents === 0 };
+    return { price: price ?? null, isFree: price === undefined ? !hasPrices : price === 0 };
   }
 }

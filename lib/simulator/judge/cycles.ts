@@ -1,0 +1,60 @@
+/** A customer's cycles, found by stepping through them from before the run. */
+
+export interface Cycle {
+  readonly name: string;
+  readonly startMs: number;
+  readonly endMs: number;
+  /** The anchor's full period. */
+  readonly periodMs: number;
+  readonly plannedEndMs: number;
+}
+
+const FIRST_MS = Date.UTC(2026, 7, 15);
+
+export class Cycles {
+  private readonly restarts: number[] = [];
+
+  constructor(private readonly firstAnchorMs: number) {}
+
+  /** The anchor becomes this instant. */
+  restart(atMs: number): void {
+    this.restarts.push(atMs);
+  }
+
+  at(atMs: number): Cycle {
+    return this.until(atMs).at(-1)!;
+  }
+
+  /** Every cycle that has started by an instant. */
+  until(atMs: number): Cycle[] {
+    const cycles: Cycle[] = [];
+    let anchorMs = this.firstAnchorMs;
+    let startMs = anniversaryAfter(anchorMs, FIRST_MS);
+    for (let index = 0; startMs <= atMs;) {
+      const plannedEndMs = anniversaryAfter(anchorMs, startMs);
+      const restartMs = this.restarts[index] ?? Infinity;
+      const endMs = Math.min(plannedEndMs, restartMs);
+      const month = new Date(startMs).toISOString().slice(0, 7);
+      const number = cycles.filter(({ name }) => name.startsWith(month)).length + 1;
+      const name = number === 1 ? month : `${month}.${number}`;
+      cycles.push({ name, startMs, endMs, plannedEndMs, periodMs: plannedEndMs - startMs });
+      if (restartMs < plannedEndMs) [anchorMs, index] = [restartMs, index + 1];
+      startMs = endMs;
+    }
+    return cycles;
+  }
+}
+
+/** The next instant with the anchor's day and time, or its time on the last day of a shorter month. */
+function anniversaryAfter(anchorMs: number, afterMs: number): number {
+  const [anchor, after] = [new Date(anchorMs), new Date(afterMs)];
+  for (let month = after.getUTCMonth(); ; month += 1) {
+    const lastDay = new Date(Date.UTC(after.getUTCFullYear(), month + 1, 0)).getUTCDate();
+    const atMs = new Date(anchor).setUTCFullYear(
+      after.getUTCFullYear(),
+      month,
+      Math.min(anchor.getUTCDate(), lastDay),
+    );
+    if (atMs > afterMs) return atMs;
+  }
+}

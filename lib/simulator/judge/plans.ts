@@ -1,0 +1,90 @@
+import { isDeepStrictEqual } from "node:util";
+import type { PlanRequest, PriceSetting } from "./operations.ts";
+
+/** One version of a plan. */
+export interface Plan extends PlanRequest {
+  /** Features that have had a price above 0. */
+  readonly charged: ReadonlySet<string>;
+  /** Features that got their first such price, with this version or an earlier one, while the plan had or got included units. */
+  readonly freeSoFar: readonly string[];
+  /** Whether its last list of prices had any. */
+  readonly hasPrices: boolean;
+}
+
+export interface Edit {
+  readonly before: Plan;
+  readonly after: Plan;
+}
+
+export function nextVersion(before: Plan | undefined, request: PlanRequest): Plan {
+  const priced = Object.keys(request.prices ?? {}).filter((feature) => priceIn(request, feature) !== 0);
+  const freeSoFar = priced.filter(
+    (feature) =>
+      !before?.charged.has(feature) &&
+      [before, request].some((each) => each?.included?.[feature] || each?.includedPerSeat[feature]),
+  );
+  return {
+    ...request,
+    charged: new Set([...(before?.charged ?? []), ...priced]),
+    freeSoFar: [...(before?.freeSoFar ?? []), ...freeSoFar],
+    hasPrices: Object.keys(request.prices ?? {}).length > 0,
+  };
+}
+
+export function changesPrices({ before, after }: Edit): boolean {
+  return !isDeepStrictEqual(before.prices ?? {}, after.prices ?? {});
+}
+
+/** A customer's plan after an immediate edit. What the edit leaves alone can still wait for a deferred one. */
+export function edited(plan: Plan, edit: Edit): Plan {
+  const { before, after } = edit;
+  const pick = <Value>(own: Value, was: Value, is: Value): Value => (isDeepStrictEqual(was, is) ? own : is);
+  const byFeature = <Value>(
+    valuesOf: (each: Plan) => Readonly<Record<string, Value>> | null | undefined,
+  ): Record<string, Value> => {
+    const [own, was, is] = [valuesOf(plan) ?? {}, valuesOf(before) ?? {}, valuesOf(after) ?? {}];
+    const values = Object.keys({ ...own, ...was, ...is }).map((key) => [
+      key,
+      pick(own[key], was[key], is[key]),
+    ]);
+    return Object.fromEntries(values.filter(([, value]) => value !== undefined)) as Record<string, Value>;
+  };
+  return {
+    ...after,
+    prices: byFeature(({ prices }) => prices),
+    included: byFeature(({ included }) => included),
+    includedPerSeat: byFeature(({ includedPerSeat }) => includedPerSeat),
+    fee: pick(plan.fee, before.fee, after.fee),
+    freeSoFar: [
+      ...plan.freeSoFar,
+      ...after.freeSoFar.filter((feature) => !before.freeSoFar.includes(feature)),
+    ],
+    hasPrices: changesPrices(edit) ? after.hasPrices : plan.hasPrices,
+  };
+}
+
+/** Cents per unit, or the JSON of packages or tiers, so that equal prices are `===`. */
+export type Price = number | string;
+
+export function priceIn(plan: PlanRequest | null, feature: string): Price | undefined {
+  const price = plan?.prices?.[feature];
+  return typeof price === "string" ? centsIn(price) : JSON.stringify(price);
+}
+
+export function centsIn(amount: string | null): number {
+  return Math.round(Number(amount) * 100);
+}
+
+/** The cents for `units` that follow `beforeUnits` of `allUnits`, counted one unit at a time. */
+export function centsFor(price: Price, units: number, beforeUnits: number, allUnits: number): number {
+  if (typeof price === "number") return price * units;
+  const setting = JSON.parse(price) as Exclude<PriceSetting, string>;
+  let cents = 0;
+  for (let unit = beforeUnits + 1; unit <= beforeUnits + units; unit += 1) {
+    if ("tiers" in setting) {
+      const count = setting.mode === "volume" ? allUnits : unit;
+      cents += centsIn(setting.tiers.find(({ upTo }) => upTo === null || count <= upTo)!.price);
+    } else if ((unit - 1) % setting.perUnits === 0) cents += centsIn(setting.price);
+  }
+  return cents;
+}
