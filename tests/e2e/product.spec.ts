@@ -40,6 +40,17 @@ test("an operator sets up a product, and a team sees its usage by model", async 
   const service = bearer(`${stack.url}/api/v1`, await takeSecret());
   await expect(dialog).toHaveCount(0);
   await expectAccessible(page, "product");
+
+  // Saving a plan keeps what the form does not show.
+  const operator = bearer(`${stack.url}/api/v1`, stack.operatorKey);
+  const settings = { flags: { sso: true }, maxRunningJobs: 3, lowBalance: { tokens: 5 } };
+  await operator("/features/domains", { name: "Domains", kind: "quantity" }, "PUT");
+  await operator("/plans/pro", { limits: { domains: 10 }, ...settings }, "PATCH");
+  await expect(rowsOf(page, "Local plans")).toContainText("10 domains");
+  await add("Edit Pro", { "Domains at a time": "12" });
+  await expect(rowsOf(page, "Local plans")).toContainText("12 domains");
+  expect((await operator("/plans/pro")).json.plan).toMatchObject(settings);
+
   await open(page, "Webhooks");
   await add("Add endpoint", { URL: `http://127.0.0.1:${(receiver.address() as AddressInfo).port}/hook` });
   expect(await takeSecret()).toMatch(/^whsec_/);
