@@ -23,6 +23,7 @@ const config: NextConfig = {
       { source: "/docs/going-live", destination: "/docs/deployment", permanent: true },
       { source: "/docs/how-we-know", destination: "/docs/benchmarks", permanent: true },
     ]),
+  rewrites: () => Promise.resolve([{ source: "/docs/:name.md", destination: "/docs/:name/markdown" }]),
   // eslint-disable-next-line require-await -- the type asks for a promise
   headers: async () => [
     { source: "/:path*", headers: everywhere },

@@ -1,4 +1,4 @@
-import { docsPages } from "../../app/(site)/docs/guides.ts";
+import { docsPages, readGuides } from "../../app/(site)/docs/guides.ts";
 import { expectAccessible, scriptBytes, SCRIPT_BYTES_MAX, scrollWidth } from "./screen-checks.ts";
 import { collectErrors, expect, signUp, test } from "./stack.ts";
 
@@ -128,4 +128,17 @@ test("the pages of the site need less JavaScript than a screen may", async ({ pa
   for (const path of ["/", "/docs/api"]) {
     expect(await scriptBytes(page, `${stack.siteUrl}${path}`), path).toBeLessThan(SCRIPT_BYTES_MAX);
   }
+});
+
+test("/llms.txt links to every guide as Markdown, and to the OpenAPI document", async ({ page, stack }) => {
+  const get = (path: string) => page.request.get(`${stack.siteUrl}${path}`);
+  const index = await (await get("/llms.txt")).text();
+  for (const { name, source } of readGuides()) {
+    expect(index).toContain(`(/docs/${name}.md)`);
+    const response = await get(`/docs/${name}.md`);
+    expect(response.headers()["content-type"]).toBe("text/markdown; charset=utf-8");
+    expect(await response.text()).toBe(source);
+  }
+  expect(index).toContain("(/api/v1/openapi.json)");
+  expect((await get("/docs/README.md")).status()).toBe(404);
 });

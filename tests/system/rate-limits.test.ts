@@ -83,6 +83,7 @@ const WAYS: [name: string, rule: LimitRule, usual: number, ask: Ask][] = [
   ["a sign-in", SIGN_INS, 299, (client) => door.ask(client, "/api/auth/login")],
   ["the start page", PUBLIC_PAGES, 299, (client) => door.ask(client, "/")],
   ["a page of the documents", PUBLIC_PAGES, 299, (client) => door.ask(client, "/docs/api")],
+  ["the index for agents", PUBLIC_PAGES, 299, (client) => door.ask(client, "/llms.txt")],
   ["a health check", HEALTH_CHECKS, 200, (client) => door.ask(client, "/api/health")],
 ];
 

@@ -12,7 +12,7 @@ export interface GuardedPaths {
 export const guardedPaths: readonly GuardedPaths[] = [
   { matches: (pathname) => pathname.startsWith("/api/auth/"), hold: signInHold() },
   {
-    matches: (pathname) => /^\/(?:docs(?:\/.*)?|billing\/.*|ops\/sign-in)?$/.test(pathname),
+    matches: (pathname) => /^\/(?:docs(?:\/.*)?|llms\.txt|billing\/.*|ops\/sign-in)?$/.test(pathname),
     hold: pageHold(),
   },
   { matches: (pathname) => pathname === "/api/model-jobs", hold: pageHold() },
