@@ -9,13 +9,16 @@ const client = new Holdfast({ baseUrl: holdfast.baseUrl, apiKey: holdfast.apiKey
 const operator = new Holdfast({ baseUrl: holdfast.baseUrl, apiKey: holdfast.operatorKey });
 
 test("Pro bills overage, stops at its limit and resets", { timeout: 30_000 }, async () => {
-  await operator.call("putPlan", {
-    key: "pro",
-    name: "Pro",
-    limits: { tokens: 1000 },
-    included: { tokens: 400 },
-    currency: "USD",
-    prices: { tokens: "0.01" },
+  await operator.call("pushPriceList", {
+    plans: {
+      pro: {
+        name: "Pro",
+        limits: { tokens: 1000 },
+        included: { tokens: 400 },
+        currency: "USD",
+        prices: { tokens: "0.01" },
+      },
+    },
   });
   const customer = "team_1";
   await client.customers.getOrCreate(customer, { plan: "pro" });

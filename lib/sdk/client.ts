@@ -83,6 +83,22 @@ export class Holdfast {
     refund: (params: Input<"refundUsage"> & RequestOptions) => this.call("refundUsage", params),
   };
 
+  readonly entitlements = {
+    /** The customer's plan, flags and what is left of each feature. */
+    get: (params: Params<"getEntitlements"> = {}) => this.call("getEntitlements", params),
+  };
+
+  /** Things that a customer has, such as projects. Adding or removing an item twice changes nothing. */
+  readonly quantities = {
+    /** Rejects with `limit_reached` when no place is free. */
+    add: (externalId: string, feature: string, itemId: string, params?: RequestOptions) =>
+      this.call("putQuantityItem", { ...params, externalId, feature, itemId }),
+    remove: (externalId: string, feature: string, itemId: string, params?: RequestOptions) =>
+      this.call("deleteQuantityItem", { ...params, externalId, feature, itemId }),
+    list: (externalId: string, feature: string, params?: Omit<Params<"listQuantityItems">, "feature">) =>
+      this.call("listQuantityItems", { ...params, externalId, feature }),
+  };
+
   readonly statements = {
     list: (params: Omit<Params<"listStatements">, "format"> = {}) => this.call("listStatements", params),
     get: (accountId: string, params?: Omit<Params<"getAccountStatement">, "accountId" | "format">) =>

@@ -83,3 +83,21 @@ test("an API error carries its typed fields and the request id", async () => {
   expect(error.requestId).toEqual(expect.any(String));
   expect(isApiError(error, "not_found")).toBe(false);
 });
+
+test("reads entitlements, and counts an item once after a lost response", async () => {
+  const { client, customer } = await holdfast.createCustomer(0);
+  await holdfast.operator.call("putFeature", { key: "projects", name: "Projects", kind: "quantity" });
+  await client.customers.upsert(customer, { limits: { projects: 1 }, flags: { sso: true } });
+  expect(await client.entitlements.get({ customer })).toMatchObject({ flags: { sso: true } });
+
+  holdfast.responsesToDrop.add("a%2Fb");
+  expect(await client.quantities.add(customer, "projects", "a/b")).toMatchObject({
+    count: 1,
+    created: false,
+  });
+  await expect(client.quantities.add(customer, "projects", "c")).rejects.toMatchObject({
+    code: "limit_reached",
+  });
+  expect((await client.quantities.list(customer, "projects")).items).toMatchObject([{ itemId: "a/b" }]);
+  expect(await client.quantities.remove(customer, "projects", "a/b")).toEqual({ count: 0, removed: true });
+});
