@@ -42,7 +42,7 @@ const UNAVAILABLE_RETRY_AFTER_MS = 2000;
 const DOCUMENT_ID = /^[0-9a-z]{31,37}$/;
 
 /** Path parameters that the caller chooses. Their handlers validate them. */
-const OWN_IDS = new Set(["{key}", "{name}", "{externalId}", "{feature}", "{itemId}"]);
+export const OWN_IDS = new Set(["{key}", "{name}", "{externalId}", "{feature}", "{itemId}"]);
 
 const openApiRoute = route({
   method: "GET",

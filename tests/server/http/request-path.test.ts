@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { API_PREFIX, routes } from "../../../lib/server/api/router.ts";
+import { API_PREFIX, OWN_IDS, routes } from "../../../lib/server/api/router.ts";
 import { readPath } from "../../../lib/server/http/request-path.ts";
 
 describe("a path that is spelt as clients of ours spell it stays as it is", () => {
@@ -88,12 +88,12 @@ describe("what is no path here is none", () => {
   });
 });
 
-const OWN_IDS = /\{(?:key|name|externalId)\}/g;
-const pathsWithOwnIds = new Set(routes.map(({ path }) => path).filter((path) => path.match(OWN_IDS)));
+const OWN_ID = new RegExp([...OWN_IDS].join("|").replaceAll(/[{}]/g, "\\$&"), "g");
+const pathsWithOwnIds = new Set(routes.map(({ path }) => path).filter((path) => path.match(OWN_ID)));
 
 test.each([...pathsWithOwnIds])("%s accepts percent-encoded ids", (path) => {
   for (const id of ["ada@example.com", "auth0|42", "gid://shop/Order/1", "100%", "März 東京", "..."]) {
-    const pathname = API_PREFIX + path.replaceAll(OWN_IDS, encodeURIComponent(id));
+    const pathname = API_PREFIX + path.replaceAll(OWN_ID, encodeURIComponent(id));
     expect(readPath(pathname)).toEqual({ kind: "plain", pathname, search: "" });
   }
 });
