@@ -16,6 +16,7 @@ test("the guide's steps bring over the cycle, the usage and the balance, also wh
   const pro = {
     name: "Pro",
     currency: "USD",
+    fee: { amount: "30" },
     limits: { tokens: 5000 },
     included: { tokens: 1000 },
     prices: { tokens: "0.01" },
@@ -41,5 +42,8 @@ test("the guide's steps bring over the cycle, the usage and the balance, also wh
     });
   }
   await client.events.record([{ key: "first", customer: "acme", units: 350, enforce: true }]);
-  expect(await client.call("getStatement", { customer: "acme" })).toMatchObject({ amount: "2.5" });
+  expect(await client.call("getStatement", { customer: "acme" })).toMatchObject({
+    amount: "2.5",
+    fees: [{ amount: "3.90" }],
+  });
 });
