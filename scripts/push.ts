@@ -14,6 +14,7 @@ const OPTIONS = {
     help: "a .ts or .js file with a default export, or a .json file",
   },
   "dry-run": { type: "boolean", help: "validate and show the differences, but save nothing" },
+  "next-cycle": { type: "boolean", help: "apply plan edits at each customer's next cycle instead of now" },
   url: { type: "url", help: "server URL (default HOLDFAST_URL, or http://localhost:3000)" },
   "data-dir": { type: "string", help: "directory containing the operator key (default .holdfast)" },
   json: { type: "boolean", help: "print the result as JSON only" },
@@ -26,7 +27,8 @@ Without --data-dir, the operator key is read from HOLDFAST_OPERATOR_KEY if that 
 await runCommand("push", USAGE, OPTIONS, async (options) => {
   if (options.file === undefined) throw usageError("name the file to push (see --help)");
   const url = options.url ?? parseUrl("HOLDFAST_URL", process.env["HOLDFAST_URL"] || "http://localhost:3000");
-  const body = { ...(await readPriceList(options.file)), dryRun: options["dry-run"] };
+  const effective = options["next-cycle"] ? "next_cycle" : "now";
+  const body = { ...(await readPriceList(options.file)), effective, dryRun: options["dry-run"] };
   const result = await send(url, {
     method: "PUT",
     path: "/price-list",

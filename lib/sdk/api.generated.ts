@@ -3257,10 +3257,6 @@ export interface Operations {
              */
             [k: string]: number;
           } | null;
-          /**
-           * With next_cycle, each customer gets the edit at its next cycle, and a joining one at once. Defaults to now
-           */
-          effective?: "now" | "next_cycle";
         };
       };
       /**
@@ -3387,6 +3383,10 @@ export interface Operations {
           markup?: string | number | null;
         };
       };
+      /**
+       * With next_cycle, each customer gets the edit at its next cycle, and a joining one at once. Defaults to now
+       */
+      effective?: "now" | "next_cycle";
       /**
        * Validate and return the differences, but save nothing
        */

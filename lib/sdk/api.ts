@@ -24,7 +24,7 @@ export type Input<Id extends keyof Operations> = Operations[Id]["input"];
 export type Output<Id extends keyof Operations> = Operations[Id]["output"];
 
 /** The features, plans and models of a file for `holdfast push`. */
-export type PriceList = Omit<Input<"pushPriceList">, "dryRun">;
+export type PriceList = Omit<Input<"pushPriceList">, "dryRun" | "effective">;
 
 /** Calls an operation by its OpenAPI id. `input` holds its path parameters and its query or body fields. */
 export type Call = <Id extends keyof Operations>(

@@ -39,6 +39,10 @@ test("the guide's file is pushed, and the dry run of its edit prints what the gu
     stderr: "",
     stdout: block("text").replace("http://localhost:3000", holdfast.baseUrl),
   });
+  const deferred = JSON.parse((await push(join(folder, "pricing.ts"), "--next-cycle", "--json")).stdout);
+  expect(deferred.changes.at(-1).fields).toEqual([
+    { path: ["prices", "images"], before: "0.04", after: "0.05", reprices: false },
+  ]);
 }, 60_000);
 
 test("an ES module with imports is previewed with the plans' warnings and what it does not list", async () => {

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { FEATURES_MAX } from "../../billing/features.ts";
+import { toScaled } from "../../billing/money.ts";
 import type { Model } from "../../gateway/model.ts";
 import { type Answered, convexApi } from "../backend/convex-functions.ts";
 import { ApiProblem, jsonResponse } from "./answers.ts";
@@ -27,11 +28,12 @@ function section<Item extends z.ZodType>(key: z.ZodString, item: Item, countMax:
     .describe(`At most ${countMax} ${what}`);
 }
 
-const listedPlan = planBody.omit({ key: true });
+const listedPlan = planBody.omit({ key: true, effective: true });
 const priceListBody = z.strictObject({
   features: section(catalogKey, z.strictObject(featureBody.shape), FEATURES_MAX, "features by key"),
   plans: section(catalogKey, listedPlan, PLANS_PER_PUSH_MAX, "plans by key"),
   models: section(z.string(), modelBody.omit({ name: true }), MODELS_PER_PUSH_MAX, "models by name"),
+  effective: planBody.shape.effective,
   dryRun: z.boolean().default(false).describe("Validate and return the differences, but save nothing"),
 });
 
@@ -93,10 +95,10 @@ export const priceListRoutes: readonly Route[] = [
       },
     },
     repeatAdvice: "It is safe to retry.",
-    async handle({ body: { features = {}, plans = {}, models = {}, dryRun }, backend, deps }) {
+    async handle({ body: { features = {}, plans = {}, models = {}, effective, dryRun }, backend, deps }) {
       const pushed = await backend.mutation(convexApi.catalog.push, {
         features: Object.entries(features).map(([key, feature]) => ({ ...feature, key })),
-        plans: Object.entries(plans).map(([key, plan]) => ({ ...CLEARED, ...plan, key })),
+        plans: Object.entries(plans).map(([key, plan]) => ({ ...CLEARED, ...plan, key, effective })),
         models: await Promise.all(
           Object.entries(models).map(([name, model]) => listedModel(name, model, deps.nowMs())),
         ),
@@ -105,7 +107,7 @@ export const priceListRoutes: readonly Route[] = [
       const changes = [
         ...pushed.features.map(({ before, after }) => changeOf("feature", after.key, before, after)),
         ...pushed.models.map(({ before, after }) => changeOf("model", after.name, before, after)),
-        ...pushed.plans.map(planChange),
+        ...pushed.plans.map((plan) => planChange(plan, effective !== "next_cycle")),
       ];
       const warnings = pushed.plans.flatMap(({ after, warnings: own }) =>
         own.map((each) => ({ plan: after.key, ...each })),
@@ -140,12 +142,30 @@ function changeOf(
   return { type, key, action: fields.length > 0 ? "update" : "none", fields };
 }
 
-function planChange({ before, after, freeBefore }: PushedPlan): Change {
-  const prices = after.prices ?? {};
-  // A removed price stays on the usage so far, and so does no price where the feature has included units.
-  const reprices = ({ path: [name, feature = ""] }: FieldChange): boolean =>
-    name === "currency"
-      ? before?.currency !== undefined && Object.keys(prices).length > 0
-      : name === "prices" && Object.hasOwn(prices, feature) && !freeBefore.includes(feature);
+function planChange(pushed: PushedPlan, isImmediate: boolean): Change {
+  const { before, after } = pushed;
+  const reprices = ({ path }: FieldChange): boolean => isImmediate && repricesOpenCycle(pushed, path);
   return changeOf("plan", after.key, before && withCapOverrides(before), withCapOverrides(after), reprices);
+}
+
+function repricesOpenCycle(
+  { before, after, freeBefore }: PushedPlan,
+  [name, inner = ""]: readonly string[],
+): boolean {
+  const prices = after.prices ?? {};
+  const fee = toScaled(after.fee?.amount ?? "0");
+  switch (name) {
+    case "currency":
+      return before?.currency !== undefined && (Object.keys(prices).length > 0 || fee > 0n);
+    case "prices":
+      // Usage so far keeps a price that is removed, and stays free if a feature with included units gets its first.
+      return Object.hasOwn(prices, inner) && !freeBefore.includes(inner);
+    case "fee":
+      // A fee never falls within a cycle.
+      return inner === "perSeat"
+        ? after.fee?.perSeat === true && fee > 0n
+        : fee > toScaled(before?.fee?.amount ?? "0");
+    default:
+      return false;
+  }
 }

@@ -14,6 +14,8 @@ const CAP = { key: "seat", units: 300, per: "cycle", by: "member" };
 const SETTINGS = {
   included: { tokens: 100 },
   caps: [{ ...CAP, overrides: { ada: 600 } }],
+  fee: { amount: "19", perSeat: true },
+  includedPerSeat: { tokens: 10 },
   jobsPerMinute: 10,
   models: ["local"],
   flags: { sso: true },
@@ -26,7 +28,7 @@ const LIST = {
     local: { ...LOCAL, feature: "seconds", cost: { input: "1", output: "2" }, markup: "1.5" },
     "claude-sonnet-4-5": { ...CLAUDE, cost: "catalog" },
   },
-  features: { seconds: { name: "Seconds" } },
+  features: { seconds: { name: "Seconds" }, domains: { kind: "quantity" } },
 };
 
 async function open() {
@@ -51,6 +53,7 @@ test("a dry run saves nothing and predicts the push, and a repeated push writes 
   expect(await push(LIST)).toEqual({ ...preview, dryRun: false });
   expect(actions(preview)).toEqual([
     "create feature seconds",
+    "create feature domains",
     "create model local",
     "create model claude-sonnet-4-5",
     "create plan pro",
@@ -74,7 +77,7 @@ test("what a listed plan or model omits is cleared, and what is not listed is na
     models: { local: LOCAL },
   });
   expect(result).toMatchObject({
-    unlisted: { features: ["images", "seconds"], plans: ["old"], models: ["claude-sonnet-4-5"] },
+    unlisted: { features: ["domains", "images", "seconds"], plans: ["old"], models: ["claude-sonnet-4-5"] },
     warnings: [{ plan: "pro", code: "price_removed", feature: "seconds" }],
   });
   expect(fieldsOf(result)).toEqual(
@@ -107,6 +110,11 @@ test("a price that differs from the catalog's is shown before it is replaced", a
 test.each([
   ["a changed price", { prices: { images: "0.02" } }, ["prices.images"]],
   ["an added price", { prices: { images: "0.01", tokens: "0.5" } }, ["prices.tokens"]],
+  ["a package", { prices: { images: { price: "5", perUnits: 1000 } } }, ["prices.images"]],
+  ["a higher fee", { fee: { amount: "30" } }, ["fee.amount"]],
+  ["a fee per seat", { fee: { amount: "9", perSeat: true } }, ["fee.perSeat"]],
+  ["a lower fee", { fee: { amount: "9" } }, []],
+  ["an edit for the next cycle", { fee: { amount: "30" }, prices: { images: "0.02" } }, [], "next_cycle"],
   ["another currency", { currency: "EUR" }, ["currency"]],
   ["a removed price", { prices: undefined }, []],
   [
@@ -115,30 +123,37 @@ test.each([
     [],
   ],
   ["other limits and included units", { limits: { images: 5 }, included: { images: 5 } }, []],
-])("%s is marked exactly if it changes the open statement", async (_title, edit, marked) => {
-  const { push, customer, backend } = await open();
-  const plan = {
-    name: "Pro",
-    limits: { images: null, tokens: null },
-    currency: "USD",
-    prices: { images: "0.01" },
-  };
-  await push({ plans: { pro: plan } });
-  const acme = await customer("acme", { plan: "pro" });
-  await acme("POST /usage/events", {
-    events: ["images", "tokens"].map((feature) => ({ key: feature, feature, units: 100 })),
-  });
-  const charges = async () =>
-    (await acme("GET /usage/statement")).lines
-      .filter(({ amount }: { amount: string }) => Number(amount) > 0)
-      .map(({ amount, currency }: Record<string, string>) => `${amount} ${currency}`)
-      .join();
-  const before = await charges();
-  await backend.advanceMs(1000);
-  const result = await push({ plans: { pro: { ...plan, ...edit } } });
-  expect(fieldsOf(result).flatMap(({ path, reprices }) => (reprices ? path.join(".") : []))).toEqual(marked);
-  expect((await charges()) !== before).toBe(marked.length > 0);
-});
+])(
+  "%s is marked exactly if it changes the open statement",
+  async (_title, edit, marked, effective = "now") => {
+    const { push, customer, backend } = await open();
+    const plan = {
+      name: "Pro",
+      limits: { images: null, tokens: null },
+      currency: "USD",
+      fee: { amount: "20" },
+      prices: { images: "0.01" },
+    };
+    await push({ plans: { pro: plan } });
+    const acme = await customer("acme", { plan: "pro", seats: 3 });
+    await acme("POST /usage/events", {
+      events: ["images", "tokens"].map((feature) => ({ key: feature, feature, units: 100 })),
+    });
+    const charges = async () => {
+      const { lines, fees } = await acme("GET /usage/statement");
+      return [...lines, ...fees]
+        .flatMap(({ amount, currency }) => (Number(amount) > 0 ? `${amount} ${currency}` : []))
+        .join();
+    };
+    const before = await charges();
+    await backend.advanceMs(1000);
+    const result = await push({ plans: { pro: { ...plan, ...edit } }, effective });
+    expect(fieldsOf(result).flatMap(({ path, reprices }) => (reprices ? path.join(".") : []))).toEqual(
+      marked,
+    );
+    expect((await charges()) !== before).toBe(marked.length > 0);
+  },
+);
 
 const many = (count: number, item: unknown, prefix = "k") =>
   Object.fromEntries(Array.from({ length: count }, (_, index) => [`${prefix}${index}`, item]));
