@@ -7,6 +7,7 @@ import { operatorKeyRoutes } from "../../../lib/server/api/operator-key-routes.t
 import { portalRoutes } from "../../../lib/server/api/portal-routes.ts";
 import { customerRoutes } from "../../../lib/server/api/customer-routes.ts";
 import { signUpRoute } from "../../../lib/server/api/sign-up-route.ts";
+import { priceListRoutes } from "../../../lib/server/api/price-list-routes.ts";
 import { usageRoutes } from "../../../lib/server/api/usage-routes.ts";
 import { webhookRoutes } from "../../../lib/server/api/webhook-routes.ts";
 import { hashApiKey } from "../../../lib/server/auth/api-keys.ts";
@@ -472,6 +473,7 @@ describe("a good request makes one Convex call and its answer has the documented
             ...linkDataRoutes,
             ...customerRoutes,
             signUpRoute,
+            ...priceListRoutes,
             ...grantRoutes,
             ...portalRoutes,
             ...catalogRoutes,
