@@ -148,6 +148,12 @@ const CASES: Case[] = [
     { "2026-11": "26.33" },
   ],
   [
+    "seats that are removed in the cycle's first millisecond keep their included units",
+    { plan: "team", seats: 3 },
+    async (l) => [await l.change({ seats: 1 }), await l.use(5700)],
+    { "2026-11": "57.00" },
+  ],
+  [
     "backdated usage has the seats of its time",
     { plan: "team" },
     async (l) => [await l.days(15), await l.change({ seats: 3 }), await l.use(2000, { atMs: START_MS })],

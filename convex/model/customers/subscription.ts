@@ -9,6 +9,7 @@ import type { MutationCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { anchorFrom } from "../accounts/accounts";
 import { hasUsage } from "../accounts/merge";
+import { accountSubject, lastRowBefore } from "../catalog/history";
 import { requirePlan } from "../catalog/plans";
 import { changed } from "../catalog/pricing";
 import { setAnchor } from "../ledger/cycleAnchor";
@@ -72,7 +73,8 @@ export async function changeSubscription(
 
   const seats = change.seats === 1 ? undefined : changed(before.seats, change.seats);
   if (isPlanChanged || seats !== before.seats) {
-    const isWholeCycle = isNew || isRestart || nowMs === cycle.startMs;
+    const isWholeCycle =
+      isNew || isRestart || (nowMs === cycle.startMs && !(await wasChangedAt(ctx, before, nowMs)));
     const seatUse =
       seats === before.seats
         ? before.seatUse
@@ -98,6 +100,11 @@ export async function changeSubscription(
   else if (nextPlan !== undefined || isPlanChanged) await scheduleNextPlan(ctx, before, null);
   else if (before.nextPlanAtMs === cycleAt(before, nowMs).endMs)
     await scheduleNextPlan(ctx, before, { planKey: before.nextPlanKey, atMs: cycle.endMs });
+}
+
+/** Seats that were set at a cycle's first instant are already owed, unlike those that the previous cycle left. */
+async function wasChangedAt(ctx: MutationCtx, account: Account, atMs: number): Promise<boolean> {
+  return (await lastRowBefore(ctx, accountSubject(account._id), atMs + 1))?.fromMs === atMs;
 }
 
 async function checkChange(ctx: MutationCtx, account: Account, change: Change): Promise<void> {
