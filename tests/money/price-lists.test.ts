@@ -195,6 +195,17 @@ const CASES: Case[] = [
     { "2026-11": "30.00", "2026-12": "0" },
   ],
   [
+    "a customer that is deleted in the millisecond of its restart owes the new fee",
+    { plan: "starter" },
+    async (l) => [
+      await l.days(1),
+      await l.change({ plan: "plus", restartCycle: true }),
+      await l.use(1000),
+      await l.shop.service("DELETE /customers/own"),
+    ],
+    { "2026-11.2": "20.00" },
+  ],
+  [
     "a fee that is added to a plan is prorated",
     { plan: "tiered" },
     async (l) => [await l.days(15), await l.patch("tiered", { fee: { amount: "8" } })],

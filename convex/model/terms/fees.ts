@@ -22,10 +22,11 @@ export async function feesOf(reader: AccountReader, cycle: Cycle): Promise<FeeLi
   const { account, nowMs } = reader;
   const { startMs } = cycle;
   const endMs = Math.min(cycle.endMs, account.deletedAtMs ?? Infinity);
-  // A customer that is deleted in the millisecond of its creation still owes its first fee.
-  const isOver = endMs < startMs || (endMs === startMs && account.createdAtMs !== startMs);
-  if (startMs > nowMs || isOver || !(await mayOweFees(reader))) return [];
+  if (startMs > Math.min(nowMs, endMs) || !(await mayOweFees(reader))) return [];
   const own = await accountRows(reader, cycle);
+  const isChangedAtStart = own.some(({ fromMs }) => fromMs === startMs);
+  // A customer that is deleted at a cycle's first instant owes only for a plan or seats that it took at that instant.
+  if (endMs === startMs && !isChangedAtStart) return [];
   const planKeys = new Set(own.flatMap(({ planKey }) => planKey ?? []));
   const edits = await Promise.all([...planKeys].map((planKey) => planRows(reader, planKey, cycle)));
   const rows = [...own, ...edits.flat()].filter(({ fromMs }) => fromMs <= endMs).toSorted(inOrderOfEffect);
@@ -40,7 +41,7 @@ export async function feesOf(reader: AccountReader, cycle: Cycle): Promise<FeeLi
     if (plan !== null && fee && currency) history.push({ fromMs, plan, seats, fee, currency });
   };
   // A change at the cycle's first instant replaces what the customer had before.
-  let isStarted = own.some(({ fromMs }) => fromMs === startMs);
+  let isStarted = isChangedAtStart;
   const start = (): void => {
     if (!isStarted) note(startMs);
     isStarted = true;
