@@ -49,6 +49,7 @@ async function openList(customer: object) {
   return {
     shop,
     own: shop.as("own"),
+    accountId,
     change,
     statement,
     patch: shop.patch,
@@ -417,6 +418,16 @@ test("a restart resets caps per cycle, and a running job is billed in the cycle 
     [{ fromPreviousCycleUnits: 10 }],
   ]);
   expect(await list.statement("2026-11.4")).toMatchObject({ status: 404 });
+});
+
+test("linking a customer to Kinde keeps its seats, and lists the fee that it owes", async () => {
+  const { shop, accountId } = await openList({ plan: "seats", seats: 3 });
+  const owner = { kindeUserId: "kp_own", customerId: null, email: null };
+  const link = { change: { externalId: "own" }, owner, actor: "test" };
+  const saved = await shop.backend().mutation("model/customers/customerLink:save", link);
+  const { statements } = await shop.operator("GET /statements?cycle=2026-11");
+  expect.soft(statements).toContainEqual(expect.objectContaining({ accountId, total: "30.00" }));
+  expect(saved).toMatchObject({ customer: { seats: 3 } });
 });
 
 test("a month has at most nine cycles", async () => {

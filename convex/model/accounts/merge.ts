@@ -85,6 +85,7 @@ export async function mergeAccounts(
     included: survivor.included ?? merged.included,
     caps: survivor.caps ?? merged.caps,
     models: survivor.models ?? merged.models,
+    seats: survivor.seats ?? merged.seats,
     flags: survivor.flags ?? merged.flags,
     maxRunningJobs: survivor.maxRunningJobs ?? merged.maxRunningJobs,
     lowBalance: survivor.lowBalance ?? merged.lowBalance,

@@ -34,7 +34,7 @@ export async function readCustomerStatement(
   return { accountId, externalId, deletedAtMs, ...(await readStatement(ctx, account, cycle, nowMs)) };
 }
 
-/** Oldest account first. One without usage is listed only if it existed during the cycle, so a page can be short. */
+/** Oldest account first. One without usage or fees is listed only if it existed during the cycle, so a page can be short. */
 export async function listStatements(
   ctx: Pick<QueryCtx, "db">,
   { cycle, cursor, limit }: { cycle?: string; cursor: string | null; limit: number },
@@ -54,7 +54,7 @@ export async function listStatements(
           account.mergedIntoAccountId === null &&
           account.createdAtMs < endMs &&
           (account.deletedAtMs ?? Infinity) >= startMs;
-        return existed || statement.lines.length > 0 ? [statement] : [];
+        return existed || statement.lines.length + statement.fees.length > 0 ? [statement] : [];
       }),
     ),
   );
