@@ -1,6 +1,6 @@
 import { v } from "convex/values";
 
-import { cycleAt } from "../lib/billing/cycle";
+import { cycleAt, extraCyclesOf } from "../lib/billing/cycle";
 import { FEATURE_CLICKS } from "../lib/billing/features";
 import { isAtProvider } from "../lib/billing/provider";
 import type { Doc } from "./_generated/dataModel";
@@ -32,6 +32,7 @@ export const usage = accountQuery({
     plans: v.array(v.object({ key: v.string(), name: v.string() })),
     currentCycle: v.string(),
     firstCycle: v.union(v.string(), v.null()),
+    extraCycles: v.optional(v.array(v.string())),
     needsRefresh: v.boolean(),
     features: v.array(v.object({ ...featureUsageValidator.fields, name: v.string() })),
   }),
@@ -55,6 +56,7 @@ export const usage = accountQuery({
       ),
       currentCycle: cycleAt(account, nowMs).name,
       firstCycle: await firstCycleOf(ctx, account._id),
+      extraCycles: extraCyclesOf(account),
       needsRefresh: isAtProvider(account) && all.some(({ limit }) => limit === null || limit.stale),
       features: own.map((each) => ({ ...each, name: names.get(each.feature) ?? each.feature })),
     };

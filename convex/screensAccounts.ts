@@ -5,7 +5,7 @@ import { freeUnitsOf } from "../lib/gate/quota";
 import { GateState } from "./model/gate/state";
 import { featureUsage, featureUsageValidator } from "./model/usage/featureUsage";
 import { readRate } from "./model/terms/rate";
-import { cycleAt } from "../lib/billing/cycle";
+import { cycleAt, extraCyclesOf } from "../lib/billing/cycle";
 import { internal } from "./_generated/api";
 import type { Doc, Id } from "./_generated/dataModel";
 import { currentLimit } from "./model/terms/terms";
@@ -98,6 +98,7 @@ export const get = operatorQuery({
       customerId: v.union(v.string(), v.null()),
       jobsPerMinute: v.number(),
       cycle: v.object({ name: v.string(), startMs: v.number(), endMs: v.number() }),
+      extraCycles: v.optional(v.array(v.string())),
       cycleAnchorMs: v.number(),
       cycleAnchorSource: anchorSourceValidator,
       cycleAnchorFrozenAtMs: v.union(v.number(), v.null()),
@@ -138,6 +139,7 @@ export const get = operatorQuery({
       customerId,
       jobsPerMinute: await readRate(ctx, account),
       cycle: { name, startMs, endMs },
+      extraCycles: extraCyclesOf(account),
       cycleAnchorMs: account.cycleAnchorMs,
       cycleAnchorSource,
       cycleAnchorFrozenAtMs,

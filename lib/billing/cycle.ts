@@ -64,6 +64,17 @@ export function cyclesOfMonth(schedule: Schedule, name: string): Cycle[] {
   return cycles.filter(({ startMs }) => Math.abs(startMs) <= DATE_MS_MAX);
 }
 
+/** The names of the cycles that are not the first of their month, such as "2026-10.2". Undefined without a restart. */
+export function extraCyclesOf(schedule: Schedule): string[] | undefined {
+  const months = new Set(restartsOf(schedule).map(({ atMs }) => cycleAt(null, atMs).name));
+  if (months.size === 0) return undefined;
+  return [...months].flatMap((month) =>
+    cyclesOfMonth(schedule, month)
+      .slice(1)
+      .map(({ name }) => name),
+  );
+}
+
 /** The cycle that starts where this one ends. */
 export function nextCycle(schedule: Schedule, cycle: Cycle): Cycle {
   return cycleAt(schedule, cycle.endMs);

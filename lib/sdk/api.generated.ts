@@ -1610,6 +1610,10 @@ export interface Operations {
        */
       firstCycle: string | null;
       /**
+       * After a restart, the cycles that are not the first of their month, such as 2026-10.2
+       */
+      extraCycles?: string[];
+      /**
        * The current cycle of each feature that the customer has or has used
        */
       features: {

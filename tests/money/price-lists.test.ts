@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { cyclesBefore } from "../../app/app/entries/cycles-before.ts";
 import { DAY_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
 import { openShop, priced } from "./shop.ts";
 
@@ -428,6 +429,18 @@ test("linking a customer to Kinde keeps its seats, and lists the fee that it owe
   const { statements } = await shop.operator("GET /statements?cycle=2026-11");
   expect.soft(statements).toContainEqual(expect.objectContaining({ accountId, total: "30.00" }));
   expect(saved).toMatchObject({ customer: { seats: 3 } });
+});
+
+test("the usage page offers the restarted cycles of earlier months", async () => {
+  const { shop, change, days, use } = await openList({ plan: "starter" });
+  await days(1);
+  await change({ plan: "plus", restartCycle: true });
+  await use(1);
+  await days(31);
+  const { url } = await shop.service("POST /customers/own/portal-sessions", {});
+  const page = await shop.client(new URL(url).hash.slice(1))("GET /portal/usage");
+  expect(page).toMatchObject({ currentCycle: "2026-12" });
+  expect(cyclesBefore(page.currentCycle, page.firstCycle, page.extraCycles)).toEqual(["2026-11.2"]);
 });
 
 test("a month has at most nine cycles", async () => {

@@ -1,16 +1,21 @@
 /**
  * The cycles before the one called `name`, the newest first, back to the first in which anything was counted. A cycle has
- * the name of the month it starts in, such as 2026-03.
+ * the name of the month it starts in, such as 2026-03. `extraCycles` are those that restarts added, such as 2026-03.2.
  */
-export function cyclesBefore(name: string, first: string | null): string[] {
+export function cyclesBefore(
+  name: string,
+  first: string | null,
+  extraCycles: readonly string[] = [],
+): string[] {
   if (first === null) return [];
-  // A restart adds cycles to a month, such as 2026-03.2.
-  const [month = name, number = "1"] = name.split(".");
-  const cycles = Array.from({ length: Number(number) - 1 }, (_, index) =>
-    index === 0 ? month : `${month}.${index + 1}`,
-  ).toReversed();
-  for (let cycle = monthBefore(month); cycle >= first; cycle = monthBefore(cycle)) cycles.push(cycle);
-  return cycles;
+  const [current = name, number = "1"] = name.split(".");
+  const cycles = new Set(extraCycles);
+  for (let count = 2; count < Number(number); count += 1) cycles.add(`${current}.${count}`);
+  for (let month = current; month >= first; month = monthBefore(month)) cycles.add(month);
+  return [...cycles]
+    .filter((cycle) => cycle >= first && cycle < name)
+    .toSorted()
+    .toReversed();
 }
 
 function monthBefore(name: string): string {

@@ -38,10 +38,10 @@ function CustomerUsage({ token }: { token: string }): ReactNode {
       </>
     );
   }
-  const { name, plan, plans, features, firstCycle, currentCycle } = usage.value;
+  const { name, plan, plans, features, firstCycle, currentCycle, extraCycles } = usage.value;
   const nameOfPlan = (planKey: string): string =>
     plans.find(({ key }) => key === planKey)?.name ?? planName(planKey);
-  const earlier = cyclesBefore(currentCycle, firstCycle);
+  const earlier = cyclesBefore(currentCycle, firstCycle, extraCycles);
   return (
     <>
       <ScreenHead title="Usage">{plan === null ? name : `${name} · ${nameOfPlan(plan)}`}</ScreenHead>

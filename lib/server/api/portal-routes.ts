@@ -24,6 +24,10 @@ const portalUsage = z.object({
     .describe("The current and earlier local plans"),
   currentCycle: z.string(),
   firstCycle: z.string().nullable().describe("The first cycle with usage"),
+  extraCycles: z
+    .array(z.string())
+    .optional()
+    .describe("After a restart, the cycles that are not the first of their month, such as 2026-10.2"),
   features: z
     .array(usage.omit({ accountId: true, running: true }).extend({ name: z.string() }))
     .describe("The current cycle of each feature that the customer has or has used"),

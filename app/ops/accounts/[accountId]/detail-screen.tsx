@@ -84,7 +84,7 @@ export function DetailScreen({ accountId }: { accountId: string }): ReactNode {
       <ChangePlanDialog customer={changing} onClose={() => setChanging(undefined)} />
       <Notices account={account} />
       {row !== undefined && <UsagePanels account={account} rows={rows} row={row} onChoose={choose} />}
-      <StatementPanel accountId={accountId} cycle={cycle} />
+      <StatementPanel accountId={accountId} cycle={cycle} extraCycles={account.extraCycles} />
       <FeatureUsagePanel rows={rows} standing={standing} />
       {isOpen && (
         <OverridesPanel accountId={accountId} standing={standing} isAtProvider={isAtProvider(account)} />

@@ -11,10 +11,19 @@ import { Figure, Figures, Panel } from "../../../components/panel.tsx";
 import { Loading } from "../../../components/states.tsx";
 import { usePlanName } from "../customer-cells.tsx";
 
-export function StatementPanel({ accountId, cycle }: { accountId: string; cycle: string }): ReactNode {
+export function StatementPanel({
+  accountId,
+  cycle,
+  extraCycles,
+}: {
+  accountId: string;
+  cycle: string;
+  extraCycles?: readonly string[];
+}): ReactNode {
   const earlier = cyclesBefore(
     cycle,
     useQuery(api.screensEntries.firstCycleOfAccount, { accountId }) ?? null,
+    extraCycles,
   );
   const [chosen, choose] = useState("");
   const statement = useQuery(api.statements.ofAccount, { accountId, cycle: chosen || cycle });
