@@ -70,7 +70,7 @@ function lastKnownLimit(row: LimitRow | null): FeatureBalance["limitUnits"] {
 export async function readFigures(
   state: GateState,
 ): Promise<Figures & { dueAtMs: number | null; hasFees: boolean }> {
-  const { statement, billed } = await readBilledStatement(state.ctx, state.account, undefined, state.nowMs);
+  const { statement, billed } = await readBilledStatement(state.ctx, state.stored, undefined, state.nowMs);
   const { status, gauge, balances, endsMs } = await readStanding(state);
   const charges = sumByKey(
     [...billed, ...statement.fees].flatMap(({ currency, amount }) =>

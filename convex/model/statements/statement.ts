@@ -95,14 +95,15 @@ export async function readBilledStatement(
   const usage = totalOf(summed);
   const fees = await feesOf(state, cycle);
   const { currency, total } = invoiceTotal([...summed, ...fees]);
-  const isOnlyFees = fees.length > 0 && total !== null && summed.every(({ amount }) => Number(amount) === 0);
+  // A statement has one currency, so usage that is too small to be invoiced in another has no amount in it.
+  const isForeign = currency !== null && usage.currency !== currency && fees.length > 0;
+  const amount = summed.every((line) => Number(line.amount) === 0) ? "0" : null;
   const statement: Statement = {
     cycle,
     isOpen: nowMs < cycle.endMs,
     isEstimate: true,
     ...usage,
-    ...(isOnlyFees &&
-      usage.currency !== currency && { amount: "0", projectedAmount: summed.length === 0 ? "0" : null }),
+    ...(isForeign && { amount, projectedAmount: summed.length === 0 ? "0" : null }),
     currency: currency ?? usage.currency,
     total,
     fees,
