@@ -22,6 +22,8 @@ interface PaidSeats {
 /** A customer's plan and own settings from `fromMs` on. */
 export interface Terms {
   readonly fromMs: number;
+  /** Its own time, which is before `fromMs` if it overlapped another change. */
+  readonly datedMs?: number;
   readonly plan: Plan | null;
   readonly own: CustomerRequest;
   readonly paidSeats?: PaidSeats;
@@ -154,6 +156,7 @@ export class Timeline {
       ...this.current,
       cause: undefined,
       ...change,
+      datedMs: atMs,
       fromMs: Math.max(atMs, this.current.fromMs),
     });
   }
@@ -205,10 +208,14 @@ export class Timeline {
     let price = priceIn(terms.plan, feature);
     let hasPrices = terms.plan?.hasPrices ?? false;
     const mayStayFree = !price && !terms.plan?.freeSoFar.includes(feature);
-    for (const [index, { own, fromMs, cause }] of versions.slice(1).entries()) {
-      const isUnlinked =
-        link !== null && versions[index]!.own.stripeCustomerId === link && own.stripeCustomerId !== link;
-      if (isUnlinked || this.cycleAt(fromMs) > cycle) break;
+    const unlinked = versions.find(
+      ({ own }, index) =>
+        link !== null && versions[index - 1]?.own.stripeCustomerId === link && own.stripeCustomerId !== link,
+    );
+    for (const version of versions.slice(1)) {
+      const { fromMs, cause } = version;
+      if (version === unlinked || fromMs > (unlinked?.datedMs ?? Infinity) || this.cycleAt(fromMs) > cycle)
+        break;
       if (typeof cause !== "object" || cause.after.key !== terms.plan?.key || !changesPrices(cause)) continue;
       ({ hasPrices } = cause.after);
       const newPrice = priceIn(cause.after, feature);
