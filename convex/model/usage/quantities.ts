@@ -39,8 +39,8 @@ export async function addItem(
 
   const judged = judgeLimit(await (await termsAt(reader, feature)).limit(), nowMs);
   if (judged.kind === "unknown") return { kind: judged.refusal.code };
-  // As for a preview, a provider's limit can be up to ten minutes old.
-  const known = judged.kind === "use" ? judged.limit : judged.kind === "refresh" ? judged.usable : null;
+  // An item outlasts the limit that admitted it, so one that is due to be read again does not count.
+  const known = judged.kind === "use" ? judged.limit : null;
   if (known === null) return { kind: "limit_unknown" };
   if (known.limitUnits !== null && count >= known.limitUnits)
     return { kind: "full", count, limit: known.limitUnits, nextCycleStartMs: reader.cycle.endMs };

@@ -201,6 +201,11 @@ test("a customer keeps its items and flags when linked to Kinde, which then sets
   expect([await add("a"), await add("b"), await add("c")]).toMatchObject(
     [200, 201, 402].map((status) => ({ status })),
   );
+  // As after a downgrade's event, the cached limit is higher than the provider's and marked for a refresh.
+  await backend.advanceMs(1);
+  for (const { _id } of await backend.readAll("limits"))
+    await backend.patchRow(_id, { limitUnits: 10, refreshRequiredAtMs: backend.nowMs() });
+  expect(await add("c")).toMatchObject({ status: 402 });
 });
 
 test("maxRunningJobs counts the unexpired jobs of all features, and refuses no replay", async () => {
