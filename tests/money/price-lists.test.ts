@@ -427,7 +427,9 @@ test("linking a customer to Kinde keeps its seats, and lists the fee that it owe
   const link = { change: { externalId: "own" }, owner, actor: "test" };
   const saved = await shop.backend().mutation("model/customers/customerLink:save", link);
   const { statements } = await shop.operator("GET /statements?cycle=2026-11");
-  expect.soft(statements).toContainEqual(expect.objectContaining({ accountId, total: "30.00" }));
+  expect
+    .soft(statements)
+    .toContainEqual(expect.objectContaining({ accountId, externalId: "own", total: "30.00" }));
   expect(saved).toMatchObject({ customer: { seats: 3 } });
 });
 

@@ -30,7 +30,7 @@ export async function readCustomerStatement(
   cycle: string | undefined,
   nowMs: number,
 ): Promise<CustomerStatement> {
-  const { _id: accountId, externalId = null, deletedAtMs } = account;
+  const { _id: accountId, externalId = null, deletedAtMs } = await withOwnerId(ctx, account);
   return { accountId, externalId, deletedAtMs, ...(await readStatement(ctx, account, cycle, nowMs)) };
 }
 
@@ -65,4 +65,13 @@ export async function listStatements(
 function namesOf(account: Doc<"accounts">, cycle: string | undefined): (string | undefined)[] {
   if (cycle === undefined || !CYCLE_NAME_PATTERN.test(cycle)) return [cycle];
   return cyclesOfMonth(account, cycle).flatMap(({ name }) => (name.startsWith(cycle) ? name : []));
+}
+
+/** An account that was linked to Kinde can still owe a fee, but its external id has moved to the other account. */
+export async function withOwnerId(
+  ctx: Pick<QueryCtx, "db">,
+  account: Doc<"accounts">,
+): Promise<Doc<"accounts">> {
+  if (account.mergedIntoAccountId === null || !account.hadFee) return account;
+  return { ...account, externalId: (await ctx.db.get(account.mergedIntoAccountId))?.externalId };
 }

@@ -7,6 +7,7 @@ import { SETTLED_AGE_MS } from "../ledger/entrySums";
 import { feesOf } from "../terms/fees";
 import { AccountReader } from "../terms/reader";
 import { announceStatement } from "./closing";
+import { withOwnerId } from "./customerStatements";
 
 /** A fee is owed without usage, and so without a meter. A row of `feeStatements` follows such a customer's cycles instead. */
 
@@ -48,5 +49,5 @@ export async function announceFees(
   if (isLast) await ctx.db.delete(row._id);
   else await ctx.db.patch(row._id, { fromMs: next.startMs, cycleEndMs: next.endMs });
   if (!hasEnded || (await feesOf(reader, cycle)).length === 0) return false;
-  return await announceStatement(ctx, account, cycle.name, cycle.endMs, nowMs);
+  return await announceStatement(ctx, await withOwnerId(ctx, account), cycle.name, cycle.endMs, nowMs);
 }
