@@ -84,7 +84,7 @@ export class Holdfast {
   };
 
   readonly entitlements = {
-    /** The customer's plan, flags and what is left of each feature. */
+    /** The customer's plan, seats, flags, models and quantities. */
     get: (params: Params<"getEntitlements"> = {}) => this.call("getEntitlements", params),
   };
 
