@@ -120,7 +120,7 @@ export function consequenceOf(
   const moved = units(Math.abs(lateUnits));
   const back = lateUnits < 0;
   if (lateUnits === 0 && decision !== "accept")
-    return "The totals match, so this applies only if the units have different prices.";
+    return "Unavailable unless the units differ in price: the closed meter's total matches the ledger.";
   switch (decision) {
     case "carry_over":
       if (!isAgreementInForce) return "Unavailable: the customer has no active agreement to bill.";
