@@ -18,6 +18,8 @@ const routeFiles = sources.filter(([name]) => name.endsWith("route.ts"));
 
 /** By file: what tells its own pages from others. Null: no cookie is looked at, so there is nothing to forge. */
 const GUARDS: Readonly<Record<string, RegExp | null>> = {
+  "(site)/docs/[name]/markdown/route.ts": null,
+  "llms.txt/route.ts": null,
   "[code]/route.ts": null,
   // Signing in has the provider's state; signing out is refused to other sites.
   "api/auth/[kindeAuth]/route.ts": /name === "logout" && !isOwnRequest\(request\)/,

@@ -48,6 +48,8 @@ afterAll(() => world.close());
 
 /** What a body field or a query parameter of that name is tried with. An id in them is the owner's, too. */
 const VALUES: Record<string, unknown> = {
+  feature: "domains",
+  itemId: "example.com",
   runId: "0".repeat(32),
   step: 1,
   units: 1,
