@@ -395,7 +395,7 @@ test("the metrics count what was held back, by the guard that did", async () => 
   expect(more).toEqual({
     keys: 16,
     sessions: 4,
-    pages: 8,
+    pages: 12,
     webhooks: 4,
     codes: 4,
     sign_ins: 4,

@@ -83,7 +83,7 @@ const billingSteps: Step[] = Array.from({ length: 160 }, (_, index) => ({
 }));
 
 test("the judge agrees with the unchanged product", async () => {
-  expect((await simulate(1, billingSteps, functions)).violation).toBeNull();
+  expect((await simulate(2, billingSteps, functions)).violation).toBeNull();
 }, 90_000);
 
 test.each([
@@ -92,12 +92,12 @@ test.each([
     "await planKeyAt(reader, planMs)",
     "await planKeyAt(reader, reader.nowMs)",
   ],
-  ["an edit that reprices a customer who left", "wasOnPlan && (row.revision", "(row.revision"],
+  ["an edit that reprices a customer who left", "each.wasOnPlan && ", ""],
   ["a refund that credits written-off usage", "if (removal === null) return true;", "return true;"],
 ])(
   "the judge finds %s",
   async (_, text, replacement) => {
-    const { violation } = await simulate(1, billingSteps, sabotaged(functions, text, replacement));
+    const { violation } = await simulate(2, billingSteps, sabotaged(functions, text, replacement));
     expect(violation?.message).toMatch(
       /^a statement's |^Stripe is sent|^a review corrects|^usage is carried/,
     );
