@@ -98,7 +98,8 @@ async function twoPagesOfJobs(page: Page) {
     await page.getByRole("button", { name: "Start five at once" }).click();
     await expect(page.getByText("5 of 5 started")).toBeVisible();
   }
-  await expect(page.getByRole("table", { name: "Jobs" }).getByText("running")).toHaveCount(0);
+  // The message of the fourth burst can still be showing, so the second page is the first sign of the fifth.
   await expect(older).toBeEnabled();
+  await expect(page.getByRole("table", { name: "Jobs" }).getByText("running")).toHaveCount(0);
   return { pages, older };
 }

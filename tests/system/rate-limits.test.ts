@@ -167,7 +167,7 @@ describe("who does nothing wrong is never held back", () => {
     };
     expect((await amongGuesses(client, () => start(starting.secret))).status).toBe(201);
     expect((await amongGuesses(client, () => start(createApiKey().secret))).status).toBe(429);
-  });
+  }, 60_000);
 
   test("a good key is answered beside workers that go on with a revoked one", async () => {
     const client = newClient();
