@@ -6,7 +6,6 @@ import type { QueryCtx } from "../../_generated/server";
 import { requireCycle } from "../ledger/cycles";
 import { meteredFeatures } from "../catalog/features";
 import { entryReader, type EntryView } from "./entryViews";
-import { refuse } from "../../lib/functions";
 import { livePage } from "../../lib/pagination";
 import { hasPart } from "../../lib/lookups";
 import schema from "../../schema";
