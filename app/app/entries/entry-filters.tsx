@@ -1,5 +1,6 @@
 "use client";
 
+import { CYCLE_NAME_PATTERN } from "../../../lib/billing/cycle.ts";
 import { CheckField } from "../../components/field.tsx";
 import { FilterField, ListControls, SearchField } from "../../components/list-controls.tsx";
 import { useFeatures } from "../../components/use-features.ts";
@@ -7,8 +8,6 @@ import { useFilter, useTextFilter } from "../../components/use-filter.ts";
 import { cyclesBefore } from "./cycles-before.ts";
 import type { EntryFilter } from "./entry-list.tsx";
 
-/** A cycle has the name of the month it starts in. */
-const CYCLE = /^\d{4}-(0[1-9]|1[0-2])(\.[2-9])?$/;
 const UNCOUNTED = { shown: true, hidden: true };
 
 interface ChosenEntries {
@@ -33,7 +32,7 @@ export function useEntryFilter(allFirst: boolean): ChosenEntries {
       all: uncounted === "shown",
       text: given(text),
       // An address can name anything, and the ledger knows cycles alone.
-      cycle: CYCLE.test(cycle) ? cycle : undefined,
+      cycle: CYCLE_NAME_PATTERN.test(cycle) ? cycle : undefined,
       feature: features.find(({ key }) => key === feature)?.key,
     },
     choose: {
