@@ -82,8 +82,8 @@ export const customerBody = z
     message: "Send kindeUserId or kindeOrgCode, not both",
   });
 
-const saved = z.object({ customer: customerSchema, created: z.boolean() });
-const pathParams = z.object({ externalId: externalIdSchema });
+export const savedCustomer = z.object({ customer: customerSchema, created: z.boolean() });
+export const customerParams = z.object({ externalId: externalIdSchema });
 
 export const customerRoutes: readonly Route[] = [
   route({
@@ -95,13 +95,13 @@ export const customerRoutes: readonly Route[] = [
     auth: "service",
     body: customerBody,
     answers: {
-      201: { description: "The customer was created", schema: saved },
-      200: { description: "The customer was updated. Omitted fields are unchanged", schema: saved },
+      201: { description: "The customer was created", schema: savedCustomer },
+      200: { description: "The customer was updated. Omitted fields are unchanged", schema: savedCustomer },
     },
     problems: ["customer_conflict", "limit_of_plan"],
     repeatAdvice: "It is safe to retry.",
     async handle({ params, body: { kindeUserId, kindeOrgCode, ...fields }, backend }) {
-      const change = { ...fields, ...validate(pathParams, params) };
+      const change = { ...fields, ...validate(customerParams, params) };
       const ownerId = kindeUserId ?? kindeOrgCode;
       const result = await (ownerId === undefined
         ? backend.mutation(customers.put, change)
@@ -129,7 +129,7 @@ export const customerRoutes: readonly Route[] = [
       },
     },
     async handle({ params, backend, deps }) {
-      const { externalId } = validate(pathParams, params);
+      const { externalId } = validate(customerParams, params);
       const read = () => backend.query(customers.get, { externalId, afterMs: deps.nowMs() });
       // Refreshing one feature refreshes all of them.
       const staleFeature = (result: Answered<typeof customers.get>): string | undefined =>
@@ -186,7 +186,7 @@ export const customerRoutes: readonly Route[] = [
     },
     problems: ["customer_conflict"],
     async handle({ params, backend }) {
-      const { externalId } = validate(pathParams, params);
+      const { externalId } = validate(customerParams, params);
       const { accountId } = await backend.mutation(customers.remove, { externalId });
       return jsonResponse({ externalId, accountId, removed: true });
     },

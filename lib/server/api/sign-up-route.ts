@@ -1,14 +1,10 @@
 import { z } from "zod";
 import { convexApi } from "../backend/convex-functions.ts";
 import { jsonResponse } from "./answers.ts";
-import { customerBody, customerSchema } from "./customer-routes.ts";
+import { customerBody, customerParams, savedCustomer } from "./customer-routes.ts";
 import { withCapOverrides } from "./pricing-schemas.ts";
-import { externalIdSchema } from "./request-schemas.ts";
 import { type Route, route } from "./route.ts";
 import { validate } from "./validate.ts";
-
-const found = z.object({ customer: customerSchema, created: z.boolean() });
-const pathParams = z.object({ externalId: externalIdSchema });
 
 export const signUpRoute: Route = route({
   method: "POST",
@@ -20,13 +16,13 @@ export const signUpRoute: Route = route({
   // Linking to Kinde calls Kinde, so it cannot be part of this transaction.
   body: z.strictObject(customerBody.shape).omit({ kindeUserId: true, kindeOrgCode: true }),
   answers: {
-    201: { description: "The customer was created", schema: found },
-    200: { description: "The customer already exists and is unchanged", schema: found },
+    201: { description: "The customer was created", schema: savedCustomer },
+    200: { description: "The customer already exists and is unchanged", schema: savedCustomer },
   },
   problems: ["customer_conflict"],
   repeatAdvice: "It is safe to retry.",
   async handle({ params, body, backend }) {
-    const fields = { ...body, ...validate(pathParams, params) };
+    const fields = { ...body, ...validate(customerParams, params) };
     const { customer, created } = await backend.mutation(convexApi.signUp.customers.getOrCreate, fields);
     return jsonResponse({ customer: withCapOverrides(customer), created }, created ? 201 : 200);
   },
