@@ -80,10 +80,10 @@ export function nextCycle(schedule: Schedule, cycle: Cycle): Cycle {
   return cycleAt(schedule, cycle.endMs);
 }
 
-/** The anchor's full period that a cycle is part of. It is longer than the cycle if a restart began or ended that. */
-export function periodOf(schedule: Schedule, { startMs }: Pick<Cycle, "startMs">): Cycle {
+/** A cycle's name with the bounds of its anchor's full period, which is longer if a restart began or ended the cycle. */
+export function periodOf(schedule: Schedule, { name, startMs }: Cycle): Cycle {
   const anchorMs = restartsOf(schedule).find(({ atMs }) => atMs > startMs)?.anchorMs ?? anchorOf(schedule);
-  return cycleAt(anchorMs, startMs);
+  return { ...cycleAt(anchorMs, startMs), name };
 }
 
 export function followsRestart(schedule: Schedule, { startMs }: Pick<Cycle, "startMs">): boolean {

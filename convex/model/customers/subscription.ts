@@ -81,7 +81,7 @@ export async function changeSubscription(
         : seatUseAfter(
             { ...before, planKey: before.localPlanKey ?? null },
             { seats: seats ?? 1, planKey: localPlanKey ?? null },
-            { ...periodOf(account, cycle), name: cycle.name },
+            periodOf(account, cycle),
             nowMs,
           );
     const planChangedAtMs = isPlanChanged ? nowMs : before.planChangedAtMs;

@@ -81,8 +81,7 @@ async function readTerms(
   let includedUnits = ownValue(own.included, feature) ?? ownValue(plan?.included, feature) ?? null;
   const unitsPerSeat = ownValue(plan?.includedPerSeat, feature);
   if (unitsPerSeat !== undefined) {
-    const cycle = reader.cycleAt(atMs);
-    const period = { ...periodOf(account, cycle), name: cycle.name };
+    const period = periodOf(account, reader.cycleAt(atMs));
     includedUnits = Math.min(
       UNITS_MAX,
       (includedUnits ?? 0) + includedBySeats(unitsPerSeat, own, planKey, period),
