@@ -7,7 +7,7 @@ import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { correctionsOf, findEntryByKey } from "./entries";
 import { accountSubject, lastUnnumberedRow } from "../catalog/history";
-import { closingOf, ledgerUnitsOf, reportStateOf } from "./meterState";
+import { closingOf, decidedLateReviews, ledgerUnitsOf, reportStateOf } from "./meterState";
 
 /**
  * The lines of a meter from version 0.2 or earlier. Those stored each ended plan's share in `planPeriods`, and gave the
@@ -85,12 +85,7 @@ async function lastPlanKeyOf(ctx: Reader, { accountId, cycleEndMs }: Meter): Pro
 
 /** From the meter's own reviews, and from those that were carried over during its cycle. */
 async function correctionUnitsOf(ctx: Reader, meter: Meter): Promise<number> {
-  const own = await ctx.db
-    .query("reviews")
-    .withIndex("by_kind_subject_status", (q) =>
-      q.eq("kind", "late_usage").eq("subject", meter._id).eq("status", "decided"),
-    )
-    .collect();
+  const own = await decidedLateReviews(ctx, meter._id).collect();
   const carried = await ctx.db
     .query("reviews")
     .withIndex("by_account_decision", (q) =>

@@ -8,7 +8,8 @@ import type { MutationCtx } from "../../_generated/server";
 import { findEntryByKey, findLastMove } from "./entries";
 import { type EntryInput, recordInMeter } from "./ledger";
 import { lineOfEntry, linesOf } from "./lines";
-import { decidedLateReviews, reportedBeforeMs } from "./unreported";
+import { decidedLateReviews } from "./meterState";
+import { reportedBeforeMs } from "./unreported";
 
 /**
  * Refunds in the ledger. A refund returns the money that was charged, on the line that charged it. So if a review removed

@@ -1,11 +1,10 @@
-import type { NamedTableInfo, Query } from "convex/server";
 import { isZeroPrice } from "../../../lib/billing/prices";
 import { netByPrice, reportedByLine, type UnreportedLine } from "../../../lib/ledger/unreported";
-import type { DataModel, Doc, Id } from "../../_generated/dataModel";
+import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import type { AccountReader } from "../terms/reader";
 import { type PricedLine, pricedLinesOf } from "./lines";
-import { closingOf, reportStateOf } from "./meterState";
+import { closingOf, decidedLateReviews, reportStateOf } from "./meterState";
 
 /** Which of a meter's lines the units belong to that its provider does not have. */
 
@@ -108,17 +107,6 @@ async function olderAcceptanceOf(ctx: Reader, meterId: Id<"meters">): Promise<Do
     return review.decision === "accept" ? review : null;
   }
   return null;
-}
-
-export function decidedLateReviews(
-  ctx: Reader,
-  meterId: Id<"meters">,
-): Query<NamedTableInfo<DataModel, "reviews">> {
-  return ctx.db
-    .query("reviews")
-    .withIndex("by_kind_subject_status", (q) =>
-      q.eq("kind", "late_usage").eq("subject", meterId).eq("status", "decided"),
-    );
 }
 
 /**
