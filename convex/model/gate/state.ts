@@ -45,7 +45,7 @@ export function grantCountOf(account: Doc<"accounts">, feature: string): number 
 export class GateState<Ctx extends Pick<QueryCtx, "db"> = Pick<QueryCtx, "db">> extends AccountReader<Ctx> {
   readonly changedBudgets = new Set<BudgetRow>();
   readonly changedBalances = new Set<BalanceRow>();
-  /** The jobs with an unexpired lease, once they have been read. Whoever starts or ends a job updates it. */
+  /** Jobs with an unexpired lease. Loaded on first use and updated when a job starts or ends. */
   runningJobIds: Set<Id<"jobs">> | undefined;
 
   async rate(): Promise<RateWindow> {
