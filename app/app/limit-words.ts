@@ -6,6 +6,7 @@ import { countRunning, RUNNING_LISTED_MAX } from "../../lib/gate/running.ts";
 import { formatUnits } from "../components/format.ts";
 import { limitFigure } from "../components/limit-text.ts";
 import { isAtProvider } from "../../lib/billing/provider.ts";
+import { formatAmount, unitAfter } from "../../lib/shared/unit-text.ts";
 
 export type Usage = FunctionReturnType<typeof api.gate.usage>;
 
@@ -35,7 +36,7 @@ export function limitWords(
   const { limit, usedUnits, heldUnits, cycle, feature = FEATURE_TOKENS } = usage;
   const limitUnits = limit?.limitUnits ?? null;
   if (limitUnits === null) return null;
-  const detail = `${formatUnits(usedUnits)} used and ${formatUnits(heldUnits)} held of ${formatUnits(limitUnits)} ${feature}.`;
+  const detail = `${formatUnits(usedUnits)} used and ${formatUnits(heldUnits)} held of ${formatAmount(limitUnits, feature)}.`;
   const reset = formatTime(cycle.endMs);
 
   if (limitUnits === 0) {
@@ -108,7 +109,7 @@ export function newLimitWords(limit: Usage["limit"], isOfPlan: boolean): string 
     case "unlimited":
       return "You now have unlimited tokens. Running jobs keep their holds.";
     case "known":
-      return `Your limit is now ${limitFigure(limit)} tokens per cycle. Running jobs keep their holds.`;
+      return `Your limit is now ${limitFigure(limit)} ${unitAfter(limit?.limitUnits ?? null, "tokens")} per cycle. Running jobs keep their holds.`;
   }
 }
 

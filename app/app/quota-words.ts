@@ -1,4 +1,5 @@
 import { describeCap } from "../../lib/gate/refusal-text.ts";
+import { formatAmount } from "../../lib/shared/unit-text.ts";
 import { formatUnits } from "../components/format.ts";
 import { totalsOf } from "../components/usage-totals.ts";
 import { type LimitWords, limitWords, NEARLY, type Usage, usedPercent } from "./limit-words.ts";
@@ -28,7 +29,7 @@ function prepaidWords(usage: Usage, formatTime: FormatTime): LimitWords | null {
   const warn = (title: string, next: string): LimitWords => ({
     tone: "warn",
     title,
-    detail: `${formatUnits(usedUnits)} used and ${formatUnits(heldUnits)} held of ${formatUnits(totalUnits)} ${usage.feature}, including prepaid units.`,
+    detail: `${formatUnits(usedUnits)} used and ${formatUnits(heldUnits)} held of ${formatAmount(totalUnits, usage.feature)}, including prepaid units.`,
     next,
     offersPlans: false,
   });
@@ -58,7 +59,7 @@ function capWords({ caps, prepaidUnits, feature }: Usage, formatTime: FormatTime
     .toSorted((a, b) => (b.resetsAtMs ?? 0) - (a.resetsAtMs ?? 0))
     .map((cap): LimitWords => {
       const { units, usedUnits, heldUnits, freeUnits, resetsAtMs } = cap;
-      const detail = `${formatUnits(usedUnits)} ${feature} used and ${formatUnits(heldUnits)} held under the cap of ${describeCap(cap)}.`;
+      const detail = `${formatAmount(usedUnits, feature)} used and ${formatUnits(heldUnits)} held under the cap of ${describeCap(cap)}.`;
       const next =
         units === 0 || resetsAtMs === null
           ? "Ask the operator to raise the cap."

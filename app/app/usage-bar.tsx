@@ -1,3 +1,4 @@
+import { formatAmount } from "../../lib/shared/unit-text.ts";
 import { formatUnits } from "../components/format.ts";
 import { ofLimit, wholeOf } from "../components/limit-text.ts";
 import { MeterBar } from "../components/meter-bar.tsx";
@@ -14,7 +15,7 @@ export function UsageBar({
   return (
     <MeterBar
       isSmall={isSmall === true}
-      label={`${formatUnits(usedUnits)} ${feature} used and ${formatUnits(heldUnits)} held ${ofLimit(limit)}`}
+      label={`${formatAmount(usedUnits, feature)} used and ${formatUnits(heldUnits)} held ${ofLimit(limit)}`}
       whole={wholeOf(limit)}
       parts={[
         { name: "used", units: usedUnits, look: "used" },

@@ -1,4 +1,5 @@
 import type { ReactNode } from "react";
+import { unitAfter } from "../../lib/shared/unit-text.ts";
 import { formatUnits } from "./format.ts";
 import { freeFigure, limitFigure } from "./limit-text.ts";
 import { MeterMark } from "./meter-bar.tsx";
@@ -25,7 +26,9 @@ export function UsageFigures(props: {
     <>
       <span>{figure}</span>{" "}
       {featureName !== undefined && /\d/.test(figure) && (
-        <span className="text-sm font-normal text-muted">{unitName(featureName)}</span>
+        <span className="text-sm font-normal text-muted">
+          {unitAfter(Number(figure), unitName(featureName))}
+        </span>
       )}
     </>
   );

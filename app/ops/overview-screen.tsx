@@ -6,6 +6,7 @@ import Link from "next/link";
 import type { ReactNode } from "react";
 import { api } from "../../convex/_generated/api";
 import { STATUS_GROUPS, type StatusGroup } from "../../lib/business/limit-status.ts";
+import { unitAfter } from "../../lib/shared/unit-text.ts";
 import { countOf, formatUnits } from "../components/format.ts";
 import { ScreenHead } from "../components/panel.tsx";
 import { Loading } from "../components/states.tsx";
@@ -66,7 +67,9 @@ function Totals({ overview: { charges, prepaid, counts } }: { overview: Overview
         {Object.entries(prepaid).map(([feature, units]) => (
           <span key={feature} className="block">
             {BigInt(units).toLocaleString("en-US")}{" "}
-            <span className="text-sm font-normal text-muted">{unitName(feature)}</span>
+            <span className="text-sm font-normal text-muted">
+              {unitAfter(Number(units), unitName(feature))}
+            </span>
           </span>
         ))}
         {Object.keys(prepaid).length === 0 && <span className="text-muted">None</span>}

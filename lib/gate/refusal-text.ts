@@ -1,4 +1,5 @@
 import { FEATURE_TOKENS } from "../billing/features.ts";
+import { formatAmount } from "../shared/unit-text.ts";
 import { UNITS_MAX } from "../shared/units.ts";
 import { hoursOf } from "./caps.ts";
 import type { CapView, LimitUnknown, Refusal, QuotaNumbers } from "./types.ts";
@@ -61,7 +62,7 @@ export function refusalText(
       }
       return {
         title: "Job rate limit exceeded",
-        detail: `This account can start at most ${count(refusal.limitPerMinute)} jobs per minute.`,
+        detail: `This account can start at most ${formatAmount(refusal.limitPerMinute, "jobs")} per minute.`,
         next: `Try again in ${seconds(refusal.retryAfterMs)}.`,
       };
     case "too_many_running_jobs":

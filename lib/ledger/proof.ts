@@ -1,4 +1,5 @@
 import { unreachable } from "../shared/assert.ts";
+import { formatAmount } from "../shared/unit-text.ts";
 import type { LastReading, Standing } from "./standing.ts";
 
 /*
@@ -45,7 +46,7 @@ export function proofText(proof: MeterProof, formatTime: (instantMs: number) => 
   if (reading.status === "needs_review" && standing === "proven") return found;
   if (ledgerUnits === reading.ledgerUnits) return found;
   const then = standing === "failing" ? FAILING_THEN : "the next check will verify it.";
-  return `${found} The ledger total has since changed to ${amount(ledgerUnits, feature)}; ${then}`;
+  return `${found} The ledger total has since changed to ${formatAmount(ledgerUnits, feature)}; ${then}`;
 }
 
 /** A total that comes after its meter has closed is not taken any more. */
@@ -97,7 +98,3 @@ const provenText = (time: string, units: number): string =>
   `Verified on ${time}: the provider showed ${count(units)} and the ledger had ${count(units)}.`;
 
 const count = (units: number | null): string => (units === null ? "nothing" : units.toLocaleString("en-US"));
-
-/** An amount in words. Features are named by what they count, in the plural: tokens, clicks. */
-export const amount = (units: number, feature: string): string =>
-  `${count(units)} ${Math.abs(units) === 1 ? feature.replace(/s$/, "") : feature}`;

@@ -1,10 +1,11 @@
 import type { EndedStatus } from "../billing/job-status.ts";
 import { must, unreachable } from "../shared/assert.ts";
+import { formatAmount } from "../shared/unit-text.ts";
 import type { ClickClass } from "../links/classify.ts";
 import type { Cycle } from "../billing/cycle.ts";
 import type { Meter } from "./meter.ts";
 import { type Parts, usageOf } from "./parts.ts";
-import { amount, type MeterProof, proofText } from "./proof.ts";
+import { type MeterProof, proofText } from "./proof.ts";
 
 /** What an entry came from. */
 export type EntryOrigin =
@@ -95,12 +96,12 @@ function titleOf({ entry, meter: { feature } }: WhyFacts): string {
   const { origin } = entry;
   const units = usageOf(entry);
   if (units === 0) return "Not counted";
-  if (origin.kind === "take_back") return `Refund: ${amount(-units, feature)}`;
+  if (origin.kind === "take_back") return `Refund: ${formatAmount(-units, feature)}`;
   if (origin.kind === "click" || origin.kind === "job" || origin.kind === "event")
-    return `Counted: ${amount(units, feature)}`;
+    return `Counted: ${formatAmount(units, feature)}`;
   return units > 0
-    ? `Correction: ${amount(units, feature)} more`
-    : `Correction: ${amount(-units, feature)} less`;
+    ? `Correction: ${formatAmount(units, feature)} more`
+    : `Correction: ${formatAmount(-units, feature)} less`;
 }
 
 function unbilledText({ entry: { units, includedUnits = 0, prepaidUnits = 0 } }: WhyFacts): string[] {
@@ -157,7 +158,7 @@ function jobText(
 ): string {
   const sentences = [
     `Job ${jobKey} ${END_TEXTS[status](time)}`,
-    `It held ${amount(heldUnits, feature)}, used ${count(usedUnits)} ` +
+    `It held ${formatAmount(heldUnits, feature)}, used ${count(usedUnits)} ` +
       `and released ${count(heldUnits - usedUnits)}.`,
     ...(overCapUnits === 0 ? [] : [`Another ${count(overCapUnits)} exceeded the hold and went unbilled.`]),
     `Its hold was in cycle ${budgetCycle}.`,
@@ -193,7 +194,7 @@ const CLASS_TEXTS: Record<ClickClass, string> = {
 
 function capText({ capUnits, billedUnits }: NonNullable<WhyFacts["cap"]>, feature: string): string {
   const verb = billedUnits === 1 ? "is" : "are";
-  return `The link's cap is ${amount(capUnits, feature)}; ${count(billedUnits)} ${verb} counted.`;
+  return `The link's cap is ${formatAmount(capUnits, feature)}; ${count(billedUnits)} ${verb} counted.`;
 }
 
 function meterText(
@@ -243,7 +244,7 @@ function movedText(
 }
 
 function reportText(facts: WhyFacts, formatTime: (instantMs: number) => string): string {
-  const total = amount(facts.ledgerUnits, facts.meter.feature);
+  const total = formatAmount(facts.ledgerUnits, facts.meter.feature);
   return `${providerText(facts, formatTime)} The ledger total is ${total}.`;
 }
 
@@ -254,7 +255,7 @@ function providerText(
   if ((moved ?? meter).agreementId === null || !proof.isAtProvider)
     return "This meter is not reported to the provider.";
   if (confirmed === null) return "The provider has not confirmed a total for this meter.";
-  const total = amount(confirmed.totalUnits, meter.feature);
+  const total = formatAmount(confirmed.totalUnits, meter.feature);
   return `The provider last confirmed a total of ${total} on ${formatTime(confirmed.atMs)}.`;
 }
 

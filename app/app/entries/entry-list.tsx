@@ -6,7 +6,7 @@ import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import type { EntryView } from "../../../convex/model/statements/entryViews.ts";
 import { usageOf } from "../../../lib/ledger/parts.ts";
-import { amount } from "../../../lib/ledger/proof.ts";
+import { formatAmount } from "../../../lib/shared/unit-text.ts";
 import { Badge } from "../../components/badge.tsx";
 import { Button } from "../../components/button.tsx";
 import { formatUnits } from "../../components/format.ts";
@@ -154,7 +154,7 @@ function Units({ entry }: { entry: EntryView }): ReactNode {
   const parts = partsOf(entry);
   return (
     <>
-      {amount(usageOf(entry), entry.feature)}
+      {formatAmount(usageOf(entry), entry.feature)}
       {parts.length > 1 &&
         parts.map(([name, units]) => (
           <span key={name} className="block text-xs text-muted">

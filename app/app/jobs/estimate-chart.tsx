@@ -3,6 +3,7 @@
 import { useQuery } from "convex/react";
 import type { FunctionReturnType } from "convex/server";
 import { useMemo, useState } from "react";
+import { formatAmount } from "../../../lib/shared/unit-text.ts";
 import { api } from "../../../convex/_generated/api";
 import { Chart, type ChartData } from "../../components/chart.tsx";
 import { formatUnits } from "../../components/format.ts";
@@ -51,7 +52,7 @@ function inWords(jobs: readonly EndedJob[], { kind, suggestedUnits }: KindEstima
   const [held, used] = [sum((job) => job.heldUnits), sum((job) => job.usedUnits)];
   const who = jobs.length === 1 ? `The latest ${kind} job` : `The latest ${jobs.length} ${kind} jobs`;
   const share = Math.round((used / held) * 100);
-  return `${who} held ${formatUnits(held)} tokens and used ${formatUnits(used)} (${share}%). The suggested hold is ${formatUnits(suggestedUnits)} per job.`;
+  return `${who} held ${formatAmount(held, "tokens")} and used ${formatUnits(used)} (${share}%). The suggested hold is ${formatUnits(suggestedUnits)} per job.`;
 }
 
 function chartOf(jobs: readonly EndedJob[], suggestedUnits: number): ChartData {

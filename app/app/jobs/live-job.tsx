@@ -6,6 +6,7 @@ import { useEffect, useRef, useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import type { JobView } from "../../../lib/gate/job-view.ts";
 import type { Refusal } from "../../../lib/gate/types.ts";
+import { formatAmount } from "../../../lib/shared/unit-text.ts";
 import { Badge } from "../../components/badge.tsx";
 import { Button } from "../../components/button.tsx";
 import { ConfirmDialog } from "../../components/dialog.tsx";
@@ -157,7 +158,7 @@ function Acts({ job, isKilled, onKilled }: { job: JobView; isKilled: boolean; on
         act={onCancel}
       >
         <p>
-          The {formatUnits(job.usedUnits)} tokens already used are billed, and the rest of the hold is
+          Its usage so far, {formatAmount(job.usedUnits, "tokens")}, is billed, and the rest of the hold is
           released. The job cannot be resumed.
         </p>
       </ConfirmDialog>

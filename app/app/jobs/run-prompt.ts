@@ -1,5 +1,5 @@
 import type { ModelJobEvent, ModelJobRequest } from "../../../lib/server/model-jobs/protocol.ts";
-import { formatUnits } from "../../components/format.ts";
+import { formatAmount } from "../../../lib/shared/unit-text.ts";
 import { refusalWords } from "../refusal-words.ts";
 
 export interface PromptState {
@@ -65,7 +65,7 @@ async function follow(
         return update({ status: "failed", note: event.message });
       case "end": {
         const cause = cap < request.maxOutputTokens ? "Your remaining quota" : "The maximum you set";
-        const note = `${cause} limited this response to ${formatUnits(cap)} tokens.`;
+        const note = `${cause} limited this response to ${formatAmount(cap, "tokens")}.`;
         return update(event.isCapped ? { status: "capped", note } : { status: "completed" });
       }
     }

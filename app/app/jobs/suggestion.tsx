@@ -1,3 +1,4 @@
+import { formatAmount } from "../../../lib/shared/unit-text.ts";
 import { Button } from "../../components/button.tsx";
 import { formatUnits } from "../../components/format.ts";
 import type { KindEstimate } from "./estimates.tsx";
@@ -13,7 +14,7 @@ export function Suggestion(props: {
   const isRoom = props.freeUnits === null || suggestedUnits <= props.freeUnits;
   return (
     <>
-      Based on {jobs === 1 ? "1 job" : `${formatUnits(jobs)} jobs`} of this kind: median{" "}
+      Based on {jobs === 1 ? "1 job" : formatAmount(jobs, "jobs")} of this kind: median{" "}
       {formatUnits(p50UsedUnits)}, 90th percentile {formatUnits(p90UsedUnits)}. Suggested hold:{" "}
       {isRoom ? (
         <Button size="sm" onClick={() => props.onUse(suggestedUnits)}>

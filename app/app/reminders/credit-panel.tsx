@@ -2,6 +2,7 @@
 
 import { useMutation, useQuery } from "convex/react";
 import { useEffect } from "react";
+import { formatAmount } from "../../../lib/shared/unit-text.ts";
 import { api } from "../../../convex/_generated/api";
 import { formatUnits } from "../../components/format.ts";
 import { MeterBar, MeterMark } from "../../components/meter-bar.tsx";
@@ -48,7 +49,7 @@ function Balance({ balance }: { balance: CreditBalance }) {
   return (
     <>
       <MeterBar
-        label={`${formatUnits(usedUnits)} of ${formatUnits(grantedUnits)} credits used`}
+        label={`${formatUnits(usedUnits)} of ${formatAmount(grantedUnits, "credits")} used`}
         whole={grantedUnits}
         parts={[{ name: "used", units: usedUnits, look: "used" }]}
       />

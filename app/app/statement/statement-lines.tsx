@@ -7,6 +7,7 @@ import type { FeeLine } from "../../../lib/billing/fees.ts";
 import { formatMoney, rounded } from "../../../lib/billing/money.ts";
 import { quotedPrice } from "../../../lib/business/price-per.ts";
 import type { Standing } from "../../../lib/ledger/standing.ts";
+import { formatAmount } from "../../../lib/shared/unit-text.ts";
 import { Badge, type Tone } from "../../components/badge.tsx";
 import { linkClass } from "../../components/button.tsx";
 import { countOf, formatInstant, formatUnits } from "../../components/format.ts";
@@ -73,7 +74,7 @@ function pricesOf({ unitPrice, tiers, packages, currency }: Line): ReactNode {
   if (packages !== undefined)
     return withNote(
       `${formatUnits(packages.count)} × ${formatMoney(packages.price, currency)}`,
-      `per ${formatUnits(packages.perUnits)} units`,
+      `per ${formatAmount(packages.perUnits, "units")}`,
     );
   if (tiers?.length === 0) return "In tiers";
   return tiers?.map(({ upTo, units, unitPrice: tierPrice }) => (

@@ -8,6 +8,7 @@ import { formatMoney } from "../../../lib/billing/money.ts";
 import type { CustomerStatus, Gauge } from "../../../lib/business/limit-status.ts";
 import { type Amounts, largestFirst } from "../../../lib/business/totals.ts";
 import { describeCap } from "../../../lib/gate/refusal-text.ts";
+import { formatAmount, unitAfter } from "../../../lib/shared/unit-text.ts";
 import { planName } from "../../app/plan/plans.ts";
 import { Badge, type Tone } from "../../components/badge.tsx";
 import { formatUnits } from "../../components/format.ts";
@@ -80,11 +81,14 @@ export function GaugeText({ gauge }: { gauge: Gauge | null }): ReactNode {
   if (gauge === null) return "None";
   const { kind, usedUnits, limitUnits, cap } = gauge;
   const [used, unit] = [formatUnits(usedUnits), nameOf(gauge.feature)];
-  if (limitUnits === null) return `${used} ${unit}, ${kind === "unknown" ? "limit not known" : "unlimited"}`;
-  if (cap !== undefined) return `${used} ${unit}, cap of ${describeCap(cap)}`;
+  if (limitUnits === null)
+    return `${formatAmount(usedUnits, unit)}, ${kind === "unknown" ? "limit not known" : "unlimited"}`;
+  if (cap !== undefined) return `${formatAmount(usedUnits, unit)}, cap of ${describeCap(cap)}`;
   if (limitUnits === 0)
-    return kind === "prepaid" ? `No prepaid ${unit} left` : `${used} ${unit}, not in the plan`;
-  return `${used} of ${formatUnits(limitUnits)} ${kind === "prepaid" ? "prepaid " : ""}${unit}`;
+    return kind === "prepaid"
+      ? `No prepaid ${unit} left`
+      : `${formatAmount(usedUnits, unit)}, not in the plan`;
+  return `${used} of ${formatUnits(limitUnits)} ${kind === "prepaid" ? "prepaid " : ""}${unitAfter(limitUnits, unit)}`;
 }
 
 export function GaugeBar({ gauge }: { gauge: Gauge | null }): ReactNode {

@@ -1,5 +1,6 @@
 import { describeCap } from "../../../lib/gate/refusal-text.ts";
 import type { Refusal } from "../../../lib/gate/types.ts";
+import { formatAmount } from "../../../lib/shared/unit-text.ts";
 import { formatUnits } from "../../components/format.ts";
 
 /** A refusal in one line for an operator. `refusalText` addresses the customer. */
@@ -14,7 +15,7 @@ export function refusalReason(refusal: Refusal): string {
     case "rate_limited":
       return refusal.limitPerMinute === 0
         ? "Paused: the job rate is set to 0"
-        : `More than ${formatUnits(refusal.limitPerMinute)} jobs per minute`;
+        : `More than ${formatAmount(refusal.limitPerMinute, "jobs")} per minute`;
     case "too_many_running_jobs":
       return `Running jobs are limited to ${formatUnits(refusal.maxRunningJobs)}`;
     case "no_plan":

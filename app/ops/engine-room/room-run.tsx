@@ -1,5 +1,6 @@
 "use client";
 
+import { formatAmount } from "../../../lib/shared/unit-text.ts";
 import { Notice } from "../../components/notice.tsx";
 import { Figure, Figures, Panel } from "../../components/panel.tsx";
 import { PlayerBar } from "../../components/player-bar.tsx";
@@ -81,7 +82,7 @@ function Verdict({ run }: { run: Run }) {
     <Panel
       id="verdict"
       title="Result"
-      about={`Expected in any order: ${planName(pipeline)} with ${formatUnits(due)} credits.`}
+      about={`Expected in any order: ${planName(pipeline)} with ${formatAmount(due, "credits")}.`}
     >
       <div className="grid gap-6 lg:grid-cols-2">
         <section aria-labelledby="verdict-naive" className="flex flex-col gap-3 rounded-lg bg-bad-soft p-4">
@@ -122,7 +123,7 @@ function naiveEnd(off: number, hasPlan: boolean): string {
   const credits =
     off === 0
       ? "Correct credits by chance"
-      : `${formatUnits(Math.abs(off))} credits too ${off > 0 ? "many" : "few"}`;
+      : `${formatAmount(Math.abs(off), "credits")} too ${off > 0 ? "many" : "few"}`;
   return `${credits}${hasPlan ? "" : ", and the wrong plan"}. The result depends on the delivery order.`;
 }
 

@@ -3,6 +3,7 @@
 import { useQuery } from "convex/react";
 import type { FunctionReturnType } from "convex/server";
 import type { ReactNode } from "react";
+import { unitAfter } from "../../../lib/shared/unit-text.ts";
 import { api } from "../../../convex/_generated/api";
 import type { CustomerRow } from "../../../convex/model/dashboard/customerList.ts";
 import { ButtonLink } from "../../components/button.tsx";
@@ -98,7 +99,7 @@ function refusalColumns(unitName: (feature: string) => string): Column<Refused>[
       name: "Requested",
       isNumber: true,
       cell: ({ requestedUnits, refusal }) =>
-        `${formatUnits(requestedUnits)} ${"feature" in refusal && refusal.feature !== undefined ? unitName(refusal.feature) : ""}`,
+        `${formatUnits(requestedUnits)} ${"feature" in refusal && refusal.feature !== undefined ? unitAfter(requestedUnits, unitName(refusal.feature)) : ""}`,
     },
     { name: "Time", cell: ({ atMs }) => <Instant ms={atMs} /> },
   ];

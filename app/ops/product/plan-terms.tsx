@@ -5,7 +5,8 @@ import type { PriceRule } from "../../../lib/billing/prices.ts";
 import { quotedPrice } from "../../../lib/business/price-per.ts";
 import { hoursOf } from "../../../lib/gate/caps.ts";
 import type { Cap } from "../../../lib/gate/types.ts";
-import { countOf, formatUnits } from "../../components/format.ts";
+import { formatAmount, unitAfter } from "../../../lib/shared/unit-text.ts";
+import { countOf } from "../../components/format.ts";
 import { limitFigure } from "../../components/limit-text.ts";
 import type { Column } from "../../components/table.tsx";
 
@@ -15,7 +16,7 @@ type UnitName = (feature: string) => string;
 
 export function limitTexts({ limits }: LocalPlan, unitName: UnitName): string[] {
   return Object.entries(limits).map(
-    ([feature, limitUnits]) => `${limitFigure({ limitUnits })} ${unitName(feature)}`,
+    ([feature, limitUnits]) => `${limitFigure({ limitUnits })} ${unitAfter(limitUnits, unitName(feature))}`,
   );
 }
 
@@ -24,7 +25,7 @@ export function includedTexts(
   unitName: UnitName,
 ): string[] {
   const texts = (units: Record<string, number>, per: string): string[] =>
-    Object.entries(units).map(([feature, count]) => `${formatUnits(count)} ${unitName(feature)}${per}`);
+    Object.entries(units).map(([feature, count]) => `${formatAmount(count, unitName(feature))}${per}`);
   return [...texts(included, ""), ...texts(includedPerSeat, " per seat")];
 }
 
@@ -40,7 +41,7 @@ export function priceTexts({ prices = {}, currency, fee }: LocalPlan, unitName: 
 function priceText(rule: PriceRule, currency: string, units: string): string {
   if (typeof rule !== "string") {
     return "perUnits" in rule
-      ? `${formatMoney(rule.price, currency)} per started ${formatUnits(rule.perUnits)} ${units}`
+      ? `${formatMoney(rule.price, currency)} per started ${formatAmount(rule.perUnits, units)}`
       : `${countOf(rule.tiers.length, `${rule.mode ?? "graduated"} tier`)} for ${units}`;
   }
   const { price, per } = quotedPrice(rule);
@@ -53,7 +54,7 @@ export function capText({ feature, units, per, by, overrides = [] }: Cap, unitNa
   const hours = hoursOf(per);
   const scope = by === undefined ? "" : ` per ${by}`;
   const exceptions = overrides.length > 0 ? `, with ${countOf(overrides.length, "exception")}` : "";
-  return `${formatUnits(units)} ${unitName(feature)}${scope} per ${hours === null ? per : countOf(hours, "hour")}${exceptions}`;
+  return `${formatAmount(units, unitName(feature))}${scope} per ${hours === null ? per : countOf(hours, "hour")}${exceptions}`;
 }
 
 function lines(texts: readonly string[]): ReactNode {

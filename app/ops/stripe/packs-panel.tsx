@@ -7,11 +7,12 @@ import { api } from "../../../convex/_generated/api";
 import { FEATURE_CLICKS, FEATURE_TOKENS } from "../../../lib/billing/features.ts";
 import { formatMoney } from "../../../lib/billing/money.ts";
 import type { Pack } from "../../../lib/stripe/purchases.ts";
+import { formatAmount } from "../../../lib/shared/unit-text.ts";
 import { Button } from "../../components/button.tsx";
 import { SelectField, TextField } from "../../components/field.tsx";
 import { type FieldErrors, FieldsDialog } from "../../components/fields-dialog.tsx";
 import { formText } from "../../components/form-dialog.tsx";
-import { countOf, formatUnits } from "../../components/format.ts";
+import { countOf } from "../../components/format.ts";
 import { Panel } from "../../components/panel.tsx";
 import { unitsOf } from "../../components/parse-units.ts";
 import { Empty, Loading } from "../../components/states.tsx";
@@ -55,7 +56,7 @@ export function PacksPanel(): ReactNode {
   }
 
   const columns: Column<Pack>[] = [
-    { name: "Grants", cell: ({ units, feature }) => `${formatUnits(units)} ${unitName(feature)}` },
+    { name: "Grants", cell: ({ units, feature }) => formatAmount(units, unitName(feature)) },
     { name: "Price", isNumber: true, cell: ({ amount, currency }) => formatMoney(amount, currency) },
     {
       name: "Expires",

@@ -6,6 +6,7 @@ import { type Pack, packValidator } from "../../../lib/stripe/purchases";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
+import { formatAmount } from "../../../lib/shared/unit-text";
 import { recordAct } from "../records/auditLog";
 import { checkKeyAndName, requireFeature } from "./features";
 import { isSameValue } from "./pricing";
@@ -52,7 +53,7 @@ export async function savePack(
 ): Promise<Pack> {
   const { key, units, amount, currency, expiresAfterDays } = change;
   const feature = await requireFeature(ctx, change.feature);
-  const pack = { ...change, feature, name: change.name ?? `${units.toLocaleString("en-US")} ${feature}` };
+  const pack = { ...change, feature, name: change.name ?? formatAmount(units, feature) };
   checkKeyAndName(pack);
   const error =
     checkUnits("units", units, { minimum: 1 }) ??

@@ -2,6 +2,7 @@ import { formatMoney } from "../../../lib/billing/money";
 import { DAY_MS } from "../../../lib/shared/durations";
 import { fromMinor } from "../../../lib/stripe/amounts";
 import { keptUnitsOf, type Purchase, shareOf } from "../../../lib/stripe/purchases";
+import { formatAmount } from "../../../lib/shared/unit-text";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { findGrant, requireGrant, resizeGrant, saveGrant } from "../gate/grants";
@@ -42,7 +43,7 @@ export async function applyPurchase(
     const unpaidUnits = Math.min(units, grant.usedUnits + grant.heldUnits) - keptUnits;
     const spent = grant.heldUnits > 0 ? "spent, or held by running jobs" : "spent";
     if (unpaidUnits > 0) {
-      const detail = `The payment in ${sessionId} was refunded or disputed, but ${unpaidUnits.toLocaleString("en-US")} ${feature} of it (${priceOf(unpaidUnits)}) were already ${spent}.`;
+      const detail = `The payment in ${sessionId} was refunded or disputed, but ${formatAmount(unpaidUnits, feature)} of it (${priceOf(unpaidUnits)}) were already ${spent}.`;
       await openReview(ctx, { ...review, detail });
     } else {
       const withdrawal = { actor: ACTOR, note: "the spent units are paid for again" } as const;

@@ -7,6 +7,7 @@ import { BACKDATE_DAYS_MAX } from "../../../lib/usage/event";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { agreementsOf } from "../../lib/lookups";
+import { formatAmount } from "../../../lib/shared/unit-text";
 import { listPlans, type LocalPlan } from "../catalog/plans";
 import { newestReview, withdrawReview } from "../ledger/meterReviews";
 import { openReview, openReviewOnce } from "../records/reviews";
@@ -118,7 +119,7 @@ export async function reviewDiscardedUsage(
     .map(({ feature, units, total, currency }) => {
       const amount =
         total === null || currency === null ? "no price in Holdfast" : formatMoney(total, currency);
-      return `${units.toLocaleString("en-US")} ${feature} (${amount})`;
+      return `${formatAmount(units, feature)} (${amount})`;
     });
   if (amounts.length === 0) return;
   const detail = `The subscription ${subject} was canceled within ${cycle.name}, with this usage not yet invoiced: ${amounts.join(", ")}.`;

@@ -5,11 +5,11 @@ import { type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
 import { FEATURE_CLICKS } from "../../../../lib/billing/features.ts";
 import { DAY_MS } from "../../../../lib/shared/durations.ts";
+import { formatAmount } from "../../../../lib/shared/unit-text.ts";
 import { Button } from "../../../components/button.tsx";
 import { SelectField, TextField } from "../../../components/field.tsx";
 import { type FieldErrors, FieldsDialog } from "../../../components/fields-dialog.tsx";
 import { formText } from "../../../components/form-dialog.tsx";
-import { formatUnits } from "../../../components/format.ts";
 import { unitsOf } from "../../../components/parse-units.ts";
 import { toast } from "../../../components/toast.tsx";
 import { UnitsField } from "../../../components/units-field.tsx";
@@ -35,7 +35,7 @@ export function GrantCredits({ accountId, feature }: { accountId: string; featur
     if (expiresAtMs !== null && !(expiresAtMs > readNow()))
       return { lastDay: "Choose today or a later date." };
     const saved = await grant({ accountId, key, feature: formText(form, "feature"), units, expiresAtMs });
-    if (saved.created) toast.done(`Granted ${formatUnits(units)} ${unitName(saved.grant.feature)}`);
+    if (saved.created) toast.done(`Granted ${formatAmount(units, unitName(saved.grant.feature))}`);
     setKey(newKey());
     return null;
   }

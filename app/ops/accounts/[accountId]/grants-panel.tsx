@@ -3,6 +3,7 @@
 import { useMutation } from "convex/react";
 import type { FunctionReturnType } from "convex/server";
 import { type ReactNode, useState } from "react";
+import { formatAmount, unitAfter } from "../../../../lib/shared/unit-text.ts";
 import { api } from "../../../../convex/_generated/api";
 import { Badge } from "../../../components/badge.tsx";
 import { Button } from "../../../components/button.tsx";
@@ -28,7 +29,7 @@ function columnsOf(
     {
       name: "Amount",
       isNumber: true,
-      cell: ({ units, feature }) => `${formatUnits(units)} ${unitName(feature)}`,
+      cell: ({ units, feature }) => formatAmount(units, unitName(feature)),
     },
     { name: "Unused", isNumber: true, cell: ({ freeUnits }) => formatUnits(freeUnits) },
     {
@@ -85,8 +86,8 @@ export function GrantsPanel(props: { accountId: string; changesAtMs: number; isO
           act={async () => void (await revoke({ accountId, key: shown.key }))}
         >
           <p>
-            The customer loses {formatUnits(shown.freeUnits)} unused {unitName(shown.feature)}. This cannot be
-            undone.
+            The customer loses {formatUnits(shown.freeUnits)} unused{" "}
+            {unitAfter(shown.freeUnits, unitName(shown.feature))}. This cannot be undone.
           </p>
         </ConfirmDialog>
       )}

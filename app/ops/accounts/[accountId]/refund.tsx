@@ -2,11 +2,11 @@
 
 import { useMutation, useQuery } from "convex/react";
 import { type ReactNode, useState } from "react";
+import { formatAmount } from "../../../../lib/shared/unit-text.ts";
 import { api } from "../../../../convex/_generated/api";
 import { Badge } from "../../../components/badge.tsx";
 import { Button } from "../../../components/button.tsx";
 import { FormDialog, formText } from "../../../components/form-dialog.tsx";
-import { formatUnits } from "../../../components/format.ts";
 import { SearchField } from "../../../components/list-controls.tsx";
 import { Loading } from "../../../components/states.tsx";
 import { Instant } from "../../../components/time.tsx";
@@ -26,7 +26,7 @@ export function Refund(props: Props): ReactNode {
   async function submit(form: FormData): Promise<string | null> {
     if (!form.has("entryId")) return "Select a job or event.";
     const result = await refund({ accountId: props.accountId, entryId: formText(form, "entryId") });
-    const amount = `${formatUnits(result.refund.refundedUnits)} ${unitName(result.refund.feature)}`;
+    const amount = formatAmount(result.refund.refundedUnits, unitName(result.refund.feature));
     toast.done(`${result.replayed ? "Already refunded" : "Refunded"} ${amount}`);
     return null;
   }
@@ -94,9 +94,7 @@ function Choices({ accountId, cycle }: Props): ReactNode {
               </span>
             </span>
             {row.isRefunded && <Badge>Refunded</Badge>}
-            <span className="tabular-nums">
-              {formatUnits(row.units)} {unitName(row.feature)}
-            </span>
+            <span className="tabular-nums">{formatAmount(row.units, unitName(row.feature))}</span>
           </label>
         ))}
       </div>

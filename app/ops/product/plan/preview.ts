@@ -2,6 +2,7 @@ import { formatMoney, isCurrency } from "../../../../lib/billing/money.ts";
 import type { PriceRule } from "../../../../lib/billing/prices.ts";
 import { quotedPrice } from "../../../../lib/business/price-per.ts";
 import { ownValue } from "../../../../lib/shared/own-value.ts";
+import { unitAfter } from "../../../../lib/shared/unit-text.ts";
 import { formatUnits } from "../../../components/format.ts";
 import { capText } from "../plan-terms.tsx";
 import type { PlanChange } from "./read-draft.ts";
@@ -27,13 +28,14 @@ export function previewOf(plan: PlanChange, unitName: (feature: string) => strin
       ownValue(units ?? {}, feature),
     );
     const included = [
-      own && `${shortUnits(own)} ${name}`,
-      perSeat && `${shortUnits(perSeat)} ${name} per seat`,
+      own && `${shortUnits(own)} ${unitAfter(own, name)}`,
+      perSeat && `${shortUnits(perSeat)} ${unitAfter(perSeat, name)} per seat`,
     ]
       .filter(Boolean)
       .join(" and ");
     const upTo = typeof limit === "number" ? `up to ${shortUnits(limit)}` : "";
-    if (included === "" && rule === undefined) return `${upTo || "unlimited"} ${name}`;
+    if (included === "" && rule === undefined)
+      return `${upTo || "unlimited"} ${unitAfter(limit ?? null, name)}`;
     const charge =
       rule !== undefined && `${included === "" ? `${name} at` : "then"} ${ruleText(rule, money)}`;
     return [included && `${included} included`, charge, upTo].filter(Boolean).join(", ");

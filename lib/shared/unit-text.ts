@@ -1,0 +1,24 @@
+/** Amounts with their unit. A feature is named in the plural, such as "tokens" or "API calls". */
+
+/** The first matching ending applies. */
+const SINGULARS: readonly (readonly [plural: RegExp, singular: string])[] = [
+  [/(ss|us|is|series|news)$/, "$1"],
+  [/(cache|cookie|movie|selfie)s$/, "$1"],
+  [/(ss|sh|ch|x)es$/, "$1"],
+  [/([^aeiou])ies$/, "$1y"],
+  [/s$/, ""],
+];
+
+/** The unit that follows `count`: "token" after 1, and "minute of audio" for "minutes of audio". */
+export function unitAfter(count: number | null, plural: string): string {
+  if (count !== 1 && count !== -1) return plural;
+  return plural.replace(/^.+?(?= (?:of|per) |$)/, (noun) => {
+    const rule = SINGULARS.find(([ending]) => ending.test(noun));
+    return rule === undefined ? noun : noun.replace(...rule);
+  });
+}
+
+/** "1 token", "1,200 tokens". */
+export function formatAmount(count: number, plural: string): string {
+  return `${count.toLocaleString("en-US")} ${unitAfter(count, plural)}`;
+}
