@@ -1,6 +1,6 @@
 import { z } from "zod";
+import { CUSTOMER_HEADER, customerRows, ownCsv } from "../../billing/statement-csv.ts";
 import { STANDINGS } from "../../ledger/standing.ts";
-import { type Cell, csvRow } from "../../shared/csv.ts";
 import { askWithLimit } from "../backend/admission.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import type { PlainRequest } from "../http/messages.ts";
@@ -80,70 +80,8 @@ export const customerStatement = statement.extend({
   deletedAtMs: z.number().nullable(),
 });
 
-const decimal = (amount?: string | null): Cell => (typeof amount === "string" ? { decimal: amount } : null);
-
-/** A usage line or a fee. A fee has no `estimatedAmount`, so that column still adds up to the usage amount. */
-type Row = Partial<z.output<typeof line>> & {
-  readonly type: "usage" | "fee";
-  readonly seats?: number | null;
-};
-
-/** The names and order of the columns are part of the API. */
-const COLUMNS: Readonly<Record<string, (row: Row) => Cell | undefined>> = {
-  feature: (row) => row.feature,
-  plan: (row) => row.plan,
-  units: (row) => row.units,
-  correctionUnits: (row) => row.correctionUnits,
-  currency: (row) => row.currency,
-  unitPrice: (row) => decimal(row.unitPrice),
-  estimatedAmount: (row) => decimal(row.amount),
-  correctionAmount: (row) => decimal(row.correctionAmount),
-  projectedUnits: (row) => row.projectedUnits,
-  projectedAmount: (row) => decimal(row.projectedAmount),
-  reconciliation: (row) => row.reconciliation,
-  providerUnits: (row) => row.providerUnits,
-  includedUnits: (row) => row.includedUnits,
-  prepaidUnits: (row) => row.prepaidUnits,
-  type: (row) => row.type,
-  seats: (row) => row.seats,
-  total: (row) => decimal(row.total),
-};
-
-function rowsOf({ lines, fees }: z.output<typeof statement>): Row[] {
-  return [
-    ...lines.map((row): Row => ({ type: "usage", ...row })),
-    ...fees.map(({ plan, seats, currency, amount }): Row => ({
-      type: "fee",
-      plan,
-      seats,
-      currency,
-      total: amount,
-    })),
-  ];
-}
-
-const CUSTOMER_COLUMNS: Readonly<Record<string, (row: z.output<typeof customerStatement>) => Cell>> = {
-  accountId: (row) => row.accountId,
-  externalId: (row) => row.externalId,
-  cycle: (row) => row.cycle.name,
-  cycleStart: (row) => new Date(row.cycle.startMs).toISOString(),
-  cycleEnd: (row) => new Date(row.cycle.endMs).toISOString(),
-  isOpen: (row) => String(row.isOpen),
-};
-const CUSTOMER_HEADER = csvRow([...Object.keys(CUSTOMER_COLUMNS), ...Object.keys(COLUMNS)]);
 /** The most that a page can have. */
 const EXPORT_PAGE = 100;
-
-const cellsOf = <Each>(
-  columns: Readonly<Record<string, (row: Each) => Cell | undefined>>,
-  row: Each,
-): Cell[] => Object.values(columns).map((cellOf) => cellOf(row) ?? null);
-
-function customerRows(each: z.output<typeof customerStatement>): string {
-  return rowsOf(each)
-    .map((row) => csvRow([...cellsOf(CUSTOMER_COLUMNS, each), ...cellsOf(COLUMNS, row)]))
-    .join("");
-}
 
 const statementQuery = entriesQuery.pick({ cycle: true }).extend({
   format: z.enum(["json", "csv"]).optional().describe("Defaults to the Accept header, else JSON"),
@@ -177,8 +115,7 @@ const ownStatement = route({
       deps,
     );
     if (!wantsCsv(query, headers)) return jsonResponse(found);
-    const rows = rowsOf(found).map((row) => [found.cycle.name, ...cellsOf(COLUMNS, row)]);
-    const text = [["cycle", ...Object.keys(COLUMNS)], ...rows].map(csvRow).join("");
+    const text = ownCsv(found);
     return { status: 200, headers: downloadHeaders(CSV_TYPE, `statement-${found.cycle.name}.csv`), text };
   },
 });

@@ -1,0 +1,93 @@
+import { type Cell, csvRow } from "../shared/csv.ts";
+import type { Cycle } from "./cycle.ts";
+import type { FeeLine } from "./fees.ts";
+
+/** Statements as CSV, for the API and the dashboard's export. */
+
+type Line = Record<"feature" | "reconciliation", string> &
+  Record<"units" | "correctionUnits" | "projectedUnits" | "includedUnits" | "prepaidUnits", number> &
+  Record<
+    "plan" | "currency" | "unitPrice" | "amount" | "correctionAmount" | "projectedAmount" | "total",
+    string | null
+  > & { providerUnits: number | null };
+
+interface Statement {
+  readonly cycle: Cycle;
+  readonly isOpen: boolean;
+  readonly lines: readonly Line[];
+  readonly fees: readonly FeeLine[];
+}
+
+interface CustomerStatement extends Statement {
+  readonly accountId: string;
+  readonly externalId: string | null;
+}
+
+const decimal = (amount?: string | null): Cell => (typeof amount === "string" ? { decimal: amount } : null);
+
+/** A usage line or a fee. A fee has no `estimatedAmount`, so that column still adds up to the usage amount. */
+type Row = Partial<Line> & {
+  readonly type: "usage" | "fee";
+  readonly seats?: number | null;
+};
+
+/** The names and order of the columns are part of the API. */
+const COLUMNS: Readonly<Record<string, (row: Row) => Cell | undefined>> = {
+  feature: (row) => row.feature,
+  plan: (row) => row.plan,
+  units: (row) => row.units,
+  correctionUnits: (row) => row.correctionUnits,
+  currency: (row) => row.currency,
+  unitPrice: (row) => decimal(row.unitPrice),
+  estimatedAmount: (row) => decimal(row.amount),
+  correctionAmount: (row) => decimal(row.correctionAmount),
+  projectedUnits: (row) => row.projectedUnits,
+  projectedAmount: (row) => decimal(row.projectedAmount),
+  reconciliation: (row) => row.reconciliation,
+  providerUnits: (row) => row.providerUnits,
+  includedUnits: (row) => row.includedUnits,
+  prepaidUnits: (row) => row.prepaidUnits,
+  type: (row) => row.type,
+  seats: (row) => row.seats,
+  total: (row) => decimal(row.total),
+};
+
+function rowsOf({ lines, fees }: Statement): Row[] {
+  return [
+    ...lines.map((row): Row => ({ type: "usage", ...row })),
+    ...fees.map(({ plan, seats, currency, amount }): Row => ({
+      type: "fee",
+      plan,
+      seats,
+      currency,
+      total: amount,
+    })),
+  ];
+}
+
+const CUSTOMER_COLUMNS: Readonly<Record<string, (row: CustomerStatement) => Cell>> = {
+  accountId: (row) => row.accountId,
+  externalId: (row) => row.externalId,
+  cycle: (row) => row.cycle.name,
+  cycleStart: (row) => new Date(row.cycle.startMs).toISOString(),
+  cycleEnd: (row) => new Date(row.cycle.endMs).toISOString(),
+  isOpen: (row) => String(row.isOpen),
+};
+export const CUSTOMER_HEADER = csvRow([...Object.keys(CUSTOMER_COLUMNS), ...Object.keys(COLUMNS)]);
+
+const cellsOf = <Each>(
+  columns: Readonly<Record<string, (row: Each) => Cell | undefined>>,
+  row: Each,
+): Cell[] => Object.values(columns).map((cellOf) => cellOf(row) ?? null);
+
+export function customerRows(each: CustomerStatement): string {
+  return rowsOf(each)
+    .map((row) => csvRow([...cellsOf(CUSTOMER_COLUMNS, each), ...cellsOf(COLUMNS, row)]))
+    .join("");
+}
+
+/** One statement with its header, for the customer itself. */
+export function ownCsv(statement: Statement): string {
+  const rows = rowsOf(statement).map((row) => [statement.cycle.name, ...cellsOf(COLUMNS, row)]);
+  return [["cycle", ...Object.keys(COLUMNS)], ...rows].map(csvRow).join("");
+}
