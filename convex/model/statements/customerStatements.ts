@@ -34,6 +34,9 @@ export async function readCustomerStatement(
   return { accountId, externalId, deletedAtMs, ...(await readStatement(ctx, account, cycle, nowMs)) };
 }
 
+/** A cursor that continues within a page of accounts: the index and cycle of the last statement, and that page's cursor. */
+const INNER_CURSOR = /^(\d\d?)_([\d.-]+)_(.*)$/s;
+
 /** Oldest account first. One without usage or fees is listed only if it existed during the cycle, so a page can be short. */
 export async function listStatements(
   ctx: Pick<QueryCtx, "db">,
@@ -41,24 +44,31 @@ export async function listStatements(
   nowMs: number,
 ): Promise<{ statements: CustomerStatement[]; cursor: string | null }> {
   const readsEach = READS_PER_STATEMENT + READS_PER_FEATURE * (await listFeatures(ctx)).length;
+  const size = Math.min(limit, Math.floor(READS_MAX / readsEach));
+  const [, afterIndex = -1, afterName = "", pageCursor = cursor] = INNER_CURSOR.exec(cursor ?? "") ?? [];
+  const after = Number(afterIndex);
   const page = await ctx.db
     .query("accounts")
     .withIndex("by_throw_away", (q) => q.eq("isThrowAway", undefined))
-    .paginate({ numItems: Math.min(limit, Math.floor(READS_MAX / readsEach)), cursor });
+    .paginate({ numItems: Math.max(size, after + 1), cursor: pageCursor === "" ? null : pageCursor });
+  // An account can have nine cycles in a month, so its statements may not fit on one page.
+  const wanted = page.page
+    .flatMap((account, index) => namesOf(account, cycle).map((name) => ({ account, index, name })))
+    .filter(({ index, name = "" }) => index > after || (index === after && name > afterName));
   const statements = await Promise.all(
-    page.page.flatMap((account) =>
-      namesOf(account, cycle).map(async (name) => {
-        const statement = await readCustomerStatement(ctx, account, name, nowMs);
-        const { startMs, endMs } = statement.cycle;
-        const existed =
-          account.mergedIntoAccountId === null &&
-          account.createdAtMs < endMs &&
-          (account.deletedAtMs ?? Infinity) >= startMs;
-        return existed || statement.lines.length + statement.fees.length > 0 ? [statement] : [];
-      }),
-    ),
+    wanted.slice(0, size).map(async ({ account, name }) => {
+      const statement = await readCustomerStatement(ctx, account, name, nowMs);
+      const { startMs, endMs } = statement.cycle;
+      const existed =
+        account.mergedIntoAccountId === null &&
+        account.createdAtMs < endMs &&
+        (account.deletedAtMs ?? Infinity) >= startMs;
+      return existed || statement.lines.length + statement.fees.length > 0 ? [statement] : [];
+    }),
   );
-  return { statements: statements.flat(), cursor: nextCursor(page) };
+  const last = wanted.length > size ? wanted[size - 1] : undefined;
+  const next = last === undefined ? nextCursor(page) : `${last.index}_${last.name ?? 0}_${pageCursor ?? ""}`;
+  return { statements: statements.flat(), cursor: next };
 }
 
 /** A month stands for all of an account's cycles that start in it. */
