@@ -27,12 +27,13 @@ import {
 } from "./model/dashboard/recompute";
 import { findRollupState } from "./model/records/customerIndex";
 
-/** The worker behind the overview and the customer list. Every step checks what it read, so runs may overlap. */
+/** The worker behind the overview, the months and the customer list. Every step checks what it read, so runs may overlap. */
 
 const NAME = "rollup";
 /** Ends before the cron's next run, which continues the work. */
 const RUN_MS = 100 * SECOND_MS;
 const REFRESH_MS = 10 * SECOND_MS;
+const FIRST_SWEEP = { sweep: { after: 0, planKeys: null }, asOfMs: null, hasMonths: true } as const;
 
 /** An idle deployment pays for this one call, which reads two rows. */
 export const wake = internalMutation({
@@ -101,7 +102,7 @@ async function rollUp(
 async function openState(ctx: MutationCtx): Promise<Doc<"rollupState">> {
   const found = await findRollupState(ctx);
   if (found !== null) {
-    const restart = restartAfterClockChange(found, Date.now());
+    const restart = restartAfterClockChange(found, Date.now()) ?? (found.hasMonths ? null : FIRST_SWEEP);
     if (restart !== null) await ctx.db.patch(found._id, restart);
     return { ...found, ...restart };
   }
@@ -109,8 +110,7 @@ async function openState(ctx: MutationCtx): Promise<Doc<"rollupState">> {
     totals: NO_TOTALS,
     cursors: firstCursors(Date.now()),
     recentDays: [],
-    sweep: { after: 0, planKeys: null },
-    asOfMs: null,
+    ...FIRST_SWEEP,
   });
   return must(await ctx.db.get(id), "the rollup's state is missing");
 }

@@ -3,6 +3,7 @@
 import { useEffect, useEffectEvent, useRef, useState } from "react";
 import uPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
+import { formatTick, formatValue } from "./chart-values.ts";
 import type { ChartData, Series } from "./chart.tsx";
 
 /** A bar takes this share of its place, and no more pixels than that. */
@@ -71,7 +72,7 @@ function Tip({ data, pointed: { index, leftPx, isLeft } }: { data: ChartData; po
           <span className="size-2 rounded-sm" style={{ background: `var(--chart-${color})` }} />
           {name}
           <span className="ml-auto pl-3 text-ink tabular-nums">
-            {values[index]?.toLocaleString("en-US") ?? "–"}
+            {formatValue(values[index], data.currency) ?? "–"}
           </span>
         </p>
       ))}
@@ -155,12 +156,12 @@ function optionsOf(data: ChartData, width: number, onCursor: (plot: uPlot) => vo
         stroke: ink,
         grid: { stroke: line, width: 1 },
         ticks: { show: false },
-        size: 44,
+        size: data.currency === undefined ? 44 : 64,
         space: 28,
         incrs: [1, 2, 5]
           .flatMap((step) => Array.from({ length: 14 }, (_, power) => step * 10 ** power))
           .toSorted((a, b) => a - b),
-        values: (_plot, splits) => splits.map(shortUnits),
+        values: (_plot, splits) => splits.map((split) => formatTick(split, data.currency)),
       },
     ],
     series: [{}, ...drawnOf(data).map((one) => seriesOf(one, data))],
@@ -189,6 +190,3 @@ function seriesOf({ name, color, kind }: Series, { mark, series }: ChartData): u
     points: { show: false },
   };
 }
-
-const shortUnits = (value: number): string =>
-  new Intl.NumberFormat("en-US", { notation: "compact", maximumFractionDigits: 1 }).format(value);

@@ -2,6 +2,7 @@
 
 import dynamic from "next/dynamic";
 import { useId } from "react";
+import { formatValue } from "./chart-values.ts";
 
 /** One row of numbers: as bars (stacked when `isStacked`), or as a line over them. */
 export interface Series {
@@ -19,6 +20,8 @@ export interface ChartData {
   readonly labels: readonly string[];
   readonly series: readonly Series[];
   readonly isStacked?: boolean;
+  /** Set if the values are money. */
+  readonly currency?: string;
   /** A line across at this height, such as the limit. */
   readonly mark?: { readonly name: string; readonly value: number };
 }
@@ -87,7 +90,7 @@ export function Chart({ label, data }: { label: string; data: ChartData }) {
                   </th>
                   {data.series.map(({ name, values }) => (
                     <td key={name} className="px-3 py-1 text-right">
-                      {values[index]?.toLocaleString("en-US") ?? ""}
+                      {formatValue(values[index], data.currency) ?? ""}
                     </td>
                   ))}
                 </tr>

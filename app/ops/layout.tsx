@@ -19,6 +19,7 @@ const SECTIONS: readonly (NavSection & {
 })[] = [
   { group: "Business", href: "/ops", name: "Overview", icon: "gauge" },
   { group: "Business", href: "/ops/accounts", name: "Customers", icon: "users" },
+  { group: "Business", href: "/ops/statements", name: "Statements", icon: "receipt" },
   { group: "Business", href: "/ops/product", name: "Plans", icon: "card" },
   { group: "Developers", href: "/ops/start", name: "Get started", icon: "play" },
   { group: "Developers", href: "/ops/service-keys", name: "Service keys", icon: "key" },

@@ -14,6 +14,7 @@ import { Charges, useUnitName } from "./accounts/customer-cells.tsx";
 import { AttentionLine } from "./overview/attention-line.tsx";
 import { LimitsPanel, RefusalsPanel, TopCustomersPanel } from "./overview/customer-panels.tsx";
 import { DailyUsagePanel } from "./overview/daily-usage-panel.tsx";
+import { MonthsPanel } from "./overview/months-panel.tsx";
 import { RefreshRollup } from "./overview/refresh-rollup.tsx";
 import { ChecklistPrompt } from "./start/checklist-prompt.tsx";
 
@@ -34,6 +35,7 @@ export function OverviewScreen(): ReactNode {
         <>
           {overview.days.length === 0 && <ChecklistPrompt />}
           <Totals overview={overview} />
+          <MonthsPanel />
           <DailyUsagePanel days={overview.days} asOfMs={asOfMs} />
           <div className="grid gap-6 xl:grid-cols-2">
             <TopCustomersPanel rows={overview.top} />

@@ -34,6 +34,7 @@ import type * as clicks from "../clicks.js";
 import type * as credits from "../credits.js";
 import type * as crons from "../crons.js";
 import type * as customers from "../customers.js";
+import type * as dashboard_statements from "../dashboard/statements.js";
 import type * as dataExport from "../dataExport.js";
 import type * as doctor from "../doctor.js";
 import type * as drift from "../drift.js";
@@ -93,8 +94,10 @@ import type * as model_customers_subscription from "../model/customers/subscript
 import type * as model_dashboard_changes from "../model/dashboard/changes.js";
 import type * as model_dashboard_customerList from "../model/dashboard/customerList.js";
 import type * as model_dashboard_figures from "../model/dashboard/figures.js";
+import type * as model_dashboard_months from "../model/dashboard/months.js";
 import type * as model_dashboard_overview from "../model/dashboard/overview.js";
 import type * as model_dashboard_recompute from "../model/dashboard/recompute.js";
+import type * as model_dashboard_statementRollups from "../model/dashboard/statementRollups.js";
 import type * as model_gate_admission from "../model/gate/admission.js";
 import type * as model_gate_balanceCheck from "../model/gate/balanceCheck.js";
 import type * as model_gate_budgetAudit from "../model/gate/budgetAudit.js";
@@ -324,6 +327,7 @@ declare const fullApi: ApiFromModules<{
   credits: typeof credits;
   crons: typeof crons;
   customers: typeof customers;
+  "dashboard/statements": typeof dashboard_statements;
   dataExport: typeof dataExport;
   doctor: typeof doctor;
   drift: typeof drift;
@@ -383,8 +387,10 @@ declare const fullApi: ApiFromModules<{
   "model/dashboard/changes": typeof model_dashboard_changes;
   "model/dashboard/customerList": typeof model_dashboard_customerList;
   "model/dashboard/figures": typeof model_dashboard_figures;
+  "model/dashboard/months": typeof model_dashboard_months;
   "model/dashboard/overview": typeof model_dashboard_overview;
   "model/dashboard/recompute": typeof model_dashboard_recompute;
+  "model/dashboard/statementRollups": typeof model_dashboard_statementRollups;
   "model/gate/admission": typeof model_gate_admission;
   "model/gate/balanceCheck": typeof model_gate_balanceCheck;
   "model/gate/budgetAudit": typeof model_gate_budgetAudit;

@@ -19,6 +19,28 @@ export const figureFields = {
   share: v.number(),
 };
 
+/** What the rollup computes for one statement. */
+export const statementFigureFields = {
+  startMs: v.number(),
+  endMs: v.number(),
+  planKeys: v.array(v.string()),
+  /** Its part of its month: the rounded fees and lines, and the counts `statements`, `open` and `unpriced`. */
+  totals: totalsValidator,
+  /** For sorting: the largest charge and its currency. */
+  currency: nullableString,
+  amount: v.number(),
+};
+
+/** Which of a customer's statements the rollup has to read again. */
+export const cycleProgressValidator = v.object({
+  /** The customer's anchor and agreements. When they change, any statement can. */
+  basis: v.string(),
+  /** The cycle that was current at the last computation. */
+  open: v.string(),
+  /** Other cycles that have new entries, or did not fit in that computation. */
+  outdated: v.array(v.string()),
+});
+
 /** The time of the last row of each table that the rollup has finished with. */
 export const cursorsValidator = v.object({
   entries: v.number(),
@@ -41,6 +63,8 @@ export const businessTables = {
     dueAtMs: nullableNumber,
     /** Rises with every write, so that figures from an older snapshot are discarded. */
     version: v.number(),
+    /** Absent until the customer's statements are first summarized. */
+    progress: v.optional(cycleProgressValidator),
   })
     .index("by_account", ["accountId"])
     .index("by_due", ["dueAtMs"])
@@ -54,6 +78,19 @@ export const businessTables = {
     .index("by_plan_name", ["planKey", "status", "sortName"])
     .index("by_plan_charges", ["planKey", "status", "amount", "usedUnits"])
     .index("by_plan_limit", ["planKey", "status", "share"]),
+
+  /** One row per statement with usage or fees. */
+  statementRollups: defineTable({
+    accountId: v.id("accounts"),
+    cycle: v.string(),
+    month: v.string(),
+    ...statementFigureFields,
+  })
+    .index("by_account", ["accountId", "cycle"])
+    .index("by_month", ["month", "currency", "amount"]),
+
+  /** The sum of a month's rows in `statementRollups`. */
+  monthRollups: defineTable({ month: v.string(), totals: totalsValidator }).index("by_month", ["month"]),
 
   /** Written in the transaction that changes a customer's name, email or external id. */
   customerTerms: defineTable({ accountId: v.id("accounts"), term: v.string() })
@@ -76,5 +113,7 @@ export const businessTables = {
     ),
     /** The figures include every change before this time. Null until the first run has finished. */
     asOfMs: nullableNumber,
+    /** Absent in data from before `monthRollups`, until the sweep that fills them has begun. */
+    hasMonths: v.optional(v.literal(true)),
   }),
 };

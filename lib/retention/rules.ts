@@ -119,6 +119,8 @@ export const RETENTION = {
   // The overview and the customer list
   customerRollups: bounded("one per account"),
   customerTerms: bounded("six per account; erased with the customer"),
+  statementRollups: forEver("one per statement with usage or fees, for the list of its month"),
+  monthRollups: forEver("one per month with statements"),
   usageDays: forEver("one per day with usage"),
   rollupState: bounded("one"),
 } as const satisfies Record<string, RetentionRule>;

@@ -36,7 +36,7 @@ export interface LocalBackend extends LocalCalls {
   nowMs(): number;
   /** Every row of a table, system tables included, oldest first. */
   readAll<Row extends { _id: string; _creationTime: number }>(table: string): Promise<Row[]>;
-  /** Writes past all rules, for tests of damaged rows. */
+  /** Writes past all rules, for tests of damaged rows. An undefined value removes its field. */
   patchRow(id: string, fields: Record<string, unknown>): Promise<void>;
   /** Functions that were run so far, whoever called them. */
   functionCalls(): number;
@@ -99,7 +99,8 @@ export async function localBackend(options: LocalBackendOptions): Promise<LocalB
       try {
         await executor.mutation(async (tx) => {
           const before = JSON.parse(tx.get(table, place.internal) ?? "null") as JsonObject;
-          tx.update(table, place.internal, before, { ...before, ...encoded(fields) });
+          const kept = Object.entries(before).filter(([name]) => !Object.hasOwn(fields, name));
+          tx.update(table, place.internal, before, { ...Object.fromEntries(kept), ...encoded(fields) });
         });
       } finally {
         table.checkDocument = checkDocument;

@@ -49,7 +49,11 @@ export function usePlanName(): (planKey: string | null) => string {
     planKey === null ? "No plan" : (plans?.find(({ key }) => key === planKey)?.name ?? planName(planKey));
 }
 
-export function CustomerName({ row }: { row: CustomerRow }): ReactNode {
+export function CustomerName({
+  row,
+}: {
+  row: Pick<CustomerRow, "id" | "name" | "email" | "externalId">;
+}): ReactNode {
   const detail = [row.email, row.externalId].find((text) => text !== null && text !== row.name);
   return (
     <span className="block max-w-48 min-w-0">

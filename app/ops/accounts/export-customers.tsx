@@ -7,6 +7,7 @@ import { api } from "../../../convex/_generated/api";
 import type { CustomerRow } from "../../../convex/model/dashboard/customerList.ts";
 import { type Cell, csvRow } from "../../../lib/shared/csv.ts";
 import { Button } from "../../components/button.tsx";
+import { saveCsv } from "../../components/save-csv.ts";
 import { toast } from "../../components/toast.tsx";
 
 type Filter = Omit<FunctionArgs<typeof api.screensCustomers.list>, "cursor">;
@@ -34,8 +35,7 @@ export function ExportCustomers({ filter }: { filter: Filter }): ReactNode {
   const [isBusy, setIsBusy] = useState(false);
 
   async function download(): Promise<void> {
-    // The byte order mark makes spreadsheets read the file as UTF-8.
-    const parts = ["\uFEFF", csvRow(HEADER.split(","))];
+    const parts = [csvRow(HEADER.split(","))];
     let cursor: string | null = null;
     do {
       // Other orders change with usage, so a customer could move between pages and be missed.
@@ -44,11 +44,7 @@ export function ExportCustomers({ filter }: { filter: Filter }): ReactNode {
       parts.push(...page.customers.map(csvOf));
       ({ cursor } = page);
     } while (cursor !== null);
-    const link = document.createElement("a");
-    link.href = URL.createObjectURL(new Blob(parts, { type: "text/csv" }));
-    link.download = "customers.csv";
-    link.click();
-    URL.revokeObjectURL(link.href);
+    saveCsv("customers.csv", parts);
   }
 
   async function onExport(): Promise<void> {

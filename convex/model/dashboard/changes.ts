@@ -36,7 +36,8 @@ export const changesValidator = v.object({
   hasMore: v.boolean(),
   /** The time of the oldest row that did not fit on the page, or the present. */
   readUntilMs: v.number(),
-  accountIds: v.array(v.id("accounts")),
+  /** `cycles` are those of the account's entries. */
+  accounts: v.array(v.object({ id: v.id("accounts"), cycles: v.array(v.string()) })),
   days: v.array(usageDayValidator),
   recentDays: v.array(usageDayValidator),
 });
@@ -118,10 +119,20 @@ export async function readChanges(ctx: Reader, from: Cursors, nowMs: number): Pr
     to,
     hasMore,
     readUntilMs,
-    accountIds: [...new Set(rows.flatMap(({ accountId }) => accountId ?? []))],
+    accounts: accountsOf(rows),
     days: daysOf(shown.filter((entry) => timeOf(entry) <= to.entries)),
     recentDays: daysOf(shown.filter((entry) => timeOf(entry) > to.entries)),
   };
+}
+
+function accountsOf(rows: readonly Doc<Source>[]): Changes["accounts"] {
+  const cyclesOf = new Map<Id<"accounts">, Set<string>>();
+  for (const row of rows) {
+    if (row.accountId === null) continue;
+    const cycles = cyclesOf.get(row.accountId) ?? new Set();
+    cyclesOf.set(row.accountId, "origin" in row ? cycles.add(row.cycle) : cycles);
+  }
+  return [...cyclesOf].map(([id, cycles]) => ({ id, cycles: [...cycles] }));
 }
 
 /** Without those of labs, and without write-offs and carry-overs, which change a bill but are not usage. */
@@ -150,10 +161,10 @@ function daysOf(entries: readonly Doc<"entries">[]): UsageDay[] {
 export async function applyChanges(
   ctx: MutationCtx,
   state: Doc<"rollupState">,
-  { from, to, accountIds, days, recentDays }: Changes,
+  { from, to, accounts, days, recentDays }: Changes,
 ): Promise<boolean> {
   if (SOURCES.some((source) => state.cursors[source] !== from[source])) return false;
-  for (const accountId of accountIds) await markChanged(ctx, accountId);
+  for (const { id, cycles } of accounts) await markChanged(ctx, id, cycles);
   for (const day of days) {
     const row = await ctx.db
       .query("usageDays")

@@ -13,7 +13,7 @@ import { sumUnits } from "../../../lib/gate/audit";
 import type { LimitRow } from "../../../lib/gate/limit-cache";
 import { usageOf } from "../../../lib/ledger/parts";
 import type { figureFields } from "../../tables/business";
-import { readBilledStatement } from "../statements/statement";
+import type { BilledStatement } from "../statements/statement";
 import { gatedFeatures } from "../catalog/features";
 import { type GateState, grantCountOf } from "../gate/state";
 import { featureUsage } from "../usage/featureUsage";
@@ -69,8 +69,8 @@ function lastKnownLimit(row: LimitRow | null): FeatureBalance["limitUnits"] {
 /** `dueAtMs` is when time alone changes the figures. A customer without usage or expiring grants has none. */
 export async function readFigures(
   state: GateState,
+  { statement, billed }: BilledStatement,
 ): Promise<Figures & { dueAtMs: number | null; hasFees: boolean }> {
-  const { statement, billed } = await readBilledStatement(state.ctx, state.stored, undefined, state.nowMs);
   const { status, gauge, balances, endsMs } = await readStanding(state);
   const charges = sumByKey(
     [...billed, ...statement.fees].flatMap(({ currency, amount }) =>

@@ -9,16 +9,18 @@ import { planOf } from "../customers/customers";
 import { listFeatures } from "../catalog/features";
 import { GateState } from "../gate/state";
 import { watchFees } from "../statements/feeStatements";
+import { readBilledStatement } from "../statements/statement";
 import { accountAt } from "../terms/nextPlan";
 import { readFigures } from "./figures";
+import { storeSummaries, summariesValidator, summarizeStatements } from "./statementRollups";
 
 /** A query computes customers and a mutation stores the results, so the rollup never conflicts with an admission. */
 
 type Reader = Pick<QueryCtx, "db">;
 
-/** The embedded engine runs one function at a time, so a larger batch would delay admissions. */
+/** Statements per batch. The embedded engine runs one function at a time, so a larger batch would delay admissions. */
 const BATCH_MAX = 10;
-/** A function has 4,096 reads, and a customer needs up to 40 per feature. */
+/** A function has 4,096 reads, and a statement with its customer needs up to 40 per feature. */
 const FEATURES_PER_BATCH_MAX = 90;
 const RETRY_MS = 5 * MINUTE_MS;
 
@@ -26,6 +28,7 @@ export const computedValidator = v.object({
   id: v.id("customerRollups"),
   version: v.number(),
   hasFees: v.optional(v.boolean()),
+  statements: v.optional(summariesValidator),
   /** Null if they could not be computed. */
   figures: v.union(
     v.object({
@@ -48,15 +51,23 @@ export function dueRollups(ctx: Reader, nowMs: number, count: number): Promise<D
 export async function computeDue(ctx: Reader, nowMs: number): Promise<Computed[]> {
   const count = Math.min(BATCH_MAX, Math.floor(FEATURES_PER_BATCH_MAX / (await listFeatures(ctx)).length));
   const computed: Computed[] = [];
-  for (const { _id: id, accountId, version } of await dueRollups(ctx, nowMs, count)) {
+  let left = count;
+  for (const { _id: id, accountId, version, progress } of await dueRollups(ctx, nowMs, count)) {
+    if (left <= 0) break;
     try {
       const account = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
-      const { hasFees, ...figures } = await readFigures(new GateState(ctx, account, nowMs));
+      const state = new GateState(ctx, account, nowMs);
+      const current = await readBilledStatement(ctx, account, undefined, nowMs);
+      const { hasFees, ...figures } = await readFigures(state, current);
+      const statements = await summarizeStatements(state, current, progress, Math.max(1, left - 1));
+      left -= statements.summaries.length;
+      const dueAtMs = statements.progress.outdated.length > 0 ? nowMs : figures.dueAtMs;
       computed.push({
         id,
         version,
         hasFees,
-        figures: { ...figures, planKey: await planOf(ctx, accountAt(account, nowMs)) },
+        statements,
+        figures: { ...figures, dueAtMs, planKey: await planOf(ctx, accountAt(account, nowMs)) },
       });
     } catch (error) {
       // The customers before it may have used up the read limits. It comes first in the next batch.
@@ -77,7 +88,7 @@ export async function storeComputed(
   nowMs: number,
 ): Promise<void> {
   let { totals } = state;
-  for (const { id, version, hasFees, figures } of computed) {
+  for (const { id, version, hasFees, statements, figures } of computed) {
     const row = await ctx.db.get(id);
     if (row?.version !== version) continue;
     // An edit that adds a fee writes only its plan, so this is where its customers are found.
@@ -87,7 +98,12 @@ export async function storeComputed(
       dueAtMs: nowMs + RETRY_MS,
     };
     totals = replacePart(totals, row.totals, change.totals);
-    await ctx.db.patch(id, { ...change, version: version + 1 });
+    await storeSummaries(ctx, row.accountId, statements?.summaries ?? []);
+    await ctx.db.patch(id, {
+      ...change,
+      progress: statements?.progress ?? row.progress,
+      version: version + 1,
+    });
   }
   await ctx.db.patch(state._id, { totals });
 }

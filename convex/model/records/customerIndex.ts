@@ -66,10 +66,19 @@ async function replaceTerms(ctx: MutationCtx, accountId: Id<"accounts">, terms: 
   for (const term of missing) await ctx.db.insert("customerTerms", { accountId, term });
 }
 
-/** An account without a row is a lab's, or one that the first sweep has yet to reach. */
-export async function markChanged(ctx: MutationCtx, accountId: Id<"accounts">): Promise<void> {
+/** `cycles` have new entries. An account without a row is a lab's, or one that the first sweep has yet to reach. */
+export async function markChanged(
+  ctx: MutationCtx,
+  accountId: Id<"accounts">,
+  cycles: readonly string[] = [],
+): Promise<void> {
   const row = await findRollup(ctx, accountId);
-  if (row !== null) await ctx.db.patch(row._id, dueNow(row));
+  if (row === null) return;
+  const progress = row.progress && {
+    ...row.progress,
+    outdated: [...new Set([...row.progress.outdated, ...cycles])],
+  };
+  await ctx.db.patch(row._id, { ...dueNow(row), progress });
 }
 
 /** A row that is already waiting keeps its place in the queue. */

@@ -66,13 +66,18 @@ export async function readStatement(
   return (await readBilledStatement(ctx, account, cycleName, nowMs)).statement;
 }
 
-/** The statement, and the lines that its total consists of. */
+export interface BilledStatement {
+  readonly statement: Statement;
+  /** The lines that its total consists of. */
+  readonly billed: readonly Line[];
+}
+
 export async function readBilledStatement(
   ctx: Reader,
   account: Doc<"accounts">,
   cycleName: string | undefined,
   nowMs: number,
-): Promise<{ statement: Statement; billed: readonly Line[] }> {
+): Promise<BilledStatement> {
   const cycle = requireCycle(account, cycleName, nowMs);
   const state = new GateState(ctx, account, nowMs);
   const lines: (Line & { name: string; isHidden: boolean })[] = [];

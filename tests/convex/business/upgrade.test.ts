@@ -8,10 +8,11 @@ import { MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { screensOf } from "../../helpers/business.ts";
 import { openProduct } from "../../helpers/product.ts";
 
-test("the data of a release is rolled up and searchable without any request", async () => {
+/** The release's data, two minutes after an upgrade. */
+async function openUpgraded(release: string) {
   const folder = mkdtempSync(join(tmpdir(), "holdfast-rollup-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  const archive = join(import.meta.dirname, "../../release/dd609f6e-data.tar.gz");
+  const archive = join(import.meta.dirname, `../../release/${release}-data.tar.gz`);
   execFileSync("tar", ["-xzf", archive, "-C", folder, "data/convex.sqlite", "recorded.json"]);
   const { stoppedAtMs, product } = JSON.parse(readFileSync(join(folder, "recorded.json"), "utf8"));
   const { backend, operator, service } = await openProduct({
@@ -19,7 +20,25 @@ test("the data of a release is rolled up and searchable without any request", as
     startMs: stoppedAtMs,
   });
   await backend.advanceMs(2 * MINUTE_MS);
+  return { backend, operator, service, product };
+}
 
+test.each(["dd609f6e", "99a81782"])("the months of %s are filled in without any request", async (release) => {
+  const { backend, operator } = await openUpgraded(release);
+  const months = await screensOf(backend).query("dashboard/statements:months");
+  expect(months).not.toEqual([]);
+  for (const { month, charges } of months) {
+    const owed: { currency: string | null; total: string }[] = (
+      await operator(`GET /statements?cycle=${month}&limit=100`)
+    ).statements;
+    expect(charges).toEqual(
+      sumByKey(owed.flatMap(({ currency, total }) => (currency ? [[currency, total]] : []))),
+    );
+  }
+});
+
+test("the data of a release is rolled up and searchable without any request", async () => {
+  const { backend, operator, service, product } = await openUpgraded("dd609f6e");
   const { statements } = await operator("GET /statements");
   const totals: { currency: string | null; amount: string }[] = statements;
   const charges = sumByKey(totals.flatMap(({ currency, amount }) => (currency ? [[currency, amount]] : [])));

@@ -122,6 +122,7 @@ test("every table that points at an account, or at what belongs to one, is known
   // A lab account has no links, grants, caps, statements, rollups or Stripe customer, and nobody merges or copies it.
   const without = new Set([
     "customerRollups",
+    "statementRollups",
     "customerTerms",
     "grants",
     "planPeriods",

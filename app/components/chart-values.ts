@@ -1,0 +1,16 @@
+/** How a chart writes its values, which are money if there is a currency. */
+
+const styleOf = (currency: string | undefined): Intl.NumberFormatOptions =>
+  currency === undefined ? {} : { style: "currency", currency };
+
+export function formatValue(
+  value: number | null | undefined,
+  currency: string | undefined,
+): string | undefined {
+  return value?.toLocaleString("en-US", styleOf(currency));
+}
+
+export function formatTick(value: number, currency: string | undefined): string {
+  const digits = { minimumFractionDigits: 0, maximumFractionDigits: 1 };
+  return value.toLocaleString("en-US", { ...styleOf(currency), notation: "compact", ...digits });
+}

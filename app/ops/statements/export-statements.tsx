@@ -1,0 +1,45 @@
+"use client";
+
+import { useConvex } from "convex/react";
+import type { FunctionReturnType } from "convex/server";
+import { type ReactNode, useState } from "react";
+import { api } from "../../../convex/_generated/api";
+import { CUSTOMER_HEADER, customerRows } from "../../../lib/billing/statement-csv.ts";
+import { Button } from "../../components/button.tsx";
+import { formatUnits } from "../../components/format.ts";
+import { saveCsv } from "../../components/save-csv.ts";
+import { toast } from "../../components/toast.tsx";
+
+type Page = FunctionReturnType<typeof api.statements.list>;
+
+/** Downloads the rows of `GET /statements?format=csv`, read from the ledger and not from the rollup. */
+export function ExportStatements({ month }: { month: string }): ReactNode {
+  const convex = useConvex();
+  const [readCount, setReadCount] = useState<number | null>(null);
+
+  async function download(): Promise<void> {
+    const parts = [CUSTOMER_HEADER];
+    // The time keeps a cached page from before a cycle's end out of the file.
+    const args = { cycle: month, limit: 100, afterMs: Date.now() };
+    let cursor: string | null = null;
+    do {
+      const page: Page = await convex.query(api.statements.list, { ...args, cursor });
+      parts.push(...page.statements.map(customerRows));
+      setReadCount(parts.length - 1);
+      ({ cursor } = page);
+    } while (cursor !== null);
+    saveCsv(`statements-${month}.csv`, parts);
+  }
+
+  async function onExport(): Promise<void> {
+    setReadCount(0);
+    await download().catch(() => toast.failed("Could not export", "The request failed. Try again."));
+    setReadCount(null);
+  }
+
+  return (
+    <Button isBusy={readCount !== null} onClick={() => void onExport()}>
+      {readCount ? `Exporting… ${formatUnits(readCount)}` : "Export CSV"}
+    </Button>
+  );
+}

@@ -1,0 +1,101 @@
+"use client";
+
+import { useQuery } from "convex/react";
+import { type ReactNode, useState } from "react";
+import { api } from "../../../convex/_generated/api";
+import type { StatementRow } from "../../../convex/model/dashboard/months.ts";
+import { StatementLines } from "../../app/statement/statement-lines.tsx";
+import { Badge } from "../../components/badge.tsx";
+import { Button } from "../../components/button.tsx";
+import { Dialog, DialogActions } from "../../components/dialog.tsx";
+import { formatInstant } from "../../components/format.ts";
+import { Loading } from "../../components/states.tsx";
+import { type Column, Table } from "../../components/table.tsx";
+import { Charges, CustomerName, usePlanName } from "../accounts/customer-cells.tsx";
+
+const DAYS = new Intl.DateTimeFormat("en-US", { month: "short", day: "numeric", timeZone: "UTC" });
+
+/** The first and last day of a cycle, in UTC like the month that it belongs to. */
+const daysOf = ({ cycle: { startMs, endMs } }: StatementRow): string =>
+  DAYS.formatRange(startMs, Math.max(startMs, endMs - 1));
+
+function columnsOf(
+  planName: (planKey: string) => string,
+  onView: (row: StatementRow) => void,
+): Column<StatementRow>[] {
+  return [
+    { name: "Customer", cell: ({ account }) => <CustomerName row={account} /> },
+    { name: "Plan", cell: ({ planKeys }) => planKeys.map(planName).join(", ") || "No plan" },
+    { name: "Cycle (UTC)", cell: daysOf },
+    {
+      name: "Status",
+      cell: ({ isOpen }) => <Badge tone={isOpen ? "accent" : "neutral"}>{isOpen ? "Open" : "Closed"}</Badge>,
+    },
+    {
+      name: "Total",
+      isNumber: true,
+      cell: ({ charges, isUnpriced }) => (
+        <>
+          <Charges charges={charges} />
+          {isUnpriced && <span className="block text-xs text-muted">Some usage has no price</span>}
+        </>
+      ),
+    },
+    {
+      name: "Lines",
+      isActions: true,
+      cell: (row) => (
+        <Button size="sm" onClick={() => onView(row)}>
+          View
+          <span className="sr-only">
+            {" "}
+            the statement of {row.account.name}, {daysOf(row)}
+          </span>
+        </Button>
+      ),
+    },
+  ];
+}
+
+export function StatementTable({ rows }: { rows: readonly StatementRow[] }): ReactNode {
+  const planName = usePlanName();
+  const [viewed, setViewed] = useState<StatementRow | null>(null);
+  const [isOpen, setIsOpen] = useState(false);
+  const close = (): void => setIsOpen(false);
+  const columns = columnsOf(planName, (row) => {
+    setViewed(row);
+    setIsOpen(true);
+  });
+  return (
+    <>
+      <Table
+        label="Statements"
+        columns={columns}
+        rows={rows}
+        keyOf={({ account, cycle }) => `${account.id} ${cycle.name}`}
+      />
+      {viewed !== null && (
+        <Dialog
+          isOpen={isOpen}
+          onClose={close}
+          isWide
+          isForReading
+          title={`Statement of ${viewed.account.name}`}
+          description={`${formatInstant(viewed.cycle.startMs)} to ${formatInstant(viewed.cycle.endMs)}`}
+        >
+          <Lines row={viewed} />
+          <DialogActions>
+            <Button onClick={close}>Close</Button>
+          </DialogActions>
+        </Dialog>
+      )}
+    </>
+  );
+}
+
+function Lines({ row: { account, cycle } }: { row: StatementRow }): ReactNode {
+  const statement = useQuery(api.statements.ofAccount, { accountId: account.id, cycle: cycle.name });
+  const planName = usePlanName();
+  if (statement === undefined) return <Loading what="the statement" rows={2} />;
+  return <StatementLines statement={statement} hasLinks={false} nameOfPlan={planName} />;
+}

@@ -1,0 +1,142 @@
+"use client";
+
+import { useQuery } from "convex/react";
+import { ReceiptText } from "lucide-react";
+import type { ReactNode } from "react";
+import { api } from "../../../convex/_generated/api";
+import type { Month } from "../../../convex/model/dashboard/months.ts";
+import { formatMoney } from "../../../lib/billing/money.ts";
+import { MONTH_PATTERN, monthName } from "../../../lib/business/months.ts";
+import { FilteredList } from "../../components/filtered-list.tsx";
+import { countOf, formatInstant, formatUnits } from "../../components/format.ts";
+import { FilterField } from "../../components/list-controls.tsx";
+import { Notice } from "../../components/notice.tsx";
+import { Figure, Figures, Panel, ScreenHead } from "../../components/panel.tsx";
+import { Empty, Loading } from "../../components/states.tsx";
+import { useTextFilter } from "../../components/use-filter.ts";
+import { useList } from "../../components/use-list.ts";
+import { RefreshRollup } from "../overview/refresh-rollup.tsx";
+import { ExportStatements } from "./export-statements.tsx";
+import { StatementTable } from "./statement-table.tsx";
+
+export function StatementsScreen(): ReactNode {
+  const months = useQuery(api.dashboard.statements.months, {});
+  const asOfMs = useQuery(api.screensOverview.asOf, {});
+  const failed = Number(useQuery(api.screensOverview.business, {})?.counts["failed"] ?? 0);
+  const [asked, choose] = useTextFilter("cycle");
+  const isValid = MONTH_PATTERN.test(asked);
+  const month = isValid ? asked : months?.[0]?.month;
+  return (
+    <>
+      <ScreenHead title="Statements" docs="statements#review-a-month" action={<RefreshRollup />}>
+        What each customer owes, by the month in which its cycle starts.
+      </ScreenHead>
+      {asked !== "" && !isValid && (
+        <Notice tone="warn" title="The address names no month">
+          The cycle must be a month, such as 2026-02. The latest month is shown instead.
+        </Notice>
+      )}
+      {failed > 0 && (
+        <Notice tone="warn" title={`The statements of ${countOf(failed, "customer")} could not be updated`}>
+          Their last figures are shown, and the update is retried every five minutes. The backend&apos;s log
+          has the cause.
+        </Notice>
+      )}
+      {months === undefined || asOfMs === undefined ? (
+        <Loading what="the statements" rows={8} />
+      ) : month === undefined ? (
+        <Empty
+          icon={ReceiptText}
+          title={asOfMs === null ? "Calculating the statements" : "No statements yet"}
+        >
+          A statement appears here when a customer has usage or a fee.
+        </Empty>
+      ) : (
+        <MonthPanel {...{ month, months, asOfMs, choose }} />
+      )}
+    </>
+  );
+}
+
+function MonthPanel(props: {
+  month: string;
+  months: readonly Month[];
+  asOfMs: number | null;
+  choose: (month: string) => void;
+}): ReactNode {
+  const { month, months, asOfMs, choose } = props;
+  const [text, setText] = useTextFilter();
+  const list = useList(api.dashboard.statements.ofMonth, { month, text });
+  const totals = months.find((each) => each.month === month);
+  const names = [...new Set([month, ...months.map((each) => each.month)])].toSorted().toReversed();
+  return (
+    <Panel
+      id="month"
+      title={monthName(month)}
+      about={
+        asOfMs === null
+          ? "Still calculating, so the list and its total are incomplete."
+          : `Includes every change until ${formatInstant(asOfMs)}.`
+      }
+      aside={
+        <div className="flex flex-wrap items-center gap-2">
+          <FilterField
+            label="Month"
+            className="w-44"
+            options={names.map((each) => [each, monthName(each)])}
+            value={month}
+            onChange={choose}
+          />
+          {totals !== undefined && <ExportStatements month={month} />}
+        </div>
+      }
+    >
+      {totals !== undefined && <MonthTotals totals={totals} />}
+      <FilteredList
+        search={{
+          label: "Search statements",
+          placeholder: "Name, email or ID…",
+          value: text,
+          onSearch: setText,
+        }}
+        list={list}
+        rows={list.page?.statements}
+        what="statements"
+        loadingRows={6}
+        pageNames={["Previous", "Next"]}
+        noneYet={
+          <Empty icon={ReceiptText} title={`No statements for ${monthName(month)}`}>
+            No cycle that starts in this month has usage or a fee.
+          </Empty>
+        }
+      >
+        {(rows) => <StatementTable rows={rows} />}
+      </FilteredList>
+    </Panel>
+  );
+}
+
+function MonthTotals({ totals: { charges, statements, open, unpriced } }: { totals: Month }): ReactNode {
+  const amounts = Object.entries(charges).toSorted(([a], [b]) => b.localeCompare(a));
+  const name = open > 0 ? "Total so far" : "Total";
+  return (
+    <>
+      <Figures>
+        {amounts.map(([currency, amount]) => (
+          <Figure key={currency} name={amounts.length > 1 ? `${name} in ${currency}` : name}>
+            {formatMoney(amount, currency)}
+          </Figure>
+        ))}
+        {amounts.length === 0 && <Figure name={name}>No charges</Figure>}
+        <Figure name="Statements" note={open > 0 ? `${formatUnits(open)} still open` : "All closed"}>
+          {formatUnits(statements)}
+        </Figure>
+      </Figures>
+      {unpriced > 0 && (
+        <p className="text-sm text-muted">
+          The total leaves out usage without a price on {countOf(unpriced, "statement")}.
+        </p>
+      )}
+    </>
+  );
+}

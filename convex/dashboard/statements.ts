@@ -1,0 +1,19 @@
+import { v } from "convex/values";
+import { operatorQuery } from "../lib/functions";
+import { listMonths, monthPageValidator, monthValidator, readMonthPage } from "../model/dashboard/months";
+
+/** The rolled-up statements of each month. `screensOverview:asOf` is their time. */
+
+export const months = operatorQuery({
+  allowReadOnly: true,
+  args: {},
+  returns: v.array(monthValidator),
+  handler: (ctx) => listMonths(ctx),
+});
+
+export const ofMonth = operatorQuery({
+  allowReadOnly: true,
+  args: { month: v.string(), text: v.optional(v.string()), cursor: v.union(v.string(), v.null()) },
+  returns: monthPageValidator,
+  handler: (ctx, args) => readMonthPage(ctx, args),
+});

@@ -1,0 +1,118 @@
+import { stream } from "convex-helpers/server/stream";
+import { type Infer, v } from "convex/values";
+import { MONTH_PATTERN } from "../../../lib/business/months";
+import { amountsValidator } from "../../../lib/business/totals";
+import { must } from "../../../lib/shared/assert";
+import type { Doc } from "../../_generated/dataModel";
+import type { QueryCtx } from "../../_generated/server";
+import { refuse } from "../../lib/functions";
+import { livePage } from "../../lib/pagination";
+import schema from "../../schema";
+import { cycleValidator } from "../../tables/validators";
+import { accountName } from "../records/displayNames";
+import { accountsNamed } from "../records/idSearch";
+import { matchingAccounts, TERMS_READ_MAX } from "./customerList";
+
+/** Reads the months and their statements from the rollups, so the cost does not grow with the number of customers. */
+
+type Reader = Pick<QueryCtx, "db">;
+
+const MONTHS_MAX = 240;
+const PAGE = 25;
+
+const nullableString = v.union(v.string(), v.null());
+
+export const monthValidator = v.object({
+  month: v.string(),
+  /** By currency. */
+  charges: amountsValidator,
+  statements: v.number(),
+  open: v.number(),
+  unpriced: v.number(),
+});
+export type Month = Infer<typeof monthValidator>;
+
+/** The months that have statements, newest first. */
+export async function listMonths(ctx: Reader): Promise<Month[]> {
+  const rows = await ctx.db.query("monthRollups").withIndex("by_month").order("desc").take(MONTHS_MAX);
+  return rows.map(({ month, totals: { charges, counts } }) => {
+    const count = (key: string): number => Number(counts[key] ?? 0);
+    return {
+      month,
+      charges,
+      statements: count("statements"),
+      open: count("open"),
+      unpriced: count("unpriced"),
+    };
+  });
+}
+
+const statementRowValidator = v.object({
+  account: v.object({ id: v.string(), name: v.string(), email: nullableString, externalId: nullableString }),
+  cycle: cycleValidator,
+  planKeys: v.array(v.string()),
+  charges: amountsValidator,
+  isOpen: v.boolean(),
+  isUnpriced: v.boolean(),
+});
+export type StatementRow = Infer<typeof statementRowValidator>;
+
+export const monthPageValidator = v.object({
+  statements: v.array(statementRowValidator),
+  cursor: nullableString,
+});
+
+/** By currency and then largest first, or in the order of the search. */
+export async function readMonthPage(
+  ctx: Reader,
+  { month, text = "", cursor }: { month: string; text?: string; cursor: string | null },
+): Promise<Infer<typeof monthPageValidator>> {
+  if (!MONTH_PATTERN.test(month)) refuse("invalid", "month must be a month, such as 2026-10");
+  if (text.trim() === "") {
+    const rows = stream(ctx.db, schema)
+      .query("statementRollups")
+      .withIndex("by_month", (q) => q.eq("month", month))
+      .order("desc");
+    const page = await livePage(rows, { cursor, numItems: PAGE });
+    return { statements: await viewRows(ctx, page.rows), cursor: page.cursor };
+  }
+  const rowsOf = ({ _id }: Doc<"accounts">): Promise<Doc<"statementRollups">[]> =>
+    ctx.db
+      .query("statementRollups")
+      .withIndex("by_account", (q) => q.eq("accountId", _id).gte("cycle", month).lte("cycle", `${month}.9`))
+      .collect();
+  const matches = matchingAccounts(ctx, text).map(async (account) => {
+    const rows = await rowsOf(account);
+    return rows.length === 0 ? null : { rows };
+  });
+  const page = await livePage(matches, { cursor, numItems: PAGE, maximumRowsRead: TERMS_READ_MAX });
+  // A deleted customer has no search terms, but its id still finds it.
+  const isExact = page.rows.length === 0 && cursor === null;
+  const found = isExact
+    ? await Promise.all((await accountsNamed(ctx, text)).map(rowsOf))
+    : page.rows.map(({ rows }) => rows);
+  return { statements: await viewRows(ctx, found.flat()), cursor: page.cursor };
+}
+
+function viewRows(ctx: Reader, rows: readonly Doc<"statementRollups">[]): Promise<StatementRow[]> {
+  return Promise.all(
+    rows.map(
+      async ({ accountId: id, cycle: name, startMs, endMs, planKeys, totals: { charges, counts } }) => {
+        const account = must(await ctx.db.get(id), `account ${id} is missing`);
+        return {
+          account: {
+            id,
+            name: accountName(account),
+            email: account.email,
+            externalId: account.externalId ?? null,
+          },
+          cycle: { name, startMs, endMs },
+          planKeys,
+          charges,
+          isOpen: "open" in counts,
+          isUnpriced: "unpriced" in counts,
+        };
+      },
+    ),
+  );
+}

@@ -1,0 +1,132 @@
+import { type Infer, v } from "convex/values";
+import { cycleByName } from "../../../lib/billing/cycle";
+import { cyclesBetween, monthOf } from "../../../lib/business/months";
+import { largestFirst, NO_TOTALS, replacePart, sumByKey } from "../../../lib/business/totals";
+import type { Doc, Id } from "../../_generated/dataModel";
+import type { MutationCtx } from "../../_generated/server";
+import { cycleProgressValidator, statementFigureFields } from "../../tables/business";
+import { type BilledStatement, readBilledStatement } from "../statements/statement";
+import type { AccountReader } from "../terms/reader";
+
+/**
+ * Keeps a summary of each statement, and each month's sum of them. One transaction writes both, so they always agree.
+ * A closed cycle's statement changes only with a new entry, the customer's anchor or its agreements.
+ */
+
+type Progress = Infer<typeof cycleProgressValidator>;
+
+const summaryValidator = v.object({
+  cycle: v.string(),
+  /** Null for a statement without usage or fees, which is not listed. */
+  figures: v.union(v.object(statementFigureFields), v.null()),
+});
+type Summary = Infer<typeof summaryValidator>;
+
+export const summariesValidator = v.object({
+  summaries: v.array(summaryValidator),
+  progress: cycleProgressValidator,
+});
+type Summaries = Infer<typeof summariesValidator>;
+
+/** Summarizes the current statement and up to `othersMax` outdated ones. The rest stay in `progress.outdated`. */
+export async function summarizeStatements(
+  reader: AccountReader,
+  current: BilledStatement,
+  before: Progress | undefined,
+  othersMax: number,
+): Promise<Summaries> {
+  const { ctx, stored, nowMs, cycle: open } = reader;
+  const agreements = (await reader.agreements()).map(({ planKey, untilMs }) => [planKey, untilMs]);
+  const basis = JSON.stringify([stored.cycleAnchorMs, agreements]);
+  const names =
+    before?.basis === basis
+      ? [...before.outdated, ...cyclesBetween(stored, before.open, open.name)]
+      : await allCyclesOf(reader);
+  const others = [...new Set(names)].filter((name) => name !== open.name).toSorted();
+  const summaries = [summaryOf(current)];
+  // The newest are taken first, because an operator looks at those months.
+  for (const cycle of others.splice(-othersMax)) {
+    const exists = cycleByName(stored, cycle) !== null;
+    summaries.push(
+      exists ? summaryOf(await readBilledStatement(ctx, stored, cycle, nowMs)) : { cycle, figures: null },
+    );
+  }
+  return { summaries, progress: { basis, open: open.name, outdated: others } };
+}
+
+/** Usage can be dated before the account, and a summary can be left from another anchor. */
+async function allCyclesOf(reader: AccountReader): Promise<string[]> {
+  const { ctx, stored } = reader;
+  const meters = await ctx.db
+    .query("meters")
+    .withIndex("by_account_feature_cycle", (q) => q.eq("accountId", stored._id))
+    .collect();
+  const rows = await ctx.db
+    .query("statementRollups")
+    .withIndex("by_account", (q) => q.eq("accountId", stored._id))
+    .collect();
+  return [
+    ...cyclesBetween(stored, reader.cycleAt(stored.createdAtMs - 1).name, reader.cycle.name),
+    ...[...meters, ...rows].map(({ cycle }) => cycle),
+  ];
+}
+
+function summaryOf({ statement: { cycle, isOpen, lines, fees }, billed }: BilledStatement): Summary {
+  if (lines.length + fees.length === 0) return { cycle: cycle.name, figures: null };
+  const owed = [...billed.map(({ currency, total }) => ({ currency, amount: total })), ...fees];
+  const charges = sumByKey(
+    owed.flatMap(({ currency, amount }) =>
+      currency === null || amount === null ? [] : [[currency, amount]],
+    ),
+  );
+  const isUnpriced = billed.some(({ amount }) => amount === null);
+  const counts = { statements: "1", ...(isOpen && { open: "1" }), ...(isUnpriced && { unpriced: "1" }) };
+  const [largest] = largestFirst(charges);
+  return {
+    cycle: cycle.name,
+    figures: {
+      startMs: cycle.startMs,
+      endMs: cycle.endMs,
+      planKeys: [...new Set([...fees, ...lines].flatMap(({ plan }) => plan ?? []))],
+      totals: { ...NO_TOTALS, charges, counts },
+      currency: largest?.[0] ?? null,
+      amount: Number(largest?.[1] ?? 0),
+    },
+  };
+}
+
+export async function storeSummaries(
+  ctx: MutationCtx,
+  accountId: Id<"accounts">,
+  summaries: readonly Summary[],
+): Promise<void> {
+  for (const { cycle, figures } of summaries) {
+    const row = await ctx.db
+      .query("statementRollups")
+      .withIndex("by_account", (q) => q.eq("accountId", accountId).eq("cycle", cycle))
+      .unique();
+    const month = monthOf(cycle);
+    if (figures === null) {
+      if (row === null) continue;
+      await ctx.db.delete(row._id);
+    } else if (row === null) await ctx.db.insert("statementRollups", { accountId, month, cycle, ...figures });
+    else await ctx.db.patch(row._id, figures);
+
+    const sum = await findMonth(ctx, month);
+    const totals = replacePart(
+      sum?.totals ?? NO_TOTALS,
+      row?.totals ?? NO_TOTALS,
+      figures?.totals ?? NO_TOTALS,
+    );
+    if (sum === null) await ctx.db.insert("monthRollups", { month, totals });
+    else if ("statements" in totals.counts) await ctx.db.patch(sum._id, { totals });
+    else await ctx.db.delete(sum._id);
+  }
+}
+
+function findMonth({ db }: MutationCtx, month: string): Promise<Doc<"monthRollups"> | null> {
+  return db
+    .query("monthRollups")
+    .withIndex("by_month", (q) => q.eq("month", month))
+    .unique();
+}
