@@ -153,7 +153,11 @@ export const setRate = operatorMutation({
     const billing = account === null ? null : await findBilling(ctx, account._id);
     if (account === null || billing === null) return { kind: "not_found" as const };
     checkRate(jobsPerMinute);
-    await ctx.db.patch(billing._id, { limitPerMinute: jobsPerMinute, isOwnRate: true });
+    await ctx.db.patch(billing._id, {
+      limitPerMinute: jobsPerMinute,
+      isOwnRate: true,
+      rateBeforePause: undefined,
+    });
     const details = { before: billing.limitPerMinute, after: jobsPerMinute };
     await recordAct(ctx, {
       actor: ctx.actor,

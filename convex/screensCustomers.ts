@@ -1,14 +1,14 @@
 import { stream } from "convex-helpers/server/stream";
 import { v } from "convex/values";
 import { gaugeValidator, statusValidator } from "../lib/business/limit-status";
-import type { Doc } from "./_generated/dataModel";
-import type { QueryCtx } from "./_generated/server";
 import { operatorMutation, operatorQuery, refuse } from "./lib/functions";
 import { findAccount, findCustomerAccount } from "./lib/lookups";
 import { livePage } from "./lib/pagination";
 import { planOf, saveCustomer } from "./model/customers/customers";
+import { requireAccount, requireExternalId, requireOpenAccount } from "./model/customers/openAccount";
 import { newCustomerErrors } from "../lib/business/new-customer";
 import {
+  exemptGrantsFromCaps,
   overridesValidator,
   overrideValidator,
   readOverrides,
@@ -40,17 +40,6 @@ const GRANT_KEY_LENGTH_MAX = 200;
 
 const nullableString = v.union(v.string(), v.null());
 const accountArg = { accountId: v.string() };
-
-async function requireAccount(ctx: QueryCtx, accountId: string): Promise<Doc<"accounts">> {
-  return (await findAccount(ctx, accountId)) ?? refuse("not_found", "Customer not found");
-}
-
-async function requireOpenAccount(ctx: QueryCtx, accountId: string): Promise<Doc<"accounts">> {
-  const account = await requireAccount(ctx, accountId);
-  if (account.deletedAtMs !== null || account.mergedIntoAccountId !== null)
-    refuse("customer_conflict", "This customer was deleted or merged into another");
-  return account;
-}
 
 export const list = operatorQuery({
   allowReadOnly: true,
@@ -105,9 +94,7 @@ export const changePlan = operatorMutation({
   args: { ...accountArg, plan: nullableString },
   returns: v.null(),
   handler: async (ctx, { accountId, plan }) => {
-    const externalId =
-      (await requireOpenAccount(ctx, accountId)).externalId ??
-      refuse("invalid", "Only a customer with an external id can have a local plan");
+    const externalId = requireExternalId(await requireOpenAccount(ctx, accountId));
     await saveCustomer(ctx, { externalId, plan }, null, ctx.actor, Date.now());
     return null;
   },
@@ -137,13 +124,18 @@ export const grants = operatorQuery({
   },
 });
 
+/** `pastCaps` has the keys of the feature's caps that prepaid units should pass from now on. */
 export const grant = operatorMutation({
-  args: { ...accountArg, ...grantArgs },
+  args: { ...accountArg, ...grantArgs, pastCaps: v.optional(v.array(v.string())) },
   returns: savedGrantValidator,
-  handler: async (ctx, { accountId, ...input }) => {
+  handler: async (ctx, { accountId, pastCaps = [], ...input }) => {
     if (input.key === "" || input.key.length > GRANT_KEY_LENGTH_MAX)
       refuse("invalid", `key must have 1 to ${GRANT_KEY_LENGTH_MAX} characters`);
-    return await saveGrant(ctx, await requireOpenAccount(ctx, accountId), input, ctx.actor, Date.now());
+    const account = await requireOpenAccount(ctx, accountId);
+    const saved = await saveGrant(ctx, account, input, ctx.actor, Date.now());
+    if (pastCaps.length > 0)
+      await exemptGrantsFromCaps(ctx, account, saved.grant.feature, pastCaps, ctx.actor, Date.now());
+    return saved;
   },
 });
 

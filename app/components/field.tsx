@@ -121,7 +121,7 @@ export function ChoiceField<Value extends string>(props: {
 /** What is wrong and has no field of its own, by the button of a form. */
 export function FormError({ error }: { error: string | null | undefined }) {
   return (
-    <p role="alert" className="text-sm text-bad empty:hidden">
+    <p role="alert" className="text-sm wrap-anywhere text-bad empty:hidden">
       {error}
     </p>
   );

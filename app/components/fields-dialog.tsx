@@ -10,6 +10,7 @@ export type FieldErrors = Readonly<Partial<Record<string, string>>>;
 export function FieldsDialog(props: {
   title: string;
   submitLabel?: string;
+  isWide?: boolean;
   isOpen: boolean;
   onClose: () => void;
   submit: (form: FormData) => Promise<FieldErrors | null>;

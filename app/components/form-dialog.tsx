@@ -13,6 +13,7 @@ import { useSending } from "./use-sending.ts";
 export function FormDialog(props: {
   title: string;
   submitLabel?: string;
+  isWide?: boolean;
   isOpen: boolean;
   onClose: () => void;
   submit: (form: FormData) => Promise<string | null>;
@@ -31,7 +32,13 @@ export function FormDialog(props: {
   }
 
   return (
-    <Dialog isOpen={props.isOpen} onClose={sending.close} sending={sending} title={props.title}>
+    <Dialog
+      isOpen={props.isOpen}
+      onClose={sending.close}
+      sending={sending}
+      title={props.title}
+      isWide={props.isWide}
+    >
       <form className="flex flex-col gap-4" onSubmit={onSubmit}>
         {props.children}
         <FormError error={sending.fault} />

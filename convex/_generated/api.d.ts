@@ -34,6 +34,7 @@ import type * as clicks from "../clicks.js";
 import type * as credits from "../credits.js";
 import type * as crons from "../crons.js";
 import type * as customers from "../customers.js";
+import type * as dashboard_customer from "../dashboard/customer.js";
 import type * as dashboard_statements from "../dashboard/statements.js";
 import type * as dataExport from "../dataExport.js";
 import type * as doctor from "../doctor.js";
@@ -87,7 +88,9 @@ import type * as model_customers_customers from "../model/customers/customers.js
 import type * as model_customers_deletion from "../model/customers/deletion.js";
 import type * as model_customers_entitlements from "../model/customers/entitlements.js";
 import type * as model_customers_linkOwner from "../model/customers/linkOwner.js";
+import type * as model_customers_openAccount from "../model/customers/openAccount.js";
 import type * as model_customers_overrides from "../model/customers/overrides.js";
+import type * as model_customers_pause from "../model/customers/pause.js";
 import type * as model_customers_planChanges from "../model/customers/planChanges.js";
 import type * as model_customers_stripeRules from "../model/customers/stripeRules.js";
 import type * as model_customers_subscription from "../model/customers/subscription.js";
@@ -327,6 +330,7 @@ declare const fullApi: ApiFromModules<{
   credits: typeof credits;
   crons: typeof crons;
   customers: typeof customers;
+  "dashboard/customer": typeof dashboard_customer;
   "dashboard/statements": typeof dashboard_statements;
   dataExport: typeof dataExport;
   doctor: typeof doctor;
@@ -380,7 +384,9 @@ declare const fullApi: ApiFromModules<{
   "model/customers/deletion": typeof model_customers_deletion;
   "model/customers/entitlements": typeof model_customers_entitlements;
   "model/customers/linkOwner": typeof model_customers_linkOwner;
+  "model/customers/openAccount": typeof model_customers_openAccount;
   "model/customers/overrides": typeof model_customers_overrides;
+  "model/customers/pause": typeof model_customers_pause;
   "model/customers/planChanges": typeof model_customers_planChanges;
   "model/customers/stripeRules": typeof model_customers_stripeRules;
   "model/customers/subscription": typeof model_customers_subscription;

@@ -169,6 +169,8 @@ export const operationTables = {
     limitPerMinute: v.number(),
     /** The rate was set for this account, so it overrides the plan's even if it equals the default. */
     isOwnRate: v.optional(v.boolean()),
+    /** The account's own rate when an operator paused it. Any other change of the rate removes it. */
+    rateBeforePause: v.optional(v.number()),
     windowStartMs: v.number(),
     count: v.number(),
     /** Start of the last window in which a refusal was recorded: one row a window is enough. */

@@ -37,6 +37,7 @@ export const AUDIT_ACTIONS = [
   "grant_resized",
   "pack_saved",
   "pack_deleted",
+  "usage_link_created",
   "usage_refunded",
   "webhook_endpoint_created",
   "webhook_endpoint_updated",

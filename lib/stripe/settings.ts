@@ -9,6 +9,7 @@ export interface StripeSettings {
 }
 
 const STRIPE_URL = "https://api.stripe.com";
+export const STRIPE_CUSTOMER_ID = /^cus_\w{1,251}$/;
 const SECRET_KEY = /^[sr]k_\w+$/;
 const WEBHOOK_SECRET = /^whsec_[\w+/=-]+$/;
 

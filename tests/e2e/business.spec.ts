@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { bearer } from "../kinde-emulator/calls.ts";
 import { expectAccessible, scrollWidth } from "./screen-checks.ts";
-import { collectErrors, expect, figure, open, rowsOf, signUp, test } from "./stack.ts";
+import { collectErrors, expect, figure, open, openTab, rowsOf, signUp, test } from "./stack.ts";
 
 // A stack of its own, because the overview counts every customer.
 test.use({ tokenLifeSeconds: 86_397 });
@@ -88,12 +88,15 @@ test("an operator prices a plan, adds a customer, finds it blocked and unblocks 
   await press("Grant credits");
   await field("Amount").fill("2M");
   await dialog.getByRole("button", { name: "Grant" }).dblclick();
-  await expect(rowsOf(page, "Grants")).toHaveText([/2,000,000 tokens/]);
   await expect(dialog).toHaveCount(0);
+  await openTab(page, "Credits");
+  await expect(rowsOf(page, "Grants")).toHaveText([/2,000,000 tokens/]);
+  await openTab(page, "Usage");
   await press("Refund");
   await dialog.getByRole("radio", { name: /mistake/ }).check();
   await dialog.getByRole("button", { name: "Refund" }).click();
   await expect(figure(page, "Used")).toHaveText("4,000,000");
+  await openTab(page, "Statement");
   await expect(region("Statement")).toContainText("$9.00");
   await check("a customer");
   await open(page, "Overview");
@@ -115,6 +118,7 @@ test("an operator prices a plan, adds a customer, finds it blocked and unblocks 
   await expect(dialog).toHaveCount(0);
   await page.getByRole("link", { name: "painter" }).click();
   await expect(page.getByText("Plan: Pro")).toBeVisible();
+  await openTab(page, "Limits");
   await press("Reset Limit of images");
   await press("Reset override");
   await expect(page.getByText("97 images, not in the plan")).toBeVisible();

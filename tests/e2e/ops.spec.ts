@@ -2,7 +2,7 @@ import type { Page } from "@playwright/test";
 import type { TempStack } from "../../scripts/support/temp/stack.ts";
 import { endFade, holdFade } from "./fade-out.ts";
 import { expectAccessible, scrollWidth } from "./screen-checks.ts";
-import { collectErrors, expect, fillJob, open, type Person, rowsOf, signUp, test } from "./stack.ts";
+import { collectErrors, expect, fillJob, open, openTab, type Person, rowsOf, signUp, test } from "./stack.ts";
 
 /** Of every screen of this part, and its address below /ops. */
 const SECTIONS = {
@@ -183,6 +183,7 @@ test("why a customer's job was refused and their click counted is on the page of
 
   await page.goto(`${stack.siteUrl}/ops/accounts`);
   await page.getByRole("link", { name }).first().click();
+  await openTab(page, "Activity");
   await expect(rowsOf(page, "Holds")).toHaveCount(2);
   await expect(rowsOf(page, "Refusals").first()).toContainText("Your running jobs");
   await expect(rowsOf(page, "Refusals").first()).toContainText("2,000 of 10,000 are available");
@@ -297,6 +298,7 @@ test("a fault is switched on from the screen and strikes; its key stays on the s
 
   await open(page, "Customers");
   await openCustomer(page, person);
+  await openTab(page, "Limits");
   await page.getByRole("button", { name: "Refresh" }).click();
   await expect(page.getByText("Could not fetch the limit from the provider")).toBeVisible();
 
@@ -307,6 +309,7 @@ test("a fault is switched on from the screen and strikes; its key stays on the s
   await expect(page.getByRole("list", { name: "Recently triggered" })).toContainText("Limits cannot be read");
   await open(page, "Customers");
   await openCustomer(page, person);
+  await openTab(page, "Limits");
   await page.getByRole("button", { name: "Refresh" }).click();
   await expect(page.getByText("Limit refreshed")).toBeVisible();
   await expect(page.getByText("Could not fetch the limit from the provider")).toHaveCount(0);

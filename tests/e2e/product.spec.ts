@@ -2,7 +2,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { bearer } from "../kinde-emulator/calls.ts";
 import { expectAccessible } from "./screen-checks.ts";
-import { expect, figure, open, rowsOf, signIn, signUp, test } from "./stack.ts";
+import { expect, figure, open, openTab, rowsOf, signIn, signUp, test } from "./stack.ts";
 
 // A stack of its own, because added features show on the screens of every customer.
 test.use({ tokenLifeSeconds: 86_399 });
@@ -84,13 +84,14 @@ test("an operator sets up a product, and a team sees its usage by model", async 
   await expect(rowsOf(page, "Usage by feature").first()).toContainText("85");
 
   const local = (await service("/customers/local", { plan: "pro" }, "PUT")).json.customer;
-  await page.goto(`${stack.siteUrl}/ops/accounts/${local.accountId}`);
+  await page.goto(`${stack.siteUrl}/ops/accounts/${local.accountId}?tab=limits`);
   const limit = page.getByLabel("Units per cycle");
   await expect(limit).toHaveValue("40000");
   await page.getByLabel("Feature to limit").selectOption("Images");
   await expect(limit).toHaveValue("100");
   await limit.fill("250");
   await limit.press("Enter");
+  await openTab(page, "Usage");
   await expect(rowsOf(page, "Usage by feature")).toContainText([/Images.*Override 250/, /Tokens.*40,000/]);
 
   const member = async (email: string, managesBilling: boolean) => {

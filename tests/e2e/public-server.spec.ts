@@ -16,7 +16,7 @@ import { freePorts, startTempStack } from "../../scripts/support/temp/stack.ts";
 import { startProcess } from "../kinde-emulator/emulator-process.ts";
 import { EMULATOR_ENV } from "../kinde-emulator/emulator-server.ts";
 import { expectAccessible, scrollWidth } from "./screen-checks.ts";
-import { collectErrors, figure, open, signUp, startJob } from "./stack.ts";
+import { collectErrors, figure, open, openTab, signUp, startJob } from "./stack.ts";
 
 const HOST = "app.holdfast.test";
 const PRIVATE_PATHS = [
@@ -241,6 +241,7 @@ test("in standalone mode, an operator goes from the sign-in to a customer's host
         .getByRole("region", { name: "Top customers" })
         .getByRole("link", { name: "First customer" })
         .click();
+      await openTab(reader, "Statement");
       await expect(reader.getByRole("region", { name: "Statement" })).toContainText("$0.25");
       await open(reader, "Audit");
       await expect(reader.getByText("operator key Support")).toBeVisible();

@@ -70,6 +70,10 @@ export async function open(page: Page, section: string): Promise<void> {
   await expect(page.getByRole("heading", { level: 1, name: section, exact: true })).toBeVisible();
 }
 
+export function openTab(page: Page, name: string): Promise<void> {
+  return page.getByRole("tab", { name }).click();
+}
+
 /** One of the figures beside the usage bar, without its unit. */
 export function figure(page: Page, name: "Used" | "Held" | "Available" | "Limit") {
   return page

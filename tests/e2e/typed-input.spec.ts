@@ -1,4 +1,4 @@
-import { expect, open, signUp, test } from "./stack.ts";
+import { expect, open, openTab, signUp, test } from "./stack.ts";
 
 test("an operator sees an account's next resets, and 1.5k is saved as 1,500", async ({ page, stack }) => {
   const person = await signUp(page, stack, { isOperator: true, target: "/ops" });
@@ -9,6 +9,7 @@ test("an operator sees an account's next resets, and 1.5k is saved as 1,500", as
     .first()
     .click();
   await expect(page.locator("dt:text-is('Next resets') + dd time")).toHaveCount(3);
+  await openTab(page, "Limits");
   const rate = page.getByLabel("Jobs per minute", { exact: true });
   await rate.fill("1.500");
   await expect(page.getByRole("button", { name: "Set", exact: true })).toBeDisabled();

@@ -7,12 +7,15 @@ import { makeApiKey } from "../../components/api-key.ts";
 import { Button } from "../../components/button.tsx";
 import { Dialog, DialogActions } from "../../components/dialog.tsx";
 import { CheckField, FormError, TextField } from "../../components/field.tsx";
+import { refusalMessage } from "../../components/form-dialog.tsx";
 import { toast } from "../../components/toast.tsx";
 import { type DialogSending, useSending } from "../../components/use-sending.ts";
 import { SCOPES } from "./scopes.ts";
 import type { MadeKey } from "./secret-dialog.tsx";
 
+/** With `accountId`, an operator creates the key. Like one from the API, it can by default only call models. */
 export function NewKeyDialog(props: {
+  accountId?: string;
   isOpen: boolean;
   onClose: () => void;
   onMade: (made: MadeKey) => void;
@@ -26,18 +29,20 @@ export function NewKeyDialog(props: {
       title="New key"
       description="The secret is generated in your browser. Only its hash is stored."
     >
-      <Form sending={sending} onDone={props.onClose} onMade={props.onMade} />
+      <Form accountId={props.accountId} sending={sending} onDone={props.onClose} onMade={props.onMade} />
     </Dialog>
   );
 }
 
 function Form(props: {
+  accountId: string | undefined;
   sending: DialogSending<string>;
   onDone: () => void;
   onMade: (made: MadeKey) => void;
 }) {
-  const { sending, onDone, onMade } = props;
-  const create = useMutation(api.apiKeys.createOwn);
+  const { accountId, sending, onDone, onMade } = props;
+  const createOwn = useMutation(api.apiKeys.createOwn);
+  const create = useMutation(api.apiKeys.create);
 
   async function make(form: FormData): Promise<string | null> {
     const name = (form.get("name") as string).trim();
@@ -45,7 +50,9 @@ function Form(props: {
     const scopes = SCOPES.map(({ scope }) => scope).filter((scope) => form.has(scope));
     if (scopes.length === 0) return "Select at least one permission.";
     const { secret, keyHash, prefix } = await makeApiKey();
-    await create({ keyHashNew: keyHash, prefix, name, scopes });
+    const key = { keyHashNew: keyHash, prefix, name, scopes };
+    const { kind } = await (accountId === undefined ? createOwn(key) : create({ ...key, accountId }));
+    if (kind !== "created") return "Customer not found.";
     onMade({ name, secret, isRotated: false });
     return null;
   }
@@ -53,7 +60,7 @@ function Form(props: {
   function onSubmit(event: FormEvent<HTMLFormElement>) {
     event.preventDefault();
     const form = new FormData(event.currentTarget);
-    void sending.send(() => make(form), {
+    void sending.send(() => (accountId === undefined ? make(form) : make(form).catch(refusalMessage)), {
       noAnswer: "The key was not created. Try again, or revoke a key if you have reached the limit of 50.",
       onDone,
       onLateFault: (fault) => toast.failed("Key not created", fault),
@@ -66,6 +73,7 @@ function Form(props: {
         label="Name"
         name="name"
         required
+        defaultValue={accountId === undefined ? "" : "Default"}
         maxLength={200}
         placeholder="production worker"
         autoComplete="off"
@@ -76,7 +84,7 @@ function Form(props: {
           <CheckField
             key={scope}
             name={scope}
-            defaultChecked={scope !== "models:use"}
+            defaultChecked={(scope === "models:use") === (accountId !== undefined)}
             label={
               <span>
                 {about} <code className="font-mono text-xs text-muted">{scope}</code>

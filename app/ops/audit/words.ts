@@ -40,6 +40,7 @@ export const ACTIONS: Readonly<Record<AuditAction, string>> = {
   grant_resized: "Grant resized",
   pack_saved: "Pack saved",
   pack_deleted: "Pack deleted",
+  usage_link_created: "Usage link created",
   usage_refunded: "Usage refunded",
   webhook_endpoint_created: "Webhook endpoint created",
   webhook_endpoint_deleted: "Webhook endpoint deleted",

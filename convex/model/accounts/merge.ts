@@ -140,7 +140,11 @@ async function moveRate(ctx: MutationCtx, merged: Doc<"accounts">, accountId: Id
   const from = await findBilling(ctx, merged._id);
   const to = await findBilling(ctx, accountId);
   if (from === null || to === null || ownRateOf(to) !== undefined) return;
-  await ctx.db.patch(to._id, { limitPerMinute: from.limitPerMinute, isOwnRate: from.isOwnRate });
+  await ctx.db.patch(to._id, {
+    limitPerMinute: from.limitPerMinute,
+    isOwnRate: from.isOwnRate,
+    rateBeforePause: from.rateBeforePause,
+  });
 }
 
 function checkCount(merged: Doc<"accounts">, table: string, count: number): void {

@@ -244,6 +244,7 @@ export async function setOwnRate(
   await ctx.db.patch(billing._id, {
     limitPerMinute: jobsPerMinute ?? JOBS_PER_MINUTE_DEFAULT,
     isOwnRate: jobsPerMinute !== null,
+    rateBeforePause: undefined,
   });
 }
 

@@ -4,6 +4,9 @@ import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { findBilling } from "../../lib/lookups";
 import { ownLimitUnits } from "../terms/limits";
 import { ownRateOf } from "../terms/rate";
+import { AccountReader } from "../terms/reader";
+import { termsAt } from "../terms/terms";
+import { requireExternalId } from "./openAccount";
 import { recordAct } from "../records/auditLog";
 import { type CustomerChange, saveCustomer, setOwnRate } from "./customers";
 import { capValidator } from "../../../lib/gate/validators";
@@ -56,6 +59,30 @@ export async function resetOverride(
     const details = { before: own.jobsPerMinute, after: null };
     await recordAct(ctx, { actor, action: "rate_set", accountId, details, nowMs });
   }
+}
+
+/** Overrides the named caps of a feature with copies that do not count prepaid units. Their windows keep their usage. */
+export async function exemptGrantsFromCaps(
+  ctx: MutationCtx,
+  account: Doc<"accounts">,
+  feature: string,
+  keys: readonly string[],
+  actor: string,
+  nowMs: number,
+): Promise<void> {
+  const terms = await termsAt(new AccountReader(ctx, account, nowMs), feature);
+  const exempt = terms.caps
+    .filter(({ key }) => keys.includes(key))
+    .map((cap) => ({ ...cap, counts: "plan" as const }));
+  if (exempt.length === 0) return;
+  const others = (account.caps ?? []).filter((cap) => cap.feature !== feature || !keys.includes(cap.key));
+  await saveCustomer(
+    ctx,
+    { externalId: requireExternalId(account), caps: [...others, ...exempt] },
+    null,
+    actor,
+    nowMs,
+  );
 }
 
 function changeWithout(own: Infer<typeof overridesValidator>, override: Override): Partial<CustomerChange> {

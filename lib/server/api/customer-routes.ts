@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { STRIPE_CUSTOMER_ID } from "../../stripe/settings.ts";
 import { SEATS_MAX } from "../../billing/seats.ts";
 import { isAtProvider } from "../../billing/provider.ts";
 import { isOrgCode } from "../../kinde/owner.ts";
@@ -77,7 +78,7 @@ export const customerBody = z
     cycleAnchor: accountBody.shape.cycleAnchor,
     stripeCustomerId: z
       .string()
-      .regex(/^cus_\w{1,251}$/, "Must be a Stripe customer id, which starts with cus_")
+      .regex(STRIPE_CUSTOMER_ID, "Must be a Stripe customer id, which starts with cus_")
       .nullable()
       .optional()
       .describe("Billable usage from now on is sent to this Stripe customer. null unlinks it"),

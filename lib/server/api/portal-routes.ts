@@ -1,10 +1,9 @@
 import { z } from "zod";
 import { must } from "../../shared/assert.ts";
 import { SECOND_MS } from "../../shared/durations.ts";
-import { signPortalToken } from "../auth/portal-token.ts";
+import { portalUrl } from "../auth/portal-token.ts";
 import { askWithLimit } from "../backend/admission.ts";
 import { convexApi } from "../backend/convex-functions.ts";
-import { PORTAL_PATH } from "../site.ts";
 import { usage } from "./answer-schemas.ts";
 import { jsonResponse, problemResponse } from "./answers.ts";
 import { externalIdSchema } from "./request-schemas.ts";
@@ -75,18 +74,18 @@ export const portalRoutes: readonly Route[] = [
     problems: ["out_of_range"],
     repeatAdvice: "It is safe to retry.",
     async handle({ params, body, backend, deps }) {
-      const { HOLDFAST_API_ONLY: apiOnly, KINDE_SITE_URL: siteUrl = "http://localhost:3000" } = process.env;
       const customer = validate(z.object({ externalId: externalIdSchema }), params);
       const accountId = await backend.query(convexApi.portal.accountIdOf, customer);
-      if (apiOnly === "1")
+      if (process.env.HOLDFAST_API_ONLY === "1")
         return problemResponse(
           "not_found",
           "This server has no pages. Start it with --standalone instead of --api-only.",
         );
       const expiresAtMs = deps.nowMs() + body.expiresInSeconds * SECOND_MS;
-      const token = signPortalToken(deps.serverSecret, { accountId, expiresAtMs });
-      // Browsers do not send the fragment, so the token stays out of proxy logs and Referer headers.
-      return jsonResponse({ url: `${siteUrl}${PORTAL_PATH}#${token}`, expiresAtMs }, 201);
+      return jsonResponse(
+        { url: portalUrl(deps.serverSecret, { accountId, expiresAtMs }), expiresAtMs },
+        201,
+      );
     },
   }),
   route({

@@ -1,28 +1,42 @@
 /**
- * Tokens of the hosted usage page: an account id and an expiry, signed with the server secret. Nothing is stored, and Convex
+ * Tokens of the hosted usage page: an account id, an expiry and whether it may buy, signed with the server secret. Nothing is stored, and Convex
  * does not know them, so only the routes that verify them here accept them. They have the shape of a key, which puts them
  * under the same rate limit for failed requests.
  */
 import { createHmac } from "node:crypto";
 import { equalInConstantTime } from "../../shared/secrets.ts";
+import { PORTAL_PATH } from "../site.ts";
 
 export interface PortalSession {
   readonly accountId: string;
   readonly expiresAtMs: number;
+  readonly allowPurchases?: boolean;
 }
 
-const TOKEN = /^hf_portal_([0-9a-z]+)_(\d{1,16})_[\w-]{43}$/;
+const TOKEN = /^hf_portal_([0-9a-z]+)_(\d{1,16})(_buy)?_[\w-]{43}$/;
 
-export function signPortalToken(serverSecret: string, { accountId, expiresAtMs }: PortalSession): string {
-  const claims = `hf_portal_${accountId}_${expiresAtMs}`;
+export function signPortalToken(
+  serverSecret: string,
+  { accountId, expiresAtMs, allowPurchases }: PortalSession,
+): string {
+  const claims = `hf_portal_${accountId}_${expiresAtMs}${allowPurchases ? "_buy" : ""}`;
   return `${claims}_${createHmac("sha256", serverSecret).update(claims).digest("base64url")}`;
+}
+
+export function portalPageUrl(): string {
+  return `${process.env.KINDE_SITE_URL ?? "http://localhost:3000"}${PORTAL_PATH}`;
+}
+
+/** Browsers do not send the fragment, so the token stays out of proxy logs and Referer headers. */
+export function portalUrl(serverSecret: string, session: PortalSession): string {
+  return `${portalPageUrl()}#${signPortalToken(serverSecret, session)}`;
 }
 
 /** Null if the token is malformed, was not signed with this secret, or has expired. */
 export function verifyPortalToken(serverSecret: string, token: string, nowMs: number): PortalSession | null {
-  const [, accountId, expiry] = TOKEN.exec(token) ?? [];
+  const [, accountId, expiry, buy] = TOKEN.exec(token) ?? [];
   if (accountId === undefined) return null;
-  const session = { accountId, expiresAtMs: Number(expiry) };
+  const session = { accountId, expiresAtMs: Number(expiry), allowPurchases: buy !== undefined };
   const isSigned = equalInConstantTime(signPortalToken(serverSecret, session), token);
   return isSigned && nowMs < session.expiresAtMs ? session : null;
 }

@@ -17,13 +17,12 @@ import { unitsOf } from "../../../components/parse-units.ts";
 import { UnitsField } from "../../../components/units-field.tsx";
 import { useFeatures } from "../../../components/use-features.ts";
 
-/** What an operator can do for one account. Changes are written to the audit. */
+/** A customer's limit and job rate. Changes are written to the audit log. */
 export function ActsPanel({ account }: { account: AccountView }) {
   const isAtProvider = PROVIDERS[account.provider].isExternal;
   return (
-    <Panel id="acts" title="Actions">
+    <Panel id="acts" title="Limit and rate">
       <ul className="flex flex-col divide-y divide-line">
-        {account.overdueSinceMs !== null && <SettleOverdue account={account} />}
         {(isAtProvider || account.externalId === null) && <ReadLimit account={account} />}
         {isAtProvider && <CheckPlan account={account} />}
         {!isAtProvider && <SetLimit account={account} />}
@@ -45,7 +44,7 @@ function Act({ title, about, children }: { title: string; about: string; childre
   );
 }
 
-function SettleOverdue({ account: { id } }: { account: AccountView }) {
+export function SettleOverdue({ account: { id } }: { account: AccountView }) {
   const settle = useMutation(api.overdue.settle);
   const [note, setNote] = useState("");
   const [isBusy, setIsBusy] = useState(false);
@@ -65,7 +64,8 @@ function SettleOverdue({ account: { id } }: { account: AccountView }) {
   }
 
   return (
-    <Act
+    <Panel
+      id="settle"
       title="Settle overdue invoice"
       about="Unblocks new jobs if the invoice was voided, written off or paid another way. The reason is saved in the audit log."
     >
@@ -83,7 +83,7 @@ function SettleOverdue({ account: { id } }: { account: AccountView }) {
           Settle
         </Button>
       </form>
-    </Act>
+    </Panel>
   );
 }
 

@@ -7,28 +7,31 @@ import { api } from "../../../../convex/_generated/api";
 import { FEATURE_TOKENS } from "../../../../lib/billing/features.ts";
 import { isAtProvider, NO_PLAN } from "../../../../lib/billing/provider.ts";
 import { BackLink } from "../../../components/back-link.tsx";
-import { Button, ButtonLink } from "../../../components/button.tsx";
+import { ButtonLink } from "../../../components/button.tsx";
 import { Notice } from "../../../components/notice.tsx";
 import { ScreenHead } from "../../../components/panel.tsx";
 import { Empty, Loading } from "../../../components/states.tsx";
+import { Tabs } from "../../../components/tabs.tsx";
 import { Ago, Instant } from "../../../components/time.tsx";
 import { nextChangeMs } from "../../../components/usage-totals.ts";
 import { useUntilEnd } from "../../../components/use-until-end.ts";
-import { ChangePlanDialog, type PlanHolder } from "../change-plan.tsx";
 import { GaugeText, StatusBadge, usePlanName } from "../customer-cells.tsx";
 import { ActivityPanels } from "./activity-panels.tsx";
-import { ActsPanel } from "./acts-panel.tsx";
-import { FactsPanel } from "./facts-panel.tsx";
+import { ActsPanel, SettleOverdue } from "./acts-panel.tsx";
+import { DetailsColumn } from "./details-column.tsx";
 import { FeatureUsagePanel, UsagePanels } from "./feature-usage-panel.tsx";
 import { GrantCredits } from "./grant-credits.tsx";
 import { GrantsPanel } from "./grants-panel.tsx";
-import { KeysPanel } from "./keys-panel.tsx";
+import { CreateKey, KeysPanel } from "./keys-panel.tsx";
 import { OverridesPanel } from "./overrides-panel.tsx";
 import { Refund } from "./refund.tsx";
 import { StatementPanel } from "./statement-panel.tsx";
+import { UsageLink } from "./usage-link.tsx";
 
 export type AccountView = NonNullable<FunctionReturnType<typeof api.screensAccounts.get>>;
 export type Standing = NonNullable<FunctionReturnType<typeof api.screensCustomers.standing>>;
+export type Details = FunctionReturnType<typeof api.dashboard.customer.details>;
+export type Customer = NonNullable<Details["customer"]>;
 
 /** One customer, live: its plan, usage, charges and keys, and what an operator can change. */
 export function DetailScreen({ accountId }: { accountId: string }): ReactNode {
@@ -39,9 +42,9 @@ export function DetailScreen({ accountId }: { accountId: string }): ReactNode {
     ({ changesAtMs }) => changesAtMs,
   );
   const rows = useUntilEnd(api.usage.ofAccount, { accountId }, (all) => Math.min(...all.map(nextChangeMs)));
-  const [changing, setChanging] = useState<PlanHolder>();
+  const details = useUntilEnd(api.dashboard.customer.details, { accountId }, ({ cycleEndMs }) => cycleEndMs);
   const [chosen, choose] = useState<string>();
-  if (account === undefined || standing === undefined || rows === undefined)
+  if (account === undefined || standing === undefined || rows === undefined || details === undefined)
     return <Loading what="the customer" rows={6} />;
   if (account === null || standing === null) {
     const action = <ButtonLink href="/ops/accounts">All customers</ButtonLink>;
@@ -54,6 +57,24 @@ export function DetailScreen({ accountId }: { accountId: string }): ReactNode {
   const row = rows.find((each) => each.feature === feature);
   const isOpen = standing.status !== "deleted" && standing.status !== "merged";
   const cycle = account.cycle.name;
+  const usage = (
+    <>
+      {row !== undefined && <UsagePanels account={account} rows={rows} row={row} onChoose={choose} />}
+      <FeatureUsagePanel rows={rows} standing={standing} />
+    </>
+  );
+  const statement = <StatementPanel accountId={accountId} cycle={cycle} extraCycles={account.extraCycles} />;
+  const credits = <GrantsPanel accountId={accountId} changesAtMs={standing.changesAtMs} isOpen={isOpen} />;
+  const limits = (
+    <>
+      <ActsPanel account={account} />
+      {isOpen && (
+        <OverridesPanel accountId={accountId} standing={standing} isAtProvider={isAtProvider(account)} />
+      )}
+    </>
+  );
+  const keys = <KeysPanel accountId={accountId} />;
+  const activity = <ActivityPanels accountId={accountId} cycle={cycle} />;
   return (
     <>
       <div className="flex flex-col gap-3">
@@ -62,14 +83,11 @@ export function DetailScreen({ accountId }: { accountId: string }): ReactNode {
           title={account.name}
           action={
             isOpen && (
-              <div className="flex flex-wrap gap-2">
-                {account.externalId !== null && !isAtProvider(account) && (
-                  <Button onClick={() => setChanging({ ...account, planKey: standing.planKey })}>
-                    Change plan
-                  </Button>
-                )}
+              <div className="flex flex-wrap items-center gap-2">
+                <UsageLink accountId={accountId} />
+                <CreateKey accountId={accountId} />
                 <Refund accountId={accountId} cycle={cycle} />
-                <GrantCredits accountId={accountId} feature={feature} />
+                <GrantCredits accountId={accountId} feature={feature} rows={rows} />
               </div>
             )
           }
@@ -81,19 +99,22 @@ export function DetailScreen({ accountId }: { accountId: string }): ReactNode {
         </ScreenHead>
         <Summary account={account} standing={standing} />
       </div>
-      <ChangePlanDialog customer={changing} onClose={() => setChanging(undefined)} />
       <Notices account={account} />
-      {row !== undefined && <UsagePanels account={account} rows={rows} row={row} onChoose={choose} />}
-      <StatementPanel accountId={accountId} cycle={cycle} extraCycles={account.extraCycles} />
-      <FeatureUsagePanel rows={rows} standing={standing} />
-      {isOpen && (
-        <OverridesPanel accountId={accountId} standing={standing} isAtProvider={isAtProvider(account)} />
-      )}
-      <GrantsPanel accountId={accountId} changesAtMs={standing.changesAtMs} isOpen={isOpen} />
-      <KeysPanel accountId={accountId} />
-      <ActsPanel account={account} />
-      <ActivityPanels accountId={accountId} cycle={cycle} />
-      <FactsPanel account={account} />
+      {account.overdueSinceMs !== null && <SettleOverdue account={account} />}
+      <div className="grid items-start gap-6 xl:grid-cols-[minmax(0,1fr)_17rem]">
+        <Tabs
+          label="Customer"
+          tabs={{
+            usage: ["Usage", usage],
+            statement: ["Statement", statement],
+            credits: ["Credits", credits],
+            limits: ["Limits", limits],
+            keys: ["Keys", keys],
+            activity: ["Activity", activity],
+          }}
+        />
+        <DetailsColumn account={account} standing={standing} details={details} isOpen={isOpen} />
+      </div>
     </>
   );
 }
@@ -111,7 +132,7 @@ function Summary({ account, standing }: { account: AccountView; standing: Standi
       </span>
       {gauge !== null && (
         <span className="text-muted tabular-nums">
-          {status === "paused" ? "The job rate is set to 0" : <GaugeText gauge={gauge} />}
+          {status === "paused" ? "New requests are refused" : <GaugeText gauge={gauge} />}
         </span>
       )}
     </p>

@@ -1,15 +1,19 @@
 "use client";
 
 import { useMutation } from "convex/react";
+import type { FunctionReturnType } from "convex/server";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
 import { FEATURE_CLICKS } from "../../../../lib/billing/features.ts";
+import { describeCap } from "../../../../lib/gate/refusal-text.ts";
 import { DAY_MS } from "../../../../lib/shared/durations.ts";
 import { formatAmount } from "../../../../lib/shared/unit-text.ts";
 import { Button } from "../../../components/button.tsx";
-import { SelectField, TextField } from "../../../components/field.tsx";
+import { CheckField, SelectField, TextField } from "../../../components/field.tsx";
 import { type FieldErrors, FieldsDialog } from "../../../components/fields-dialog.tsx";
 import { formText } from "../../../components/form-dialog.tsx";
+import { formatInstant } from "../../../components/format.ts";
+import { Notice } from "../../../components/notice.tsx";
 import { unitsOf } from "../../../components/parse-units.ts";
 import { toast } from "../../../components/toast.tsx";
 import { UnitsField } from "../../../components/units-field.tsx";
@@ -20,7 +24,10 @@ import { useUnitName } from "../customer-cells.tsx";
 const newKey = (): string =>
   `manual_${Array.from(crypto.getRandomValues(new Uint8Array(6)), (byte) => byte.toString(16).padStart(2, "0")).join("")}`;
 
-export function GrantCredits({ accountId, feature }: { accountId: string; feature: string }): ReactNode {
+type Rows = FunctionReturnType<typeof api.usage.ofAccount>;
+
+export function GrantCredits(props: { accountId: string; feature: string; rows: Rows }): ReactNode {
+  const { accountId, feature, rows } = props;
   const grant = useMutation(api.screensCustomers.grant);
   const unitName = useUnitName();
   const [isOpen, setIsOpen] = useState(false);
@@ -34,7 +41,14 @@ export function GrantCredits({ accountId, feature }: { accountId: string; featur
     const expiresAtMs = lastDay === "" ? null : Date.parse(lastDay) + DAY_MS;
     if (expiresAtMs !== null && !(expiresAtMs > readNow()))
       return { lastDay: "Choose today or a later date." };
-    const saved = await grant({ accountId, key, feature: formText(form, "feature"), units, expiresAtMs });
+    const saved = await grant({
+      accountId,
+      key,
+      feature: formText(form, "feature"),
+      units,
+      expiresAtMs,
+      pastCaps: form.getAll("pastCaps") as string[],
+    });
     if (saved.created) toast.done(`Granted ${formatAmount(units, unitName(saved.grant.feature))}`);
     setKey(newKey());
     return null;
@@ -52,15 +66,23 @@ export function GrantCredits({ accountId, feature }: { accountId: string; featur
         onClose={() => setIsOpen(false)}
         submit={submit}
       >
-        {(errors) => <Fields feature={feature} errors={errors} />}
+        {(errors) => <Fields first={feature} rows={rows} errors={errors} />}
       </FieldsDialog>
     </>
   );
 }
 
-function Fields({ feature, errors }: { feature: string; errors: FieldErrors }): ReactNode {
+function Fields({ first, rows, errors }: { first: string; rows: Rows; errors: FieldErrors }): ReactNode {
   const features = useFeatures().filter(({ key }) => key !== FEATURE_CLICKS);
   const [units, setUnits] = useState("");
+  const [feature, setFeature] = useState(first);
+  const reached = (rows.find((row) => row.feature === feature)?.caps ?? [])
+    .filter(
+      (cap) =>
+        cap.counts === "all" && cap.usedUnits >= cap.units && (cap.by === undefined || cap.usedUnits > 0),
+    )
+    // A cap per member has a window for each of them.
+    .filter((cap, index, all) => all.findIndex(({ key }) => key === cap.key) === index);
   return (
     <>
       <UnitsField
@@ -71,13 +93,35 @@ function Fields({ feature, errors }: { feature: string; errors: FieldErrors }): 
         error={errors["units"]}
         hint="Prepaid units. They are added to the plan's limit and are not billed."
       />
-      <SelectField label="Feature" name="feature" defaultValue={feature}>
+      <SelectField
+        label="Feature"
+        name="feature"
+        value={feature}
+        onChange={({ target }) => setFeature(target.value)}
+      >
         {features.map(({ key, name }) => (
           <option key={key} value={key}>
             {name}
           </option>
         ))}
       </SelectField>
+      {reached.map((cap) => (
+        <Notice
+          key={`${feature} ${cap.key}`}
+          tone="warn"
+          title="Credits alone will not unblock this customer"
+          next={
+            <CheckField
+              name="pastCaps"
+              value={cap.key}
+              label="Override the cap, so that prepaid credits pass it from now on"
+            />
+          }
+        >
+          It has reached the cap of {describeCap(cap)}, which also counts prepaid credits.
+          {cap.resetsAtMs !== null && ` The cap resets on ${formatInstant(cap.resetsAtMs)}.`}
+        </Notice>
+      ))}
       <TextField
         label="Valid through"
         name="lastDay"

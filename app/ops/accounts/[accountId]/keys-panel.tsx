@@ -1,13 +1,27 @@
 "use client";
 
 import { useQuery } from "convex/react";
-import type { ReactNode } from "react";
+import { type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
 import { KeyTable } from "../../../app/keys/key-table.tsx";
+import { NewKeyDialog } from "../../../app/keys/new-key-dialog.tsx";
 import { SecretDialog } from "../../../app/keys/secret-dialog.tsx";
 import { useMadeKeys } from "../../../app/keys/use-made-keys.ts";
+import { Button } from "../../../components/button.tsx";
 import { Panel } from "../../../components/panel.tsx";
 import { Loading } from "../../../components/states.tsx";
+
+export function CreateKey({ accountId }: { accountId: string }): ReactNode {
+  const [isOpen, setIsOpen] = useState(false);
+  const { made, show, close } = useMadeKeys();
+  return (
+    <>
+      <Button onClick={() => setIsOpen(true)}>Create key</Button>
+      <NewKeyDialog accountId={accountId} isOpen={isOpen} onClose={() => setIsOpen(false)} onMade={show} />
+      <SecretDialog made={made} onClose={close} />
+    </>
+  );
+}
 
 export function KeysPanel({ accountId }: { accountId: string }): ReactNode {
   const result = useQuery(api.apiKeys.list, { accountId });

@@ -1,7 +1,7 @@
 "use client";
 
 import type { ReactNode } from "react";
-import { FEATURE_CLICKS, FEATURE_TOKENS } from "../../../../lib/billing/features.ts";
+import { type Feature, FEATURE_CLICKS, FEATURE_TOKENS } from "../../../../lib/billing/features.ts";
 import { hoursOf } from "../../../../lib/gate/caps.ts";
 import { Button } from "../../../components/button.tsx";
 import { CheckField, SelectField, TextField } from "../../../components/field.tsx";
@@ -9,7 +9,7 @@ import { countOf } from "../../../components/format.ts";
 import { Panel } from "../../../components/panel.tsx";
 import { UnitsField } from "../../../components/units-field.tsx";
 import { bindCheck, bindText, FIELD_GRID, itemsOf, type Part, partOf } from "./bind.ts";
-import type { Draft } from "./draft.ts";
+import type { CapDraft, Draft } from "./draft.ts";
 
 const WINDOWS = ["day", "week", "cycle", "1h", "5h", "24h"];
 
@@ -23,66 +23,81 @@ export function CapsSection({ part }: { part: Part<Draft> }): ReactNode {
   const features = part.value.features
     .map(({ feature }) => feature)
     .filter(({ key, kind }) => kind === undefined && key !== FEATURE_CLICKS);
-  const add = (): void =>
-    caps.onChange([
-      ...caps.value,
-      { key: caps.value.length === 0 ? "daily" : "", feature: FEATURE_TOKENS, units: "", per: "day", by: "" },
-    ]);
   return (
     <Panel
       id="caps"
       title="Caps"
       about="Smaller limits within a cycle, for the customer or for each member."
       docs="pricing"
-      aside={<Button onClick={add}>Add cap</Button>}
+      aside={<Button onClick={() => caps.onChange(withNewCap(caps.value))}>Add cap</Button>}
     >
-      {itemsOf(caps).map((cap) => {
-        const [label, field] = [`Cap ${cap.index + 1}`, `cap ${cap.index}`];
-        const { per, counts, overrides = [] } = cap.value;
-        return (
-          <div key={cap.index} className={`${FIELD_GRID} border-t border-line pt-4`}>
-            <SelectField label={`${label} feature`} {...bindText(cap, "feature")}>
-              {features.map(({ key, name }) => (
-                <option key={key} value={key}>
-                  {name}
-                </option>
-              ))}
-            </SelectField>
-            <UnitsField label={`${label} units`} {...bindText(cap, "units", `${field} units`)} />
-            <SelectField label={`${label} window`} {...bindText(cap, "per")}>
-              {[...new Set([...WINDOWS, per])].map((each) => (
-                <option key={each} value={each}>
-                  {windowName(each)}
-                </option>
-              ))}
-            </SelectField>
-            <TextField
-              label={`${label} key`}
-              hint="Names the cap in refusals."
-              {...bindText(cap, "key", `${field} key`)}
-            />
-            <TextField
-              label={`${label} for each`}
-              placeholder="The whole customer"
-              hint={`A metadata key, such as member.${overrides.length > 0 ? ` It has ${countOf(overrides.length, "exception")} from the API.` : ""}`}
-              {...bindText(cap, "by")}
-            />
-            <div className="flex flex-col items-start gap-3">
-              <CheckField
-                label="Prepaid units do not count"
-                checked={counts === "plan"}
-                onChange={({ target }) =>
-                  cap.onChange({ ...cap.value, counts: target.checked ? "plan" : undefined })
-                }
-              />
-              <Button onClick={cap.remove}>
-                Remove<span className="sr-only"> {label}</span>
-              </Button>
-            </div>
-          </div>
-        );
-      })}
+      {itemsOf(caps).map((cap) => (
+        <CapFields key={cap.index} cap={cap} features={features} />
+      ))}
     </Panel>
+  );
+}
+
+export function withNewCap(caps: readonly CapDraft[]): CapDraft[] {
+  return [
+    ...caps,
+    { key: caps.length === 0 ? "daily" : "", feature: FEATURE_TOKENS, units: "", per: "day", by: "" },
+  ];
+}
+
+/** `isInherited`: a plan's cap on a customer's page, which can be overridden but not renamed or removed. */
+export function CapFields(props: {
+  cap: Part<CapDraft> & { index: number; remove: () => void };
+  features: readonly Feature[];
+  isInherited?: boolean;
+}): ReactNode {
+  const { cap, features, isInherited = false } = props;
+  const [label, field] = [`Cap ${cap.index + 1}`, `cap ${cap.index}`];
+  const { per, counts, overrides = [] } = cap.value;
+  return (
+    <div className={`${FIELD_GRID} border-t border-line pt-4`}>
+      <SelectField label={`${label} feature`} disabled={isInherited} {...bindText(cap, "feature")}>
+        {features.map(({ key, name }) => (
+          <option key={key} value={key}>
+            {name}
+          </option>
+        ))}
+      </SelectField>
+      <UnitsField label={`${label} units`} {...bindText(cap, "units", `${field} units`)} />
+      <SelectField label={`${label} window`} {...bindText(cap, "per")}>
+        {[...new Set([...WINDOWS, per])].map((each) => (
+          <option key={each} value={each}>
+            {windowName(each)}
+          </option>
+        ))}
+      </SelectField>
+      <TextField
+        label={`${label} key`}
+        hint="Names the cap in refusals."
+        disabled={isInherited}
+        {...bindText(cap, "key", `${field} key`)}
+      />
+      <TextField
+        label={`${label} for each`}
+        placeholder="The whole customer"
+        hint={`A metadata key, such as member.${overrides.length > 0 ? ` It has ${countOf(overrides.length, "exception")} from the API.` : ""}`}
+        {...bindText(cap, "by")}
+      />
+      <div className="flex flex-col items-start gap-3">
+        <CheckField
+          label="Prepaid units do not count"
+          checked={counts === "plan"}
+          onChange={({ target }) =>
+            cap.onChange({ ...cap.value, counts: target.checked ? "plan" : undefined })
+          }
+        />
+        {!isInherited && (
+          <Button onClick={cap.remove}>
+            Remove<span className="sr-only"> {label}</span>
+          </Button>
+        )}
+      </div>
+    </div>
   );
 }
 

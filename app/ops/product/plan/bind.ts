@@ -1,11 +1,11 @@
 import type { ChangeEvent } from "react";
-import type { Errors } from "../key-errors.ts";
+import type { FieldErrors } from "../../../components/fields-dialog.tsx";
 
 /** A part of the draft, as a section of the editor gets it. */
 export interface Part<Value> {
   readonly value: Value;
   readonly onChange: (value: Value) => void;
-  readonly errors: Errors;
+  readonly errors: FieldErrors;
 }
 
 type NamesOf<Value, Type> = {

@@ -54,6 +54,8 @@ export const EMPTY_TIER: TierDraft = { upTo: "", price: "" };
 
 const text = (value: number | null | undefined): string => String(value ?? "");
 
+export const capDraftOf = (cap: Cap): CapDraft => ({ ...cap, units: text(cap.units), by: cap.by ?? "" });
+
 export function draftOf(plan: LocalPlan, features: readonly Feature[]): Draft {
   return {
     key: plan.key,
@@ -70,7 +72,7 @@ export function draftOf(plan: LocalPlan, features: readonly Feature[]): Draft {
       lowBalance: text(ownValue(plan.lowBalance, feature.key)),
       ...priceDraftOf(ownValue(plan.prices, feature.key)),
     })),
-    caps: (plan.caps ?? []).map((cap) => ({ ...cap, units: text(cap.units), by: cap.by ?? "" })),
+    caps: (plan.caps ?? []).map(capDraftOf),
     flags: Object.entries(plan.flags ?? {}).map(([key, isOn]) => ({ key, isOn })),
     hasAllModels: plan.models === undefined,
     models: plan.models?.join(", ") ?? "",

@@ -5,10 +5,11 @@ import { FEATURE_CLICKS, KEY_PATTERN, KEY_RULE } from "../../../../lib/billing/f
 import { isCurrency } from "../../../../lib/billing/money.ts";
 import { priceKey, type PriceRule } from "../../../../lib/billing/prices.ts";
 import { type PricePer, unitPriceOf } from "../../../../lib/business/price-per.ts";
+import type { Cap } from "../../../../lib/gate/types.ts";
 import { ownValue } from "../../../../lib/shared/own-value.ts";
 import { parseUnits } from "../../../components/parse-units.ts";
 import { type Errors, keyAndNameErrors } from "../key-errors.ts";
-import type { Draft, FeatureDraft } from "./draft.ts";
+import type { CapDraft, Draft, FeatureDraft } from "./draft.ts";
 
 /** Reads a draft by the backend's rules. Each error is named after its field, such as `tokens limit` or `cap 0 units`. */
 
@@ -84,11 +85,7 @@ export function readDraft(
   )
     errors["currency"] = "Enter the three-letter currency code of the prices, such as USD.";
 
-  const caps = draft.caps.map((cap, index) => {
-    const key = readKey(errors, `cap ${index} key`, cap.key);
-    const units = fields.required(`cap ${index} units`, fields.units(`cap ${index} units`, cap.units), 0);
-    return { ...cap, key, units, by: cap.by.trim() || undefined };
-  });
+  const caps = readCaps(draft.caps, errors);
   const flags = draft.flags.map(({ key, isOn }, index) => {
     if (draft.flags.findIndex((other) => other.key.trim() === key.trim()) < index)
       errors[`flag ${index}`] = "This flag is listed twice.";
@@ -118,6 +115,15 @@ export function readDraft(
     effective: draft.effective,
   };
   return { plan, errors };
+}
+
+export function readCaps(drafts: readonly CapDraft[], errors: Errors): Cap[] {
+  const fields = new Fields(errors);
+  return drafts.map((cap, index) => {
+    const key = readKey(errors, `cap ${index} key`, cap.key);
+    const units = fields.required(`cap ${index} units`, fields.units(`cap ${index} units`, cap.units), 0);
+    return { ...cap, key, units, by: cap.by.trim() || undefined };
+  });
 }
 
 /** An unchanged price keeps its spelling, such as "0.90", so that saving it is no edit. */

@@ -1,0 +1,105 @@
+"use client";
+
+import { useMutation } from "convex/react";
+import { type ReactNode, useState } from "react";
+import { api } from "../../../../convex/_generated/api";
+import { FEATURE_CLICKS } from "../../../../lib/billing/features.ts";
+import type { Cap } from "../../../../lib/gate/types.ts";
+import { Button } from "../../../components/button.tsx";
+import { FieldsDialog } from "../../../components/fields-dialog.tsx";
+import { toast } from "../../../components/toast.tsx";
+import { useFeatures } from "../../../components/use-features.ts";
+import type { Errors } from "../../product/key-errors.ts";
+import { capText } from "../../product/plan-terms.tsx";
+import { CapFields, withNewCap } from "../../product/plan/access-sections.tsx";
+import { itemsOf } from "../../product/plan/bind.ts";
+import { type CapDraft, capDraftOf } from "../../product/plan/draft.ts";
+import { readCaps } from "../../product/plan/read-draft.ts";
+import { useUnitName } from "../customer-cells.tsx";
+import { Detail, DialogButton } from "./detail.tsx";
+
+const isSameCap = (a: Cap, b: Cap): boolean => a.feature === b.feature && a.key === b.key;
+const termsOf = ({ units, per, by, counts = "all", overrides = [] }: Cap): string =>
+  JSON.stringify([units, per, by, counts, overrides]);
+
+/** The caps that apply to a customer. Editing one of the plan's saves an override of it. */
+export function CapsDetail(props: {
+  accountId: string;
+  ofPlan: readonly Cap[];
+  own: readonly Cap[];
+}): ReactNode {
+  const { accountId, ofPlan, own } = props;
+  const update = useMutation(api.dashboard.customer.update);
+  const unitName = useUnitName();
+  const features = useFeatures().filter(({ key }) => key !== FEATURE_CLICKS);
+  const caps = [
+    ...ofPlan.map((cap) => own.find((each) => isSameCap(cap, each)) ?? cap),
+    ...own.filter((cap) => !ofPlan.some((each) => isSameCap(cap, each))),
+  ];
+  const [edited, setEdited] = useState<readonly CapDraft[]>();
+  const drafts = edited ?? caps.map(capDraftOf);
+
+  async function submit(): Promise<Errors | null> {
+    const errors: Errors = {};
+    const read = readCaps(drafts, errors);
+    for (const [index, cap] of read.entries())
+      if (read.findIndex((other) => isSameCap(cap, other)) < index)
+        errors[`cap ${index} key`] = "Another cap has this key.";
+    if (Object.keys(errors).length > 0) return errors;
+    const kept = read.filter(
+      (cap) =>
+        own.some((each) => isSameCap(cap, each)) ||
+        !ofPlan.some((each) => isSameCap(cap, each) && termsOf(cap) === termsOf(each)),
+    );
+    await update({ accountId, caps: kept.length === 0 ? null : kept });
+    toast.done("Caps saved");
+    return null;
+  }
+
+  const actions = (
+    <DialogButton label="Edit caps">
+      {({ isOpen, onClose }) => (
+        <FieldsDialog
+          isWide
+          title="Edit caps"
+          isOpen={isOpen}
+          submit={submit}
+          onClose={() => {
+            onClose();
+            setEdited(undefined);
+          }}
+        >
+          {(errors) => (
+            <>
+              <p className="text-sm text-muted">
+                Changes apply to this customer only. To return to the plan&apos;s cap, reset its override
+                under Limits.
+              </p>
+              {itemsOf({ value: drafts, onChange: setEdited, errors }).map((cap) => (
+                <CapFields
+                  key={cap.index}
+                  cap={cap}
+                  features={features}
+                  isInherited={cap.index < ofPlan.length}
+                />
+              ))}
+              <Button className="self-start" onClick={() => setEdited(withNewCap(drafts))}>
+                Add cap
+              </Button>
+            </>
+          )}
+        </FieldsDialog>
+      )}
+    </DialogButton>
+  );
+  return (
+    <Detail name="Caps" actions={actions}>
+      {caps.length === 0 && "None"}
+      {caps.map((cap) => (
+        <span key={`${cap.feature} ${cap.key}`} className="block">
+          {capText(cap, unitName)}
+        </span>
+      ))}
+    </Detail>
+  );
+}

@@ -1,0 +1,125 @@
+"use client";
+
+import { useMutation } from "convex/react";
+import type { ReactNode } from "react";
+import { api } from "../../../../convex/_generated/api";
+import { isAtProvider } from "../../../../lib/billing/provider.ts";
+import { TextField } from "../../../components/field.tsx";
+import { FormDialog, formText } from "../../../components/form-dialog.tsx";
+import { countOf } from "../../../components/format.ts";
+import { Panel } from "../../../components/panel.tsx";
+import { toast } from "../../../components/toast.tsx";
+import { CapsDetail } from "./caps-detail.tsx";
+import type { AccountView, Customer, Details, Standing } from "./detail-screen.tsx";
+import { Detail, DialogButton, Id } from "./detail.tsx";
+import { Facts } from "./facts.tsx";
+import { PlanDetails } from "./plan-details.tsx";
+import { SubscriptionDetails } from "./subscription-details.tsx";
+
+const LIST = "grid gap-4 text-sm sm:grid-cols-2 xl:grid-cols-1";
+
+/** What is set for a customer. Each button appears only where its change is valid. */
+export function DetailsColumn(props: {
+  account: AccountView;
+  standing: Standing;
+  details: Details;
+  isOpen: boolean;
+}): ReactNode {
+  const { account, standing, details, isOpen } = props;
+  const { customer, plan } = details;
+  const isLocal = customer !== null && !isAtProvider(account);
+  return (
+    <Panel id="details" title="Details">
+      {isOpen && (
+        <dl className={`${LIST} border-b border-line pb-4`}>
+          {isLocal &&
+            (customer.subscription === undefined ? (
+              <PlanDetails account={account} customer={customer} />
+            ) : (
+              <SubscriptionDetails customer={customer} subscription={customer.subscription} plan={plan} />
+            ))}
+          {customer !== null && (
+            <CapsDetail accountId={account.id} ofPlan={plan?.caps ?? []} own={standing.overrides.caps} />
+          )}
+          <PauseDetail account={account} />
+          {isLocal && <StripeDetail customer={customer} canLink={details.canLinkStripe} />}
+        </dl>
+      )}
+      <dl className={LIST}>
+        <Facts account={account} />
+      </dl>
+    </Panel>
+  );
+}
+
+function PauseDetail({ account: { id, name, jobsPerMinute } }: { account: AccountView }): ReactNode {
+  const pause = useMutation(api.dashboard.customer.pause);
+  const isPaused = jobsPerMinute === 0;
+  const label = isPaused ? "Resume" : "Pause";
+  async function submit(): Promise<null> {
+    await pause({ accountId: id, isPaused: !isPaused });
+    toast.done(isPaused ? "Customer resumed" : "Customer paused");
+    return null;
+  }
+  const actions = (
+    <DialogButton label={label}>
+      {(dialog) => (
+        <FormDialog {...dialog} title={`${label} ${name}?`} submitLabel={`${label} customer`} submit={submit}>
+          <p className="text-sm text-muted">
+            {isPaused
+              ? "The customer can start jobs and model calls again, at its earlier rate."
+              : "New jobs, model calls and enforced events are refused until you resume. Running jobs finish, and fees continue."}
+          </p>
+        </FormDialog>
+      )}
+    </DialogButton>
+  );
+  return (
+    <Detail name="Requests" actions={actions}>
+      {isPaused ? "Refused until you resume" : `Up to ${countOf(jobsPerMinute, "job")} per minute`}
+    </Detail>
+  );
+}
+
+function StripeDetail({ customer, canLink }: { customer: Customer; canLink: boolean }): ReactNode {
+  const update = useMutation(api.dashboard.customer.update);
+  const { accountId, stripeCustomerId: linked, subscription } = customer;
+  if (linked === undefined && !canLink)
+    return <Detail name="Stripe customer">Stripe is not connected</Detail>;
+  async function submit(form: FormData): Promise<null> {
+    await update({ accountId, stripeCustomerId: linked === undefined ? formText(form, "id") : null });
+    toast.done(linked === undefined ? "Linked to Stripe" : "Unlinked from Stripe");
+    return null;
+  }
+  const [label, submitLabel] =
+    linked === undefined ? ["Link to Stripe", "Link"] : ["Unlink from Stripe", "Unlink"];
+  const actions = (
+    <DialogButton label={label}>
+      {(dialog) => (
+        <FormDialog {...dialog} title={label} submitLabel={submitLabel} submit={submit}>
+          {linked === undefined ? (
+            <TextField
+              label="Stripe customer ID"
+              name="id"
+              required
+              autoComplete="off"
+              placeholder="cus_…"
+              hint="Billable usage from now on is sent to this Stripe customer."
+            />
+          ) : (
+            <p className="text-sm text-muted">
+              Usage is no longer sent to Stripe.{" "}
+              {subscription !== undefined &&
+                "The customer returns to the default plan, but Stripe keeps charging its subscription until you cancel it there."}
+            </p>
+          )}
+        </FormDialog>
+      )}
+    </DialogButton>
+  );
+  return (
+    <Detail name="Stripe customer" actions={actions}>
+      <Id text={linked ?? null} />
+    </Detail>
+  );
+}

@@ -1,0 +1,86 @@
+import type { ReactNode } from "react";
+import { nextCycle } from "../../../../lib/billing/cycle.ts";
+import { isAtProvider } from "../../../../lib/billing/provider.ts";
+import { isOrgCode } from "../../../../lib/kinde/owner.ts";
+import { planName } from "../../../app/plan/plans.ts";
+import { ButtonLink } from "../../../components/button.tsx";
+import { Instant, ZoneName } from "../../../components/time.tsx";
+import type { AccountView } from "./detail-screen.tsx";
+import { Detail, Id } from "./detail.tsx";
+
+const ANCHORS: Record<AccountView["cycleAnchorSource"], string> = {
+  operator: "a date set by an operator",
+  subscription: "the provider's sign-up date",
+  agreement: "the start of the first agreement",
+  creation: "the account's creation date",
+};
+
+export function Facts({ account }: { account: AccountView }): ReactNode {
+  const { provider, cycle, cycleAnchorSource, cycleAnchorFrozenAtMs } = account;
+  const next = nextCycle(account.cycleAnchorMs, cycle);
+  return (
+    <>
+      <Detail name="Cycle">
+        <Instant ms={cycle.startMs} /> to <Instant ms={cycle.endMs} />, anchored to{" "}
+        {ANCHORS[cycleAnchorSource]}
+        {cycleAnchorFrozenAtMs === null ? " (locks on first use)" : " (locked)"}
+      </Detail>
+      <Detail name="Next resets">
+        {[cycle, next, nextCycle(account.cycleAnchorMs, next)].map(({ endMs }) => (
+          <span key={endMs} className="block">
+            <Instant ms={endMs} />
+          </span>
+        ))}
+        <span className="block text-muted">
+          Shown in <ZoneName />. Months are counted in UTC, so the local day can vary.
+        </span>
+      </Detail>
+      {isAtProvider({ provider }) && <KindeFacts account={account} />}
+      <Detail
+        name="Account ID"
+        actions={
+          <ButtonLink size="sm" href={`/ops/reconciliation/${account.id}`}>
+            Meters and evidence
+          </ButtonLink>
+        }
+      >
+        <Id text={account.id} />
+      </Detail>
+      <Detail name="Your ID">
+        <Id text={account.externalId} />
+      </Detail>
+      {account.mergedIntoAccountId !== null && (
+        <Detail name="Merged into">
+          <Id text={account.mergedIntoAccountId} />
+        </Detail>
+      )}
+    </>
+  );
+}
+
+/** A local plan has no agreement at a provider. */
+function KindeFacts({ account }: { account: AccountView }): ReactNode {
+  return (
+    <>
+      <Detail name="Agreements">
+        {account.agreements.length === 0
+          ? "None"
+          : account.agreements.map(({ agreementId, planKey: key, fromMs, untilMs }) => (
+              <span key={agreementId} className="block break-words">
+                {key === null ? "no plan" : planName(key)},{" "}
+                {fromMs === 0 ? "from the start" : <Instant ms={fromMs} />}
+                {untilMs === null ? " to present" : " to "}
+                {untilMs !== null && <Instant ms={untilMs} />}{" "}
+                <span className="font-mono text-xs text-muted">{agreementId}</span>
+              </span>
+            ))}
+      </Detail>
+      <Detail name={isOrgCode(account.kindeUserId) ? "Kinde organization" : "Kinde user"}>
+        <Id text={account.kindeUserId} />
+      </Detail>
+      <Detail name="Provider customer ID">
+        <Id text={account.customerId} />
+      </Detail>
+    </>
+  );
+}

@@ -1,0 +1,191 @@
+"use client";
+
+import { useMutation, useQuery } from "convex/react";
+import { type ReactNode, useState } from "react";
+import { api } from "../../../../convex/_generated/api";
+import { SEATS_MAX } from "../../../../lib/billing/seats.ts";
+import { Button } from "../../../components/button.tsx";
+import { SelectField, TextField } from "../../../components/field.tsx";
+import { FormDialog, formText } from "../../../components/form-dialog.tsx";
+import { countOf, formatInstant, formatUnits } from "../../../components/format.ts";
+import { unitsOf } from "../../../components/parse-units.ts";
+import { Instant } from "../../../components/time.tsx";
+import { toast } from "../../../components/toast.tsx";
+import { UnitsField } from "../../../components/units-field.tsx";
+import { readNow } from "../../../components/use-now.ts";
+import { ChangePlanDialog } from "../change-plan.tsx";
+import { usePlanName } from "../customer-cells.tsx";
+import type { AccountView, Customer } from "./detail-screen.tsx";
+import { Detail, DialogButton } from "./detail.tsx";
+
+/** The plan, next plan and seats of a customer without a Stripe subscription. */
+export function PlanDetails({ account, customer }: { account: AccountView; customer: Customer }): ReactNode {
+  const update = useMutation(api.dashboard.customer.update);
+  const planName = usePlanName();
+  const [isChanging, setIsChanging] = useState(false);
+  const { accountId, plan, nextPlan } = customer;
+
+  async function schedule(form: FormData): Promise<string | null> {
+    const day = formText(form, "day");
+    // The API would apply a past time at once.
+    if (day !== "" && !(Date.parse(day) > readNow())) return "Choose a date after today, in UTC.";
+    const at = day === "" ? "cycle_end" : `${day}T00:00:00Z`;
+    await update({ accountId, nextPlan: { plan: formText(form, "plan") || null, at } });
+    toast.done("Plan change scheduled");
+    return null;
+  }
+
+  async function saveSeats(form: FormData): Promise<string | null> {
+    const seats = seatsIn(form);
+    if (seats === null) return SEATS_RULE;
+    await update({ accountId, seats });
+    toast.done("Seats saved");
+    return null;
+  }
+
+  return (
+    <>
+      <Detail
+        name="Plan"
+        actions={
+          <>
+            <Button size="sm" onClick={() => setIsChanging(true)}>
+              Change plan
+            </Button>
+            <ChangePlanDialog
+              customer={isChanging ? { ...account, planKey: plan } : undefined}
+              onClose={() => setIsChanging(false)}
+            />
+          </>
+        }
+      >
+        {planName(plan)}
+      </Detail>
+      <NextPlan customer={customer} cancel={() => update({ accountId, nextPlan: null })}>
+        {nextPlan === null && (
+          <DialogButton label="Schedule change">
+            {(dialog) => (
+              <FormDialog {...dialog} title="Schedule a plan change" submitLabel="Schedule" submit={schedule}>
+                <ScheduleFields current={plan} cycleEndMs={account.cycle.endMs} />
+              </FormDialog>
+            )}
+          </DialogButton>
+        )}
+      </NextPlan>
+      <Detail
+        name="Seats"
+        actions={
+          <DialogButton label="Edit seats">
+            {(dialog) => (
+              <FormDialog {...dialog} title="Edit seats" submit={saveSeats}>
+                <SeatsField
+                  seats={customer.seats}
+                  hint="On a plan with a fee per seat, added seats are prorated. Removed seats are owed until the cycle ends."
+                />
+              </FormDialog>
+            )}
+          </DialogButton>
+        }
+      >
+        {formatUnits(customer.seats)}
+      </Detail>
+    </>
+  );
+}
+
+function ScheduleFields({ current, cycleEndMs }: { current: string | null; cycleEndMs: number }): ReactNode {
+  const plans = useQuery(api.catalog.plans, {})?.plans ?? [];
+  const currency = plans.find(({ key }) => key === current)?.currency;
+  const others = plans.filter(({ key }) => key !== current);
+  return (
+    <>
+      <SelectField label="Next plan" name="plan" required={current === null}>
+        {others.map((plan) => (
+          <option key={plan.key} value={plan.key}>
+            {plan.name}
+            {currency !== undefined && (plan.currency ?? currency) !== currency && ` (in ${plan.currency})`}
+          </option>
+        ))}
+        {current !== null && <option value="">No plan</option>}
+      </SelectField>
+      <TextField
+        label="Starts on"
+        name="day"
+        type="date"
+        max="9999-12-30"
+        hint={`Optional, at midnight UTC. By default the plan changes when this cycle ends, on ${formatInstant(cycleEndMs)}.`}
+      />
+    </>
+  );
+}
+
+/** `children` are further buttons. */
+export function NextPlan(props: {
+  customer: Customer;
+  cancel: () => Promise<unknown>;
+  children: ReactNode;
+}): ReactNode {
+  const { plan, nextPlan } = props.customer;
+  const planName = usePlanName();
+  async function submit(): Promise<null> {
+    await props.cancel();
+    toast.done("Scheduled change canceled");
+    return null;
+  }
+  const cancel = nextPlan !== null && (
+    <DialogButton label="Cancel change">
+      {(dialog) => (
+        <FormDialog
+          {...dialog}
+          title="Cancel the scheduled change?"
+          submitLabel="Keep current plan"
+          submit={submit}
+        >
+          <p className="text-sm text-muted">The customer keeps its plan: {planName(plan)}.</p>
+        </FormDialog>
+      )}
+    </DialogButton>
+  );
+  return (
+    <Detail
+      name="Next plan"
+      actions={
+        <>
+          {cancel}
+          {props.children}
+        </>
+      }
+    >
+      {nextPlan === null ? (
+        "No change scheduled"
+      ) : (
+        <>
+          {planName(nextPlan.plan)}
+          {nextPlan.seats !== undefined && `, ${countOf(nextPlan.seats, "seat")}`}, from{" "}
+          <Instant ms={Date.parse(nextPlan.at)} />
+        </>
+      )}
+    </Detail>
+  );
+}
+
+export const SEATS_RULE = `Enter a number of seats from 1 to ${formatUnits(SEATS_MAX)}.`;
+
+/** Null unless the form's seats are valid. */
+export function seatsIn(form: FormData): number | null {
+  const seats = unitsOf(formText(form, "seats"));
+  return seats >= 1 && seats <= SEATS_MAX ? seats : null;
+}
+
+export function SeatsField({ seats, hint }: { seats: number; hint?: string }): ReactNode {
+  const [text, setText] = useState(String(seats));
+  return (
+    <UnitsField
+      label="Seats"
+      name="seats"
+      hint={hint}
+      value={text}
+      onChange={({ target }) => setText(target.value)}
+    />
+  );
+}

@@ -1,0 +1,101 @@
+import { v } from "convex/values";
+import { cycleAt } from "../../lib/billing/cycle";
+import { SEATS_MAX } from "../../lib/billing/seats";
+import { checkUnits } from "../../lib/shared/units";
+import { followsStripe, STRIPE_CUSTOMER_ID, stripeSettings } from "../../lib/stripe/settings";
+import { operatorAction, operatorMutation, operatorQuery, refuse } from "../lib/functions";
+import { findAccount } from "../lib/lookups";
+import { planValidator, viewPlan } from "../model/catalog/plans";
+import { customerArgs, customerValidator, saveCustomer, viewCustomer } from "../model/customers/customers";
+import { requireExternalId, requireOpenAccount } from "../model/customers/openAccount";
+import { setPaused } from "../model/customers/pause";
+import { recordAct } from "../model/records/auditLog";
+import { withStripe } from "../model/subscriptions/refresh";
+import { cancel, changePlan, loadBuyer } from "../model/subscriptions/selling";
+import { AccountReader } from "../model/terms/reader";
+import { afterArgs } from "../tables/validators";
+
+/** The details column of the operators' customer page. It changes a customer through the API's own model functions. */
+
+const accountId = v.string();
+const { seats, nextPlan, caps, stripeCustomerId } = customerArgs;
+
+export const details = operatorQuery({
+  allowReadOnly: true,
+  args: { accountId, ...afterArgs },
+  returns: v.object({
+    /** Null for an account without an external id. */
+    customer: v.union(customerValidator, v.null()),
+    /** As it applies to this customer, without edits that wait for its next cycle. */
+    plan: v.union(planValidator, v.null()),
+    canLinkStripe: v.boolean(),
+    canSell: v.boolean(),
+    cycleEndMs: v.number(),
+  }),
+  handler: async (ctx, args) => {
+    const account = await findAccount(ctx, args.accountId);
+    const nowMs = Date.now();
+    const plan = account && (await new AccountReader(ctx, account, nowMs).plan());
+    return {
+      customer: account?.externalId === undefined ? null : await viewCustomer(ctx, account, nowMs),
+      plan: plan && viewPlan(plan),
+      canLinkStripe: stripeSettings(process.env) !== null,
+      canSell: followsStripe(process.env),
+      cycleEndMs: cycleAt(account, nowMs).endMs,
+    };
+  },
+});
+
+export const update = operatorMutation({
+  args: { accountId, seats, nextPlan, caps, stripeCustomerId },
+  returns: v.null(),
+  handler: async (ctx, { accountId: id, ...change }) => {
+    if (typeof change.stripeCustomerId === "string" && !STRIPE_CUSTOMER_ID.test(change.stripeCustomerId))
+      refuse("invalid", "Enter a Stripe customer ID, which starts with cus_");
+    const externalId = requireExternalId(await requireOpenAccount(ctx, id));
+    await saveCustomer(ctx, { ...change, externalId }, null, ctx.actor, Date.now());
+    return null;
+  },
+});
+
+export const pause = operatorMutation({
+  args: { accountId, isPaused: v.boolean() },
+  returns: v.null(),
+  handler: async (ctx, args) => {
+    await setPaused(ctx, await requireOpenAccount(ctx, args.accountId), args.isPaused, ctx.actor, Date.now());
+    return null;
+  },
+});
+
+/** Authorizes a link to the hosted page, which the web server then signs. */
+export const recordUsageLink = operatorMutation({
+  args: { accountId, allowPurchases: v.boolean() },
+  returns: v.id("accounts"),
+  handler: async (ctx, { accountId: id, allowPurchases }) => {
+    const { _id } = await requireOpenAccount(ctx, id);
+    const act = { actor: ctx.actor, accountId: _id, details: { allowPurchases }, nowMs: Date.now() };
+    await recordAct(ctx, { ...act, action: "usage_link_created" });
+    return _id;
+  },
+});
+
+export const changeSubscription = operatorAction({
+  args: { externalId: v.string(), plan: v.string(), seats: v.number() },
+  returns: v.object({ customer: customerValidator, paymentUrl: v.union(v.string(), v.null()) }),
+  handler: async (ctx, request): ReturnType<typeof changePlan> => {
+    const error = checkUnits("seats", request.seats, { minimum: 1, maximum: SEATS_MAX });
+    if (error !== null) refuse("invalid", error.message);
+    const buyer = await loadBuyer(ctx, request);
+    return await withStripe((stripe) => changePlan(ctx, stripe, buyer, request));
+  },
+});
+
+export const cancelSubscription = operatorAction({
+  args: { externalId: v.string() },
+  returns: v.null(),
+  handler: async (ctx, request): Promise<null> => {
+    const buyer = await loadBuyer(ctx, request);
+    await withStripe((stripe) => cancel(ctx, stripe, buyer, request));
+    return null;
+  },
+});

@@ -1,0 +1,29 @@
+import { JOBS_PER_MINUTE_DEFAULT } from "../../../lib/gate/rate";
+import { must } from "../../../lib/shared/assert";
+import type { Doc } from "../../_generated/dataModel";
+import type { MutationCtx } from "../../_generated/server";
+import { recordAct } from "../records/auditLog";
+import { ownRateOf, rateOf } from "../terms/rate";
+import { AccountReader } from "../terms/reader";
+import { setOwnRate } from "./customers";
+
+/** A pause is a job rate of 0. Resuming restores the customer's own rate, if it had one. */
+export async function setPaused(
+  ctx: MutationCtx,
+  account: Doc<"accounts">,
+  isPaused: boolean,
+  actor: string,
+  nowMs: number,
+): Promise<void> {
+  const reader = new AccountReader(ctx, account, nowMs);
+  const billing = must(await reader.billing(), `account ${account._id} has no rate window`);
+  const plan = await reader.plan();
+  const before = rateOf(billing, plan);
+  if (isPaused === (before === 0)) return;
+  const resumed = billing.rateBeforePause ?? (plan?.jobsPerMinute === 0 ? JOBS_PER_MINUTE_DEFAULT : null);
+  const own = isPaused ? 0 : resumed;
+  await setOwnRate(ctx, account._id, own);
+  if (isPaused) await ctx.db.patch(billing._id, { rateBeforePause: ownRateOf(billing) });
+  const details = { before, after: own ?? rateOf(null, plan) };
+  await recordAct(ctx, { actor, action: "rate_set", accountId: account._id, details, nowMs });
+}

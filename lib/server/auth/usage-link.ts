@@ -1,0 +1,28 @@
+import { DAY_MS } from "../../shared/durations.ts";
+import { jsonResponse, problemResponse } from "../api/answers.ts";
+import { errorResponse } from "../api/router.ts";
+import { convexApi } from "../backend/convex-functions.ts";
+import type { ServerDeps } from "../deps.ts";
+import type { Answer, PlainRequest } from "../http/messages.ts";
+import { portalUrl } from "./portal-token.ts";
+import { isOwnAct } from "./session-token.ts";
+
+/** Signs a link to the hosted page for an operator's session. It is usually sent by email, so it lasts as long as a link can. */
+export async function handleUsageLink(request: PlainRequest, id: string, deps: ServerDeps): Promise<Answer> {
+  const accessToken = deps.readSessionToken(request);
+  if (accessToken === null || !isOwnAct(request))
+    return problemResponse("forbidden", "Sign in to the dashboard to create a link.");
+  const allowPurchases = new URL(request.url).searchParams.get("allowPurchases") === "true";
+  try {
+    const accountId = await deps.convex.mutation(
+      convexApi.dashboard.customer.recordUsageLink,
+      { accountId: id, allowPurchases },
+      { kind: "session", accessToken },
+    );
+    const expiresAtMs = deps.nowMs() + DAY_MS;
+    const url = portalUrl(deps.serverSecret, { accountId, expiresAtMs, allowPurchases });
+    return jsonResponse({ url, expiresAtMs }, 201);
+  } catch (error) {
+    return errorResponse(error, deps, { method: "POST", body: undefined, repeatAdvice: "Try again." });
+  }
+}
