@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 
 import { formatInstant } from "../../app/components/format.ts";
-import { detailsText } from "../../app/ops/audit/words.ts";
+import { detailsText } from "../../app/ops/audit/details.ts";
 
 test("details of the audit are told in words, and what is no word of the program as it is", () => {
   const details = { kind: "missed_webhooks", after: "customer_pro_plan", missedEvent: true, used: 1_200 };
@@ -9,4 +9,23 @@ test("details of the audit are told in words, and what is no word of the program
   const sinceMs = Date.UTC(2026, 11, 17, 9);
   expect(detailsText({ overdueSinceMs: sinceMs })).toBe(`overdue since: ${formatInstant(sinceMs)}`);
   expect(detailsText({ name: "snake_Case", key: null })).toBe("name: snake_Case, key: none");
+});
+
+test.each([
+  [{ limits: '{"tokens":1000,"apiCalls":null}' }, "limits: (tokens 1,000, apiCalls unlimited)"],
+  [{ name: "my_model", keyBefore: "pro_plus" }, "name: my_model, key before: pro_plus"],
+  [{ limitsBefore: "{}", models: '["a_b","c"]' }, "limits before: none, models: (a_b, c)"],
+  [{ caps: '[{"key":"a","units":5},{"key":"b","units":6}]' }, "caps: (key a, units 5) and (key b, units 6)"],
+  [{ fee: 'USD {"amount":"20","perSeat":true}' }, "fee: USD (amount 20, per seat yes)"],
+  [
+    { prices: 'EUR {"tokens":{"tiers":[{"upTo":null,"price":"0.1"}]}}' },
+    "prices: EUR (tokens (tiers (up to any amount, price 0.1)))",
+  ],
+  [
+    { nextPlan: '{"plan":null,"at":"2027-01-01T00:00:00Z"}' },
+    "next plan: (plan none, at 2027-01-01T00:00:00Z)",
+  ],
+  [{ name: '{"a":1}', limits: "{broken" }, 'name: {"a":1}, limits: {broken'],
+])("the details %j are shown as %s", (details, text) => {
+  expect(detailsText(details)).toBe(text);
 });

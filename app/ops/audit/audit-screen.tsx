@@ -19,7 +19,8 @@ import { useList } from "../../components/use-list.ts";
 import { Actor } from "../actor.tsx";
 import { OwnerLink } from "../owner-link.tsx";
 import { RunList } from "../run-list.tsx";
-import { ACTIONS, actionName, detailsText } from "./words.ts";
+import { detailsText } from "./details.ts";
+import { ACTIONS, actionName } from "./words.ts";
 
 type Line = FunctionReturnType<typeof api.screensOperators.audit>["lines"][number];
 

@@ -1,6 +1,4 @@
 import type { AuditAction } from "../../../lib/shared/audit-actions.ts";
-import { planName } from "../../app/plan/plans.ts";
-import { formatInstant } from "../../components/format.ts";
 
 /** What was done, by the name it has in the rows. */
 export const ACTIONS: Readonly<Record<AuditAction, string>> = {
@@ -54,30 +52,3 @@ export const ACTIONS: Readonly<Record<AuditAction, string>> = {
 export function actionName(action: string): string {
   return ACTIONS[action as AuditAction] ?? action.replaceAll("_", " ");
 }
-
-type Value = string | number | boolean | null;
-
-/** "usedBefore: 10, usedAfter: 12", with the names as words. */
-export function detailsText(details: Readonly<Record<string, Value>>): string {
-  return Object.entries(details)
-    .map(([name, value]) =>
-      INSTANT.test(name) && typeof value === "number"
-        ? `${wordsOf(name.slice(0, -"Ms".length))}: ${formatInstant(value)}`
-        : `${wordsOf(name)}: ${valueText(value)}`,
-    )
-    .join(", ");
-}
-
-const INSTANT = /(At|Since|Until)Ms$/;
-const wordsOf = (name: string): string => name.replaceAll(/([A-Z])/g, " $1").toLowerCase();
-
-function valueText(value: Value): string {
-  if (value === null) return "none";
-  if (typeof value === "boolean") return value ? "yes" : "no";
-  if (typeof value === "number") return value.toLocaleString("en-US");
-  const plan = planName(value);
-  return plan !== value || !CODE.test(value) ? plan : value.replaceAll("_", " ");
-}
-
-/** A word of the program, which says the same with spaces in it. */
-const CODE = /^[a-z]+(?:_[a-z]+)+$/;

@@ -1,0 +1,55 @@
+import { parseJson } from "../../../lib/shared/json.ts";
+import { planName } from "../../app/plan/plans.ts";
+import { formatInstant, formatUnits } from "../../components/format.ts";
+
+/** The details of an audit line as text. The log stores nested settings as JSON, some after a currency. */
+
+type Value = string | number | boolean | null;
+
+const INSTANT = /(?:At|Since|Until)Ms(?:Before)?$/;
+/** A code of the program, which reads the same with spaces. */
+const CODE = /^[a-z]+(?:_[a-z]+)+$/;
+/** Chosen by an operator, so an underscore in them is not a code's. */
+const TYPED = new Set(["name", "key", "feature", "upstreamModel"]);
+/** These are keyed by the operator's own features and flags, which are shown as typed. */
+const RECORDS = new Set(["limits", "included", "includedPerSeat", "lowBalance", "prices", "flags"]);
+/** Other details can be anyone's text, which stays as it is even if it looks like JSON. */
+const NESTED = new Set([...RECORDS, "caps", "models", "nextPlan", "fee", "weights", "cost"]);
+
+/** Such as "plan: pro, limits: (tokens 1,000, images unlimited)". */
+export function detailsText(details: Readonly<Record<string, Value>>): string {
+  return Object.entries(details)
+    .map(([name, value]) => `${wordsOf(name)}: ${detailText(name, value)}`)
+    .join(", ");
+}
+
+function detailText(name: string, value: Value): string {
+  if (typeof value !== "string") return valueText(name, value);
+  const setting = name.replace(/Before$/, "");
+  if (TYPED.has(setting)) return value;
+  const [, currency = "", json = ""] = /^([A-Z]{3} )?([[{].*)$/s.exec(value) ?? [];
+  const parsed = NESTED.has(setting) ? parseJson(json) : undefined;
+  if (parsed !== undefined) return currency + valueText(setting, parsed, RECORDS.has(setting));
+  const plan = planName(value);
+  return plan !== value || !CODE.test(value) ? plan : value.replaceAll("_", " ");
+}
+
+function valueText(name: string, value: unknown, isRecord = false): string {
+  if (typeof value === "string") return value;
+  if (typeof value === "boolean") return value ? "yes" : "no";
+  if (typeof value === "number") return INSTANT.test(name) ? formatInstant(value) : formatUnits(value);
+  if (typeof value !== "object" || value === null) return name === "upTo" ? "any amount" : "none";
+  const parts = Array.isArray(value)
+    ? value.map((item) => valueText("", item))
+    : Object.entries(value).map(([key, inner]) => {
+        if (!isRecord) return `${wordsOf(key)} ${valueText(key, inner)}`;
+        return `${key} ${name === "limits" && inner === null ? "unlimited" : valueText("", inner)}`;
+      });
+  if (parts.length === 0) return "none";
+  return Array.isArray(value) && typeof value[0] === "object" ? parts.join(" and ") : `(${parts.join(", ")})`;
+}
+
+function wordsOf(name: string): string {
+  const bare = INSTANT.test(name) ? name.replace("Ms", "") : name;
+  return bare.replaceAll(/([A-Z]|\d+)/g, " $1").toLowerCase();
+}
