@@ -35,6 +35,9 @@ test("in standalone mode, an operator syncs prices, adds a pack and sees Stripe'
       await page.getByRole("dialog").getByLabel(label, { exact: true }).fill(value);
     await press("Save");
     await expect(rowsOf(page, "Packs")).toContainText(/500,000 tokens.*\$10\.00/);
+    await rowsOf(page, "Packs").getByRole("button", { name: "Delete" }).click();
+    await press("Delete pack");
+    await expect(page.getByText("No packs")).toBeVisible();
 
     stripe.emit("invoice.paid", { customer: "cus_other" });
     await deliver(stack.url);

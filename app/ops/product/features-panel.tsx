@@ -39,7 +39,7 @@ export function FeaturesPanel(): ReactNode {
     >
       <Table
         label="Features"
-        columns={keyAndNameColumns<Feature>(setEditing)}
+        columns={keyAndNameColumns<Feature>({ edit: setEditing })}
         rows={features}
         keyOf={({ key }) => key}
       />

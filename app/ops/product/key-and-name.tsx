@@ -38,7 +38,7 @@ export function KeyAndName({
 }
 
 export function keyAndNameColumns<Row extends Feature>(
-  edit: (row: Row) => void,
+  { edit, remove }: { edit: (row: Row) => void; remove?: (row: Row) => void },
   ...others: Column<Row>[]
 ): Column<Row>[] {
   return [
@@ -49,9 +49,16 @@ export function keyAndNameColumns<Row extends Feature>(
       name: "Actions",
       isActions: true,
       cell: (row) => (
-        <Button size="sm" onClick={() => edit(row)}>
-          Edit<span className="sr-only"> {row.name}</span>
-        </Button>
+        <>
+          <Button size="sm" onClick={() => edit(row)}>
+            Edit<span className="sr-only"> {row.name}</span>
+          </Button>
+          {remove !== undefined && (
+            <Button size="sm" onClick={() => remove(row)}>
+              Delete<span className="sr-only"> {row.name}</span>
+            </Button>
+          )}
+        </>
       ),
     },
   ];

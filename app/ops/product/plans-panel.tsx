@@ -40,7 +40,7 @@ export function PlansPanel(): ReactNode {
       ) : (
         <Table
           label="Local plans"
-          columns={keyAndNameColumns(edit, ...termColumns(unitName))}
+          columns={keyAndNameColumns({ edit }, ...termColumns(unitName))}
           rows={plans}
           keyOf={({ key }) => key}
         />

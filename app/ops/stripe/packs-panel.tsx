@@ -9,14 +9,16 @@ import { formatMoney } from "../../../lib/billing/money.ts";
 import type { Pack } from "../../../lib/stripe/purchases.ts";
 import { formatAmount } from "../../../lib/shared/unit-text.ts";
 import { Button } from "../../components/button.tsx";
+import { ConfirmDialog } from "../../components/dialog.tsx";
 import { SelectField, TextField } from "../../components/field.tsx";
 import { type FieldErrors, FieldsDialog } from "../../components/fields-dialog.tsx";
-import { formText } from "../../components/form-dialog.tsx";
+import { formText, refusalMessage } from "../../components/form-dialog.tsx";
 import { countOf } from "../../components/format.ts";
 import { Panel } from "../../components/panel.tsx";
 import { unitsOf } from "../../components/parse-units.ts";
 import { Empty, Loading } from "../../components/states.tsx";
 import { type Column, Table } from "../../components/table.tsx";
+import { toast } from "../../components/toast.tsx";
 import { UnitsField } from "../../components/units-field.tsx";
 import { useFeatures } from "../../components/use-features.ts";
 import { useKept } from "../../components/use-kept.ts";
@@ -31,6 +33,9 @@ export function PacksPanel(): ReactNode {
   const save = useMutation(api.billing.packs.put);
   const [editing, setEditing] = useState<Pack>();
   const shown = useKept(editing) ?? NEW_PACK;
+  const remove = useMutation(api.billing.packs.remove);
+  const [deleting, setDeleting] = useState<Pack>();
+  const deleted = useKept(deleting) ?? NEW_PACK;
   const unitName = useUnitName();
 
   async function submit(form: FormData): Promise<FieldErrors | null> {
@@ -55,6 +60,12 @@ export function PacksPanel(): ReactNode {
     return null;
   }
 
+  const deletePack = (): Promise<void> =>
+    remove({ key: deleted.key }).then(
+      () => toast.done("Pack deleted"),
+      (error: unknown) => toast.failed("Not deleted", refusalMessage(error)),
+    );
+
   const columns: Column<Pack>[] = [
     { name: "Grants", cell: ({ units, feature }) => formatAmount(units, unitName(feature)) },
     { name: "Price", isNumber: true, cell: ({ amount, currency }) => formatMoney(amount, currency) },
@@ -78,7 +89,7 @@ export function PacksPanel(): ReactNode {
       ) : (
         <Table
           label="Packs"
-          columns={keyAndNameColumns(setEditing, ...columns)}
+          columns={keyAndNameColumns({ edit: setEditing, remove: setDeleting }, ...columns)}
           rows={packs}
           keyOf={({ key }) => key}
         />
@@ -91,6 +102,16 @@ export function PacksPanel(): ReactNode {
       >
         {(errors) => <PackFields pack={shown} errors={errors} />}
       </FieldsDialog>
+      <ConfirmDialog
+        title={`Delete ${deleted.name}?`}
+        confirm="Delete pack"
+        isOpen={deleting !== undefined}
+        onClose={() => setDeleting(undefined)}
+        act={deletePack}
+      >
+        Customers can no longer buy it. They keep the units that they bought, and an open Checkout can still
+        be paid.
+      </ConfirmDialog>
     </Panel>
   );
 }
