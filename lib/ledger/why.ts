@@ -3,6 +3,7 @@ import { must, unreachable } from "../shared/assert.ts";
 import { formatAmount } from "../shared/unit-text.ts";
 import type { ClickClass } from "../links/classify.ts";
 import type { Cycle } from "../billing/cycle.ts";
+import type { ModelUse } from "../usage/model-use.ts";
 import type { Meter } from "./meter.ts";
 import { type Parts, usageOf } from "./parts.ts";
 import { type MeterProof, proofText } from "./proof.ts";
@@ -32,12 +33,15 @@ export interface WhyFacts {
     readonly atMs: number;
     readonly bookedAtMs: number;
     readonly origin: EntryOrigin;
+    readonly model?: ModelUse;
   };
   /** The meter that the row is in. */
   readonly meter: Meter;
   readonly cycle: Cycle;
   /** The agreement of the meter; null without one. */
   readonly agreement: { readonly planKey: string | null; readonly fromMs: number } | null;
+  /** The name of the local plan under which the entry was recorded. Such plans share one agreement. */
+  readonly localPlanName?: string;
   /** For a click on a link with a cap: the cap, and the billable clicks that the link has in all. */
   readonly cap: { readonly capUnits: number; readonly billedUnits: number } | null;
   /** For the entry of a job: how that job ended. */
@@ -82,6 +86,7 @@ export function whyText(
     title: titleOf(facts),
     reasons: [
       originText(facts, formatTime),
+      ...modelText(facts),
       ...unbilledText(facts),
       ...(facts.cap === null ? [] : [capText(facts.cap, facts.meter.feature)]),
       meterText(facts, formatTime, planName),
@@ -102,6 +107,21 @@ function titleOf({ entry, meter: { feature } }: WhyFacts): string {
   return units > 0
     ? `Correction: ${formatAmount(units, feature)} more`
     : `Correction: ${formatAmount(-units, feature)} less`;
+}
+
+/** The cost is left out, because a service may pass these sentences on to its customer. */
+function modelText({ entry: { model } }: WhyFacts): string[] {
+  if (model === undefined) return [];
+  const { input, cacheRead, cacheWrite, output, reasoning } = model.tokens;
+  const text = (total: number, kind: string, parts: Record<string, number>): string => {
+    const named = Object.entries(parts).flatMap(([name, part]) => (part > 0 ? `${count(part)} ${name}` : []));
+    return formatAmount(total, `${kind} tokens`) + (named.length > 0 ? ` (${named.join(", ")})` : "");
+  };
+  const cached = { "read from the cache": cacheRead, "written to the cache": cacheWrite };
+  return [
+    `The model ${model.name} used ${text(input + cacheRead + cacheWrite, "input", cached)} ` +
+      `and ${text(output, "output", { "for reasoning": reasoning })}.`,
+  ];
 }
 
 function unbilledText({ entry: { units, includedUnits = 0, prepaidUnits = 0 } }: WhyFacts): string[] {
@@ -198,7 +218,7 @@ function capText({ capUnits, billedUnits }: NonNullable<WhyFacts["cap"]>, featur
 }
 
 function meterText(
-  { entry, meter, cycle, agreement, moved }: WhyFacts,
+  { entry, meter, cycle, agreement, localPlanName, moved, proof }: WhyFacts,
   formatTime: (instantMs: number) => string,
   planName: (planKey: string) => string,
 ): string {
@@ -213,8 +233,11 @@ function meterText(
     agreement !== null && agreement.fromMs > cycle.startMs && agreement.fromMs < cycle.endMs
       ? ` The agreement started during this cycle, on ${formatTime(agreement.fromMs)}.`
       : "";
+  const hasNoPlan = agreement?.planKey === null && !proof.isAtProvider;
+  const otherwise = hasNoPlan ? "without a plan" : agreementText(agreement, planName);
+  const plan = localPlanName === undefined ? otherwise : `of the plan ${localPlanName}`;
   return (
-    `${place} the meter "${meter.feature}" ${agreementText(agreement, planName)}, cycle ${cycle.name}: ` +
+    `${place} the meter "${meter.feature}" ${plan}, cycle ${cycle.name}: ` +
     `from ${formatTime(cycle.startMs)} up to ${formatTime(cycle.endMs)}.${began}`
   );
 }

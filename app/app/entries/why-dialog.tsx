@@ -4,6 +4,7 @@ import { useQuery } from "convex/react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import type { EntryView } from "../../../convex/model/statements/entryViews.ts";
+import { formatMoney } from "../../../lib/billing/money.ts";
 import { isEmpty } from "../../../lib/ledger/parts.ts";
 import { whyText } from "../../../lib/ledger/why.ts";
 import { Button, ButtonLink } from "../../components/button.tsx";
@@ -82,7 +83,15 @@ function Why(props: {
             <Fact name="Referrer">{origin.referrer ?? "Not provided"}</Fact>
           </>
         )}
-        {agreementId !== null && (
+        {entry.model?.cost !== undefined && (
+          <Fact name="Model cost">{formatMoney(entry.model.cost, "USD")}</Fact>
+        )}
+        {origin.kind === "job" && (
+          <Fact name="Job">
+            <span className="font-mono">{origin.jobId}</span>
+          </Fact>
+        )}
+        {agreementId !== null && facts.proof.isAtProvider && (
           <Fact name="Agreement">
             <span className="font-mono">{agreementId}</span>
           </Fact>

@@ -6,7 +6,9 @@ import { eventKeyOf } from "../../../lib/usage/event";
 import { type CostReader, modelUseValidator, viewUse } from "../../../lib/usage/model-use";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
+import { findLocalPlan } from "../catalog/plans";
 import { findLastMove } from "../ledger/entries";
+import { lineOfEntry } from "../ledger/lines";
 import { findAgreement, ledgerSumOf, reportStateOf } from "../ledger/meterState";
 import { meterProofValidator, proofOf } from "../metering/meterStatus";
 import { endedStatusValidator, metadataValidator } from "../../../lib/gate/validators";
@@ -65,6 +67,7 @@ export type EntryView = Infer<typeof entryViewValidator>;
 export const whyFactsValidator = v.object({
   cycle: v.object({ name: v.string(), startMs: v.number(), endMs: v.number() }),
   agreement: v.union(v.object({ planKey: v.union(v.string(), v.null()), fromMs: v.number() }), v.null()),
+  localPlanName: v.optional(v.string()),
   cap: v.union(v.object({ capUnits: v.number(), billedUnits: v.number() }), v.null()),
   job: v.union(
     v.object({
@@ -145,9 +148,11 @@ export async function whyFactsOf(
     mover === null ? meter : must(await ctx.db.get(mover.meterId), `the meter of entry ${mover._id} is gone`);
   // Counters that are wrong are a reason to look at an entry, not one to show nothing.
   const ledgerUnits = Number(await ledgerSumOf(ctx, billed._id));
+  const { planKey } = await lineOfEntry(ctx, meter, entry);
   return {
     cycle: { name: meter.cycle, startMs: meter.cycleStartMs, endMs: meter.cycleEndMs },
     agreement: await agreementOf(ctx, meter),
+    localPlanName: planKey === null ? undefined : ((await findLocalPlan(ctx, planKey))?.name ?? planKey),
     cap: entry.origin.kind === "click" ? await capOf(ctx, entry.origin.linkId) : null,
     job: entry.origin.kind === "job" ? await endOf(ctx, entry.origin.jobId) : null,
     moved: mover === null ? null : await movedTo(ctx, mover, billed),
