@@ -29,8 +29,9 @@ export async function catalogCost(
   const costs: Cost[] = [];
   for (let sinceMs = 0; sinceMs < DAY_MS; sinceMs += SLOT_MS) {
     const timestamp = new Date(nowMs - (nowMs % DAY_MS) + sinceMs);
-    const prices = calcPrice({}, upstreamModel, { providerApiUrl: baseUrl, timestamp })?.model_price;
-    if (prices === undefined) return { reason: `The price catalog does not know ${name}` };
+    const found = calcPrice({}, upstreamModel, { providerApiUrl: baseUrl, timestamp });
+    if (found === null) return { reason: `The price catalog does not know ${name}` };
+    const prices = found.model_price;
     // Free models have none, but so do some whose price the catalog lacks.
     if (Object.keys(prices).length === 0) return { reason: `The catalog has no prices for ${name}` };
     const others = Object.keys(prices).filter(
@@ -41,6 +42,8 @@ export async function catalogCost(
         reason: `The catalog has prices for ${name} that Holdfast cannot apply: ${others.join(", ")}`,
       };
     costs.push(toCost(prices));
+    // Only a list of prices can depend on the time.
+    if (!Array.isArray(found.model.prices)) break;
   }
   const total = ({ input, output }: Cost): number => Number(input) + Number(output);
   const cost = costs.reduce((highest, each) => (total(each) > total(highest) ? each : highest));
