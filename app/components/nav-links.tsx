@@ -3,6 +3,7 @@
 import {
   Activity,
   BellRing,
+  Boxes,
   CreditCard,
   FileClock,
   FlaskConical,
@@ -11,6 +12,7 @@ import {
   KeyRound,
   Link2,
   type LucideIcon,
+  MessagesSquare,
   Play,
   ReceiptText,
   Scale,
@@ -30,6 +32,7 @@ import { useEffect, useRef } from "react";
 const ICONS = {
   activity: Activity,
   bell: BellRing,
+  calls: MessagesSquare,
   card: CreditCard,
   events: Workflow,
   faults: Zap,
@@ -39,6 +42,7 @@ const ICONS = {
   lab: FlaskConical,
   link: Link2,
   log: FileClock,
+  models: Boxes,
   play: Play,
   receipt: ReceiptText,
   review: Stamp,

@@ -21,6 +21,8 @@ const SECTIONS: readonly (NavSection & {
   { group: "Business", href: "/ops/accounts", name: "Customers", icon: "users" },
   { group: "Business", href: "/ops/statements", name: "Statements", icon: "receipt" },
   { group: "Business", href: "/ops/product", name: "Plans", icon: "card" },
+  { group: "Business", href: "/ops/models", name: "Models", icon: "models" },
+  { group: "Business", href: "/ops/calls", name: "Calls", icon: "calls" },
   { group: "Developers", href: "/ops/start", name: "Get started", icon: "play" },
   { group: "Developers", href: "/ops/service-keys", name: "Service keys", icon: "key" },
   { group: "Developers", href: "/ops/stripe", name: "Stripe", icon: "receipt", needsAdmin: true },

@@ -29,6 +29,7 @@ import type * as billing_packs from "../billing/packs.js";
 import type * as billing_status from "../billing/status.js";
 import type * as billing_stripeEvents from "../billing/stripeEvents.js";
 import type * as billing_stripeSync from "../billing/stripeSync.js";
+import type * as calls_log from "../calls/log.js";
 import type * as catalog from "../catalog.js";
 import type * as clicks from "../clicks.js";
 import type * as credits from "../credits.js";
@@ -215,6 +216,7 @@ import type * as model_records_webhooks_attempts from "../model/records/webhooks
 import type * as model_records_webhooks_endpoints from "../model/records/webhooks/endpoints.js";
 import type * as model_records_webhooks_queue from "../model/records/webhooks/queue.js";
 import type * as model_records_webhooks_sender from "../model/records/webhooks/sender.js";
+import type * as model_statements_callLog from "../model/statements/callLog.js";
 import type * as model_statements_closing from "../model/statements/closing.js";
 import type * as model_statements_customerStatements from "../model/statements/customerStatements.js";
 import type * as model_statements_entryPages from "../model/statements/entryPages.js";
@@ -325,6 +327,7 @@ declare const fullApi: ApiFromModules<{
   "billing/status": typeof billing_status;
   "billing/stripeEvents": typeof billing_stripeEvents;
   "billing/stripeSync": typeof billing_stripeSync;
+  "calls/log": typeof calls_log;
   catalog: typeof catalog;
   clicks: typeof clicks;
   credits: typeof credits;
@@ -511,6 +514,7 @@ declare const fullApi: ApiFromModules<{
   "model/records/webhooks/endpoints": typeof model_records_webhooks_endpoints;
   "model/records/webhooks/queue": typeof model_records_webhooks_queue;
   "model/records/webhooks/sender": typeof model_records_webhooks_sender;
+  "model/statements/callLog": typeof model_statements_callLog;
   "model/statements/closing": typeof model_statements_closing;
   "model/statements/customerStatements": typeof model_statements_customerStatements;
   "model/statements/entryPages": typeof model_statements_entryPages;

@@ -179,11 +179,12 @@ test("in standalone mode, an operator goes from the sign-in to a customer's host
       await expect(page.getByRole("table", { name: "Local plans" })).toContainText("500 tokens per day");
       await open(page, "Get started");
       await press("Create service key");
-      await expect(page.locator("pre")).toHaveCount(3);
-      const [serviceKey, addCustomer, gatedCall] = await page.locator("pre").allInnerTexts();
+      await expect(page.locator("pre")).toHaveCount(4);
+      const [serviceKey, addCustomer, , gatedCall] = await page.locator("pre").allTextContents();
       expect(run(addCustomer!)).toMatchObject({ created: true });
       expect(run(gatedCall!)).toEqual({ results: [{ status: "recorded" }] });
-      await expect(page.getByRole("heading", { name: "(done)" })).toHaveCount(4);
+      await expect(page.getByRole("heading", { name: "(done)" })).toHaveCount(3);
+      await expect(page.getByText("Your first usage is recorded")).toBeVisible();
       await expectAccessible(page, "the checklist");
 
       await page.getByRole("link", { name: "View the overview" }).click();

@@ -6,7 +6,7 @@ import { api } from "../../../convex/_generated/api";
 import { ButtonLink } from "../../components/button.tsx";
 import { Notice } from "../../components/notice.tsx";
 
-/** Points to the checklist until its last step is done. */
+/** Points to the checklist until the first usage is recorded. */
 export function ChecklistPrompt(): ReactNode {
   if (useQuery(api.onboarding.progress, {})?.hasUsage !== false) return null;
   const start = (
@@ -16,7 +16,7 @@ export function ChecklistPrompt(): ReactNode {
   );
   return (
     <Notice tone="info" title="Make your first gated call" next={<div className="pt-1">{start}</div>}>
-      Create a plan, a key and a customer in four steps.
+      Create a plan, a key, a customer and a model in five steps.
     </Notice>
   );
 }

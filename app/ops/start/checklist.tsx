@@ -5,6 +5,7 @@ import { Check } from "lucide-react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import { FEATURE_TOKENS } from "../../../lib/billing/features.ts";
+import { sampleRequest } from "../../../lib/gateway/sample-request.ts";
 import { FIRST_CUSTOMER_ID } from "../../../lib/shared/onboarding.ts";
 import { makeApiKey } from "../../components/api-key.ts";
 import { Button, ButtonLink } from "../../components/button.tsx";
@@ -13,20 +14,34 @@ import { Snippet } from "../../components/snippet.tsx";
 import { Loading } from "../../components/states.tsx";
 import { toast } from "../../components/toast.tsx";
 
+/** Stands in the command until a model is added. */
+const NO_MODEL = {
+  protocol: "openai",
+  upstreamModel: "",
+  capField: "max_tokens",
+  maxOutputTokens: Infinity,
+} as const;
+
 export function Checklist({ origin }: { origin: string }): ReactNode {
   const progress = useQuery(api.onboarding.progress, {});
+  const models = useQuery(api.gateway.models, {});
+  const hasAnswer = useQuery(api.calls.log.hasAnswer, {});
   // Only its hash is stored, so the snippets can contain the key until this page is left.
   const [secret, setSecret] = useState<string | null>(null);
-  if (progress === undefined) return <Loading what="the checklist" rows={8} />;
+  if (progress === undefined || models === undefined || hasAnswer === undefined)
+    return <Loading what="the checklist" rows={8} />;
   const { plan, hasServiceKey, hasCustomer, hasUsage } = progress;
-  const curl = (method: string, path: string, body: object): string =>
+  const curl = (method: string, path: string, body: object, ...headers: string[]): string =>
     [
-      `curl -s -X ${method} ${origin}/api/v1${path}`,
+      `curl -s -X ${method} ${origin}/api${path}`,
       `-H "authorization: Bearer ${secret ?? "$HOLDFAST_API_KEY"}"`,
       `-H "content-type: application/json"`,
-      `-d '${JSON.stringify(body)}'`,
+      ...headers.map((header) => `-H "${header}"`),
+      `-d '${JSON.stringify(body).replaceAll("'", String.raw`'\''`)}'`,
     ].join(" \\\n  ");
   const feature = plan?.feature ?? FEATURE_TOKENS;
+  const model = models.find((each) => each.feature === feature) ?? models[0];
+  const call = sampleRequest(model ?? NO_MODEL, model?.name ?? "MODEL_NAME");
   const event = { key: "first-call", customer: FIRST_CUSTOMER_ID, feature, units: 1, enforce: true };
   return (
     <>
@@ -61,28 +76,55 @@ export function Checklist({ origin }: { origin: string }): ReactNode {
           <p>Your backend makes this call when someone signs up, with your own id for them.</p>
           <Snippet
             label="Copy the command that adds a customer"
-            text={curl("PUT", `/customers/${FIRST_CUSTOMER_ID}`, {
+            text={curl("PUT", `/v1/customers/${FIRST_CUSTOMER_ID}`, {
               name: "First customer",
               plan: plan?.key ?? "PLAN_KEY",
             })}
           />
         </Step>
-        <Step number={4} title="Make a gated call" isDone={hasUsage}>
+        <Step number={4} title="Add a model" isDone={model !== undefined}>
           <p>
-            This uses one unit if the customer has one left, and is refused otherwise. Each key counts once.
+            Choose one from the catalog, or enter your own server.
+            {model !== undefined && ` The next step uses ${model.name}.`}
           </p>
-          <Snippet label="Copy the gated call" text={curl("POST", "/usage/events", { events: [event] })} />
+          <ButtonLink href="/ops/models" look={hasCustomer && model === undefined ? "primary" : "secondary"}>
+            Open Models
+          </ButtonLink>
+        </Step>
+        <Step number={5} title="Make a gated model call" isDone={hasAnswer}>
+          <p>The gateway checks the customer’s limit, calls the model and records its tokens.</p>
+          <Snippet
+            label="Copy the model call"
+            text={curl(
+              "POST",
+              `/gateway/v1${call.path}`,
+              call.body,
+              `holdfast-customer: ${FIRST_CUSTOMER_ID}`,
+            )}
+          />
+          <details className="w-full">
+            <summary className="cursor-pointer text-muted">
+              No model server? Gate a usage event instead
+            </summary>
+            <p className="py-3 text-muted">
+              This uses one unit if the customer has one left, and is refused otherwise. Each key counts once.
+            </p>
+            <Snippet
+              label="Copy the usage event"
+              text={curl("POST", "/v1/usage/events", { events: [event] })}
+            />
+          </details>
         </Step>
       </ol>
-      {hasUsage && (
+      {(hasUsage || hasAnswer) && (
         <Notice
           isNews
           tone="good"
-          title="Your first usage is recorded"
+          title={hasAnswer ? "Your first model call is recorded" : "Your first usage is recorded"}
           next={
             <div className="flex flex-wrap gap-2 pt-2">
+              {hasAnswer && <ButtonLink href="/ops/calls">View the call</ButtonLink>}
               <ButtonLink href="/ops">View the overview</ButtonLink>
-              <ButtonLink href="/docs/gateway">Meter model calls</ButtonLink>
               <ButtonLink href="/docs/stripe">Bill through Stripe</ButtonLink>
             </div>
           }
@@ -130,7 +172,7 @@ function CreateKey({
       await create({ name: "Get started", keyHashNew: keyHash, prefix });
       onCreated(secret);
     } catch {
-      toast.failed("The key was not created", "Try again, or create one under Plans.");
+      toast.failed("The key was not created", "Try again, or create one under Service keys.");
     } finally {
       setIsBusy(false);
     }

@@ -10,7 +10,7 @@ export default async function GetStartedPage(): Promise<ReactNode> {
   return (
     <>
       <ScreenHead title="Get started" docs="quickstart">
-        Four steps from a plan to your first gated call. Each is checked off as soon as it is done.
+        Five steps from a plan to your first gated model call. Each is checked off as soon as it is done.
       </ScreenHead>
       <Checklist origin={await siteOrigin()} />
     </>

@@ -1,0 +1,215 @@
+"use client";
+
+import { MessagesSquare, X } from "lucide-react";
+import { type ReactNode, useState } from "react";
+import { api } from "../../../convex/_generated/api";
+import type { Call } from "../../../convex/model/statements/callLog.ts";
+import { formatMoney } from "../../../lib/billing/money.ts";
+import { formatAmount } from "../../../lib/shared/unit-text.ts";
+import { JobStatus } from "../../app/jobs/job-status.tsx";
+import { Button, ButtonLink } from "../../components/button.tsx";
+import { CopyButton } from "../../components/copy-button.tsx";
+import { Dialog } from "../../components/dialog.tsx";
+import { Fact } from "../../components/fact.tsx";
+import { FilteredList } from "../../components/filtered-list.tsx";
+import { formatInstantSeconds, formatUnits } from "../../components/format.ts";
+import { Panel, ScreenHead } from "../../components/panel.tsx";
+import { Empty } from "../../components/states.tsx";
+import { type Column, Table } from "../../components/table.tsx";
+import { Instant } from "../../components/time.tsx";
+import { useTextFilter } from "../../components/use-filter.ts";
+import { useKept } from "../../components/use-kept.ts";
+import { useList } from "../../components/use-list.ts";
+import { useUnitName } from "../accounts/customer-cells.tsx";
+import { OwnerLink } from "../owner-link.tsx";
+
+const CHARGE_NAMES: Readonly<Record<Exclude<Call["charge"]["kind"], "amount">, string>> = {
+  pending: "Pending",
+  none: "No charge",
+  included: "Included",
+  prepaid: "Prepaid",
+  refunded: "Refunded",
+  tiered: "On the statement",
+  unpriced: "Not known",
+};
+
+const muted = (text: string): ReactNode => <span className="text-muted">{text}</span>;
+
+function chargeText({ charge }: Call): ReactNode {
+  return charge.kind === "amount"
+    ? formatMoney(charge.amount, charge.currency)
+    : muted(CHARGE_NAMES[charge.kind]);
+}
+
+function costText({ use, status, units, isEstimated }: Call): ReactNode {
+  if (use?.cost !== undefined) return `${isEstimated ? "About " : ""}${formatMoney(use.cost, "USD")}`;
+  if (status === "running") return muted("Pending");
+  return muted(use === undefined && units === 0 && status === "failed" ? "None" : "Not known");
+}
+
+function tokensText({ use }: Call): ReactNode {
+  if (use === undefined) return muted("Not reported");
+  const { input, cacheRead, cacheWrite, output } = use.tokens;
+  return `${formatUnits(input + cacheRead + cacheWrite)} in, ${formatUnits(output)} out`;
+}
+
+const COLUMNS: readonly Column<Call>[] = [
+  {
+    name: "Customer",
+    cell: ({ account, startedAtMs }) => (
+      <>
+        <OwnerLink account={account} />
+        <span className="block text-xs whitespace-nowrap text-muted">
+          <Instant ms={startedAtMs} />
+        </span>
+      </>
+    ),
+  },
+  {
+    name: "Member",
+    cell: ({ member }) =>
+      member === null ? (
+        muted("None")
+      ) : (
+        <span className="block max-w-32 truncate" title={member}>
+          {member}
+        </span>
+      ),
+  },
+  {
+    name: "Model",
+    cell: ({ modelName, status }) => (
+      <>
+        <span className="block wrap-anywhere">{modelName ?? muted("Not reported")}</span>
+        {status !== "completed" && <JobStatus status={status} />}
+      </>
+    ),
+  },
+  { name: "Tokens", isNumber: true, cell: tokensText },
+  { name: "Cost", isNumber: true, cell: costText },
+  { name: "Charge", isNumber: true, cell: chargeText },
+];
+
+function detailsColumn(open: (call: Call) => void): Column<Call> {
+  return {
+    name: "Actions",
+    isActions: true,
+    cell: (call) => (
+      <Button size="sm" onClick={() => open(call)}>
+        Details<span className="sr-only"> of call {call.id}</span>
+      </Button>
+    ),
+  };
+}
+
+export function CallsScreen(): ReactNode {
+  const [text, setText] = useTextFilter();
+  const [accountId, setAccountId] = useTextFilter("customer");
+  const list = useList(api.calls.log.list, { text, ...(accountId === "" ? {} : { accountId }) });
+  const [opened, setOpened] = useState<Call>();
+  const kept = useKept(opened);
+  const shown = list.page?.calls.find(({ id }) => id === kept?.id) ?? kept;
+  const customer = {
+    isActive: accountId !== "",
+    field: accountId !== "" && list.page !== undefined && (
+      <Button key="customer" onClick={() => setAccountId("")}>
+        <span className="sr-only">Remove the filter </span>
+        <span className="max-w-56 truncate">Customer: {list.page.account?.name ?? "not found"}</span>
+        <X aria-hidden className="size-4" />
+      </Button>
+    ),
+  };
+  return (
+    <>
+      <ScreenHead title="Calls" docs="model-costs#find-a-call">
+        Model calls through the gateway and the SDK, newest first. Prompts and answers are not stored.
+      </ScreenHead>
+      <Panel id="calls" title="Call log">
+        <FilteredList
+          search={{
+            label: "Search calls",
+            placeholder: "Job ID or customer…",
+            value: text,
+            onSearch: setText,
+          }}
+          filters={[customer]}
+          list={list}
+          rows={list.page?.calls}
+          what="calls"
+          loadingRows={6}
+          noneYet={
+            <Empty
+              icon={MessagesSquare}
+              title="No model calls yet"
+              action={<ButtonLink href="/ops/start">Make the first one</ButtonLink>}
+            />
+          }
+        >
+          {(calls) => (
+            <Table
+              label="Calls"
+              columns={[...COLUMNS, detailsColumn(setOpened)]}
+              rows={calls}
+              keyOf={({ id }) => id}
+            />
+          )}
+        </FilteredList>
+        {list.page?.hasMoreCustomers && (
+          <p className="text-sm text-muted">
+            Many customers match, and only the first are shown. Type more of the name.
+          </p>
+        )}
+      </Panel>
+      <Dialog isForReading title="Call" isOpen={opened !== undefined} onClose={() => setOpened(undefined)}>
+        {shown && <CallFacts call={shown} />}
+      </Dialog>
+    </>
+  );
+}
+
+function CallFacts({ call }: { call: Call }): ReactNode {
+  const { id, account, member, modelName, status, startedAtMs, units, feature, use, isEstimated } = call;
+  const unitName = useUnitName();
+  const tokens = {
+    "Uncached input": use?.tokens.input,
+    "Cache read": use?.tokens.cacheRead || undefined,
+    "Cache write": use?.tokens.cacheWrite || undefined,
+    Output: use?.tokens.output,
+    "Of which reasoning": use?.tokens.reasoning || undefined,
+  };
+  return (
+    <>
+      <dl className="flex flex-col gap-2 text-sm">
+        <Fact name="Job ID">
+          <span className="font-mono text-xs">{id}</span>
+        </Fact>
+        <Fact name="Status">
+          <JobStatus status={status} />
+        </Fact>
+        <Fact name="Started">{formatInstantSeconds(startedAtMs)}</Fact>
+        <Fact name="Customer">{account.name}</Fact>
+        <Fact name="Member">{member ?? muted("None")}</Fact>
+        <Fact name="Model">{modelName ?? muted("Not reported")}</Fact>
+        {Object.entries(tokens).map(
+          ([name, count]) =>
+            count !== undefined && (
+              <Fact key={name} name={name}>
+                {formatAmount(count, "tokens")}
+              </Fact>
+            ),
+        )}
+        <Fact name={isEstimated ? "Counted (estimate)" : "Counted"}>
+          {formatAmount(units, unitName(feature))}
+        </Fact>
+        <Fact name="Cost">{costText(call)}</Fact>
+        <Fact name="Charge">{chargeText(call)}</Fact>
+      </dl>
+      <div className="flex flex-wrap gap-2">
+        <CopyButton text={id} label="Copy job ID" />
+        <ButtonLink size="sm" href={`/ops/accounts/${account.id}`}>
+          View customer
+        </ButtonLink>
+      </div>
+    </>
+  );
+}

@@ -1,0 +1,111 @@
+import { FEATURE_TOKENS } from "../../../lib/billing/features.ts";
+import { defaultCapField, type Model, type Weights } from "../../../lib/gateway/model.ts";
+import { MAX_INPUT_TOKENS_DEFAULT } from "../../../lib/sdk/metering/estimate.ts";
+import type { FieldErrors } from "../../components/fields-dialog.tsx";
+import { unitsOf } from "../../components/parse-units.ts";
+
+/** The model form's text, and the request that it stands for. Fields are named by their path in the request. */
+
+export const TOKEN_NAMES: Readonly<Record<keyof Weights, string>> = {
+  input: "Input",
+  output: "Output",
+  cacheRead: "Cache read",
+  cacheWrite: "Cache write",
+};
+export const TOKEN_KINDS = Object.keys(TOKEN_NAMES) as (keyof Weights)[];
+
+export type Draft = Record<
+  | "name"
+  | "protocol"
+  | "baseUrl"
+  | "upstreamModel"
+  | "maxOutputTokens"
+  | "maxInputTokens"
+  | "onDisconnect"
+  | "capField"
+  | "feature"
+  | "markup"
+  | `${"cost" | "weights"}.${keyof Weights}`,
+  string
+> & {
+  /** `copied` keeps the prices that were copied earlier, and `catalog` copies today's. */
+  cost: "none" | "own" | "catalog" | "copied";
+  billing: "weights" | "markup";
+};
+
+/** Far below any context window, and enough for most answers. */
+const MAX_OUTPUT_TOKENS_DEFAULT = 4_096;
+
+export function draftOf(model: Model | null): Draft {
+  const weights = model?.markup === undefined ? model?.weights : undefined;
+  // A cache weight that equals the input's is left empty, so that it follows an edit of that.
+  const cacheWeight = (weight = ""): string => (weight === weights?.input ? "" : weight);
+  return {
+    name: model?.name ?? "",
+    protocol: model?.protocol ?? "openai",
+    baseUrl: model?.baseUrl ?? "",
+    upstreamModel: model === null || model.upstreamModel === model.name ? "" : model.upstreamModel,
+    maxOutputTokens: String(model?.maxOutputTokens ?? MAX_OUTPUT_TOKENS_DEFAULT),
+    maxInputTokens: String(model?.maxInputTokens ?? MAX_INPUT_TOKENS_DEFAULT),
+    onDisconnect: model?.onDisconnect ?? "auto",
+    capField: model === null || model.capField === defaultCapField(model.baseUrl) ? "" : model.capField,
+    feature: model?.feature ?? FEATURE_TOKENS,
+    cost: model === null ? "own" : model.cost === undefined ? "none" : model.costSource ? "copied" : "own",
+    "cost.input": model?.cost?.input ?? "",
+    "cost.output": model?.cost?.output ?? "",
+    "cost.cacheRead": model?.cost?.cacheRead ?? "",
+    "cost.cacheWrite": model?.cost?.cacheWrite ?? "",
+    billing: model?.markup === undefined ? "weights" : "markup",
+    markup: model?.markup ?? "",
+    "weights.input": weights?.input ?? "",
+    "weights.output": weights?.output ?? "",
+    "weights.cacheRead": cacheWeight(weights?.cacheRead),
+    "weights.cacheWrite": cacheWeight(weights?.cacheWrite),
+  };
+}
+
+/** The server checks the rest. Prices that the form lacks, such as long-context tiers, are kept. */
+export function requestOf(draft: Draft, stored: Model | null): { body: object } | { errors: FieldErrors } {
+  const text = (name: keyof Draft): string | undefined => draft[name].trim() || undefined;
+  const prices = (group: "cost" | "weights"): Record<string, string | undefined> =>
+    Object.fromEntries(
+      TOKEN_KINDS.map((kind) => [kind, text(`${group}.${kind}`)?.replace(/^\$/, "").replace(/^\./, "0.")]),
+    );
+  const hasMarkup = draft.billing === "markup";
+  const errors: Record<string, string> = {};
+  const require = (name: keyof Draft, message: string): void => {
+    if (text(name) === undefined) errors[name] = message;
+  };
+  if (!/^[!-~]+$/.test(text("name") ?? "")) errors["name"] = "Enter a name in ASCII, without spaces.";
+  require("baseUrl", "Enter the server's address.");
+  for (const name of ["maxOutputTokens", "maxInputTokens"] as const)
+    if (!(unitsOf(draft[name]) > 0)) errors[name] = "Enter at least 1.";
+  if (hasMarkup) require("markup", "Enter a factor, such as 1.25.");
+  if (hasMarkup && draft.cost === "none") errors["cost"] = "A markup needs the model's cost.";
+  if (draft.cost === "own")
+    for (const name of ["cost.input", "cost.output"] as const) require(name, "Enter a price, or 0.");
+  if (Object.keys(errors).length > 0) return { errors };
+
+  const costs = {
+    none: { cost: null, costSource: null },
+    own: { cost: { ...stored?.cost, ...prices("cost") }, costSource: null },
+    catalog: { cost: "catalog" },
+    copied: {},
+  };
+  return {
+    body: {
+      isNew: stored === null,
+      name: text("name"),
+      protocol: draft.protocol,
+      baseUrl: text("baseUrl"),
+      upstreamModel: text("upstreamModel"),
+      maxOutputTokens: unitsOf(draft.maxOutputTokens),
+      maxInputTokens: unitsOf(draft.maxInputTokens),
+      onDisconnect: draft.onDisconnect,
+      capField: text("capField"),
+      feature: draft.feature,
+      ...costs[draft.cost],
+      ...(hasMarkup ? { markup: text("markup") } : { markup: null, weights: prices("weights") }),
+    },
+  };
+}

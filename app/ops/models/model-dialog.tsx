@@ -1,0 +1,263 @@
+"use client";
+
+import { type ChangeEvent, type ReactNode, useState } from "react";
+import { FEATURE_CLICKS } from "../../../lib/billing/features.ts";
+import type { Model } from "../../../lib/gateway/model.ts";
+import type { CatalogProvider } from "../../../lib/server/gateway/catalog-models.ts";
+import { ChoiceField, FormError, SelectField, TextField } from "../../components/field.tsx";
+import { type FieldErrors, FieldsDialog } from "../../components/fields-dialog.tsx";
+import { toast } from "../../components/toast.tsx";
+import { UnitsField } from "../../components/units-field.tsx";
+import { useFeatures } from "../../components/use-features.ts";
+import { type Draft, draftOf, requestOf, TOKEN_KINDS, TOKEN_NAMES } from "./draft.ts";
+import { costText, KeyHelp } from "./model-text.tsx";
+import { saveModel } from "./requests.ts";
+
+interface Props {
+  /** Null for a new one. */
+  readonly model: Model | null;
+  readonly catalog: readonly CatalogProvider[];
+  readonly keyedOrigins: readonly string[];
+  readonly isOpen: boolean;
+  readonly onClose: () => void;
+}
+
+interface Form {
+  readonly draft: Draft;
+  readonly errors: FieldErrors;
+  readonly change: (fields: Partial<Draft>) => void;
+  readonly bind: (name: keyof Draft) => {
+    value: string;
+    error: string | undefined;
+    autoComplete: "off";
+    onChange: (event: ChangeEvent<HTMLInputElement | HTMLSelectElement>) => void;
+  };
+}
+
+const ADVANCED = ["upstreamModel", "maxInputTokens", "capField", "onDisconnect"];
+
+/** Mount it with a new `key` for each opening. */
+export function ModelDialog({ model, catalog, keyedOrigins, isOpen, onClose }: Props): ReactNode {
+  const [draft, setDraft] = useState(() => draftOf(model));
+  const change: Form["change"] = (fields) => setDraft((before) => ({ ...before, ...fields }));
+
+  async function submit(): Promise<FieldErrors | null> {
+    const request = requestOf(draft, model);
+    const errors = "errors" in request ? request.errors : await saveModel(request.body);
+    if (errors === null) toast.done(model === null ? "Model added" : "Model saved");
+    return errors;
+  }
+
+  return (
+    <FieldsDialog title={model === null ? "Add model" : "Edit model"} {...{ isOpen, onClose, submit }}>
+      {(errors) => {
+        const bind: Form["bind"] = (name) => ({
+          value: draft[name],
+          error: errors[name],
+          autoComplete: "off",
+          onChange: ({ target }) => change({ [name]: target.value }),
+        });
+        const form = { draft, errors, change, bind };
+        const others = Object.entries(errors).filter(([path]) => !(path in draft));
+        return (
+          <>
+            {model === null && <CatalogField catalog={catalog} change={change} />}
+            <ServerFields form={form} isNew={model === null} />
+            <KeyHelp baseUrl={draft.baseUrl} keyedOrigins={keyedOrigins} />
+            <CostFields form={form} model={model} catalog={catalog} />
+            <BillingFields form={form} />
+            <AdvancedFields form={form} />
+            <FormError
+              error={others.map(([path, message]) => (path ? `${path}: ${message}` : message)).join(" ")}
+            />
+          </>
+        );
+      }}
+    </FieldsDialog>
+  );
+}
+
+function CatalogField({ catalog, change }: Pick<Props, "catalog"> & Pick<Form, "change">): ReactNode {
+  function choose(value: string): void {
+    const [baseUrl = "", name = ""] = value.split(" ");
+    const provider = catalog.find((each) => each.baseUrl === baseUrl);
+    // The operator can rename the model without changing what the server is asked for.
+    change({
+      name,
+      upstreamModel: name,
+      baseUrl,
+      protocol: provider?.protocol ?? "openai",
+      cost: provider ? "catalog" : "own",
+    });
+  }
+  return (
+    <SelectField
+      label="Catalog"
+      hint="Fills in the server and its prices."
+      onChange={({ target }) => choose(target.value)}
+    >
+      <option value="">Enter a model by hand</option>
+      {catalog.map(({ name, baseUrl, models }) => (
+        <optgroup key={name} label={name}>
+          {models.map(({ id }) => (
+            <option key={id} value={`${baseUrl} ${id}`}>
+              {id}
+            </option>
+          ))}
+        </optgroup>
+      ))}
+    </SelectField>
+  );
+}
+
+function ServerFields({ form: { bind }, isNew }: { form: Form; isNew: boolean }): ReactNode {
+  return (
+    <>
+      <TextField
+        label="Name"
+        hint="What callers send as the model. It cannot be changed."
+        readOnly={!isNew}
+        {...bind("name")}
+      />
+      <TextField
+        label="Base URL"
+        placeholder="e.g. http://localhost:11434/v1"
+        inputMode="url"
+        {...bind("baseUrl")}
+      />
+      <div className="grid grid-cols-2 gap-4">
+        <SelectField label="Protocol" {...bind("protocol")}>
+          <option value="openai">OpenAI</option>
+          <option value="anthropic">Anthropic</option>
+        </SelectField>
+        <UnitsField label="Max output tokens" {...bind("maxOutputTokens")} />
+      </div>
+    </>
+  );
+}
+
+function CostFields({ form, model, catalog }: { form: Form } & Pick<Props, "model" | "catalog">): ReactNode {
+  const { draft, errors, change, bind } = form;
+  const listed = catalog
+    .find(({ baseUrl }) => baseUrl === draft.baseUrl)
+    ?.models.find(({ id }) => id === (draft.upstreamModel || draft.name))?.cost;
+  const isMoved =
+    draft.baseUrl !== model?.baseUrl || (draft.upstreamModel || draft.name) !== model.upstreamModel;
+  const cost = draft.cost === "copied" && !isMoved ? model.cost : listed;
+  const wasCopied = model?.costSource === "catalog";
+  const others = Object.keys(model?.cost ?? {}).filter((kind) => !(kind in TOKEN_NAMES));
+  return (
+    <>
+      <ChoiceField<Draft["cost"]>
+        label="What the provider charges you"
+        name="cost"
+        options={[
+          ...(wasCopied ? [{ value: "copied", label: "Keep" } as const] : []),
+          { value: "catalog", label: wasCopied ? "Copy again" : "Catalog prices" },
+          { value: "own", label: "Own prices" },
+          { value: "none", label: "Not known" },
+        ]}
+        value={draft.cost}
+        error={errors["cost"]}
+        onChange={(value) => change({ cost: value })}
+      />
+      {draft.cost === "own" && (
+        <div className="grid grid-cols-2 gap-4">
+          {TOKEN_KINDS.map((kind) => (
+            <TextField
+              key={kind}
+              label={`${TOKEN_NAMES[kind]} cost`}
+              inputMode="decimal"
+              placeholder={kind.startsWith("cache") ? "Same as input" : ""}
+              {...bind(`cost.${kind}`)}
+            />
+          ))}
+        </div>
+      )}
+      <p className="-mt-2 text-xs text-muted">
+        {draft.cost === "none" && "Calls record no cost, so their customers have no margin."}
+        {draft.cost === "own" &&
+          `USD per million tokens.${others.length > 0 ? " The model's one-hour cache, audio and long-context prices are kept." : ""}`}
+        {(draft.cost === "catalog" || draft.cost === "copied") &&
+          (cost ? `${costText(cost)} per million tokens.` : "Looked up by base URL and model when you save.")}
+      </p>
+    </>
+  );
+}
+
+function BillingFields({ form: { draft, change, bind } }: { form: Form }): ReactNode {
+  const features = useFeatures().filter(({ key }) => key !== FEATURE_CLICKS);
+  return (
+    <>
+      <ChoiceField<Draft["billing"]>
+        label="What a call counts as"
+        name="billing"
+        options={[
+          { value: "weights", label: "Its tokens" },
+          { value: "markup", label: "Its cost with a markup" },
+        ]}
+        value={draft.billing}
+        onChange={(billing) => change({ billing })}
+      />
+      <div className="grid grid-cols-2 gap-4">
+        <SelectField label="Feature" {...bind("feature")}>
+          {features.map(({ key, name }) => (
+            <option key={key} value={key}>
+              {name}
+            </option>
+          ))}
+        </SelectField>
+        {draft.billing === "markup" && (
+          <TextField
+            label="Markup"
+            placeholder="e.g. 1.25"
+            inputMode="decimal"
+            hint="A unit is a millionth of a dollar."
+            {...bind("markup")}
+          />
+        )}
+      </div>
+    </>
+  );
+}
+
+function AdvancedFields({ form: { draft, errors, bind } }: { form: Form }): ReactNode {
+  const hasError = Object.keys(errors).some((path) => ADVANCED.includes(path) || path.startsWith("weights."));
+  return (
+    <details open={hasError || undefined} className="text-sm">
+      <summary className="cursor-pointer font-medium">Advanced</summary>
+      <div className="mt-4 grid grid-cols-2 gap-4">
+        <TextField
+          label="Name at the server"
+          placeholder={draft.name}
+          className="col-span-2"
+          {...bind("upstreamModel")}
+        />
+        {draft.billing === "weights" &&
+          TOKEN_KINDS.map((kind) => (
+            <TextField
+              key={kind}
+              label={`${TOKEN_NAMES[kind]} weight`}
+              inputMode="decimal"
+              placeholder={kind.startsWith("cache") ? "Same as input" : "1 unit per token"}
+              {...bind(`weights.${kind}`)}
+            />
+          ))}
+        <UnitsField
+          label="Max input tokens"
+          hint="The most that documents are held for."
+          {...bind("maxInputTokens")}
+        />
+        <SelectField label="Output limit field" {...bind("capField")}>
+          <option value="">Automatic</option>
+          <option>max_tokens</option>
+          <option>max_completion_tokens</option>
+        </SelectField>
+        <SelectField label="After a caller disconnects" className="col-span-2" {...bind("onDisconnect")}>
+          <option value="auto">Read on briefly</option>
+          <option value="finish">Read the whole answer</option>
+        </SelectField>
+      </div>
+    </details>
+  );
+}

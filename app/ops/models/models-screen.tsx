@@ -1,0 +1,196 @@
+"use client";
+
+import { useMutation, useQuery } from "convex/react";
+import { Boxes } from "lucide-react";
+import { type ReactNode, useState } from "react";
+import { api } from "../../../convex/_generated/api";
+import type { Model } from "../../../lib/gateway/model.ts";
+import type { CatalogProvider } from "../../../lib/server/gateway/catalog-models.ts";
+import type { TestResult } from "../../../lib/server/gateway/test-call.ts";
+import { Button } from "../../components/button.tsx";
+import { ConfirmDialog } from "../../components/dialog.tsx";
+import { refusalMessage } from "../../components/form-dialog.tsx";
+import { Panel, ScreenHead } from "../../components/panel.tsx";
+import { Snippet } from "../../components/snippet.tsx";
+import { Empty, Loading } from "../../components/states.tsx";
+import { type Column, Table } from "../../components/table.tsx";
+import { toast } from "../../components/toast.tsx";
+import { useFeatureName } from "../../components/use-features.ts";
+import { useKept } from "../../components/use-kept.ts";
+import { ModelDialog } from "./model-dialog.tsx";
+import { costText } from "./model-text.tsx";
+import { sendTestCall } from "./requests.ts";
+import { TestDialog } from "./test-dialog.tsx";
+
+const NO_ANSWER: TestResult = { kind: "failed", message: "Holdfast did not answer. Try again." };
+
+export function ModelsScreen(props: {
+  origin: string;
+  isReadOnly: boolean;
+  keyedOrigins: readonly string[];
+  catalog: readonly CatalogProvider[];
+}): ReactNode {
+  const { origin, isReadOnly, keyedOrigins, catalog } = props;
+  const models = useQuery(api.gateway.models, {});
+  const remove = useMutation(api.gateway.removeModel);
+  const [form, setForm] = useState({ model: null as Model | null, isOpen: false, opening: 0 });
+  const [test, setTest] = useState<{ model: Model; result?: TestResult }>();
+  const [deleting, setDeleting] = useState<Model>();
+  const [tested, deleted] = [useKept(test), useKept(deleting)];
+
+  const edit = (model: Model | null): void => setForm({ model, isOpen: true, opening: form.opening + 1 });
+  async function runTest(model: Model): Promise<void> {
+    const started = { model };
+    setTest(started);
+    const result = await sendTestCall(model.name).catch(() => NO_ANSWER);
+    // The dialog may have been closed, or opened for another model.
+    setTest((current) => (current === started ? { model, result } : current));
+  }
+  const deleteModel = (): Promise<void> =>
+    remove({ name: deleted?.name ?? "" }).then(
+      () => toast.done("Model deleted"),
+      (error: unknown) => toast.failed("Not deleted", refusalMessage(error)),
+    );
+
+  const acts = { Test: (model: Model) => void runTest(model), Edit: edit, Delete: setDeleting };
+  return (
+    <>
+      <ScreenHead
+        title="Models"
+        docs="gateway"
+        action={
+          !isReadOnly && (
+            <Button look="primary" onClick={() => edit(null)}>
+              Add model
+            </Button>
+          )
+        }
+      >
+        The models that customers can call through the gateway, under their limits.
+      </ScreenHead>
+      <Panel id="models" title="Gateway models">
+        {models === undefined ? (
+          <Loading what="models" />
+        ) : models.length === 0 ? (
+          <Empty icon={Boxes} title="No models yet">
+            Add one from the catalog, or any server with an OpenAI or Anthropic API.
+          </Empty>
+        ) : (
+          <Table
+            label="Models"
+            columns={[...columnsOf(keyedOrigins), ...(isReadOnly ? [] : [actionsOf(acts)])]}
+            rows={models}
+            keyOf={({ name }) => name}
+          />
+        )}
+      </Panel>
+      <Panel
+        id="connect"
+        title="Connect a client"
+        about="Use a customer's key with one of these base URLs."
+        docs="gateway#configure-a-client"
+      >
+        <Snippet
+          label="Copy the base URLs"
+          text={`OPENAI_BASE_URL=${origin}/api/gateway/v1\nANTHROPIC_BASE_URL=${origin}/api/gateway`}
+        />
+      </Panel>
+      <ModelDialog
+        key={form.opening}
+        model={form.model}
+        isOpen={form.isOpen}
+        onClose={() => setForm((open) => ({ ...open, isOpen: false }))}
+        {...{ catalog, keyedOrigins }}
+      />
+      {tested && (
+        <TestDialog
+          model={tested.model}
+          result={tested.result}
+          keyedOrigins={keyedOrigins}
+          isOpen={test !== undefined}
+          onClose={() => setTest(undefined)}
+        />
+      )}
+      <ConfirmDialog
+        title="Delete model?"
+        confirm="Delete model"
+        isOpen={deleting !== undefined}
+        onClose={() => setDeleting(undefined)}
+        act={deleteModel}
+      >
+        <p className="wrap-anywhere">
+          New calls to {deleted?.name} will fail. Running calls finish, and past calls stay in the log.
+        </p>
+      </ConfirmDialog>
+    </>
+  );
+}
+
+function columnsOf(keyedOrigins: readonly string[]): Column<Model>[] {
+  return [
+    {
+      name: "Name",
+      cell: ({ name, upstreamModel, protocol }) => (
+        <Lines
+          note={`${protocol === "openai" ? "OpenAI" : "Anthropic"} protocol${upstreamModel === name ? "" : `, as ${upstreamModel}`}`}
+        >
+          <span className="font-medium">{name}</span>
+        </Lines>
+      ),
+    },
+    {
+      name: "Server",
+      cell: ({ baseUrl }) => {
+        // Only the HTTP API and this screen check the address.
+        const url = URL.canParse(baseUrl) ? new URL(baseUrl) : null;
+        return (
+          <Lines note={url && keyedOrigins.includes(url.origin) ? "Key is set" : "No key"}>
+            {url?.host ?? baseUrl}
+          </Lines>
+        );
+      },
+    },
+    {
+      name: "Cost per million tokens",
+      cell: ({ cost, costSource }) =>
+        cost ? (
+          <Lines note={costSource ? "From the catalog" : "Own prices"}>{costText(cost)}</Lines>
+        ) : (
+          <span className="text-muted">Not known</span>
+        ),
+    },
+    { name: "Counts as", cell: (model) => <Billing model={model} /> },
+  ];
+}
+
+function actionsOf(acts: Record<string, (model: Model) => void>): Column<Model> {
+  return {
+    name: "Actions",
+    isActions: true,
+    cell: (model) => (
+      <span className="flex gap-2">
+        {Object.entries(acts).map(([name, act]) => (
+          <Button key={name} size="sm" onClick={() => act(model)}>
+            {name}
+            <span className="sr-only"> {model.name}</span>
+          </Button>
+        ))}
+      </span>
+    ),
+  };
+}
+
+function Billing({ model: { feature, weights, markup } }: { model: Model }): ReactNode {
+  const isPlain = Object.values(weights).every((weight) => Number(weight) === 1);
+  const perToken = isPlain ? "1 per token" : `${weights.input} per input, ${weights.output} per output token`;
+  return <Lines note={markup === undefined ? perToken : `Cost × ${markup}`}>{useFeatureName(feature)}</Lines>;
+}
+
+function Lines({ note, children }: { note: string; children: ReactNode }): ReactNode {
+  return (
+    <>
+      <span className="block wrap-anywhere">{children}</span>
+      <span className="block text-xs wrap-anywhere text-muted">{note}</span>
+    </>
+  );
+}

@@ -1,0 +1,36 @@
+import type { Metadata } from "next";
+import { notFound } from "next/navigation";
+import type { ReactNode } from "react";
+import { dayStartMs } from "../../../lib/business/totals.ts";
+import { catalogModels, type CatalogProvider } from "../../../lib/server/gateway/catalog-models.ts";
+import { gatewaySettingsOf } from "../../../lib/server/gateway/settings.ts";
+import { processDeps } from "../../../lib/server/process-deps.ts";
+import { siteOrigin } from "../../(site)/origin.ts";
+import { readSession } from "../../session.ts";
+import { ModelsScreen } from "./models-screen.tsx";
+
+let kept: { dayMs: number; catalog: Promise<CatalogProvider[]> } | undefined;
+
+/** Pricing every model takes about a second, and the result changes at most once a day. */
+function todaysCatalog(): Promise<CatalogProvider[]> {
+  const dayMs = dayStartMs(processDeps().nowMs());
+  if (kept?.dayMs !== dayMs) kept = { dayMs, catalog: catalogModels(dayMs) };
+  return kept.catalog;
+}
+
+export const metadata: Metadata = { title: "Models" };
+
+export default async function ModelsPage(): Promise<ReactNode> {
+  const session = await readSession();
+  if (session?.isOperator !== true) notFound();
+  const { upstreamKeys } = gatewaySettingsOf(process.env);
+  return (
+    <ModelsScreen
+      origin={await siteOrigin()}
+      isReadOnly={session.isReadOnly}
+      // The browser learns which servers have a key, and never a key.
+      keyedOrigins={[...upstreamKeys.keys()]}
+      catalog={session.isReadOnly ? [] : await todaysCatalog()}
+    />
+  );
+}

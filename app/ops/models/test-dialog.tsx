@@ -1,0 +1,65 @@
+"use client";
+
+import type { ReactNode } from "react";
+import { formatMoney } from "../../../lib/billing/money.ts";
+import type { Model } from "../../../lib/gateway/model.ts";
+import type { TestResult } from "../../../lib/server/gateway/test-call.ts";
+import { formatAmount } from "../../../lib/shared/unit-text.ts";
+import { Dialog } from "../../components/dialog.tsx";
+import { Fact } from "../../components/fact.tsx";
+import { formatUnits } from "../../components/format.ts";
+import { Notice } from "../../components/notice.tsx";
+import { Loading } from "../../components/states.tsx";
+import { useUnitName } from "../accounts/customer-cells.tsx";
+import { KeyHelp } from "./model-text.tsx";
+
+export function TestDialog(props: {
+  model: Model;
+  /** Undefined while the call runs. */
+  result: TestResult | undefined;
+  keyedOrigins: readonly string[];
+  isOpen: boolean;
+  onClose: () => void;
+}): ReactNode {
+  const { model, result, keyedOrigins, isOpen, onClose } = props;
+  const unitName = useUnitName();
+  return (
+    <Dialog
+      isForReading
+      title="Test call"
+      description={`A short prompt to ${model.name}. The provider charges for it, and no customer is billed.`}
+      {...{ isOpen, onClose }}
+    >
+      {result === undefined && <Loading what="the model's answer" />}
+      {result?.kind === "failed" && (
+        <>
+          <Notice isNews tone="bad" title="The call failed">
+            <span className="wrap-anywhere">{result.message}</span>
+          </Notice>
+          <KeyHelp baseUrl={model.baseUrl} keyedOrigins={keyedOrigins} />
+        </>
+      )}
+      {result?.kind === "answered" && (
+        <>
+          <Notice isNews tone="good" title="The model answered">
+            <span className="wrap-anywhere">{result.reply}</span>
+          </Notice>
+          {result.usage === null ? (
+            <Notice tone="warn" title="The server reported no usage">
+              Calls to this model are billed by an estimate.
+            </Notice>
+          ) : (
+            <dl className="flex flex-col gap-2 text-sm">
+              <Fact name="Input tokens">{formatUnits(result.usage.inputTokens)}</Fact>
+              <Fact name="Output tokens">{formatUnits(result.usage.outputTokens)}</Fact>
+              <Fact name="Cost">
+                {result.usage.cost === null ? "Not known" : formatMoney(result.usage.cost, "USD")}
+              </Fact>
+              <Fact name="Would count as">{formatAmount(result.usage.units, unitName(model.feature))}</Fact>
+            </dl>
+          )}
+        </>
+      )}
+    </Dialog>
+  );
+}

@@ -1,0 +1,72 @@
+import { v } from "convex/values";
+import { operatorQuery } from "../lib/functions";
+import { findAccount } from "../lib/lookups";
+import { matchingAccounts } from "../model/dashboard/customerList";
+import { accountName, ownerValidator } from "../model/records/displayNames";
+import { callValidator, isModelJob, pageOfCalls, viewCalls } from "../model/statements/callLog";
+
+/** A search merges the calls of this many customers. */
+const CUSTOMERS_MAX = 20;
+/** A search reads an account for each of its terms, and one account can have many that match. */
+const TERMS_READ_MAX = 500;
+/** The checklist looks for a model call among this many of the first jobs, and then of the latest. */
+const JOBS_CHECKED_MAX = 100;
+
+/** `text` is a job id, or the start of a customer's name, email or id. */
+export const list = operatorQuery({
+  allowReadOnly: true,
+  args: {
+    accountId: v.optional(v.string()),
+    text: v.optional(v.string()),
+    cursor: v.union(v.string(), v.null()),
+  },
+  returns: v.object({
+    calls: v.array(callValidator),
+    cursor: v.union(v.string(), v.null()),
+    /** The customer that `accountId` names. */
+    account: ownerValidator,
+    /** The search may match further customers, whose calls are not listed. */
+    hasMoreCustomers: v.boolean(),
+  }),
+  handler: async (ctx, { accountId, text: typed = "", cursor }) => {
+    const text = typed.trim();
+    const account = accountId === undefined ? null : await findAccount(ctx, accountId);
+    const answer = {
+      account: account && { id: account._id, name: accountName(account) },
+      hasMoreCustomers: false,
+    };
+    const isListed = (id: string): boolean => accountId === undefined || id === accountId;
+    const jobId = ctx.db.normalizeId("jobs", text);
+    if (jobId !== null) {
+      const job = await ctx.db.get(jobId);
+      const jobs = job !== null && isModelJob(job) && isListed(job.accountId) ? [job] : [];
+      return { ...answer, calls: await viewCalls(ctx, jobs, Date.now()), cursor: null };
+    }
+    let accountIds = accountId === undefined ? null : account === null ? [] : [account._id];
+    if (text !== "") {
+      const size = { cursor: null, numItems: CUSTOMERS_MAX + 1, maximumRowsRead: TERMS_READ_MAX };
+      const { page, isDone } = await matchingAccounts(ctx, text).paginate(size);
+      accountIds = page
+        .slice(0, CUSTOMERS_MAX)
+        .map(({ _id }) => _id)
+        .filter(isListed);
+      answer.hasMoreCustomers = !isDone;
+    }
+    const page = await pageOfCalls(ctx, accountIds, cursor);
+    return { ...answer, calls: await viewCalls(ctx, page.rows, Date.now()), cursor: page.cursor };
+  },
+});
+
+/** Whether a model has answered a gated call. */
+export const hasAnswer = operatorQuery({
+  allowReadOnly: true,
+  args: {},
+  returns: v.boolean(),
+  handler: async (ctx) => {
+    for (const order of ["asc", "desc"] as const) {
+      const jobs = await ctx.db.query("jobs").order(order).take(JOBS_CHECKED_MAX);
+      if (jobs.some(({ model, status }) => model !== undefined && status === "completed")) return true;
+    }
+    return false;
+  },
+});

@@ -1,0 +1,158 @@
+import { mergedStream, type QueryStream, stream } from "convex-helpers/server/stream";
+import { type Infer, v } from "convex/values";
+import { sum, times } from "../../../lib/billing/money";
+import { isZeroPrice, unitPriceIn } from "../../../lib/billing/prices";
+import { jobStatusValidator } from "../../../lib/gate/validators";
+import { sumParts } from "../../../lib/ledger/parts";
+import { must } from "../../../lib/shared/assert";
+import { eventEntryKey, lateEventKey } from "../../../lib/usage/event";
+import { modelUseValidator, viewUse } from "../../../lib/usage/model-use";
+import type { Doc, Id } from "../../_generated/dataModel";
+import type { QueryCtx } from "../../_generated/server";
+import { livePage } from "../../lib/pagination";
+import schema from "../../schema";
+import { correctionsOf, findEntryByKey, findLastMove } from "../ledger/entries";
+import { lineOfEntry } from "../ledger/lines";
+import { accountName } from "../records/displayNames";
+import { priceOfLine } from "../terms/prices";
+import { AccountReader } from "../terms/reader";
+
+/** The operator's log of model calls. It filters the jobs, because an index for it would slow every admission. */
+
+type Reader = Pick<QueryCtx, "db">;
+
+/** The kind that the gateway and the SDK's middleware give their jobs. */
+export const MODEL_JOB_KIND = "model";
+const PAGE = 25;
+/** Among many other jobs, a page may be short and still have a next one. */
+const JOBS_READ_MAX = 1_000;
+
+const chargeValidator = v.union(
+  v.object({ kind: v.literal("amount"), amount: v.string(), currency: v.string() }),
+  v.object({
+    /** With `tiered`, only the statement has an amount, because it depends on the cycle's other usage. */
+    kind: v.union(
+      v.literal("pending"),
+      v.literal("none"),
+      v.literal("included"),
+      v.literal("prepaid"),
+      v.literal("refunded"),
+      v.literal("tiered"),
+      v.literal("unpriced"),
+    ),
+  }),
+);
+type Charge = Infer<typeof chargeValidator>;
+
+export const callValidator = v.object({
+  id: v.string(),
+  account: v.object({ id: v.string(), name: v.string() }),
+  member: v.union(v.string(), v.null()),
+  modelName: v.union(v.string(), v.null()),
+  use: v.optional(modelUseValidator),
+  status: jobStatusValidator,
+  isEstimated: v.boolean(),
+  startedAtMs: v.number(),
+  feature: v.string(),
+  units: v.number(),
+  charge: chargeValidator,
+});
+export type Call = Infer<typeof callValidator>;
+
+export const isModelJob = ({ kind, model }: Doc<"jobs">): boolean =>
+  kind === MODEL_JOB_KIND || model !== undefined;
+
+/** The newest calls of some accounts, or with null of all. */
+export async function pageOfCalls(
+  ctx: Reader,
+  accountIds: readonly Id<"accounts">[] | null,
+  cursor: string | null,
+): Promise<{ rows: Doc<"jobs">[]; cursor: string | null }> {
+  if (accountIds?.length === 0) return { rows: [], cursor: null };
+  const jobs = () => stream(ctx.db, schema).query("jobs");
+  const newest: QueryStream<Doc<"jobs">> =
+    accountIds === null
+      ? jobs().withIndex("by_creation_time").order("desc")
+      : mergedStream(
+          accountIds.map((id) =>
+            jobs()
+              .withIndex("by_account", (q) => q.eq("accountId", id))
+              .order("desc"),
+          ),
+          ["_creationTime", "_id"],
+        );
+  const calls = newest.filterWith(async (job) => isModelJob(job));
+  return await livePage(calls, { cursor, numItems: PAGE, maximumRowsRead: JOBS_READ_MAX });
+}
+
+export async function viewCalls(ctx: Reader, jobs: readonly Doc<"jobs">[], nowMs: number): Promise<Call[]> {
+  const readers = new Map<Id<"accounts">, AccountReader>();
+  const calls: Call[] = [];
+  for (const job of jobs) {
+    const { _id: id, accountId, metadata, status, startedAtMs, feature } = job;
+    const reader =
+      readers.get(accountId) ??
+      new AccountReader(ctx, must(await ctx.db.get(accountId), `account ${accountId} is missing`), nowMs);
+    readers.set(accountId, reader);
+    // The gateway records what it could not settle in time as a usage event.
+    const keys = [id, eventEntryKey(accountId, true, lateEventKey(id))];
+    const entries = (await Promise.all(keys.map((key) => findEntryByKey(ctx, key)))).filter(
+      (each) => each !== null,
+    );
+    const { units, includedUnits, prepaidUnits } = sumParts(entries);
+    calls.push({
+      id,
+      account: { id: accountId, name: accountName(reader.account) },
+      member: metadata?.["member"] ?? null,
+      modelName: job.model?.name ?? metadata?.["model"] ?? null,
+      use: viewUse(job, { seesCosts: true }),
+      status,
+      isEstimated: job.estimated ?? false,
+      startedAtMs,
+      feature,
+      units: units + includedUnits + prepaidUnits,
+      charge: status === "running" ? { kind: "pending" } : await chargeOf(reader, entries),
+    });
+  }
+  return calls;
+}
+
+/** What the entries' billable units add to the statement, or why they add nothing. */
+async function chargeOf(reader: AccountReader, all: readonly Doc<"entries">[]): Promise<Charge> {
+  const { ctx } = reader;
+  const entries: Doc<"entries">[] = [];
+  for (const entry of all) {
+    const isRefunded = (await correctionsOf(ctx, entry._id)).some(
+      ({ origin }) => origin.kind === "take_back",
+    );
+    if (!isRefunded) entries.push(entry);
+  }
+  if (entries.length === 0 && all.length > 0) return { kind: "refunded" };
+  const { units, includedUnits, prepaidUnits } = sumParts(entries);
+  if (units === 0) return { kind: prepaidUnits > 0 ? "prepaid" : includedUnits > 0 ? "included" : "none" };
+  const charges: Charge[] = [];
+  for (const entry of entries) if (entry.units > 0) charges.push(await chargeOfEntry(reader, entry));
+  return charges.reduce(addCharges);
+}
+
+function addCharges(one: Charge, other: Charge): Charge {
+  if (one.kind === "none" || other.kind === "none") return one.kind === "none" ? other : one;
+  if (one.kind !== "amount" || other.kind !== "amount") return one.kind === "amount" ? other : one;
+  return one.currency === other.currency
+    ? { ...one, amount: sum([one.amount, other.amount]) }
+    : { kind: "unpriced" };
+}
+
+async function chargeOfEntry(reader: AccountReader, recorded: Doc<"entries">): Promise<Charge> {
+  const { ctx } = reader;
+  const entry = (await findLastMove(ctx, recorded._id)) ?? recorded;
+  const meter = must(await ctx.db.get(entry.meterId), `the meter of entry ${entry._id} is gone`);
+  const { price, isFree } = await priceOfLine(reader, meter, await lineOfEntry(ctx, meter, entry));
+  // Usage under no agreement reaches no invoice.
+  if (meter.agreementId === null || isFree || (price !== null && isZeroPrice(price.rule)))
+    return { kind: "none" };
+  if (price === null) return { kind: "unpriced" };
+  const unitPrice = unitPriceIn(price);
+  if (unitPrice === null) return { kind: "tiered" };
+  return { kind: "amount", amount: times(unitPrice, entry.units), currency: price.currency };
+}
