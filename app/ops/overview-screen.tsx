@@ -11,6 +11,7 @@ import { countOf, formatUnits } from "../components/format.ts";
 import { ScreenHead } from "../components/panel.tsx";
 import { Loading } from "../components/states.tsx";
 import { Charges, useUnitName } from "./accounts/customer-cells.tsx";
+import { BusinessMargin } from "./calls/margin-panel.tsx";
 import { AttentionLine } from "./overview/attention-line.tsx";
 import { LimitsPanel, RefusalsPanel, TopCustomersPanel } from "./overview/customer-panels.tsx";
 import { DailyUsagePanel } from "./overview/daily-usage-panel.tsx";
@@ -35,6 +36,7 @@ export function OverviewScreen(): ReactNode {
         <>
           {overview.days.length === 0 && <ChecklistPrompt />}
           <Totals overview={overview} />
+          <BusinessMargin />
           <MonthsPanel />
           <DailyUsagePanel days={overview.days} asOfMs={asOfMs} />
           <div className="grid gap-6 xl:grid-cols-2">

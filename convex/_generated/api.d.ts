@@ -29,6 +29,7 @@ import type * as billing_packs from "../billing/packs.js";
 import type * as billing_status from "../billing/status.js";
 import type * as billing_stripeEvents from "../billing/stripeEvents.js";
 import type * as billing_stripeSync from "../billing/stripeSync.js";
+import type * as calls_costs from "../calls/costs.js";
 import type * as calls_log from "../calls/log.js";
 import type * as catalog from "../catalog.js";
 import type * as clicks from "../clicks.js";
@@ -98,6 +99,7 @@ import type * as model_customers_subscription from "../model/customers/subscript
 import type * as model_dashboard_changes from "../model/dashboard/changes.js";
 import type * as model_dashboard_customerList from "../model/dashboard/customerList.js";
 import type * as model_dashboard_figures from "../model/dashboard/figures.js";
+import type * as model_dashboard_modelCosts from "../model/dashboard/modelCosts.js";
 import type * as model_dashboard_months from "../model/dashboard/months.js";
 import type * as model_dashboard_overview from "../model/dashboard/overview.js";
 import type * as model_dashboard_recompute from "../model/dashboard/recompute.js";
@@ -327,6 +329,7 @@ declare const fullApi: ApiFromModules<{
   "billing/status": typeof billing_status;
   "billing/stripeEvents": typeof billing_stripeEvents;
   "billing/stripeSync": typeof billing_stripeSync;
+  "calls/costs": typeof calls_costs;
   "calls/log": typeof calls_log;
   catalog: typeof catalog;
   clicks: typeof clicks;
@@ -396,6 +399,7 @@ declare const fullApi: ApiFromModules<{
   "model/dashboard/changes": typeof model_dashboard_changes;
   "model/dashboard/customerList": typeof model_dashboard_customerList;
   "model/dashboard/figures": typeof model_dashboard_figures;
+  "model/dashboard/modelCosts": typeof model_dashboard_modelCosts;
   "model/dashboard/months": typeof model_dashboard_months;
   "model/dashboard/overview": typeof model_dashboard_overview;
   "model/dashboard/recompute": typeof model_dashboard_recompute;

@@ -1,6 +1,7 @@
 import { defineTable } from "convex/server";
 import { v } from "convex/values";
 import { gaugeValidator, statusValidator } from "../../lib/business/limit-status";
+import { callCountValidator } from "../../lib/business/margin";
 import { totalsValidator, usageDayValidator } from "../../lib/business/totals";
 
 const nullableNumber = v.union(v.number(), v.null());
@@ -41,6 +42,13 @@ export const cycleProgressValidator = v.object({
   outdated: v.array(v.string()),
 });
 
+/** A cycle's model calls, in each feature's entries that were created up to its time in `until`. */
+export const callTallyValidator = v.object({
+  cycle: v.string(),
+  until: v.record(v.string(), v.number()),
+  count: callCountValidator,
+});
+
 /** The time of the last row of each table that the rollup has finished with. */
 export const cursorsValidator = v.object({
   entries: v.number(),
@@ -65,6 +73,7 @@ export const businessTables = {
     version: v.number(),
     /** Absent until the customer's statements are first summarized. */
     progress: v.optional(cycleProgressValidator),
+    callTally: v.optional(callTallyValidator),
   })
     .index("by_account", ["accountId"])
     .index("by_due", ["dueAtMs"])
@@ -113,7 +122,7 @@ export const businessTables = {
     ),
     /** The figures include every change before this time. Null until the first run has finished. */
     asOfMs: nullableNumber,
-    /** Absent in data from before `monthRollups`, until the sweep that fills them has begun. */
+    /** Absent in data from before `monthRollups` and call tallies, until the sweep that fills them has begun. */
     hasMonths: v.optional(v.literal(true)),
   }),
 };

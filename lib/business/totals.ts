@@ -14,6 +14,8 @@ export const totalsValidator = v.object({
   prepaid: amountsValidator,
   /** Customers by status, and those that are `unpriced` or whose update `failed`. */
   counts: amountsValidator,
+  /** Model calls and their cost. See `withCalls` in margin.ts. */
+  models: v.optional(amountsValidator),
 });
 export type Totals = Infer<typeof totalsValidator>;
 export const NO_TOTALS: Totals = { charges: {}, prepaid: {}, counts: {} };
@@ -32,11 +34,17 @@ export function largestFirst(amounts: Amounts): [key: string, amount: string][] 
 export function replacePart(totals: Totals, before: Totals, after: Totals): Totals {
   const replaced = (field: keyof Totals): Amounts =>
     sumByKey([
-      ...Object.entries(totals[field]),
-      ...Object.entries(before[field]).map(([key, amount]) => [key, times(amount, -1)] as const),
-      ...Object.entries(after[field]),
+      ...Object.entries(totals[field] ?? {}),
+      ...Object.entries(before[field] ?? {}).map(([key, amount]) => [key, times(amount, -1)] as const),
+      ...Object.entries(after[field] ?? {}),
     ]);
-  return { charges: replaced("charges"), prepaid: replaced("prepaid"), counts: replaced("counts") };
+  const models = replaced("models");
+  return {
+    charges: replaced("charges"),
+    prepaid: replaced("prepaid"),
+    counts: replaced("counts"),
+    ...(Object.keys(models).length > 0 && { models }),
+  };
 }
 
 /** The days of the overview's chart. */

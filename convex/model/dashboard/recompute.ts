@@ -1,10 +1,11 @@
 import { type Infer, v } from "convex/values";
+import { withCalls } from "../../../lib/business/margin";
 import { replacePart } from "../../../lib/business/totals";
 import { must } from "../../../lib/shared/assert";
 import { MINUTE_MS } from "../../../lib/shared/durations";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { figureFields } from "../../tables/business";
+import { callTallyValidator, figureFields } from "../../tables/business";
 import { planOf } from "../customers/customers";
 import { listFeatures } from "../catalog/features";
 import { GateState } from "../gate/state";
@@ -12,6 +13,7 @@ import { watchFees } from "../statements/feeStatements";
 import { readBilledStatement } from "../statements/statement";
 import { accountAt } from "../terms/nextPlan";
 import { readFigures } from "./figures";
+import { countCalls } from "./modelCosts";
 import { storeSummaries, summariesValidator, summarizeStatements } from "./statementRollups";
 
 /** A query computes customers and a mutation stores the results, so the rollup never conflicts with an admission. */
@@ -33,6 +35,7 @@ export const computedValidator = v.object({
   figures: v.union(
     v.object({
       ...figureFields,
+      callTally: v.optional(callTallyValidator),
       planKey: v.union(v.string(), v.null()),
       dueAtMs: v.union(v.number(), v.null()),
     }),
@@ -52,7 +55,7 @@ export async function computeDue(ctx: Reader, nowMs: number): Promise<Computed[]
   const count = Math.min(BATCH_MAX, Math.floor(FEATURES_PER_BATCH_MAX / (await listFeatures(ctx)).length));
   const computed: Computed[] = [];
   let left = count;
-  for (const { _id: id, accountId, version, progress } of await dueRollups(ctx, nowMs, count)) {
+  for (const { _id: id, accountId, version, progress, callTally } of await dueRollups(ctx, nowMs, count)) {
     if (left <= 0) break;
     try {
       const account = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
@@ -61,13 +64,24 @@ export async function computeDue(ctx: Reader, nowMs: number): Promise<Computed[]
       const { hasFees, ...figures } = await readFigures(state, current);
       const statements = await summarizeStatements(state, current, progress, Math.max(1, left - 1));
       left -= statements.summaries.length;
-      const dueAtMs = statements.progress.outdated.length > 0 ? nowMs : figures.dueAtMs;
+      const { tally, count: calls, isCounting } = await countCalls(state, callTally);
+      // Calls that billed nothing also leave the totals when their cycle ends.
+      const changesAtMs =
+        calls.calls > 0 ? Math.min(figures.dueAtMs ?? Infinity, state.cycle.endMs) : figures.dueAtMs;
+      const dueAtMs = statements.progress.outdated.length > 0 || isCounting ? nowMs : changesAtMs;
+      const totals = withCalls(figures.totals, calls, isCounting);
       computed.push({
         id,
         version,
         hasFees,
         statements,
-        figures: { ...figures, dueAtMs, planKey: await planOf(ctx, accountAt(account, nowMs)) },
+        figures: {
+          ...figures,
+          totals,
+          callTally: tally,
+          dueAtMs,
+          planKey: await planOf(ctx, accountAt(account, nowMs)),
+        },
       });
     } catch (error) {
       // The customers before it may have used up the read limits. It comes first in the next batch.

@@ -15,6 +15,7 @@ import { Tabs } from "../../../components/tabs.tsx";
 import { Ago, Instant } from "../../../components/time.tsx";
 import { nextChangeMs } from "../../../components/usage-totals.ts";
 import { useUntilEnd } from "../../../components/use-until-end.ts";
+import { CustomerMargin } from "../../calls/margin-panel.tsx";
 import { GaugeText, StatusBadge, usePlanName } from "../customer-cells.tsx";
 import { ActivityPanels } from "./activity-panels.tsx";
 import { ActsPanel, SettleOverdue } from "./acts-panel.tsx";
@@ -60,6 +61,7 @@ export function DetailScreen({ accountId }: { accountId: string }): ReactNode {
   const usage = (
     <>
       {row !== undefined && <UsagePanels account={account} rows={rows} row={row} onChoose={choose} />}
+      <CustomerMargin accountId={accountId} />
       <FeatureUsagePanel rows={rows} standing={standing} />
     </>
   );

@@ -1,0 +1,98 @@
+"use client";
+
+import { useQuery } from "convex/react";
+import type { ReactNode } from "react";
+import { api } from "../../../convex/_generated/api";
+import { COST_CURRENCY, type Exclusion, type Margin } from "../../../lib/business/margin.ts";
+import { ButtonLink } from "../../components/button.tsx";
+import { countOf, formatUnits } from "../../components/format.ts";
+import { Figure, Figures, Panel } from "../../components/panel.tsx";
+import { useUntilEnd } from "../../components/use-until-end.ts";
+import { Charges } from "../accounts/customer-cells.tsx";
+
+/** Model cost and margin. Without model calls, these panels show nothing. */
+
+const REASONS: Readonly<Record<Exclusion, string>> = {
+  counting: "calls that are still being counted",
+  unknownCost: "calls of unknown cost",
+  otherCurrency: "charges that are not in USD",
+  unpriced: "usage without a price",
+};
+
+const PERCENT = new Intl.NumberFormat("en-US", { style: "percent", maximumFractionDigits: 1 });
+
+export function BusinessMargin(): ReactNode {
+  const figures = useQuery(api.calls.costs.ofAll, {});
+  if (!figures?.calls) return null;
+  const groups = figures.excluded.map(
+    ({ reason, count }) => `${countOf(count, "customer")} with ${REASONS[reason]}`,
+  );
+  const note = groups.length > 0 && `The margin leaves out ${new Intl.ListFormat("en-US").format(groups)}.`;
+  return <MarginPanel figures={figures} period="current billing cycles" href="/ops/calls" note={note} />;
+}
+
+export function CustomerMargin({ accountId }: { accountId: string }): ReactNode {
+  const figures = useUntilEnd(api.calls.costs.ofCustomer, { accountId }, ({ cycleEndMs }) => cycleEndMs);
+  if (!figures?.calls) return null;
+  const [exclusion] = figures.excluded;
+  const note =
+    exclusion !== undefined && `There is no margin, because this customer has ${REASONS[exclusion.reason]}.`;
+  return (
+    <MarginPanel
+      figures={figures}
+      period="this cycle"
+      href={`/ops/calls?customer=${accountId}`}
+      note={note}
+    />
+  );
+}
+
+function MarginPanel(props: {
+  figures: Margin;
+  period: string;
+  href: string;
+  note: string | false;
+}): ReactNode {
+  const { calls, uncostedCalls, cost, margin, excluded } = props.figures;
+  const isPartial = uncostedCalls > 0 || excluded.some(({ reason }) => reason === "counting");
+  const unknown = <span className="text-muted">Not known</span>;
+  const charges = Number(margin?.charges);
+  return (
+    <Panel
+      id="margin"
+      title="Model cost and margin"
+      about={`Charges in ${props.period}, minus what providers charge for the calls. Prepaid purchases are not counted.`}
+      docs="model-costs#cost-and-margin"
+      aside={<ButtonLink href={props.href}>View calls</ButtonLink>}
+    >
+      <Figures>
+        <Figure
+          name="Calls"
+          note={uncostedCalls > 0 ? `${formatUnits(uncostedCalls)} of unknown cost` : undefined}
+        >
+          {formatUnits(calls)}
+        </Figure>
+        <Figure name={isPartial && uncostedCalls < calls ? "Known cost" : "Cost"}>
+          {uncostedCalls === calls ? unknown : <Charges charges={{ [COST_CURRENCY]: cost }} />}
+        </Figure>
+        <Figure
+          name="Margin"
+          note={
+            margin && charges > 0
+              ? `${PERCENT.format(Number(margin.amount) / charges)} of charges`
+              : undefined
+          }
+        >
+          {margin === null ? (
+            unknown
+          ) : (
+            <span className={Number(margin.amount) < 0 ? "text-bad" : ""}>
+              <Charges charges={{ [COST_CURRENCY]: margin.amount }} />
+            </span>
+          )}
+        </Figure>
+      </Figures>
+      {props.note && <p className="text-sm text-muted">{props.note}</p>}
+    </Panel>
+  );
+}

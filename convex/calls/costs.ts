@@ -1,0 +1,45 @@
+import { v } from "convex/values";
+import { marginOf, marginValidator, withCalls } from "../../lib/business/margin";
+import { operatorQuery } from "../lib/functions";
+import { findAccount } from "../lib/lookups";
+import { readFigures } from "../model/dashboard/figures";
+import { countCalls } from "../model/dashboard/modelCosts";
+import { GateState } from "../model/gate/state";
+import { findRollup, findRollupState } from "../model/records/customerIndex";
+import { readBilledStatement } from "../model/statements/statement";
+import { afterArgs } from "../tables/validators";
+
+/** Model cost and margin in current billing cycles. */
+
+/** Null until the rollup has computed every customer. */
+export const ofAll = operatorQuery({
+  allowReadOnly: true,
+  args: {},
+  returns: v.union(marginValidator, v.null()),
+  handler: async (ctx) => {
+    const state = await findRollupState(ctx);
+    return state?.hasMonths && state.asOfMs !== null ? marginOf(state.totals) : null;
+  },
+});
+
+/** Up to date, unless the customer has made too many calls since the last rollup. Then it is that of the rollup. */
+export const ofCustomer = operatorQuery({
+  allowReadOnly: true,
+  args: { accountId: v.string(), ...afterArgs },
+  returns: v.union(marginValidator.extend({ cycleEndMs: v.number() }), v.null()),
+  handler: async (ctx, { accountId }) => {
+    const account = await findAccount(ctx, accountId);
+    if (account === null) return null;
+    const state = new GateState(ctx, account, Date.now());
+    const cycleEndMs = state.cycle.endMs;
+    const row = await findRollup(ctx, account._id);
+    const { count, isCounting } = await countCalls(state, row?.callTally);
+    if (isCounting && row?.callTally?.cycle === state.cycle.name)
+      return { ...marginOf(row.totals), cycleEndMs };
+    const { totals } = await readFigures(
+      state,
+      await readBilledStatement(ctx, account, undefined, state.nowMs),
+    );
+    return { ...marginOf(withCalls(totals, count, isCounting)), cycleEndMs };
+  },
+});

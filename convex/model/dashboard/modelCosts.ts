@@ -1,0 +1,81 @@
+import type { Infer } from "convex/values";
+import { addCalls, type CallCount, NO_CALLS } from "../../../lib/business/margin";
+import { ownValue } from "../../../lib/shared/own-value";
+import type { Doc } from "../../_generated/dataModel";
+import type { callTallyValidator } from "../../tables/business";
+import { gatedFeatures } from "../catalog/features";
+import { SETTLED_AGE_MS } from "../ledger/entrySums";
+import { MODEL_JOB_KIND } from "../statements/callLog";
+import type { AccountReader } from "../terms/reader";
+
+/** Counts a customer's model calls in the current cycle. A stored tally covers the older entries, so each is read once. */
+
+export type CallTally = Infer<typeof callTallyValidator>;
+
+/** An entry may need a read for its job, and a batch of ten customers has 4,096 reads. */
+const SETTLED_MAX = 200;
+const RECENT_MAX = 100;
+
+interface Counted {
+  /** The tally to store. It leaves out the last minute, to which an open transaction can still add an entry. */
+  readonly tally: CallTally;
+  /** With that minute, as far as it fit. */
+  readonly count: CallCount;
+  /** Older entries did not fit, so the count is incomplete. */
+  readonly isCounting: boolean;
+}
+
+export async function countCalls(reader: AccountReader, stored: CallTally | undefined): Promise<Counted> {
+  const { ctx, account, nowMs, cycle } = reader;
+  const start = stored?.cycle === cycle.name ? stored : { cycle: cycle.name, until: {}, count: NO_CALLS };
+  const until: CallTally["until"] = { ...start.until };
+  // After the clock is set back, creation times stay in the future and no older entry can follow them.
+  const isSettled = (entry: Doc<"entries">): boolean =>
+    Math.abs(nowMs - entry._creationTime) > SETTLED_AGE_MS;
+  // Recent entries have their own room, so that those of one feature cannot stop the tally of another.
+  const left = { settled: SETTLED_MAX, recent: RECENT_MAX };
+  let [settled, recent, isCounting] = [start.count, NO_CALLS, false];
+  for (const feature of await gatedFeatures(ctx)) {
+    const entries = ctx.db.query("entries").withIndex("by_account_feature_budgetCycle", (q) =>
+      q
+        .eq("accountId", account._id)
+        .eq("feature", feature)
+        .eq("budgetCycle", cycle.name)
+        .gt("_creationTime", ownValue(until, feature) ?? 0),
+    );
+    let isRecent = false;
+    for await (const entry of entries) {
+      isRecent ||= !isSettled(entry);
+      const age = isRecent ? "recent" : "settled";
+      // Entries with the same creation time are counted together.
+      if (left[age] <= 0 && entry._creationTime !== until[feature]) {
+        isCounting ||= !isRecent;
+        break;
+      }
+      left[age] -= 1;
+      const count = await callOf(reader, entry);
+      if (isRecent) recent = addCalls(recent, count);
+      else [settled, until[feature]] = [addCalls(settled, count), entry._creationTime];
+    }
+  }
+  return {
+    tally: { cycle: cycle.name, until, count: settled },
+    count: addCalls(settled, recent),
+    isCounting,
+  };
+}
+
+/** A model job that ended without its tokens is a call of unknown cost, until a second entry reports them. */
+async function callOf({ ctx }: AccountReader, entry: Doc<"entries">): Promise<CallCount> {
+  const { origin, key, model, modelCost } = entry;
+  const needsJob = origin.kind === "job" && (model === undefined || key !== origin.jobId);
+  const job = needsJob ? await ctx.db.get(origin.jobId) : null;
+  const isCall = job?.kind === MODEL_JOB_KIND;
+  if (model === undefined) return isCall ? { calls: 1, uncostedCalls: 1, cost: "0" } : NO_CALLS;
+  const counted = Number(isCall);
+  return {
+    calls: 1 - counted,
+    uncostedCalls: Number(modelCost === undefined) - counted,
+    cost: modelCost ?? "0",
+  };
+}

@@ -1,0 +1,78 @@
+import { type Infer, v } from "convex/values";
+import { sum, times } from "../billing/money.ts";
+import { type Amounts, sumByKey, type Totals } from "./totals.ts";
+
+/** The margin on model calls: a cycle's charges minus what its calls cost. Costs are in USD and are never converted. */
+
+export const COST_CURRENCY = "USD";
+
+export const callCountValidator = v.object({
+  calls: v.number(),
+  /** Calls whose cost is not known, and so not in `cost`. */
+  uncostedCalls: v.number(),
+  cost: v.string(),
+});
+export type CallCount = Infer<typeof callCountValidator>;
+export const NO_CALLS: CallCount = { calls: 0, uncostedCalls: 0, cost: "0" };
+
+export function addCalls(one: CallCount, other: CallCount): CallCount {
+  return {
+    calls: one.calls + other.calls,
+    uncostedCalls: one.uncostedCalls + other.uncostedCalls,
+    cost: other.cost === "0" ? one.cost : sum([one.cost, other.cost]),
+  };
+}
+
+/** Why a customer has no margin. The first that applies is counted. */
+export const EXCLUSIONS = ["counting", "unknownCost", "otherCurrency", "unpriced"] as const;
+export type Exclusion = (typeof EXCLUSIONS)[number];
+
+/** A customer's totals with its calls. Those of an excluded customer are also listed apart, so that sums can omit them. */
+export function withCalls(totals: Totals, count: CallCount, isCounting: boolean): Totals {
+  const { charges, counts } = totals;
+  const applies: Record<Exclusion, boolean> = {
+    counting: isCounting,
+    unknownCost: count.uncostedCalls > 0,
+    otherCurrency: Object.keys(charges).some((currency) => currency !== COST_CURRENCY),
+    unpriced: "unpriced" in counts,
+  };
+  const exclusion = EXCLUSIONS.find((each) => applies[each]);
+  const amounts = {
+    ...count,
+    ...(exclusion && {
+      [exclusion]: 1,
+      excludedCalls: count.calls,
+      excludedCost: count.cost,
+      excludedCharges: charges[COST_CURRENCY] ?? 0,
+    }),
+  };
+  const models: Amounts = sumByKey(Object.entries(amounts).map(([key, amount]) => [key, String(amount)]));
+  return Object.keys(models).length === 0 ? totals : { ...totals, models };
+}
+
+export const marginValidator = callCountValidator.extend({
+  /** Of the customers that are not excluded. Null if none of them made a call. */
+  margin: v.union(v.object({ amount: v.string(), charges: v.string() }), v.null()),
+  /** Numbers of customers. */
+  excluded: v.array(
+    v.object({ reason: v.union(...EXCLUSIONS.map((each) => v.literal(each))), count: v.number() }),
+  ),
+});
+export type Margin = Infer<typeof marginValidator>;
+
+/** Of one customer's totals, or of a sum of them. */
+export function marginOf({ charges: all, models = {} }: Totals): Margin {
+  const minus = (amount = "0", other = "0"): string => sum([amount, times(other, -1)]);
+  const { calls = "0", uncostedCalls = "0", cost = "0" } = models;
+  const charges = minus(all[COST_CURRENCY], models["excludedCharges"]);
+  const amount = minus(charges, minus(cost, models["excludedCost"]));
+  return {
+    calls: Number(calls),
+    uncostedCalls: Number(uncostedCalls),
+    cost,
+    margin: minus(calls, models["excludedCalls"]) === "0" ? null : { amount, charges },
+    excluded: EXCLUSIONS.flatMap((reason) =>
+      reason in models ? { reason, count: Number(models[reason]) } : [],
+    ),
+  };
+}
