@@ -34,7 +34,7 @@ function prepaidWords(usage: Usage, formatTime: FormatTime): LimitWords | null {
     offersPlans: false,
   });
   if (usedUnits + heldUnits >= totalUnits) return warn("Running jobs hold the remaining quota", WAIT);
-  const left = `${formatUnits(usage.prepaidUnits)} prepaid units are left.`;
+  const left = `${formatAmount(usage.prepaidUnits, "prepaid units")} ${usage.prepaidUnits === 1 ? "is" : "are"} left.`;
   const next = limitUnits === 0 ? left : `${left} The limit resets on ${formatTime(usage.cycle.endMs)}.`;
   if (limitUnits > 0 && usage.usedUnits >= limitUnits) return warn("You are using prepaid units", next);
   if (usedUnits < totalUnits * NEARLY) return null;
