@@ -32,8 +32,8 @@ type Props<Row> = Omit<ComponentProps<typeof ListBody<Row>>, "noneFits" | "loadi
 /** A paginated list with a search field, filters, and its loading and empty states. */
 export function FilteredList<Row>({ search, filters = [], ...body }: Props<Row>): ReactNode {
   const noMatches = body.list.hasMore ? (
-    <Empty icon={SearchX} title="No matches on this page">
-      The next page may have some.
+    <Empty icon={SearchX} title="No matches yet">
+      The list is too long to search at once. Go to the next page to continue.
     </Empty>
   ) : (
     <Empty icon={SearchX} title={`No matching ${body.what}`}>

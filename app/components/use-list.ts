@@ -7,7 +7,7 @@ import {
   type FunctionReturnType,
   getFunctionName,
 } from "convex/server";
-import { useMemo } from "react";
+import { useMemo, useState } from "react";
 import { useKept } from "./use-kept.ts";
 import { type Pages, usePages } from "./use-pages.ts";
 
@@ -33,14 +33,39 @@ type Query<Answer> = FunctionReference<"query", "public", any, Answer>;
 /** Of a search that answers with its best finds alone. */
 const ONE_PAGE: Pages = { cursor: null, number: 1, forth: () => {}, back: () => {} };
 
-/** A list in pages, live. Another filter starts at its first page; "skip" asks for nothing. */
+/** Each page is a bounded query. A search that has read this many without a match waits for the reader. */
+const SKIPPED_MAX = 100;
+
+/** A filter can leave a page without rows although later ones have some. */
+const isGap = (page: PageOfList | undefined): page is { cursor: string } =>
+  page !== undefined &&
+  page.cursor !== null &&
+  Object.values(page).every((field) => !Array.isArray(field) || field.length === 0);
+
+/**
+ * A list in pages, live. Another filter starts at its first page; "skip" asks for nothing. Pages without rows are
+ * passed over. The first of them stays subscribed, because new rows arrive there.
+ */
 export function useList<ListQuery extends Query<PageOfList>>(
   query: ListQuery,
   filter: Omit<FunctionArgs<ListQuery>, "cursor"> | "skip",
 ): List<FunctionReturnType<ListQuery>> {
   const pages = usePages(getFunctionName(query), JSON.stringify(filter));
-  const args = filter === "skip" ? filter : { ...filter, cursor: pages.cursor };
-  const answer = useQuery(query, args as FunctionArgs<ListQuery> | "skip");
+  const argsAt = (cursor: string | null): FunctionArgs<ListQuery> | "skip" =>
+    filter === "skip" ? filter : { ...filter, cursor };
+  const first = useQuery(query, argsAt(pages.cursor));
+
+  const of = JSON.stringify([filter, pages.cursor]);
+  const [skipped, setSkipped] = useState<{ of: string; cursor: string; count: number } | null>(null);
+  const start = isGap(first) ? { of, cursor: first.cursor, count: 1 } : null;
+  // The rows of the first page can have moved to the next one since it was passed over.
+  if (skipped !== null && (start === null || skipped.of !== of)) setSkipped(null);
+  const ahead = start !== null && skipped?.of === of ? skipped : start;
+  const later = useQuery(query, ahead === null ? "skip" : argsAt(ahead.cursor));
+  const isSearching = ahead !== null && ahead.count < SKIPPED_MAX && isGap(later);
+  if (isSearching) setSkipped({ of, cursor: later.cursor, count: ahead.count + 1 });
+
+  const answer = ahead === null ? first : isSearching ? undefined : later;
   return listOf(answer, useKept(answer), pages);
 }
 
