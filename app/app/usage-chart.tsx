@@ -1,10 +1,11 @@
 "use client";
 
 import type { FunctionReturnType } from "convex/server";
-import { useCallback, useMemo } from "react";
+import { useCallback, useMemo, useState } from "react";
 import { api } from "../../convex/_generated/api";
 import { DAY_MS } from "../../lib/shared/durations.ts";
 import { Chart, type ChartData } from "../components/chart.tsx";
+import { FilterField } from "../components/list-controls.tsx";
 import { Panel } from "../components/panel.tsx";
 import type { Parts } from "../components/parts.ts";
 import { useKept } from "../components/use-kept.ts";
@@ -92,10 +93,18 @@ function sumsOf(days: CycleDays, today: number, spans: readonly (Parts<Part> | u
   for (const { day, units } of spans.flatMap((span) => span?.answers ?? []).flatMap((part) => part.days)) {
     unitsOf.set(day, (unitsOf.get(day) ?? 0) + units);
   }
-  return { days, unitsOf, today, isCut: spans.some((span) => span?.isCut === true) };
+  // A browser whose clock is behind must not hide recorded usage.
+  return {
+    days,
+    unitsOf,
+    today: Math.max(today, ...unitsOf.keys()),
+    isCut: spans.some((span) => span?.isCut === true),
+  };
 }
 
-/** Usage over the cycle: what each day added, and the sum against the limit. Nothing before the first day that did. */
+type View = "daily" | "cumulative";
+
+/** Each day's usage, or the sum against the limit. On one axis, the limit would flatten the days. Absent without usage. */
 export function UsageChart({
   byDay,
   limitUnits,
@@ -105,11 +114,31 @@ export function UsageChart({
   limitUnits: number | null;
   limitName: string;
 }) {
-  const data = useMemo(() => chartOf(byDay, limitUnits, limitName), [byDay, limitUnits, limitName]);
+  const [view, setView] = useState<View>("daily");
+  const data = useMemo(
+    () => chartOf(byDay, view, limitUnits, limitName),
+    [byDay, view, limitUnits, limitName],
+  );
   if (byDay.unitsOf.size === 0) return null;
   const { shifted } = byDay.days;
   return (
-    <Panel id="over-the-cycle" title="Usage over time" about="Daily and cumulative usage.">
+    <Panel
+      id="over-the-cycle"
+      title="Usage over time"
+      about={view === "daily" ? "The usage of each day of this cycle." : "The total so far in this cycle."}
+      aside={
+        <FilterField
+          label="Chart"
+          className="w-36"
+          options={[
+            ["daily", "Daily"],
+            ["cumulative", "Cumulative"],
+          ]}
+          value={view}
+          onChange={setView}
+        />
+      }
+    >
       <Chart label="Usage over the cycle" data={data} />
       {shifted !== null && (
         <p className="text-xs text-muted">
@@ -125,23 +154,23 @@ export function UsageChart({
 
 function chartOf(
   { days, unitsOf, today }: UsageByDay,
+  view: View,
   limitUnits: number | null,
   limitName: string,
 ): ChartData {
   let sum = 0;
-  const all = days.labels.map((label, day) => {
+  const all = days.labels.map((_, day) => {
     const units = unitsOf.get(day) ?? 0;
     sum += units;
     // Days to come have no bar and no sum yet.
-    return { label, units: day > today ? null : units, sum: day > today ? null : sum };
+    return { units: day > today ? null : units, sum: day > today ? null : sum };
   });
+  const axis = { axis: "Day", labels: days.labels };
+  if (view === "daily")
+    return { ...axis, series: [{ name: "Daily", values: all.map(({ units }) => units), color: 1 }] };
   return {
-    axis: "Day",
-    labels: all.map(({ label }) => label),
-    series: [
-      { name: "Cumulative", values: all.map((day) => day.sum), color: 3, kind: "line" },
-      { name: "Daily", values: all.map(({ units }) => units), color: 1 },
-    ],
+    ...axis,
+    series: [{ name: "Cumulative", values: all.map((day) => day.sum), color: 1 }],
     ...(limitUnits === null ? {} : { mark: { name: limitName, value: limitUnits } }),
   };
 }
