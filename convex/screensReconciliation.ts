@@ -1,10 +1,13 @@
-import { stream } from "convex-helpers/server/stream";
-import { v } from "convex/values";
+import { type QueryStream, stream } from "convex-helpers/server/stream";
+import { type Infer, v } from "convex/values";
 
 import { BUILT_IN_FEATURES } from "../lib/billing/features";
 import { isTrouble } from "../lib/ledger/standing";
 import type { Doc, Id } from "./_generated/dataModel";
+import type { QueryCtx } from "./_generated/server";
 import { listFeatures } from "./model/catalog/features";
+import { matchingAccounts } from "./model/dashboard/customerList";
+import { lastEvidence } from "./model/metering/evidence";
 import { accountsNamed } from "./model/records/idSearch";
 import { operatorQuery } from "./lib/functions";
 import { livePage } from "./lib/pagination";
@@ -22,9 +25,28 @@ const PAGE = 10;
  * have six meters of 64 counters, and a query reads 32,000 rows at most.
  */
 const ACCOUNTS_READ_MAX = 50;
+/** Findings of each kind that are read for the list of differences, and the accounts that it can show. */
+const FINDINGS_READ_MAX = 100;
+const DIFFERING_MAX = 10;
 const RUNS_SHOWN = 10;
 /** Accounts that are counted for the progress of a run; with more the share is not told. */
 const ACCOUNTS_COUNTED_MAX = 2_000;
+
+/** The findings that leave a difference, in the order in which they are shown. */
+const DIFFERING = [
+  ...(["needs_review", "error", "waiting"] as const).flatMap((status) =>
+    (["under_billed", "over_billed"] as const).map((verdict) => ({ status, verdict })),
+  ),
+  { status: "needs_review", verdict: "closed_cycle_drift" } as const,
+];
+
+/** `trouble`: needs an operator. `unproven`: not read since the ledger changed. `differs`: the last check left a difference. */
+const onlyValidator = v.union(
+  v.literal("trouble"),
+  v.literal("unproven"),
+  v.literal("repaired"),
+  v.literal("differs"),
+);
 
 const accountFields = { id: v.string(), name: v.string(), email: v.union(v.string(), v.null()) };
 const accountValidator = v.object({ ...accountFields, meters: v.array(meterStandingValidator) });
@@ -33,9 +55,8 @@ const accountValidator = v.object({ ...accountFields, meters: v.array(meterStand
 export const accounts = operatorQuery({
   allowReadOnly: true,
   args: {
-    /** `trouble`: somebody should look at it. `unproven`: not read since the ledger went on. */
-    only: v.optional(v.union(v.literal("trouble"), v.literal("unproven"), v.literal("repaired"))),
-    /** Part of the name or the email, whatever its case; or what names an account exactly (idSearch.ts). */
+    only: v.optional(onlyValidator),
+    /** An exact id (idSearch.ts), else the start of a search term, else any part of the name or the email. */
     text: v.optional(v.string()),
     cursor: v.union(v.string(), v.null()),
   },
@@ -54,39 +75,76 @@ export const accounts = operatorQuery({
       }
       return { accounts: shown, cursor: null };
     }
-    const found = new Map<Id<"accounts">, MeterStanding[]>();
-    const rows = stream(ctx.db, schema)
+    const all = stream(ctx.db, schema)
       .query("accounts")
       .withIndex("by_throw_away", (q) => q.eq("isThrowAway", undefined))
-      .order("desc")
-      .filterWith(async (account) => {
-        if (account.source === "lab" || !hasPart([account.name, account.email], text)) return false;
-        const meters = await wantedMeters(account._id);
-        found.set(account._id, meters);
-        return meters.length > 0;
-      });
-    // Each added feature adds meters to every account, so fewer accounts fit in one query.
-    const maximumRowsRead = Math.floor(
-      (ACCOUNTS_READ_MAX * BUILT_IN_FEATURES.length) / (await listFeatures(ctx)).length,
-    );
-    const page = await livePage(rows, { cursor, numItems: PAGE, maximumRowsRead });
-    return {
-      accounts: page.rows.map((row) => ({
-        id: row._id,
-        name: accountName(row),
-        email: row.email,
-        meters: found.get(row._id) ?? [],
-      })),
-      cursor: page.cursor,
-    };
+      .order("desc");
+    const indexed = text?.trim() ? matchingAccounts(ctx, text) : null;
+    const isIndexed = indexed !== null && (await indexed.first()) !== null;
+    const candidates: QueryStream<Doc<"accounts">> = isIndexed
+      ? indexed
+      : all.filterWith(async ({ source, name, email }) => source !== "lab" && hasPart([name, email], text));
+    const rows = candidates.map(async (row) => {
+      const meters = await wantedMeters(row._id);
+      return meters.length === 0 ? null : { id: row._id, name: accountName(row), email: row.email, meters };
+    });
+    const page = await livePage(rows, {
+      cursor,
+      numItems: PAGE,
+      maximumRowsRead: await accountsPerQuery(ctx),
+    });
+    return { accounts: page.rows, cursor: page.cursor };
+  },
+});
+
+/** Each added feature adds meters to every account, so fewer accounts fit in one query. */
+async function accountsPerQuery(ctx: Pick<QueryCtx, "db">): Promise<number> {
+  return Math.floor((ACCOUNTS_READ_MAX * BUILT_IN_FEATURES.length) / (await listFeatures(ctx)).length);
+}
+
+/** Providers' meters whose last check left a difference that no operator has accepted. */
+export const differences = operatorQuery({
+  allowReadOnly: true,
+  args: {},
+  returns: v.object({ accounts: v.array(accountValidator), hasMore: v.boolean() }),
+  handler: async (ctx) => {
+    const accountIds = new Set<Id<"accounts">>();
+    for (const { status, verdict } of DIFFERING) {
+      const rows = ctx.db
+        .query("evidence")
+        .withIndex("by_finding", (q) => q.eq("status", status).eq("verdict", verdict));
+      for (const { _id, meterId, accountId } of await rows.order("desc").take(FINDINGS_READ_MAX))
+        if ((await lastEvidence(ctx, meterId))?._id === _id) accountIds.add(accountId);
+    }
+    const shown = [];
+    const left = [...accountIds];
+    for (
+      let reads = (await accountsPerQuery(ctx)) / 2;
+      reads > 0 && shown.length < DIFFERING_MAX;
+      reads -= 1
+    ) {
+      const id = left.shift();
+      const row = id === undefined ? null : await ctx.db.get(id);
+      if (row === null) break;
+      const meters = (await metersOf(ctx, row._id, Date.now())).filter((meter) => isWanted(meter, "differs"));
+      if (meters.length > 0) shown.push({ id: row._id, name: accountName(row), email: row.email, meters });
+    }
+    return { accounts: shown, hasMore: left.length > 0 };
   },
 });
 
 function isWanted(
-  { standing }: MeterStanding,
-  only: "trouble" | "unproven" | "repaired" | undefined,
+  { standing, reading, isAtProvider }: MeterStanding,
+  only: Infer<typeof onlyValidator> | undefined,
 ): boolean {
   if (only === undefined) return true;
+  if (only === "differs")
+    return (
+      isAtProvider &&
+      DIFFERING.some(({ status, verdict }) => status === reading?.status && verdict === reading.verdict) &&
+      standing !== "accepted" &&
+      standing !== "proven"
+    );
   if (only === "trouble") return isTrouble(standing);
   if (only === "repaired") return standing === "repaired";
   return standing === "confirmed" || standing === "on_its_way";

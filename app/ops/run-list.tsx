@@ -12,16 +12,16 @@ export type EndedRun = FunctionReturnType<typeof api.screensReconciliation.runs>
 export function RunList(props: {
   runs: readonly EndedRun[];
   /** What a run found, and what it went through. */
-  describe: (counts: EndedRun["counts"]) => { found: string; went: string };
+  describe: (counts: EndedRun["counts"]) => { found: string; went: string; warning?: string };
 }) {
   return (
     <ol aria-label="Recent runs" className="flex flex-col divide-y divide-line text-sm">
       {props.runs.map(({ id, status, startedAtMs, finishedAtMs, counts }) => {
-        const { found, went } = props.describe(counts);
+        const { found, went, warning } = props.describe(counts);
         return (
           <li key={id} className="flex flex-wrap items-center gap-x-3 gap-y-1 py-2.5 last:pb-0">
-            <Badge tone={status === "good" ? "good" : "bad"}>
-              {status === "good" ? "Succeeded" : "Failed"}
+            <Badge tone={status === "failed" ? "bad" : warning === undefined ? "good" : "warn"}>
+              {status === "good" ? (warning ?? "Succeeded") : "Failed"}
             </Badge>
             <span>
               <Instant ms={finishedAtMs} />

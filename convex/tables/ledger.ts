@@ -185,6 +185,7 @@ export const ledgerTables = {
     supersededAtMs: v.optional(v.number()),
   })
     .index("by_superseded", ["supersededAtMs"])
+    .index("by_finding", ["status", "verdict"])
     .index("by_meter", ["meterId"])
     .index("by_account", ["accountId"]),
 

@@ -13,6 +13,7 @@ import {
   formatDifference,
   STANDING_NAMES,
   STANDING_REASONS,
+  STATUS_TITLES,
 } from "./words.ts";
 import { formatMoney, times } from "../../../lib/billing/money.ts";
 
@@ -74,9 +75,15 @@ const COLUMNS: readonly Column<Row>[] = [
   },
 ];
 
-export function MeterTable({ accounts }: { accounts: readonly MeterAccount[] }) {
+export function MeterTable({
+  accounts,
+  label = "Meters",
+}: {
+  accounts: readonly MeterAccount[];
+  label?: string;
+}) {
   const rows = accounts.flatMap((account) => account.meters.map((meter) => ({ account, meter })));
-  return <Table label="Meters" columns={COLUMNS} rows={rows} keyOf={({ meter }) => meter.id} />;
+  return <Table label={label} columns={COLUMNS} rows={rows} keyOf={({ meter }) => meter.id} />;
 }
 
 /** What the provider showed when it was read last; a copy that is kept here is no reading of it. */
@@ -112,9 +119,16 @@ export function Difference({ meter }: { meter: MeterView }) {
 }
 
 export function MeterStatus({ meter: { standing, reading, isAtProvider } }: { meter: MeterView }) {
-  const { name, tone } = STANDING_NAMES[standing];
+  // Stripe has accepted the usage, but its summary does not show the same total.
+  const isWaiting = reading?.status === "waiting" && (standing === "confirmed" || standing === "on_its_way");
+  const { name, tone } = isWaiting
+    ? ({ name: reading.verdict === "over_billed" ? "Over-billed" : "Under-billed", tone: "warn" } as const)
+    : STANDING_NAMES[standing];
   return (
-    <span className="flex flex-col items-start gap-0.5" title={STANDING_REASONS[standing]}>
+    <span
+      className="flex flex-col items-start gap-0.5"
+      title={isWaiting ? STATUS_TITLES.waiting.title : STANDING_REASONS[standing]}
+    >
       <Badge tone={tone}>{name}</Badge>
       {isAtProvider && reading !== null && (
         <span className="text-xs whitespace-nowrap text-muted">

@@ -1,7 +1,10 @@
 "use client";
 
+import { useQuery } from "convex/react";
 import { Scale } from "lucide-react";
+import type { ReactNode } from "react";
 import { api } from "../../../convex/_generated/api";
+import { ButtonLink } from "../../components/button.tsx";
 import { filterBy, FilteredList } from "../../components/filtered-list.tsx";
 import { optionsOf } from "../../components/list-controls.tsx";
 import { Panel, ScreenHead } from "../../components/panel.tsx";
@@ -14,6 +17,7 @@ import { RunPanel } from "./run-panel.tsx";
 const FILTERS = {
   all: "All meters",
   trouble: "Needs attention",
+  differs: "With a difference",
   unproven: "Not verified",
   repaired: "Repaired by the last run",
 } as const;
@@ -31,6 +35,7 @@ export function ReconciliationScreen() {
       <ScreenHead title="Reconciliation" docs="concepts#the-ledger">
         Compares the provider&apos;s meters with the ledger and repairs differences.
       </ScreenHead>
+      <Differences />
       <RunPanel />
       <Panel id="meters" title="Meters">
         <FilteredList
@@ -55,5 +60,24 @@ export function ReconciliationScreen() {
         </FilteredList>
       </Panel>
     </>
+  );
+}
+
+function Differences(): ReactNode {
+  const found = useQuery(api.screensReconciliation.differences, {});
+  if (found === undefined || found.accounts.length === 0) return null;
+  return (
+    <Panel
+      id="differences"
+      title="Differences"
+      about={`These meters did not match the ledger at their last check.${found.hasMore ? ` For all of them, filter the list below by "${FILTERS.differs}".` : ""}`}
+      aside={
+        <ButtonLink size="sm" href="/ops/reviews">
+          Open reviews
+        </ButtonLink>
+      }
+    >
+      <MeterTable label="Differences" accounts={found.accounts} />
+    </Panel>
   );
 }

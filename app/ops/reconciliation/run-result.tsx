@@ -9,11 +9,21 @@ type Meter = Ran["meters"][number];
 
 const LISTED = 10;
 
+const isRepaired = ({ status }: Meter): boolean => status === "repaired_and_confirmed";
+
+/** A wrong total at the provider comes first, because it is about to be invoiced. */
+function rankOf(meter: Meter): number {
+  if (isRepaired(meter)) return 2;
+  return meter.verdict === "under_billed" || meter.verdict === "over_billed" ? 0 : 1;
+}
+
 /** What a run that was asked for has found: the sums, and each meter that was not simply right. */
 export function RunResult({ ran: { status, counts, meters } }: { ran: Ran }) {
   const { went, found } = describeCounts(counts);
-  const news = meters.filter(({ status }) => status !== "proven" && status !== "kept_here");
-  const needsLook = news.some((meter) => meter.status !== "repaired_and_confirmed");
+  const news = meters
+    .filter(({ status }) => status !== "proven" && status !== "kept_here")
+    .toSorted((a, b) => rankOf(a) - rankOf(b));
+  const needsLook = !news.every(isRepaired);
   const title = {
     good: needsLook ? "Some meters need attention" : "Reconciliation complete",
     failed: `Reconciliation failed: ${describeFailed(counts) ?? "some meters do not match"}`,
@@ -51,5 +61,7 @@ function describeMeter(meter: Meter, all: readonly Meter[]): string {
   if (status === "repaired_and_confirmed") {
     return `${what}. Wrote ${formatUnits(ledgerUnits)} and read back ${formatUnits(readBackUnits ?? ledgerUnits)}.`;
   }
-  return `${what}. ${error ?? "The meter is closed and requires an operator's decision. See Reviews."}`;
+  const cause =
+    meter.verdict === "closed_cycle_drift" ? "The meter is closed and needs a decision." : meter.cause;
+  return `${what}. ${error ?? cause ?? ""}${status === "needs_review" ? " See Reviews." : ""}`;
 }

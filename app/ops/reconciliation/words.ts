@@ -107,23 +107,34 @@ export function differenceTone(units: number, standing: Standing): string {
   return isTrouble(standing) ? "font-medium text-bad" : "text-muted";
 }
 
-/** What a run went through, and what came of it. */
-export function describeCounts(counts: Readonly<Record<string, number>>): { went: string; found: string } {
+/** What a run checked and what it found, problems first. `warning` replaces "Succeeded" if it left differences. */
+export function describeCounts(counts: Readonly<Record<string, number>>): {
+  went: string;
+  found: string;
+  warning?: string;
+} {
   const of = (name: string) => counts[name] ?? 0;
   const went = `${countOf(of("accounts"), "account")}, ${countOf(of("meters"), "meter")}, ${countOf(of("rows"), "ledger row")}`;
   const found = [
+    [of("still_under_billed"), "under-billed"],
+    [of("still_over_billed"), "over-billed"],
+    [of("closed_cycle_drift"), "closed with a difference"],
+    [of("errors"), "not repaired"],
+    [of("unreadable"), "failed to load"],
+    [of("repaired"), "repaired"],
     [of("match"), "verified"],
     [of("kept_here"), "without a provider meter"],
-    [of("repaired"), "repaired"],
-    [of("closed_cycle_drift"), "closed with a difference"],
-    [of("unreadable"), "failed to load"],
-    [of("errors"), "not repaired"],
     [of("rebuilt"), "counters rebuilt"],
     [of("unmetered"), "without an agreement"],
   ]
     .filter(([count]) => count !== 0)
     .map(([count, what]) => `${formatUnits(Number(count))} ${what}`);
-  return { went, found: found.length === 0 ? "nothing to compare" : found.join(", ") };
+  const differences = of("still_under_billed") + of("still_over_billed") + of("closed_cycle_drift");
+  return {
+    went,
+    found: found.length === 0 ? "nothing to compare" : found.join(", "),
+    ...(differences > 0 && { warning: countOf(differences, "difference") }),
+  };
 }
 
 /** The meters that made a run fail, from its counts; null where it broke off before it could say. */

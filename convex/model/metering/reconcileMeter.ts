@@ -116,6 +116,12 @@ function record(run: Run<MeterResult>, target: MeterTarget, accountName: string,
   // A match with Holdfast's own copy proves nothing, so it is counted separately.
   run.count(status === "kept_here" ? status : verdict);
   if (status === "repaired_and_confirmed") run.count("repaired");
+  // Stripe's meters are never repaired by a run.
+  if (
+    (verdict === "under_billed" || verdict === "over_billed") &&
+    (status === "waiting" || status === "needs_review")
+  )
+    run.count(`still_${verdict}`);
   if (status === "error") run.count("errors");
   if (result.isNew) run.count("evidence");
   const { meterId, feature, cycle, agreementId } = target;

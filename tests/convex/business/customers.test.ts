@@ -75,6 +75,18 @@ describe("search", () => {
   });
 });
 
+test("reconciliation finds the oldest of 60 customers on its first page", async () => {
+  const { backend, service } = await open();
+  const ids = ["oldest", ...Array.from({ length: 59 }, (_, index) => `c${index}`)];
+  for (const id of ids) await service(`PUT /customers/${id}`, { name: `The ${id} company` });
+  await service("POST /usage/events", { events: ids.map((id) => ({ key: id, customer: id, units: 1 })) });
+  const found = await screensOf(backend).query("screensReconciliation:accounts", {
+    text: "Olde",
+    cursor: null,
+  });
+  expect(found).toMatchObject({ accounts: [{ name: "The oldest company" }], cursor: null });
+});
+
 test("the list sorts and filters across pages", async () => {
   const { operator, customer, list, refresh, backend } = await open();
   await operator("PUT /plans/big", { ...PRO, name: "Big", limits: { tokens: 1_000 } });
