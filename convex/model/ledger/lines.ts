@@ -1,5 +1,7 @@
+import { chargeFor, isZeroPrice, priceKey } from "../../../lib/billing/prices";
 import { type CountedLine, countLines, type LineKey, type MeterLine } from "../../../lib/ledger/lines";
 import { must } from "../../../lib/shared/assert";
+import { groupBy } from "../../../lib/shared/group-by";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { type LinePrice, priceOfLine } from "../terms/prices";
@@ -30,6 +32,29 @@ export async function pricedLinesOf(reader: AccountReader, meter: Doc<"meters">)
   for (const line of await countedLinesOf(reader.ctx, meter, reader.nowMs))
     priced.push({ ...line, ...(await priceOfLine(reader, meter, line)) });
   return priced;
+}
+
+/** A meter's lines of one plan and price, which a statement shows as one. */
+type Group = readonly [PricedLine, ...PricedLine[]];
+
+export function groupsOf(lines: readonly PricedLine[]): Group[] {
+  return [...groupBy(lines, ({ plan, price }) => `${plan} ${priceKey(price)}`).values()];
+}
+
+/** Null without a price. Tiers and packages count all of a plan's units that cost money, whatever edits divide them into lines. */
+export function chargeOfGroup(
+  groups: readonly Group[],
+  group: Group,
+  unitsOf: (each: Group) => number,
+): ReturnType<typeof chargeFor> | null {
+  const [{ plan, price }] = group;
+  const index = groups.indexOf(group);
+  const count = (others: readonly Group[]): number =>
+    others
+      .filter(([line]) => line.plan === plan && line.price !== null && !isZeroPrice(line.price.rule))
+      .reduce((units, each) => units + Math.max(0, unitsOf(each)), 0);
+  const [beforeUnits, afterUnits] = [count(groups.slice(0, index)), count(groups.slice(index + 1))];
+  return price && chargeFor(price.rule, { beforeUnits, units: unitsOf(group), afterUnits });
 }
 
 /** The line that an entry of this meter is counted in. */

@@ -2,19 +2,18 @@ import { type Infer, v } from "convex/values";
 import { FEATURE_CLICKS } from "../../../lib/billing/features";
 import { feeLineValidator } from "../../../lib/billing/fees";
 import { rounded, sum, times } from "../../../lib/billing/money";
-import { chargeFor, isZeroPrice, priceKey, unitPriceIn } from "../../../lib/billing/prices";
+import { priceKey, unitPriceIn } from "../../../lib/billing/prices";
 import { expectedUnits, invoiceTotal, totalOf } from "../../../lib/billing/statement";
 import { prepaidUnitsOf } from "../../../lib/gate/quota";
 import { agreementAt } from "../../../lib/ledger/meter";
 import { isEmpty, type Parts, sumParts, usageOf } from "../../../lib/ledger/parts";
-import { groupBy } from "../../../lib/shared/group-by";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { billedLineFields, cycleValidator } from "../../tables/validators";
 import { listFeatures } from "../catalog/features";
 import { GateState } from "../gate/state";
 import { cycleDifferenceFields, cycleDifferenceOf, requireCycle } from "../ledger/cycles";
-import { type PricedLine, pricedLinesOf } from "../ledger/lines";
+import { chargeOfGroup, groupsOf, type PricedLine, pricedLinesOf } from "../ledger/lines";
 import { metersOfCycle } from "../ledger/meterState";
 import { proofOf, standingValidator } from "../metering/meterStatus";
 import { feesOf } from "../terms/fees";
@@ -130,27 +129,18 @@ async function linesOfMeter(
   const current = await currentLineOf(state, meter, all);
   const furtherUnits = current === undefined ? 0 : await projectBillable(state, meter, all, current);
 
-  const groups = [...groupBy(all, ({ plan, price }) => `${plan} ${priceKey(price)}`).values()];
+  const groups = groupsOf(all);
   const isUsed = (usage: PlanUsage): boolean => !isEmpty(usage) || usage.correctionUnits !== 0;
   // The provider's total must be visible even if the ledger has nothing.
   const showsProvider = (providerUnits ?? 0) !== 0 && !groups.map(sumUsage).some(isUsed);
   const projectedOf = (group: readonly PricedLine[]): number =>
     sumUsage(group).units + (group.some((line) => line === current) ? furtherUnits : 0);
-  const lines = groups.map((group, index) => {
+  const lines = groups.map((group) => {
     const [{ plan, price }] = group;
     const isFree = price === null && group.every((line) => line.isFree || line.parts.units === 0);
     const usage = sumUsage(group);
-    // Tiers and packages count all of a plan's units that cost money, whatever edits divide them into lines.
-    const charge = (
-      unitsOf: (each: readonly PricedLine[]) => number,
-    ): ReturnType<typeof chargeFor> | null => {
-      const count = (others: typeof groups): number =>
-        others
-          .filter(([line]) => line.plan === plan && line.price !== null && !isZeroPrice(line.price.rule))
-          .reduce((units, each) => units + Math.max(0, unitsOf(each)), 0);
-      const [beforeUnits, afterUnits] = [count(groups.slice(0, index)), count(groups.slice(index + 1))];
-      return price && chargeFor(price.rule, { beforeUnits, units: unitsOf(group), afterUnits });
-    };
+    const charge = (unitsOf: (each: readonly PricedLine[]) => number): ReturnType<typeof chargeOfGroup> =>
+      chargeOfGroup(groups, group, unitsOf);
     const { amount = null, ...breakdown } = charge((each) => sumUsage(each).units) ?? {};
     const uncorrected = charge((each) => sumUsage(each).units - (each === group ? usage.correctionUnits : 0));
     return {
