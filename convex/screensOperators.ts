@@ -8,6 +8,7 @@ import { accountsNamed, eventsNamed, reviewsNamed } from "./model/records/idSear
 import { operatorQuery } from "./lib/functions";
 import { livePage } from "./lib/pagination";
 import { meteredAccount } from "./model/ledger/meters";
+import { differenceOf, differenceValidator } from "./model/metering/reviewAmounts";
 import { actorReader, ownerReader, ownerValidator } from "./model/records/displayNames";
 import { hasPart } from "./lib/lookups";
 import schema from "./schema";
@@ -52,6 +53,7 @@ export const reviews = operatorQuery({
         read: v.union(v.object({ totalUnits: v.number(), atMs: v.number() }), v.null()),
         /** Whether the account has an agreement now, under which late usage that is carried over would be billed. */
         isAgreementInForce: v.boolean(),
+        difference: v.union(differenceValidator, v.null()),
       }),
     ),
     cursor: cursorValidator,
@@ -67,7 +69,8 @@ export const reviews = operatorQuery({
         const account = await ownerOf(row.accountId);
         const decidedByAccount = await actorOf(row.decidedBy);
         const now = { read: await readSince(ctx, row), isAgreementInForce: await hasAgreement(ctx, row) };
-        found.push({ ...viewReview(row), account, decidedByAccount, ...now });
+        const difference = await differenceOf(ctx, row, Date.now());
+        found.push({ ...viewReview(row), account, decidedByAccount, ...now, difference });
       }
       return found;
     };

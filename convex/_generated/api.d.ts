@@ -179,6 +179,7 @@ import type * as model_metering_reportRounds from "../model/metering/reportRound
 import type * as model_metering_reportRun from "../model/metering/reportRun.js";
 import type * as model_metering_reportSteps from "../model/metering/reportSteps.js";
 import type * as model_metering_reports from "../model/metering/reports.js";
+import type * as model_metering_reviewAmounts from "../model/metering/reviewAmounts.js";
 import type * as model_metering_reviewDecisions from "../model/metering/reviewDecisions.js";
 import type * as model_metering_shardCheck from "../model/metering/shardCheck.js";
 import type * as model_metering_unbilledUsage from "../model/metering/unbilledUsage.js";
@@ -479,6 +480,7 @@ declare const fullApi: ApiFromModules<{
   "model/metering/reportRun": typeof model_metering_reportRun;
   "model/metering/reportSteps": typeof model_metering_reportSteps;
   "model/metering/reports": typeof model_metering_reports;
+  "model/metering/reviewAmounts": typeof model_metering_reviewAmounts;
   "model/metering/reviewDecisions": typeof model_metering_reviewDecisions;
   "model/metering/shardCheck": typeof model_metering_shardCheck;
   "model/metering/unbilledUsage": typeof model_metering_unbilledUsage;

@@ -1,7 +1,10 @@
 import { copyFileSync, rmSync } from "node:fs";
 import { expect, test } from "vitest";
+import { describeCounts } from "../../app/ops/reconciliation/words.ts";
+import { gapChoicesOf } from "../../app/ops/reviews/amounts.ts";
 import { flushRecordPath } from "../../lib/local-convex/flush-record.ts";
 import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
+import { screensOf } from "../helpers/business.ts";
 import { openStripe } from "../helpers/stripe.ts";
 
 /** `acme` has sent 100 units. */
@@ -68,6 +71,48 @@ test.each([
   for (let day = 0; day < 3; day += 1) await pass(DAY_MS);
   expect(await reconcile()).toMatchObject({ status: row.status });
   expect([stripe.total("cus_acme"), await reviews()]).toEqual([row.totalUnits, []]);
+});
+
+test("a run counts under-billed meters, lists them first and prices their reviews", async () => {
+  const { stripe, operator, backend, link, use, report, pass, decide } = await openReported();
+  for (const id of ["beta", "gamma"]) await link(id);
+  await use("beta", 144);
+  await report();
+  stripe.events = [];
+  await use("beta", 50);
+  await use("gamma", 7);
+  await pass(2 * MINUTE_MS);
+  await pass(2 * HOUR_MS);
+  const { query } = screensOf(backend());
+  const differing = async () =>
+    (await query("screensReconciliation:differences")).accounts
+      .map(({ name }: { name: string }) => name)
+      .toSorted();
+  const { counts } = await operator("POST /ops/reconcile", {});
+  expect(describeCounts(counts)).toMatchObject({
+    found: "2 under-billed, 1 verified",
+    warning: "2 differences",
+  });
+  expect(await differing()).toEqual(["acme", "beta"]);
+
+  await pass(DAY_MS);
+  await operator("POST /ops/reconcile", {});
+  const { reviews } = await query("screensOperators:reviews", { status: "open", text: "beta", cursor: null });
+  const [resend] = gapChoicesOf(reviews[0].difference, (feature) => feature);
+  expect(resend).toMatchObject({ name: "Resend 144 tokens ($1.44)", billedUnits: 50 });
+  const resolve = () =>
+    operator(`POST /ops/reviews/${reviews[0].id}/decide`, {
+      decision: "accept",
+      note: resend!.name,
+      billedUnits: resend!.billedUnits,
+    });
+  await resolve();
+  await pass(HOUR_MS);
+  await resolve();
+  await decide();
+  await pass(DAY_MS);
+  await operator("POST /ops/reconcile", {});
+  expect([stripe.total("cus_beta"), stripe.total("cus_acme"), await differing()]).toEqual([194, 0, []]);
 });
 
 test("repeated reconciliation stays within the read allowance", async () => {

@@ -1,23 +1,28 @@
 "use client";
 
 import { useMutation } from "convex/react";
-import { useId, useState } from "react";
+import { useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import { Button } from "../../components/button.tsx";
 import { Dialog, DialogActions } from "../../components/dialog.tsx";
 import { FormError, SelectField, TextField } from "../../components/field.tsx";
 import { formatInstant, formatUnits } from "../../components/format.ts";
+import { unitsOf } from "../../components/parse-units.ts";
 import { toast } from "../../components/toast.tsx";
+import { UnitsField } from "../../components/units-field.tsx";
 import { useSending } from "../../components/use-sending.ts";
-import { consequenceOf, type Decision, DECISIONS, kindOf, notSignedText, type ReviewView } from "./words.ts";
-
-const STRIPE_HINTS: Readonly<Record<string, string>> = {
-  stripe_paused:
-    "Reporting resumes from this total. Leave it empty to use the summary shown above, once there is one.",
-  stripe_mismatch:
-    "Enter the total shown above to send a shortfall again or offset an excess. Leave it empty to keep the difference.",
-};
-const LATE: readonly Decision[] = ["carry_over", "write_off", "accept"];
+import { useUnitName } from "../accounts/customer-cells.tsx";
+import { type GapChoice, gapChoicesOf, summaryOf } from "./amounts.ts";
+import { Choices } from "./choices.tsx";
+import {
+  consequenceOf,
+  type Decision,
+  DECISIONS,
+  kindOf,
+  LATE_DECISIONS,
+  notSignedText,
+  type ReviewView,
+} from "./words.ts";
 
 /** Asks for a decision, says what it will do, and does it. */
 export function DecideDialog(props: {
@@ -39,25 +44,30 @@ export function DecideDialog(props: {
   const billed = possible.some((units) => String(units) === chosen) ? chosen : "";
   const [note, setNote] = useState("");
   const [stripeText, setStripeText] = useState("");
-  const stripeHint = STRIPE_HINTS[review.kind];
-  const stripeTotal = stripeText.trim();
+  const stripeTotal = stripeText.trim() === "" ? undefined : unitsOf(stripeText);
+  const unitName = useUnitName();
+  const gapChoices = gapChoicesOf(review.difference, unitName);
+  const [gapChoice, setGapChoice] = useState<GapChoice["value"] | null>(null);
+  const gap = gapChoices.find(({ value }) => value === gapChoice);
+  const needsNote = late === null && gapChoices.length === 0;
   const sending = useSending<string>(onClose);
 
   const mustSayBilled = late !== null && late.maybeSentUnits !== null;
   const billedUnits = mustSayBilled && billed === "" ? null : Number(billed || (late?.sentUnits ?? 0));
   const missing =
-    decision === null
+    decision === null || (gapChoices.length > 0 && gap === undefined)
       ? "Select a resolution."
       : mustSayBilled && billedUnits === null
         ? "Select the total that the provider billed."
-        : late === null && note.trim() === ""
+        : needsNote && note.trim() === ""
           ? "Enter a resolution note."
           : null;
 
   async function sign(): Promise<string | null> {
     if (missing !== null || decision === null) return missing;
-    if (!/^\d{0,15}$/.test(stripeTotal)) return "Enter Stripe's total as a whole number, without separators.";
-    const said = note.trim() === "" ? null : note.trim();
+    if (Number.isNaN(stripeTotal)) return "Enter Stripe's total as a whole number.";
+    const said = note.trim() || (gap?.name ?? null);
+    const providerUnits = gap?.billedUnits ?? stripeTotal;
     const amount = mustSayBilled && billedUnits !== null ? { billedUnits } : {};
     const shown = late === null ? {} : { ledgerUnits: late.ledgerUnits };
     const answer = await decide({
@@ -65,7 +75,7 @@ export function DecideDialog(props: {
       decision,
       ...(said === null ? {} : { note: said }),
       ...amount,
-      ...(stripeTotal === "" ? {} : { billedUnits: Number(stripeTotal) }),
+      ...(providerUnits === undefined ? {} : { billedUnits: providerUnits }),
       ...shown,
     });
     if (answer.kind === "refused") return `Could not resolve the review: ${answer.message}`;
@@ -73,7 +83,7 @@ export function DecideDialog(props: {
     const fault = notSignedText(answer.review, userId, said);
     if (fault !== null) return fault;
     toast.done(
-      DECISIONS[decision].done,
+      late === null ? "Resolved" : DECISIONS[decision].done,
       `${kindOf(review.kind).name}: resolved and recorded in the audit log.`,
     );
     return null;
@@ -92,7 +102,7 @@ export function DecideDialog(props: {
       onClose={sending.close}
       sending={sending}
       title={kindOf(review.kind).name}
-      description={review.detail}
+      description={summaryOf(review, unitName)}
     >
       {late !== null && (
         <>
@@ -115,36 +125,45 @@ export function DecideDialog(props: {
             </SelectField>
           )}
           <Choices
-            decision={decision}
+            value={decision}
             onChoose={setDecision}
-            consequence={(one) =>
-              billedUnits === null
-                ? "Select the billed total first."
-                : consequenceOf(
-                    one,
-                    late.ledgerUnits,
-                    billedUnits,
-                    review.isAgreementInForce,
-                    late.acceptedUnits,
-                  )
-            }
+            choices={LATE_DECISIONS.map((one) => ({
+              value: one,
+              name: DECISIONS[one].name,
+              consequence:
+                billedUnits === null
+                  ? "Select the billed total first."
+                  : consequenceOf(
+                      one,
+                      late.ledgerUnits,
+                      billedUnits,
+                      review.isAgreementInForce,
+                      late.acceptedUnits,
+                    ),
+            }))}
           />
         </>
       )}
-      {stripeHint !== undefined && (
-        <TextField
+      {gapChoices.length > 0 && <Choices choices={gapChoices} value={gapChoice} onChoose={setGapChoice} />}
+      {review.kind === "stripe_mismatch" && gapChoices.length === 0 && (
+        <p className="text-sm">
+          Stripe&apos;s last summary includes recent events. Reconcile again in an hour, then resolve this
+          review.
+        </p>
+      )}
+      {review.kind === "stripe_paused" && (
+        <UnitsField
           label="Total at Stripe (optional)"
-          hint={stripeHint}
-          inputMode="numeric"
+          hint="Reporting resumes from this total. Leave it empty to use the summary shown above, once there is one."
           value={stripeText}
           onChange={(event) => setStripeText(event.target.value)}
         />
       )}
-      {late === null && stripeHint === undefined && (
+      {needsNote && review.kind !== "stripe_paused" && review.kind !== "stripe_mismatch" && (
         <p className="text-sm">Resolving saves your note without changing the ledger or the provider.</p>
       )}
       <TextField
-        label={late === null ? "Resolution note" : "Note (optional)"}
+        label={needsNote ? "Resolution note" : "Note (optional)"}
         value={note}
         maxLength={2_000}
         onChange={(event) => setNote(event.target.value)}
@@ -159,45 +178,5 @@ export function DecideDialog(props: {
         </Button>
       </DialogActions>
     </Dialog>
-  );
-}
-
-function Choices(props: {
-  decision: Decision | null;
-  onChoose: (decision: Decision) => void;
-  consequence: (decision: Decision) => string;
-}) {
-  const name = useId();
-  return (
-    <fieldset className="flex flex-col gap-2">
-      <legend className="mb-2 text-sm font-medium">Resolution</legend>
-      {LATE.map((one) => (
-        <div
-          key={one}
-          className="relative flex gap-3 rounded-lg border border-line p-3 text-sm has-checked:border-accent has-checked:bg-accent-soft"
-        >
-          <input
-            type="radio"
-            id={`${name}-${one}`}
-            name={name}
-            value={one}
-            checked={props.decision === one}
-            onChange={() => props.onChoose(one)}
-            aria-describedby={`${name}-${one}-does`}
-            className="mt-0.5 size-4 shrink-0 accent-accent"
-          />
-          <div className="flex flex-col gap-0.5">
-            {/* The whole card takes the click. */}
-            <label
-              htmlFor={`${name}-${one}`}
-              className="cursor-pointer font-medium after:absolute after:inset-0"
-            >
-              {DECISIONS[one].name}
-            </label>
-            <p id={`${name}-${one}-does`}>{props.consequence(one)}</p>
-          </div>
-        </div>
-      ))}
-    </fieldset>
   );
 }

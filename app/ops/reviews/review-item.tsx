@@ -5,8 +5,10 @@ import { Badge } from "../../components/badge.tsx";
 import { Button, ButtonLink } from "../../components/button.tsx";
 import { formatUnits } from "../../components/format.ts";
 import { Ago, Instant } from "../../components/time.tsx";
+import { useUnitName } from "../accounts/customer-cells.tsx";
 import { Actor } from "../actor.tsx";
 import { OwnerLink } from "../owner-link.tsx";
+import { summaryOf } from "./amounts.ts";
 import { type Decision, DECISIONS, kindOf, type ReviewView } from "./words.ts";
 
 const METER_KINDS: readonly string[] = [
@@ -21,6 +23,7 @@ const METER_KINDS: readonly string[] = [
 /** One review: what it is, the evidence, and the decision or the way to it. */
 export function ReviewItem({ review, onDecide }: { review: ReviewView; onDecide: () => void }) {
   const { name, about } = kindOf(review.kind);
+  const summary = summaryOf(review, useUnitName());
   const isOpen = review.status === "open";
   return (
     <li className="flex flex-col gap-3 py-5 first:pt-1 last:pb-1">
@@ -43,12 +46,12 @@ export function ReviewItem({ review, onDecide }: { review: ReviewView; onDecide:
           <Evidence review={review} />
           {isOpen && (
             <Button size="sm" look="primary" onClick={onDecide}>
-              Resolve<span className="sr-only">: {review.detail}</span>
+              Resolve<span className="sr-only">: {summary}</span>
             </Button>
           )}
         </div>
       </div>
-      <p className="text-sm break-words">{review.detail}</p>
+      <p className={`text-sm break-words ${review.difference === null ? "" : "font-medium"}`}>{summary}</p>
       {review.late !== null && (
         <dl className="grid grid-cols-2 gap-3 text-sm sm:flex sm:gap-8">
           <Fact name="Ledger">{formatUnits(review.late.ledgerUnits)}</Fact>

@@ -11,6 +11,7 @@ import { Panel, ScreenHead } from "../../components/panel.tsx";
 import { Empty } from "../../components/states.tsx";
 import { useFilter, useTextFilter } from "../../components/use-filter.ts";
 import { useList } from "../../components/use-list.ts";
+import { BulkResolve } from "./bulk-resolve.tsx";
 import { DecideDialog } from "./decide-dialog.tsx";
 import { ReviewItem } from "./review-item.tsx";
 import { KINDS, type ReviewView } from "./words.ts";
@@ -48,7 +49,11 @@ export function ReviewsScreen({ userId }: { userId: string }) {
       <ScreenHead title="Reviews" docs="operations#handle-reviews">
         Problems that need an operator&apos;s decision. Resolutions are recorded in the audit log.
       </ScreenHead>
-      <Panel id="reviews" title={TITLES[status].title}>
+      <Panel
+        id="reviews"
+        title={TITLES[status].title}
+        aside={status === "open" && <BulkResolve text={text} />}
+      >
         <FilteredList
           search={{
             label: "Search reviews",

@@ -35,8 +35,7 @@ export const KINDS: Record<Known, { name: string; about: string }> = {
   },
   stripe_mismatch: {
     name: "Stripe summary mismatch",
-    about:
-      "Stripe's summary differs from the usage that it accepted. Check for invalid meter events or another sender in Stripe.",
+    about: "Check Stripe for invalid meter events or another sender before you resolve this.",
   },
   stripe_customer_missing: {
     name: "Customer not found at Stripe",
@@ -122,6 +121,8 @@ export const DECISIONS: Record<Decision, { name: string; done: string }> = {
   write_off: { name: "Write off", done: "Written off" },
   accept: { name: "Accept difference", done: "Accepted" },
 };
+
+export const LATE_DECISIONS: readonly Decision[] = ["carry_over", "write_off", "accept"];
 
 /**
  * What is wrong when `review`, as it was answered, is not what `userId` has just signed with this note. One that was decided

@@ -4,7 +4,7 @@ import type { LateOutcome } from "../../../lib/ledger/late-usage";
 import type { Reading } from "../../../lib/ledger/report-outcome";
 import type { Doc } from "../../_generated/dataModel";
 import type { ActionCtx, MutationCtx, QueryCtx } from "../../_generated/server";
-import { applyStripeDecision, STRIPE_REVIEW_KINDS } from "./stripe/decisions";
+import { applyStripeDecision, STRIPE_REVIEW_KINDS, stripeGapOf } from "./stripe/decisions";
 import { destinationOf } from "./stripe/destination";
 import { claimDelta, deltaClaimValidator, findStripeMeter } from "./stripe/outbox";
 import { stripeFinding } from "./stripe/reconcile";
@@ -70,6 +70,9 @@ export async function findDeltaMeter(ctx: MutationCtx, meter: Doc<"meters">): Pr
 
 /** Sends a claimed delta and records the response. */
 export const sendDelta: (ctx: ActionCtx, claim: DeltaClaim) => Promise<DeltaResult> = sendMeterEvent;
+
+/** The lasting difference between what a provider accepted for a meter and what it shows. */
+export const providerGapOf: typeof stripeGapOf = stripeGapOf;
 
 /** Applies the acceptance of a provider's own review. Null for any other review. */
 export async function decideProviderReview(

@@ -3,12 +3,13 @@ import { must } from "../../../../lib/shared/assert";
 import { checkUnits } from "../../../../lib/shared/units";
 import { lastingGap, withGapAdopted } from "../../../../lib/stripe/comparison";
 import { resumed } from "../../../../lib/stripe/outbox";
+import { lastDeltaMs } from "../../../../lib/stripe/span";
 import type { Outbox } from "../../../../lib/stripe/validators";
 import type { Doc } from "../../../_generated/dataModel";
-import type { MutationCtx } from "../../../_generated/server";
+import type { MutationCtx, QueryCtx } from "../../../_generated/server";
 import { refuse } from "../../../lib/functions";
 import { markMeter } from "../../ledger/meterState";
-import { loadStripeMeter, saveOutbox, type StripeMeter } from "./outbox";
+import { findStripeMeter, loadStripeMeter, saveOutbox, type StripeMeter } from "./outbox";
 
 export const STRIPE_REVIEW_KINDS = ["stripe_paused", "stripe_mismatch"] as const;
 
@@ -31,6 +32,27 @@ export async function applyStripeDecision(
   await saveOutbox(ctx, stripe, outbox, nowMs);
   await markMeter(ctx, meterId, nowMs);
   return { kind: "decided", lateUnits: stripe.outbox.acceptedUnits - outbox.acceptedUnits, removed: [] };
+}
+
+interface ProviderGap {
+  /** Accepted by the provider, but missing from its total. Negative for an excess. */
+  readonly missingUnits: number;
+  readonly totalUnits: number;
+  /** Nothing more can be sent for this cycle. */
+  readonly isClosed: boolean;
+}
+
+/** What a decision on a `stripe_mismatch` review would apply to. Null if the last reading allows none. */
+export async function stripeGapOf(
+  ctx: Pick<QueryCtx, "db">,
+  meter: Doc<"meters">,
+  nowMs: number,
+): Promise<ProviderGap | null> {
+  const stripe = await findStripeMeter(ctx, meter);
+  const gapUnits = stripe && lastingGap(stripe.outbox, stripe.to.span);
+  if (stripe?.outbox.reading == null || gapUnits === null) return null;
+  const isClosed = nowMs >= lastDeltaMs(stripe.to.span);
+  return { missingUnits: -gapUnits, totalUnits: stripe.outbox.reading.totalUnits, isClosed };
 }
 
 function afterPause({ outbox, to }: StripeMeter, billedUnits: number | undefined, nowMs: number): Outbox {

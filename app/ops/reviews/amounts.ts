@@ -1,0 +1,73 @@
+import type { Difference } from "../../../convex/model/metering/reviewAmounts.ts";
+import { formatMoney, rounded, times } from "../../../lib/billing/money.ts";
+import { type Amounts, largestFirst } from "../../../lib/business/totals.ts";
+import { formatAmount } from "../../../lib/shared/unit-text.ts";
+import { formatUnits } from "../../components/format.ts";
+import type { ReviewView } from "./words.ts";
+
+/** A review's difference in words and money. */
+
+type UnitName = (feature: string) => string;
+
+/** "$1.44", or "$1.44 and €2.00". An amount that would round to zero keeps its digits. */
+export function moneyOf(amounts: Amounts): string {
+  const texts = largestFirst(amounts).map(([currency, amount]) => {
+    const invoiced = rounded(amount, currency);
+    return formatMoney(Number(invoiced) === 0 ? amount : invoiced, currency);
+  });
+  return texts.length === 0 ? "no charge" : texts.join(" and ");
+}
+
+/** "120,000 tokens ($1.44)". The sentence around it says whether they are missing or in excess. */
+function sizeOf({ feature, units, amounts }: Difference, unitName: UnitName): string {
+  const signed = Object.entries(amounts ?? {}).map(
+    ([currency, amount]) => [currency, times(amount, units < 0 ? -1 : 1)] as const,
+  );
+  const money = amounts === null ? "price unknown" : moneyOf(Object.fromEntries(signed));
+  return `${formatAmount(Math.abs(units), unitName(feature))} (${money})`;
+}
+
+export function summaryOf(
+  { difference, late, detail }: Pick<ReviewView, "difference" | "late" | "detail">,
+  unitName: UnitName,
+): string {
+  if (difference === null) return detail;
+  const { units, cycle, provider, amounts } = difference;
+  const size = sizeOf(difference, unitName);
+  if (provider !== undefined)
+    return units > 0
+      ? `Stripe is missing ${size} in cycle ${cycle}.`
+      : `Stripe has ${size} too many in cycle ${cycle}.`;
+  // Late usage and a refund at another price can cancel out in units.
+  if (units === 0) return `${detail}. Net amount: ${amounts === null ? "unknown" : moneyOf(amounts)}.`;
+  const doubt = late?.maybeSentUnits == null ? "" : ", unless the unconfirmed report arrived";
+  return `${units > 0 ? "Not billed" : "Overbilled"} in cycle ${cycle}: ${size}${doubt}.`;
+}
+
+export interface GapChoice {
+  readonly value: "correct" | "keep";
+  readonly name: string;
+  readonly consequence: string;
+  /** The provider's total that the operator saw. The decision is refused if it has changed. */
+  readonly billedUnits?: number;
+}
+
+/** The resolutions of a difference at Stripe. Empty for any other review. */
+export function gapChoicesOf(difference: Difference | null, unitName: UnitName): GapChoice[] {
+  if (difference?.provider === undefined) return [];
+  const { units, provider } = difference;
+  const size = sizeOf(difference, unitName);
+  const [name, consequence] = provider.isClosed
+    ? [
+        `Settle ${size} separately`,
+        "Stripe's cycle has closed, so a new review opens. There you can carry the difference over.",
+      ]
+    : units > 0
+      ? [`Resend ${size}`, "Sends the missing usage to Stripe again, so that it is on the invoice."]
+      : [`Offset ${size}`, "Withholds that much later usage in this cycle from Stripe."];
+  const kept = `Sends nothing. Stripe bills ${units > 0 ? "less" : "more"} than the statement; its total was ${formatUnits(provider.totalUnits)}.`;
+  return [
+    { value: "correct", name, consequence, billedUnits: provider.totalUnits },
+    { value: "keep", name: "Keep the difference", consequence: kept },
+  ];
+}

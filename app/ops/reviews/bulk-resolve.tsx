@@ -1,0 +1,207 @@
+"use client";
+
+import { useConvex, useMutation, useQuery } from "convex/react";
+import { type ReactNode, useState } from "react";
+import { api } from "../../../convex/_generated/api";
+import { sumByKey } from "../../../lib/business/totals.ts";
+import { Button } from "../../components/button.tsx";
+import { Dialog, DialogActions } from "../../components/dialog.tsx";
+import { CheckField, FormError, TextField } from "../../components/field.tsx";
+import { countOf, formatUnits } from "../../components/format.ts";
+import { toast } from "../../components/toast.tsx";
+import { useList } from "../../components/use-list.ts";
+import { useSending } from "../../components/use-sending.ts";
+import { useUnitName } from "../accounts/customer-cells.tsx";
+import { moneyOf, summaryOf } from "./amounts.ts";
+import { type Batch, BULK_MAX, decideAll, errorText, readBatch } from "./bulk.ts";
+import { Choices } from "./choices.tsx";
+import { type Decision, DECISIONS, LATE_DECISIONS, type ReviewView } from "./words.ts";
+
+const CONSEQUENCES: Readonly<Record<Decision, string>> = {
+  carry_over: "Bills or credits each difference in the customer's current cycle, at the same price.",
+  write_off: "Removes the unbilled usage from the closed statements. It is never billed.",
+  accept: "Leaves the statements as they are. Invoice or refund the differences yourself.",
+};
+
+/** Offered while several late-usage reviews match the search. The dialog works on them as they were when it opened. */
+export function BulkResolve({ text }: { text: string }): ReactNode {
+  const convex = useConvex();
+  const filter = { status: "open", kind: "late_usage", ...(text !== "" && { text }) } as const;
+  const { page, hasMore } = useList(api.screensOperators.reviews, filter);
+  const isAdmin = useQuery(api.access.operatorKeys.me, {})?.role === "admin";
+  const [opened, setOpened] = useState<{ batch: Batch; count: number } | null>(null);
+  const [state, setState] = useState<"closed" | "loading" | "open">("closed");
+
+  async function onOpen(): Promise<void> {
+    setState("loading");
+    try {
+      const batch = await readBatch((cursor) =>
+        convex.query(api.screensOperators.reviews, { ...filter, cursor }),
+      );
+      setOpened({ batch, count: (opened?.count ?? 0) + 1 });
+      setState("open");
+    } catch (error) {
+      toast.failed("Could not load the reviews", errorText(error));
+      setState("closed");
+    }
+  }
+
+  return (
+    <>
+      {(page?.reviews.length ?? 0) > (hasMore ? 0 : 1) && (
+        <Button isBusy={state === "loading"} disabled={!isAdmin} onClick={() => void onOpen()}>
+          Resolve in bulk
+        </Button>
+      )}
+      {opened !== null && (
+        <BulkDialog
+          key={opened.count}
+          batch={opened.batch}
+          isOpen={state === "open"}
+          onClose={() => setState("closed")}
+        />
+      )}
+    </>
+  );
+}
+
+function BulkDialog(props: { batch: Batch; isOpen: boolean; onClose: () => void }): ReactNode {
+  const { batch, isOpen, onClose } = props;
+  const decide = useMutation(api.reviews.decide);
+  const [reviews, setReviews] = useState(batch.reviews);
+  const [reasons, setReasons] = useState<ReadonlyMap<string, string>>(new Map());
+  const [excluded, setExcluded] = useState<ReadonlySet<string>>(new Set());
+  const [decision, setDecision] = useState<Decision | null>(null);
+  const [note, setNote] = useState("");
+  const [doneCount, setDoneCount] = useState(0);
+  const sending = useSending<string>(onClose);
+  const selected = reviews.filter(({ id }) => !excluded.has(id));
+
+  async function resolve(): Promise<string | null> {
+    if (decision === null) return "Select a resolution.";
+    if (selected.length === 0) return "Select at least one review.";
+    setDoneCount(0);
+    const failures = await decideAll(decide, selected, { decision, note: note.trim() || null }, setDoneCount);
+    const done = `${DECISIONS[decision].done}: ${countOf(selected.length - failures.length, "review")}`;
+    if (failures.length === 0) {
+      toast.done(done, "Each resolution is recorded in the audit log.");
+      return null;
+    }
+    setReviews([...failures.map(({ review }) => review), ...reviews.filter(({ id }) => excluded.has(id))]);
+    setReasons(new Map(failures.map(({ review, reason }) => [review.id, reason])));
+    return `${done}. ${formatUnits(failures.length)} could not be resolved. The list shows why.`;
+  }
+
+  const onResolve = (): Promise<void> =>
+    sending.send(resolve, {
+      noAnswer: "The request failed. Try again.",
+      onDone: onClose,
+      onLateFault: (fault) => toast.failed("Some reviews were not resolved", fault),
+    });
+
+  return (
+    <Dialog
+      isWide
+      isOpen={isOpen}
+      onClose={sending.close}
+      sending={sending}
+      title="Resolve unbilled usage"
+      description={totalOf(selected)}
+    >
+      <Selection {...{ reviews, reasons, excluded }} onChange={setExcluded} isDisabled={sending.isBusy} />
+      {batch.hasMore && (
+        <p className="text-sm text-muted">
+          These are the newest {formatUnits(BULK_MAX)}. Repeat for the rest.
+        </p>
+      )}
+      {batch.unconfirmedCount > 0 && (
+        <p className="text-sm text-muted">
+          Left out: {countOf(batch.unconfirmedCount, "review")} with an unconfirmed report. Resolve those one
+          at a time.
+        </p>
+      )}
+      <Choices
+        choices={LATE_DECISIONS.map((value) => ({
+          value,
+          name: DECISIONS[value].name,
+          consequence: CONSEQUENCES[value],
+        }))}
+        value={decision}
+        onChoose={setDecision}
+      />
+      <TextField
+        label="Note (optional)"
+        value={note}
+        maxLength={2_000}
+        onChange={(event) => setNote(event.target.value)}
+      />
+      <FormError error={sending.fault} />
+      <DialogActions>
+        <Button onClick={sending.close} disabled={sending.isHeld}>
+          Close
+        </Button>
+        <Button look="primary" isBusy={sending.isBusy} onClick={() => void onResolve()}>
+          {sending.isBusy
+            ? `Resolving… ${formatUnits(doneCount)} of ${formatUnits(selected.length)}`
+            : `Resolve ${countOf(selected.length, "review")}`}
+        </Button>
+      </DialogActions>
+    </Dialog>
+  );
+}
+
+/** Unbilled and overbilled amounts are kept apart, because their net would hide both. */
+function totalOf(reviews: readonly ReviewView[]): string {
+  const amounts = reviews.flatMap(({ difference }) => Object.entries(difference?.amounts ?? {}));
+  const unbilled = sumByKey(amounts.filter(([, amount]) => !amount.startsWith("-")));
+  const overbilled = sumByKey(
+    amounts.flatMap(([currency, amount]) => (amount.startsWith("-") ? [[currency, amount.slice(1)]] : [])),
+  );
+  const unpriced = reviews.filter(({ difference }) => difference?.amounts == null).length;
+  return [
+    `${countOf(reviews.length, "review")} selected`,
+    ...(Object.keys(unbilled).length > 0 ? [`${moneyOf(unbilled)} not billed`] : []),
+    ...(Object.keys(overbilled).length > 0 ? [`${moneyOf(overbilled)} overbilled`] : []),
+    ...(unpriced > 0 ? [`${formatUnits(unpriced)} without a price`] : []),
+  ].join(" · ");
+}
+
+function Selection(props: {
+  reviews: readonly ReviewView[];
+  reasons: ReadonlyMap<string, string>;
+  excluded: ReadonlySet<string>;
+  isDisabled: boolean;
+  onChange: (excluded: ReadonlySet<string>) => void;
+}): ReactNode {
+  const { reviews, reasons, excluded, onChange } = props;
+  const unitName = useUnitName();
+  const toggle = (id: string): void =>
+    onChange(new Set(excluded.has(id) ? [...excluded].filter((each) => each !== id) : [...excluded, id]));
+  return (
+    <fieldset disabled={props.isDisabled} className="flex min-w-0 flex-col gap-2">
+      <legend className="sr-only">Reviews to resolve</legend>
+      <CheckField
+        label="Select all"
+        checked={excluded.size === 0}
+        onChange={() => onChange(new Set(excluded.size === 0 ? reviews.map(({ id }) => id) : []))}
+      />
+      <ul className="max-h-48 divide-y divide-line overflow-y-auto rounded-lg border border-line">
+        {reviews.map((review) => (
+          <li key={review.id} className="px-3 py-2">
+            <CheckField
+              checked={!excluded.has(review.id)}
+              onChange={() => toggle(review.id)}
+              label={
+                <span className="min-w-0 wrap-anywhere">
+                  <span className="font-medium">{review.account?.name}</span>{" "}
+                  <span className="text-muted">{summaryOf(review, unitName)}</span>
+                  {reasons.has(review.id) && <span className="block text-bad">{reasons.get(review.id)}</span>}
+                </span>
+              }
+            />
+          </li>
+        ))}
+      </ul>
+    </fieldset>
+  );
+}

@@ -1,0 +1,72 @@
+import { ConvexError } from "convex/values";
+import type { FunctionArgs, FunctionReturnType } from "convex/server";
+import type { api } from "../../../convex/_generated/api";
+import { refusalMessage } from "../../components/form-dialog.tsx";
+import type { Decision, ReviewView } from "./words.ts";
+
+/** Resolves late-usage reviews in bulk, with the same transaction as a single one. */
+
+export const BULK_MAX = 1_000;
+
+type Page = FunctionReturnType<typeof api.screensOperators.reviews>;
+type Decide = (
+  args: FunctionArgs<typeof api.reviews.decide>,
+) => Promise<FunctionReturnType<typeof api.reviews.decide>>;
+
+export interface Batch {
+  readonly reviews: readonly ReviewView[];
+  /** Left out, because an operator must say which total the provider billed. */
+  readonly unconfirmedCount: number;
+  readonly hasMore: boolean;
+}
+
+export async function readBatch(readPage: (cursor: string | null) => Promise<Page>): Promise<Batch> {
+  const all: ReviewView[] = [];
+  let cursor: string | null = null;
+  do {
+    const page: Page = await readPage(cursor);
+    all.push(...page.reviews);
+    ({ cursor } = page);
+  } while (cursor !== null && all.length <= BULK_MAX);
+  const reviews = all.filter(({ late }) => late?.maybeSentUnits === null);
+  return {
+    reviews: reviews.slice(0, BULK_MAX),
+    unconfirmedCount: all.length - reviews.length,
+    hasMore: cursor !== null || reviews.length > BULK_MAX,
+  };
+}
+
+export interface Failure {
+  readonly review: ReviewView;
+  readonly reason: string;
+}
+
+/** One failure does not stop the others. A review that already has this decision counts as done. */
+export async function decideAll(
+  decide: Decide,
+  reviews: readonly ReviewView[],
+  { decision, note }: { decision: Decision; note: string | null },
+  onProgress: (count: number) => void,
+): Promise<Failure[]> {
+  const reasonOf = async ({ id: reviewId, late }: ReviewView): Promise<string | null> => {
+    const answer = await decide({
+      reviewId,
+      decision,
+      note: note ?? undefined,
+      ledgerUnits: late?.ledgerUnits,
+    });
+    if (answer.kind === "decided") return null;
+    return answer.kind === "refused" ? answer.message : "Review not found.";
+  };
+  const failures: Failure[] = [];
+  for (const [index, review] of reviews.entries()) {
+    const reason = await reasonOf(review).catch(errorText);
+    if (reason !== null) failures.push({ review, reason });
+    onProgress(index + 1);
+  }
+  return failures;
+}
+
+export function errorText(error: unknown): string {
+  return error instanceof ConvexError ? refusalMessage(error) : "The request failed. Try again.";
+}

@@ -1,0 +1,88 @@
+import { expect, test } from "vitest";
+import { decideAll, readBatch } from "../../app/ops/reviews/bulk.ts";
+import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
+import { MINUTE_MS } from "../../lib/shared/durations.ts";
+import { SERVER_SECRET } from "../helpers/backend.ts";
+import { screensOf } from "../helpers/business.ts";
+import { openPriced } from "../helpers/pricing.ts";
+import { OPERATOR } from "../helpers/product.ts";
+
+/** Each customer uses 100 tokens in October's cycle, and `lateUnits` more arrive after it has closed. */
+async function openLate(price: unknown, count: number, lateUnits: number) {
+  const product = await openPriced({ limits: { tokens: null }, currency: "USD", prices: { tokens: price } });
+  const { backend, service, jumpTo } = product;
+  const ids = Array.from({ length: count }, (_, index) => `c${index}`);
+  const record = async (key: string, units: number, customers = ids) => {
+    const atMs = Math.min(backend.nowMs(), Date.parse("2026-11-09T00:00Z"));
+    await service("POST /usage/events", {
+      events: customers.map((customer) => ({ key, customer, units, atMs })),
+    });
+    await backend.advanceMs(3 * MINUTE_MS);
+  };
+  for (const id of ids) await service(`PUT /customers/${id}`, { plan: "pro" });
+  await record("on time", 100);
+  await jumpTo("2026-11-11T00:00Z");
+  await record("late", lateUnits);
+  const { query } = screensOf(backend);
+  const batch = () =>
+    readBatch((cursor) => query("screensOperators:reviews", { status: "open", kind: "late_usage", cursor }));
+  return { ...product, record, batch };
+}
+
+test.each([
+  ["a unit price", "0.000012", 120_000, { USD: "1.44" }],
+  [
+    "graduated tiers",
+    {
+      tiers: [
+        { upTo: 120, price: "1" },
+        { upTo: null, price: "0.5" },
+      ],
+    },
+    30,
+    { USD: "25" },
+  ],
+  [
+    "volume tiers",
+    {
+      mode: "volume",
+      tiers: [
+        { upTo: 120, price: "1" },
+        { upTo: null, price: "0.5" },
+      ],
+    },
+    30,
+    { USD: "-35" },
+  ],
+  ["a started package", { price: "5", perUnits: 1_000 }, 30, {}],
+])("late usage at %s is worth what it adds to the statement", async (_name, price, units, amounts) => {
+  const { reviews } = await (await openLate(price, 1, units)).batch();
+  expect(reviews.map(({ difference }) => difference)).toEqual([
+    { feature: "tokens", cycle: "2026-10", units, amounts },
+  ]);
+});
+
+test("a bulk decision that is sent twice bills once, and reports the reviews that failed", async () => {
+  const { backend, operator, record, batch } = await openLate("0.01", 25, 30);
+  const { reviews } = await batch();
+  expect(reviews).toHaveLength(25);
+  await record("even later", 5, ["c3"]);
+  const keys = { serverSecret: SERVER_SECRET, keyHash: hashApiKey(OPERATOR) };
+  const lostId = reviews.find(({ account }) => account?.name === "c7")!.id;
+  const decide: Parameters<typeof decideAll>[0] = async (args) => {
+    if (args.reviewId === lostId) throw new Error("connection lost");
+    return await backend.mutation("reviews:decide", { ...keys, ...args });
+  };
+  const request = { decision: "carry_over", note: null } as const;
+  const runs = await Promise.all([1, 2].map(() => decideAll(decide, reviews, request, () => undefined)));
+  for (const failures of runs)
+    expect(Object.fromEntries(failures.map(({ review, reason }) => [review.account?.name, reason]))).toEqual({
+      c3: expect.stringContaining("changed from 130 to 135"),
+      c7: expect.stringContaining("failed"),
+    });
+  const { statements } = await operator("GET /statements?cycle=2026-11&limit=100");
+  expect(statements.map(({ total }: { total: string }) => total).filter(Number)).toEqual(
+    Array(23).fill("0.30"),
+  );
+  expect((await batch()).reviews).toHaveLength(2);
+});
