@@ -22,7 +22,7 @@ export function quotaWords(usage: Usage, formatTime: FormatTime, offersPlans: bo
 
 /** While a grant is open, jobs can start, so no upgrade is suggested. */
 function prepaidWords(usage: Usage, formatTime: FormatTime): LimitWords | null {
-  const { usedUnits, heldUnits, limit } = totalsOf(usage);
+  const { usedUnits, heldUnits, limit, overdrawnUnits = 0 } = totalsOf(usage);
   const totalUnits = limit?.limitUnits ?? null;
   if (totalUnits === null) return null;
   const limitUnits = usage.limit?.limitUnits ?? 0;
@@ -33,7 +33,8 @@ function prepaidWords(usage: Usage, formatTime: FormatTime): LimitWords | null {
     next,
     offersPlans: false,
   });
-  if (usedUnits + heldUnits >= totalUnits) return warn("Running jobs hold the remaining quota", WAIT);
+  if (usedUnits + heldUnits >= totalUnits + overdrawnUnits)
+    return warn("Running jobs hold the remaining quota", WAIT);
   const left = `${formatAmount(usage.prepaidUnits, "prepaid units")} ${usage.prepaidUnits === 1 ? "is" : "are"} left.`;
   const next = limitUnits === 0 ? left : `${left} The limit resets on ${formatTime(usage.cycle.endMs)}.`;
   if (limitUnits > 0 && usage.usedUnits >= limitUnits) return warn("You are using prepaid units", next);

@@ -19,8 +19,8 @@ export function UsageFigures(props: {
 }): ReactNode {
   const { usage, featureName, heldNote } = props;
   const { freeUnits, prepaidUnits, prepaidUsedUnits } = usage;
-  const { usedUnits, heldUnits, limit } = totalsOf(usage);
-  const uncappedUnits = (limit?.limitUnits ?? Infinity) - usedUnits - heldUnits;
+  const { usedUnits, heldUnits, limit, overdrawnUnits = 0 } = totalsOf(usage);
+  const uncappedUnits = (limit?.limitUnits ?? Infinity) + overdrawnUnits - usedUnits - heldUnits;
   const isCapped = limit !== null && usage.caps.length > 0 && freeUnits !== null && freeUnits < uncappedUnits;
   const withUnit = (figure: string): ReactNode => (
     <>

@@ -10,7 +10,10 @@ export interface FeatureUsage extends BalancesData {
   readonly limit: { readonly limitUnits: number | null } | null;
 }
 
-export type UsageTotals = Pick<FeatureUsage, "usedUnits" | "heldUnits" | "limit">;
+export type UsageTotals = Pick<FeatureUsage, "usedUnits" | "heldUnits" | "limit"> & {
+  /** Usage and holds beyond the plan's limit, which take nothing from the grants. */
+  readonly overdrawnUnits?: number;
+};
 
 /** The cycle's usage with grants added: to what is used and held, and to the limit. */
 export function totalsOf(usage: FeatureUsage): UsageTotals {
@@ -20,9 +23,8 @@ export function totalsOf(usage: FeatureUsage): UsageTotals {
   const heldUnits = usage.heldUnits + grantHeldUnits;
   const grantUnits = prepaidUsedUnits + grantHeldUnits + prepaidUnits;
   if (grantUnits === 0 || limit === null || limit.limitUnits === null) return { usedUnits, heldUnits, limit };
-  // An overdrawn limit takes nothing from the grants.
-  const planUnits = Math.max(limit.limitUnits, usage.usedUnits + usage.heldUnits);
-  return { usedUnits, heldUnits, limit: { limitUnits: planUnits + grantUnits } };
+  const overdrawnUnits = Math.max(0, usage.usedUnits + usage.heldUnits - limit.limitUnits);
+  return { usedUnits, heldUnits, limit: { limitUnits: limit.limitUnits + grantUnits }, overdrawnUnits };
 }
 
 export function hasBalances({ included, grants, caps }: BalancesData): boolean {

@@ -41,6 +41,8 @@ export const gaugeValidator = v.object({
   /** With prepaid units. Null if it is unlimited or unknown. */
   limitUnits: v.union(v.number(), v.null()),
   cap: v.optional(capViewValidator),
+  /** Usage beyond the limit, while prepaid units are left. It is part of `limitUnits`, so that the difference is what is left. */
+  overdrawnUnits: v.optional(v.number()),
 });
 export type Gauge = Infer<typeof gaugeValidator>;
 
@@ -92,7 +94,13 @@ function gaugesOf(balance: FeatureBalance): Gauge[] {
   const limitUnits = coveredUnits + prepaidUsedUnits + prepaidLeftUnits;
   if (limitUnits === 0 && usedUnits === 0) return [];
   const kind = planUnits === 0 && limitUnits > 0 ? "prepaid" : "limit";
-  return [{ feature, kind, usedUnits, limitUnits }, ...caps];
+  const overdrawn = coveredUnits > planUnits && { overdrawnUnits: coveredUnits - planUnits };
+  return [{ feature, kind, usedUnits, limitUnits, ...overdrawn }, ...caps];
+}
+
+/** The limit with prepaid units, as it was set. */
+export function allowanceOf({ limitUnits, overdrawnUnits = 0 }: Gauge): number | null {
+  return limitUnits === null ? null : limitUnits - overdrawnUnits;
 }
 
 /** 1 at the limit, and more beyond it. */

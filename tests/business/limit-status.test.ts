@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { limitStatusOf, nearestGauge } from "../../lib/business/limit-status.ts";
+import { allowanceOf, limitStatusOf, nearestGauge } from "../../lib/business/limit-status.ts";
 
 const NOTHING = { limitUnits: 0, usedUnits: 0, prepaidUsedUnits: 0, prepaidLeftUnits: 0, hadGrants: false };
 const cap = (usedUnits: number, fields: object = {}) => ({
@@ -13,7 +13,7 @@ test.each<[string, object, object, string, string]>([
   ["exactly at the limit", { limitUnits: 50, usedUnits: 50 }, {}, "at_limit", "tokens limit 50/50"],
   ["the share decides, not the amount", { limitUnits: 9_000, usedUnits: 900 }, { limitUnits: 4, usedUnits: 5 }, "over_limit", "images limit 5/4"],
   ["usage of a feature outside the plan", { limitUnits: 10 }, { usedUnits: 1 }, "over_limit", "images limit 1/0"],
-  ["a grant after an overdraft", { limitUnits: 40, usedUnits: 55, prepaidLeftUnits: 45 }, {}, "active", "tokens limit 55/100"],
+  ["a grant after an overdraft", { limitUnits: 40, usedUnits: 55, prepaidLeftUnits: 45 }, {}, "active", "tokens limit 55/85"],
   ["grants alone", { prepaidUsedUnits: 9, prepaidLeftUnits: 1 }, {}, "near_limit", "tokens prepaid 9/10"],
   ["grants spent in an earlier cycle", { hadGrants: true }, {}, "at_limit", "tokens prepaid 0/0"],
   ["an old trial of another feature", { hadGrants: true }, { limitUnits: 5 }, "active", "images limit 0/5"],
@@ -29,6 +29,6 @@ test.each<[string, object, object, string, string]>([
     { ...NOTHING, caps: [], feature: "images", ...images },
     { ...NOTHING, caps: [], feature: "tokens", ...tokens },
   ]);
-  expect(gauge ? `${gauge.feature} ${gauge.kind} ${gauge.usedUnits}/${gauge.limitUnits}` : "").toBe(expected);
+  expect(gauge ? `${gauge.feature} ${gauge.kind} ${gauge.usedUnits}/${allowanceOf(gauge)}` : "").toBe(expected);
   expect(limitStatusOf(gauge)).toBe(status);
 });

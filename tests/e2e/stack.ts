@@ -113,7 +113,7 @@ export async function startJob(page: Page, form: JobForm): Promise<void> {
 
 /** A running or just ended job of the jobs screen. */
 export function liveJob(page: Page) {
-  return page.getByRole("region", { name: "Active jobs" }).getByRole("listitem");
+  return page.getByRole("region", { name: "Running and just finished" }).getByRole("listitem");
 }
 
 /** Everything the page's console calls an error; a clean run leaves it empty. */

@@ -44,7 +44,7 @@ export function LiveJobs() {
   return (
     <Panel
       id="live"
-      title="Active jobs"
+      title="Running and just finished"
       about="Each step renews a job's lease. If the lease expires, the hold is released within 15 seconds."
     >
       <ul className="grid gap-3 lg:grid-cols-2">

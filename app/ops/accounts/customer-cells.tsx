@@ -87,6 +87,8 @@ export function GaugeText({ gauge }: { gauge: Gauge | null }): ReactNode {
   const [used, unit] = [formatUnits(usedUnits), nameOf(gauge.feature)];
   if (limitUnits === null)
     return `${formatAmount(usedUnits, unit)}, ${kind === "unknown" ? "limit not known" : "unlimited"}`;
+  if (gauge.overdrawnUnits !== undefined)
+    return `${formatAmount(usedUnits, nameOf(gauge.feature))}, ${formatUnits(gauge.overdrawnUnits)} over the limit, ${formatUnits(limitUnits - usedUnits)} prepaid left`;
   if (cap !== undefined) return `${formatAmount(usedUnits, unit)}, cap of ${describeCap(cap)}`;
   if (limitUnits === 0)
     return kind === "prepaid"
@@ -104,7 +106,7 @@ export function GaugeBar({ gauge }: { gauge: Gauge | null }): ReactNode {
       {limitUnits !== null && (
         <MeterBar
           isSmall
-          label={`${formatUnits(usedUnits)} used of ${formatUnits(limitUnits)}`}
+          label={`${formatUnits(usedUnits)} used, ${formatUnits(Math.max(0, limitUnits - usedUnits))} left`}
           whole={limitUnits}
           parts={[{ name: "used", units: usedUnits, look: usedUnits < limitUnits ? "used" : "over" }]}
         />

@@ -6,6 +6,7 @@ import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import type { CustomerRow } from "../../../convex/model/dashboard/customerList.ts";
 import { type Cell, csvRow } from "../../../lib/shared/csv.ts";
+import { allowanceOf } from "../../../lib/business/limit-status.ts";
 import { Button } from "../../components/button.tsx";
 import { saveCsv } from "../../components/save-csv.ts";
 import { toast } from "../../components/toast.tsx";
@@ -18,7 +19,8 @@ const HEADER =
 
 /** A customer with charges in several currencies has one row for each. */
 function csvOf(row: CustomerRow): string {
-  const { feature = null, usedUnits = null, limitUnits = null, cap } = row.gauge ?? {};
+  const { feature = null, usedUnits = null, cap } = row.gauge ?? {};
+  const limitUnits = row.gauge && allowanceOf(row.gauge);
   const customer = [row.id, row.externalId, row.name, row.email, row.planKey, row.status];
   const charges = Object.entries(row.charges).map(([currency, decimal]): Cell[] => [currency, { decimal }]);
   const createdAt = new Date(row.createdAtMs).toISOString();
