@@ -3,11 +3,16 @@ import { v } from "convex/values";
 import { cycleAt, extraCyclesOf } from "../lib/billing/cycle";
 import { FEATURE_CLICKS } from "../lib/billing/features";
 import { isAtProvider } from "../lib/billing/provider";
+import { sellerValidator } from "../lib/business/hosted-page";
+import { overdueBlock } from "../lib/gate/overdue";
 import type { Doc } from "./_generated/dataModel";
 import type { QueryCtx } from "./_generated/server";
 import { accountQuery, requireCustomer, serviceQuery } from "./lib/functions";
 import { accountAt } from "./model/terms/nextPlan";
 import { accountSubject } from "./model/catalog/history";
+import { readHostedPage } from "./model/catalog/hostedPage";
+import { findSettings } from "./model/records/settings";
+import { readRate } from "./model/terms/rate";
 import { findLocalPlan, findPlanOf } from "./model/catalog/plans";
 import { listFeatures } from "./model/catalog/features";
 import { firstCycleOf } from "./model/statements/entrySearch";
@@ -28,6 +33,12 @@ export const usage = accountQuery({
   args: afterArgs,
   returns: v.object({
     name: v.string(),
+    seller: sellerValidator,
+    isPaused: v.boolean(),
+    overdue: v.union(
+      v.object({ sinceMs: v.number(), blocksAtMs: v.union(v.number(), v.null()), isBlocked: v.boolean() }),
+      v.null(),
+    ),
     plan: v.union(v.string(), v.null()),
     plans: v.array(v.object({ key: v.string(), name: v.string() })),
     currentCycle: v.string(),
@@ -48,8 +59,12 @@ export const usage = accountQuery({
         (feature !== FEATURE_CLICKS && limit !== null && limit.limitUnits !== 0),
     );
     const plan = await findPlanOf(ctx, accountAt(account, nowMs));
+    const { name: sellerName, logo, returnUrl } = await readHostedPage(ctx);
     return {
       name: account.name,
+      seller: { name: sellerName, logo, returnUrl },
+      isPaused: (await readRate(ctx, account)) === 0,
+      overdue: await overdueOf(ctx, account, nowMs),
       plan: plan?.key ?? null,
       plans: [plan, ...(await earlierPlans(ctx, account))].flatMap((each) =>
         each === null ? [] : { key: each.key, name: each.name },
@@ -62,6 +77,17 @@ export const usage = accountQuery({
     };
   },
 });
+
+async function overdueOf(
+  ctx: QueryCtx,
+  { overdueSinceMs: sinceMs }: Doc<"accounts">,
+  nowMs: number,
+): Promise<{ sinceMs: number; blocksAtMs: number | null; isBlocked: boolean } | null> {
+  if (sinceMs === null) return null;
+  const blockDays = (await findSettings(ctx))?.overdueBlockDays ?? null;
+  const blocksAtMs = overdueBlock(sinceMs, blockDays, Infinity)?.blockedSinceMs ?? null;
+  return { sinceMs, blocksAtMs, isBlocked: blocksAtMs !== null && nowMs >= blocksAtMs };
+}
 
 /** Older plans, and deleted ones, appear on statements by their key. */
 const PLAN_CHANGES_READ_MAX = 50;

@@ -20,20 +20,28 @@ export interface BalancesData {
   readonly caps: readonly (CapView & Amounts & { readonly resetsAtMs: number | null })[];
 }
 
-/** Included units and grants in the order of payment, then cap windows. It makes no queries. */
-export function Balances({ usage: { cycle, included, grants, caps } }: { usage: BalancesData }): ReactNode {
+function withoutHolds({ units, usedUnits }: Pick<Amounts, "units" | "usedUnits">): Amounts {
+  return { units, usedUnits, heldUnits: 0, freeUnits: Math.max(0, units - usedUnits) };
+}
+
+/** Included units and grants in the order of payment, then cap windows. It makes no queries. `isPlain` leaves out holds and grant keys. */
+export function Balances({ usage, isPlain = false }: { usage: BalancesData; isPlain?: boolean }): ReactNode {
+  const { cycle, included, grants, caps } = usage;
+  const shown = (amounts: Amounts): Amounts => (isPlain ? withoutHolds(amounts) : amounts);
   return (
     <ul className="flex flex-col gap-5 text-sm">
       {included !== null && (
-        <Balance
-          name="Included"
-          amounts={{ ...included, heldUnits: 0, freeUnits: Math.max(0, included.units - included.usedUnits) }}
-        >
+        <Balance name="Included" amounts={withoutHolds(included)}>
           Resets <Instant ms={cycle.endMs} />
         </Balance>
       )}
       {grants.map((grant) => (
-        <Balance key={`grant ${grant.key}`} name="Prepaid" id={grant.key} amounts={grant}>
+        <Balance
+          key={`grant ${grant.key}`}
+          name="Prepaid"
+          id={isPlain ? undefined : grant.key}
+          amounts={shown(grant)}
+        >
           {grant.expiresAtMs === null ? (
             "Does not expire"
           ) : (
@@ -47,7 +55,7 @@ export function Balances({ usage: { cycle, included, grants, caps } }: { usage: 
         <Balance
           key={JSON.stringify([cap.key, cap.value])}
           name={`Cap of ${describeCap(cap)}`}
-          amounts={cap}
+          amounts={shown(cap)}
           note={cap.counts === "plan" ? "prepaid units not counted" : undefined}
         >
           {cap.resetsAtMs === null ? (

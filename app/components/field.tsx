@@ -3,7 +3,7 @@
 import { type ComponentProps, type ReactNode, useId } from "react";
 
 const BORDERED =
-  "w-full min-w-0 rounded-md border border-edge/70 bg-card px-3 text-sm text-ink placeholder:text-muted hover:border-edge aria-invalid:border-bad";
+  "w-full min-w-0 rounded-md border border-edge/70 bg-card px-3 text-sm text-ink placeholder:text-muted hover:border-edge disabled:bg-sunken disabled:text-muted aria-invalid:border-bad";
 const CONTROL = `h-9 ${BORDERED}`;
 
 interface FieldProps {

@@ -300,6 +300,14 @@ export const serverMutation = customMutation(mutation, {
   },
 });
 
+export const serverAction = customAction(action, {
+  args: serverArgs,
+  input: async (ctx, { serverSecret }) => {
+    checkServer(serverSecret);
+    return { ctx: withConflictRetry(ctx), args: {} };
+  },
+});
+
 export const operatorQuery = customQuery(query, {
   args: vouchedArgs,
   input: async (ctx, args, needs: NeedsRole) => ({ ctx: await requireOperator(ctx, args, needs), args: {} }),

@@ -1,5 +1,6 @@
 import { defineTable } from "convex/server";
 import { v } from "convex/values";
+import { hostedPageValidator } from "../../lib/business/hosted-page";
 import { packValidator } from "../../lib/stripe/purchases";
 
 import { feeLineValidator } from "../../lib/billing/fees";
@@ -11,6 +12,7 @@ import {
   planSaleFields,
   planShareValidator,
   priceFields,
+  purchaseResultValidator,
   endpointDisabledValidator,
   webhookEventValidator,
 } from "./validators";
@@ -44,6 +46,20 @@ export const catalogTables = {
 
   /** Prepaid units that customers can buy through Checkout. */
   packs: defineTable(packValidator).index("by_key", ["key"]),
+
+  /** One row. It is apart from `settings`, which the gate reads, because it holds the logo. */
+  hostedPage: defineTable(hostedPageValidator),
+
+  /** A customer's last purchase on the hosted page, and its rate window. Written by model/subscriptions/hostedPurchase.ts. */
+  hostedPurchases: defineTable({
+    accountId: v.id("accounts"),
+    key: v.string(),
+    offerId: v.string(),
+    runningUntilMs: v.optional(v.number()),
+    result: v.optional(purchaseResultValidator),
+    windowStartMs: v.number(),
+    count: v.number(),
+  }).index("by_account", ["accountId"]),
 
   /** The terms that a plan or a customer had before an edit, for backdated usage. Written by model/catalog/history.ts. */
   earlierTerms: defineTable({

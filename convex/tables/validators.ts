@@ -133,6 +133,18 @@ export const planSaleFields = {
   isDefault: v.optional(v.literal(true)),
 };
 
+/** How a purchase on the hosted page ended. The customer pays at `url`, if there is one. */
+export const purchaseResultValidator = v.object({
+  outcome: v.union(
+    v.literal("checkout"),
+    v.literal("payment_required"),
+    v.literal("changed"),
+    v.literal("pending"),
+  ),
+  url: v.union(v.string(), v.null()),
+});
+export type PurchaseResult = Infer<typeof purchaseResultValidator>;
+
 /** `seats` is absent for one seat. */
 export const seatFields = { seats: v.optional(v.number()), seatUse: v.optional(seatUseValidator) };
 

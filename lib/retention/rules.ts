@@ -110,6 +110,8 @@ export const RETENTION = {
   webhookEndpoints: bounded("10"),
   webhookSenders: bounded("one"),
   settings: bounded("one"),
+  hostedPage: bounded("one"),
+  hostedPurchases: bounded("one per customer"),
   audit: forEver("the record of changes and their authors"),
   runs: bounded("one per worker"),
   operationRuns: bounded("those of the last two days; each run schedules its own removal"),

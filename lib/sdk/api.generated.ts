@@ -1584,10 +1584,21 @@ export interface Operations {
        * How long the link works
        */
       expiresInSeconds?: number;
+      /**
+       * Lets anyone who has the link buy the upgrades and top-ups that are for sale in the dashboard's settings. An upgrade charges a subscriber's saved payment method
+       */
+      allowPurchases?: boolean;
     };
     output: {
       url: string;
       expiresAtMs: number;
+      /**
+       * `no_offers`: the link allows purchases, but the customer has nothing to buy now
+       */
+      warnings?: {
+        code: string;
+        message: string;
+      }[];
     };
   };
   getPortalUsage: {
@@ -1597,6 +1608,36 @@ export interface Operations {
        * The customer's name
        */
       name: string;
+      /**
+       * From the dashboard's settings
+       */
+      seller: {
+        name: string | null;
+        /**
+         * A PNG as a data URL
+         */
+        logo: string | null;
+        returnUrl: string | null;
+      };
+      /**
+       * Whether the link may buy
+       */
+      allowPurchases: boolean;
+      /**
+       * The job rate is 0, so new requests are refused
+       */
+      isPaused: boolean;
+      /**
+       * Set while an invoice is overdue
+       */
+      overdue: {
+        sinceMs: number;
+        /**
+         * From when new requests are refused, if ever
+         */
+        blocksAtMs: number | null;
+        isBlocked: boolean;
+      } | null;
       /**
        * The key of the current local plan
        */
@@ -1952,6 +1993,156 @@ export interface Operations {
          */
         toNextCycleUnits: number;
       }[];
+    };
+  };
+  listPortalOffers: {
+    input: {};
+    output: {
+      plans: {
+        /**
+         * Changes whenever the offer's terms do
+         */
+        id: string;
+        plan: {
+          key: string;
+          name: string;
+          /**
+           * ISO 4217 code, such as USD. Required with prices or a fee
+           */
+          currency?: string;
+          fee?: {
+            /**
+             * Per month, in the plan's currency
+             */
+            amount: string;
+            perSeat?: boolean;
+          };
+          /**
+           * By feature: the price of one unit in the main unit of the currency ("0.002"), a package or tiers. Use "0" for free; an omitted price is unknown
+           */
+          prices?: {
+            [k: string]:
+              | string
+              | {
+                  price: string;
+                  /**
+                   * The size of a package. Each started one is charged
+                   */
+                  perUnits: number;
+                }
+              | {
+                  /**
+                   * At most 20, in ascending order. They count billable units
+                   */
+                  tiers: {
+                    upTo: number | null;
+                    price: string;
+                  }[];
+                  /**
+                   * With volume, all units take the price of the tier that is reached. Defaults to graduated
+                   */
+                  mode?: "graduated" | "volume";
+                };
+          };
+          limits: {
+            [k: string]: number | null;
+          };
+          included?: {
+            /**
+             * Units per cycle that are not billed
+             */
+            [k: string]: number;
+          };
+          includedPerSeat?: {
+            /**
+             * Units per cycle that are not billed
+             */
+            [k: string]: number;
+          };
+          caps?: {
+            /**
+             * Unique per feature. A customer's cap replaces the plan's cap with the same key
+             */
+            key: string;
+            feature: string;
+            /**
+             * Units per window
+             */
+            units: number;
+            /**
+             * The window. It must be "day", "week", "cycle", or hours from "1h" to "744h". Days and weeks are in UTC; hours run from first use
+             */
+            per: string;
+            /**
+             * A metadata key, such as member. Each value has its own window
+             */
+            by?: string;
+            /**
+             * With plan, grants continue past the cap. Defaults to all
+             */
+            counts?: "all" | "plan";
+            /**
+             * Other sizes for named values of `by`. At most 200 across all caps
+             */
+            overrides?: {
+              /**
+               * Units per window
+               */
+              [k: string]: number;
+            };
+          }[];
+        };
+        seats: number;
+        /**
+         * The fee for all seats
+         */
+        monthlyAmount: string;
+        /**
+         * Buying it charges the saved payment method, without Checkout
+         */
+        isSubscriptionChange: boolean;
+        /**
+         * For a subscription change: the prorated difference of the list prices, without taxes or discounts
+         */
+        estimatedCharge: string | null;
+      }[];
+      packs: {
+        /**
+         * Changes whenever the offer's terms do
+         */
+        id: string;
+        pack: {
+          key: string;
+          name: string;
+          feature: string;
+          units: number;
+          amount: string;
+          currency: string;
+          expiresAfterDays?: number;
+        };
+      }[];
+      featureNames: {
+        [k: string]: string;
+      };
+    };
+  };
+  createPortalPurchase: {
+    input: {
+      /**
+       * The id of an offer, as it was listed
+       */
+      offerId: string;
+      /**
+       * Repeating the customer's last key returns the same response
+       */
+      key: string;
+    };
+    output: {
+      /**
+       * The customer pays at url for the first two. pending: Stripe applies the change later
+       */
+      outcome: "checkout" | "payment_required" | "changed" | "pending";
+      url: string | null;
     };
   };
   putFeature: {
@@ -6825,6 +7016,8 @@ export const ROUTES = {
   getPortalUsage: ["GET", "/portal/usage"],
   getPortalHistory: ["GET", "/portal/history"],
   getPortalStatement: ["GET", "/portal/statement"],
+  listPortalOffers: ["GET", "/portal/offers"],
+  createPortalPurchase: ["POST", "/portal/purchases"],
   putFeature: ["PUT", "/features/{key}"],
   listFeatures: ["GET", "/features"],
   putPlan: ["PUT", "/plans/{key}"],

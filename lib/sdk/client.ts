@@ -44,7 +44,7 @@ export class Holdfast {
     list: (params: Params<"listCustomers"> = {}) => this.call("listCustomers", params),
     delete: (externalId: string, params?: RequestOptions) =>
       this.call("deleteCustomer", { ...params, externalId }),
-    /** A short-lived link to the customer's read-only usage page. */
+    /** A short-lived link to the customer's usage page. It is read-only unless `allowPurchases` is true. */
     createPortalSession: (externalId: string, params?: Params<"createPortalSession">) =>
       this.call("createPortalSession", { ...params, externalId }),
   };

@@ -37,6 +37,8 @@ export const AUDIT_ACTIONS = [
   "grant_resized",
   "pack_saved",
   "pack_deleted",
+  "hosted_page_saved",
+  "purchase_started",
   "usage_link_created",
   "usage_refunded",
   "webhook_endpoint_created",

@@ -50,6 +50,8 @@ const BOUNDS: Readonly<Record<string, { readonly by: string; readonly each: numb
   providerAsks: { by: "accounts", each: 4 },
   providerTokens: 1,
   settings: 1,
+  hostedPage: 1,
+  hostedPurchases: { by: "accounts", each: 1 },
   rollupState: 1,
   customerRollups: { by: "accounts", each: 1 },
   feeStatements: { by: "accounts", each: 1 },

@@ -6,9 +6,9 @@ import { startTempStack } from "../../scripts/support/temp/stack.ts";
 import { serveStripe } from "../helpers/stripe-server.ts";
 import { bearer } from "../kinde-emulator/calls.ts";
 import { expectAccessible, scrollWidth } from "./screen-checks.ts";
-import { openTab, rowsOf } from "./stack.ts";
+import { open, openTab, rowsOf } from "./stack.ts";
 
-test("an operator manages a customer and its subscription from its page", async ({ page }) => {
+test("an operator manages a customer, which upgrades on the hosted page", async ({ page }) => {
   test.slow();
   const { stripe, env, deliver, close } = await serveStripe();
   const folder = mkdtempSync(join(tmpdir(), "customer-"));
@@ -20,11 +20,12 @@ test("an operator manages a customer and its subscription from its page", async 
     const paid = (name: string, fee: object) => ({ name, limits: { tokens: 20e6 }, currency: "USD", fee });
     const plans = {
       free: { name: "Free", isDefault: true, limits: { tokens: 1000 }, caps },
-      pro: { ...paid("Pro", { amount: "20" }) },
-      team: { ...paid("Team", { amount: "30", perSeat: true }) },
+      pro: paid("Pro", { amount: "20" }),
+      max: paid("Max", { amount: "25" }),
+      team: paid("Team", { amount: "30", perSeat: true }),
     };
     await operator("/price-list", { plans }, "PUT");
-    for (const key of ["pro", "team"]) await operator(`/plans/${key}/stripe-sync`, {});
+    for (const key of ["pro", "max", "team"]) await operator(`/plans/${key}/stripe-sync`, {});
     const { accountId } = (await service("/customers/acme", { name: "Acme", plan: "free" }, "PUT")).json
       .customer;
     const customer = async () => (await service("/customers/acme")).json.customer;
@@ -76,6 +77,7 @@ test("an operator manages a customer and its subscription from its page", async 
     await dialog.getByLabel("Seats").fill("3");
     await submit("Save");
     await press("Schedule change");
+    await dialog.getByLabel("Next plan").selectOption("Pro");
     await submit("Schedule");
     await expect(details).toContainText("Pro, from");
     expect(await customer()).toMatchObject({ seats: 3, nextPlan: { plan: "pro" } });
@@ -88,14 +90,58 @@ test("an operator manages a customer and its subscription from its page", async 
     await press("Unlink from Stripe");
     await submit("Unlink");
 
+    await open(page, "Settings");
+    await page.getByLabel("Business name").fill("Rocket <AI>");
+    await page.getByLabel("Return link").fill("https://shop.test/account");
+    const svg =
+      '<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 9 9"><circle cx="4" cy="4" r="4" fill="teal"/></svg>';
+    await page
+      .getByLabel("Logo")
+      .setInputFiles({ name: "logo.svg", mimeType: "image/svg+xml", buffer: Buffer.from(svg) });
+    await expect(page.getByRole("img", { name: "Logo" })).toBeVisible();
+    for (const name of ["Pro", "Max"]) await page.getByLabel(name, { exact: true }).check();
+    await press("Save hosted page");
+    await expect(page.getByText("Hosted page saved")).toBeVisible();
+    await page.goBack();
+    await service("/customers/acme", { seats: 1 }, "PUT");
+    await page.getByLabel("Allow purchases").check();
     await press("Copy usage link");
-    await expect(dialog.getByRole("link", { name: "Open page" })).toHaveAttribute("href", /#hf_portal_/);
+    const [hosted] = await Promise.all([
+      page.context().waitForEvent("page"),
+      dialog.getByRole("link", { name: "Open page" }).click(),
+    ]);
     await submit("Done");
-    stripe.complete(
-      (await service("/customers/acme/checkout-sessions", { plan: "pro", successUrl: "https://shop.test" }))
-        .json.id,
+    await hosted.route("https://checkout.stripe.test/*", (route) =>
+      route.fulfill({ contentType: "text/html", body: "Checkout" }),
     );
+    await hosted.setViewportSize({ width: 390, height: 844 });
+    await expect(hosted.getByRole("link", { name: "Return to Rocket <AI>" })).toBeVisible();
+    await expect(hosted.getByRole("img", { name: "Logo" })).toHaveJSProperty("naturalHeight", 96);
+    await expect(hosted.getByRole("region", { name: "Tokens", exact: true })).toContainText("151 of 1,050");
+    await hosted.getByRole("button", { name: "Upgrade to Pro" }).click();
+    await expect(hosted.getByRole("dialog")).toContainText("$20.00 a month");
+    await hosted.getByRole("button", { name: "Continue to payment" }).dblclick();
+    await hosted.waitForURL("https://checkout.stripe.test/*");
+    expect(stripe.sessions).toHaveLength(1);
+    stripe.complete(stripe.sessions[0]!.id);
+    await hosted.goto(stripe.sessionParams.get(stripe.sessions[0]!.id)!["success_url"]);
     await deliver(stack.url);
+    const summary = hosted.getByRole("region", { name: "Summary" });
+    await expect(summary).toContainText(/Active.*\$20\.00.*Pro/, { timeout: 30_000 });
+    await hosted.getByRole("button", { name: "Upgrade to Max" }).click();
+    await expect(hosted.getByRole("dialog")).toContainText("about $5.00");
+    await hosted.getByRole("button", { name: "Pay and upgrade" }).click();
+    await hosted.getByRole("button", { name: "Done" }).click();
+    await expect(summary).toContainText("Max");
+    await service("/customers/acme", { jobsPerMinute: 0 }, "PUT");
+    await hosted.reload();
+    await expect(summary).toContainText(/Paused.*until Rocket <AI> resumes/);
+    await expectAccessible(hosted, "the hosted page");
+    expect(await scrollWidth(hosted)).toBeLessThanOrEqual(390);
+    await hosted.close();
+    await press("Resume");
+    await submit("Resume customer");
+
     await expect(details).toContainText("Stripe subscription", { timeout: 20_000 });
     await expect(page.getByRole("button", { name: "Edit seats" })).toHaveCount(0);
     await press("Change plan");

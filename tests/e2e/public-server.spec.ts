@@ -204,7 +204,7 @@ test("in standalone mode, an operator goes from the sign-in to a customer's host
       );
       const phone = await browser.newPage({ ignoreHTTPSErrors: true, viewport: { width: 390, height: 844 } });
       await phone.goto(url);
-      await expect(figure(phone, "Used")).toHaveText("1");
+      await expect(phone.getByRole("region", { name: "Summary" })).toContainText(/Active.*\$0\.25/);
       await expect(phone.getByRole("region", { name: "Tokens", exact: true })).toContainText(
         "5,000 of 5,000 left",
       );

@@ -15,6 +15,17 @@ export function screensOf(backend: LocalBackend) {
     change: (name: string, args: object) =>
       // oxlint-disable-next-line typescript/no-explicit-any -- as above
       backend.mutation<any>(`screensCustomers:${name}`, { ...keys, ...args }),
+    /** Saves the hosted page's settings. */
+    sell: (page: object) =>
+      backend.mutation("hosted/settings:put", {
+        ...keys,
+        name: null,
+        logo: null,
+        returnUrl: null,
+        plans: [],
+        packs: [],
+        ...page,
+      }),
     list: (args: object = {}) => query("screensCustomers:list", { cursor: null, ...args }),
     /** The overview after a refresh. */
     overview: async () => {

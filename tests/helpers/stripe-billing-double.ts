@@ -104,7 +104,7 @@ export class StripeBillingDouble extends StripeDouble {
   readonly emitted: Event[] = [];
   /** Customers whose payments fail. */
   readonly declining = new Set<string>();
-  private readonly sessionParams = new Map<string, Params>();
+  readonly sessionParams = new Map<string, Params>();
   private readonly pendingItems = new Map<string, Params[]>();
   private count = 0;
 

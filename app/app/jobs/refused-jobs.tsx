@@ -4,6 +4,7 @@ import type { FunctionReturnType } from "convex/server";
 import { SearchX } from "lucide-react";
 import { api } from "../../../convex/_generated/api";
 import type { RefusedView } from "../../../convex/screensRefusals.ts";
+import { formatAmount } from "../../../lib/shared/unit-text.ts";
 import { Badge } from "../../components/badge.tsx";
 import { formatUnits } from "../../components/format.ts";
 import { ListBody } from "../../components/list-body.tsx";
@@ -32,7 +33,7 @@ const COLUMNS: readonly Column<RefusedView>[] = [
     name: "Requested",
     isNumber: true,
     cell: ({ requestedUnits, refusal }) =>
-      `${formatUnits(requestedUnits)} ${("feature" in refusal && refusal.feature) || ""}`,
+      formatAmount(requestedUnits, ("feature" in refusal && refusal.feature) || ""),
   },
   { name: "Reason", isWide: true, cell: ({ refusal, times }) => <Why refusal={refusal} times={times} /> },
 ];

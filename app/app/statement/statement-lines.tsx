@@ -106,6 +106,8 @@ interface Props {
   readonly hasLinks?: boolean;
   /** Whether to show how each line compares with the billing provider. */
   readonly hasMeters?: boolean;
+  /** Without their own column, corrections are part of the units. */
+  readonly hasCorrections?: boolean;
   readonly nameOfPlan?: (planKey: string) => string;
 }
 
@@ -113,6 +115,7 @@ function columnsOf({
   statement,
   hasLinks = true,
   hasMeters = true,
+  hasCorrections = true,
   nameOfPlan = planName,
 }: Props): Column<Line>[] {
   const { cycle, isOpen, lines, amount } = statement;
@@ -123,6 +126,14 @@ function columnsOf({
     name: "Projected",
     isNumber: true,
     cell: (line) => withNote(money(line.projectedAmount, line), countOf(line.projectedUnits, "unit")),
+  };
+  const corrections: Column<Line> = {
+    name: "Corrections",
+    isNumber: true,
+    cell: (line) =>
+      line.correctionUnits === 0
+        ? "None"
+        : withNote(formatUnits(line.correctionUnits), money(line.correctionAmount, line)),
   };
   const charges: Column<Line>[] = [
     { name: "Unit price", isNumber: true, cell: (line) => pricesOf(line) ?? money(null, line) },
@@ -159,16 +170,9 @@ function columnsOf({
     {
       name: hasUnbilled ? "Billable" : "Units used",
       isNumber: true,
-      cell: (line) => formatUnits(line.units - line.correctionUnits),
+      cell: (line) => formatUnits(line.units - (hasCorrections ? line.correctionUnits : 0)),
     },
-    {
-      name: "Corrections",
-      isNumber: true,
-      cell: (line) =>
-        line.correctionUnits === 0
-          ? "None"
-          : withNote(formatUnits(line.correctionUnits), money(line.correctionAmount, line)),
-    },
+    ...(hasCorrections ? [corrections] : []),
     ...(isFree ? [] : charges),
     ...(hasMeters ? [METER] : []),
   ];

@@ -56,6 +56,7 @@ export function CycleHistory({
               statement={statement}
               hasLinks={false}
               hasMeters={false}
+              hasCorrections={false}
               nameOfPlan={nameOfPlan}
             />
             <p className="text-xs text-muted">

@@ -1,23 +1,25 @@
 "use client";
 
-import { Gauge } from "lucide-react";
+import { ArrowLeft } from "lucide-react";
 import { type ReactNode, useState } from "react";
+import type { Seller } from "../../../lib/business/hosted-page.ts";
 import type { PortalUsage } from "../../../lib/server/api/portal-routes.ts";
 import { cyclesBefore } from "../../app/entries/cycles-before.ts";
 import { planName } from "../../app/plan/plans.ts";
-import { UsageBar } from "../../app/usage-bar.tsx";
-import { Balances } from "../../components/balances.tsx";
+import { linkClass } from "../../components/button.tsx";
 import { SelectField } from "../../components/field.tsx";
-import { Panel, ScreenHead } from "../../components/panel.tsx";
-import { Empty, Loading } from "../../components/states.tsx";
-import { Instant } from "../../components/time.tsx";
-import { UsageFigures } from "../../components/usage-figures.tsx";
-import { hasBalances, totalsOf } from "../../components/usage-totals.ts";
+import { Notice } from "../../components/notice.tsx";
+import { ScreenHead } from "../../components/panel.tsx";
+import { SellerLogo } from "../../components/seller-logo.tsx";
+import { Loading } from "../../components/states.tsx";
 import { CycleHistory } from "./cycle-history.tsx";
+import { FeaturePanel } from "./feature-panel.tsx";
 import { NotRead } from "./not-read.tsx";
-import { usePortal, usePortalToken } from "./use-portal.ts";
+import { OffersPanel } from "./offers-panel.tsx";
+import { Summary } from "./summary.tsx";
+import { isBackFromPayment, usePortal, usePortalToken } from "./use-portal.ts";
 
-/** One customer's balances, history and statements, for anyone who has the link. */
+/** One customer's status, usage and statements, for anyone who has the link. */
 export function PortalScreen(): ReactNode {
   const token = usePortalToken();
   return token === null ? (
@@ -30,42 +32,36 @@ export function PortalScreen(): ReactNode {
 function CustomerUsage({ token }: { token: string }): ReactNode {
   const usage = usePortal<PortalUsage>(token, "usage");
   const [cycle, setCycle] = useState("");
+  const [hasPaid] = useState(isBackFromPayment);
+  const thanks = hasPaid && (
+    <Notice tone="good" title="Thank you for your purchase">
+      It applies once the payment is confirmed, usually within seconds. A bank debit can take days.
+    </Notice>
+  );
   if (usage.kind !== "read") {
     return (
       <>
         <ScreenHead title="Usage" />
+        {usage.kind !== "loading" && thanks}
         <NotRead kind={usage.kind} what="your usage" />
       </>
     );
   }
-  const { name, plan, plans, features, firstCycle, currentCycle, extraCycles } = usage.value;
+  const { name, seller, plans, features, firstCycle, currentCycle, extraCycles, allowPurchases } =
+    usage.value;
   const nameOfPlan = (planKey: string): string =>
     plans.find(({ key }) => key === planKey)?.name ?? planName(planKey);
   const earlier = cyclesBefore(currentCycle, firstCycle, extraCycles);
   return (
     <>
-      <ScreenHead title="Usage">{plan === null ? name : `${name} · ${nameOfPlan(plan)}`}</ScreenHead>
-      {features.length === 0 && <Empty icon={Gauge} title="No plan or prepaid balance" />}
+      <SellerHeader seller={seller} />
+      <ScreenHead title="Usage">{name}</ScreenHead>
+      {thanks}
+      <Summary token={token} usage={usage.value} nameOfPlan={nameOfPlan} />
       {features.map((feature) => (
-        <Panel
-          key={feature.feature}
-          id={`feature-${feature.feature}`}
-          title={feature.name}
-          about={
-            <>
-              This cycle ends <Instant ms={feature.cycle.endMs} />
-            </>
-          }
-        >
-          <UsageBar usage={{ ...totalsOf(feature), feature: feature.name }} />
-          <UsageFigures usage={feature} featureName={feature.name} />
-          {hasBalances(feature) && (
-            <div className="border-t border-line pt-4">
-              <Balances usage={feature} />
-            </div>
-          )}
-        </Panel>
+        <FeaturePanel key={feature.feature} usage={feature} />
       ))}
+      {allowPurchases && <OffersPanel token={token} features={features} />}
       {earlier.length > 0 && (
         <SelectField
           label="Billing cycle"
@@ -81,5 +77,27 @@ function CustomerUsage({ token }: { token: string }): ReactNode {
       )}
       <CycleHistory token={token} nameOfPlan={nameOfPlan} cycle={cycle || currentCycle} />
     </>
+  );
+}
+
+function SellerHeader({ seller: { name, logo, returnUrl } }: { seller: Seller }): ReactNode {
+  if ((name ?? logo ?? returnUrl) === null) return null;
+  return (
+    <header className="flex flex-wrap items-center justify-between gap-x-6 gap-y-3 border-b border-line pb-4">
+      <div className="flex min-w-0 items-center gap-3 text-lg font-semibold wrap-anywhere">
+        {logo !== null && <SellerLogo logo={logo} />}
+        {name}
+      </div>
+      {returnUrl !== null && (
+        <a
+          href={returnUrl}
+          rel="noreferrer"
+          className={`${linkClass} flex items-center gap-1.5 text-sm wrap-anywhere`}
+        >
+          <ArrowLeft aria-hidden className="size-4 shrink-0" />
+          Return to {name ?? new URL(returnUrl).host}
+        </a>
+      )}
+    </header>
   );
 }

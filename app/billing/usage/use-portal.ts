@@ -10,30 +10,66 @@ export type PortalRead<Value> =
   | { readonly kind: "failed" };
 
 const LOADING = { kind: "loading" } as const;
+const STORED_TOKEN = "holdfast-portal-token";
+const RELOAD = "holdfast-portal-reload";
+/** When to read again after a payment, which Stripe reports within seconds. */
+const RELOADS_AFTER_MS = [2000, 4000, 7000, 12_000, 20_000, 40_000];
+
+const checkoutState = (): string | null => new URLSearchParams(window.location.search).get("checkout");
+export const isBackFromPayment = (): boolean => checkoutState() === "done";
+
+/** Reads every part of the page again. */
+export const reloadPortal = (): void => void window.dispatchEvent(new Event(RELOAD));
+
+/** The tab's own storage. Where a browser blocks it, the customer returns from Checkout to a page that asks for a new link. */
+function tabStorage(): Storage | null {
+  try {
+    return window.sessionStorage;
+  } catch {
+    return null;
+  }
+}
+
+/** Checkout's return URLs have no token, so it waits in this tab. */
+export function leaveForCheckout(token: string, url: string): void {
+  tabStorage()?.setItem(STORED_TOKEN, token);
+  window.location.assign(url);
+}
 
 function onHashChange(notify: () => void): () => void {
   window.addEventListener("hashchange", notify);
   return () => window.removeEventListener("hashchange", notify);
 }
 
+function readFragment(): string {
+  return (
+    window.location.hash.slice(1) ||
+    (checkoutState() === null ? "" : (tabStorage()?.getItem(STORED_TOKEN) ?? ""))
+  );
+}
+
 /** The token in the URL's fragment; null on the server. Other fragments, such as the skip link's, keep the last token. */
 export function usePortalToken(): string | null {
-  const fragment = useSyncExternalStore(
-    onHashChange,
-    () => window.location.hash.slice(1),
-    () => null,
-  );
+  const fragment = useSyncExternalStore(onHashChange, readFragment, () => null);
   const [token, setToken] = useState<string | null>(null);
   if (fragment !== null && fragment !== token && (token === null || fragment.startsWith("hf_")))
     setToken(fragment);
+  useEffect(() => {
+    const timers = isBackFromPayment() ? RELOADS_AFTER_MS.map((ms) => setTimeout(reloadPortal, ms)) : [];
+    return () => timers.forEach(clearTimeout);
+  }, []);
   return token;
+}
+
+export function portalRequest(token: string, path: string, init: RequestInit): Promise<Response> {
+  const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
+  return fetch(`/api/v1/portal/${path}`, { ...init, headers, credentials: "omit" });
 }
 
 async function read<Value>(token: string, path: string, signal: AbortSignal): Promise<PortalRead<Value>> {
   if (!/^[\w-]+$/.test(token)) return { kind: "invalid" };
   try {
-    const headers = { authorization: `Bearer ${token}` };
-    const response = await fetch(`/api/v1/portal/${path}`, { headers, signal, credentials: "omit" });
+    const response = await portalRequest(token, path, { signal });
     if (response.ok) return { kind: "read", value: (await response.json()) as Value };
     return { kind: response.status === 401 || response.status === 403 ? "invalid" : "failed" };
   } catch {
@@ -41,14 +77,20 @@ async function read<Value>(token: string, path: string, signal: AbortSignal): Pr
   }
 }
 
-/** Reads one route of the hosted page. */
+/** Reads one route of the hosted page. If a reload fails, the last value stays, and with it an open purchase. */
 export function usePortal<Value>(token: string, path: string): PortalRead<Value> {
   const [last, setLast] = useState<{ path: string; result: PortalRead<Value> } | null>(null);
   useEffect(() => {
     const stop = new AbortController();
-    void read<Value>(token, path, stop.signal).then((result) => {
-      if (!stop.signal.aborted) setLast({ path, result });
-    });
+    const load = (): void =>
+      void read<Value>(token, path, stop.signal).then((result) => {
+        if (!stop.signal.aborted)
+          setLast((before) =>
+            result.kind === "failed" && before?.path === path ? before : { path, result },
+          );
+      });
+    load();
+    window.addEventListener(RELOAD, load, { signal: stop.signal });
     return () => stop.abort();
   }, [token, path]);
   return last?.path === path ? last.result : LOADING;

@@ -38,6 +38,8 @@ export const ACTIONS: Readonly<Record<AuditAction, string>> = {
   grant_resized: "Grant resized",
   pack_saved: "Pack saved",
   pack_deleted: "Pack deleted",
+  hosted_page_saved: "Hosted page saved",
+  purchase_started: "Purchase started",
   usage_link_created: "Usage link created",
   usage_refunded: "Usage refunded",
   webhook_endpoint_created: "Webhook endpoint created",

@@ -2,6 +2,7 @@
 
 import { ScreenHead } from "../../components/panel.tsx";
 import { AlertsPanel } from "./alerts-panel.tsx";
+import { HostedPagePanel } from "./hosted-page-panel.tsx";
 import { OverduePanel } from "./overdue-panel.tsx";
 
 /** What operators set for everybody, and who is told when something waits for a person. */
@@ -11,6 +12,7 @@ export function SettingsScreen() {
       <ScreenHead title="Settings" docs="configuration">
         These settings apply to all accounts. Other options are environment variables.
       </ScreenHead>
+      <HostedPagePanel />
       <OverduePanel />
       <AlertsPanel />
     </>

@@ -9,6 +9,7 @@ import { refuse } from "../../lib/functions";
 import { formatAmount } from "../../../lib/shared/unit-text";
 import { recordAct } from "../records/auditLog";
 import { checkKeyAndName, requireFeature } from "./features";
+import { withdrawFromSale } from "./hostedPage";
 import { isSameValue } from "./pricing";
 
 /** Prepaid units at a price. A purchase copies the pack's terms, so packs have no history. */
@@ -76,6 +77,7 @@ export async function savePack(
 export async function deletePack(ctx: MutationCtx, key: string, actor: string, nowMs: number): Promise<void> {
   const row = (await findPack(ctx, key)) ?? refuse("not_found", `No such pack: ${JSON.stringify(key)}`);
   await ctx.db.delete(row._id);
+  await withdrawFromSale(ctx, "packs", key);
   await recordAct(ctx, {
     actor,
     action: "pack_deleted",

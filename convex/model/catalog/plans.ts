@@ -9,6 +9,7 @@ import { refuse } from "../../lib/functions";
 import { includedValidator, planSaleFields, planTermsFields } from "../../tables/validators";
 import { recordAct } from "../records/auditLog";
 import { checkKeyAndName, checkLimits, meteredFeatures, requireFeature } from "./features";
+import { withdrawFromSale } from "./hostedPage";
 import { changedModels } from "./models";
 import { planWarnings, warningValidator } from "./planWarnings";
 import { changed, changedAccess, checkPricing, isSameValue, pricingArgs, pricingDetails } from "./pricing";
@@ -218,6 +219,7 @@ export async function deletePlan(ctx: MutationCtx, key: string, actor: string, n
     );
   await keepPlanTerms(ctx, plan, null, { nowMs });
   await ctx.db.delete(plan._id);
+  await withdrawFromSale(ctx, "plans", key);
   const before = auditDetails(plan);
   await recordAct(ctx, { actor, action: "plan_deleted", accountId: null, details: { key }, before, nowMs });
 }

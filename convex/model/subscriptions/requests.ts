@@ -4,11 +4,19 @@ import { must } from "../../../lib/shared/assert";
 import { packValidator } from "../../../lib/stripe/purchases";
 import { followsStripe } from "../../../lib/stripe/settings";
 import { dormantIn } from "../../../lib/stripe/subscriptions";
-import { internalMutation, internalQuery } from "../../_generated/server";
+import type { Doc } from "../../_generated/dataModel";
+import { internalMutation, internalQuery, type QueryCtx } from "../../_generated/server";
 import { refuse, requireCustomer } from "../../lib/functions";
 import { requirePack } from "../catalog/packs";
 import { patchPlan } from "../catalog/planPatch";
-import { findLocalPlan, listPlans, planValidator, requirePlan, viewPlan } from "../catalog/plans";
+import {
+  findLocalPlan,
+  listPlans,
+  type LocalPlan,
+  planValidator,
+  requirePlan,
+  viewPlan,
+} from "../catalog/plans";
 import { customerValidator, viewCustomer } from "../customers/customers";
 import { requireRoomForGrant } from "../gate/grants";
 import { GateState } from "../gate/state";
@@ -40,6 +48,16 @@ const buyerValidator = v.object({
 });
 export type Buyer = Infer<typeof buyerValidator>;
 
+/** The customer's unpaid and paused subscriptions, as last read. */
+export async function dormantIdsOf(
+  ctx: QueryCtx,
+  { stripeCustomerId }: Doc<"accounts">,
+  plans: readonly LocalPlan[],
+): Promise<string[]> {
+  const known = stripeCustomerId === undefined ? null : await findReads(ctx, stripeCustomerId);
+  return dormantIn(known?.subscriptions ?? [], plans).map(({ id }) => id);
+}
+
 /** A customer, and the plan or pack that it asks for. */
 export const buyer = internalQuery({
   args: {
@@ -61,8 +79,6 @@ export const buyer = internalQuery({
     if (plan !== undefined) await requirePlan(ctx, plan);
     const sold = pack === undefined ? null : await requirePack(ctx, pack);
     if (sold !== null) await requireRoomForGrant(new GateState(ctx, account, nowMs), sold.feature);
-    const known =
-      account.stripeCustomerId === undefined ? null : await findReads(ctx, account.stripeCustomerId);
     const customer = await viewCustomer(ctx, account, nowMs);
     const planOf = async (key: string | null = null): Promise<Buyer["plan"]> => {
       const row = key === null ? null : await findLocalPlan(ctx, key);
@@ -72,7 +88,7 @@ export const buyer = internalQuery({
       customer,
       accountId: account._id,
       linkCount: account.stripeCustomersCreated ?? 0,
-      dormantIds: dormantIn(known?.subscriptions ?? [], await listPlans(ctx)).map(({ id }) => id),
+      dormantIds: await dormantIdsOf(ctx, account, await listPlans(ctx)),
       features: await configuredFeatures(ctx),
       currentPlan: await planOf(customer.plan),
       plan: await planOf(plan),

@@ -25,7 +25,13 @@ import type { Buyer } from "./requests";
 /** Checkout, plan changes and cancellation. Each starts from a fresh read, because events may still be on their way. */
 
 type Ctx = ActionCtx & { readonly actor: string };
-type Wanted = { readonly externalId: string; readonly plan?: string; readonly pack?: string };
+type Wanted = {
+  readonly externalId: string;
+  readonly plan?: string;
+  readonly pack?: string;
+  /** Can refuse a sale after the fresh read, before anything changes at Stripe. */
+  readonly verify?: (buyer: Buyer) => Promise<void>;
+};
 
 /** Stripe replays an error for as long as it remembers an idempotency key, so the key changes. */
 const CUSTOMER_KEY_MS = 10 * MINUTE_MS;
@@ -53,6 +59,7 @@ export async function checkOut(
   request: Wanted & { seats?: number; trialDays?: number; successUrl: string; cancelUrl?: string },
 ): Promise<Session> {
   const buyer = await refreshed(ctx, stripe, known, request);
+  await request.verify?.(buyer);
   const { plan, pack, accountId, customer } = buyer;
   if (plan !== null && customer.subscription !== undefined)
     refuse(
@@ -152,6 +159,7 @@ export async function changePlan(
   request: Wanted & { seats?: number },
 ): Promise<{ customer: Buyer["customer"]; paymentUrl: string | null }> {
   const buyer = await refreshed(ctx, stripe, known, request);
+  await request.verify?.(buyer);
   const subscription = await subscriptionOf(stripe, buyer);
   const [from, to] = [
     must(buyer.currentPlan, "the current plan is missing"),

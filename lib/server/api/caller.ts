@@ -1,5 +1,5 @@
 import { bearerToken, readCredential } from "../auth/api-keys.ts";
-import { verifyPortalToken } from "../auth/portal-token.ts";
+import { type PortalSession, verifyPortalToken } from "../auth/portal-token.ts";
 import { BackendError, type Caller } from "../backend/convex.ts";
 import type { ServerDeps } from "../deps.ts";
 import type { PlainRequest } from "../http/messages.ts";
@@ -17,7 +17,8 @@ export const UNAUTHORIZED_HEADERS = { "www-authenticate": 'Bearer realm="holdfas
  */
 export function readCaller(route: Route, request: PlainRequest, deps: ServerDeps): Caller {
   if (route.auth === "none") return { kind: "server" };
-  if (route.auth === "portal") return readPortalCaller(request.headers, deps);
+  if (route.auth === "portal")
+    return { kind: "account", accountId: readPortalSession(request.headers, deps).accountId };
   const mayBeSession = route.acceptsSession && readCredential(request.headers).kind === "missing";
   const accessToken = mayBeSession ? deps.readSessionToken(request) : null;
   const customer = route.auth === "account" ? readCustomer(request.headers) : undefined;
@@ -34,11 +35,11 @@ export function readCaller(route: Route, request: PlainRequest, deps: ServerDeps
   return { kind: "session", accessToken };
 }
 
-function readPortalCaller(headers: PlainRequest["headers"], deps: ServerDeps): Caller {
+export function readPortalSession(headers: PlainRequest["headers"], deps: ServerDeps): PortalSession {
   const token = bearerToken(headers.get("authorization") ?? "") ?? "";
   const session = verifyPortalToken(deps.serverSecret, token, deps.nowMs());
   if (session === null) throw unauthorized("Send the token of a usage page link that has not expired.");
-  return { kind: "account", accountId: session.accountId };
+  return session;
 }
 
 /** The key behind an Authorization header. Throws `ApiProblem` (`unauthorized`). */

@@ -96,6 +96,7 @@ const plan = named.extend({
   isDefault: z.literal(true).optional(),
   ...pricingFields,
 });
+export { plan as planSchema };
 export const planBody = z.strictObject({
   key: z.string().optional().describe("If sent, it must match the path"),
   name,

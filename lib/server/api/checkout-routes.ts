@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { SEATS_MAX } from "../../billing/seats.ts";
+import { isWebUrl } from "../../business/hosted-page.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import { jsonResponse } from "./answers.ts";
 import { customerParams, customerSchema } from "./customer-routes.ts";
@@ -20,13 +21,7 @@ const URL_LENGTH_MAX = 2048;
 const TRIAL_DAYS_MAX = 730;
 
 /** It is passed on as written, because Stripe fills in placeholders such as {CHECKOUT_SESSION_ID}. */
-const returnUrl = z
-  .string()
-  .max(URL_LENGTH_MAX)
-  .refine(
-    (url) => /^https?:\/\/[^\s\p{Cc}]+$/iu.test(url) && URL.canParse(url),
-    "Must be an http:// or https:// URL",
-  );
+const returnUrl = z.string().max(URL_LENGTH_MAX).refine(isWebUrl, "Must be an http:// or https:// URL");
 const seats = z.number().int().min(1).max(SEATS_MAX).optional();
 
 export const checkoutRoutes: readonly Route[] = [

@@ -1,11 +1,13 @@
 import { z } from "zod";
 import { must } from "../../shared/assert.ts";
 import { SECOND_MS } from "../../shared/durations.ts";
-import { portalUrl } from "../auth/portal-token.ts";
+import { createPortalLink } from "../auth/portal-link.ts";
 import { askWithLimit } from "../backend/admission.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import { usage } from "./answer-schemas.ts";
 import { jsonResponse, problemResponse } from "./answers.ts";
+import { readPortalSession } from "./caller.ts";
+import { purchaseRoutes } from "./purchase-routes.ts";
 import { externalIdSchema } from "./request-schemas.ts";
 import { type Route, route } from "./route.ts";
 import { usageRoutes } from "./usage-routes.ts";
@@ -17,6 +19,23 @@ const LIFETIME_SECONDS = { minimum: 60, default: 3_600, maximum: 86_400 };
 
 const portalUsage = z.object({
   name: z.string().describe("The customer's name"),
+  seller: z
+    .object({
+      name: z.string().nullable(),
+      logo: z.string().nullable().describe("A PNG as a data URL"),
+      returnUrl: z.string().nullable(),
+    })
+    .describe("From the dashboard's settings"),
+  allowPurchases: z.boolean().describe("Whether the link may buy"),
+  isPaused: z.boolean().describe("The job rate is 0, so new requests are refused"),
+  overdue: z
+    .object({
+      sinceMs: z.number(),
+      blocksAtMs: z.number().nullable().describe("From when new requests are refused, if ever"),
+      isBlocked: z.boolean(),
+    })
+    .nullable()
+    .describe("Set while an invoice is overdue"),
   plan: z.string().nullable().describe("The key of the current local plan"),
   plans: z
     .array(z.object({ key: z.string(), name: z.string() }))
@@ -64,11 +83,24 @@ export const portalRoutes: readonly Route[] = [
         .max(LIFETIME_SECONDS.maximum)
         .default(LIFETIME_SECONDS.default)
         .describe("How long the link works"),
+      allowPurchases: z
+        .boolean()
+        .default(false)
+        .describe(
+          "Lets anyone who has the link buy the upgrades and top-ups that are for sale in the dashboard's settings. An upgrade charges a subscriber's saved payment method",
+        ),
     }),
     answers: {
       201: {
         description: "Anyone who has the link can read this customer's usage and statements until it expires",
-        schema: z.object({ url: z.string(), expiresAtMs: z.number() }),
+        schema: z.object({
+          url: z.string(),
+          expiresAtMs: z.number(),
+          warnings: z
+            .array(z.object({ code: z.string(), message: z.string() }))
+            .optional()
+            .describe("`no_offers`: the link allows purchases, but the customer has nothing to buy now"),
+        }),
       },
     },
     problems: ["out_of_range"],
@@ -82,10 +114,8 @@ export const portalRoutes: readonly Route[] = [
           "This server has no pages. Start it with --standalone instead of --api-only.",
         );
       const expiresAtMs = deps.nowMs() + body.expiresInSeconds * SECOND_MS;
-      return jsonResponse(
-        { url: portalUrl(deps.serverSecret, { accountId, expiresAtMs }), expiresAtMs },
-        201,
-      );
+      const { allowPurchases } = body;
+      return jsonResponse(await createPortalLink(deps, { accountId, expiresAtMs, allowPurchases }), 201);
     },
   }),
   route({
@@ -96,14 +126,15 @@ export const portalRoutes: readonly Route[] = [
     tag: TAG,
     auth: "portal",
     answers: { 200: { description: "The customer's current usage", schema: portalUsage } },
-    async handle({ backend, deps }) {
+    async handle({ backend, headers, deps }) {
+      const { allowPurchases = false } = readPortalSession(headers, deps);
       const { needsRefresh: _needsRefresh, ...found } = await askWithLimit(
         () => backend.query(convexApi.portal.usage, { afterMs: deps.nowMs() }),
         ({ needsRefresh }) => needsRefresh,
         () => backend.action(convexApi.limits.refreshForUsage, {}),
         deps,
       );
-      return jsonResponse(found);
+      return jsonResponse({ ...found, allowPurchases });
     },
   }),
   {
@@ -113,4 +144,5 @@ export const portalRoutes: readonly Route[] = [
     handle: (context) => history.handle({ ...context, query: { ...context.query, groupBy: "day" } }),
   },
   forPortal("getStatement", { path: "/portal/statement", operationId: "getPortalStatement" }),
+  ...purchaseRoutes,
 ];

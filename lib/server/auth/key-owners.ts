@@ -1,20 +1,29 @@
 import { LRUCache } from "lru-cache";
 import { MINUTE_MS } from "../../shared/durations.ts";
+import { readPortalSession } from "../api/caller.ts";
 import { retryForCaller } from "../backend/conflict-retry.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import type { ServerDeps } from "../deps.ts";
+import type { PlainRequest } from "../http/messages.ts";
 
 /** Whose share of the body budget a key uses, or null for a service key. Rejects with `BackendError` if the key is invalid. */
-export type KeyOwners = (keyHash: string) => Promise<string | null>;
+export type KeyOwners = (
+  keyHash: string,
+  request: Pick<PlainRequest, "url" | "headers">,
+) => Promise<string | null>;
 
 /** A revoked key can upload for this long. Its requests are refused at once, because every function checks the key. */
 const REMEMBER_MS = MINUTE_MS;
 const KEYS_MAX = 10_000;
+const PURCHASES_PATH = "/api/v1/portal/purchases";
 
 /** Remembers valid keys, so that verifying one before each upload does not double the database calls. */
 export function createKeyOwners(depsOf: () => ServerDeps): KeyOwners {
   const owners = new LRUCache<string, Promise<string | null>>({ max: KEYS_MAX, ttl: REMEMBER_MS });
-  return (hash) => {
+  return (hash, { url, headers }) => {
+    // Only this server knows the tokens of hosted pages, and only this route takes a body from them.
+    if (url.includes(PURCHASES_PATH) && new URL(url).pathname === PURCHASES_PATH)
+      return Promise.resolve(readPortalSession(headers, depsOf()).accountId);
     const known = owners.get(hash);
     if (known !== undefined) return known;
     const deps = depsOf();

@@ -5,7 +5,6 @@
  */
 import { createHmac } from "node:crypto";
 import { equalInConstantTime } from "../../shared/secrets.ts";
-import { PORTAL_PATH } from "../site.ts";
 
 export interface PortalSession {
   readonly accountId: string;
@@ -21,15 +20,6 @@ export function signPortalToken(
 ): string {
   const claims = `hf_portal_${accountId}_${expiresAtMs}${allowPurchases ? "_buy" : ""}`;
   return `${claims}_${createHmac("sha256", serverSecret).update(claims).digest("base64url")}`;
-}
-
-export function portalPageUrl(): string {
-  return `${process.env.KINDE_SITE_URL ?? "http://localhost:3000"}${PORTAL_PATH}`;
-}
-
-/** Browsers do not send the fragment, so the token stays out of proxy logs and Referer headers. */
-export function portalUrl(serverSecret: string, session: PortalSession): string {
-  return `${portalPageUrl()}#${signPortalToken(serverSecret, session)}`;
 }
 
 /** Null if the token is malformed, was not signed with this secret, or has expired. */

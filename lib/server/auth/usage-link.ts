@@ -4,7 +4,7 @@ import { errorResponse } from "../api/router.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import type { ServerDeps } from "../deps.ts";
 import type { Answer, PlainRequest } from "../http/messages.ts";
-import { portalUrl } from "./portal-token.ts";
+import { createPortalLink } from "./portal-link.ts";
 import { isOwnAct } from "./session-token.ts";
 
 /** Signs a link to the hosted page for an operator's session. It is usually sent by email, so it lasts as long as a link can. */
@@ -20,8 +20,7 @@ export async function handleUsageLink(request: PlainRequest, id: string, deps: S
       { kind: "session", accessToken },
     );
     const expiresAtMs = deps.nowMs() + DAY_MS;
-    const url = portalUrl(deps.serverSecret, { accountId, expiresAtMs, allowPurchases });
-    return jsonResponse({ url, expiresAtMs }, 201);
+    return jsonResponse(await createPortalLink(deps, { accountId, expiresAtMs, allowPurchases }), 201);
   } catch (error) {
     return errorResponse(error, deps, { method: "POST", body: undefined, repeatAdvice: "Try again." });
   }

@@ -145,7 +145,7 @@ export function keyGuard(ownerOf: KeyOwners): KeyGuard {
   const passOf = (visit: Visit, shown: ShownCredential, customer: string | null, turn?: Pass): Pass => {
     const { request, client, nowMs } = visit;
     const verify = async (): Promise<void> => {
-      const accountId = await ownerOf(shown.hash);
+      const accountId = await ownerOf(shown.hash, request);
       known.note(shown, 200);
       // The turn ends here, so that a slow upload or model call does not delay the client's other requests.
       turn?.answered(200);

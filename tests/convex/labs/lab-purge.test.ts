@@ -131,6 +131,7 @@ test("every table that points at an account, or at what belongs to one, is known
     "reportSnapshots",
     "stripeOutboxes",
     "stripeReads",
+    "hostedPurchases",
     "capWindows",
     "quantities",
     "draws",

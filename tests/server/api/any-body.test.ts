@@ -115,13 +115,18 @@ test("no body gives a 500 on any route", { timeout: 180_000 }, async () => {
     prices: "0.5",
   };
 
+  const { url } = await product.service("POST /customers/ada/portal-sessions", { allowPurchases: true });
+  const hostedPage = product.client(new URL(url).hash.slice(1));
+
   expect(OPERATIONS.length).toBeGreaterThan(20);
   for (const { line, keys, type, schema } of OPERATIONS) {
     const client = keys.includes("accountKey")
       ? customer
       : keys.includes("serviceKey")
         ? product.service
-        : product.operator;
+        : keys.includes("portalToken")
+          ? hostedPage
+          : product.operator;
     const filled = line.replaceAll(/\{(\w+)\}/g, (_, name: string) => ids[name] ?? other.accountId);
     const bodies = fc.sample(textOf(schema, strings), { seed: 1, numRuns: 60 });
     for (const body of [...new Set(bodies), nested(10_000)]) {

@@ -12,6 +12,7 @@ import { scope } from "../../../lib/server/api/answer-schemas.ts";
 import { handleApi, routes } from "../../../lib/server/api/router.ts";
 import { createFrontDoor } from "../../../lib/server/http/fast-path.ts";
 import { DAY_MS } from "../../../lib/shared/durations.ts";
+import { screensOf } from "../../helpers/business.ts";
 import { customerEvent, deliver } from "../../helpers/inbox.ts";
 import { OPERATOR, openProduct, openReceiver } from "../../helpers/product.ts";
 import { StripeBillingDouble } from "../../helpers/stripe-billing-double.ts";
@@ -28,6 +29,7 @@ const NOT_RUN = new Set(["createEmulatorUser"]);
 function rank({ operationId, method, tag }: (typeof routes)[number]) {
   // A subscription restarts the customer's cycle.
   if (tag === "Stripe" && method !== "DELETE") return operationId === "syncPlanToStripe" ? 0.4 : 0.5;
+  if (operationId === "listPortalOffers" || operationId === "createPortalPurchase") return 0.45;
   if (FIRST.includes(operationId)) return FIRST.indexOf(operationId) - FIRST.length;
   return LAST.includes(operationId) ? 2 + LAST.indexOf(operationId) : Number(method === "DELETE");
 }
@@ -101,6 +103,21 @@ test("every example of the API reference succeeds, and its sample has the fields
     rotateCustomerKey: keyOf("createCustomerKey"),
     revokeCustomerKey: keyOf("rotateCustomerKey"),
     getPortalUsage: () => ({ PORTAL_TOKEN: new URL(responses["createPortalSession"].url).hash.slice(1) }),
+    async listPortalOffers() {
+      await operator("PUT /packs/starter", { units: 500_000, amount: "10", currency: "USD" });
+      await operator("PUT /plans/starter", {
+        name: "Starter",
+        limits: { tokens: 1_000_000 },
+        currency: "USD",
+        fee: { amount: "20" },
+      });
+      await operator("POST /plans/starter/stripe-sync");
+      await screensOf(backend).sell({ plans: ["starter"], packs: ["starter"] });
+      await service("PUT /customers/initech", {});
+      const { url } = await service("POST /customers/initech/portal-sessions", { allowPurchases: true });
+      return { PORTAL_TOKEN: new URL(url).hash.slice(1) };
+    },
+    createPortalPurchase: () => ({ OFFER_ID: responses["listPortalOffers"].packs[0].id }),
     rotateServiceKey: keyOf("createServiceKey"),
     revokeServiceKey: keyOf("rotateServiceKey"),
     revokeOperatorKey: () => ({ KEY_ID: responses["createOperatorKey"].operatorKey.id }),

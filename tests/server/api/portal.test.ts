@@ -1,10 +1,11 @@
 import { expect, test, vi } from "vitest";
+import { purchaseRoutes } from "../../../lib/server/api/purchase-routes.ts";
 import { routes } from "../../../lib/server/api/router.ts";
 import { DAY_MS, HOUR_MS } from "../../../lib/shared/durations.ts";
 import { OPERATOR, openProduct } from "../../helpers/product.ts";
 
 const PORTAL_ROUTES = routes
-  .filter(({ auth }) => auth === "portal")
+  .filter((route) => route.auth === "portal" && !purchaseRoutes.includes(route))
   .map(({ method, path }) => `${method} ${path}`);
 
 async function openPortal() {

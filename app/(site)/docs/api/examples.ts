@@ -43,7 +43,8 @@ const examplesAt = (nowMs: number): Readonly<Record<string, Example>> => ({
   getOrCreateCustomer: { body: { name: "Acme", plan: "pro" } },
   createCustomerKey: { body: { name: "Chat client" } },
   putGrant: { body: { feature: "tokens", units: 50_000 } },
-  createPortalSession: { body: { expiresInSeconds: 900 } },
+  createPortalSession: { body: { expiresInSeconds: 900, allowPurchases: true } },
+  createPortalPurchase: { body: { offerId: "$OFFER_ID", key: "order-1" } },
   updatePlan: { body: { limits: { images: 1000 } } },
   putFeature: { name: "images", body: { name: "Images" } },
   putPlan: {

@@ -86,7 +86,10 @@ export function DetailScreen({ accountId }: { accountId: string }): ReactNode {
           action={
             isOpen && (
               <div className="flex flex-wrap items-center gap-2">
-                <UsageLink accountId={accountId} />
+                <UsageLink
+                  accountId={accountId}
+                  canBuy={details.canSell && details.customer !== null && !isAtProvider(account)}
+                />
                 <CreateKey accountId={accountId} />
                 <Refund accountId={accountId} cycle={cycle} />
                 <GrantCredits accountId={accountId} feature={feature} rows={rows} />

@@ -114,7 +114,7 @@ function Fields({ first, rows, errors }: { first: string; rows: Rows; errors: Fi
             <CheckField
               name="pastCaps"
               value={cap.key}
-              label="Override the cap, so that prepaid credits pass it from now on"
+              label="Override the cap, so that prepaid credits pass it. The override stays until you reset it, also after a plan change"
             />
           }
         >

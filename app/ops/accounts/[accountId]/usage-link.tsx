@@ -1,24 +1,22 @@
 "use client";
 
 import { type ReactNode, useState } from "react";
+import type { PortalLink } from "../../../../lib/server/auth/portal-link.ts";
 import { Button, buttonClass } from "../../../components/button.tsx";
 import { CopyButton } from "../../../components/copy-button.tsx";
 import { Dialog, DialogActions } from "../../../components/dialog.tsx";
+import { CheckField } from "../../../components/field.tsx";
 import { formatInstant } from "../../../components/format.ts";
+import { Notice } from "../../../components/notice.tsx";
 import { toast } from "../../../components/toast.tsx";
 import { useKept } from "../../../components/use-kept.ts";
 
-interface Link {
-  readonly url: string;
-  readonly expiresAtMs: number;
-}
-
-async function createLink(accountId: string): Promise<Link> {
-  const response = await fetch(`/ops/accounts/${accountId}/usage-link`, {
+async function createLink(accountId: string, allowPurchases: boolean): Promise<PortalLink> {
+  const response = await fetch(`/ops/accounts/${accountId}/usage-link?allowPurchases=${allowPurchases}`, {
     method: "POST",
     redirect: "error",
   });
-  if (response.ok) return (await response.json()) as Link;
+  if (response.ok) return (await response.json()) as PortalLink;
   const isProblem = response.headers.get("content-type")?.includes("json") === true;
   throw new Error(
     isProblem ? ((await response.json()) as { detail: string }).detail : "Reload the page and try again.",
@@ -36,16 +34,17 @@ async function copy(text: string): Promise<boolean> {
 }
 
 /** Creates a link to the customer's hosted page. */
-export function UsageLink({ accountId }: { accountId: string }): ReactNode {
-  const [link, setLink] = useState<Link & { isCopied: boolean }>();
+export function UsageLink({ accountId, canBuy }: { accountId: string; canBuy: boolean }): ReactNode {
+  const [link, setLink] = useState<PortalLink & { isCopied: boolean; allowPurchases: boolean }>();
   const [isBusy, setIsBusy] = useState(false);
+  const [allowPurchases, setAllowPurchases] = useState(false);
   const shown = useKept(link);
 
   async function onCopy(): Promise<void> {
     setIsBusy(true);
     try {
-      const created = await createLink(accountId);
-      setLink({ ...created, isCopied: await copy(created.url) });
+      const created = await createLink(accountId, allowPurchases);
+      setLink({ ...created, allowPurchases, isCopied: await copy(created.url) });
     } catch (error) {
       toast.failed("Could not create the link", (error as Error).message);
     } finally {
@@ -55,17 +54,31 @@ export function UsageLink({ accountId }: { accountId: string }): ReactNode {
 
   return (
     <>
-      <Button isBusy={isBusy} onClick={() => void onCopy()}>
-        Copy usage link
-      </Button>
+      <div className="flex items-center gap-3">
+        {canBuy && (
+          <CheckField
+            label="Allow purchases"
+            checked={allowPurchases}
+            onChange={({ target }) => setAllowPurchases(target.checked)}
+          />
+        )}
+        <Button isBusy={isBusy} onClick={() => void onCopy()}>
+          Copy usage link
+        </Button>
+      </div>
       {shown !== undefined && (
         <Dialog
           isOpen={link !== undefined}
           onClose={() => setLink(undefined)}
           title={shown.isCopied ? "Usage link copied" : "Usage link"}
-          description={`Anyone who has this link can see the customer's usage and statements until ${formatInstant(shown.expiresAtMs)}.`}
+          description={`Anyone who has this link can see the customer's usage and statements${shown.allowPurchases ? ", and buy upgrades and top-ups for it," : ""} until ${formatInstant(shown.expiresAtMs)}.`}
         >
           <code className="rounded-md bg-sunken p-3 font-mono text-xs break-all select-all">{shown.url}</code>
+          {shown.warnings?.map(({ code, message }) => (
+            <Notice key={code} tone="warn" title="No offers">
+              {message}
+            </Notice>
+          ))}
           <DialogActions>
             <CopyButton text={shown.url} label="Copy link" />
             <a href={shown.url} target="_blank" rel="noreferrer" className={buttonClass("secondary", "sm")}>

@@ -1,0 +1,116 @@
+"use client";
+
+import type { FunctionReturnType } from "convex/server";
+import { type ReactNode, useState } from "react";
+import type { api } from "../../../convex/_generated/api";
+import { formatMoney } from "../../../lib/billing/money.ts";
+import { blockOf, type FeatureState } from "../../../lib/business/blocks.ts";
+import { ownValue } from "../../../lib/shared/own-value.ts";
+import { formatAmount } from "../../../lib/shared/unit-text.ts";
+import { Button } from "../../components/button.tsx";
+import { countOf } from "../../components/format.ts";
+import { Panel } from "../../components/panel.tsx";
+import { unitName } from "../../components/usage-figures.tsx";
+import { previewOf } from "../../ops/product/plan/preview.ts";
+import { NotRead } from "./not-read.tsx";
+import { type Choice, PurchaseDialog } from "./purchase-dialog.tsx";
+import { usePortal } from "./use-portal.ts";
+
+type Offers = FunctionReturnType<typeof api.hosted.purchases.offers>;
+
+const AT_CHECKOUT = "You pay on the next page, at Stripe. Nothing is charged before that.";
+
+function choicesOf({ plans, packs, featureNames }: Offers, features: readonly FeatureState[]): Choice[] {
+  const unitOf = (feature: string): string => unitName(ownValue(featureNames, feature) ?? feature);
+  return [
+    ...plans.map(({ id, plan, seats, monthlyAmount, estimatedCharge }): Choice => {
+      const money = (amount: string): string => formatMoney(amount, plan.currency);
+      return {
+        id,
+        verb: "Upgrade",
+        title: `Upgrade to ${plan.name}`,
+        name: plan.name,
+        price:
+          Number(monthlyAmount) === 0
+            ? "Pay as you go"
+            : `${money(monthlyAmount)} a month${plan.fee?.perSeat ? ` for ${countOf(seats, "seat")}` : ""}`,
+        terms: previewOf(plan, unitOf),
+        payment:
+          estimatedCharge === null
+            ? AT_CHECKOUT
+            : `Your saved payment method is charged now: about ${money(estimatedCharge)} for the rest of this period, by today's prices. Taxes, discounts, an older price of your plan and usage so far can change that amount.`,
+        confirm: estimatedCharge === null ? "Continue to payment" : "Pay and upgrade",
+      };
+    }),
+    ...packs.map(({ id, pack }): Choice => {
+      const state = features.find(({ feature }) => feature === pack.feature);
+      const block = state === undefined ? null : blockOf(state);
+      const isCapped = block?.reason === "cap" && block.cap.counts === "all";
+      const life =
+        pack.expiresAfterDays === undefined
+          ? "with no expiry"
+          : `valid for ${countOf(pack.expiresAfterDays, "day")}`;
+      return {
+        id,
+        verb: "Buy",
+        title: `Buy ${pack.name}`,
+        name: pack.name,
+        price: `${formatMoney(pack.amount, pack.currency)} once`,
+        terms: `${formatAmount(pack.units, unitOf(pack.feature))} prepaid, ${life}.${isCapped ? " This does not lift the cap that you have reached." : ""}`,
+        payment: AT_CHECKOUT,
+        confirm: "Continue to payment",
+      };
+    }),
+  ];
+}
+
+/** Upgrades and top-ups, for a link that allows purchases. */
+export function OffersPanel({
+  token,
+  features,
+}: {
+  token: string;
+  features: readonly FeatureState[];
+}): ReactNode {
+  const read = usePortal<Offers>(token, "offers");
+  const [chosen, choose] = useState<{ choice: Choice; key: string }>();
+  if (read.kind !== "read") return <NotRead kind={read.kind} what="the upgrades" />;
+  const choices = choicesOf(read.value, features);
+  return (
+    <>
+      {choices.length > 0 && (
+        <Panel id="offers" title="Upgrades and top-ups">
+          <ul className="flex flex-col divide-y divide-line text-sm">
+            {choices.map((choice) => (
+              <li
+                key={choice.id}
+                className="flex items-center justify-between gap-4 py-3 first:pt-0 last:pb-0"
+              >
+                <div className="min-w-0 wrap-anywhere">
+                  <p className="font-medium">
+                    {choice.name} · {choice.price}
+                  </p>
+                  <p className="text-muted">{choice.terms}</p>
+                </div>
+                <Button
+                  aria-label={choice.title}
+                  onClick={() => choose({ choice, key: crypto.randomUUID() })}
+                >
+                  {choice.verb}
+                </Button>
+              </li>
+            ))}
+          </ul>
+        </Panel>
+      )}
+      {chosen !== undefined && (
+        <PurchaseDialog
+          token={token}
+          choice={chosen.choice}
+          purchaseKey={chosen.key}
+          onClose={() => choose(undefined)}
+        />
+      )}
+    </>
+  );
+}

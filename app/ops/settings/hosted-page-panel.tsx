@@ -1,0 +1,172 @@
+"use client";
+
+import { useMutation, useQuery } from "convex/react";
+import { type FormEvent, type ReactNode, useState } from "react";
+import { api } from "../../../convex/_generated/api";
+import { formatMoney } from "../../../lib/billing/money.ts";
+import { isFreePlan } from "../../../lib/billing/prices.ts";
+import {
+  type HostedPage,
+  RETURN_URL_LENGTH_MAX,
+  SELLER_NAME_LENGTH_MAX,
+} from "../../../lib/business/hosted-page.ts";
+import { Button } from "../../components/button.tsx";
+import { CheckField, FormError, TextField } from "../../components/field.tsx";
+import { formText, refusalMessage } from "../../components/form-dialog.tsx";
+import { Panel } from "../../components/panel.tsx";
+import { SellerLogo } from "../../components/seller-logo.tsx";
+import { Loading } from "../../components/states.tsx";
+import { toast } from "../../components/toast.tsx";
+import { useSending } from "../../components/use-sending.ts";
+import { readLogo } from "./read-logo.ts";
+
+interface Item {
+  readonly key: string;
+  readonly label: string;
+}
+
+/** How the seller appears on its customers' usage pages, and what they can buy there. */
+export function HostedPagePanel(): ReactNode {
+  const page = useQuery(api.hosted.settings.get, {});
+  const plans = useQuery(api.catalog.plans, {})?.plans;
+  const packs = useQuery(api.billing.packs.list, {})?.packs;
+  return (
+    <Panel
+      id="hosted-page"
+      title="Hosted usage page"
+      about="What customers see when they open a usage link."
+      docs="dashboard#show-customers-their-usage"
+    >
+      {page === undefined || plans === undefined || packs === undefined ? (
+        <Loading what="the hosted page's settings" rows={6} />
+      ) : (
+        <Form
+          page={page}
+          plans={plans
+            .filter((plan) => !isFreePlan(plan))
+            .map(({ key, name, stripePriceIds = [] }) => ({
+              key,
+              label: stripePriceIds.length > 0 ? name : `${name} (not offered until it is synced to Stripe)`,
+            }))}
+          packs={packs.map(({ key, name, amount, currency }) => ({
+            key,
+            label: `${name}, ${formatMoney(amount, currency)}`,
+          }))}
+        />
+      )}
+    </Panel>
+  );
+}
+
+function Form({ page, plans, packs }: { page: HostedPage; plans: Item[]; packs: Item[] }): ReactNode {
+  const save = useMutation(api.hosted.settings.put);
+  const sending = useSending<string>(() => undefined);
+  const [logo, setLogo] = useState(page.logo);
+  const [logoError, setLogoError] = useState<string>();
+
+  async function onFile(file: File | undefined): Promise<void> {
+    setLogoError(undefined);
+    try {
+      if (file !== undefined) setLogo(await readLogo(file));
+    } catch (error) {
+      setLogoError((error as Error).message);
+    }
+  }
+
+  function onSubmit(event: FormEvent<HTMLFormElement>): void {
+    event.preventDefault();
+    const form = new FormData(event.currentTarget);
+    const [name, returnUrl] = [formText(form, "name") || null, formText(form, "returnUrl") || null];
+    const forSale = { plans: form.getAll("plans") as string[], packs: form.getAll("packs") as string[] };
+    void sending.send(() => save({ name, logo, returnUrl, ...forSale }).catch(refusalMessage), {
+      noAnswer: "The request failed. Try again.",
+      onDone: () => toast.done("Hosted page saved"),
+      onLateFault: (message) => toast.failed("Not saved", message),
+    });
+  }
+
+  return (
+    <form onSubmit={onSubmit} className="flex flex-col gap-4">
+      <div className="grid items-start gap-4 sm:grid-cols-2">
+        <TextField
+          label="Business name"
+          name="name"
+          maxLength={SELLER_NAME_LENGTH_MAX}
+          defaultValue={page.name ?? ""}
+        />
+        <TextField
+          label="Return link"
+          name="returnUrl"
+          inputMode="url"
+          placeholder="https://example.com/account"
+          maxLength={RETURN_URL_LENGTH_MAX}
+          defaultValue={page.returnUrl ?? ""}
+        />
+        <TextField
+          label="Logo"
+          type="file"
+          accept="image/*"
+          className="[&_input]:py-1.5 [&_input]:file:mr-3 [&_input]:file:font-medium"
+          hint="PNG, JPEG, WebP or SVG, up to 5 MB."
+          error={logoError}
+          onChange={({ target }) => void onFile(target.files?.[0])}
+        />
+        <div className="flex items-center gap-3 self-center empty:hidden sm:empty:block">
+          {logo !== null && (
+            <>
+              <SellerLogo logo={logo} />
+              <Button size="sm" onClick={() => setLogo(null)}>
+                Remove logo
+              </Button>
+            </>
+          )}
+        </div>
+        <ForSale
+          legend="Plans for sale"
+          name="plans"
+          items={plans}
+          checked={page.plans}
+          none="No plan has a fee or a price."
+        />
+        <ForSale
+          legend="Packs for sale"
+          name="packs"
+          items={packs}
+          checked={page.packs}
+          none="Add packs under Stripe."
+        />
+      </div>
+      <p className="text-xs text-muted">
+        Only links that allow purchases offer these, and only to customers that can buy them.
+      </p>
+      <FormError error={sending.fault} />
+      <Button type="submit" look="primary" className="self-start" isBusy={sending.isBusy}>
+        Save hosted page
+      </Button>
+    </form>
+  );
+}
+
+function ForSale(props: {
+  legend: string;
+  name: string;
+  items: Item[];
+  checked: readonly string[];
+  none: string;
+}): ReactNode {
+  return (
+    <fieldset className="flex min-w-0 flex-col gap-2 wrap-anywhere">
+      <legend className="mb-2 text-sm font-medium">{props.legend}</legend>
+      {props.items.length === 0 && <p className="text-sm text-muted">{props.none}</p>}
+      {props.items.map(({ key, label }) => (
+        <CheckField
+          key={key}
+          name={props.name}
+          value={key}
+          label={label}
+          defaultChecked={props.checked.includes(key)}
+        />
+      ))}
+    </fieldset>
+  );
+}

@@ -1,0 +1,54 @@
+import { type HostedPage, sellerError } from "../../../lib/business/hosted-page";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { refuse } from "../../lib/functions";
+import { recordAct } from "../records/auditLog";
+
+/** The seller's settings for the hosted page. Until it saves some, the page is anonymous and sells nothing. */
+
+export async function readHostedPage(ctx: Pick<QueryCtx, "db">): Promise<HostedPage> {
+  const row = await ctx.db.query("hostedPage").first();
+  const { name = null, logo = null, returnUrl = null, plans = [], packs = [] } = row ?? {};
+  return { name, logo, returnUrl, plans, packs };
+}
+
+export async function saveHostedPage(
+  ctx: MutationCtx,
+  page: HostedPage,
+  actor: string,
+  nowMs: number,
+): Promise<void> {
+  const error = sellerError(page);
+  if (error !== null) refuse("invalid", error);
+  const row = await ctx.db.query("hostedPage").first();
+  if (row === null) await ctx.db.insert("hostedPage", page);
+  else await ctx.db.replace(row._id, page);
+  const [details, before] = [auditDetails(page), row && auditDetails(row)];
+  await recordAct(ctx, { actor, action: "hosted_page_saved", accountId: null, details, before, nowMs });
+}
+
+function auditDetails({
+  name,
+  logo,
+  returnUrl,
+  plans,
+  packs,
+}: HostedPage): Record<string, string | boolean | null> {
+  return {
+    name,
+    hasLogo: logo !== null,
+    returnUrl,
+    plansForSale: plans.join(", ") || null,
+    packsForSale: packs.join(", ") || null,
+  };
+}
+
+/** So that a later plan or pack with the same key is not for sale by accident. */
+export async function withdrawFromSale(
+  ctx: MutationCtx,
+  list: "plans" | "packs",
+  key: string,
+): Promise<void> {
+  const row = await ctx.db.query("hostedPage").first();
+  if (row?.[list].includes(key))
+    await ctx.db.patch(row._id, { [list]: row[list].filter((each) => each !== key) });
+}

@@ -1,0 +1,156 @@
+import { ConvexError, type Infer, v } from "convex/values";
+import { decideRate } from "../../../lib/gate/rate";
+import { must } from "../../../lib/shared/assert";
+import { MINUTE_MS, SECOND_MS } from "../../../lib/shared/durations";
+import type { ContractError } from "../../../lib/shared/errors";
+import { offerId, offerPack, offerPlan } from "../../../lib/stripe/offers";
+import { internal } from "../../_generated/api";
+import { type ActionCtx, internalMutation } from "../../_generated/server";
+import { refuse } from "../../lib/functions";
+import { type PurchaseResult, purchaseResultValidator } from "../../tables/validators";
+import { recordAct } from "../records/auditLog";
+import { listOffers, requireShopper } from "./offers";
+import { withStripe } from "./refresh";
+import type { Buyer } from "./requests";
+import { changePlan, checkOut, loadBuyer } from "./selling";
+
+/** A purchase by the holder of a link. A customer's row in `hostedPurchases` lets one run at a time, and limits their rate. */
+
+const ATTEMPTS_PER_MINUTE = 5;
+/** Convex ends an action after ten minutes, so an older attempt is no longer running. */
+const LEASE_MS = 10 * MINUTE_MS;
+const OFFER_CHANGED =
+  "This offer has changed or is no longer available. Nothing was charged for this request";
+
+const attemptValidator = v.object({
+  rowId: v.id("hostedPurchases"),
+  externalId: v.string(),
+  plan: v.optional(v.string()),
+  pack: v.optional(v.string()),
+  seats: v.optional(v.number()),
+  isSubscriptionChange: v.boolean(),
+});
+type Attempt = Infer<typeof attemptValidator>;
+
+function refuseForNow(message: string, retryAfterMs: number): never {
+  throw new ConvexError({ code: "too_many_requests", message, retryAfterMs });
+}
+
+/** Returns the attempt to make, or the result of the last one if this repeats it. */
+export const begin = internalMutation({
+  args: { accountId: v.string(), offerId: v.string(), key: v.string(), actor: v.string() },
+  returns: v.union(attemptValidator, purchaseResultValidator),
+  handler: async (ctx, { accountId: id, offerId: wanted, key, actor }): Promise<Attempt | PurchaseResult> => {
+    const account = await requireShopper(ctx, id);
+    const [accountId, nowMs] = [account._id, Date.now()];
+    const last = await ctx.db
+      .query("hostedPurchases")
+      .withIndex("by_account", (q) => q.eq("accountId", accountId))
+      .unique();
+    if (last?.key === key && last.offerId !== wanted)
+      refuse("key_conflict", "This key was used for another offer");
+    if (last?.key === key && last.result !== undefined) return last.result;
+    if (nowMs < (last?.runningUntilMs ?? 0))
+      refuseForNow("A purchase is in progress. Try again in a moment", 2 * SECOND_MS);
+
+    const { plans, packs } = await listOffers(ctx, account, nowMs);
+    const offer =
+      [...plans, ...packs].find((each) => each.id === wanted) ?? refuse("customer_conflict", OFFER_CHANGED);
+    const rate = decideRate(
+      { windowStartMs: 0, count: 0, ...last, limitPerMinute: ATTEMPTS_PER_MINUTE },
+      nowMs,
+    );
+    if (rate.kind === "closed")
+      refuseForNow("Too many purchase attempts. Try again in a minute", rate.refusal.retryAfterMs);
+
+    const { windowStartMs, count } = rate.after;
+    const row = { accountId, key, offerId: wanted, runningUntilMs: nowMs + LEASE_MS, windowStartMs, count };
+    if (last !== null) await ctx.db.replace(last._id, row);
+    const rowId = last?._id ?? (await ctx.db.insert("hostedPurchases", row));
+    const details: Record<string, string | number> =
+      "plan" in offer ? { plan: offer.plan.key, seats: offer.seats } : { pack: offer.pack.key };
+    await recordAct(ctx, {
+      actor,
+      action: "purchase_started",
+      accountId,
+      details,
+      nowMs,
+    });
+    const externalId = must(account.externalId, `account ${accountId} has offers but no external id`);
+    return "plan" in offer
+      ? {
+          rowId,
+          externalId,
+          plan: offer.plan.key,
+          seats: offer.seats,
+          isSubscriptionChange: offer.isSubscriptionChange,
+        }
+      : { rowId, externalId, pack: offer.pack.key, isSubscriptionChange: false };
+  },
+});
+
+/** Without a `result` the attempt failed, and its key can be sent again. */
+export const finish = internalMutation({
+  args: { rowId: v.id("hostedPurchases"), result: v.optional(purchaseResultValidator) },
+  returns: v.null(),
+  handler: async (ctx, { rowId, result }) => {
+    await ctx.db.patch(rowId, { runningUntilMs: undefined, result });
+    return null;
+  },
+});
+
+interface Request {
+  readonly accountId: string;
+  readonly offerId: string;
+  readonly key: string;
+  readonly successUrl: string;
+  readonly cancelUrl: string;
+}
+type Ctx = ActionCtx & { readonly actor: string };
+
+export async function buyOffer(ctx: Ctx, request: Request): Promise<PurchaseResult> {
+  const { successUrl: _successUrl, cancelUrl: _cancelUrl, ...wanted } = request;
+  const steps = internal.model.subscriptions.hostedPurchase;
+  const attempt: Attempt | PurchaseResult = await ctx.runMutation(steps.begin, {
+    ...wanted,
+    actor: ctx.actor,
+  });
+  if ("outcome" in attempt) return attempt;
+  let result: PurchaseResult | undefined;
+  try {
+    result = await sell(ctx, attempt, request);
+    return result;
+  } catch (error) {
+    if (!(error instanceof ConvexError)) throw error;
+    const { message } = error.data as ContractError;
+    if (message === OFFER_CHANGED) throw error;
+    // Stripe's errors and the API's advice are for the seller.
+    // oxlint-disable-next-line no-console -- the deployment's log is where the seller finds the cause
+    console.error(`hosted_purchase_failed: account ${request.accountId}: ${message}`);
+    return refuse("unavailable", "The purchase could not be confirmed. Try again, or contact the seller");
+  } finally {
+    await ctx.runMutation(steps.finish, { rowId: attempt.rowId, result });
+  }
+}
+
+async function sell(
+  ctx: Ctx,
+  attempt: Attempt,
+  { offerId: wanted, successUrl, cancelUrl }: Request,
+): Promise<PurchaseResult> {
+  // Stripe may know more than we did, such as an upgrade whose response was lost.
+  const verify = async (buyer: Buyer): Promise<void> => {
+    const offer =
+      buyer.plan === null ? buyer.pack && offerPack(buyer, buyer.pack) : offerPlan(buyer, buyer.plan);
+    if (offer === null || (await offerId(offer)) !== wanted) refuse("customer_conflict", OFFER_CHANGED);
+  };
+  const sale = { ...attempt, successUrl, cancelUrl, verify };
+  const buyer = await loadBuyer(ctx, sale);
+  return await withStripe(async (stripe): Promise<PurchaseResult> => {
+    if (!attempt.isSubscriptionChange)
+      return { outcome: "checkout", url: (await checkOut(ctx, stripe, buyer, sale)).url };
+    const { customer, paymentUrl } = await changePlan(ctx, stripe, buyer, sale);
+    if (paymentUrl !== null) return { outcome: "payment_required", url: paymentUrl };
+    return { outcome: customer.plan === attempt.plan ? "changed" : "pending", url: null };
+  });
+}

@@ -1,0 +1,41 @@
+import { type Infer, v } from "convex/values";
+
+/* How the seller appears on the hosted page, and what it sells there. */
+
+export const SELLER_NAME_LENGTH_MAX = 100;
+export const RETURN_URL_LENGTH_MAX = 2048;
+/** The sync relay takes messages of up to 256 KiB. */
+const LOGO_LENGTH_MAX = 200_000;
+/** Embedded, so that showing it makes no request. PNG cannot hold a script, and these are its first nine bytes. */
+const PNG_DATA_URL = /^data:image\/png;base64,iVBORw0KGgoA[A-Za-z0-9+/]+={0,2}$/;
+
+const nullableString = v.union(v.string(), v.null());
+export const sellerValidator = v.object({
+  name: nullableString,
+  logo: nullableString,
+  returnUrl: nullableString,
+});
+export type Seller = Infer<typeof sellerValidator>;
+
+/** `plans` and `packs` are the keys of what is for sale. */
+export const hostedPageValidator = sellerValidator.extend({
+  plans: v.array(v.string()),
+  packs: v.array(v.string()),
+});
+export type HostedPage = Infer<typeof hostedPageValidator>;
+
+export const isWebUrl = (url: string): boolean =>
+  /^https?:\/\/[^\s\p{Cc}]+$/iu.test(url) && URL.canParse(url);
+
+/** Why these cannot be saved, or null. */
+export function sellerError({ name, logo, returnUrl }: Seller): string | null {
+  if (name !== null && (name.trim() === "" || name.length > SELLER_NAME_LENGTH_MAX))
+    return `The business name must have 1 to ${SELLER_NAME_LENGTH_MAX} characters`;
+  if (logo !== null && (logo.length > LOGO_LENGTH_MAX || !PNG_DATA_URL.test(logo)))
+    return "The logo must be a PNG image of at most 149 KB";
+  if (returnUrl === null) return null;
+  if (returnUrl.length > RETURN_URL_LENGTH_MAX || !isWebUrl(returnUrl))
+    return `The return link must be an http:// or https:// URL of at most ${RETURN_URL_LENGTH_MAX} characters`;
+  const { username, password } = new URL(returnUrl);
+  return username + password === "" ? null : "The return link must not contain a user name or password";
+}

@@ -1,0 +1,118 @@
+import { z } from "zod";
+import { portalPageUrl } from "../auth/portal-link.ts";
+import { convexApi } from "../backend/convex-functions.ts";
+import { ApiProblem, jsonResponse } from "./answers.ts";
+import { readPortalSession } from "./caller.ts";
+import { planSchema } from "./catalog-routes.ts";
+import { withCapOverrides } from "./pricing-schemas.ts";
+import { type Route, route, type RouteContext } from "./route.ts";
+
+const { purchases } = convexApi.hosted;
+const common = { tag: "Hosted usage page", auth: "portal" } as const;
+
+const id = z.string().describe("Changes whenever the offer's terms do");
+const offers = z.object({
+  plans: z.array(
+    z.object({
+      id,
+      plan: planSchema.pick({
+        key: true,
+        name: true,
+        currency: true,
+        fee: true,
+        prices: true,
+        limits: true,
+        included: true,
+        includedPerSeat: true,
+        caps: true,
+      }),
+      seats: z.number(),
+      monthlyAmount: z.string().describe("The fee for all seats"),
+      isSubscriptionChange: z
+        .boolean()
+        .describe("Buying it charges the saved payment method, without Checkout"),
+      estimatedCharge: z
+        .string()
+        .nullable()
+        .describe(
+          "For a subscription change: the prorated difference of the list prices, without taxes or discounts",
+        ),
+    }),
+  ),
+  packs: z.array(
+    z.object({
+      id,
+      pack: z.object({
+        key: z.string(),
+        name: z.string(),
+        feature: z.string(),
+        units: z.number(),
+        amount: z.string(),
+        currency: z.string(),
+        expiresAfterDays: z.number().optional(),
+      }),
+    }),
+  ),
+  featureNames: z.record(z.string(), z.string()),
+});
+
+function buyerOf({ headers, deps }: RouteContext<unknown, unknown>): string {
+  const { accountId, allowPurchases } = readPortalSession(headers, deps);
+  if (allowPurchases !== true)
+    throw new ApiProblem("forbidden", "This link is read-only. Create one with allowPurchases: true.");
+  return accountId;
+}
+
+export const purchaseRoutes: readonly Route[] = [
+  route({
+    ...common,
+    method: "GET",
+    path: "/portal/offers",
+    operationId: "listPortalOffers",
+    summary: "List what the link's customer can buy",
+    answers: { 200: { description: "Upgrades and top-ups, cheapest first", schema: offers } },
+    async handle(context) {
+      const { convex, nowMs } = context.deps;
+      const found = await convex.query(purchases.offers, { accountId: buyerOf(context), afterMs: nowMs() });
+      const plans = found.plans.map((offer) => ({ ...offer, plan: withCapOverrides(offer.plan) }));
+      return jsonResponse({ ...found, plans });
+    },
+  }),
+  route({
+    ...common,
+    method: "POST",
+    path: "/portal/purchases",
+    operationId: "createPortalPurchase",
+    summary: "Buy an offer",
+    body: z.strictObject({
+      offerId: z.string().max(100).describe("The id of an offer, as it was listed"),
+      key: z.string().min(1).max(200).describe("Repeating the customer's last key returns the same response"),
+    }),
+    answers: {
+      200: {
+        description: "The next step",
+        schema: z.object({
+          outcome: z
+            .enum(["checkout", "payment_required", "changed", "pending"])
+            .describe("The customer pays at url for the first two. pending: Stripe applies the change later"),
+          url: z.string().nullable(),
+        }),
+      },
+    },
+    problems: ["customer_conflict", "key_conflict", "too_many_requests"],
+    async handle(context) {
+      // Stripe stores these, so they have no token. The page keeps its own for the return.
+      const urls = {
+        successUrl: `${portalPageUrl()}?checkout=done`,
+        cancelUrl: `${portalPageUrl()}?checkout=canceled`,
+      };
+      return jsonResponse(
+        await context.deps.convex.action(purchases.buy, {
+          ...context.body,
+          ...urls,
+          accountId: buyerOf(context),
+        }),
+      );
+    },
+  }),
+];

@@ -1,0 +1,47 @@
+import { expect, test } from "vitest";
+import { shortFigure } from "../../app/billing/usage/status.ts";
+import { blockOf } from "../../lib/business/blocks.ts";
+
+const STATE = {
+  feature: "tokens",
+  cycle: { endMs: 30 },
+  usedUnits: 10,
+  freeUnits: 0,
+  limit: { limitUnits: 100 },
+  grants: [],
+  caps: [],
+};
+const cap = (resetsAtMs: number, fields: object = {}) => ({
+  key: "c",
+  per: "day",
+  counts: "all",
+  units: 10,
+  usedUnits: 10,
+  heldUnits: 0,
+  resetsAtMs,
+  ...fields,
+});
+const grants = [{ units: 5, usedUnits: 4 }];
+
+// oxfmt-ignore
+test.each<[string, object, string | null]>([
+  ["holds alone", {}, null],
+  ["a spent limit", { usedUnits: 100 }, "limit 30"],
+  ["an overdrawn limit with prepaid units", { usedUnits: 120, grants }, null],
+  ["no plan", { limit: null }, "no_allowance null"],
+  ["a provider's unknown limit", { limit: null, freeUnits: null }, null],
+  ["two caps", { caps: [cap(1), cap(7)] }, "cap 7"],
+  ["a cap and a spent limit", { usedUnits: 100, caps: [cap(1)] }, "limit 30"],
+  ["a cap that outlasts the cycle", { usedUnits: 100, caps: [cap(33)] }, "cap 33"],
+  ["a cap that counts prepaid units", { grants, caps: [cap(1)] }, "cap 1"],
+  ["a cap that prepaid units pass", { grants, caps: [cap(1, { counts: "plan" })] }, null],
+  ["a member's longer cap", { caps: [cap(7, { by: "member" }), cap(1)] }, "cap 1"],
+  ["a cap of 0", { caps: [cap(1, { units: 0 })] }, "cap null"],
+])("what blocks, and until when: %s", (_name, state, expected) => {
+  const block = blockOf({ ...STATE, ...state });
+  expect(block && `${block.reason} ${block.untilMs}`).toBe(expected);
+});
+
+test("a short figure never rounds up", () => {
+  expect([99_999, 9_302_018, 19_999_999, 20e6].map(shortFigure)).toEqual(["99,999", "9.3M", "19.9M", "20M"]);
+});

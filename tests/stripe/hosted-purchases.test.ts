@@ -1,0 +1,181 @@
+import { expect, test } from "vitest";
+import { routes } from "../../lib/server/api/router.ts";
+import { createKeyOwners } from "../../lib/server/auth/key-owners.ts";
+import { MINUTE_MS } from "../../lib/shared/durations.ts";
+import { screensOf } from "../helpers/business.ts";
+import { openStripeShop, PLANS } from "../helpers/stripe-shop.ts";
+
+type Listed = { id: string; plan?: { key: string }; pack?: { key: string } };
+
+async function open(plan?: string) {
+  const shop = await openStripeShop();
+  const { sell } = screensOf(shop.backend);
+  await sell({ plans: ["free", "pro", "max"], packs: ["small"] });
+  const acme = await shop.signUp();
+  const subscription = plan === undefined ? undefined : await acme.subscribe(plan);
+  await shop.deliver();
+  const link = (body: object) => shop.service("POST /customers/acme/portal-sessions", body);
+  const token = new URL((await link({ allowPurchases: true })).url).hash.slice(1);
+  const page = shop.client(token);
+  const offers = async (): Promise<Record<string, string>> => {
+    const { plans, packs } = await page("GET /portal/offers");
+    return Object.fromEntries(
+      [...plans, ...packs].map((each: Listed) => [(each.plan ?? each.pack)!.key, each.id]),
+    );
+  };
+  const buy = (offerId: string | undefined, key = "k") => page("POST /portal/purchases", { offerId, key });
+  const upgrades = () =>
+    shop.stripe.emitted.filter(
+      ({ data }) => "billing_reason" in data.object && data.object.billing_reason === "subscription_update",
+    ).length;
+  return {
+    ...shop,
+    sell,
+    acme,
+    subscription: subscription!,
+    link,
+    token,
+    page,
+    offers,
+    buy,
+    upgrades,
+    ids: await offers(),
+  };
+}
+
+test("a customer buys a pack and a plan through Checkout, and Stripe never sees the token", async () => {
+  const { ids, buy, stripe, deliver, acme, offers, page } = await open();
+  expect(Object.keys(ids)).toEqual(["pro", "max", "small"]);
+  for (const key of ["small", "pro"]) {
+    const first = await buy(ids[key], key);
+    expect(first).toMatchObject({ outcome: "checkout" });
+    expect(await buy(ids[key], key)).toEqual(first);
+    stripe.complete(first.url.split("/").at(-1));
+  }
+  expect(await buy(ids["max"], "pro")).toMatchObject({ code: "key_conflict" });
+  // Before Stripe's event has arrived.
+  expect(await buy(ids["max"], "second tab")).toMatchObject({ code: "customer_conflict" });
+  await deliver();
+  expect([stripe.sessions.length, await acme.grants(), (await acme.get()).plan]).toEqual([2, [500], "pro"]);
+  expect(JSON.stringify([...stripe.sessionParams.values()])).not.toContain("hf_");
+  expect(Object.keys(await offers())).toEqual(["max", "small"]);
+  expect((await page("GET /portal/offers")).plans).toMatchObject([
+    { monthlyAmount: "80", estimatedCharge: "60.00" },
+  ]);
+});
+
+test("only a link that was signed for purchases can list or buy", async () => {
+  const { ids, link, client, stripe, secret, token, service, buy, deps } = await open();
+  const readOnly = new URL((await link({})).url).hash.slice(1);
+  const statusesOf = async (key: string) => [
+    (await client(key)("GET /portal/offers")).status,
+    (await client(key)("POST /portal/purchases", { offerId: ids["small"], key: "k" })).status,
+  ];
+  expect(routes.filter(({ auth, method }) => auth === "portal" && method !== "GET")).toHaveLength(1);
+  expect(await client(readOnly)("GET /portal/usage")).toMatchObject({ allowPurchases: false });
+  expect(await statusesOf(readOnly)).toEqual([403, 403]);
+  for (const key of [readOnly.replace(/_\d{13}/, "$&_buy"), secret])
+    expect(await statusesOf(key)).toEqual([401, 401]);
+
+  const ownerOf = (path: string) =>
+    createKeyOwners(() => deps)("0".repeat(64), {
+      url: `http://localhost/api/v1${path}`,
+      headers: new Headers({ authorization: `Bearer ${token}` }),
+    });
+  expect(await ownerOf("/portal/purchases")).toBeTypeOf("string");
+  await expect(ownerOf("/jobs?/api/v1/portal/purchases")).rejects.toMatchObject({
+    refusedCode: "unauthorized",
+  });
+
+  await service("DELETE /customers/acme");
+  expect(await buy(ids["small"])).toMatchObject({ status: 403 });
+  expect(stripe.sessions).toEqual([]);
+});
+
+test("concurrent and repeated upgrades charge a subscriber once", async () => {
+  const { ids, buy, upgrades, acme } = await open("pro");
+  const results = await Promise.all(["a", "a", "b"].map((key) => buy(ids["max"], key)));
+  expect(results.map(({ outcome }) => outcome)).toContain("changed");
+  expect(await buy(ids["max"], "c")).toMatchObject({ code: "customer_conflict" });
+  expect([upgrades(), (await acme.get()).plan]).toEqual([1, "max"]);
+});
+
+test("a declined upgrade returns its invoice, once, and leaves the plan", async () => {
+  const { ids, buy, upgrades, acme, stripe, subscription } = await open("pro");
+  stripe.declining.add(subscription.customer);
+  const first = await buy(ids["max"]);
+  expect(first).toMatchObject({ outcome: "payment_required", url: expect.stringContaining("invoice") });
+  expect([await buy(ids["max"]), upgrades(), (await acme.get()).plan]).toEqual([first, 1, "pro"]);
+});
+
+test("a cancellation that only Stripe knows of is not undone by an upgrade", async () => {
+  const { ids, buy, upgrades, stripe, subscription } = await open("pro");
+  stripe.update(subscription, {
+    cancel_at_period_end: true,
+    cancel_at: subscription.items.data[0]!.current_period_end,
+  });
+  expect(await buy(ids["max"])).toMatchObject({ code: "customer_conflict" });
+  expect([upgrades(), subscription.cancel_at_period_end]).toEqual([0, true]);
+});
+
+test("an offer cannot be bought after its price changed, it was withdrawn, or the customer was paused", async () => {
+  const { ids, buy, operator, sell, acme, stripe, offers, link } = await open();
+  await operator("PUT /packs/small", { units: 500, amount: "11", currency: "USD" });
+  await operator("DELETE /plans/max");
+  await operator("PUT /plans/max", { ...PLANS.max, stripePriceIds: ["price_private"] });
+  expect(Object.keys(await offers())).toEqual(["pro", "small"]);
+  const refused = [await buy(ids["small"]), await buy(ids["max"])];
+  await acme.put({ jobsPerMinute: 0 });
+  refused.push(await buy(ids["pro"]));
+  await acme.put({ jobsPerMinute: null });
+  await sell({});
+  refused.push(await buy(ids["pro"]));
+  expect(refused.map(({ status }) => status)).toEqual([409, 409, 409, 409]);
+  expect(stripe.customers).toEqual([]);
+  expect(await link({ allowPurchases: true })).toMatchObject({ warnings: [{ code: "no_offers" }] });
+});
+
+test("a customer's links share five attempts a minute, and Stripe's errors stay in the log", async () => {
+  const { ids, buy, stripe, tick, offers, operator, logged } = await open();
+  await operator("PATCH /plans/pro", { fee: { amount: "25" } });
+  const failed = await buy((await offers())["pro"]);
+  expect(failed).toMatchObject({ status: 503, detail: expect.not.stringContaining("stripe-sync") });
+  expect(logged.join()).toContain("stripe-sync");
+  const statuses = [];
+  for (const key of "abcde") statuses.push((await buy(ids["small"], key)).status);
+  expect([statuses, stripe.sessions.length]).toEqual([[200, 200, 200, 200, 429], 4]);
+  await tick(MINUTE_MS);
+  expect(await buy(ids["small"], "e")).toMatchObject({ status: 200 });
+});
+
+test("the page names the seller, and says when an overdue customer is blocked", async () => {
+  const { sell, page, stripe, subscription, deliver, operator, offers, backend } = await open("pro");
+  const seller = {
+    name: "<b>Shop</b>",
+    logo: "data:image/png;base64,iVBORw0KGgoAAAANSUhEUg==",
+    returnUrl: "https://shop.test/a",
+  };
+  await sell({ ...seller, packs: ["small"] });
+  for (const wrong of [
+    { returnUrl: "javascript:alert(1)" },
+    { returnUrl: "//shop.test" },
+    { returnUrl: "https://user:secret@shop.test" },
+    { logo: "https://shop.test/logo.png" },
+    { logo: "data:image/svg+xml;base64,PHN2Zy8+" },
+    { logo: "data:image/png;base64,PHN2Zy8+" },
+    { logo: seller.logo.replace("==", "A".repeat(200_000)) },
+    { name: " " },
+    { plans: ["gone"] },
+  ])
+    await expect(sell(wrong)).rejects.toMatchObject({ data: { code: "invalid" } });
+  await operator("PUT /ops/settings", { overdueBlockDays: 3 });
+  stripe.update(subscription, { status: "past_due" });
+  await deliver();
+  const usage = await page("GET /portal/usage");
+  expect(usage.seller).toEqual(seller);
+  expect(usage.overdue).toMatchObject({
+    isBlocked: false,
+    blocksAtMs: expect.closeTo(backend.nowMs() + 3 * 86_400_000, -4),
+  });
+  expect(await offers()).toEqual({});
+});
