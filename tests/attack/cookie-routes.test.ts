@@ -38,6 +38,9 @@ const GUARDS: Readonly<Record<string, RegExp | null>> = {
   // The provider's page leads here, so it has to take people from another site. All it does is read the limit anew.
   "app/plan/return/route.ts": /limits\.refreshNow/,
   "ops/faults/control/route.ts": /!isOwnPage\(request\.headers\)/,
+  // lib/server/auth/usage-link.ts and lib/server/gateway/model-screen.ts reject requests from other sites.
+  "ops/accounts/[accountId]/usage-link/route.ts": /handleUsageLink\(/,
+  "ops/models/api/route.ts": /handleModelScreen\(/,
 };
 
 test("every route of app/ is listed", () => {
@@ -46,9 +49,10 @@ test("every route of app/ is listed", () => {
 
 test.each(routeFiles)("%s: what looks at a session tells who asks", (name, source) => {
   const guard = GUARDS[name] ?? null;
-  const looksAtSession = /readSession|answerBrowserToken|handleAuth|handleApi|handleModelJob|cookies\(/.test(
-    source,
-  );
+  const looksAtSession =
+    /readSession|answerBrowserToken|handleAuth|handleApi|handleModelJob|handleUsageLink|cookies\(/.test(
+      source,
+    );
   expect(looksAtSession).toBe(guard !== null);
   expect(source).toMatch(guard ?? /./);
 });

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { hashApiKey } from "../../../lib/server/auth/api-keys.ts";
+import { handleUsageLink } from "../../../lib/server/auth/usage-link.ts";
 import { SERVER_SECRET } from "../../helpers/backend.ts";
 import { screensOf } from "../../helpers/business.ts";
 import { OPERATOR, openProduct } from "../../helpers/product.ts";
@@ -70,4 +71,17 @@ test.each([
   await expect(call("update", change)).rejects.toMatchObject({
     data: { message: expect.stringMatching(message) },
   });
+});
+
+test("no usage link is signed without a valid session, or for another site", async () => {
+  const { deps, accountId } = await open({});
+  const cookie = "access_token=a.b.c";
+  const statusOf = async (headers: Record<string, string>) =>
+    (await handleUsageLink(new Request("http://localhost/", { method: "POST", headers }), accountId, deps))
+      .status;
+  expect([
+    await statusOf({}),
+    await statusOf({ cookie, "sec-fetch-site": "cross-site" }),
+    await statusOf({ cookie }),
+  ]).toEqual([403, 403, 401]);
 });
