@@ -2,14 +2,13 @@
 
 import { useMutation } from "convex/react";
 import { HeartPulse, Plus, Skull, X } from "lucide-react";
-import { useEffect, useRef, useState } from "react";
+import { lazy, Suspense, useEffect, useRef, useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import type { JobView } from "../../../lib/gate/job-view.ts";
 import type { Refusal } from "../../../lib/gate/types.ts";
 import { formatAmount } from "../../../lib/shared/unit-text.ts";
 import { Badge } from "../../components/badge.tsx";
 import { Button } from "../../components/button.tsx";
-import { ConfirmDialog } from "../../components/dialog.tsx";
 import { formatUnits } from "../../components/format.ts";
 import { Countdown } from "../../components/time.tsx";
 import { toast } from "../../components/toast.tsx";
@@ -19,6 +18,11 @@ import { HoldBar } from "./hold-bar.tsx";
 import { feedLines } from "./job-feed.ts";
 import { JobStatus } from "./job-status.tsx";
 import { useAdmission } from "./use-admission.ts";
+
+/** Downloaded once a job is running, which keeps the dialog library out of the screen's first load. */
+const ConfirmDialog = lazy(async () => ({
+  default: (await import("../../components/dialog.tsx")).ConfirmDialog,
+}));
 
 const LINES_SHOWN = 6;
 
@@ -150,18 +154,20 @@ function Acts({ job, isKilled, onKilled }: { job: JobView; isKilled: boolean; on
         <X aria-hidden className="size-4" />
         Cancel
       </Button>
-      <ConfirmDialog
-        isOpen={isAsking}
-        onClose={() => setIsAsking(false)}
-        title="Cancel this job?"
-        confirm="Cancel job"
-        act={onCancel}
-      >
-        <p>
-          Its usage so far, {formatAmount(job.usedUnits, "tokens")}, is billed, and the rest of the hold is
-          released. The job cannot be resumed.
-        </p>
-      </ConfirmDialog>
+      <Suspense>
+        <ConfirmDialog
+          isOpen={isAsking}
+          onClose={() => setIsAsking(false)}
+          title="Cancel this job?"
+          confirm="Cancel job"
+          act={onCancel}
+        >
+          <p>
+            Its usage so far, {formatAmount(job.usedUnits, "tokens")}, is billed, and the rest of the hold is
+            released. The job cannot be resumed.
+          </p>
+        </ConfirmDialog>
+      </Suspense>
     </div>
   );
 }

@@ -3,7 +3,7 @@
 import { useMutation, useQuery } from "convex/react";
 import { ExternalLink, Link2Off, Pencil, Power, Trash2 } from "lucide-react";
 import { useRouter } from "next/navigation";
-import { useState } from "react";
+import { lazy, Suspense, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
 import type { LinkView } from "../../../../convex/model/links/links.ts";
 import { BackLink } from "../../../components/back-link.tsx";
@@ -18,11 +18,13 @@ import { Empty, Loading } from "../../../components/states.tsx";
 import { Instant } from "../../../components/time.tsx";
 import { toast } from "../../../components/toast.tsx";
 import { EntryList } from "../../entries/entry-list.tsx";
-import { LinkForm } from "../link-form.tsx";
 import { LinkState, LinkTags } from "../link-badges.tsx";
 import { ClickSources } from "./click-sources.tsx";
 import { ClickChart } from "./click-chart.tsx";
 import { QrCode } from "./qr-code.tsx";
+
+/** Downloaded at the first edit, which keeps the form out of the screen's first load. */
+const LinkForm = lazy(async () => ({ default: (await import("../link-form.tsx")).LinkForm }));
 
 /** One link: its clicks by class over time, the newest of them with the reason, its QR code, and what can be done. */
 export function LinkScreen({ linkId }: { linkId: string }) {
@@ -109,6 +111,7 @@ function Acts({ link }: { link: LinkView }) {
   const update = useMutation(api.links.update);
   const remove = useMutation(api.links.remove);
   const router = useRouter();
+  const [hasForm, setHasForm] = useState(false);
   const [open, setOpen] = useState<"edit" | "disable" | "delete" | null>(null);
   const close = () => setOpen(null);
   const { id: linkId, code, isActive } = link;
@@ -144,7 +147,12 @@ function Acts({ link }: { link: LinkView }) {
         <ExternalLink aria-hidden className="size-4" />
         Open
       </a>
-      <Button onClick={() => setOpen("edit")}>
+      <Button
+        onClick={() => {
+          setHasForm(true);
+          setOpen("edit");
+        }}
+      >
         <Pencil aria-hidden className="size-4" />
         Edit
       </Button>
@@ -162,7 +170,7 @@ function Acts({ link }: { link: LinkView }) {
         <Trash2 aria-hidden className="size-4" />
         Delete
       </Button>
-      <LinkForm isOpen={open === "edit"} onClose={close} link={link} />
+      <Suspense>{hasForm && <LinkForm isOpen={open === "edit"} onClose={close} link={link} />}</Suspense>
       <ConfirmDialog
         isOpen={open === "disable"}
         onClose={close}
