@@ -6,7 +6,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join, relative, sep } from "node:path";
 import { build, type BuildOptions } from "esbuild";
 import { shims } from "./bundle-shims.ts";
-import { libraryFastPaths } from "./library-fast-paths.ts";
+import { LIBRARY_ENTRY } from "./direct/library.ts";
 import { hasUseNode } from "./use-node.ts";
 
 export interface Bundle {
@@ -17,8 +17,8 @@ export interface Bundle {
 }
 
 export interface BundleOptions {
-  /** Leaves out `library-fast-paths.ts`, so that tests can run on the library as Convex ships it. */
-  readonly isUnpatched?: boolean;
+  /** Functions get the library's own `ctx.db`, as on Convex, instead of the one in `direct/`. */
+  readonly usesLibraryDb?: boolean;
 }
 
 const EXTENSIONS = /\.(ts|tsx|mts|cts|js|jsx|mjs|cjs)$/;
@@ -58,8 +58,10 @@ export async function bundleFunctions(functionsDir: string, options: BundleOptio
   const defaultModules = modules.filter((path) => !nodeModules.includes(path));
   const bundles: Bundle[] = [];
   if (defaultModules.length > 0)
-    bundles.push(await bundleRuntime(functionsDir, defaultModules, "default", options));
-  if (nodeModules.length > 0) bundles.push(await bundleRuntime(functionsDir, nodeModules, "node", options));
+    bundles.push(
+      await bundleRuntime(functionsDir, defaultModules, "default", options.usesLibraryDb !== true),
+    );
+  if (nodeModules.length > 0) bundles.push(await bundleRuntime(functionsDir, nodeModules, "node"));
   return bundles;
 }
 
@@ -95,13 +97,14 @@ async function bundleRuntime(
   functionsDir: string,
   modules: string[],
   runtime: Bundle["runtime"],
-  { isUnpatched = false }: BundleOptions = {},
+  exportsLibrary: boolean = false,
 ): Promise<Bundle> {
   const entry = modules
     .map(
       (path) =>
         `export * as ${JSON.stringify(path.replace(EXTENSIONS, ".js"))} from ${JSON.stringify(`./${path}`)};`,
     )
+    .concat(exportsLibrary ? LIBRARY_ENTRY : [])
     .join("\n");
   const platform = runtime === "node" ? "node" : "browser";
   const options: BuildOptions = {
@@ -114,7 +117,7 @@ async function bundleRuntime(
     target: "node20",
     jsx: "automatic",
     platform,
-    plugins: isUnpatched ? [shims(platform)] : [shims(platform), libraryFastPaths],
+    plugins: [shims(platform)],
     conditions: ["convex", "module"],
     define: { "process.env.NODE_ENV": '"production"' },
     sourcemap: "external",

@@ -2,7 +2,8 @@
  * Which tables and indexes exist and under which numbers. Numbers are given once and kept in the database
  * file; the schema of the loaded functions decides which indexes are kept and how documents are checked.
  */
-import { encodeKeyPart, getField } from "./values/order-key.ts";
+import { indexKey } from "./stored-document.ts";
+import type { TableCodec } from "./values/compile-copy.ts";
 import type { JsonObject } from "./values/json.ts";
 import { encodeId } from "./values/doc-id.ts";
 import type { Row, Storage } from "./storage.ts";
@@ -23,6 +24,8 @@ export interface TableInfo {
   indexes: IndexInfo[];
   /** Says why a document does not fit the schema, null when it does. No check accepts everything. */
   checkDocument: DocumentCheck | null;
+  /** Compiles the validator on first use. Null if documents are not checked. */
+  codec: (() => TableCodec) | null;
   /** The rules the stored documents were last checked against, as JSON text. */
   rules: string | null;
 }
@@ -32,6 +35,7 @@ export interface TableSpec {
   name: string;
   indexes: { name: string; fields: string[] }[];
   checkDocument: DocumentCheck | null;
+  codec?: TableInfo["codec"];
   /** The validator as JSON text: stored documents are checked again when it changed. */
   rules: string | null;
 }
@@ -127,6 +131,7 @@ export class Catalog {
       table.rules = spec.rules;
       table.indexes = [...kept, ...added];
       table.checkDocument = spec.checkDocument;
+      table.codec = spec.codec ?? null;
     }
     this.acceptsNewTables = !strict;
     this.inBatch(() => this.save());
@@ -176,6 +181,7 @@ export class Catalog {
       isSystem: name.startsWith("_"),
       indexes,
       checkDocument: null,
+      codec: null,
       rules,
     };
     this.byName.set(name, table);
@@ -202,8 +208,8 @@ export class Catalog {
     const check = spec.checkDocument;
     if (check === null || spec.rules === table.rules || spec.rules === null) return;
     for (const rows of this.batches(table)) {
-      for (const [internalId, json] of rows) {
-        const failure = check(JSON.parse(json) as JsonObject);
+      for (const [internalId, { value }] of rows) {
+        const failure = check(value);
         if (failure === null) continue;
         const id = encodeId(table.number, internalId);
         throw new Error(
@@ -217,8 +223,7 @@ export class Catalog {
     if (added.length === 0) return;
     for (const rows of this.batches(table)) {
       this.inBatch(() => {
-        for (const [internalId, json] of rows) {
-          const document = JSON.parse(json) as JsonObject;
+        for (const [internalId, { value: document }] of rows) {
           for (const index of added)
             this.storage.putIndexKey(index.id, indexKey(index, document, internalId));
         }
@@ -279,11 +284,4 @@ function unnamedTable(name: string, strict: boolean): TableSpec {
 
 function sameIndex(index: IndexInfo, wanted: { name: string; fields: string[] }): boolean {
   return index.name === wanted.name && JSON.stringify(index.fields) === JSON.stringify(wanted.fields);
-}
-
-/** The key of a document in an index: its fields, then its internal id, which begins with the creation time. */
-export function indexKey(index: IndexInfo, document: JsonObject, internalId: string): string {
-  let key = "";
-  for (const field of index.fields) key += encodeKeyPart(getField(document, field));
-  return key + internalId;
 }

@@ -7,6 +7,7 @@ import { isTooFar, nextRunMs, type CronSchedule } from "./cron-schedule.ts";
 import { SYSTEM_CALLER } from "./invocation.ts";
 import type { Runtime } from "./runtime.ts";
 import { indexSource, type Transaction } from "./transaction.ts";
+import type { StoredDocument } from "./stored-document.ts";
 import type { JsonObject } from "./values/json.ts";
 import { encodeKeyPart } from "./values/order-key.ts";
 
@@ -14,7 +15,7 @@ const TABLE = "_cron_state";
 
 interface CronState {
   internalId: string;
-  document: JsonObject;
+  document: StoredDocument;
   spec: string;
   dueMs: number;
 }
@@ -131,10 +132,10 @@ export class Crons {
   private async removeUnknown(): Promise<void> {
     const known = new Set(this.runtime.modules.crons.map((spec) => spec.name));
     await this.runtime.executor.mutation(async (tx) => {
-      for (const [key, text] of tx.page(this.source(), "", null, "asc", 1_000).rows) {
-        const document = JSON.parse(text) as JsonObject;
-        if (known.has(document["name"] as string)) continue;
-        this.runtime.timers.clear(`cron ${document["name"] as string}`);
+      for (const [key, document] of tx.page(this.source(), "", null, "asc", 1_000).rows) {
+        const name = document.value["name"] as string;
+        if (known.has(name)) continue;
+        this.runtime.timers.clear(`cron ${name}`);
         tx.update(this.source().table, key.slice(-16), document, null);
       }
     });
@@ -149,19 +150,23 @@ export class Crons {
     const prefix = encodeKeyPart(name);
     const [row] = tx.page(this.source(), prefix, `${prefix}\xff`, "asc", 1).rows;
     if (row === undefined) return null;
-    const document = JSON.parse(row[1]) as JsonObject;
+    const [, document] = row;
     return {
       internalId: row[0].slice(-16),
       document,
-      spec: document["spec"] as string,
-      dueMs: document["dueMs"] as number,
+      spec: document.value["spec"] as string,
+      dueMs: document.value["dueMs"] as number,
     };
   }
 
   private write(tx: Transaction, state: CronState | null, spec: CronSpec, dueMs: number): void {
     const fields = { name: spec.name, spec: specText(spec), dueMs };
     if (state === null) tx.insert(this.source().table, fields);
-    else tx.update(this.source().table, state.internalId, state.document, { ...state.document, ...fields });
+    else
+      tx.update(this.source().table, state.internalId, state.document, {
+        ...state.document.value,
+        ...fields,
+      });
   }
 
   private source() {

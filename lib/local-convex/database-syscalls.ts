@@ -1,7 +1,7 @@
 /** The syscalls of `ctx.db`: documents, queries and pages of one transaction. */
 import type { Invocation, Journal } from "./invocation.ts";
 import type { TableInfo } from "./catalog.ts";
-import { readPage, type PageRequest } from "./paginate.ts";
+import { readPage, type Page, type PageRequest } from "./paginate.ts";
 import { QueryRun, resolveRange, type SerializedQuery } from "./query.ts";
 import type { Runtime } from "./runtime.ts";
 import type { Transaction } from "./transaction.ts";
@@ -39,20 +39,16 @@ export function databaseAsync(
   switch (op) {
     case "1.0/get": {
       const place = locate(runtime, args, "db.get");
-      return place === null ? "null" : (tx.get(place.table, place.internalId) ?? "null");
+      return place === null ? "null" : (tx.get(place.table, place.internalId)?.json ?? "null");
     }
     case "1.0/queryStreamNext": {
-      const value = invocation.queries.get(args["queryId"] as number)?.next() ?? null;
+      const value = invocation.queries.get(args["queryId"] as number)?.next()?.json ?? null;
       return value === null ? '{"value":null,"done":true}' : `{"value":${value},"done":false}`;
     }
-    case "local/collect": {
-      const run = startQuery(runtime, tx, args);
-      const rows: string[] = [];
-      for (let row = run.next(); row !== null; row = run.next()) rows.push(row);
-      return `[${rows.join(",")}]`;
+    case "1.0/queryPage": {
+      const { page, ...rest } = nextPage(invocation, args as unknown as PageRequest);
+      return `{"page":[${page.map(({ json }) => json).join(",")}],${JSON.stringify(rest).slice(1)}`;
     }
-    case "1.0/queryPage":
-      return pageText(runtime, invocation, tx, args);
     case "1.0/count": {
       const table = runtime.catalog.find(args["table"] as string);
       return String(table === null ? 0 : countRows(tx, runtime, table));
@@ -97,7 +93,7 @@ function sourceIsSystem(query: SerializedQuery): boolean {
   return (source.type === "FullTableScan" ? source.tableName : source.indexName).startsWith("_");
 }
 
-function pageText(runtime: Runtime, invocation: Invocation, tx: Transaction, args: JsonObject): string {
+export function nextPage(invocation: Invocation, request: PageRequest): Page {
   if (invocation.paginated) {
     throw new Error(
       "This query or mutation function ran multiple paginated queries. " +
@@ -105,13 +101,12 @@ function pageText(runtime: Runtime, invocation: Invocation, tx: Transaction, arg
     );
   }
   invocation.paginated = true;
-  const request = args as unknown as PageRequest;
-  const range = resolveRange(runtime.catalog, request.query, sourceIsSystem(request.query));
-  const { page, ...rest } = readPage(tx, range, withJournal(request, invocation.journal));
+  const range = resolveRange(invocation.runtime.catalog, request.query, sourceIsSystem(request.query));
+  const page = readPage(transaction(invocation), range, withJournal(request, invocation.journal));
   // A page that its caller ends needs no journal: the end is in its arguments.
   if (invocation.journal !== null && request.endCursor == null)
-    invocation.journal.nextEndCursor = rest.continueCursor;
-  return `{"page":[${page.join(",")}],${JSON.stringify(rest).slice(1)}`;
+    invocation.journal.nextEndCursor = page.continueCursor;
+  return page;
 }
 
 /** A re-run of a live page ends where the first run ended, or neighbouring pages would overlap or leave a gap. */
@@ -157,20 +152,12 @@ function change(
   next: (before: JsonObject) => JsonObject | null,
 ): string {
   const place = locate(runtime, args, what);
-  const text = place === null ? null : tx.get(place.table, place.internalId);
-  if (place === null || text === null) {
+  const before = place === null ? null : tx.get(place.table, place.internalId);
+  if (place === null || before === null) {
     const verb = what === "db.delete" ? "Delete" : "Update";
     throw new Error(`${verb} on nonexistent document ID ${args["id"] as string}`);
   }
-  const before = JSON.parse(text) as JsonObject;
-  const after = next(before);
-  if (after === null) {
-    tx.update(place.table, place.internalId, before, null);
-    return IGNORED;
-  }
-  // Field order is kept by every write, so equal documents have equal texts, and an equal document is no write.
-  const afterText = JSON.stringify(after);
-  if (afterText !== text) tx.update(place.table, place.internalId, before, after, afterText);
+  tx.update(place.table, place.internalId, before, next(before.value));
   return IGNORED;
 }
 

@@ -341,8 +341,9 @@ function makeExecutor(runtime: Runtime, options: EngineOptions, ids: InternalIds
 const loadedBuilds = new WeakMap<FunctionsBuild, LoadedModules>();
 
 function tableSpecs(catalog: Catalog, schema: SchemaExport | null): TableSpec[] {
-  return (schema?.tables ?? []).map(({ tableName, indexes, documentType, checkDocument }) => ({
+  return (schema?.tables ?? []).map(({ tableName, indexes, documentType, checkDocument, codec }) => ({
     name: tableName,
+    codec,
     indexes: indexes.map((index) => ({ name: index.indexDescriptor, fields: index.fields })),
     rules: checkDocument === null ? null : JSON.stringify(documentType),
     checkDocument:

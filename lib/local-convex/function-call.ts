@@ -1,5 +1,6 @@
 /** Checks, invokes and explains: the steps shared by outermost and nested calls of one function. */
 import { inspect } from "node:util";
+import type { Returned } from "./direct/handler.ts";
 import { FunctionError, RequestError } from "./errors.ts";
 import { CPU_SAMPLE_MS, nextTurn, type EngineHost } from "./host.ts";
 import { currentInvocation, type Invocation, type UdfType } from "./invocation.ts";
@@ -13,6 +14,8 @@ const CONVEX_ERROR = Symbol.for("ConvexError");
 
 /** A shorter return value cannot break the limits on array length and object fields. */
 const RETURN_CHARS_UNCHECKED = 4_096;
+/** A shorter one that has passed its compiled validator cannot break the size limit either. */
+const VALID_RETURN_CHARS_UNCHECKED = 2 * 1024 * 1024;
 
 const KIND_NAMES: Record<UdfType, string> = { query: "Query", mutation: "Mutation", action: "Action" };
 
@@ -69,9 +72,10 @@ export async function invoke(
   const bytesBefore = limits?.bytesRead ?? 0;
   const started = { elapsedMs: host.elapsedMs(), cpuMs: host.recentCpuMs() };
   try {
-    const running = currentInvocation.run(invocation, () => record.invoke(argsText, invocation.requestId));
+    const running = currentInvocation.run(invocation, () => record.invoke(argsText, invocation));
     const value = await (invocation.tx === null ? running : runtime.stuck.watch(running, invocation));
-    await finishSyscalls(runtime, invocation);
+    if (invocation.tail !== null || invocation.hasFailedSyscall || invocation.unhandled !== null)
+      await finishSyscalls(runtime, invocation);
     if (invocation.tx !== null) checkUserTime(host, started, invocation);
     return checkReturn(runtime, record, value);
   } finally {
@@ -123,7 +127,8 @@ function checkUserTime(
   throw new Error(`Function execution timed out (maximum duration: ${LIMITS.userCodeMs / 1000}s)`);
 }
 
-function checkReturn(runtime: Runtime, record: FunctionRecord, text: string): string {
+function checkReturn(runtime: Runtime, record: FunctionRecord, { text, isValid }: Returned): string {
+  if (isValid && text.length < VALID_RETURN_CHARS_UNCHECKED) return text;
   if (record.checkReturns === null && text.length < RETURN_CHARS_UNCHECKED) return text;
   const value = JSON.parse(text) as JsonValue;
   if (text.length >= RETURN_CHARS_UNCHECKED) checkValue(value);

@@ -45,9 +45,8 @@ export class Limits {
     }
   }
 
-  /** One document, as it is stored. */
-  countRead(json: string): void {
-    this.bytesRead += Buffer.byteLength(json);
+  countRead(bytes: number): void {
+    this.bytesRead += bytes;
     if (++this.documentsRead > LIMITS.documentsRead) {
       throw new Error(
         `Too many documents read in a single function execution (limit: ${LIMITS.documentsRead}). ${HINT}`,

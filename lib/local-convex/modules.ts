@@ -2,7 +2,10 @@
 import { createRequire, SourceMap } from "node:module";
 import { compileFunction } from "node:vm";
 import type { Bundle } from "./bundle.ts";
-import type { UdfType } from "./invocation.ts";
+import { directInvoker, type Handler, type Returned } from "./direct/handler.ts";
+import { type Library, LIBRARY_EXPORT, type LibraryExports, openLibrary } from "./direct/library.ts";
+import type { Invocation, UdfType } from "./invocation.ts";
+import { compileTableCodec, type TableCodec } from "./values/compile-copy.ts";
 import {
   compileDocumentValidator,
   compileValidator,
@@ -23,6 +26,8 @@ interface RegisteredFunction {
   invokeQuery(args: string): Promise<string>;
   invokeMutation(args: string): Promise<string>;
   invokeAction(requestId: string, args: string): Promise<string>;
+  /** Private to the library. Without it, the function runs through `invokeQuery` or `invokeMutation`. */
+  _handler?: Handler;
   exportArgs(): string;
   exportReturns(): string;
 }
@@ -35,8 +40,8 @@ export interface FunctionRecord {
   readonly checkArgs: ValueCheck;
   /** Null when the function declares no return type. */
   readonly checkReturns: ValueCheck | null;
-  /** Runs it: a JSON array of arguments in, a JSON text out. */
-  invoke(args: string, requestId: string): Promise<string>;
+  /** Runs it. `args` is a JSON array of one object. */
+  readonly invoke: (args: string, invocation: Invocation) => Promise<Returned>;
 }
 
 export interface CronSpec {
@@ -55,6 +60,7 @@ export interface SchemaExport {
     documentType: ValidatorJson | null;
     /** Null where documents are not checked. */
     checkDocument: DocumentCheck | null;
+    codec: (() => TableCodec) | null;
   }[];
   schemaValidation: boolean;
 }
@@ -94,12 +100,15 @@ export function loadModules(
     mapStack: mapStackOf(bundles),
   };
   for (const bundle of bundles) {
-    for (const [path, exports] of Object.entries(evaluateBundle(bundle, globals, functionsDir))) {
+    const { [LIBRARY_EXPORT]: exported, ...modules } = evaluateBundle(bundle, globals, functionsDir);
+    const library = exported === undefined ? null : openLibrary(exported as unknown as LibraryExports);
+    for (const [path, exports] of Object.entries(modules)) {
       if (path === "schema.js") loaded.schema = readSchema(exports);
       else if (path === "crons.js") loaded.crons = readCrons(exports);
       else {
         if (path === "http.js") loaded.http = readHttp(exports);
-        for (const [name, value] of Object.entries(exports)) addFunction(functions, path, name, value);
+        for (const [name, value] of Object.entries(exports))
+          addFunction(functions, path, name, value, library);
       }
     }
   }
@@ -157,6 +166,7 @@ function addFunction(
   path: string,
   name: string,
   value: unknown,
+  library: Library | null,
 ): void {
   if (value === null || (typeof value !== "function" && typeof value !== "object")) return;
   const fn = value as RegisteredFunction;
@@ -165,18 +175,20 @@ function addFunction(
   const kind = kinds[0] as UdfType;
   const returns = JSON.parse(fn.exportReturns()) as ValidatorJson | null;
   const canonical = `${path}:${name}`;
+  const invokeLibrary = (args: string, requestId: string): Promise<string> => {
+    if (kind === "action") return fn.invokeAction(requestId, args);
+    return kind === "query" ? fn.invokeQuery(args) : fn.invokeMutation(args);
+  };
   functions.set(canonical, {
     path: canonical,
     kind,
     isPublic: fn.isPublic === true,
     checkArgs: compileValidator(JSON.parse(fn.exportArgs()) as ValidatorJson),
     checkReturns: returns === null ? null : compileValidator(returns),
-    invoke: (args, requestId) =>
-      kind === "query"
-        ? fn.invokeQuery(args)
-        : kind === "mutation"
-          ? fn.invokeMutation(args)
-          : fn.invokeAction(requestId, args),
+    invoke:
+      library === null || kind === "action" || fn._handler === undefined
+        ? async (args, { requestId }) => ({ text: await invokeLibrary(args, requestId), isValid: false })
+        : directInvoker(library, kind, fn._handler, returns),
   });
 }
 
@@ -194,6 +206,8 @@ function readSchema(exports: Record<string, unknown>): SchemaExport {
     const { documentType } = table;
     const isChecked = parsed.schemaValidation && documentType !== null;
     table.checkDocument = isChecked ? compileDocumentValidator(documentType) : null;
+    let codec: TableCodec | undefined;
+    table.codec = isChecked ? () => (codec ??= compileTableCodec(documentType)) : null;
   }
   return parsed;
 }

@@ -6,6 +6,7 @@ import { parseJson } from "../shared/json.ts";
 import { QueryRun, queryFingerprint, type ResolvedRange, type SerializedQuery } from "./query.ts";
 import { after } from "./read-set.ts";
 import { LIMITS } from "./limits.ts";
+import type { StoredDocument } from "./stored-document.ts";
 import type { Transaction } from "./transaction.ts";
 
 export interface PageRequest {
@@ -17,9 +18,8 @@ export interface PageRequest {
   maximumBytesRead?: number | null;
 }
 
-/** A page; `page` holds documents as JSON text. */
 export interface Page {
-  page: string[];
+  page: StoredDocument[];
   isDone: boolean;
   continueCursor: string;
   splitCursor: string | null;
@@ -55,7 +55,7 @@ export function readPage(tx: Transaction, range: ResolvedRange | null, request: 
           (tx.limits.documentsRead - startRows) / limits.rows,
           (tx.limits.bytesRead - startBytes) / limits.bytes,
         );
-  const page: string[] = [];
+  const page: StoredDocument[] = [];
   const keysRead: string[] = [];
   let stopped: "size" | "limit" | null = null;
   while (stopped === null) {

@@ -11,11 +11,12 @@ import type { JsonObject, JsonValue } from "./values/json.ts";
 import { decodeId } from "./values/doc-id.ts";
 import { encodeKeyPart, keySuccessor } from "./values/order-key.ts";
 import { notSupported } from "./errors.ts";
+import type { StoredDocument } from "./stored-document.ts";
 import type { Row } from "./storage.ts";
 
 type Order = "asc" | "desc";
 
-interface RangeStep {
+export interface RangeStep {
   type: "Eq" | "Gt" | "Gte" | "Lt" | "Lte";
   fieldPath: string;
   value: JsonValue;
@@ -65,23 +66,28 @@ export function resolveRange(
     );
   }
   const table = catalog.find(tableName);
-  const order = source.order ?? "asc";
   const steps = source.type === "FullTableScan" ? [] : source.range;
-  if (indexName === "by_creation_time" || indexName === "by_id") {
-    if (table === null) return null;
-    const fields = indexName === "by_id" ? ["_id"] : ["_creationTime", "_id"];
-    return {
-      source: documentSource(table),
-      order,
-      fields,
-      ...bounds(table, `${tableName}.${indexName}`, fields, steps),
-    };
-  }
+  if (table !== null) return rangeOf(table, indexName, steps, source.order ?? "asc");
+  if (isBuiltIn(indexName)) return null;
+  throw new Error(`Index ${tableName}.${indexName} not found.`);
+}
+
+const isBuiltIn = (indexName: string): boolean => indexName === "by_creation_time" || indexName === "by_id";
+
+export function rangeOf(
+  table: TableInfo,
+  indexName: string,
+  steps: RangeStep[],
+  order: Order,
+): ResolvedRange {
   const index = visibleIndex(table, indexName);
-  if (table === null || index === undefined) throw new Error(`Index ${tableName}.${indexName} not found.`);
-  const fields = [...index.fields, "_creationTime", "_id"];
-  const { lo, hi } = prefixBounds(index, steps) ?? bounds(table, `${tableName}.${indexName}`, fields, steps);
-  return { source: indexSource(table, index), order, fields, lo, hi };
+  if (index === undefined && !isBuiltIn(indexName))
+    throw new Error(`Index ${table.name}.${indexName} not found.`);
+  const source = index === undefined ? documentSource(table) : indexSource(table, index);
+  const fields = indexName === "by_id" ? ["_id"] : [...(index?.fields ?? []), "_creationTime", "_id"];
+  const { lo, hi } =
+    (index && prefixBounds(index, steps)) ?? bounds(table, `${table.name}.${indexName}`, fields, steps);
+  return { source, order, fields, lo, hi };
 }
 
 /** Identifies a query for cursors: another query's cursor must be refused. */
@@ -125,7 +131,7 @@ export class RangeStream {
     }
     const row = this.buffer[this.position++]!;
     this.consumeTo(row[0]);
-    this.tx.limits.countRead(row[1]);
+    this.tx.limits.countRead(row[1].bytes);
     return row;
   }
 
@@ -154,6 +160,7 @@ export class RangeStream {
 
 /** A running query: the operators applied to a stream. */
 export class QueryRun {
+  hasStarted = false;
   private readonly stream: RangeStream | null;
   private readonly steps: ((document: JsonObject) => "keep" | "drop" | "stop")[];
   private readonly needsDocument: boolean;
@@ -168,8 +175,9 @@ export class QueryRun {
     this.stream = range === null || this.finished ? null : new RangeStream(tx, range, rowsMax);
   }
 
-  /** The next document as JSON text, or null when the query is done. */
-  next(): string | null {
+  /** The next document, or null when the query is done. */
+  next(): StoredDocument | null {
+    this.hasStarted = true;
     return this.nextRow()?.[1] ?? null;
   }
 
@@ -189,7 +197,7 @@ export class QueryRun {
   }
 
   private keeps(row: Row): boolean {
-    const document = this.needsDocument ? (JSON.parse(row[1]) as JsonObject) : NO_DOCUMENT;
+    const document = this.needsDocument ? row[1].value : NO_DOCUMENT;
     for (const step of this.steps) {
       const verdict = step(document);
       if (verdict === "drop") return false;
@@ -223,8 +231,8 @@ function splitIndexName(indexName: string): [table: string, index: string] {
   return [indexName.slice(0, dot), indexName.slice(dot + 1)];
 }
 
-function visibleIndex(table: TableInfo | null, name: string): IndexInfo | undefined {
-  return name.startsWith("_") ? undefined : table?.indexes.find((index) => index.name === name);
+function visibleIndex(table: TableInfo, name: string): IndexInfo | undefined {
+  return name.startsWith("_") ? undefined : table.indexes.find((index) => index.name === name);
 }
 
 /** The usual range: equalities on the first fields of an index, in order. Null for any other. */

@@ -3,6 +3,7 @@
  * budget), and a call into SQLite costs several times a lookup here. `Storage` reports every write and rollback.
  */
 import { LRUCache } from "lru-cache";
+import type { StoredDocument } from "./stored-document.ts";
 
 const DOCUMENT_CHARS_MAX = 4 * 1024 * 1024;
 const SCAN_CHARS_MAX = 4 * 1024 * 1024;
@@ -19,22 +20,22 @@ export interface Scan {
 }
 
 export class ReadCache {
-  private readonly documents = new LRUCache<string, { tableNumber: number; json: string }>({
+  private readonly documents = new LRUCache<string, { tableNumber: number; document: StoredDocument }>({
     maxSize: DOCUMENT_CHARS_MAX,
-    sizeCalculation: ({ json }) => json.length + ENTRY_CHARS,
+    sizeCalculation: ({ document }) => document.json.length + ENTRY_CHARS,
   });
   /** By key space (see read-set.ts), then by lower bound. Only keys are kept, so updating a document keeps its scans. */
   private readonly scans = new Map<number, Map<string, { scan: Scan; keys: readonly string[] }>>();
   /** Added since `scans` was last emptied, which is an upper bound of its size. */
   private scanChars = 0;
 
-  document(tableNumber: number, id: string): string | undefined {
+  document(tableNumber: number, id: string): StoredDocument | undefined {
     const found = this.documents.get(id);
-    return found?.tableNumber === tableNumber ? found.json : undefined;
+    return found?.tableNumber === tableNumber ? found.document : undefined;
   }
 
-  setDocument(tableNumber: number, id: string, json: string): void {
-    this.documents.set(id, { tableNumber, json });
+  setDocument(tableNumber: number, id: string, document: StoredDocument): void {
+    this.documents.set(id, { tableNumber, document });
   }
 
   deleteDocument(id: string): void {

@@ -9,7 +9,6 @@ import { inspect } from "node:util";
 import type { EngineClock } from "./clock.ts";
 import type { EngineHost } from "./host.ts";
 import { currentInvocation, type Invocation } from "./invocation.ts";
-import type { JsonObject } from "./values/json.ts";
 
 /** Real Convex keeps this many log lines of one call, each of at most so many characters. */
 const LOG_LINES_MAX = 256;
@@ -21,8 +20,8 @@ const ABSENT = "XMLHttpRequest WebSocket EventSource window global Buffer setImm
 );
 
 export interface SyscallTable {
-  syscall(op: string, args: string | JsonObject): string;
-  asyncSyscall(op: string, args: string | JsonObject): Promise<string>;
+  syscall(op: string, args: string): string;
+  asyncSyscall(op: string, args: string): Promise<string>;
   jsSyscall(op: string, args: Record<string, unknown>): unknown;
 }
 

@@ -3,6 +3,7 @@
  * pending, inProgress (actions only), success, failed and canceled.
  */
 import type { Catalog, TableInfo } from "./catalog.ts";
+import type { StoredDocument } from "./stored-document.ts";
 import { indexSource, type Transaction } from "./transaction.ts";
 import { decodeId, encodeId } from "./values/doc-id.ts";
 import type { JsonObject } from "./values/json.ts";
@@ -15,7 +16,7 @@ export type JobState =
 export interface Job {
   id: string;
   internalId: string;
-  document: JsonObject;
+  document: StoredDocument;
   name: string;
   args: JsonObject;
   scheduledTimeMs: number;
@@ -47,8 +48,8 @@ export function readJob(tx: Transaction, catalog: Catalog, id: string): Job | nu
   const decoded = decodeId(id);
   const table = jobsTable(catalog);
   if (decoded === null || decoded.tableNumber !== table.number) return null;
-  const text = tx.get(table, decoded.internal);
-  return text === null ? null : toJob(table, decoded.internal, text);
+  const stored = tx.get(table, decoded.internal);
+  return stored === null ? null : toJob(table, decoded.internal, stored);
 }
 
 export function setJobState(
@@ -58,7 +59,7 @@ export function setJobState(
   state: JobState,
   completedMs: number | null,
 ): void {
-  const next: JsonObject = { ...job.document, state: { ...state } };
+  const next: JsonObject = { ...job.document.value, state: { ...state } };
   if (completedMs !== null) next["completedTime"] = completedMs;
   tx.update(jobsTable(catalog), job.internalId, job.document, next);
 }
@@ -95,15 +96,15 @@ function jobsByIndex(
   const hi = prefix + encodeKeyPart(untilMs === null ? Number.MAX_VALUE : untilMs + 0.001);
   return tx
     .page(source, lo, hi, "asc", limit)
-    .rows.map(([key, text]) => toJob(table, source.internalIdOf(key), text));
+    .rows.map(([key, stored]) => toJob(table, source.internalIdOf(key), stored));
 }
 
-function toJob(table: TableInfo, internalId: string, text: string): Job {
-  const document = JSON.parse(text) as JsonObject;
+function toJob(table: TableInfo, internalId: string, stored: StoredDocument): Job {
+  const document = stored.value;
   return {
     id: encodeId(table.number, internalId),
     internalId,
-    document,
+    document: stored,
     name: document["name"] as string,
     args: (document["args"] as JsonObject[])[0]!,
     scheduledTimeMs: document["scheduledTime"] as number,

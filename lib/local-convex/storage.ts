@@ -24,6 +24,7 @@ import { FlushRecord } from "./flush-record.ts";
 import type { EngineHost } from "./host.ts";
 import { isPackReference, PACK_ROWS, Packs } from "./packs.ts";
 import { CACHED_SCAN_ROWS_MAX, ReadCache, type Scan } from "./read-cache.ts";
+import { StoredDocument } from "./stored-document.ts";
 import { Trees } from "./trees.ts";
 import { decodeId } from "./values/doc-id.ts";
 import { bufferToKey, keyToBuffer } from "./values/order-key.ts";
@@ -41,7 +42,7 @@ const ID_BYTES = 16;
 const CREATION_TIME_BYTES = 8;
 const CREATED_MAX = 2n ** 63n - 1n;
 
-export type Row = [key: string, json: string];
+export type Row = [key: string, document: StoredDocument];
 
 const scratch = new DataView(new ArrayBuffer(CREATION_TIME_BYTES));
 
@@ -100,15 +101,15 @@ export class Storage {
   /** Told when a read finds the file damaged or unreadable; the read itself throws the same error. */
   onReadFailure: (error: StorageError) => void = () => undefined;
 
-  getDocument(tableNumber: number, id: string): string | null {
+  getDocument(tableNumber: number, id: string): StoredDocument | null {
     const cached = this.cache.document(tableNumber, id);
     if (cached !== undefined) return cached;
     try {
       const row = this.trees.documents(tableNumber)?.get.get(createdOf(id), keyToBuffer(id));
       if (row === undefined) return null;
-      const json = this.packs.resolve((row as [string])[0]);
-      this.cache.setDocument(tableNumber, id, json);
-      return json;
+      const document = new StoredDocument(this.packs.resolve((row as [string])[0]));
+      this.cache.setDocument(tableNumber, id, document);
+      return document;
     } catch (error) {
       throw this.readFailed(error);
     }
@@ -150,10 +151,10 @@ export class Storage {
   }
 
   /** @throws StorageError when another document of the table has the same creation time */
-  putDocument(tableNumber: number, id: string, json: string): void {
+  putDocument(tableNumber: number, id: string, document: StoredDocument): void {
     this.unpacked.delete(tableNumber);
-    this.put(tableNumber, id, json);
-    this.cache.setDocument(tableNumber, id, json);
+    this.put(tableNumber, id, document.json);
+    this.cache.setDocument(tableNumber, id, document);
   }
 
   /** Inserts new rows into a table whose rows rarely change, and packs them. */
@@ -165,10 +166,10 @@ export class Storage {
     if (isFull) for (const [id] of stored) this.deleteDocument(tableNumber, id);
     while (waiting.length >= PACK_ROWS) {
       const pack = waiting.splice(0, PACK_ROWS);
-      const references = this.packs.add(pack.map(([, json]) => json));
+      const references = this.packs.add(pack.map(([, { json }]) => json));
       for (const [line, [id]] of pack.entries()) this.put(tableNumber, id, references[line]!);
     }
-    for (const [id, json] of isFull ? waiting : rows) this.put(tableNumber, id, json);
+    for (const [id, { json }] of isFull ? waiting : rows) this.put(tableNumber, id, json);
     this.unpacked.set(tableNumber, waiting);
   }
 
@@ -350,7 +351,7 @@ export class Storage {
     if (scan === null) return [];
     try {
       const rows = scan.all(...parameters) as [Buffer, string][];
-      return rows.map(([key, stored]) => [bufferToKey(key), this.packs.resolve(stored)]);
+      return rows.map(([key, stored]) => [bufferToKey(key), new StoredDocument(this.packs.resolve(stored))]);
     } catch (error) {
       throw this.readFailed(error);
     }

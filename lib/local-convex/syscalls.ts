@@ -16,7 +16,9 @@ export const SYSCALLS: SyscallTable = {
   syscall(op, args) {
     const invocation = active(op);
     const { runtime } = invocation;
-    return timed(runtime, invocation, () => databaseSync(runtime, invocation, op, parsed(args)));
+    return timed(runtime, invocation, () =>
+      databaseSync(runtime, invocation, op, JSON.parse(args) as JsonObject),
+    );
   },
   asyncSyscall(op, args) {
     let invocation: Invocation;
@@ -25,17 +27,12 @@ export const SYSCALLS: SyscallTable = {
     } catch (error) {
       return Promise.reject(error);
     }
-    return inOrder(invocation.runtime, invocation, op, parsed(args));
+    return inOrder(invocation.runtime, invocation, op, JSON.parse(args) as JsonObject);
   },
   jsSyscall(op) {
     throw notSupported(`File storage (${op})`);
   },
 };
-
-/** The fast paths (library-fast-paths.ts) pass objects. */
-function parsed(args: string | JsonObject): JsonObject {
-  return typeof args === "string" ? (JSON.parse(args) as JsonObject) : args;
-}
 
 function active(op: string): Invocation {
   const invocation = currentInvocation.getStore();
@@ -57,7 +54,7 @@ function noteWait(runtime: Runtime, invocation: Invocation, startedMs: number): 
 
 /** Runs at once when nothing is pending, else after everything issued before. */
 function inOrder(runtime: Runtime, invocation: Invocation, op: string, args: JsonObject): Promise<string> {
-  const latencyMs = invocation.tx === null ? 0 : latencyOf(runtime, invocation, op);
+  const latencyMs = invocation.tx === null ? 0 : latencyOf(runtime, invocation, op, args);
   const { readBatch } = invocation;
   if (invocation.tail === null && latencyMs === 0 && !MAY_WAIT.has(op)) {
     try {
@@ -95,12 +92,14 @@ function inOrder(runtime: Runtime, invocation: Invocation, op: string, args: Jso
   return mine;
 }
 
-const READS = new Set(["1.0/get", "1.0/queryStreamNext", "local/collect"]);
+const READS = new Set(["1.0/get", "1.0/queryStreamNext"]);
 /** Convex sends this many pending reads to its database together. */
 const READ_BATCH_MAX = 16;
 
 /** The modelled wait for a distant database. Inserts have none, because Convex buffers them until the commit. */
-function latencyOf(runtime: Runtime, invocation: Invocation, op: string): number {
+function latencyOf(runtime: Runtime, invocation: Invocation, op: string, args: JsonObject): number {
+  // Convex fetches the rows of a query together.
+  if (op === "1.0/queryStreamNext" && invocation.queries.get(args["queryId"] as number)?.hasStarted) return 0;
   const latencyMs = runtime.syscallLatencyMs();
   if (latencyMs === 0) return 0;
   const isRead = READS.has(op);

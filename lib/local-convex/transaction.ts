@@ -6,11 +6,12 @@
  * ConflictError, so the values seen always belong to one snapshot.
  */
 import { ConflictError, notSupported } from "./errors.ts";
-import { indexKey, type Catalog, type IndexInfo, type TableInfo } from "./catalog.ts";
+import type { Catalog, IndexInfo, TableInfo } from "./catalog.ts";
 import { PACKED_TABLES } from "./packs.ts";
 import { after, contains, ReadSet, type ReadInterval, type WrittenKeys } from "./read-set.ts";
 import { Limits } from "./limits.ts";
 import { OverlayIndex } from "./overlay-index.ts";
+import { StoredDocument } from "./stored-document.ts";
 import { checkDocument } from "./values/check-value.ts";
 import { encodeId } from "./values/doc-id.ts";
 import type { JsonObject } from "./values/json.ts";
@@ -33,9 +34,9 @@ export interface TransactionHost {
 /** The keys of one version of a document, in the order of its table's indexes; null when there is no document. */
 type VersionKeys = readonly string[] | null;
 
-/** What a transaction made of a document; `json` and `keys` are null together, when it is deleted. */
+/** What a transaction made of a document; `document` and `keys` are null together, when it is deleted. */
 interface Version {
-  readonly json: string | null;
+  readonly document: StoredDocument | null;
   readonly keys: VersionKeys;
 }
 
@@ -53,8 +54,6 @@ interface UndoStep {
   readonly previous: Version | null;
 }
 
-const documentKey = (tableNumber: number, internalId: string): string => `${tableNumber}:${internalId}`;
-
 export class Transaction {
   /** Whether function code read the clock, so that its result can age without a commit. */
   hasReadClock = false;
@@ -63,8 +62,11 @@ export class Transaction {
   readonly beganAtCount: number;
   /** Set when a conflict was found: the transaction can no longer commit, whatever user code catches. */
   conflict: ConflictError | null = null;
+  /** By internal id, which is unique in the database. */
   private readonly pending = new Map<string, PendingDocument>();
-  private readonly overlays = new Map<number, OverlayIndex>();
+  /** Built by the first scan of a table that the transaction has written. Most never scan one. */
+  private overlays: Map<number, OverlayIndex> | null = null;
+  private readonly tablesWritten = new Set<TableInfo>();
   private readonly undoLog: UndoStep[] = [];
 
   constructor(
@@ -78,35 +80,72 @@ export class Transaction {
     return this.pending.size > 0;
   }
 
-  /** The stored JSON text of a document, or null. */
-  get(table: TableInfo, internalId: string): string | null {
-    this.recordRead(this.reads.add(-table.number, internalId, `${internalId}\0`));
+  get(table: TableInfo, internalId: string): StoredDocument | null {
+    const document = this.peek(table, internalId);
+    this.recordGet(table, internalId, document);
+    return document;
+  }
+
+  /** Like `get`, but records no read. A caller that acts on the result must call `recordGet`. */
+  peek(table: TableInfo, internalId: string): StoredDocument | null {
+    const entry = this.pending.get(internalId);
+    return entry?.table === table
+      ? entry.version.document
+      : this.host.storage.getDocument(table.number, internalId);
+  }
+
+  recordGet(table: TableInfo, internalId: string, document: StoredDocument | null): void {
+    this.recordRead(this.reads.add(-table.number, internalId, after(internalId)));
     this.limits.countRange();
-    const json = this.peek(table, internalId);
-    if (json !== null) this.limits.countRead(json);
-    return json;
+    if (document !== null) this.limits.countRead(document.bytes);
+  }
+
+  newId(table: TableInfo): { id: string; internalId: string; creationTimeMs: number } {
+    const { internalId, creationTimeMs } = this.host.nextInternalId(this.nowMs);
+    return { id: encodeId(table.number, internalId), internalId, creationTimeMs };
   }
 
   /** Creates a document and returns its id. */
   insert(table: TableInfo, value: JsonObject): string {
-    const { internalId, creationTimeMs } = this.host.nextInternalId(this.nowMs);
-    const id = encodeId(table.number, internalId);
-    this.write(table, internalId, null, { ...value, _creationTime: creationTimeMs, _id: id });
+    const { id, internalId, creationTimeMs } = this.newId(table);
+    this.update(table, internalId, null, { ...value, _creationTime: creationTimeMs, _id: id });
     return id;
   }
 
-  /**
-   * Replaces the document (null deletes it). `before` is what `get` returned.
-   * @param afterText `after` as JSON text, when the caller already has it
-   */
+  /** Replaces the document (null deletes it). `before` is what `get` returned. Fields are sorted, as on Convex. */
   update(
     table: TableInfo,
     internalId: string,
-    before: JsonObject,
-    after: JsonObject | null,
-    afterText?: string,
+    before: StoredDocument | null,
+    fields: JsonObject | null,
   ): void {
-    this.write(table, internalId, before, after, afterText);
+    const sorted = fields && Object.entries(fields).toSorted(([a], [b]) => (a < b ? -1 : 1));
+    this.write(table, internalId, before, sorted && StoredDocument.of(Object.fromEntries(sorted)), false);
+  }
+
+  /** Like `update`. `isValid` skips the checks of the document's limits and schema. An equal document is no write. */
+  write(
+    table: TableInfo,
+    internalId: string,
+    before: StoredDocument | null,
+    document: StoredDocument | null,
+    isValid: boolean,
+  ): void {
+    if (document?.json === before?.json) return;
+    this.host.beforeWrite?.(table.name);
+    if (document !== null && !isValid) checkFits(table, document);
+    this.limits.countWrite(document?.bytes ?? 0);
+    const version: Version = { document, keys: document?.keys(table.indexes, internalId, before) ?? null };
+    let entry = this.pending.get(internalId);
+    this.undoLog.push({ key: internalId, previous: entry?.version ?? null });
+    if (entry === undefined) {
+      const storedKeys = before?.keys(table.indexes, internalId) ?? null;
+      entry = { table, internalId, storedKeys, version: { document: before, keys: storedKeys } };
+      this.pending.set(internalId, entry);
+      this.tablesWritten.add(table);
+    }
+    this.moveKeys(entry, entry.version.keys, version.keys);
+    entry.version = version;
   }
 
   /**
@@ -115,7 +154,11 @@ export class Transaction {
    * Records no read: the caller knows what it consumed.
    */
   page(source: RowSource, lo: string, hi: string | null, order: "asc" | "desc", limit: number): RowPage {
-    const overlay = this.overlays.get(source.space);
+    if (this.overlays === null && this.tablesWritten.has(source.table)) {
+      this.overlays = new Map();
+      for (const entry of this.pending.values()) this.moveKeys(entry, entry.storedKeys, entry.version.keys);
+    }
+    const overlay = this.overlays?.get(source.space);
     const ascending = order === "asc";
     const stored = source.scan(this.host.storage, lo, hi, order, limit);
     const last = stored.length === limit ? stored.at(-1)![0] : null;
@@ -179,10 +222,10 @@ export class Transaction {
     for (const { table, internalId, storedKeys, version } of this.pending.values()) {
       if (storedKeys === null && version.keys === null) continue;
       addKey(written, -table.number, internalId);
-      if (version.json === null) storage.deleteDocument(table.number, internalId);
+      if (version.document === null) storage.deleteDocument(table.number, internalId);
       else if (storedKeys === null && PACKED_TABLES.has(table.name))
-        addKey(appended, table.number, [internalId, version.json]);
-      else storage.putDocument(table.number, internalId, version.json);
+        addKey(appended, table.number, [internalId, version.document]);
+      else storage.putDocument(table.number, internalId, version.document);
       for (const [position, index] of table.indexes.entries()) {
         const from = storedKeys?.[position] ?? null;
         applyIndex(storage, written, index, from, version.keys?.[position] ?? null);
@@ -197,61 +240,16 @@ export class Transaction {
     return new Set([...this.pending.values()].map((entry) => entry.table.name));
   }
 
-  private peek(table: TableInfo, internalId: string): string | null {
-    const entry = this.pending.get(documentKey(table.number, internalId));
-    return entry === undefined ? this.host.storage.getDocument(table.number, internalId) : entry.version.json;
-  }
-
   private withPending(source: RowSource, rows: Row[]): Row[] {
-    if (this.pending.size === 0) return rows;
-    for (const row of rows) {
-      const entry = this.pending.get(documentKey(source.table.number, source.internalIdOf(row[0])));
-      if (entry !== undefined && entry.version.json !== null) row[1] = entry.version.json;
-    }
+    if (!this.tablesWritten.has(source.table)) return rows;
+    for (const row of rows)
+      row[1] = this.pending.get(source.internalIdOf(row[0]))?.version.document ?? row[1];
     return rows;
-  }
-
-  private write(
-    table: TableInfo,
-    internalId: string,
-    before: JsonObject | null,
-    next: JsonObject | null,
-    nextText?: string,
-  ): void {
-    this.host.beforeWrite?.(table.name);
-    let json: string | null = null;
-    let bytes = 0;
-    if (next !== null) {
-      bytes = checkDocument(next);
-      const failure = table.checkDocument?.(next) ?? null;
-      if (failure !== null) {
-        throw new Error(
-          `Failed to insert or update a document in table "${table.name}" because it does not match the ` +
-            `schema: ${failure}`,
-        );
-      }
-      json = nextText ?? JSON.stringify(next);
-      if (json.includes('{"$commitTs":null}')) throw notSupported("db.vars.commitTs");
-    }
-    const key = documentKey(table.number, internalId);
-    const entry = this.pending.get(key);
-    this.limits.countWrite(bytes);
-    const version: Version = { json, keys: keysOf(table, internalId, next) };
-    if (entry === undefined) {
-      const storedKeys = keysOf(table, internalId, before);
-      const created: PendingDocument = { table, internalId, storedKeys, version };
-      this.pending.set(key, created);
-      this.undoLog.push({ key, previous: null });
-      this.moveKeys(created, storedKeys, version.keys);
-      return;
-    }
-    this.undoLog.push({ key, previous: entry.version });
-    this.moveKeys(entry, entry.version.keys, version.keys);
-    entry.version = version;
   }
 
   /** Keeps the overlays equal to the difference between what is stored and the version with the keys `to`. */
   private moveKeys(entry: PendingDocument, from: VersionKeys, to: VersionKeys): void {
+    if (this.overlays === null) return;
     const { table, internalId, storedKeys } = entry;
     if ((from === null) !== (to === null)) {
       this.overlay(-table.number).set(internalId, to !== null, storedKeys !== null);
@@ -268,8 +266,8 @@ export class Transaction {
   }
 
   private overlay(space: number): OverlayIndex {
-    let overlay = this.overlays.get(space);
-    if (overlay === undefined) this.overlays.set(space, (overlay = new OverlayIndex()));
+    let overlay = this.overlays!.get(space);
+    if (overlay === undefined) this.overlays!.set(space, (overlay = new OverlayIndex()));
     return overlay;
   }
 
@@ -316,8 +314,16 @@ export function documentSource(table: TableInfo): RowSource {
   };
 }
 
-function keysOf(table: TableInfo, internalId: string, document: JsonObject | null): VersionKeys {
-  return document === null ? null : table.indexes.map((index) => indexKey(index, document, internalId));
+function checkFits(table: TableInfo, { value, json }: StoredDocument): void {
+  checkDocument(value);
+  const failure = table.checkDocument?.(value) ?? null;
+  if (failure !== null) {
+    throw new Error(
+      `Failed to insert or update a document in table "${table.name}" because it does not match the ` +
+        `schema: ${failure}`,
+    );
+  }
+  if (json.includes('{"$commitTs":null}')) throw notSupported("db.vars.commitTs");
 }
 
 function applyIndex(

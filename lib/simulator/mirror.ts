@@ -28,7 +28,7 @@ export class Mirror {
       const table = space < 0 ? runtime.catalog.findByNumber(-space) : null;
       if (table === null) continue;
       for (const key of new Set(keys)) {
-        const text = runtime.storage.getDocument(table.number, key);
+        const text = runtime.storage.getDocument(table.number, key)?.json ?? null;
         const after = text === null ? null : (JSON.parse(text) as Row);
         const id = after?._id ?? this.idOf(table.name, key);
         if (id !== null) this.note(changes, table.name, id, after, key);
@@ -45,7 +45,7 @@ export class Mirror {
       const gone = new Set(this.table(name).keys());
       for (let from: string | null = ""; from !== null;) {
         const batch = runtime.storage.scanDocuments(number, from, null, "asc", PAGE_ROWS);
-        for (const [key, text] of batch) {
+        for (const [key, { json: text }] of batch) {
           const row = JSON.parse(text) as Row;
           gone.delete(row._id);
           this.note(changes, name, row._id, row, key);

@@ -93,7 +93,7 @@ function* pagesOf(storage: Storage, table: TableInfo): Generator<JsonObject[]> {
     const rows = storage.scanDocuments(table.number, from, null, "asc", PAGE_ROWS);
     const last = rows.at(-1);
     if (last === undefined) return;
-    yield rows.map(([, text]) => JSON.parse(text) as JsonObject);
+    yield rows.map(([, { value }]) => value);
     from = `${last[0]}\0`;
   }
 }

@@ -69,7 +69,7 @@ export function visitRows(file: string, visit: (table: string, row: Row) => void
       if (table === null) continue;
       for (let from: string | null = ""; from !== null;) {
         const page = storage.scanDocuments(number, from, null, "asc", PAGE_ROWS);
-        for (const [, text] of page) visit(table.name, JSON.parse(text) as Row);
+        for (const [, { value }] of page) visit(table.name, value as Row);
         const last = page.at(-1);
         from = page.length < PAGE_ROWS || last === undefined ? null : `${last[0]}\0`;
       }

@@ -30,8 +30,8 @@ async function readOrBuild(functionsDir: string): Promise<FunctionsBuild> {
     for (const path of [...listModules(CONVEX), "auth.config.ts"]) reExport(CONVEX, path);
     for (const path of listModules(TEST_FUNCTIONS)) reExport(TEST_FUNCTIONS, path);
   }
-  const isUnpatched = process.env["HOLDFAST_TEST_BACKEND"] === "unpatched";
-  const build = await buildFunctions(functionsDir, { isUnpatched });
+  const usesLibraryDb = process.env["HOLDFAST_TEST_BACKEND"] === "unpatched";
+  const build = await buildFunctions(functionsDir, { usesLibraryDb });
   writeAtomically(file, JSON.stringify(build));
   return build;
 }

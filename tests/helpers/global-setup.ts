@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestProject } from "vitest/node";
@@ -11,10 +11,13 @@ declare module "vitest" {
 }
 
 export default function setup(project: TestProject): () => void {
-  const folder = mkdtempSync(join(tmpdir(), "holdfast-test-run-"));
-  const remove = (): void => rmSync(folder, { recursive: true, force: true });
+  const root = mkdtempSync(join(tmpdir(), "holdfast-test-run-"));
+  // Functions that are bundled from the folder import `convex`.
+  symlinkSync(join(import.meta.dirname, "../../node_modules"), join(root, "node_modules"));
+  const folder = join(root, "run");
+  mkdirSync(folder);
   project.provide("runFolder", folder);
   // In watch mode, the cached bundles would be stale.
-  project.onTestsRerun(remove);
-  return remove;
+  project.onTestsRerun(() => rmSync(folder, { recursive: true, force: true }));
+  return () => rmSync(root, { recursive: true, force: true });
 }

@@ -85,7 +85,7 @@ export async function localBackend(options: LocalBackendOptions): Promise<LocalB
       let from: string | null = table === null ? null : "";
       while (from !== null) {
         const batch = storage.scanDocuments(table!.number, from, null, "asc", PAGE_ROWS);
-        for (const [, json] of batch) rows.push(jsonToConvex(JSON.parse(json) as JsonValue) as Row);
+        for (const [, { value }] of batch) rows.push(jsonToConvex(value) as Row);
         from = batch.length < PAGE_ROWS ? null : `${batch.at(-1)![0]}\0`;
       }
       return rows;
@@ -98,8 +98,8 @@ export async function localBackend(options: LocalBackendOptions): Promise<LocalB
       table.checkDocument = null;
       try {
         await executor.mutation(async (tx) => {
-          const before = JSON.parse(tx.get(table, place.internal) ?? "null") as JsonObject;
-          const kept = Object.entries(before).filter(([name]) => !Object.hasOwn(fields, name));
+          const before = tx.get(table, place.internal)!;
+          const kept = Object.entries(before.value).filter(([name]) => !Object.hasOwn(fields, name));
           tx.update(table, place.internal, before, { ...Object.fromEntries(kept), ...encoded(fields) });
         });
       } finally {

@@ -7,6 +7,7 @@ import { afterAll, expect, test } from "vitest";
 import { InternalIds } from "../../lib/local-convex/internal-ids.ts";
 import { seededRandom } from "../../lib/local-convex/random.ts";
 import { type Row, Storage } from "../../lib/local-convex/storage.ts";
+import { StoredDocument } from "../../lib/local-convex/stored-document.ts";
 import { encodeId } from "../../lib/local-convex/values/doc-id.ts";
 
 const TABLE = 10_001;
@@ -26,10 +27,10 @@ test("packed rows read like a plain map through updates, deletes, rollbacks and 
       const file = join(folder, `${run++}.sqlite`);
       let storage = Storage.open(file);
       const ids = new InternalIds(storage, [], seededRandom(1));
-      const model = new Map<string, string>();
+      const model = new Map<string, StoredDocument>();
       const row = (id: string, text: string): Row => [
         id,
-        JSON.stringify({ text: `${text} März\n`, _id: encodeId(TABLE, id) }),
+        StoredDocument.of({ text: `${text} März\n`, _id: encodeId(TABLE, id) }),
       ];
       const all = () => storage.scanDocuments(TABLE, "", null, "asc", 10_000);
       const reopen = () => {
@@ -61,8 +62,8 @@ test("packed rows read like a plain map through updates, deletes, rollbacks and 
         expect(all()).toEqual([...model]);
       }
       storage.begin();
-      for (const [id, json] of model) {
-        expect(storage.getDocument(TABLE, id)).toBe(json);
+      for (const [id, document] of model) {
+        expect(storage.getDocument(TABLE, id)).toEqual(document);
         storage.deleteDocument(TABLE, id);
       }
       storage.commit();

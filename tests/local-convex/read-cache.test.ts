@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { InternalIds } from "../../lib/local-convex/internal-ids.ts";
 import { seededRandom } from "../../lib/local-convex/random.ts";
 import { Storage } from "../../lib/local-convex/storage.ts";
+import { StoredDocument } from "../../lib/local-convex/stored-document.ts";
 import { withTempFolder } from "../../scripts/support/temp/engine.ts";
 
 const [TABLE, INDEX] = [10_001, 1];
@@ -20,16 +21,16 @@ test("repeated reads see every write and rollback", () =>
     const storage = Storage.open(join(folder, "data.sqlite"));
     const source = new InternalIds(storage, [], seededRandom(1));
     const ids = Array.from({ length: 5 }, () => source.next(1).internalId);
-    let [model, committed] = [new Map<string, string>(), new Map<string, string>()];
+    let [model, committed] = [new Map<string, StoredDocument>(), new Map<string, StoredDocument>()];
     for (const [version, { action, row, order, limit, end }] of fc
       .sample(step, { seed: 1, numRuns: 2_000 })
       .entries()) {
       const id = ids[row]!;
       if (!storage.inTransaction) storage.begin();
       if (action === "put") {
-        storage.putDocument(TABLE, id, JSON.stringify({ version }));
+        storage.putDocument(TABLE, id, StoredDocument.of({ version }));
         if (!model.has(id)) storage.putIndexKey(INDEX, id);
-        model.set(id, JSON.stringify({ version }));
+        model.set(id, StoredDocument.of({ version }));
       } else if (action === "delete") {
         storage.deleteDocument(TABLE, id);
         storage.deleteIndexKey(INDEX, id);
@@ -45,7 +46,7 @@ test("repeated reads see every write and rollback", () =>
       const expected = (order === "asc" ? rows : rows.toReversed()).slice(0, limit);
       expect(storage.scanIndex(INDEX, TABLE, "", ids[end] ?? null, order, limit)).toEqual(expected);
       expect(storage.scanDocuments(TABLE, "", ids[end] ?? null, order, limit)).toEqual(expected);
-      expect(storage.getDocument(TABLE, id)).toBe(model.get(id) ?? null);
+      expect(storage.getDocument(TABLE, id)).toEqual(model.get(id) ?? null);
       expect(storage.getDocument(TABLE + 1, id)).toBeNull();
     }
     storage.close();

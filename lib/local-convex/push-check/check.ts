@@ -43,7 +43,7 @@ type Exports = Record<string, Record<string, unknown>>;
 
 async function exportFaults(functionsDir: string, nodePaths: readonly string[]): Promise<PushFault[]> {
   const root = basename(functionsDir);
-  const bundles = await bundleFunctions(functionsDir);
+  const bundles = await bundleFunctions(functionsDir, { usesLibraryDb: true });
   const faults: PushFault[] = [];
   for (const bundle of bundles) {
     let exports: Exports;

@@ -87,9 +87,8 @@ export class MutationRecords {
     const { table } = this;
     let removed = 0;
     // The oldest come first.
-    for (const [internalId, text] of tx.page(documentSource(table), "", null, "asc", PURGE_BATCH).rows) {
-      const document = JSON.parse(text) as JsonObject;
-      if ((document["_creationTime"] as number) >= beforeMs) break;
+    for (const [internalId, document] of tx.page(documentSource(table), "", null, "asc", PURGE_BATCH).rows) {
+      if ((document.value["_creationTime"] as number) >= beforeMs) break;
       tx.update(table, internalId, document, null);
       removed++;
     }
@@ -109,7 +108,7 @@ export class MutationRecords {
     tx.recordRead(tx.reads.add(source.space, lo, hi));
     const { rows } = tx.page(source, lo, hi, "asc", PARTS_MAX);
     if (rows.length === 0) return null;
-    const parts = rows.map(([, text]) => (JSON.parse(text) as { text: string }).text);
+    const parts = rows.map(([, { value }]) => value["text"] as string);
     return JSON.parse(parts.join("")) as RecordText;
   }
 

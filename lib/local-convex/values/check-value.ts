@@ -7,9 +7,9 @@ import { type JsonObject, type JsonValue, binaryFromBase64, encodedText, float64
 
 /** Limits of real Convex, so that what passes here does not fail there. */
 const VALUE_NESTING_MAX = 64;
-const DOCUMENT_NESTING_MAX = 16;
-const ARRAY_LENGTH_MAX = 8192;
-const OBJECT_FIELDS_MAX = 1024;
+export const DOCUMENT_NESTING_MAX = 16;
+export const ARRAY_LENGTH_MAX = 8192;
+export const OBJECT_FIELDS_MAX = 1024;
 const FIELD_NAME_LENGTH_MAX = 1024;
 const DOCUMENT_BYTES_MAX = 1024 * 1024;
 const ARGUMENT_BYTES_MAX = 16 * 1024 * 1024;

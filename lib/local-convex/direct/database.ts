@@ -1,0 +1,202 @@
+/**
+ * `ctx.db` without system calls or JSON text. It serves valid calls on tables that have a validator. Every other call goes
+ * to the library's own `ctx.db` before anything has changed, so errors and rare values are the library's.
+ */
+import type { TableInfo } from "../catalog.ts";
+import type { Invocation } from "../invocation.ts";
+import { StoredDocument } from "../stored-document.ts";
+import type { Transaction } from "../transaction.ts";
+import { decodeId } from "../values/doc-id.ts";
+import type { JsonObject } from "../values/json.ts";
+import type { Library, LibraryDb } from "./library.ts";
+import { DirectQueryInitializer } from "./query.ts";
+
+/** A shorter text cannot exceed the size limit of a document, which is measured differently. */
+const DOCUMENT_CHARS_MAX = 100_000;
+
+/** The result of a call that the library must handle. */
+const UNSERVED = Symbol("unserved");
+
+export class DirectReader {
+  readonly tx: Transaction;
+
+  constructor(
+    readonly invocation: Invocation,
+    readonly libraryDb: LibraryDb,
+    private readonly library: Library,
+  ) {
+    this.tx = invocation.tx!;
+  }
+
+  get system(): unknown {
+    return this.libraryDb.system;
+  }
+
+  table(name: unknown): unknown {
+    return this.libraryDb.table(name);
+  }
+
+  query(name: unknown): unknown {
+    const table = this.tableNamed(name);
+    return table === null ? this.libraryDb.query(name) : new DirectQueryInitializer(this, table);
+  }
+
+  normalizeId(name: unknown, id: unknown): unknown {
+    const place = this.invocation.over ? null : this.placeOf(id);
+    return place !== null && place.table.name === name ? id : this.libraryDb.normalizeId(name, id);
+  }
+
+  get(id: unknown, other?: unknown): Promise<unknown> {
+    const place = other === undefined ? this.placeOf(id) : null;
+    const served =
+      place &&
+      this.serve(() => {
+        const document = this.tx.get(place.table, place.internalId);
+        return document && this.copyOf(place.table, document);
+      });
+    return served ?? this.libraryDb.get(id, other);
+  }
+
+  /** A document for a function, which may change it. */
+  copyOf(table: TableInfo, document: StoredDocument): JsonObject {
+    const { value } = document;
+    return document.isPlain ? table.codec!().copy(value) : (this.library.decode(value) as JsonObject);
+  }
+
+  /** Runs `work` like a system call that does not wait. Null if the library must handle the call instead. */
+  serve(work: () => unknown): Promise<unknown> | null {
+    const { invocation } = this;
+    const { host, syscallLatencyMs } = invocation.runtime;
+    if (invocation.over || invocation.tail !== null || syscallLatencyMs() > 0) return null;
+    const startedMs = host.elapsedMs();
+    try {
+      const result = work();
+      return result === UNSERVED ? null : Promise.resolve(result);
+    } catch (error) {
+      invocation.hasFailedSyscall = true;
+      return Promise.reject(this.library.rethrown(error as Error));
+    } finally {
+      invocation.syscallMs += host.elapsedMs() - startedMs;
+    }
+  }
+
+  protected tableNamed(name: unknown): TableInfo | null {
+    const table = typeof name === "string" ? this.invocation.runtime.catalog.find(name) : null;
+    return table?.codec ? table : null;
+  }
+
+  protected placeOf(id: unknown): { table: TableInfo; internalId: string } | null {
+    const decoded = typeof id === "string" ? decodeId(id) : null;
+    if (decoded === null) return null;
+    const table = this.invocation.runtime.catalog.findByNumber(decoded.tableNumber);
+    return table?.codec ? { table, internalId: decoded.internal } : null;
+  }
+}
+
+export class DirectWriter extends DirectReader {
+  get vars(): unknown {
+    return this.libraryDb.vars;
+  }
+
+  insert(name: unknown, value: unknown): Promise<unknown> {
+    const table = this.tableNamed(name);
+    const served =
+      table &&
+      this.serve(() => {
+        const fields = this.encode(table, value);
+        if (fields === undefined || !hasSystemFieldsOf(value, {})) return UNSERVED;
+        const { id, internalId, creationTimeMs } = this.tx.newId(table);
+        fields["_creationTime"] = creationTimeMs;
+        fields["_id"] = id;
+        this.write(table, internalId, null, fields);
+        return id;
+      });
+    return served ?? this.libraryDb.insert(name, value);
+  }
+
+  patch(id: unknown, value: unknown, other?: unknown): Promise<unknown> {
+    const merge = (table: TableInfo, before: StoredDocument): unknown =>
+      Object.assign(this.copyOf(table, before), value);
+    const served = other === undefined && isUsualPatch(value) ? this.change(id, merge) : null;
+    return served ?? this.libraryDb.patch(id, value, other);
+  }
+
+  replace(id: unknown, value: unknown, other?: unknown): Promise<unknown> {
+    return (
+      (other === undefined ? this.change(id, () => value) : null) ?? this.libraryDb.replace(id, value, other)
+    );
+  }
+
+  delete(id: unknown, other?: unknown): Promise<unknown> {
+    return (other === undefined ? this.change(id, null) : null) ?? this.libraryDb.delete(id, other);
+  }
+
+  /** Replaces a document with what `next` returns. Without `next`, deletes it. */
+  private change(
+    id: unknown,
+    next: ((table: TableInfo, before: StoredDocument) => unknown) | null,
+  ): Promise<unknown> | null {
+    const place = this.placeOf(id);
+    if (place === null) return null;
+    const { table, internalId } = place;
+    return this.serve(() => {
+      // The read is recorded only below, because the library would record it again.
+      const before = this.tx.peek(table, internalId);
+      if (before === null) return UNSERVED;
+      const value = next?.(table, before);
+      const fields = next === null ? null : this.encode(table, value);
+      if (fields === undefined || (fields !== null && !hasSystemFieldsOf(value, before.value)))
+        return UNSERVED;
+      this.tx.recordGet(table, internalId, before);
+      if (fields !== null) {
+        fields["_creationTime"] = before.value["_creationTime"]!;
+        fields["_id"] = before.value["_id"]!;
+      }
+      return this.write(table, internalId, before, fields);
+    });
+  }
+
+  private encode(table: TableInfo, value: unknown): JsonObject | undefined {
+    return table.codec!().encode(value, this.invocation.runtime.catalog.tableNameOf) as
+      | JsonObject
+      | undefined;
+  }
+
+  private write(
+    table: TableInfo,
+    internalId: string,
+    before: StoredDocument | null,
+    fields: JsonObject | null,
+  ): void {
+    const after = fields && StoredDocument.of(fields);
+    this.tx.write(
+      table,
+      internalId,
+      before,
+      after,
+      after === null || after.json.length <= DOCUMENT_CHARS_MAX,
+    );
+  }
+}
+
+/** Whether each system field of an object is absent or that of `document`. */
+function hasSystemFieldsOf(value: unknown, document: JsonObject): boolean {
+  const { _id, _creationTime } = value as Partial<JsonObject>;
+  return (
+    (_id === undefined || _id === document["_id"]) &&
+    (_creationTime === undefined || _creationTime === document["_creationTime"])
+  );
+}
+
+const USUAL_FIELD = /^[A-Za-z]\w{0,63}$/;
+
+/** A field that a patch removes is not in the result, so no validator would see its name. */
+function isUsualPatch(value: unknown): boolean {
+  if (typeof value !== "object" || value === null || Object.getPrototypeOf(value) !== Object.prototype)
+    return false;
+  for (const name in value) {
+    const isRemoved = (value as Record<string, unknown>)[name] === undefined;
+    if (isRemoved ? !USUAL_FIELD.test(name) : name === "__proto__") return false;
+  }
+  return true;
+}
