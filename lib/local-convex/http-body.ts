@@ -6,7 +6,7 @@ import { RequestError } from "./errors.ts";
 import { MESSAGE_LIMITS } from "./limits.ts";
 
 /** Arguments may be 16 MiB; the rest of a request body is small. */
-const BODY_BYTES_MAX = 17 * 1024 * 1024;
+export const BODY_BYTES_MAX = 17 * 1024 * 1024;
 
 /** The parsed body. @throws RequestError 400 or 413 */
 export async function readJson(request: IncomingMessage): Promise<unknown> {
@@ -14,7 +14,11 @@ export async function readJson(request: IncomingMessage): Promise<unknown> {
   if (body === "aborted") throw new RequestError(400, "BodyAborted", "The body ended early.");
   if (body === "too_large")
     throw new RequestError(413, "BodyTooLarge", `The body is larger than ${BODY_BYTES_MAX} bytes.`);
-  const text = body.toString("utf8");
+  return parseJsonBody(body.toString("utf8"));
+}
+
+/** @throws RequestError 400 */
+export function parseJsonBody(text: string): unknown {
   const excess = exceededJsonLimit(text, MESSAGE_LIMITS);
   if (excess !== null) throw new RequestError(400, "BadJsonBody", `The body ${excess}.`);
   try {

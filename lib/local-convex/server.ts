@@ -3,20 +3,21 @@
  * answers only requests whose Host header names loopback, so no web page can reach it by DNS tricks. HTTP
  * actions are served below `/http`, and on a port of their own when there is one.
  *
- * WebSocket upgrades go to `sync/`.
+ * WebSocket upgrades go to `sync/` or `call-channel.ts`.
  */
 import { randomBytes } from "node:crypto";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { parseJson } from "../shared/json.ts";
 import { endServer, spareAnswers } from "../shared/end-server.ts";
-import { BATCH_CALLS_MAX, BATCH_HEADER, BATCH_PATH } from "../shared/mutation-batch.ts";
+import { CHANNEL_HEADER, CHANNEL_PATH } from "../shared/call-channel.ts";
 import { backUp } from "./backup-route.ts";
+import { CallChannels } from "./call-channel.ts";
 import { callerOf } from "./caller.ts";
 import { FunctionError, RequestError } from "./errors.ts";
 import type { Engine } from "./engine.ts";
 import { serveHttpAction } from "./http-actions.ts";
-import { readJson, sendJson, sendText } from "./http-body.ts";
+import { parseJsonBody, readJson, sendJson, sendText } from "./http-body.ts";
 import { checkLoopbackHost, checkLoopbackOrigin } from "./loopback.ts";
 import { toCleanJson } from "./clean-json.ts";
 import type { Caller, UdfType } from "./invocation.ts";
@@ -48,6 +49,13 @@ export interface RunningServer {
 const ANSWERS_WAIT_MS = 2_000;
 /** A larger call, such as a batch of clicks, runs long. Calls ahead of it would wait for it if they shared its flush. */
 const BULK_BYTES = 16 * 1024;
+/** An array of `/api/mutation` bodies. The response has a line for each: the status, a space and the body. */
+const BATCH_PATH = "/api/mutation_batch";
+const BATCH_CALLS_MAX = 32;
+const EXTENSION_HEADERS = new Map([
+  ["local-convex-batch", "1"],
+  [CHANNEL_HEADER, "1"],
+]);
 
 type Format = "convex_encoded_json" | "json";
 
@@ -84,12 +92,18 @@ export async function startServer(engine: Engine, options: ServerOptions): Promi
     authenticate: authenticateWith(options.adminKey, (token) => engine.authenticator.verifyToken(token)),
     nowMs: Date.now,
   });
-  server.on("upgrade", (request, socket, head) => sync.upgrade(request, socket, head));
+  const channels = new CallChannels((text, caller) =>
+    resultLine(engine, () => parseJsonBody(text), caller, text.length > BULK_BYTES),
+  );
+  server.on("upgrade", (request, socket, head) =>
+    (request.url === CHANNEL_PATH ? channels : sync).upgrade(request, socket, head),
+  );
   return {
     port: portOf(server),
     sitePort: site === null ? null : portOf(site),
     async close() {
       sync.close();
+      channels.close(ANSWERS_WAIT_MS);
       await Promise.all(servers.map((one) => endServer(one, ANSWERS_WAIT_MS)));
     },
   };
@@ -181,7 +195,7 @@ async function route(
     return sendJson(response, 200, JSON.stringify({ ts }));
   }
   if (path === "/api/backup") return backUp(engine, options.backupKey, request, response);
-  if (path === "/api/mutation") response.setHeader(BATCH_HEADER, "1");
+  if (path === "/api/mutation") response.setHeaders(EXTENSION_HEADERS);
   if (path === BATCH_PATH) return answerMutations(engine, response, request, options);
   if (path === "/api/query_batch") return answerBatch(engine, response, request, options);
   if (path.startsWith("/api/run/")) {
@@ -248,15 +262,25 @@ async function answerMutations(
       "BadRequest",
       `The body must be an array of at most ${BATCH_CALLS_MAX} calls.`,
     );
-  const lines = calls.map(async (call) => {
-    try {
-      return `200 ${(await runCall(engine, parseBody(call, "json"), caller, "mutation")).text}`;
-    } catch (error) {
-      const { status, code, message } = asRequestError(engine, error);
-      return `${status} ${JSON.stringify({ code, message })}`;
-    }
-  });
+  const lines = calls.map((call) => resultLine(engine, () => call, caller, false));
   sendText(response, 200, (await Promise.all(lines)).join("\n"));
+}
+
+/** The status and body that `/api/mutation` would return. Never rejects. */
+async function resultLine(
+  engine: Engine,
+  read: () => unknown,
+  caller: Caller,
+  isBulk: boolean,
+): Promise<string> {
+  try {
+    const body = parseBody(read(), "json");
+    if (isBulk) await engine.runtime.executor.yieldToQueued();
+    return `200 ${(await runCall(engine, body, caller, "mutation")).text}`;
+  } catch (error) {
+    const { status, code, message } = asRequestError(engine, error);
+    return `${status} ${JSON.stringify({ code, message })}`;
+  }
 }
 
 /** The response text of one call, with the timestamp it ran at. A function that failed is an answer too. */

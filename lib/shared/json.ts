@@ -17,6 +17,7 @@ export function exceededJsonLimit(
   text: string,
   { depthMax, valuesMax }: JsonLimits = JSON_LIMITS,
 ): string | null {
+  if (text.length < valuesMax && countOpenings(text, depthMax) <= depthMax) return null;
   let depth = 0;
   let values = 1;
   let isAfterOpening = false;
@@ -32,6 +33,15 @@ export function exceededJsonLimit(
     if (character === '"') at = closingQuoteAt(text, at);
   }
   return null;
+}
+
+/** The number of opening brackets and braces, including those in strings. It stops counting above `countMax`. */
+function countOpenings(text: string, countMax: number): number {
+  let count = 0;
+  for (const opening of ["{", "["])
+    for (let at = text.indexOf(opening); at !== -1 && count <= countMax; at = text.indexOf(opening, at + 1))
+      count += 1;
+  return count;
 }
 
 /** The index of the quote that closes the string at `openAt`, or the text's length if there is none. */

@@ -62,11 +62,11 @@ export class SyncServer {
     socket.on("error", () => undefined);
     const { host, origin } = request.headers;
     if (!isLoopbackHost(host) || (origin !== undefined && !isLoopbackOrigin(origin)))
-      return refuse(socket, "403 Forbidden", "Only loopback hosts and origins are served.");
+      return refuseUpgrade(socket, "403 Forbidden", "Only loopback hosts and origins are served.");
     const isPublic = request.url === PUBLIC_SYNC_PATH;
     if (!isPublic && !SYNC_PATH.test(request.url ?? ""))
-      return refuse(socket, "404 Not Found", "There is no WebSocket here.");
-    if (this.isClosed) return refuse(socket, "503 Service Unavailable", "Shutting down.");
+      return refuseUpgrade(socket, "404 Not Found", "There is no WebSocket here.");
+    if (this.isClosed) return refuseUpgrade(socket, "503 Service Unavailable", "Shutting down.");
     (isPublic ? this.publicSockets : this.sockets).handleUpgrade(request, socket, head, (client) => {
       const connection = new Connection(
         this.host,
@@ -111,7 +111,7 @@ export class SyncServer {
   }
 }
 
-function refuse(socket: Duplex, status: string, text: string): void {
+export function refuseUpgrade(socket: Duplex, status: string, text: string): void {
   // The HTTP server has let go of it, and a client may keep its side open for ever.
   socket.once("finish", () => socket.destroy());
   socket.end(

@@ -1,6 +1,8 @@
-import { ConvexHttpClient } from "convex/browser";
-import { ConvexError } from "convex/values";
-import { createBackendFetch, NoAnswerError } from "./backend-fetch.ts";
+import { version } from "convex";
+import { getFunctionName } from "convex/server";
+import { convexToJson, type JSONValue, jsonToConvex, type Value } from "convex/values";
+import { NoAnswerError, post, type Reply } from "./backend-fetch.ts";
+import { CallChannel } from "./call-channel.ts";
 import type { Answered, PublicFunction, Sent } from "./convex-functions.ts";
 
 /** Longest wait for a query or mutation: well over the second that conflict retries of the backend may take. */
@@ -69,28 +71,15 @@ export interface ConvexGatewayOptions {
   readonly callTimeoutMs?: number;
 }
 
+type Kind = "query" | "mutation" | "action";
+
 /**
- * Makes a gateway. One is enough for a process: calls overlap (mutations skip the client's queue) on connections that
- * are kept alive, without a maximum.
+ * Makes a client of Convex's HTTP API. One is enough for a process: calls overlap, on connections that are kept alive. With the
+ * embedded engine, mutations without a token share its call channel.
  */
 export function createConvexGateway(options: ConvexGatewayOptions): ConvexGateway {
   const { url, serverSecret, callTimeoutMs = CALL_TIMEOUT_MS } = options;
-  const makeClients = (timeoutMs: number) => {
-    const options = {
-      skipConvexDeploymentUrlCheck: true,
-      // Lines that functions log belong to the backend's own log.
-      logger: false,
-      fetch: fetchWithin(timeoutMs),
-    } as const;
-    const shared = new ConvexHttpClient(url, options);
-    // A client has one token for all of its calls, so a session gets its own; the connections are shared all the same.
-    return (caller: Caller) =>
-      caller.kind === "session"
-        ? new ConvexHttpClient(url, { ...options, auth: caller.accessToken })
-        : shared;
-  };
-  const callsOf = makeClients(callTimeoutMs);
-  const actionsOf = makeClients(Math.max(callTimeoutMs, ACTION_TIMEOUT_MS));
+  const channel = new CallChannel(url, callTimeoutMs);
   const sign = (args: object, caller: Caller): object => {
     if (caller.kind === "session") return args;
     // The credentials come last, so that no argument can replace them.
@@ -100,43 +89,76 @@ export function createConvexGateway(options: ConvexGatewayOptions): ConvexGatewa
       ? Object.assign(signed, { asAccount: caller.accountId })
       : Object.assign(signed, { keyHash: caller.keyHash, onBehalfOf: caller.customer });
   };
-
+  const overHttp = async (kind: Kind, body: string, caller: Caller): Promise<Reply> => {
+    const headers = {
+      "Content-Type": "application/json",
+      "Convex-Client": `npm-${version}`,
+      ...(caller.kind === "session" && { Authorization: `Bearer ${caller.accessToken}` }),
+    };
+    const timeoutMs = kind === "action" ? Math.max(callTimeoutMs, ACTION_TIMEOUT_MS) : callTimeoutMs;
+    const reply = await post(`${url}/api/${kind}`, { headers, body }, timeoutMs);
+    if (reply.hasChannel) channel.connect();
+    return reply;
+  };
+  const call = async <F extends PublicFunction<Kind>>(
+    kind: Kind,
+    ref: F,
+    args: Sent<F>,
+    caller: Caller,
+  ): Promise<Answered<F>> => {
+    try {
+      const encoded = [convexToJson(sign(args, caller) as Value)];
+      const body = JSON.stringify({
+        path: getFunctionName(ref),
+        format: "convex_encoded_json",
+        args: encoded,
+      });
+      const shared = kind === "mutation" && caller.kind !== "session" ? channel.send(body) : null;
+      return valueOf(await (shared ?? overHttp(kind, body, caller)), serverSecret);
+    } catch (error) {
+      if (error instanceof BackendError) throw error;
+      // A body that is not JSON is no answer of Convex either.
+      const fault = error instanceof NoAnswerError || error instanceof SyntaxError ? "unreachable" : "failed";
+      throw new BackendError(fault, withoutSecrets((error as Error).message, serverSecret));
+    }
+  };
   return {
-    async query(ref, args, caller = SERVER) {
-      return await explain(serverSecret, callsOf(caller).query(ref, ...one(sign(args, caller))));
-    },
-    async mutation(ref, args, caller = SERVER) {
-      const sent = one(sign(args, caller), { skipQueue: true });
-      return await explain(serverSecret, callsOf(caller).mutation(ref, ...sent));
-    },
-    async action(ref, args, caller = SERVER) {
-      return await explain(serverSecret, actionsOf(caller).action(ref, ...one(sign(args, caller))));
-    },
+    query: (ref, args, caller = SERVER) => call("query", ref, args, caller),
+    mutation: (ref, args, caller = SERVER) => call("mutation", ref, args, caller),
+    action: (ref, args, caller = SERVER) => call("action", ref, args, caller),
   };
 }
 
 const SERVER: Caller = { kind: "server" };
 
-/** The client's own types for rest arguments cannot be followed for a generic function; the gateway's are as strict. */
-const one = (...args: unknown[]): never => args as never;
+type Result =
+  | { readonly status: "success"; readonly value: JSONValue }
+  | { readonly status: "error"; readonly errorMessage: string; readonly errorData?: JSONValue };
 
-/** A fetch that gives up in time and turns request-level failures into `BackendError`. */
-function fetchWithin(timeoutMs: number): typeof fetch {
-  const backendFetch = createBackendFetch(timeoutMs);
-  return async (input, init) => {
-    const response = await backendFetch(input, init);
-    // 560 is a function error with a normal body, which the client reads itself.
-    if (response.ok || response.status === 560) return response;
-    const { code, message } = readFailure(await response.text());
-    // Only a session sends a token that could be refused.
-    if (response.status === 401) throw new BackendError("refused", message, { refusedCode: "unauthorized" });
-    // 429 is overload. Like a conflict it commits nothing, so queries and mutations are retried with backoff.
-    const isConflict = response.status === 429 || (response.status === 503 && !OUT_OF_ORDER.has(code));
-    throw new BackendError(
-      isConflict ? "conflict" : "unreachable",
-      `Convex returned HTTP ${response.status} ${code}: ${message}`,
-    );
-  };
+/** Throws `BackendError`, or `SyntaxError` for a body that is not JSON. */
+function valueOf({ status, text }: Reply, serverSecret: string): unknown {
+  // 560 is a function error with a normal body.
+  if ((status < 200 || status >= 300) && status !== 560) throw requestFault(status, text);
+  const result = JSON.parse(text) as Result;
+  if (result.status === "success") return text.includes('{"$') ? jsonToConvex(result.value) : result.value;
+  if (result.errorData !== undefined) throw refusal(jsonToConvex(result.errorData), serverSecret);
+  const message = asText(result.errorMessage) || "Convex returned neither a value nor an error";
+  throw new BackendError(
+    CONTRACT_FAULT.test(message) ? "contract" : "failed",
+    withoutSecrets(message, serverSecret),
+  );
+}
+
+function requestFault(status: number, text: string): BackendError {
+  const { code, message } = readFailure(text);
+  // Only a session sends a token that could be refused.
+  if (status === 401) return new BackendError("refused", message, { refusedCode: "unauthorized" });
+  // 429 is overload. Like a conflict it commits nothing, so queries and mutations are retried with backoff.
+  const isConflict = status === 429 || (status === 503 && !OUT_OF_ORDER.has(code));
+  return new BackendError(
+    isConflict ? "conflict" : "unreachable",
+    `Convex returned HTTP ${status} ${code}: ${message}`,
+  );
 }
 
 /** Answers of a backend that repeating at once cannot help; its other 503 answers are conflicts or too much load. */
@@ -160,27 +182,16 @@ const CONTRACT_FAULT =
 
 const asText = (value: unknown): string => (typeof value === "string" ? value : "");
 
-async function explain<V>(serverSecret: string, call: Promise<V>): Promise<V> {
-  try {
-    return await call;
-  } catch (error) {
-    if (error instanceof BackendError) throw error;
-    if (error instanceof ConvexError) {
-      const data = error.data as Record<string, unknown> | null;
-      // A cursor of another query, or of none, comes back as an error of Convex itself.
-      const code = asText(data?.code) || asText(data?.paginationError);
-      const message = withoutSecrets(asText(data?.message), serverSecret);
-      // Nothing the caller shows is at fault when the backend refuses this server.
-      if (code === "server_refused") throw new BackendError("failed", message, { refusedCode: code });
-      const retryAfterMs = typeof data?.retryAfterMs === "number" ? data.retryAfterMs : undefined;
-      throw new BackendError("refused", message, { refusedCode: code, retryAfterMs });
-    }
-    // A body that is not JSON is no answer of Convex either.
-    const noAnswer = error instanceof NoAnswerError || error instanceof SyntaxError;
-    const raw = error instanceof Error ? error.message : String(error);
-    const fault = noAnswer ? "unreachable" : CONTRACT_FAULT.test(raw) ? "contract" : "failed";
-    throw new BackendError(fault, withoutSecrets(raw, serverSecret));
-  }
+/** From the data of a `ConvexError`. */
+function refusal(errorData: unknown, serverSecret: string): BackendError {
+  const data = errorData as Record<string, unknown> | null;
+  // A cursor of another query, or of none, comes back as an error of Convex itself.
+  const code = asText(data?.code) || asText(data?.paginationError);
+  const message = withoutSecrets(asText(data?.message), serverSecret);
+  // Nothing the caller shows is at fault when the backend refuses this server.
+  if (code === "server_refused") return new BackendError("failed", message, { refusedCode: code });
+  const retryAfterMs = typeof data?.retryAfterMs === "number" ? data.retryAfterMs : undefined;
+  return new BackendError("refused", message, { refusedCode: code, retryAfterMs });
 }
 
 const KEY_OR_HASH = /hf_[\w-]+|whsec_[\w+/=]+|\b[0-9a-f]{64}\b|\beyJ[\w-]+\.[\w-]+\.[\w-]*/g;

@@ -1,7 +1,7 @@
 import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { afterEach, expect, test } from "vitest";
-import { createBackendFetch, NoAnswerError } from "../../../lib/server/backend/backend-fetch.ts";
+import { NoAnswerError, post } from "../../../lib/server/backend/backend-fetch.ts";
 
 const closers: (() => void)[] = [];
 afterEach(() => {
@@ -24,7 +24,7 @@ async function listen(onRequest: (response: ServerResponse) => void) {
   return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, sockets };
 }
 
-const post = { method: "POST", headers: { "content-type": "application/json" }, body: '{"é":1}' };
+const init = { headers: { "content-type": "application/json" }, body: '{"é":1}' };
 
 test("two hundred calls are under way at once", async () => {
   const waiting: ServerResponse[] = [];
@@ -33,17 +33,15 @@ test("two hundred calls are under way at once", async () => {
     // Nobody is answered before the last one is here: a maximum below it would never end.
     if (waiting.length === 200) for (const each of waiting) each.end("{}");
   });
-  const backendFetch = createBackendFetch(20_000);
-  const answers = await Promise.all(Array.from({ length: 200 }, () => backendFetch(url, post)));
-  expect(answers.every((answer) => answer.ok)).toBe(true);
+  const answers = await Promise.all(Array.from({ length: 200 }, () => post(url, init, 20_000)));
+  expect(answers.every((answer) => answer.status === 200)).toBe(true);
 });
 
 test("calls one after the other share a connection", async () => {
   const { url, sockets } = await listen((response) => response.end('{"ok":true}'));
-  const backendFetch = createBackendFetch(5000);
   for (let call = 0; call < 5; call += 1) {
-    const answer = await backendFetch(url, post);
-    expect(await answer.json()).toEqual({ ok: true });
+    const answer = await post(url, init, 5000);
+    expect(answer.text).toBe('{"ok":true}');
   }
   expect(sockets.size).toBe(1);
 });
@@ -59,5 +57,5 @@ test.each<[name: string, onRequest: (response: ServerResponse) => void]>([
   ],
 ])("%s is NoAnswerError", async (_name, onRequest) => {
   const { url } = await listen(onRequest);
-  await expect(createBackendFetch(200)(url, post)).rejects.toBeInstanceOf(NoAnswerError);
+  await expect(post(url, init, 200)).rejects.toBeInstanceOf(NoAnswerError);
 });

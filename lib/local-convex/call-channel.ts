@@ -1,0 +1,75 @@
+/** The engine's end of the call channel (lib/shared/call-channel.ts). */
+import type { IncomingMessage } from "node:http";
+import type { Duplex } from "node:stream";
+import { type WebSocket, WebSocketServer } from "ws";
+import { lineSender } from "../shared/call-channel.ts";
+import { anonymousCaller } from "./caller.ts";
+import { BODY_BYTES_MAX } from "./http-body.ts";
+import type { Caller } from "./invocation.ts";
+import { isLoopbackHost } from "./loopback.ts";
+import { refuseUpgrade } from "./sync/sync-server.ts";
+
+const CLOSE_PROTOCOL_ERROR = 1002;
+const CLOSE_RESTARTING = 1012;
+/** A client that leaves this much unread is disconnected. */
+const UNREAD_BYTES_MAX = 64 * 1024 * 1024;
+const CALL_ID = /^\d{1,15} /;
+const SHUTTING_DOWN = '503 {"code":"ShuttingDown","message":"The engine is shutting down."}';
+
+export class CallChannels {
+  private readonly server = new WebSocketServer({ noServer: true, maxPayload: BODY_BYTES_MAX });
+  private isClosing = false;
+  private running = 0;
+
+  /** @param answer runs one call to its durable result, `<status> <body>`, and never rejects */
+  constructor(private readonly answer: (body: string, caller: Caller) => Promise<string>) {}
+
+  upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
+    socket.on("error", () => socket.destroy());
+    const { host, origin, authorization } = request.headers;
+    // Browsers always send an origin. A token could expire while the connection is open.
+    if (!isLoopbackHost(host) || origin !== undefined || authorization !== undefined)
+      return refuseUpgrade(
+        socket,
+        "403 Forbidden",
+        "Connect to a loopback host, without an origin or credentials.",
+      );
+    if (this.isClosing) return refuseUpgrade(socket, "503 Service Unavailable", "Shutting down.");
+    this.server.handleUpgrade(request, socket, head, (client) =>
+      this.serve(client, anonymousCaller(request)),
+    );
+  }
+
+  /** Refuses new calls, and closes the connections when the running ones have their results, or after `waitMs`. */
+  close(waitMs: number): void {
+    this.isClosing = true;
+    this.closeIfIdle();
+    setTimeout(() => this.server.clients.forEach((client) => client.terminate()), waitMs).unref();
+  }
+
+  private serve(client: WebSocket, caller: Caller): void {
+    const send = lineSender(
+      (flush) => process.nextTick(flush),
+      (message) => (client.bufferedAmount > UNREAD_BYTES_MAX ? client.terminate() : client.send(message)),
+    );
+    const run = async (id: string, body: string): Promise<void> => {
+      this.running++;
+      send(id + (this.isClosing ? SHUTTING_DOWN : await this.answer(body, caller)));
+      this.running--;
+      if (this.isClosing) setImmediate(() => this.closeIfIdle());
+    };
+    client.on("error", () => client.terminate());
+    client.on("message", (message: Buffer) => {
+      for (const line of message.toString().split("\n")) {
+        const id = CALL_ID.exec(line)?.[0];
+        if (id === undefined) return client.close(CLOSE_PROTOCOL_ERROR, "A line must begin with a call id.");
+        void run(id, line.slice(id.length));
+      }
+    });
+  }
+
+  private closeIfIdle(): void {
+    if (this.running === 0)
+      for (const client of this.server.clients) client.close(CLOSE_RESTARTING, "Restarting");
+  }
+}

@@ -1,0 +1,82 @@
+/** This process's end of the embedded engine's call channel (lib/shared/call-channel.ts). */
+import WebSocket from "ws";
+import { CHANNEL_PATH, lineSender } from "../../shared/call-channel.ts";
+import { NoAnswerError, type Reply } from "./backend-fetch.ts";
+
+/** A larger call uses HTTP, so that small ones do not wait behind it. */
+const CALL_CHARS_MAX = 16 * 1024;
+const RECONNECT_AFTER_MS = 1_000;
+
+interface Pending {
+  readonly resolve: (reply: Reply) => void;
+  readonly reject: (error: NoAnswerError) => void;
+  readonly timer: NodeJS.Timeout;
+}
+
+/** A call is sent at most once. If the connection breaks, its outcome is unknown, as with HTTP. */
+export class CallChannel {
+  private readonly pending = new Map<number, Pending>();
+  private lastId = 0;
+  private isConnected = false;
+  private triedAtMs = -Infinity;
+  /** Null unless the connection is open. */
+  private sendLine: ((line: string) => void) | null = null;
+
+  constructor(
+    private readonly url: string,
+    private readonly timeoutMs: number,
+  ) {}
+
+  /** Call this when the backend has announced the channel. It does nothing if one is open or was just tried. */
+  connect(): void {
+    if (this.isConnected || performance.now() - this.triedAtMs < RECONNECT_AFTER_MS) return;
+    this.isConnected = true;
+    this.triedAtMs = performance.now();
+    const options = { perMessageDeflate: false, handshakeTimeout: this.timeoutMs };
+    const socket = new WebSocket(this.url.replace(/\/*$/, CHANNEL_PATH), options);
+    let reason = "the connection closed";
+    // A pending call's timer keeps the process alive. An idle channel does not.
+    socket.on("upgrade", (response) => response.socket.unref());
+    socket.on("open", () => (this.sendLine = lineSender(setImmediate, (message) => socket.send(message))));
+    socket.on("message", (message: Buffer) => this.receive(message.toString()));
+    socket.on("error", (error) => (reason = error.message));
+    socket.on("close", () => {
+      this.isConnected = false;
+      this.sendLine = null;
+      for (const id of this.pending.keys()) this.fail(id, reason);
+    });
+  }
+
+  /** Null if the caller must use HTTP, because the channel is not open or the call is large. Rejects with `NoAnswerError`. */
+  send(body: string): Promise<Reply> | null {
+    if (this.sendLine === null || body.length > CALL_CHARS_MAX) return null;
+    const id = ++this.lastId;
+    this.sendLine(`${id} ${body}`);
+    return new Promise((resolve, reject) => {
+      const timer = setTimeout(
+        () => this.fail(id, `no response within ${this.timeoutMs} ms`),
+        this.timeoutMs,
+      );
+      this.pending.set(id, { resolve, reject, timer });
+    });
+  }
+
+  private receive(message: string): void {
+    for (const line of message.split("\n")) {
+      const statusAt = line.indexOf(" ") + 1;
+      const reply = { status: Number(line.slice(statusAt, statusAt + 3)), text: line.slice(statusAt + 4) };
+      this.take(Number(line.slice(0, statusAt)))?.resolve(reply);
+    }
+  }
+
+  private fail(id: number, reason: string): void {
+    this.take(id)?.reject(new NoAnswerError(reason));
+  }
+
+  private take(id: number): Pending | undefined {
+    const call = this.pending.get(id);
+    this.pending.delete(id);
+    clearTimeout(call?.timer);
+    return call;
+  }
+}

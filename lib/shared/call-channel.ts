@@ -1,0 +1,30 @@
+/*
+ * An extension of Convex's HTTP API that only the embedded engine has: mutations over one WebSocket, without credentials of
+ * their own. A message holds one or more lines. A call is `<id> <body of /api/mutation>`, and its result is
+ * `<id> <HTTP status> <response body>`. Each call is its own transaction, and results arrive in any order.
+ */
+export const CHANNEL_PATH = "/api/mutation_channel";
+/** The engine sends this response header to announce the extension. */
+export const CHANNEL_HEADER = "local-convex-channel";
+
+/** Returns a function that queues a line. The lines that are queued until `schedule` calls back are sent as one message. */
+export function lineSender(
+  schedule: (flush: () => void) => void,
+  send: (message: string) => void,
+): (line: string) => void {
+  let lines: string[] = [];
+  let chars = 0;
+  const flush = (): void => {
+    if (lines.length > 0) send(lines.join("\n"));
+    lines = [];
+    chars = 0;
+  };
+  return (line) => {
+    if (lines.push(line) === 1) schedule(flush);
+    chars += line.length;
+    if (chars > MESSAGE_CHARS) flush();
+  };
+}
+
+/** A message is sent at once when it exceeds this, far below the limit of a request body. */
+const MESSAGE_CHARS = 64 * 1024;
