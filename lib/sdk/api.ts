@@ -51,7 +51,7 @@ export interface RouteTraits {
 
 /** The longest the API takes to respond, when it first has to read a limit from the billing provider. */
 const TIMEOUT_MS = 20_000;
-const RETRY_FOR_MS = 5_000;
+export const RETRY_FOR_MS = 5_000;
 
 /** POST operations that are safe to repeat without a `key` field. */
 const IDEMPOTENT_POSTS: readonly (keyof Operations)[] = [
@@ -161,7 +161,7 @@ function queryString(fields: Record<string, unknown>): string {
   return query && `?${query}`;
 }
 
-function unwrap(response: HttpResponse, apiUrl: string): unknown {
+export function unwrap(response: HttpResponse, apiUrl: string): unknown {
   const { status, body } = response;
   if (typeof body === "object" && body !== null) {
     if (status >= 200 && status < 300) return body;

@@ -7,7 +7,9 @@ export const JOB_LOST_STATUSES = [401, 403, 404, 409];
 export class Lease {
   readonly #durationMs: number;
   readonly #onExpiry: () => void;
-  readonly #released = new AbortController();
+  /** Created by the first heartbeat. Most leases end before it, and an abort builds a stack trace. */
+  #released: AbortController | undefined;
+  #isReleased = false;
   readonly #heartbeats: ReturnType<typeof setInterval>;
   #renewedAtMs = performance.now();
   #expiry: ReturnType<typeof setTimeout>;
@@ -19,7 +21,9 @@ export class Lease {
     this.#expiry = setTimeout(onExpiry, durationMs);
     this.#heartbeats = setInterval(() => {
       // One failed heartbeat ends nothing. If they keep failing, the lease expires.
-      this.renewWith(() => heartbeat(this.#released.signal)).catch(() => undefined);
+      this.renewWith(() => heartbeat((this.#released ??= new AbortController()).signal)).catch(
+        () => undefined,
+      );
     }, durationMs / ATTEMPTS_PER_LEASE);
   }
 
@@ -34,13 +38,14 @@ export class Lease {
     // Responses can arrive out of order.
     this.#renewedAtMs = Math.max(this.#renewedAtMs, sentAtMs);
     clearTimeout(this.#expiry);
-    if (!this.#released.signal.aborted) this.#expiry = setTimeout(this.#onExpiry, this.remainingMs);
+    if (!this.#isReleased) this.#expiry = setTimeout(this.#onExpiry, this.remainingMs);
     return result;
   }
 
   release(): void {
     clearTimeout(this.#expiry);
     clearInterval(this.#heartbeats);
-    this.#released.abort();
+    this.#isReleased = true;
+    this.#released?.abort();
   }
 }

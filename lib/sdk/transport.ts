@@ -44,7 +44,9 @@ const NEVER_CONNECTED = ["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN"];
  * Sends a request and retries it with the same bytes, so its idempotency key never changes. Returns the last response,
  * whatever its status.
  */
-export async function send(transport: Transport, request: HttpRequest): Promise<HttpResponse> {
+export async function send<
+  Request extends Pick<HttpRequest, "retryForMs" | "isIdempotent" | "retryRateLimits" | "signal">,
+>(transport: (request: Request) => Promise<HttpResponse>, request: Request): Promise<HttpResponse> {
   let deadlineMs: number | undefined;
   for (let attempt = 0; ; attempt++) {
     request.signal?.throwIfAborted();

@@ -1,4 +1,5 @@
 import type { LanguageModelMiddleware } from "ai";
+import type { Holdfast } from "../client.ts";
 import type { MeteringOptions } from "../metering/model-call.ts";
 
 // Derived from the middleware type, so that they follow whichever version of `ai` is installed.
@@ -9,7 +10,8 @@ export type StreamPart =
 export type FinishPart = Extract<StreamPart, { type: "finish" }>;
 export type Model = Pick<Parameters<WrapStream>[0]["model"], "provider" | "modelId">;
 
-export interface MiddlewareOptions extends Omit<MeteringOptions, "holdCost"> {
+export interface MiddlewareOptions extends Omit<MeteringOptions, "client" | "holdCost"> {
+  readonly client: Holdfast;
   /** The output cap for calls that set none. Default: 4,096. */
   readonly defaultMaxOutputTokens?: number;
   /** The smallest output cap worth running with when little quota remains. Default: 16. */

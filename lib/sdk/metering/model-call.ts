@@ -19,7 +19,7 @@ export interface MeteringOptions extends Pick<
   JobOptions,
   "customer" | "feature" | "kind" | "metadata" | "leaseMs" | "failOpen" | "waitUntil"
 > {
-  readonly client: Holdfast;
+  readonly client: Pick<Holdfast, "start" | "defer">;
   /** Converts usage to units, rounded up. It must not decrease as tokens increase. Default: input plus output. */
   readonly cost?: (usage: ModelUsage) => number;
   /** Replaces `cost` for the hold, if the request can select a higher price. */

@@ -248,7 +248,7 @@ function readQuery(params: URLSearchParams): Record<string, string> {
   return { ...query };
 }
 
-function callerBackend(deps: ServerDeps, caller: Caller): CallerBackend {
+export function callerBackend(deps: ServerDeps, caller: Caller): CallerBackend {
   const { convex } = deps;
   return {
     forCustomer(customer) {

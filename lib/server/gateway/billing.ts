@@ -10,8 +10,8 @@ import { HOUR_MS, SECOND_MS } from "../../shared/durations.ts";
 import type { Metadata } from "../../usage/metadata.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import { BackendError } from "../backend/convex.ts";
-import { serviceClient } from "../backend/service-client.ts";
 import type { ServerDeps } from "../deps.ts";
+import { jobClient } from "./job-client.ts";
 
 /** How long the usage of a call waits in memory for the database to return. */
 const RECOVER_FOR_MS = HOUR_MS;
@@ -42,7 +42,7 @@ export function meteringOf(
 ): MeteringOptions {
   const logFailure = (error: unknown): void =>
     deps.log({ event: "gateway_billing_failed", accountId, message: String(error) });
-  const client = serviceClient(deps, accountId, logFailure);
+  const client = jobClient(deps, accountId, logFailure);
   const { feature, cost } = model;
   const units = unitPricing(model);
   return {

@@ -1,0 +1,64 @@
+import { type Call, RETRY_FOR_MS, type RequestOptions, unwrap } from "../../sdk/api.ts";
+import type { MeteringOptions } from "../../sdk/metering/model-call.ts";
+import { startJob } from "../../sdk/start-job.ts";
+import { type HttpResponse, parseResponse, send } from "../../sdk/transport.ts";
+import { must } from "../../shared/assert.ts";
+import { jobRoutes } from "../api/job-routes.ts";
+import { callerBackend, errorResponse } from "../api/router.ts";
+import { validate } from "../api/validate.ts";
+import type { ServerDeps } from "../deps.ts";
+import type { PlainRequest, PlainResponse } from "../http/messages.ts";
+
+const ROUTES = new Map(jobRoutes.map((route) => [route.operationId, route]));
+/** The job routes read nothing from their request. */
+const NO_REQUEST: PlainRequest = { method: "POST", url: "", headers: { get: () => null }, body: null };
+
+/**
+ * The SDK's job rules and retries, as the service acting for one account. It calls the job routes' handlers directly,
+ * because URLs, headers and request bodies cost more than the calls do.
+ */
+export function jobClient(
+  deps: ServerDeps,
+  accountId: string,
+  onError: (error: unknown) => void,
+): MeteringOptions["client"] {
+  const backend = callerBackend(deps, { kind: "account", accountId });
+  const handle = async (operation: string, jobId: string, fields: object): Promise<HttpResponse> => {
+    const route = must(ROUTES.get(operation), `${operation} is not a job route`);
+    const startedAtMs = deps.elapsedMs();
+    let answer: PlainResponse;
+    try {
+      const body = validate(route.body!, fields);
+      const context = {
+        params: { jobId },
+        query: {},
+        body,
+        headers: NO_REQUEST.headers,
+        request: NO_REQUEST,
+        deps,
+        backend,
+      };
+      answer = (await route.handle(context)) as PlainResponse;
+    } catch (error) {
+      answer = errorResponse(error, deps, route);
+    }
+    const { status, text, headers } = answer;
+    deps.answered({ requestId: deps.newId(), operation, status, elapsedMs: deps.elapsedMs() - startedAtMs });
+    return parseResponse(status, text ?? "", (name) => headers[name] ?? null);
+  };
+  const call = async (operation: string, input: RequestOptions & { jobId?: string }): Promise<unknown> => {
+    const {
+      customer: _customer,
+      timeoutMs: _timeoutMs,
+      signal,
+      retryForMs = RETRY_FOR_MS,
+      jobId = "",
+      ...fields
+    } = input;
+    // Every request of a job carries a key, a step, its hold or its outcome, so it is safe to repeat.
+    const rules = { retryForMs, isIdempotent: true, retryRateLimits: true, signal };
+    return unwrap(await send(() => handle(operation, jobId, fields), rules), "The gate");
+  };
+  const defer = (work: Promise<unknown>): void => void work.catch(onError);
+  return { start: (options) => startJob(call as Call, options, defer), defer };
+}
