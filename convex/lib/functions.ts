@@ -1,5 +1,16 @@
-import { customAction, customMutation, customQuery } from "convex-helpers/server/customFunctions";
-import { ConvexError, type ObjectType, v } from "convex/values";
+import {
+  customAction,
+  type CustomBuilder,
+  customMutation,
+  customQuery,
+} from "convex-helpers/server/customFunctions";
+import {
+  ConvexError,
+  type GenericValidator,
+  type ObjectType,
+  type PropertyValidators,
+  v,
+} from "convex/values";
 
 import { billsOrganizations, isOrgCode } from "../../lib/kinde/owner";
 import { type ContractCode, contractError } from "../../lib/shared/errors";
@@ -334,14 +345,33 @@ export const accountQuery = customQuery(query, {
   },
 });
 
-export const accountMutation = customMutation(mutation, {
-  args: accountArgs,
-  input: async (ctx, args, needs: NeedsScope) => {
-    const { principal, apiKey } = await resolvePrincipal(ctx, args, needs);
-    if (apiKey !== null) await noteUse(ctx, apiKey);
-    return { ctx: { principal }, args: {} };
-  },
-});
+interface AccountMutation extends NeedsScope {
+  readonly args: PropertyValidators;
+  readonly returns?: GenericValidator;
+  readonly handler: (ctx: MutationCtx & { principal: Principal }, args: object) => unknown;
+}
+
+/** Like the others, but without `customMutation`, whose generic copies of the context and arguments slow every job. */
+export const accountMutation = (({ args, returns, handler, ...needs }: AccountMutation) =>
+  mutation({
+    args: { ...args, ...accountArgs },
+    returns,
+    async handler(ctx, given: Record<string, unknown>) {
+      const { principal, apiKey } = await resolvePrincipal(ctx, given, needs);
+      if (apiKey !== null) await noteUse(ctx, apiKey);
+      const own: Record<string, unknown> = {};
+      for (const name in given) if (!(name in accountArgs)) own[name] = given[name];
+      return await handler({ principal, ...ctx }, own);
+    },
+  })) as unknown as CustomBuilder<
+  "mutation",
+  typeof accountArgs,
+  { principal: Principal },
+  Record<never, never>,
+  MutationCtx,
+  "public",
+  NeedsScope
+>;
 
 /** Actions have no database, so an internal query resolves the caller of a key or token. */
 export const accountAction = customAction(action, {

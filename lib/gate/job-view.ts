@@ -1,27 +1,37 @@
 import type { Infer } from "convex/values";
 import { type CostReader, viewUse } from "../usage/model-use.ts";
 import type { Job } from "./types.ts";
-import { jobViewValidator } from "./validators.ts";
+import type { jobViewValidator } from "./validators.ts";
 
 export type JobView = Readonly<Infer<typeof jobViewValidator>>;
 
-const FIELDS = Object.keys(jobViewValidator.fields).filter((field) => field !== "model");
-
 /** The public fields of a job, with defaults for those that are not stored. */
 export function viewJob(id: string, job: Job, reader: CostReader = {}): JobView {
-  // Adding fields after `...job` would take ten times as long in V8, and every gate call returns a job.
-  const derived = {
+  // A literal, because every gate call returns a job, and V8 builds it several times faster than a spread or a loop.
+  return {
     id,
+    key: job.key,
+    kind: job.kind,
+    feature: job.feature,
+    cycle: job.cycle,
+    status: job.status,
+    requestedUnits: job.requestedUnits,
+    heldUnits: job.heldUnits,
+    usedUnits: job.usedUnits,
+    overCapUnits: job.overCapUnits,
+    step: job.step,
+    fence: job.fence,
+    leaseMs: job.leaseMs,
+    leaseExpiresAtMs: job.leaseExpiresAtMs,
+    startedAtMs: job.startedAtMs,
+    endedAtMs: job.endedAtMs,
+    runner: job.runner,
     returnedUnits: job.status === "running" ? 0 : job.heldUnits - job.usedUnits,
     lateUnits: job.lateUnits ?? 0,
     estimated: job.estimated ?? false,
     startedByService: job.startedByService ?? false,
     metadata: job.metadata ?? {},
     workerId: job.workerId ?? null,
+    model: job.model === undefined ? undefined : viewUse(job, reader),
   };
-  const stored: Omit<JobView, keyof typeof derived> = job;
-  const view: Record<string, unknown> = {};
-  for (const field of FIELDS) view[field] = Reflect.get(field in derived ? derived : stored, field);
-  if (job.model !== undefined) view.model = viewUse(job, reader);
-  return view as JobView;
 }

@@ -12,6 +12,16 @@ export function chooseShard(random: number): number {
   return Math.floor(random * SHARDS);
 }
 
+const ENTRIES_PER_TURN = 256;
+
+/**
+ * The shard for a budget's next entry. Writers of one budget already conflict on its row, so a random shard would prevent no
+ * conflict, and it would touch 64 rows instead of one. The shard still changes, so that no row conflicts with clicks for long.
+ */
+export function shardInTurn(entryCount: number): number {
+  return Math.floor(entryCount / ENTRIES_PER_TURN) % SHARDS;
+}
+
 /**
  * A counter after one more entry. It may be below zero, because a correction takes a random shard as well. Throws `AssertionError` past 2^53 - 1 on either side.
  */

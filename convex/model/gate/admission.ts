@@ -52,8 +52,14 @@ export async function admitJob(
     return await decline(unit, { ...refused, willRetry: request.wait?.willRetry }, decision);
 
   const slices = packSlices(await unit.hold(feature, unit.cycle.name, decision.portions, metadata));
-  const job = { slices, startedByService: isService || undefined, ...decision.job };
-  const jobId = await ctx.db.insert("jobs", { accountId: account._id, ...job, runnerStepId: null });
+  const added = {
+    accountId: account._id,
+    slices,
+    startedByService: isService || undefined,
+    runnerStepId: null,
+  };
+  const job = Object.assign(decision.job, added);
+  const jobId = await ctx.db.insert("jobs", job);
   unit.runningJobIds?.add(jobId);
   unit.countJob(decision.rate, !(await awaitsProvider(unit, feature)));
   if (job.runner !== null) {

@@ -29,13 +29,14 @@ export async function endJob(
   changes: Partial<Doc<"jobs">> = {},
 ): Promise<Doc<"jobs">> {
   const { _id: jobId, feature, cycle, startedAtMs: sinceMs } = job;
-  const damage = await damageOf(unit, { ...job, ...changes });
+  const changed = Object.assign({ ...job }, changes);
+  const damage = await damageOf(unit, changed);
   if (damage !== null) throw new BrokenJobError(`job ${jobId}: ${damage}`);
-  const end = decideEnd({ ...job, ...changes }, status, reportedUnits, unit.nowMs);
+  const end = decideEnd(changed, status, reportedUnits, unit.nowMs);
   const charge = await releaseAndCharge(unit, job, end.usedUnits);
   const usedUnits = charge === null ? 0 : charge.budgetUnits + sumUnits(charge.grants);
   const overCapUnits = Math.min(UNITS_MAX, end.overCapUnits + (end.usedUnits - usedUnits));
-  const patch = { ...changes, ...end, usedUnits, overCapUnits, runnerStepId: null };
+  const patch = Object.assign({}, changes, end, { usedUnits, overCapUnits, runnerStepId: null });
   await unit.ctx.db.patch(jobId, patch);
   unit.runningJobIds?.delete(jobId);
 
@@ -52,7 +53,7 @@ export async function endJob(
   const budget = await unit.budget(feature, cycle);
   unit.tally(budget, "overCapUnits", overCapUnits);
   await unit.tallyAcrossCycles(budget, unit.cycle.name, usedUnits);
-  return { ...job, ...patch };
+  return Object.assign(changed, patch);
 }
 
 /** Ends a job whose lease has expired, at the usage that it was charged. Throws if its rows are damaged. */

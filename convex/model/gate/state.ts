@@ -95,7 +95,7 @@ export class GateState<Ctx extends Pick<QueryCtx, "db"> = Pick<QueryCtx, "db">> 
     return this.once(`budget ${feature} ${cycle}`, async () => {
       const accountId = this.account._id;
       const stored = await findBudget(this.ctx, accountId, feature, cycle);
-      return { ...(stored ?? { _id: null, accountId, feature, cycle, usedUnits: 0, heldUnits: 0 }) };
+      return stored ?? { _id: null, accountId, feature, cycle, usedUnits: 0, heldUnits: 0 };
     });
   }
 

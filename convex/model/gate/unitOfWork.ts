@@ -1,3 +1,4 @@
+import { omit } from "convex-helpers";
 import { capValue } from "../../../lib/gate/caps";
 import { grantIndexFields } from "../../../lib/gate/grants";
 import { emptyLimitRow, grantRefresh } from "../../../lib/gate/limit-cache";
@@ -6,6 +7,7 @@ import { JOBS_PER_MINUTE_DEFAULT, type RateWindow } from "../../../lib/gate/rate
 import { sumSlices } from "../../../lib/gate/slices";
 import type { Slice, WindowId } from "../../../lib/gate/types";
 import type { Parts } from "../../../lib/ledger/parts";
+import { shardInTurn } from "../../../lib/ledger/shard";
 import { UNITS_MAX } from "../../../lib/shared/units";
 import type { Metadata } from "../../../lib/usage/metadata";
 import type { Doc } from "../../_generated/dataModel";
@@ -135,8 +137,8 @@ export class UnitOfWork extends GateState<MutationCtx> {
 
   async flush(): Promise<void> {
     const { ctx } = this;
-    await this.flushRate();
-    await this.flushEntries();
+    if (this.newRate !== null) await this.flushRate(this.newRate);
+    if (this.freezesAnchor || this.entries.size > 0) await this.flushEntries();
     for (const refused of this.refusals) await notifyLimitReached(this, refused);
     for (const row of this.changedBalances) {
       if (isGrant(row)) await notifyGrant(this, row);
@@ -149,10 +151,15 @@ export class UnitOfWork extends GateState<MutationCtx> {
       });
     }
     const short = this.refusals.filter(({ refusal }) => "freeUnits" in refusal || refusal.code === "no_plan");
-    await notifyLowBalances(this, new Set([...this.entries.keys(), ...short].map(({ feature }) => feature)));
-    for (const { _id, ...fields } of this.changedBudgets) {
-      if (_id === null) await ctx.db.insert("budgets", fields);
-      else await ctx.db.replace(_id, fields);
+    if (this.entries.size + short.length > 0)
+      await notifyLowBalances(
+        this,
+        new Set([...this.entries.keys(), ...short].map(({ feature }) => feature)),
+      );
+    for (const row of this.changedBudgets) {
+      const { _id } = row;
+      if (_id === null) await ctx.db.insert("budgets", omit(row, ["_id"]));
+      else await ctx.db.replace(_id, row as Doc<"budgets">);
     }
     if (this.refusals.length > 0) await storeRefusals(ctx, this.account._id, this.refusals, this.nowMs);
   }
@@ -161,9 +168,7 @@ export class UnitOfWork extends GateState<MutationCtx> {
     return this.ctx.db.insert("capWindows", fields);
   }
 
-  private async flushRate(): Promise<void> {
-    if (this.newRate === null) return;
-    const { windowStartMs, count } = this.newRate;
+  private async flushRate({ windowStartMs, count }: RateWindow): Promise<void> {
     const billing = await this.billing();
     if (billing !== null) return await this.ctx.db.patch(billing._id, { windowStartMs, count });
     const defaults = { limitPerMinute: JOBS_PER_MINUTE_DEFAULT, refusedWindowStartMs: null };
@@ -175,7 +180,7 @@ export class UnitOfWork extends GateState<MutationCtx> {
     const account = this.freezesAnchor ? await freezeAnchor(ctx, this.account, nowMs) : this.account;
     for (const [budget, entries] of this.entries) {
       const { accountId, feature, cycle, entryCount: countBefore = 0 } = budget;
-      await recordUsage(this, feature, entries, account);
+      await recordUsage(this, feature, entries, account, shardInTurn(countBefore));
       budget.entryCount = countBefore + entries.length;
       if (account.source !== "lab")
         await scheduleSummary(ctx, { accountId, feature, cycle }, countBefore, budget.entryCount);

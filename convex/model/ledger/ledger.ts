@@ -7,7 +7,7 @@ import {
   withOpenLine,
 } from "../../../lib/ledger/lines";
 import type { Meter } from "../../../lib/ledger/meter";
-import { isEmpty, makeParts, type Parts, sumParts } from "../../../lib/ledger/parts";
+import { isEmpty, type Parts, sumParts } from "../../../lib/ledger/parts";
 import { closesAtMs } from "../../../lib/ledger/report";
 import { addToShard, chooseShard } from "../../../lib/ledger/shard";
 import { must } from "../../../lib/shared/assert";
@@ -53,6 +53,7 @@ export async function recordUsage(
   feature: string,
   entries: readonly UsageEntry[],
   account: Doc<"accounts"> = reader.account,
+  shard: number = chooseShard(Math.random()),
 ): Promise<void> {
   const { ctx, nowMs } = reader;
   const findMeter = await meterFinderOf(reader, account, feature);
@@ -70,7 +71,7 @@ export async function recordUsage(
     const agreements = row.agreementId === null ? [] : await reader.agreements();
     const untilMs = agreements.find(({ agreementId }) => agreementId === row.agreementId)?.untilMs ?? null;
     const isLate = nowMs >= closesAtMs(row.cycleEndMs, untilMs);
-    await post(ctx, row, postings, { isLate, sinceMs: account.planChangedAtMs ?? 0, nowMs });
+    await post(ctx, row, postings, { shard, isLate, sinceMs: account.planChangedAtMs ?? 0, nowMs });
   }
 }
 
@@ -83,7 +84,8 @@ export async function recordInMeter(
 ): Promise<boolean> {
   if ((await findEntryByKey(ctx, posting.entry.key)) !== null) return false;
   const meter = must(await ctx.db.get(meterId), `meter ${meterId} is missing`);
-  await post(ctx, meter, [posting], { isLate: nowMs >= (await closingOf(ctx, meter)), sinceMs: 0, nowMs });
+  const isLate = nowMs >= (await closingOf(ctx, meter));
+  await post(ctx, meter, [posting], { shard: chooseShard(Math.random()), isLate, sinceMs: 0, nowMs });
   return true;
 }
 
@@ -92,9 +94,8 @@ async function post(
   ctx: MutationCtx,
   meter: Doc<"meters">,
   postings: readonly Posting[],
-  { isLate, sinceMs, nowMs }: { isLate: boolean; sinceMs: number; nowMs: number },
+  { shard, isLate, sinceMs, nowMs }: { shard: number; isLate: boolean; sinceMs: number; nowMs: number },
 ): Promise<void> {
-  const shard = chooseShard(Math.random());
   let lines: readonly MeterLine[] = await linesOf(ctx, meter, nowMs);
   for (const { line } of postings) {
     if (indexOfLine(lines, line) < 0) lines = [...lines, newLine(line, sinceMs, lines.length === 0)];
@@ -130,13 +131,15 @@ async function insertEntry(
     feature,
     cycle,
     key,
-    ...makeParts(entry.units, entry.includedUnits, entry.prepaidUnits),
+    units: entry.units,
+    includedUnits: entry.includedUnits || undefined,
+    prepaidUnits: entry.prepaidUnits || undefined,
     atMs,
-    ...(sinceMs === undefined ? {} : { sinceMs }),
+    sinceMs,
     origin,
-    ...entry.use,
     budgetCycle: entry.budgetCycle ?? null,
     correctsEntryId: entry.correctsEntryId ?? null,
+    ...entry.use,
   });
 }
 

@@ -39,8 +39,9 @@ export class AccountReader<Ctx extends Pick<QueryCtx, "db"> = Pick<QueryCtx, "db
 
   /** Runs `read` once per transaction and name. */
   once<Value>(name: string, read: () => Promise<Value>): Promise<Value> {
-    if (!this.reads.has(name)) this.reads.set(name, read());
-    return this.reads.get(name) as Promise<Value>;
+    let known = this.reads.get(name);
+    if (known === undefined) this.reads.set(name, (known = read()));
+    return known as Promise<Value>;
   }
 
   /** Replaces what `once` returns, after the transaction has written that row. */
