@@ -28,6 +28,7 @@ import { operatorRoutes } from "./operator-routes.ts";
 import { portalRoutes } from "./portal-routes.ts";
 import { priceListRoutes } from "./price-list-routes.ts";
 import { reminderRoutes } from "./reminder-routes.ts";
+import { noQuery } from "./request-schemas.ts";
 import { route, type CallerBackend, type Route } from "./route.ts";
 import { runRoutes } from "./run-routes.ts";
 import { signUpRoute } from "./sign-up-route.ts";
@@ -138,17 +139,25 @@ async function withoutBody(answer: Answer): Promise<Answer> {
 }
 
 interface Found extends Match {
-  readonly searchParams: URLSearchParams;
+  /** Null without a query. */
+  readonly searchParams: URLSearchParams | null;
 }
+
+/** A URL without a query that the URL parser would not change. */
+const SIMPLE_URL = /^http:\/\/localhost((?:\/[\w-]+)+)$/;
 
 /** The route that a request asks for, or the answer where there is none. */
 function findRoute(request: PlainRequest): Found | PlainResponse {
-  const { pathname, searchParams } = new URL(request.url);
+  const simple = SIMPLE_URL.exec(request.url)?.[1];
+  const { pathname, searchParams } =
+    simple === undefined ? new URL(request.url) : { pathname: simple, searchParams: null };
   const matches = matchPath(pathname.slice(API_PREFIX.length));
   if (matches.length === 0) return problemResponse("not_found", "No route matches this path.");
   const method = request.method === "HEAD" ? "GET" : request.method;
   const match = matches.find((candidate) => candidate.route.method === method);
-  return match ? { searchParams, ...match } : otherMethod(request.method, matches);
+  return match
+    ? { route: match.route, params: match.params, searchParams }
+    : otherMethod(request.method, matches);
 }
 
 async function dispatch(
@@ -158,12 +167,14 @@ async function dispatch(
   details: RequestDetails,
 ): Promise<Answer> {
   const caller = readCaller(route, request, deps);
-  const params = Object.fromEntries(
-    Object.entries(encoded).map(([name, value]) => [name, percentDecoded(name, value)]),
-  );
+  const params: Record<string, string> = {};
+  for (const name in encoded) params[name] = percentDecoded(name, encoded[name]!);
   details.customer = params.externalId ?? (caller.kind === "key" ? caller.customer : undefined);
   details.accountId = params.accountId;
-  const query = validate(route.query, readQuery(searchParams));
+  const query =
+    searchParams === null && route.query === noQuery
+      ? {}
+      : validate(route.query, readQuery(searchParams ?? []));
   const body = route.body ? validate(route.body, await readRouteBody(route, request)) : {};
   const { headers } = request;
   try {
@@ -236,7 +247,7 @@ function otherMethod(method: string, matches: readonly Match[]): PlainResponse {
   return problemResponse("method_not_allowed", `Allowed methods: ${allow}.`, { headers: { allow } });
 }
 
-function readQuery(params: URLSearchParams): Record<string, string> {
+function readQuery(params: Iterable<[string, string]>): Record<string, string> {
   const query: Record<string, string> = Object.create(null) as Record<string, string>;
   for (const [name, value] of params) {
     if (name in query) {

@@ -46,19 +46,16 @@ export type Credential =
   | { readonly kind: "missing" }
   | { readonly kind: "malformed" };
 
-/** By the headers of a request, which do not change: the guard at the door and the handler both ask. */
-const read = new WeakMap<PlainRequest["headers"], Credential>();
+/** The guard and then the handler read the same request, so the last result saves the second hash. */
+let last: { readonly headers: PlainRequest["headers"]; readonly credential: Credential } | undefined;
 
 /**
- * Reads `Authorization: Bearer hf_…`, once for each request. Whether the key exists is decided by the backend, from its
+ * Reads `Authorization: Bearer hf_…`. Whether the key exists is decided by the backend, from its
  * hash.
  */
 export function readCredential(headers: PlainRequest["headers"]): Credential {
-  const before = read.get(headers);
-  if (before !== undefined) return before;
-  const credential = credentialIn(headers);
-  read.set(headers, credential);
-  return credential;
+  if (last?.headers !== headers) last = { headers, credential: credentialIn(headers) };
+  return last.credential;
 }
 
 export function bearerToken(authorization: string): string | undefined {

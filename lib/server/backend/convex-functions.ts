@@ -1,11 +1,32 @@
-import { anyApi, type FunctionArgs, type FunctionReference, type FunctionReturnType } from "convex/server";
+import {
+  makeFunctionReference,
+  type FunctionArgs,
+  type FunctionReference,
+  type FunctionReturnType,
+} from "convex/server";
 import type { api } from "../../../convex/_generated/api";
 
 /**
  * The Convex functions by name, with the types of the functions themselves: a handler that sends what a function
  * does not take, or reads what it does not answer, does not compile.
  */
-export const convexApi = anyApi as unknown as typeof api;
+export const convexApi = referenceTo([]) as typeof api;
+
+/** Like Convex's `anyApi`, which makes new proxies at every access. Here each member is made once. */
+function referenceTo(path: readonly string[]): unknown {
+  const members = new Proxy(
+    {},
+    {
+      get: (_, name, self: object) =>
+        typeof name === "string"
+          ? Reflect.get(Object.defineProperty(self, name, { value: referenceTo([...path, name]) }), name)
+          : undefined,
+    },
+  );
+  const reference =
+    path.length < 2 ? {} : makeFunctionReference(`${path.slice(0, -1).join("/")}:${path.at(-1)}`);
+  return Object.setPrototypeOf(reference, members);
+}
 
 export type PublicFunction<Type extends "query" | "mutation" | "action"> = FunctionReference<Type>;
 
