@@ -6,6 +6,7 @@ import { WebSocket } from "ws";
 
 import { startServer, type RunningServer, type ServerOptions } from "../../lib/local-convex/server.ts";
 import type { VerifyToken } from "../../lib/local-convex/sync/authenticate.ts";
+import { CallChannel } from "../../lib/server/backend/call-channel.ts";
 import { localBackend, type LocalBackend, type LocalBackendOptions } from "./local-backend.ts";
 
 /** An engine with its server and official clients on it; all of them end with `close`. */
@@ -50,6 +51,15 @@ export async function syncBackend(
       await backend.close();
     },
   };
+}
+
+/** A client of the call channel that is connected. */
+export async function openChannel(url: string, timeoutMs = 20_000) {
+  const channel = new CallChannel(url, timeoutMs);
+  const send = (path: string, args: object = {}) => channel.send(JSON.stringify({ path, args }));
+  channel.connect();
+  await until(async () => (await send("sync:nothing")) !== null);
+  return { channel, send };
 }
 
 export function newClient(url: string, options: Partial<BaseConvexClientOptions> = {}): ConvexClient {

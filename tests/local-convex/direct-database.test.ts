@@ -6,7 +6,7 @@ import { createEngine, type Engine } from "../../lib/local-convex/engine.ts";
 import { withTempFolder } from "../../scripts/support/temp/engine.ts";
 
 const functionsDir = join(import.meta.dirname, "direct-functions");
-const SEEDS = Number(process.env["HOLDFAST_TEST_DIRECT_SEEDS"] ?? 600);
+const SEEDS = 600;
 
 /** A call's result or error, and the whole database after it. Stack traces differ, so they are left out. */
 async function observe(engine: Engine, path: string, args: { seed: number; ids: string[] }) {

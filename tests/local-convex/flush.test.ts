@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { systemHost } from "../../lib/local-convex/host.ts";
 import { localBackend } from "../helpers/local-backend.ts";
-import { type SyncBackend, syncBackend, until } from "../helpers/sync-backend.ts";
+import { openChannel, type SyncBackend, syncBackend, until } from "../helpers/sync-backend.ts";
 import { mutation, subscribed, wireClient } from "../helpers/sync-wire.ts";
 
 let folder: string;
@@ -50,6 +50,7 @@ const addNote = (text: string) => served.backend.mutation("faults:addNote", { te
 async function observeHeldCommit() {
   const { backend, url } = served;
   const socket = await wireClient(url);
+  const { send } = await openChannel(url);
   await subscribed(socket, [{ path: "faults:notes" }]);
   await backend.engine.settled();
   socket.received.length = 0;
@@ -73,6 +74,10 @@ async function observeHeldCommit() {
     watch("timestamp", post("query_ts", "")),
     watch("query that throws", backend.query("faults:throwsNotes")),
     watch("mutation without writes", backend.mutation("sync:nothing")),
+    watch(
+      "call channel",
+      send("sync:nothing")!.then(({ status, text }) => status === 200 || Promise.reject(new Error(text))),
+    ),
     watch("action", backend.action("faults:sendNotes")),
   );
   // These must not wait merely because they share a group with the next writes.

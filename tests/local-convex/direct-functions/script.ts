@@ -21,7 +21,7 @@ function show(value: any): string {
   if (value instanceof Error)
     return `${value.name} ${value.message.slice(0, 300)} ${show((value as any).data)}`;
   if (typeof value !== "object" || value === null)
-    return `${typeof value} ${Object.is(value, -0) ? "-0" : encodeURI(String(value).toWellFormed())}`;
+    return `${typeof value} ${Object.is(value, -0) ? "-0" : JSON.stringify(String(value).slice(0, 300))}`;
   const fields = Object.entries(value).map(([name, field]) => `${name}: ${show(field)}`);
   return `${Object.getPrototypeOf(value)?.constructor.name} {${fields.join(", ")}}`;
 }

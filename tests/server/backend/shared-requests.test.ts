@@ -1,9 +1,11 @@
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { CallChannel } from "../../../lib/server/backend/call-channel.ts";
 import { convexApi } from "../../../lib/server/backend/convex-functions.ts";
 import { createConvexGateway } from "../../../lib/server/backend/convex.ts";
 import { createCustomer, openWorld } from "../../attack/world.ts";
+import { until } from "../../helpers/sync-backend.ts";
 
-test("mutations that share a request keep their own caller, transaction and result", async () => {
+test("mutations that share a connection keep their own caller, transaction and result", async () => {
   const world = await openWorld();
   onTestFinished(() => world.close());
   const [first, second] = [await createCustomer(world), await createCustomer(world)];
@@ -16,8 +18,10 @@ test("mutations that share a request keep their own caller, transaction and resu
   ] as const;
   const admit = (index: number) =>
     gateway.mutation(convexApi.gate.admit, { key: `line\n${index}`, units: 1 }, callers[index % 4]);
-  // The first response announces batches.
-  await admit(0);
+  const send = vi.spyOn(CallChannel.prototype, "send");
+  onTestFinished(() => send.mockRestore());
+  // The first response announces the channel.
+  await until(async () => (await admit(1), send.mock.results.at(-1)?.value !== null));
 
   const results = await Promise.allSettled(Array.from({ length: 80 }, (_, index) => admit(index)));
   expect(results).toMatchObject(
