@@ -35,7 +35,7 @@ const STEPS: readonly Step[] = [
   { name: "build", command: ["npm", "run", "--silent", "build"] },
   { name: "tests", command: ["npm", "test", "--", ...reportTo("vitest")] },
   {
-    name: "tests on the unpatched Convex library",
+    name: "tests on the Convex library's database",
     command: ["npx", "vitest", "run", "tests/convex/gate", "tests/convex/ledger"],
     env: { HOLDFAST_TEST_BACKEND: "unpatched" },
   },
