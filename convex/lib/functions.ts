@@ -367,7 +367,7 @@ export const accountMutation = (({ args, returns, handler, ...needs }: AccountMu
   "mutation",
   typeof accountArgs,
   { principal: Principal },
-  Record<never, never>,
+  object,
   MutationCtx,
   "public",
   NeedsScope

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
-import WebSocket from "ws";
+import { WebSocket } from "ws";
 import { NoAnswerError } from "../../lib/server/backend/backend-fetch.ts";
 import { CHANNEL_PATH } from "../../lib/shared/call-channel.ts";
 import { openChannel, type SyncBackend, syncBackend, until } from "../helpers/sync-backend.ts";

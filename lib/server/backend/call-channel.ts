@@ -1,5 +1,5 @@
 /** This process's end of the embedded engine's call channel (lib/shared/call-channel.ts). */
-import WebSocket from "ws";
+import { WebSocket } from "ws";
 import { CHANNEL_PATH, lineSender } from "../../shared/call-channel.ts";
 import { NoAnswerError, type Reply } from "./backend-fetch.ts";
 

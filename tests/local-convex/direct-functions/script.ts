@@ -1,4 +1,5 @@
 // Random database calls, drawn from a seed inside the function, because most invalid values cannot be sent as arguments.
+/* oxlint-disable typescript/no-explicit-any -- the calls are invalid on purpose */
 import { makeFunctionReference, mutationGeneric, queryGeneric } from "convex/server";
 import { ConvexError, v } from "convex/values";
 import { seededRandom } from "../../../lib/local-convex/random.ts";
