@@ -2,7 +2,7 @@
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
-import { lineSender } from "../shared/call-channel.ts";
+import { BATCH_CALLS_MAX, lineSender } from "../shared/call-channel.ts";
 import { anonymousCaller } from "./caller.ts";
 import { BODY_BYTES_MAX } from "./http-body.ts";
 import type { Caller } from "./invocation.ts";
@@ -10,6 +10,7 @@ import { isLoopbackHost } from "./loopback.ts";
 import { refuseUpgrade } from "./sync/sync-server.ts";
 
 const CLOSE_PROTOCOL_ERROR = 1002;
+const CLOSE_TOO_LARGE = 1009;
 const CLOSE_RESTARTING = 1012;
 /** A client that leaves this much unread is disconnected. */
 const UNREAD_BYTES_MAX = 64 * 1024 * 1024;
@@ -60,7 +61,10 @@ export class CallChannels {
     };
     client.on("error", () => client.terminate());
     client.on("message", (message: Buffer) => {
-      for (const line of message.toString().split("\n")) {
+      const lines = message.toString().split("\n", BATCH_CALLS_MAX + 1);
+      if (lines.length > BATCH_CALLS_MAX)
+        return client.close(CLOSE_TOO_LARGE, `A message can have ${BATCH_CALLS_MAX} calls.`);
+      for (const line of lines) {
         const id = CALL_ID.exec(line)?.[0];
         if (id === undefined) return client.close(CLOSE_PROTOCOL_ERROR, "A line must begin with a call id.");
         void run(id, line.slice(id.length));

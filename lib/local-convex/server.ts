@@ -10,7 +10,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { AddressInfo } from "node:net";
 import { parseJson } from "../shared/json.ts";
 import { endServer, spareAnswers } from "../shared/end-server.ts";
-import { CHANNEL_HEADER, CHANNEL_PATH } from "../shared/call-channel.ts";
+import { BATCH_CALLS_MAX, CHANNEL_HEADER, CHANNEL_PATH } from "../shared/call-channel.ts";
 import { backUp } from "./backup-route.ts";
 import { CallChannels } from "./call-channel.ts";
 import { callerOf } from "./caller.ts";
@@ -51,7 +51,6 @@ const ANSWERS_WAIT_MS = 2_000;
 const BULK_BYTES = 16 * 1024;
 /** An array of `/api/mutation` bodies. The response has a line for each: the status, a space and the body. */
 const BATCH_PATH = "/api/mutation_batch";
-const BATCH_CALLS_MAX = 32;
 const EXTENSION_HEADERS = new Map([
   ["local-convex-batch", "1"],
   [CHANNEL_HEADER, "1"],

@@ -6,25 +6,21 @@
 export const CHANNEL_PATH = "/api/mutation_channel";
 /** The engine sends this response header to announce the extension. */
 export const CHANNEL_HEADER = "local-convex-channel";
+/** The most calls in one message, or in one request to `/api/mutation_batch`. */
+export const BATCH_CALLS_MAX = 32;
 
-/** Returns a function that queues a line. The lines that are queued until `schedule` calls back are sent as one message. */
+/** Returns a function that queues a line. The lines that are queued until `schedule` calls back share messages. */
 export function lineSender(
   schedule: (flush: () => void) => void,
   send: (message: string) => void,
 ): (line: string) => void {
   let lines: string[] = [];
-  let chars = 0;
   const flush = (): void => {
     if (lines.length > 0) send(lines.join("\n"));
     lines = [];
-    chars = 0;
   };
   return (line) => {
     if (lines.push(line) === 1) schedule(flush);
-    chars += line.length;
-    if (chars > MESSAGE_CHARS) flush();
+    if (lines.length === BATCH_CALLS_MAX) flush();
   };
 }
-
-/** A message is sent at once when it exceeds this, far below the limit of a request body. */
-const MESSAGE_CHARS = 64 * 1024;

@@ -45,6 +45,7 @@ test.each([
 
 test.each([
   { name: "a line without an id", message: call("sync:nothing", {}), code: 1002 },
+  { name: "a message with 33 calls", message: Array(33).fill("1 {}").join("\n"), code: 1009 },
   { name: "a message over the body limit", message: `1 ${"x".repeat(17 * 1024 * 1024)}`, code: 1009 },
 ])("$name closes the channel", async ({ message, code }) => {
   const socket = await rawSocket();
@@ -78,8 +79,10 @@ test.each(["breaks", "hangs"])("a call on a channel that %s fails and is not sen
   const proxy = createServer((client) => {
     const engine = connect(Number(new URL(served.url).port), "127.0.0.1");
     sockets.push(client, engine);
+    let hasFailed = false;
     client.pipe(engine).on("data", (data) => {
-      if (!isFaulty) client.write(data);
+      hasFailed ||= isFaulty;
+      if (!hasFailed) client.write(data);
       else if (fault === "breaks") client.destroy();
     });
   }).listen(0, "127.0.0.1");
@@ -93,7 +96,7 @@ test.each(["breaks", "hangs"])("a call on a channel that %s fails and is not sen
   isFaulty = true;
   await expect(send("faults:addNote", { text: "once" })).rejects.toBeInstanceOf(NoAnswerError);
   isFaulty = false;
-  await until(async () => (channel.connect(), (await send("sync:nothing")) !== null));
+  await until(async () => (channel.connect(), Boolean(await send("sync:nothing")?.catch(() => null))));
   expect(await served.backend.readAll("notes")).toMatchObject([{ text: "once" }]);
 });
 

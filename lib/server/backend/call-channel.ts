@@ -17,7 +17,8 @@ interface Pending {
 export class CallChannel {
   private readonly pending = new Map<number, Pending>();
   private lastId = 0;
-  private isConnected = false;
+  private socket: WebSocket | null = null;
+  private messageCount = 0;
   private triedAtMs = -Infinity;
   /** Null unless the connection is open. */
   private sendLine: ((line: string) => void) | null = null;
@@ -29,11 +30,11 @@ export class CallChannel {
 
   /** Call this when the backend has announced the channel. It does nothing if one is open or was just tried. */
   connect(): void {
-    if (this.isConnected || performance.now() - this.triedAtMs < RECONNECT_AFTER_MS) return;
-    this.isConnected = true;
+    if (this.socket !== null || performance.now() - this.triedAtMs < RECONNECT_AFTER_MS) return;
     this.triedAtMs = performance.now();
     const options = { perMessageDeflate: false, handshakeTimeout: this.timeoutMs };
     const socket = new WebSocket(this.url.replace(/\/*$/, CHANNEL_PATH), options);
+    this.socket = socket;
     let reason = "the connection closed";
     // A pending call's timer keeps the process alive. An idle channel does not.
     socket.on("upgrade", (response) => response.socket.unref());
@@ -41,7 +42,7 @@ export class CallChannel {
     socket.on("message", (message: Buffer) => this.receive(message.toString()));
     socket.on("error", (error) => (reason = error.message));
     socket.on("close", () => {
-      this.isConnected = false;
+      this.socket = null;
       this.sendLine = null;
       for (const id of this.pending.keys()) this.fail(id, reason);
     });
@@ -53,15 +54,18 @@ export class CallChannel {
     const id = ++this.lastId;
     this.sendLine(`${id} ${body}`);
     return new Promise((resolve, reject) => {
-      const timer = setTimeout(
-        () => this.fail(id, `no response within ${this.timeoutMs} ms`),
-        this.timeoutMs,
-      );
+      const { messageCount } = this;
+      const timer = setTimeout(() => {
+        this.fail(id, `no response within ${this.timeoutMs} ms`);
+        // Otherwise calls would pile up in a stalled connection, and run after their callers have given up.
+        if (this.messageCount === messageCount) this.socket?.terminate();
+      }, this.timeoutMs);
       this.pending.set(id, { resolve, reject, timer });
     });
   }
 
   private receive(message: string): void {
+    this.messageCount++;
     for (const line of message.split("\n")) {
       const statusAt = line.indexOf(" ") + 1;
       const reply = { status: Number(line.slice(statusAt, statusAt + 3)), text: line.slice(statusAt + 4) };
