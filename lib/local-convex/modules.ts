@@ -188,7 +188,7 @@ function addFunction(
     invoke:
       library === null || kind === "action" || fn._handler === undefined
         ? async (args, { requestId }) => ({ text: await invokeLibrary(args, requestId), isValid: false })
-        : directInvoker(library, kind, fn._handler, returns),
+        : directInvoker(library, { kind, isPublic: fn.isPublic === true }, fn._handler, returns),
   });
 }
 

@@ -28,12 +28,16 @@ export class DirectReader {
     this.tx = invocation.tx!;
   }
 
-  get system(): unknown {
-    return this.libraryDb.system;
-  }
-
-  table(name: unknown): unknown {
-    return this.libraryDb.table(name);
+  /** A function's `ctx.db`. As in the library, its methods need no `this`. */
+  expose(): object {
+    const { system, table } = this.libraryDb;
+    return {
+      get: (id: unknown, other: unknown) => this.get(id, other),
+      query: (name: unknown) => this.query(name),
+      normalizeId: (name: unknown, id: unknown) => this.normalizeId(name, id),
+      system,
+      table,
+    };
   }
 
   query(name: unknown): unknown {
@@ -94,8 +98,20 @@ export class DirectReader {
 }
 
 export class DirectWriter extends DirectReader {
-  get vars(): unknown {
-    return this.libraryDb.vars;
+  override expose(): object {
+    const { system, table, vars } = this.libraryDb;
+    return {
+      get: (id: unknown, other: unknown) => this.get(id, other),
+      query: (name: unknown) => this.query(name),
+      normalizeId: (name: unknown, id: unknown) => this.normalizeId(name, id),
+      system,
+      insert: (name: unknown, value: unknown) => this.insert(name, value),
+      patch: (id: unknown, value: unknown, other: unknown) => this.patch(id, value, other),
+      replace: (id: unknown, value: unknown, other: unknown) => this.replace(id, value, other),
+      delete: (id: unknown, other: unknown) => this.delete(id, other),
+      table,
+      vars,
+    };
   }
 
   insert(name: unknown, value: unknown): Promise<unknown> {

@@ -4,7 +4,7 @@ import { compileEncoder, type Encode } from "../values/compile-copy.ts";
 import type { JsonValue } from "../values/json.ts";
 import type { ValidatorJson } from "../values/validator.ts";
 import { DirectReader, DirectWriter } from "./database.ts";
-import type { Library } from "./library.ts";
+import type { Kind, Library, LibraryContext } from "./library.ts";
 import { DirectQuery } from "./query.ts";
 
 export type Handler = (ctx: object, args: unknown) => unknown;
@@ -17,19 +17,20 @@ export interface Returned {
 
 export function directInvoker(
   library: Library,
-  kind: "query" | "mutation",
+  { kind, isPublic }: { kind: Kind; isPublic: boolean },
   handler: Handler,
   returns: ValidatorJson | null,
 ): (argsText: string, invocation: Invocation) => Promise<Returned> {
-  const context = library.contexts[kind];
   const Database = kind === "query" ? DirectReader : DirectWriter;
-  // Compiled on first use, because most functions never run in a given process.
+  // Made on first use, because most functions never run in a given process.
+  let context: LibraryContext | undefined;
   let encode: Encode | undefined;
   return async (argsText, invocation) => {
+    context ??= library.newContext(isPublic ? "public" : "internal", kind);
     const [parsed] = JSON.parse(argsText) as [JsonValue];
     let result: unknown;
     try {
-      const db = new Database(invocation, context.db, library);
+      const db = new Database(invocation, context.db, library).expose();
       result = await handler({ ...context, db }, argsText.includes('{"$') ? library.decode(parsed) : parsed);
     } catch (error) {
       await library.encodeOutcome(() => Promise.reject(error));

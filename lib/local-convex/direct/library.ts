@@ -1,11 +1,16 @@
 /** The parts of Convex's library that the direct database falls back to. They come from the functions' own bundle. */
+import { must } from "../../shared/assert.ts";
 import type { JsonValue } from "../values/json.ts";
 
 /** The bundle's entry file exports them under this name, which no module path can have. */
 export const LIBRARY_EXPORT = "convex library";
-export const LIBRARY_ENTRY = `import { queryGeneric, mutationGeneric } from "convex/server";
+export const LIBRARY_ENTRY = `import { queryGeneric, mutationGeneric, internalQueryGeneric, internalMutationGeneric } from "convex/server";
 import { ConvexError, jsonToConvex } from "convex/values";
-const library = { queryGeneric, mutationGeneric, ConvexError, jsonToConvex };
+const builders = {
+  public: { query: queryGeneric, mutation: mutationGeneric },
+  internal: { query: internalQueryGeneric, mutation: internalMutationGeneric },
+};
+const library = { builders, ConvexError, jsonToConvex };
 export { library as "${LIBRARY_EXPORT}" };`;
 
 /** Its arguments are whatever a function passes, including invalid ones. */
@@ -28,22 +33,25 @@ export interface LibraryDb {
   readonly delete: Method<Promise<unknown>>;
 }
 
-interface LibraryContext {
+export interface LibraryContext {
   readonly db: LibraryDb;
 }
 
+export type Kind = "query" | "mutation";
+type Visibility = "public" | "internal";
+type Builder = (
+  handler: (ctx: LibraryContext) => unknown,
+) => Record<"invokeQuery" | "invokeMutation", (args: string) => Promise<string>>;
+
 export interface LibraryExports {
-  queryGeneric(handler: (ctx: LibraryContext) => unknown): { invokeQuery(args: string): Promise<string> };
-  mutationGeneric(handler: (ctx: LibraryContext) => unknown): {
-    invokeMutation(args: string): Promise<string>;
-  };
+  readonly builders: Readonly<Record<Visibility, Readonly<Record<Kind, Builder>>>>;
   readonly ConvexError: new (message: string) => Error;
   readonly jsonToConvex: (value: JsonValue) => unknown;
 }
 
 export interface Library {
-  /** The library's contexts hold no state, so all calls share one of each kind. */
-  readonly contexts: Readonly<Record<"query" | "mutation", LibraryContext>>;
+  /** A context holds no state, so all calls of a function can share one. */
+  readonly newContext: (visibility: Visibility, kind: Kind) => LibraryContext;
   readonly decode: (value: JsonValue) => unknown;
   /** What a function catches when a system call has thrown `error`. */
   readonly rethrown: (error: Error & { data?: JsonValue }) => Error;
@@ -54,16 +62,18 @@ export interface Library {
 const NO_ARGS = "[{}]";
 
 export function openLibrary(exports: LibraryExports): Library {
-  const contexts = {} as Record<"query" | "mutation", LibraryContext>;
-  void exports.queryGeneric((ctx) => void (contexts.query = ctx)).invokeQuery(NO_ARGS);
-  void exports.mutationGeneric((ctx) => void (contexts.mutation = ctx)).invokeMutation(NO_ARGS);
   return {
-    contexts,
+    newContext(visibility, kind) {
+      let context: LibraryContext | undefined;
+      const built = exports.builders[visibility][kind]((ctx) => void (context = ctx));
+      void built[kind === "query" ? "invokeQuery" : "invokeMutation"](NO_ARGS);
+      return must(context, "the library calls a handler at once");
+    },
     decode: exports.jsonToConvex,
     rethrown: ({ message, data }) =>
       data === undefined
         ? new Error(message)
         : Object.assign(new exports.ConvexError(message), { data: exports.jsonToConvex(data) }),
-    encodeOutcome: (outcome) => exports.queryGeneric(outcome).invokeQuery(NO_ARGS),
+    encodeOutcome: (outcome) => exports.builders.public.query(outcome).invokeQuery(NO_ARGS),
   };
 }

@@ -133,6 +133,14 @@ export class DirectQuery {
     return this.toLibrary()["limit"]!(count);
   }
 
+  next(): unknown {
+    return this.toLibrary()["next"]!();
+  }
+
+  return(): unknown {
+    return this.toLibrary()["return"]!();
+  }
+
   [Symbol.asyncIterator](): AsyncIterator<unknown> {
     return this.toLibrary()[Symbol.asyncIterator]();
   }

@@ -1,6 +1,6 @@
 // Random database calls, drawn from a seed inside the function, because most invalid values cannot be sent as arguments.
 /* oxlint-disable typescript/no-explicit-any -- the calls are invalid on purpose */
-import { makeFunctionReference, mutationGeneric, queryGeneric } from "convex/server";
+import { internalQueryGeneric, makeFunctionReference, mutationGeneric, queryGeneric } from "convex/server";
 import { ConvexError, v } from "convex/values";
 import { seededRandom } from "../../../lib/local-convex/random.ts";
 import { rowFields } from "./schema.ts";
@@ -108,6 +108,7 @@ function draws(seed: number, ids: string[]) {
       () => q.unique(),
       () => q.take(rarely(() => pick(-1, 0.5, undefined), pick(0, 1, 3))),
       () => q.collect(),
+      () => q.order("asc").next(),
       () => q.filter((f: any) => f.gt(f.field("score"), 0)).take(2),
       async () => {
         for await (const row of q) return row;
@@ -126,7 +127,7 @@ function draws(seed: number, ids: string[]) {
 }
 
 async function run(ctx: any, { seed, ids }: { seed: number; ids: string[] }) {
-  const { db } = ctx;
+  const db = { ...ctx.db };
   const { pick, rarely, id, value, table, query, finish } = draws(seed, ids);
   const write = async (call: (fields: any) => Promise<unknown>, fields: any) => {
     const writing = call(fields);
@@ -163,7 +164,7 @@ async function run(ctx: any, { seed, ids }: { seed: number; ids: string[] }) {
         () => null,
       )(),
   ];
-  const trace: string[] = [];
+  const trace = [show(await ctx.meta.getFunctionMetadata())];
   for (let step = 0; step < 10; step++) {
     try {
       const result = await pick(...reads, ...(db.insert ? writes : []))();
@@ -185,8 +186,8 @@ async function run(ctx: any, { seed, ids }: { seed: number; ids: string[] }) {
 const SELF = makeFunctionReference<"mutation">("script:write");
 
 export const write = mutationGeneric((ctx, args: any) => run(ctx, args));
-export const read = queryGeneric(async (ctx, args: any) => (await run(ctx, args)).trace);
-export const isDirect = queryGeneric((ctx) => ctx.db.constructor !== Object);
+export const read = internalQueryGeneric(async (ctx, args: any) => (await run(ctx, args)).trace);
+export const isDirect = queryGeneric((ctx) => ctx.db.query("rows").constructor.name.startsWith("Direct"));
 
 export const returns = queryGeneric({
   returns: v.union(v.object(rowFields), v.null()),
