@@ -4,6 +4,7 @@ import { startJob } from "../../sdk/start-job.ts";
 import { type HttpResponse, parseResponse, send } from "../../sdk/transport.ts";
 import { must } from "../../shared/assert.ts";
 import { jobRoutes } from "../api/job-routes.ts";
+import type { Route } from "../api/route.ts";
 import { callerBackend, errorResponse } from "../api/router.ts";
 import { validate } from "../api/validate.ts";
 import type { ServerDeps } from "../deps.ts";
@@ -23,8 +24,7 @@ export function jobClient(
   onError: (error: unknown) => void,
 ): MeteringOptions["client"] {
   const backend = callerBackend(deps, { kind: "account", accountId });
-  const handle = async (operation: string, jobId: string, fields: object): Promise<HttpResponse> => {
-    const route = must(ROUTES.get(operation), `${operation} is not a job route`);
+  const handle = async (route: Route, jobId: string, fields: object): Promise<HttpResponse> => {
     const startedAtMs = deps.elapsedMs();
     let answer: PlainResponse;
     try {
@@ -43,7 +43,12 @@ export function jobClient(
       answer = errorResponse(error, deps, route);
     }
     const { status, text, headers } = answer;
-    deps.answered({ requestId: deps.newId(), operation, status, elapsedMs: deps.elapsedMs() - startedAtMs });
+    deps.answered({
+      requestId: deps.newId(),
+      operation: route.operationId,
+      status,
+      elapsedMs: deps.elapsedMs() - startedAtMs,
+    });
     return parseResponse(status, text ?? "", (name) => headers[name] ?? null);
   };
   const call = async (operation: string, input: RequestOptions & { jobId?: string }): Promise<unknown> => {
@@ -55,9 +60,10 @@ export function jobClient(
       jobId = "",
       ...fields
     } = input;
+    const route = must(ROUTES.get(operation), `${operation} is not a job route`);
     // Every request of a job carries a key, a step, its hold or its outcome, so it is safe to repeat.
     const rules = { retryForMs, isIdempotent: true, retryRateLimits: true, signal };
-    return unwrap(await send(() => handle(operation, jobId, fields), rules), "The gate");
+    return unwrap(await send(() => handle(route, jobId, fields), rules), "The gate");
   };
   const defer = (work: Promise<unknown>): void => void work.catch(onError);
   return { start: (options) => startJob(call as Call, options, defer), defer };
