@@ -13,6 +13,8 @@ const config: NextConfig = {
   compress: false,
   // `npm run types` checks the same files, and the build would spend a third of its time repeating that.
   typescript: { ignoreBuildErrors: true },
+  // Its optional native module must stay unresolved, which a bundler does not guarantee.
+  serverExternalPackages: ["ws"],
   // A tree above this one may hold another lockfile; the root is this folder whatever is around it.
   turbopack: { root: import.meta.dirname },
   outputFileTracingRoot: import.meta.dirname,
