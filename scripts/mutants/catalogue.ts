@@ -29,8 +29,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     id: "gate/batch-forgets-its-own",
     rule: "an admission counts the earlier ones in its batch",
-    original: "if (!this.reads.has(name)) this.reads.set(name, read());",
-    replacement: "this.reads.set(name, read());",
+    original: "if (known === undefined) this.reads.set(name, (known = read()));",
+    replacement: "this.reads.set(name, (known = read()));",
     tests: ["convex/gate/gate-batch.test.ts"],
   },
   {

@@ -92,7 +92,7 @@ export const compare = internalQuery({
     const summed = await sumEntries(ctx, { kind: "counter", meterId, shard: first });
     if (summed === null) return { rows: 0, suspects: [first], needsCheckpoint: true, nextShard: first + 1 };
 
-    // Entries are spread evenly, so after a large shard the next one is not tried.
+    // A large shard's neighbour is usually large too, so it is not tried.
     const rowsMax = Math.max(0, SMALL_SHARDS_ROWS - summed.rows);
     const following = await ctx.db
       .query("entries")
