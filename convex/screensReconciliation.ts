@@ -32,7 +32,7 @@ const RUNS_SHOWN = 10;
 /** Accounts that are counted for the progress of a run; with more the share is not told. */
 const ACCOUNTS_COUNTED_MAX = 2_000;
 
-/** The findings that leave a difference, in the order in which they are shown. */
+/** The findings that leave a difference. */
 const DIFFERING = [
   ...(["needs_review", "error", "waiting"] as const).flatMap((status) =>
     (["under_billed", "over_billed"] as const).map((verdict) => ({ status, verdict })),
@@ -108,16 +108,18 @@ export const differences = operatorQuery({
   args: {},
   returns: v.object({ accounts: v.array(accountValidator), hasMore: v.boolean() }),
   handler: async (ctx) => {
-    const accountIds = new Set<Id<"accounts">>();
+    const findings: { accountId: Id<"accounts">; rank: number }[] = [];
     for (const { status, verdict } of DIFFERING) {
       const rows = ctx.db
         .query("evidence")
         .withIndex("by_finding", (q) => q.eq("status", status).eq("verdict", verdict));
+      let rank = 0;
       for (const { _id, meterId, accountId } of await rows.order("desc").take(FINDINGS_READ_MAX))
-        if ((await lastEvidence(ctx, meterId))?._id === _id) accountIds.add(accountId);
+        if ((await lastEvidence(ctx, meterId))?._id === _id) findings.push({ accountId, rank: rank++ });
     }
     const shown = [];
-    const left = [...accountIds];
+    // Accepted findings are kept forever. The kinds take turns, so that those cannot use up the reads.
+    const left = [...new Set(findings.toSorted((a, b) => a.rank - b.rank).map(({ accountId }) => accountId))];
     for (
       let reads = (await accountsPerQuery(ctx)) / 2;
       reads > 0 && shown.length < DIFFERING_MAX;

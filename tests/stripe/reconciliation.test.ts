@@ -115,6 +115,24 @@ test("a run counts under-billed meters, lists them first and prices their review
   expect([stripe.total("cus_beta"), stripe.total("cus_acme"), await differing()]).toEqual([194, 0, []]);
 });
 
+test("kept differences do not hide a new one", async () => {
+  const { stripe, operator, backend, link, use, report, pass, reviews, decide } = await openReported();
+  const lose = async (ids: string[]) => {
+    for (const id of ids) await link(id).then(() => use(id, 1));
+    await report();
+    stripe.events = [];
+    await pass(2 * HOUR_MS);
+    await operator("POST /ops/reconcile", {});
+  };
+  await lose(Array.from({ length: 25 }, (_, index) => `c${index}`));
+  await pass(DAY_MS);
+  await operator("POST /ops/reconcile", {});
+  while ((await reviews()).length > 0) expect(await decide()).toMatchObject({ status: 200 });
+  await lose(["new"]);
+  const { accounts } = await screensOf(backend()).query("screensReconciliation:differences");
+  expect(accounts).toMatchObject([{ name: "new" }]);
+});
+
 test("repeated reconciliation stays within the read allowance", async () => {
   const { stripe, reconcile, pass } = await openReported();
   for (let run = 0; run < 15; run += 1) await reconcile();
