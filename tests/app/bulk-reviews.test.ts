@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { summaryOf } from "../../app/ops/reviews/amounts.ts";
 import { decideAll, readBatch } from "../../app/ops/reviews/bulk.ts";
 import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
 import { MINUTE_MS } from "../../lib/shared/durations.ts";
@@ -60,6 +61,24 @@ test.each([
   expect(reviews.map(({ difference }) => difference)).toEqual([
     { feature: "tokens", cycle: "2026-10", units, amounts },
   ]);
+});
+
+test("a review of late usage and a refund at another price names both", async () => {
+  const plan = (tokens: string) => ({ limits: { tokens: null }, currency: "USD", prices: { tokens } });
+  const { backend, operator, service, acme, event, jumpTo } = await openPriced(plan("3"));
+  await operator("PUT /plans/cheap", { name: "Cheap", ...plan("1") });
+  await event(50, { key: "dear" });
+  await backend.advanceMs(3 * MINUTE_MS);
+  await service("PUT /customers/acme", { plan: "cheap" });
+  await jumpTo("2026-11-11T00:00Z");
+  await event(100, { atMs: Date.parse("2026-11-09T00:00Z") });
+  await acme("POST /usage/refunds", { eventKey: "dear" });
+  await backend.advanceMs(3 * MINUTE_MS);
+  const { reviews } = await screensOf(backend).query("screensOperators:reviews", {
+    status: "open",
+    cursor: null,
+  });
+  expect(summaryOf(reviews[0], String)).toMatch(/100 units are late, and 50 .* refunded.*\$50\.00/);
 });
 
 test("a bulk decision that is sent twice bills once, and reports the reviews that failed", async () => {

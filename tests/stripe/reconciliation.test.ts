@@ -133,6 +133,27 @@ test("kept differences do not hide a new one", async () => {
   expect(accounts).toMatchObject([{ name: "new" }]);
 });
 
+test("usage that only Stripe has a price for is not reviewed as free", async () => {
+  const { stripe, operator, backend, link, use, report, pass } = await openStripe();
+  await operator("PUT /plans/metered", { name: "Metered", limits: { tokens: null } });
+  await link("acme", { plan: "metered" });
+  await use("acme", 100);
+  await report();
+  stripe.events = [];
+  for (const ms of [2 * HOUR_MS, DAY_MS]) await pass(ms).then(() => operator("POST /ops/reconcile", {}));
+  await pass(31 * DAY_MS);
+  await use("acme", 30, { atMs: backend().nowMs() - 3 * DAY_MS });
+  await pass(HOUR_MS);
+  const { reviews } = await screensOf(backend()).query("screensOperators:reviews", {
+    status: "open",
+    cursor: null,
+  });
+  expect(reviews).toMatchObject([
+    { kind: "late_usage", difference: { units: 30, amounts: null } },
+    { kind: "stripe_mismatch", difference: { units: 100, amounts: null } },
+  ]);
+});
+
 test("repeated reconciliation stays within the read allowance", async () => {
   const { stripe, reconcile, pass } = await openReported();
   for (let run = 0; run < 15; run += 1) await reconcile();

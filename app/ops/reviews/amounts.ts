@@ -32,14 +32,14 @@ export function summaryOf(
   unitName: UnitName,
 ): string {
   if (difference === null) return detail;
-  const { units, cycle, provider, amounts } = difference;
+  const { units, cycle, provider, amounts, isMixed } = difference;
   const size = sizeOf(difference, unitName);
   if (provider !== undefined)
     return units > 0
       ? `Stripe is missing ${size} in cycle ${cycle}.`
       : `Stripe has ${size} too many in cycle ${cycle}.`;
-  // Late usage and a refund at another price can cancel out in units.
-  if (units === 0) return `${detail}. Net amount: ${amounts === null ? "unknown" : moneyOf(amounts)}.`;
+  if (isMixed || units === 0)
+    return `${detail}. Net amount: ${amounts === null ? "unknown" : moneyOf(amounts)}.`;
   const doubt = late?.maybeSentUnits == null ? "" : ", unless the unconfirmed report arrived";
   return `${units > 0 ? "Not billed" : "Overbilled"} in cycle ${cycle}: ${size}${doubt}.`;
 }

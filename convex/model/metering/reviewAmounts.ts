@@ -1,12 +1,13 @@
 import { type Infer, v } from "convex/values";
 import { times } from "../../../lib/billing/money";
 import { type Amounts, amountsValidator, sumByKey } from "../../../lib/business/totals";
+import { netByPrice } from "../../../lib/ledger/unreported";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { chargeOfGroup, groupsOf, type PricedLine, pricedLinesOf } from "../ledger/lines";
 import { meterAndAccount } from "../ledger/meterState";
 import { undecidedLinesOf } from "../ledger/unreported";
-import { providerGapOf } from "../providers/meters";
+import { isMeterAtProvider, providerGapOf } from "../providers/meters";
 import { AccountReader } from "../terms/reader";
 
 /** What an open review about a meter is worth. */
@@ -18,6 +19,8 @@ export const differenceValidator = v.object({
   units: v.number(),
   /** By currency. Null if some of the units have no price. */
   amounts: v.union(amountsValidator, v.null()),
+  /** Set if `units` is the net of late usage and of refunds at another price. */
+  isMixed: v.optional(v.literal(true)),
   /** Set if the provider's total differs from what it accepted. */
   provider: v.optional(v.object({ totalUnits: v.number(), isClosed: v.boolean() })),
 });
@@ -33,10 +36,12 @@ export async function differenceOf(
   const { meter, account } = await meterAndAccount(ctx, meterId);
   const { feature, cycle } = meter;
   const reader = new AccountReader(ctx, account, nowMs);
+  const isAtProvider = await isMeterAtProvider(ctx, meter, account);
   if (late !== null) {
     const lines = await undecidedLinesOf(reader, meter, late.sentUnits);
-    const amounts = worthOf(new Map(lines.map(({ of, units }) => [of, units])));
-    return { feature, cycle, units: late.lateUnits, amounts };
+    const amounts = worthOf(new Map(lines.map(({ of, units }) => [of, units])), isAtProvider);
+    const isMixed = new Set(netByPrice(lines).map(({ units }) => units > 0)).size > 1;
+    return { feature, cycle, units: late.lateUnits, amounts, ...(isMixed && { isMixed }) };
   }
   const gap = await providerGapOf(ctx, meter, nowMs);
   if (gap === null) return null;
@@ -49,17 +54,21 @@ export async function differenceOf(
     missing.set(line, lineUnits);
     leftUnits -= lineUnits;
   }
-  return { feature, cycle, units, amounts: worthOf(new Map([...missing].toReversed())), provider };
+  const amounts = worthOf(new Map([...missing].toReversed()), isAtProvider);
+  return { feature, cycle, units, amounts, provider };
 }
 
 /** What the statement would lose without these units of each of a meter's lines. */
-function worthOf(unitsByLine: ReadonlyMap<PricedLine, number>): Amounts | null {
+function worthOf(unitsByLine: ReadonlyMap<PricedLine, number>, isAtProvider: boolean): Amounts | null {
   const groups = groupsOf([...unitsByLine.keys()]);
   const allOf = (lines: readonly PricedLine[]): number =>
     lines.reduce((sum, line) => sum + line.parts.units, 0);
   const partOf = (lines: readonly PricedLine[]): number =>
     lines.reduce((sum, line) => sum + (unitsByLine.get(line) ?? 0), 0);
-  if (groups.some((group) => group[0].price === null && !group[0].isFree && partOf(group) !== 0)) return null;
+  // A provider bills at its own price even if the local plan has none.
+  const isUnknown = ({ price, isFree, plan }: PricedLine): boolean =>
+    price === null && (isAtProvider || !isFree || plan === null);
+  if (groups.some((group) => isUnknown(group[0]) && partOf(group) !== 0)) return null;
   return sumByKey(
     groups.flatMap((group) => {
       const whole = chargeOfGroup(groups, group, allOf);
