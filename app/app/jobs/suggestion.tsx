@@ -14,8 +14,8 @@ export function Suggestion(props: {
   const isRoom = props.freeUnits === null || suggestedUnits <= props.freeUnits;
   return (
     <>
-      Based on {jobs === 1 ? "1 job" : formatAmount(jobs, "jobs")} of this kind: median{" "}
-      {formatUnits(p50UsedUnits)}, 90th percentile {formatUnits(p90UsedUnits)}. Suggested hold:{" "}
+      Based on {formatAmount(jobs, "jobs")} of this kind: median {formatUnits(p50UsedUnits)}, 90th percentile{" "}
+      {formatUnits(p90UsedUnits)}. Suggested hold:{" "}
       {isRoom ? (
         <Button size="sm" onClick={() => props.onUse(suggestedUnits)}>
           Use {formatUnits(suggestedUnits)}

@@ -45,7 +45,7 @@ export async function endJob(
     const entry = { key: jobId, atMs: unit.nowMs, sinceMs, origin: { kind: "job" as const, jobId }, use };
     const { units } = await unit.spend(charge, entry);
     if (units > 0 && endedPlanOf(unit, job) !== null && (await charge.terms.isPriced())) {
-      const detail = `A job outlasted the subscription. Its ${units.toLocaleString("en-US")} billable ${feature} are on the statement for ${unit.cycle.name}, but on no invoice.`;
+      const detail = `A job outlasted the subscription. Its billable ${feature} (${units.toLocaleString("en-US")}) are on the statement for ${unit.cycle.name}, but on no invoice.`;
       const review = { subject: jobId, accountId: job.accountId, detail, nowMs: unit.nowMs };
       await openReview(unit.ctx, { kind: "stripe_usage_discarded", ...review });
     }
