@@ -62,7 +62,11 @@ export interface Shopper {
   readonly customer: Allowance & {
     readonly seats: number;
     readonly nextPlan: object | null;
-    readonly subscription?: { readonly status: string; readonly cancelAtMs: number | null };
+    readonly subscription?: {
+      readonly status: string;
+      readonly periodEndMs: number;
+      readonly cancelAtMs: number | null;
+    };
   };
 }
 
@@ -142,8 +146,11 @@ export function estimateUpgrade(
 }
 
 /** A digest of the terms, so that a purchase names exactly what its buyer saw. */
-export async function offerId(offer: Offer): Promise<string> {
-  const sorted = JSON.stringify(offer, (_name, value: unknown) =>
+export async function offerId({ currentPlan, customer }: Shopper, offer: Offer): Promise<string> {
+  // Within a period the prorated charge only falls. A renewal or another current plan can raise it.
+  const isProrated = "plan" in offer && offer.isSubscriptionChange;
+  const basis = isProrated ? [currentPlan?.key, customer.subscription?.periodEndMs] : undefined;
+  const sorted = JSON.stringify({ ...offer, basis }, (_name, value: unknown) =>
     typeof value === "object" && value !== null && !Array.isArray(value)
       ? Object.fromEntries(Object.entries(value).toSorted(([a], [b]) => (a < b ? -1 : 1)))
       : value,

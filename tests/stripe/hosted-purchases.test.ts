@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { routes } from "../../lib/server/api/router.ts";
 import { createKeyOwners } from "../../lib/server/auth/key-owners.ts";
-import { MINUTE_MS } from "../../lib/shared/durations.ts";
+import { DAY_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
 import { screensOf } from "../helpers/business.ts";
 import { openStripeShop, PLANS } from "../helpers/stripe-shop.ts";
 
@@ -106,6 +106,27 @@ test("a declined upgrade returns its invoice, once, and leaves the plan", async 
   const first = await buy(ids["max"]);
   expect(first).toMatchObject({ outcome: "payment_required", url: expect.stringContaining("invoice") });
   expect([await buy(ids["max"]), upgrades(), (await acme.get()).plan]).toEqual([first, 1, "pro"]);
+});
+
+test("an upgrade that was shown before a renewal is not charged for the new period", async () => {
+  const { upgrades, days, tick, service, client } = await open("pro");
+  await days(30.5);
+  const { url } = await service("POST /customers/acme/portal-sessions", {
+    allowPurchases: true,
+    expiresInSeconds: 86_400,
+  });
+  const page = client(new URL(url).hash.slice(1));
+  const [shown] = (await page("GET /portal/offers")).plans;
+  // Stripe renews, and its event has not arrived.
+  await tick(0.75 * DAY_MS);
+  expect(await page("POST /portal/purchases", { offerId: shown.id, key: "a" })).toMatchObject({
+    status: 409,
+  });
+  const [renewed] = (await page("GET /portal/offers")).plans;
+  expect([shown.estimatedCharge, renewed.estimatedCharge, upgrades()]).toEqual(["0.97", "59.50", 0]);
+  expect(await page("POST /portal/purchases", { offerId: renewed.id, key: "b" })).toMatchObject({
+    outcome: "changed",
+  });
 });
 
 test("a cancellation that only Stripe knows of is not undone by an upgrade", async () => {

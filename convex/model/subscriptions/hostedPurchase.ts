@@ -142,7 +142,8 @@ async function sell(
   const verify = async (buyer: Buyer): Promise<void> => {
     const offer =
       buyer.plan === null ? buyer.pack && offerPack(buyer, buyer.pack) : offerPlan(buyer, buyer.plan);
-    if (offer === null || (await offerId(offer)) !== wanted) refuse("customer_conflict", OFFER_CHANGED);
+    if (offer === null || (await offerId(buyer, offer)) !== wanted)
+      refuse("customer_conflict", OFFER_CHANGED);
   };
   const sale = { ...attempt, successUrl, cancelUrl, verify };
   const buyer = await loadBuyer(ctx, sale);

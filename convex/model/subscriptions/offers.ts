@@ -58,11 +58,11 @@ export async function listOffers(ctx: QueryCtx, account: Doc<"accounts">, nowMs:
     const estimatedCharge = offer.isSubscriptionChange
       ? estimateUpgrade(shopper, offer, periodOf(account, state.cycle), nowMs)
       : null;
-    offers.plans.push({ ...offer, id: await offerId(offer), estimatedCharge });
+    offers.plans.push({ ...offer, id: await offerId(shopper, offer), estimatedCharge });
   }
   for (const pack of await listPacks(ctx)) {
     const offer = forSale.packs.includes(pack.key) ? offerPack(shopper, pack) : null;
-    if (offer !== null) offers.packs.push({ pack, id: await offerId(offer) });
+    if (offer !== null) offers.packs.push({ pack, id: await offerId(shopper, offer) });
   }
   offers.plans.sort((a, b) => Number(a.monthlyAmount) - Number(b.monthlyAmount));
   offers.packs.sort((a, b) => Number(a.pack.amount) - Number(b.pack.amount));
