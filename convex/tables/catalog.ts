@@ -55,6 +55,7 @@ export const catalogTables = {
     accountId: v.id("accounts"),
     key: v.string(),
     offerId: v.string(),
+    plan: v.optional(v.string()),
     runningUntilMs: v.optional(v.number()),
     result: v.optional(purchaseResultValidator),
     windowStartMs: v.number(),

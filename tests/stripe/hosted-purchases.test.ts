@@ -129,6 +129,15 @@ test("an upgrade that was shown before a renewal is not charged for the new peri
   });
 });
 
+test.each(["before", "after"])("a retry %s Stripe's event reports an unconfirmed upgrade", async (when) => {
+  const { ids, buy, upgrades, stripe, deliver } = await open("pro");
+  stripe.delay = () => (upgrades() > 0 ? Promise.reject(new Error("connection reset")) : undefined);
+  expect(await buy(ids["max"])).toMatchObject({ status: 503 });
+  stripe.delay = () => undefined;
+  if (when === "after") await deliver();
+  expect([await buy(ids["max"]), upgrades()]).toMatchObject([{ outcome: "changed" }, 1]);
+});
+
 test("a cancellation that only Stripe knows of is not undone by an upgrade", async () => {
   const { ids, buy, upgrades, stripe, subscription } = await open("pro");
   stripe.update(subscription, {

@@ -21,6 +21,7 @@ const ATTEMPTS_PER_MINUTE = 5;
 const LEASE_MS = 10 * MINUTE_MS;
 const OFFER_CHANGED =
   "This offer has changed or is no longer available. Nothing was charged for this request";
+const CHANGED: PurchaseResult = { outcome: "changed", url: null };
 
 const attemptValidator = v.object({
   rowId: v.id("hostedPurchases"),
@@ -50,6 +51,8 @@ export const begin = internalMutation({
     if (last?.key === key && last.offerId !== wanted)
       refuse("key_conflict", "This key was used for another offer");
     if (last?.key === key && last.result !== undefined) return last.result;
+    // An attempt can fail after Stripe has charged for it.
+    if (last?.key === key && last.plan !== undefined && last.plan === account.localPlanKey) return CHANGED;
     if (nowMs < (last?.runningUntilMs ?? 0))
       refuseForNow("A purchase is in progress. Try again in a moment", 2 * SECOND_MS);
 
@@ -64,28 +67,16 @@ export const begin = internalMutation({
       refuseForNow("Too many purchase attempts. Try again in a minute", rate.refusal.retryAfterMs);
 
     const { windowStartMs, count } = rate.after;
-    const row = { accountId, key, offerId: wanted, runningUntilMs: nowMs + LEASE_MS, windowStartMs, count };
+    const [plan, runningUntilMs] = ["plan" in offer ? offer.plan.key : undefined, nowMs + LEASE_MS];
+    const row = { accountId, key, offerId: wanted, plan, runningUntilMs, windowStartMs, count };
     if (last !== null) await ctx.db.replace(last._id, row);
     const rowId = last?._id ?? (await ctx.db.insert("hostedPurchases", row));
     const details: Record<string, string | number> =
       "plan" in offer ? { plan: offer.plan.key, seats: offer.seats } : { pack: offer.pack.key };
-    await recordAct(ctx, {
-      actor,
-      action: "purchase_started",
-      accountId,
-      details,
-      nowMs,
-    });
+    await recordAct(ctx, { actor, action: "purchase_started", accountId, details, nowMs });
     const externalId = must(account.externalId, `account ${accountId} has offers but no external id`);
-    return "plan" in offer
-      ? {
-          rowId,
-          externalId,
-          plan: offer.plan.key,
-          seats: offer.seats,
-          isSubscriptionChange: offer.isSubscriptionChange,
-        }
-      : { rowId, externalId, pack: offer.pack.key, isSubscriptionChange: false };
+    const isSubscriptionChange = "plan" in offer && offer.isSubscriptionChange;
+    return { rowId, externalId, ...details, isSubscriptionChange };
   },
 });
 
@@ -123,7 +114,13 @@ export async function buyOffer(ctx: Ctx, request: Request): Promise<PurchaseResu
   } catch (error) {
     if (!(error instanceof ConvexError)) throw error;
     const { message } = error.data as ContractError;
-    if (message === OFFER_CHANGED) throw error;
+    if (message === OFFER_CHANGED) {
+      // The fresh read can have found this very upgrade, from an attempt whose response was lost.
+      if ((await loadBuyer(ctx, { externalId: attempt.externalId })).customer.plan !== attempt.plan)
+        throw error;
+      result = CHANGED;
+      return result;
+    }
     // Stripe's errors and the API's advice are for the seller.
     // oxlint-disable-next-line no-console -- the deployment's log is where the seller finds the cause
     console.error(`hosted_purchase_failed: account ${request.accountId}: ${message}`);
