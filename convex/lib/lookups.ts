@@ -246,3 +246,13 @@ export function findStripeAccount(ctx: Reader, stripeCustomerId: string): Promis
     .withIndex("by_stripe_customer", (q) => q.eq("stripeCustomerId", stripeCustomerId))
     .first();
 }
+
+export async function findHostedPurchase(
+  ctx: Reader,
+  accountId: Id<"accounts">,
+): Promise<Doc<"hostedPurchases"> | null> {
+  return await ctx.db
+    .query("hostedPurchases")
+    .withIndex("by_account", (q) => q.eq("accountId", accountId))
+    .unique();
+}

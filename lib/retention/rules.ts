@@ -111,7 +111,7 @@ export const RETENTION = {
   webhookSenders: bounded("one"),
   settings: bounded("one"),
   hostedPage: bounded("one"),
-  hostedPurchases: bounded("one per customer"),
+  hostedPurchases: bounded("one per customer, until it is deleted"),
   audit: forEver("the record of changes and their authors"),
   runs: bounded("one per worker"),
   operationRuns: bounded("those of the last two days; each run schedules its own removal"),

@@ -138,6 +138,13 @@ test.each(["before", "after"])("a retry %s Stripe's event reports an unconfirmed
   expect([await buy(ids["max"]), upgrades()]).toMatchObject([{ outcome: "changed" }, 1]);
 });
 
+test("deleting a customer erases the address of its last payment", async () => {
+  const { ids, buy, service, backend } = await open();
+  await buy(ids["small"]);
+  await service("DELETE /customers/acme");
+  expect(await backend.readAll("hostedPurchases")).toEqual([]);
+});
+
 test("a cancellation that only Stripe knows of is not undone by an upgrade", async () => {
   const { ids, buy, upgrades, stripe, subscription } = await open("pro");
   stripe.update(subscription, {

@@ -1,6 +1,7 @@
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
+import { findHostedPurchase } from "../../lib/lookups";
 import { linkStripeCustomer } from "../providers/stripe/links";
 import { indexCustomer } from "../records/customerIndex";
 import { quantitiesOf } from "../usage/quantities";
@@ -28,6 +29,9 @@ export async function buryAccount(
   await indexCustomer(ctx, account._id);
   await linkStripeCustomer(ctx, account, null, deletedAtMs);
   await dropSighting(ctx, account._id);
+  // Its URL can open an invoice with the customer's name and address.
+  const purchase = await findHostedPurchase(ctx, account._id);
+  if (purchase !== null) await ctx.db.delete(purchase._id);
   await ctx.scheduler.runAfter(0, internal.tombstone.revokeKeys, { accountId: account._id });
   await ctx.scheduler.runAfter(0, internal.tombstone.disableLinks, { accountId: account._id, cursor: null });
   await ctx.scheduler.runAfter(0, internal.reminders.cancelAll, { accountId: account._id });

@@ -7,6 +7,7 @@ import { offerId, offerPack, offerPlan } from "../../../lib/stripe/offers";
 import { internal } from "../../_generated/api";
 import { type ActionCtx, internalMutation } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
+import { findHostedPurchase } from "../../lib/lookups";
 import { type PurchaseResult, purchaseResultValidator } from "../../tables/validators";
 import { recordAct } from "../records/auditLog";
 import { listOffers, requireShopper } from "./offers";
@@ -44,10 +45,7 @@ export const begin = internalMutation({
   handler: async (ctx, { accountId: id, offerId: wanted, key, actor }): Promise<Attempt | PurchaseResult> => {
     const account = await requireShopper(ctx, id);
     const [accountId, nowMs] = [account._id, Date.now()];
-    const last = await ctx.db
-      .query("hostedPurchases")
-      .withIndex("by_account", (q) => q.eq("accountId", accountId))
-      .unique();
+    const last = await findHostedPurchase(ctx, accountId);
     if (last?.key === key && last.offerId !== wanted)
       refuse("key_conflict", "This key was used for another offer");
     if (last?.key === key && last.result !== undefined) return last.result;
@@ -85,7 +83,8 @@ export const finish = internalMutation({
   args: { rowId: v.id("hostedPurchases"), result: v.optional(purchaseResultValidator) },
   returns: v.null(),
   handler: async (ctx, { rowId, result }) => {
-    await ctx.db.patch(rowId, { runningUntilMs: undefined, result });
+    // Deleting the customer deletes the row.
+    if ((await ctx.db.get(rowId)) !== null) await ctx.db.patch(rowId, { runningUntilMs: undefined, result });
     return null;
   },
 });
