@@ -9,6 +9,7 @@ import { planValidator, viewPlan } from "../model/catalog/plans";
 import { customerArgs, customerValidator, saveCustomer, viewCustomer } from "../model/customers/customers";
 import { requireExternalId, requireOpenAccount } from "../model/customers/openAccount";
 import { setPaused } from "../model/customers/pause";
+import { isCycleOfStripe } from "../model/customers/stripeRules";
 import { recordAct } from "../model/records/auditLog";
 import { withStripe } from "../model/subscriptions/refresh";
 import { cancel, changePlan, loadBuyer } from "../model/subscriptions/selling";
@@ -31,6 +32,7 @@ export const details = operatorQuery({
     canLinkStripe: v.boolean(),
     canSell: v.boolean(),
     cycleEndMs: v.number(),
+    isCycleOfStripe: v.boolean(),
   }),
   handler: async (ctx, args) => {
     const account = await findAccount(ctx, args.accountId);
@@ -42,6 +44,7 @@ export const details = operatorQuery({
       canLinkStripe: stripeSettings(process.env) !== null,
       canSell: followsStripe(process.env),
       cycleEndMs: cycleAt(account, nowMs).endMs,
+      isCycleOfStripe: account !== null && isCycleOfStripe(account),
     };
   },
 });

@@ -216,3 +216,13 @@ test("the page names the seller, and says when an overdue customer is blocked", 
   });
   expect(await offers()).toEqual({});
 });
+
+test("the dashboard knows when a cycle follows a subscription", async () => {
+  const { acme, backend, days, deliver } = await open();
+  const details = () => screensOf(backend).query("dashboard/customer:details", { accountId: acme.accountId });
+  expect(await details()).toMatchObject({ isCycleOfStripe: false });
+  await days(3);
+  await acme.subscribe("pro");
+  await deliver();
+  expect(await details()).toMatchObject({ isCycleOfStripe: true });
+});

@@ -1,4 +1,5 @@
 import { followsStripe } from "../../../lib/stripe/settings";
+import { isSameRhythm } from "../../../lib/stripe/subscriptions";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
@@ -11,6 +12,12 @@ type Account = Doc<"accounts">;
 
 export function decidingSubscription({ stripeSubscription }: Account): Account["stripeSubscription"] {
   return followsStripe(process.env) && stripeSubscription?.planKey ? stripeSubscription : undefined;
+}
+
+/** Whether the customer's cycles renew with its subscription. */
+export function isCycleOfStripe(account: Account): boolean {
+  const subscription = decidingSubscription(account);
+  return subscription !== undefined && isSameRhythm(subscription.anchorMs, account.cycleAnchorMs);
 }
 
 /** What the account keeps of its subscription when that stops setting the plan. */

@@ -46,7 +46,7 @@ export function DetailsColumn(props: {
         </dl>
       )}
       <dl className={LIST}>
-        <Facts account={account} />
+        <Facts account={account} isCycleOfStripe={details.isCycleOfStripe} />
       </dl>
     </Panel>
   );

@@ -9,21 +9,25 @@ import type { AccountView } from "./detail-screen.tsx";
 import { Detail, Id } from "./detail.tsx";
 
 const ANCHORS: Record<AccountView["cycleAnchorSource"], string> = {
-  operator: "a date set by an operator",
+  // An operator, the API and a Stripe subscription all store this source.
+  operator: "a date set for this customer",
   subscription: "the provider's sign-up date",
   agreement: "the start of the first agreement",
   creation: "the account's creation date",
 };
 
-export function Facts({ account }: { account: AccountView }): ReactNode {
+export function Facts(props: { account: AccountView; isCycleOfStripe: boolean }): ReactNode {
+  const { account, isCycleOfStripe } = props;
   const { provider, cycle, cycleAnchorSource, cycleAnchorFrozenAtMs } = account;
   const next = nextCycle(account.cycleAnchorMs, cycle);
+  const lock = cycleAnchorFrozenAtMs === null ? "locks on first use" : "locked";
   return (
     <>
       <Detail name="Cycle">
         <Instant ms={cycle.startMs} /> to <Instant ms={cycle.endMs} />, anchored to{" "}
-        {ANCHORS[cycleAnchorSource]}
-        {cycleAnchorFrozenAtMs === null ? " (locks on first use)" : " (locked)"}
+        {isCycleOfStripe
+          ? "the Stripe subscription's billing date"
+          : `${ANCHORS[cycleAnchorSource]} (${lock})`}
       </Detail>
       <Detail name="Next resets">
         {[cycle, next, nextCycle(account.cycleAnchorMs, next)].map(({ endMs }) => (
