@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { shortFigure } from "../../app/billing/usage/status.ts";
+import { shortFigure, statusOf } from "../../app/billing/usage/status.ts";
 import { blockOf } from "../../lib/business/blocks.ts";
 
 const STATE = {
@@ -44,4 +44,12 @@ test.each<[string, object, string | null]>([
 
 test("a short figure never rounds up", () => {
   expect([99_999, 9_302_018, 19_999_999, 20e6].map(shortFigure)).toEqual(["99,999", "9.3M", "19.9M", "20M"]);
+});
+
+test.each([
+  [null, "bad"],
+  ["flags-only", "good"],
+])("the status without metered features, on the plan %s", (plan, tone) => {
+  const seller = { name: null, logo: null, returnUrl: null };
+  expect(statusOf({ plan, features: [], isPaused: false, overdue: null, seller }, String).tone).toBe(tone);
 });

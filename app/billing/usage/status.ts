@@ -17,9 +17,10 @@ type FormatTime = (instantMs: number) => string;
 
 /** What the customer is told about its access. */
 export function statusOf(
-  { isPaused, overdue, features, seller }: Pick<PortalUsage, "isPaused" | "overdue" | "features" | "seller">,
+  usage: Pick<PortalUsage, "plan" | "isPaused" | "overdue" | "features" | "seller">,
   formatTime: FormatTime,
 ): Status {
+  const { plan, isPaused, overdue, features, seller } = usage;
   const sellerName = seller.name ?? "your provider";
   const found: (Status["notices"][number] & { name: string })[] = [];
   if (isPaused)
@@ -44,7 +45,7 @@ export function statusOf(
       text,
     });
   }
-  if (features.length === 0)
+  if (plan === null && features.length === 0)
     found.push({
       name: "No plan",
       tone: "bad",
