@@ -20,13 +20,14 @@ const OPTIONS = {
 } as const;
 
 const CONSTANTS = 4_000;
-const GATE_CALLS = 3_000;
+/** No job is settled, so a run must end before the leases do: their expiry would compete with the measured requests. */
+const GATE_CALLS = 1_000;
 const MANY_ACCOUNTS = 50;
 /** The longest there is: a busy machine takes a while from an admission to its charge. */
 const LEASE_MS = 120_000;
 const ROOMY = { limitUnits: 1_000_000_000_000, jobsPerMinute: 10_000_000 };
 /** Enough for the code of all servers and of the engine to be compiled. */
-const WARM_UP_CALLS = 5_000;
+const WARM_UP_CALLS = 2_000;
 
 const USAGE = "npm run bench:doors -- [options]: compares Holdfast's HTTP server with next start";
 

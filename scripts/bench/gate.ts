@@ -144,7 +144,7 @@ async function compareJobs(
     await inRounds(1, measures);
     const medians = await inRounds(rounds, measures);
     const [first = 0, second] = Object.values(medians);
-    return second === undefined ? medians : { ...medians, ratio: rounded(first / second) };
+    return second === undefined ? medians : { ...medians, ratio: rounded(first / second, 2) };
   };
   const rate = (callers: Send[]): Promise<number> => throughput(AT_A_TIME, () => lifeCycle(callers));
   return {
