@@ -138,6 +138,13 @@ test.each(["before", "after"])("a retry %s Stripe's event reports an unconfirmed
   expect([await buy(ids["max"]), upgrades()]).toMatchObject([{ outcome: "changed" }, 1]);
 });
 
+test("a subscriber who pays less than its plan's list price is not charged more than the estimate", async () => {
+  const { offers, buy, upgrades, operator, page } = await open("pro");
+  expect(await operator("PATCH /plans/pro", { fee: { amount: "70" } })).toMatchObject({ status: 200 });
+  expect((await page("GET /portal/offers")).plans).toMatchObject([{ estimatedCharge: "10.00" }]);
+  expect([await buy((await offers())["max"]), upgrades()]).toMatchObject([{ code: "customer_conflict" }, 0]);
+});
+
 test("deleting a customer erases the address of its last payment", async () => {
   const { ids, buy, service, backend } = await open();
   await buy(ids["small"]);

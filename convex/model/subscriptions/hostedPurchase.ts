@@ -22,6 +22,9 @@ const ATTEMPTS_PER_MINUTE = 5;
 const LEASE_MS = 10 * MINUTE_MS;
 const OFFER_CHANGED =
   "This offer has changed or is no longer available. Nothing was charged for this request";
+/** The estimate that the customer confirmed assumes the list price. */
+const OTHER_FEE =
+  "Your subscription has its own price, so contact the seller to change it. Nothing was charged";
 const CHANGED: PurchaseResult = { outcome: "changed", url: null };
 
 const attemptValidator = v.object({
@@ -113,6 +116,7 @@ export async function buyOffer(ctx: Ctx, request: Request): Promise<PurchaseResu
   } catch (error) {
     if (!(error instanceof ConvexError)) throw error;
     const { message } = error.data as ContractError;
+    if (message === OTHER_FEE) throw error;
     if (message === OFFER_CHANGED) {
       // The fresh read can have found this very upgrade, from an attempt whose response was lost.
       if ((await loadBuyer(ctx, { externalId: attempt.externalId })).customer.plan !== attempt.plan)
@@ -141,7 +145,7 @@ async function sell(
     if (offer === null || (await offerId(buyer, offer)) !== wanted)
       refuse("customer_conflict", OFFER_CHANGED);
   };
-  const sale = { ...attempt, successUrl, cancelUrl, verify };
+  const sale = { ...attempt, successUrl, cancelUrl, verify, otherFeeError: OTHER_FEE };
   const buyer = await loadBuyer(ctx, sale);
   return await withStripe(async (stripe): Promise<PurchaseResult> => {
     if (!attempt.isSubscriptionChange)

@@ -151,12 +151,15 @@ async function subscriptionOf(stripe: Stripe, { customer }: Buyer): Promise<Stri
   return await checked(stripe.subscriptions.retrieve(id));
 }
 
-/** `paymentUrl` is set if an increase waits for its payment. */
+/**
+ * `paymentUrl` is set if an increase waits for its payment. With `otherFeeError`, a subscriber that does not pay its plan's
+ * list price is refused with that message.
+ */
 export async function changePlan(
   ctx: Ctx,
   stripe: Stripe,
   known: Buyer,
-  request: Wanted & { seats?: number },
+  request: Wanted & { seats?: number; otherFeeError?: string },
 ): Promise<{ customer: Buyer["customer"]; paymentUrl: string | null }> {
   const buyer = await refreshed(ctx, stripe, known, request);
   await request.verify?.(buyer);
@@ -168,6 +171,8 @@ export async function changePlan(
   const { seats: seatsBefore } = buyer.customer;
   const { seats = to.fee?.perSeat ? seatsBefore : 1 } = request;
   const own = subscription.items.data.filter(({ price }) => from.stripePriceIds?.includes(price.id));
+  if (request.otherFeeError !== undefined && paidFeeOf(own) !== feeOf(from, seatsBefore))
+    refuse("customer_conflict", request.otherFeeError);
   let items: Item[];
   if (to.key === from.key) {
     // A subscriber keeps the prices that it has.
