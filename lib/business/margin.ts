@@ -28,13 +28,17 @@ export const EXCLUSIONS = ["counting", "unknownCost", "otherCurrency", "unpriced
 export type Exclusion = (typeof EXCLUSIONS)[number];
 
 /** A customer's totals with its calls. Those of an excluded customer are also listed apart, so that sums can omit them. */
-export function withCalls(totals: Totals, count: CallCount, isCounting: boolean): Totals {
+export function withCalls(
+  totals: Totals,
+  count: CallCount,
+  { isCounting, isPricedElsewhere }: { isCounting: boolean; isPricedElsewhere: boolean },
+): Totals {
   const { charges, counts } = totals;
   const applies: Record<Exclusion, boolean> = {
     counting: isCounting,
     unknownCost: count.uncostedCalls > 0,
     otherCurrency: Object.keys(charges).some((currency) => currency !== COST_CURRENCY),
-    unpriced: "unpriced" in counts,
+    unpriced: isPricedElsewhere || "unpriced" in counts,
   };
   const exclusion = EXCLUSIONS.find((each) => applies[each]);
   const amounts = {

@@ -133,6 +133,20 @@ test("kept differences do not hide a new one", async () => {
   expect(accounts).toMatchObject([{ name: "new" }]);
 });
 
+test("a customer whose usage only Stripe has a price for has no margin", async () => {
+  const { operator, backend, link, use } = await openStripe();
+  await operator("PUT /plans/metered", { name: "Metered", limits: { tokens: null } });
+  await link("acme", { plan: "metered" });
+  await use("acme", 100, { model: { name: "gpt", tokens: { input: 60, output: 40 }, cost: "4" } });
+  const { query, refresh } = screensOf(backend());
+  await refresh();
+  expect(await query("calls/costs:ofAll")).toMatchObject({
+    cost: "4",
+    margin: null,
+    excluded: [{ reason: "unpriced" }],
+  });
+});
+
 test("usage that only Stripe has a price for is not reviewed as free", async () => {
   const { stripe, operator, backend, link, use, report, pass } = await openStripe();
   await operator("PUT /plans/metered", { name: "Metered", limits: { tokens: null } });

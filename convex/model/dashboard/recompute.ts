@@ -69,7 +69,11 @@ export async function computeDue(ctx: Reader, nowMs: number): Promise<Computed[]
       const changesAtMs =
         calls.calls > 0 ? Math.min(figures.dueAtMs ?? Infinity, state.cycle.endMs) : figures.dueAtMs;
       const dueAtMs = statements.progress.outdated.length > 0 || isCounting ? nowMs : changesAtMs;
-      const totals = withCalls(figures.totals, calls, isCounting);
+      const isPricedElsewhere =
+        account.stripeCustomerId !== undefined &&
+        !account.isStripeIdle &&
+        current.statement.lines.some(({ units, amount }) => units > 0 && amount === null);
+      const totals = withCalls(figures.totals, calls, { isCounting, isPricedElsewhere });
       computed.push({
         id,
         version,
