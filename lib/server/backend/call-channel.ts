@@ -1,5 +1,6 @@
 /** This process's end of the embedded engine's call channel (lib/shared/call-channel.ts). */
-import { WebSocket } from "ws";
+// The Next.js build loads ws through a CommonJS alias, which has no named exports.
+import Socket from "ws";
 import { CHANNEL_PATH, lineSender } from "../../shared/call-channel.ts";
 import { NoAnswerError, type Reply } from "./backend-fetch.ts";
 
@@ -17,7 +18,7 @@ interface Pending {
 export class CallChannel {
   private readonly pending = new Map<number, Pending>();
   private lastId = 0;
-  private socket: WebSocket | null = null;
+  private socket: Socket | null = null;
   private messageCount = 0;
   private triedAtMs = -Infinity;
   /** Null unless the connection is open. */
@@ -33,7 +34,7 @@ export class CallChannel {
     if (this.socket !== null || performance.now() - this.triedAtMs < RECONNECT_AFTER_MS) return;
     this.triedAtMs = performance.now();
     const options = { perMessageDeflate: false, handshakeTimeout: this.timeoutMs };
-    const socket = new WebSocket(this.url.replace(/\/*$/, CHANNEL_PATH), options);
+    const socket = new Socket(this.url.replace(/\/*$/, CHANNEL_PATH), options);
     this.socket = socket;
     let reason = "the connection closed";
     // A pending call's timer keeps the process alive. An idle channel does not.
