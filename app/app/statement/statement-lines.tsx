@@ -6,6 +6,7 @@ import type { Statement } from "../../../convex/model/statements/statement.ts";
 import type { FeeLine } from "../../../lib/billing/fees.ts";
 import { formatMoney, rounded } from "../../../lib/billing/money.ts";
 import { quotedPrice } from "../../../lib/business/price-per.ts";
+import { largestFirst, sumByKey } from "../../../lib/business/totals.ts";
 import type { Standing } from "../../../lib/ledger/standing.ts";
 import { formatAmount } from "../../../lib/shared/unit-text.ts";
 import { Badge, type Tone } from "../../components/badge.tsx";
@@ -38,8 +39,20 @@ export function moneyText(amount: string | null, currency: string | null): strin
   return formatMoney(Number(shown) === 0 ? amount : shown, currency);
 }
 
-export function totalText({ total, amount, currency }: Statement): string {
-  return moneyText(total !== null && Number(total) === 0 ? (amount ?? total) : total, currency);
+/** Such as "$27.32", or "€51.15 and $27.32" after a change of currency. Null if there is no total. */
+export function totalText({ total, amount, currency, lines, fees }: Statement): string | null {
+  if (total !== null && currency !== null)
+    return moneyText(Number(total) === 0 ? (amount ?? total) : total, currency);
+  const billed = lines.filter(({ agreementId }) => agreementId !== null);
+  // A provider may have a price that is unknown here, and a partial sum would understate its invoice.
+  if (billed.some((line) => line.total === null && line.units !== 0 && line.reconciliation !== "kept_here"))
+    return null;
+  const owed = [
+    ...billed.map((line) => [line.currency, line.total]),
+    ...fees.map((fee) => [fee.currency, fee.amount]),
+  ];
+  const totals = largestFirst(sumByKey(owed.flatMap(([key, value]) => (key && value ? [[key, value]] : []))));
+  return totals.length > 1 ? totals.map(([key, value]) => moneyText(value, key)).join(" and ") : null;
 }
 
 function priceText(unitPrice: string, currency: string): string {

@@ -79,7 +79,7 @@ export function StatementScreen(): ReactNode {
             <>
               <Figures>
                 <Figure name={statement.isOpen ? "Estimated so far" : "Estimated total"}>
-                  {totalText(statement)}
+                  {totalText(statement) ?? "Unknown"}
                 </Figure>
                 {statement.isOpen && (
                   <Figure name="Projected total" note="At your average rate so far">
@@ -92,6 +92,7 @@ export function StatementScreen(): ReactNode {
                 Amounts are rounded; the CSV has every digit. Corrections are units that were written off or
                 carried between cycles.
                 {statement.amount === null &&
+                  totalText(statement) === null &&
                   " There is no total because a price or the currency is unknown."}
               </p>
             </>

@@ -34,6 +34,7 @@ export function CycleHistory({
   const hasFees = statement.fees.length > 0;
   const title = hasFees ? "Total" : "Usage charges";
   const noCharges = noChargesText(statement, nameOfPlan);
+  const total = totalText(statement);
   const features = new Map(statement.lines.map(({ feature, name }) => [feature, name]));
   return (
     <>
@@ -47,9 +48,9 @@ export function CycleHistory({
         ) : (
           <>
             {noCharges !== null && <p className="text-sm">{noCharges}.</p>}
-            {statement.total !== null && statement.currency !== null && (
+            {total !== null && (
               <Figures>
-                <Figure name={statement.isOpen ? `${title} so far` : title}>{totalText(statement)}</Figure>
+                <Figure name={statement.isOpen ? `${title} so far` : title}>{total}</Figure>
               </Figures>
             )}
             <StatementLines

@@ -56,5 +56,5 @@ export function Summary(props: {
 function amountText(statement: Statement | null): string {
   if (statement === null) return "Unavailable";
   if (noChargesText(statement, String) !== null) return "No charges";
-  return statement.total === null || statement.currency === null ? "See your invoice" : totalText(statement);
+  return totalText(statement) ?? "See your invoice";
 }

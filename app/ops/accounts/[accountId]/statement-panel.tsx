@@ -74,15 +74,16 @@ function Total({
   statement: Statement;
   nameOfPlan: (planKey: string) => string;
 }): ReactNode {
-  const { total, currency, isOpen, fees, projectedAmount } = statement;
-  if (total === null || currency === null) {
-    const unknown = "There is no total, because some usage has no price or the currencies differ";
+  const total = totalText(statement);
+  const { currency, isOpen, fees, projectedAmount } = statement;
+  if (total === null) {
+    const unknown = "There is no total, because some usage has no price";
     return <p className="text-sm text-muted">{noChargesText(statement, nameOfPlan) ?? unknown}.</p>;
   }
   return (
     <Figures>
-      <Figure name={isOpen ? "Total so far" : "Total"}>{totalText(statement)}</Figure>
-      {isOpen && projectedAmount !== null && (
+      <Figure name={isOpen ? "Total so far" : "Total"}>{total}</Figure>
+      {isOpen && statement.total !== null && projectedAmount !== null && (
         <Figure name={fees.length > 0 ? "Projected usage" : "Projected"}>
           {moneyText(projectedAmount, currency)}
         </Figure>

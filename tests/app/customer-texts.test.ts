@@ -1,0 +1,30 @@
+import { expect, test } from "vitest";
+import { totalText } from "../../app/app/statement/statement-lines.tsx";
+import type { Statement } from "../../convex/model/statements/statement.ts";
+
+const line = (total: string | null, currency: string | null, rest = {}) => ({
+  total,
+  currency,
+  units: 5,
+  agreementId: "a",
+  reconciliation: "kept_here",
+  ...rest,
+});
+const [usd, eur] = [line("27.32", "USD"), line("51.15", "EUR")];
+
+test.each([
+  ["one currency", { total: "27.32", currency: "USD", lines: [usd] }, "$27.32"],
+  ["two currencies", { lines: [usd, eur] }, "€51.15 and $27.32"],
+  ["fees", { lines: [usd, eur], fees: [{ currency: "USD", amount: "30.00" }] }, "$57.32 and €51.15"],
+  ["a free plan", { lines: [line(null, null), usd, eur] }, "€51.15 and $27.32"],
+  [
+    "usage under no agreement",
+    { lines: [line("1.00", "USD", { agreementId: null }), usd, eur] },
+    "€51.15 and $27.32",
+  ],
+  ["a provider's unknown price", { lines: [line(null, null, { reconciliation: "proven" }), usd, eur] }, null],
+  ["an unknown price in one currency", { lines: [line(null, null), usd] }, null],
+])("the total of a statement with %s", (_, fields, text) => {
+  const statement = { total: null, amount: null, currency: null, fees: [], ...fields };
+  expect(totalText(statement as unknown as Statement)).toBe(text);
+});
