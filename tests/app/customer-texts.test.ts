@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { totalText } from "../../app/app/statement/statement-lines.tsx";
+import { gaugeText } from "../../app/ops/accounts/customer-cells.tsx";
 import type { Statement } from "../../convex/model/statements/statement.ts";
 
 const line = (total: string | null, currency: string | null, rest = {}) => ({
@@ -27,4 +28,14 @@ test.each([
 ])("the total of a statement with %s", (_, fields, text) => {
   const statement = { total: null, amount: null, currency: null, fees: [], ...fields };
   expect(totalText(statement as unknown as Statement)).toBe(text);
+});
+
+test.each([
+  [125_013, "125,013 of 125,014 tokens"],
+  [125_014, "125,014 of 125,014 tokens"],
+  [129_014, "129,014 of 125,014 tokens, 4,000 over"],
+])("a gauge with %i used", (usedUnits, text) => {
+  expect(gaugeText({ feature: "tokens", kind: "limit", usedUnits, limitUnits: 125_014 }, "tokens")).toBe(
+    text,
+  );
 });

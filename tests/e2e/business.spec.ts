@@ -78,7 +78,7 @@ test("an operator prices a plan, adds a customer, finds it blocked and unblocks 
   await expect(totals).toContainText("$13.50");
   await expect(region("Top customers")).toContainText(/Acme Rockets.*\$13\.50/);
   await expect(region("At or near a limit").getByRole("listitem")).toHaveText([
-    /Acme Rockets5,500,000 of 4,000,000 tokensOver limit/,
+    /Acme Rockets5,500,000 of 4,000,000 tokens, 1,500,000 overOver limit/,
     /painter97 of 100 imagesNear limit/,
   ]);
   await expect(rowsOf(page, "Recent refusals")).toContainText(/Acme Rockets.*Exceeds the limit/);

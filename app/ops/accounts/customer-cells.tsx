@@ -82,19 +82,22 @@ export function Charges({ charges }: { charges: Amounts }): ReactNode {
 /** Which feature, and which limit or cap, such as "97 of 100 images". */
 export function GaugeText({ gauge }: { gauge: Gauge | null }): ReactNode {
   const nameOf = useUnitName();
-  if (gauge === null) return "None";
+  return gauge === null ? "None" : gaugeText(gauge, nameOf(gauge.feature));
+}
+
+export function gaugeText(gauge: Gauge, unit: string): string {
   const { kind, usedUnits, limitUnits, cap } = gauge;
-  const [used, unit] = [formatUnits(usedUnits), nameOf(gauge.feature)];
   if (limitUnits === null)
     return `${formatAmount(usedUnits, unit)}, ${kind === "unknown" ? "limit not known" : "unlimited"}`;
   if (gauge.overdrawnUnits !== undefined)
-    return `${formatAmount(usedUnits, nameOf(gauge.feature))}, ${formatUnits(gauge.overdrawnUnits)} over the limit, ${formatUnits(limitUnits - usedUnits)} prepaid left`;
+    return `${formatAmount(usedUnits, unit)}, ${formatUnits(gauge.overdrawnUnits)} over the limit, ${formatUnits(limitUnits - usedUnits)} prepaid left`;
   if (cap !== undefined) return `${formatAmount(usedUnits, unit)}, cap of ${describeCap(cap)}`;
   if (limitUnits === 0)
     return kind === "prepaid"
       ? `No prepaid ${unit} left`
       : `${formatAmount(usedUnits, unit)}, not in the plan`;
-  return `${used} of ${formatUnits(limitUnits)} ${kind === "prepaid" ? "prepaid " : ""}${unitAfter(limitUnits, unit)}`;
+  const over = usedUnits > limitUnits ? `, ${formatUnits(usedUnits - limitUnits)} over` : "";
+  return `${formatUnits(usedUnits)} of ${formatUnits(limitUnits)} ${kind === "prepaid" ? "prepaid " : ""}${unitAfter(limitUnits, unit)}${over}`;
 }
 
 export function GaugeBar({ gauge }: { gauge: Gauge | null }): ReactNode {
