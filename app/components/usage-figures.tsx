@@ -16,8 +16,9 @@ export function UsageFigures(props: {
   usage: FeatureUsage;
   featureName?: string;
   heldNote?: string;
+  isPaused?: boolean;
 }): ReactNode {
-  const { usage, featureName, heldNote } = props;
+  const { usage, featureName, heldNote, isPaused = false } = props;
   const { freeUnits, prepaidUnits, prepaidUsedUnits } = usage;
   const { usedUnits, heldUnits, limit, overdrawnUnits = 0 } = totalsOf(usage);
   const uncappedUnits = (limit?.limitUnits ?? Infinity) + overdrawnUnits - usedUnits - heldUnits;
@@ -47,9 +48,9 @@ export function UsageFigures(props: {
       <Figure
         name="Available"
         mark={<MeterMark look="free" />}
-        note={isCapped ? "limited by a cap" : undefined}
+        note={isPaused ? "while the customer is paused" : isCapped ? "limited by a cap" : undefined}
       >
-        {withUnit(freeFigure(usage.limit, freeUnits))}
+        {withUnit(freeFigure(usage.limit, isPaused ? 0 : freeUnits))}
       </Figure>
       <Figure name="Limit">{withUnit(limitFigure(usage.limit))}</Figure>
       {usage.grants.length > 0 && <Figure name="Prepaid left">{withUnit(formatUnits(prepaidUnits))}</Figure>}

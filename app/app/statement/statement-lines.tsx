@@ -121,6 +121,8 @@ interface Props {
   readonly hasMeters?: boolean;
   /** Without their own column, corrections are part of the units. */
   readonly hasCorrections?: boolean;
+  /** False for a paused customer, whose usage does not continue. */
+  readonly hasProjection?: boolean;
   readonly nameOfPlan?: (planKey: string) => string;
 }
 
@@ -129,6 +131,7 @@ function columnsOf({
   hasLinks = true,
   hasMeters = true,
   hasCorrections = true,
+  hasProjection = true,
   nameOfPlan = planName,
 }: Props): Column<Line>[] {
   const { cycle, isOpen, lines, amount } = statement;
@@ -155,7 +158,7 @@ function columnsOf({
       isNumber: true,
       cell: (line) => <span className="font-semibold">{money(line.amount, line)}</span>,
     },
-    ...(isOpen ? [projected] : []),
+    ...(isOpen && hasProjection ? [projected] : []),
   ];
   // No provider has a price for these lines either, so their amounts are absent and not unknown.
   const isFree = lines.every((line) => line.amount === null && line.reconciliation === "kept_here");

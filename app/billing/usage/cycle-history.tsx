@@ -23,10 +23,12 @@ export function CycleHistory({
   token,
   nameOfPlan,
   cycle,
+  isPaused,
 }: {
   token: string;
   nameOfPlan: (planKey: string) => string;
   cycle: string;
+  isPaused: boolean;
 }): ReactNode {
   const read = usePortal<Statement>(token, `statement?cycle=${cycle}`);
   if (read.kind !== "read") return <NotRead kind={read.kind} what="the statement" />;
@@ -58,6 +60,7 @@ export function CycleHistory({
               hasLinks={false}
               hasMeters={false}
               hasCorrections={false}
+              hasProjection={!isPaused}
               nameOfPlan={nameOfPlan}
             />
             <p className="text-xs text-muted">

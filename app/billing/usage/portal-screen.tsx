@@ -75,7 +75,12 @@ function CustomerUsage({ token }: { token: string }): ReactNode {
           ))}
         </SelectField>
       )}
-      <CycleHistory token={token} nameOfPlan={nameOfPlan} cycle={cycle || currentCycle} />
+      <CycleHistory
+        token={token}
+        nameOfPlan={nameOfPlan}
+        cycle={cycle || currentCycle}
+        isPaused={usage.value.isPaused}
+      />
     </>
   );
 }

@@ -57,15 +57,25 @@ export function DetailScreen({ accountId }: { accountId: string }): ReactNode {
   if (chosen === undefined) choose(feature);
   const row = rows.find((each) => each.feature === feature);
   const isOpen = standing.status !== "deleted" && standing.status !== "merged";
+  const isPaused = account.jobsPerMinute === 0;
   const cycle = account.cycle.name;
   const usage = (
     <>
-      {row !== undefined && <UsagePanels account={account} rows={rows} row={row} onChoose={choose} />}
+      {row !== undefined && (
+        <UsagePanels account={account} rows={rows} row={row} isPaused={isPaused} onChoose={choose} />
+      )}
       <CustomerMargin accountId={accountId} />
-      <FeatureUsagePanel rows={rows} standing={standing} />
+      <FeatureUsagePanel rows={rows} standing={standing} isPaused={isPaused} />
     </>
   );
-  const statement = <StatementPanel accountId={accountId} cycle={cycle} extraCycles={account.extraCycles} />;
+  const statement = (
+    <StatementPanel
+      accountId={accountId}
+      cycle={cycle}
+      extraCycles={account.extraCycles}
+      isPaused={isPaused}
+    />
+  );
   const credits = <GrantsPanel accountId={accountId} changesAtMs={standing.changesAtMs} isOpen={isOpen} />;
   const limits = (
     <>

@@ -30,6 +30,7 @@ export function UsagePanels(props: {
   account: AccountView;
   rows: readonly Row[];
   row: Row;
+  isPaused: boolean;
   onChoose: (feature: string) => void;
 }): ReactNode {
   const { account, rows, row } = props;
@@ -66,7 +67,7 @@ export function UsagePanels(props: {
         }
       >
         <UsageBar usage={{ ...totals, feature }} />
-        <UsageFigures usage={usage} featureName={name} />
+        <UsageFigures usage={usage} featureName={name} isPaused={props.isPaused} />
       </Panel>
       <History
         key={feature}
@@ -95,6 +96,7 @@ function columnsOf(
   nameOf: (feature: string) => string,
   standing: Standing,
   hasUnbilled: boolean,
+  isPaused: boolean,
 ): Column<Row>[] {
   const unbilled: Column<Row>[] = [
     { name: "Reported late", isNumber: true, cell: ({ lateUnits }) => formatUnits(lateUnits) },
@@ -104,7 +106,11 @@ function columnsOf(
     { name: "Feature", cell: ({ feature }) => <span className="font-medium">{nameOf(feature)}</span> },
     { name: "Used", isNumber: true, cell: (row) => formatUnits(totalsOf(row).usedUnits) },
     { name: "Held", isNumber: true, cell: (row) => formatUnits(totalsOf(row).heldUnits) },
-    { name: "Available", isNumber: true, cell: ({ limit, freeUnits }) => freeFigure(limit, freeUnits) },
+    {
+      name: "Available",
+      isNumber: true,
+      cell: ({ limit, freeUnits }) => freeFigure(limit, isPaused ? 0 : freeUnits),
+    },
     {
       name: "Limit",
       isNumber: true,
@@ -122,14 +128,16 @@ function columnsOf(
 export function FeatureUsagePanel({
   rows,
   standing,
+  isPaused,
 }: {
   rows: readonly Row[];
   standing: Standing;
+  isPaused: boolean;
 }): ReactNode {
   const features = useFeatures();
   const nameOf = (feature: string): string => features.find(({ key }) => key === feature)?.name ?? feature;
   const hasUnbilled = rows.some(({ lateUnits, overCapUnits }) => lateUnits + overCapUnits > 0);
-  const columns = columnsOf(nameOf, standing, hasUnbilled);
+  const columns = columnsOf(nameOf, standing, hasUnbilled, isPaused);
   return (
     <>
       <Panel

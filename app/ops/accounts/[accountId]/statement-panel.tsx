@@ -21,10 +21,12 @@ export function StatementPanel({
   accountId,
   cycle,
   extraCycles,
+  isPaused,
 }: {
   accountId: string;
   cycle: string;
   extraCycles?: readonly string[];
+  isPaused: boolean;
 }): ReactNode {
   const earlier = cyclesBefore(
     cycle,
@@ -59,8 +61,13 @@ export function StatementPanel({
         <p className="text-sm text-muted">No usage in this cycle.</p>
       ) : (
         <>
-          <Total statement={statement} nameOfPlan={planName} />
-          <StatementLines statement={statement} hasLinks={false} nameOfPlan={planName} />
+          <Total statement={statement} isPaused={isPaused} nameOfPlan={planName} />
+          <StatementLines
+            statement={statement}
+            hasLinks={false}
+            hasProjection={!isPaused}
+            nameOfPlan={planName}
+          />
         </>
       )}
     </Panel>
@@ -69,9 +76,11 @@ export function StatementPanel({
 
 function Total({
   statement,
+  isPaused,
   nameOfPlan,
 }: {
   statement: Statement;
+  isPaused: boolean;
   nameOfPlan: (planKey: string) => string;
 }): ReactNode {
   const total = totalText(statement);
@@ -83,7 +92,7 @@ function Total({
   return (
     <Figures>
       <Figure name={isOpen ? "Total so far" : "Total"}>{total}</Figure>
-      {isOpen && statement.total !== null && projectedAmount !== null && (
+      {isOpen && !isPaused && statement.total !== null && projectedAmount !== null && (
         <Figure name={fees.length > 0 ? "Projected usage" : "Projected"}>
           {moneyText(projectedAmount, currency)}
         </Figure>
