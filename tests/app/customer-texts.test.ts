@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { totalText } from "../../app/app/statement/statement-lines.tsx";
+import { capTermsText } from "../../app/ops/accounts/[accountId]/caps-detail.tsx";
 import { gaugeText } from "../../app/ops/accounts/customer-cells.tsx";
 import type { Statement } from "../../convex/model/statements/statement.ts";
 
@@ -36,6 +37,15 @@ test.each([
   [129_014, "129,014 of 125,014 tokens, 4,000 over"],
 ])("a gauge with %i used", (usedUnits, text) => {
   expect(gaugeText({ feature: "tokens", kind: "limit", usedUnits, limitUnits: 125_014 }, "tokens")).toBe(
+    text,
+  );
+});
+
+test.each([
+  ["all", "9,000 tokens per day"],
+  ["plan", "9,000 tokens per day, prepaid units not counted"],
+] as const)("a cap that counts %s usage", (counts, text) => {
+  expect(capTermsText({ feature: "tokens", key: "daily", units: 9000, per: "day", counts }, String)).toBe(
     text,
   );
 });

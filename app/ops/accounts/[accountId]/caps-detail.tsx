@@ -22,6 +22,11 @@ const isSameCap = (a: Cap, b: Cap): boolean => a.feature === b.feature && a.key 
 const termsOf = ({ units, per, by, counts = "all", overrides = [] }: Cap): string =>
   JSON.stringify([units, per, by, counts, overrides]);
 
+/** Also says whether prepaid units pass the cap, which may be all that an override changes. */
+export function capTermsText(cap: Cap, unitName: (feature: string) => string): string {
+  return `${capText(cap, unitName)}${cap.counts === "plan" ? ", prepaid units not counted" : ""}`;
+}
+
 /** The caps that apply to a customer. Editing one of the plan's saves an override of it. */
 export function CapsDetail(props: {
   accountId: string;
@@ -97,7 +102,7 @@ export function CapsDetail(props: {
       {caps.length === 0 && "None"}
       {caps.map((cap) => (
         <span key={`${cap.feature} ${cap.key}`} className="block">
-          {capText(cap, unitName)}
+          {capTermsText(cap, unitName)}
         </span>
       ))}
     </Detail>

@@ -13,8 +13,8 @@ import { limitFigure } from "../../../components/limit-text.ts";
 import { Panel } from "../../../components/panel.tsx";
 import { type Column, Table } from "../../../components/table.tsx";
 import { useKept } from "../../../components/use-kept.ts";
-import { capText } from "../../product/plan-terms.tsx";
 import { useUnitName } from "../customer-cells.tsx";
+import { capTermsText } from "./caps-detail.tsx";
 import type { Standing } from "./detail-screen.tsx";
 
 interface Row {
@@ -60,8 +60,8 @@ function rowsOf(
       return {
         name: `Cap ${key}`,
         override: { kind: "cap", feature, key },
-        own: capText(cap, unitName),
-        inherited: replaced === undefined ? "none" : capText(replaced, unitName),
+        own: capTermsText(cap, unitName),
+        inherited: replaced === undefined ? "none" : capTermsText(replaced, unitName),
       };
     }),
     ...(jobsPerMinute === null ? [] : [rate(jobsPerMinute)]),
