@@ -9,6 +9,7 @@ import { Live } from "../components/live.tsx";
 import type { NavSection } from "../components/nav-links.tsx";
 import { Notice } from "../components/notice.tsx";
 import { readSession } from "../session.ts";
+import { ReadOnlyProvider } from "./read-only.tsx";
 
 export const metadata: Metadata = { title: "Dashboard" };
 
@@ -65,7 +66,7 @@ export default async function OperatorLayout({ children }: { children: ReactNode
                 Changes need an operator key with the admin role.
               </Notice>
             )}
-            {children}
+            <ReadOnlyProvider isReadOnly={isReadOnly}>{children}</ReadOnlyProvider>
           </OperatorGate>
         )}
       </AppShell>

@@ -18,6 +18,7 @@ import { SellerLogo } from "../../components/seller-logo.tsx";
 import { Loading } from "../../components/states.tsx";
 import { toast } from "../../components/toast.tsx";
 import { useSending } from "../../components/use-sending.ts";
+import { AdminOnly, useIsReadOnly } from "../read-only.tsx";
 import { readLogo } from "./read-logo.ts";
 
 interface Item {
@@ -61,6 +62,7 @@ export function HostedPagePanel(): ReactNode {
 function Form({ page, plans, packs }: { page: HostedPage; plans: Item[]; packs: Item[] }): ReactNode {
   const save = useMutation(api.hosted.settings.put);
   const sending = useSending<string>(() => undefined);
+  const isReadOnly = useIsReadOnly();
   const [logo, setLogo] = useState(page.logo);
   const [logoError, setLogoError] = useState<string>();
 
@@ -87,7 +89,7 @@ function Form({ page, plans, packs }: { page: HostedPage; plans: Item[]; packs: 
 
   return (
     <form onSubmit={onSubmit} className="flex flex-col gap-4">
-      <div className="grid items-start gap-4 sm:grid-cols-2">
+      <fieldset disabled={isReadOnly} className="grid min-w-0 items-start gap-4 sm:grid-cols-2">
         <TextField
           label="Business name"
           name="name"
@@ -115,9 +117,11 @@ function Form({ page, plans, packs }: { page: HostedPage; plans: Item[]; packs: 
           {logo !== null && (
             <>
               <SellerLogo logo={logo} />
-              <Button size="sm" onClick={() => setLogo(null)}>
-                Remove logo
-              </Button>
+              <AdminOnly>
+                <Button size="sm" onClick={() => setLogo(null)}>
+                  Remove logo
+                </Button>
+              </AdminOnly>
             </>
           )}
         </div>
@@ -135,14 +139,16 @@ function Form({ page, plans, packs }: { page: HostedPage; plans: Item[]; packs: 
           checked={page.packs}
           none="Add packs under Stripe."
         />
-      </div>
+      </fieldset>
       <p className="text-xs text-muted">
         Only links that allow purchases offer these, and only to customers that can buy them.
       </p>
       <FormError error={sending.fault} />
-      <Button type="submit" look="primary" className="self-start" isBusy={sending.isBusy}>
-        Save hosted page
-      </Button>
+      <AdminOnly>
+        <Button type="submit" look="primary" className="self-start" isBusy={sending.isBusy}>
+          Save hosted page
+        </Button>
+      </AdminOnly>
     </form>
   );
 }

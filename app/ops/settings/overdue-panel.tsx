@@ -12,6 +12,7 @@ import { Loading } from "../../components/states.tsx";
 import { toast } from "../../components/toast.tsx";
 import { unitsOf } from "../../components/parse-units.ts";
 import { UnitsField } from "../../components/units-field.tsx";
+import { AdminOnly, useIsReadOnly } from "../read-only.tsx";
 
 const DAYS_OFFERED = 14;
 
@@ -35,6 +36,7 @@ export function OverduePanel() {
 
 function OverdueForm({ days }: { days: number | null }) {
   const setDays = useMutation(api.settings.setOverdueBlockDays);
+  const isReadOnly = useIsReadOnly();
   const [blocks, setBlocks] = useState(days !== null);
   const [text, setText] = useState(String(days ?? DAYS_OFFERED));
   const [isAsking, setIsAsking] = useState(false);
@@ -53,20 +55,24 @@ function OverdueForm({ days }: { days: number | null }) {
       <CheckField
         label="Block new jobs for overdue customers"
         checked={blocks}
+        disabled={isReadOnly}
         onChange={(event) => setBlocks(event.target.checked)}
       />
       {blocks && (
         <UnitsField
           label="Grace period (days)"
           value={text}
+          disabled={isReadOnly}
           onChange={(event) => setText(event.target.value)}
           error={isFit ? undefined : `Enter a whole number from 0 to ${OVERDUE_BLOCK_DAYS_MAX}.`}
           className="w-56"
         />
       )}
-      <Button type="submit" look="primary" disabled={isSame || (blocks && !isFit)}>
-        Save
-      </Button>
+      <AdminOnly>
+        <Button type="submit" look="primary" disabled={isSame || (blocks && !isFit)}>
+          Save
+        </Button>
+      </AdminOnly>
       <ConfirmDialog
         isOpen={isAsking}
         onClose={() => setIsAsking(false)}

@@ -16,6 +16,7 @@ import { Ago, Instant } from "../../../components/time.tsx";
 import { nextChangeMs } from "../../../components/usage-totals.ts";
 import { useUntilEnd } from "../../../components/use-until-end.ts";
 import { CustomerMargin } from "../../calls/margin-panel.tsx";
+import { useIsReadOnly } from "../../read-only.tsx";
 import { GaugeText, StatusBadge, usePlanName } from "../customer-cells.tsx";
 import { ActivityPanels } from "./activity-panels.tsx";
 import { ActsPanel, SettleOverdue } from "./acts-panel.tsx";
@@ -44,6 +45,7 @@ export function DetailScreen({ accountId }: { accountId: string }): ReactNode {
   );
   const rows = useUntilEnd(api.usage.ofAccount, { accountId }, (all) => Math.min(...all.map(nextChangeMs)));
   const details = useUntilEnd(api.dashboard.customer.details, { accountId }, ({ cycleEndMs }) => cycleEndMs);
+  const isReadOnly = useIsReadOnly();
   const [chosen, choose] = useState<string>();
   if (account === undefined || standing === undefined || rows === undefined || details === undefined)
     return <Loading what="the customer" rows={6} />;
@@ -76,10 +78,12 @@ export function DetailScreen({ accountId }: { accountId: string }): ReactNode {
       isPaused={isPaused}
     />
   );
-  const credits = <GrantsPanel accountId={accountId} changesAtMs={standing.changesAtMs} isOpen={isOpen} />;
+  const credits = (
+    <GrantsPanel accountId={accountId} changesAtMs={standing.changesAtMs} canRevoke={isOpen && !isReadOnly} />
+  );
   const limits = (
     <>
-      <ActsPanel account={account} />
+      {!isReadOnly && <ActsPanel account={account} />}
       {isOpen && (
         <OverridesPanel accountId={accountId} standing={standing} isAtProvider={isAtProvider(account)} />
       )}
@@ -94,7 +98,8 @@ export function DetailScreen({ accountId }: { accountId: string }): ReactNode {
         <ScreenHead
           title={account.name}
           action={
-            isOpen && (
+            isOpen &&
+            !isReadOnly && (
               <div className="flex flex-wrap items-center gap-2">
                 <UsageLink
                   accountId={accountId}
@@ -115,7 +120,7 @@ export function DetailScreen({ accountId }: { accountId: string }): ReactNode {
         <Summary account={account} standing={standing} />
       </div>
       <Notices account={account} />
-      {account.overdueSinceMs !== null && <SettleOverdue account={account} />}
+      {account.overdueSinceMs !== null && !isReadOnly && <SettleOverdue account={account} />}
       <div className="grid items-start gap-6 xl:grid-cols-[minmax(0,1fr)_17rem]">
         <Tabs
           label="Customer"

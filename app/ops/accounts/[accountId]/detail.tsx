@@ -2,6 +2,7 @@
 
 import { type ReactNode, useState } from "react";
 import { Button } from "../../../components/button.tsx";
+import { AdminOnly } from "../../read-only.tsx";
 
 /** One entry of the details column, with the buttons that change it. */
 export function Detail(props: { name: string; children: ReactNode; actions?: ReactNode }): ReactNode {
@@ -9,7 +10,9 @@ export function Detail(props: { name: string; children: ReactNode; actions?: Rea
     <div className="flex min-w-0 flex-col gap-0.5">
       <dt className="text-muted">{props.name}</dt>
       <dd className="wrap-anywhere">{props.children}</dd>
-      <dd className="mt-1 flex flex-wrap items-center gap-2 empty:hidden">{props.actions}</dd>
+      <dd className="mt-1 flex flex-wrap items-center gap-2 empty:hidden">
+        <AdminOnly>{props.actions}</AdminOnly>
+      </dd>
     </div>
   );
 }

@@ -19,7 +19,7 @@ import { useUnitName } from "../customer-cells.tsx";
 
 type Grant = FunctionReturnType<typeof api.screensCustomers.grants>["grants"][number];
 
-/** `onRevoke` is null for a deleted customer. */
+/** `onRevoke` is null for a deleted customer or a read-only key. */
 function columnsOf(
   unitName: (feature: string) => string,
   onRevoke: ((grant: Grant) => void) | null,
@@ -57,14 +57,18 @@ function columnsOf(
 }
 
 /** `changesAtMs` moves on when a grant expires, which reads the list again. */
-export function GrantsPanel(props: { accountId: string; changesAtMs: number; isOpen: boolean }): ReactNode {
+export function GrantsPanel(props: {
+  accountId: string;
+  changesAtMs: number;
+  canRevoke: boolean;
+}): ReactNode {
   const { accountId } = props;
   const list = useList(api.screensCustomers.grants, { accountId, afterMs: props.changesAtMs });
   const revoke = useMutation(api.screensCustomers.revoke);
   const unitName = useUnitName();
   const [revoking, setRevoking] = useState<Grant>();
   const shown = useKept(revoking);
-  const columns = columnsOf(unitName, props.isOpen ? setRevoking : null);
+  const columns = columnsOf(unitName, props.canRevoke ? setRevoking : null);
   return (
     <Panel id="grants" title="Prepaid credits">
       <ListBody

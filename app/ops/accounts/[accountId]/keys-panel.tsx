@@ -10,6 +10,7 @@ import { useMadeKeys } from "../../../app/keys/use-made-keys.ts";
 import { Button } from "../../../components/button.tsx";
 import { Panel } from "../../../components/panel.tsx";
 import { Loading } from "../../../components/states.tsx";
+import { useIsReadOnly } from "../../read-only.tsx";
 
 export function CreateKey({ accountId }: { accountId: string }): ReactNode {
   const [isOpen, setIsOpen] = useState(false);
@@ -25,6 +26,7 @@ export function CreateKey({ accountId }: { accountId: string }): ReactNode {
 
 export function KeysPanel({ accountId }: { accountId: string }): ReactNode {
   const result = useQuery(api.apiKeys.list, { accountId });
+  const isReadOnly = useIsReadOnly();
   const keys = result?.kind === "listed" ? result.apiKeys : [];
   const { made, show, close } = useMadeKeys();
   return (
@@ -39,7 +41,7 @@ export function KeysPanel({ accountId }: { accountId: string }): ReactNode {
       ) : keys.length === 0 ? (
         <p className="text-sm text-muted">This customer has no keys.</p>
       ) : (
-        <KeyTable accountId={accountId} keys={keys} onRotated={show} />
+        <KeyTable accountId={accountId} keys={keys} isReadOnly={isReadOnly} onRotated={show} />
       )}
       <SecretDialog made={made} onClose={close} />
     </Panel>

@@ -13,6 +13,7 @@ import { limitFigure } from "../../../components/limit-text.ts";
 import { Panel } from "../../../components/panel.tsx";
 import { type Column, Table } from "../../../components/table.tsx";
 import { useKept } from "../../../components/use-kept.ts";
+import { useIsReadOnly } from "../../read-only.tsx";
 import { useUnitName } from "../customer-cells.tsx";
 import { capTermsText } from "./caps-detail.tsx";
 import type { Standing } from "./detail-screen.tsx";
@@ -97,9 +98,13 @@ export function OverridesPanel(props: {
   const shown = useKept(resetting);
   const plan = isAtProvider ? undefined : plans?.find(({ key }) => key === standing.planKey);
   const rows = rowsOf(standing.overrides, plan, isAtProvider, useUnitName());
-  const columns = columnsOf(setResetting);
+  const isReadOnly = useIsReadOnly();
+  const columns = columnsOf(setResetting).filter(({ isActions }) => !(isActions && isReadOnly));
   return (
     <>
+      {rows.length === 0 && isReadOnly && (
+        <p className="text-sm text-muted">This customer has no overrides.</p>
+      )}
       {rows.length > 0 && plans !== undefined && (
         <Panel
           id="overrides"
