@@ -83,14 +83,14 @@ function Balance(props: {
   const taken = `${formatUnits(usedUnits)} used${heldUnits > 0 ? `, ${formatUnits(heldUnits)} held` : ""}`;
   return (
     <li className="flex flex-col gap-1.5">
-      <p className="flex items-baseline justify-between gap-4">
-        <span className="min-w-0 font-medium wrap-anywhere">
+      <p className="flex flex-wrap items-baseline justify-between gap-x-4">
+        <span className="min-w-0 grow basis-24 font-medium wrap-anywhere">
           {props.name}{" "}
           {props.id !== undefined && (
             <span className="font-mono text-xs font-normal text-muted">{props.id}</span>
           )}
         </span>
-        <span className="shrink-0 tabular-nums">
+        <span className="tabular-nums">
           {formatUnits(freeUnits)} <span className="text-muted">of {formatUnits(units)} left</span>
         </span>
       </p>

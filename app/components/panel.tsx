@@ -62,9 +62,13 @@ export function ScreenHead(props: {
   );
 }
 
-/** Numbers side by side, each with its name. */
+/** Numbers side by side, each with its name. A phone shows two per row, or one that is too long for that. */
 export function Figures({ children }: { children: ReactNode }) {
-  return <dl className="grid grid-cols-2 gap-x-6 gap-y-4 sm:flex sm:flex-wrap sm:gap-x-12">{children}</dl>;
+  return (
+    <dl className="flex flex-wrap gap-x-6 gap-y-4 max-sm:*:min-w-min max-sm:*:grow max-sm:*:basis-2/5 sm:gap-x-12">
+      {children}
+    </dl>
+  );
 }
 
 /** `note` says more about the number, below it. */
