@@ -21,9 +21,9 @@ import { WhyDialog, type WhyQuery } from "./why-dialog.tsx";
 
 export type EntryFilter = Omit<FunctionArgs<typeof api.screensEntries.recent>, "cursor">;
 
-const columnsOf = (onWhy: (entry: EntryView) => void): readonly Column<EntryView>[] => [
+const columnsOf = (hasJobIds: boolean, onWhy: (entry: EntryView) => void): readonly Column<EntryView>[] => [
   { name: "Time", cell: (entry) => <When entry={entry} /> },
-  { name: "Source", cell: (entry) => <What entry={entry} /> },
+  { name: "Source", cell: (entry) => <What entry={entry} hasJobIds={hasJobIds} /> },
   { name: "Class", cell: (entry) => <ClassBadge entry={entry} /> },
   {
     name: "Units",
@@ -59,11 +59,13 @@ export function EntryTable(props: {
   whyQuery: WhyQuery;
   /** The screen on which this reader sees the account's meters and has them read. */
   metersHref: string;
+  /** Names jobs by id, as the call log does, instead of by the customer's key. */
+  hasJobIds?: boolean;
 }) {
-  const { list, whyQuery, metersHref } = props;
+  const { list, whyQuery, metersHref, hasJobIds = false } = props;
   const [asked, setAsked] = useState<EntryView | null>(null);
   const [isAsked, setIsAsked] = useState(false);
-  const columns = columnsOf((entry) => {
+  const columns = columnsOf(hasJobIds, (entry) => {
     setAsked(entry);
     setIsAsked(true);
   });
@@ -112,7 +114,7 @@ function When({ entry: { atMs, bookedAtMs, origin } }: { entry: EntryView }) {
   );
 }
 
-function What({ entry: { origin, units } }: { entry: EntryView }) {
+function What({ entry: { origin, units }, hasJobIds }: { entry: EntryView; hasJobIds: boolean }) {
   switch (origin.kind) {
     case "click":
       return (
@@ -123,7 +125,7 @@ function What({ entry: { origin, units } }: { entry: EntryView }) {
     case "job":
       return (
         <span className="block max-w-64 truncate" title={origin.jobKey}>
-          Job <span className="font-mono text-xs">{origin.jobKey}</span>
+          Job <span className="font-mono text-xs">{hasJobIds ? origin.jobId : origin.jobKey}</span>
         </span>
       );
     case "event":

@@ -55,6 +55,7 @@ function EntriesPanel({ accountId, cycle: current }: { accountId: string; cycle:
     <Panel id="entries" title={`Entries in cycle ${cycle}`} about="Ledger entries, as shown to the customer.">
       <EntryFilters chosen={chosen} current={current} first={first} />
       <EntryTable
+        hasJobIds
         list={list}
         whyQuery={api.entries.whyForOperator}
         metersHref={`/ops/reconciliation/${accountId}`}
