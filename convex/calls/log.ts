@@ -1,6 +1,7 @@
 import { v } from "convex/values";
+import { foldText, searchTermsOf } from "../../lib/business/search-terms";
 import { operatorQuery } from "../lib/functions";
-import { findAccount } from "../lib/lookups";
+import { findAccount, findJobByKey } from "../lib/lookups";
 import { matchingAccounts } from "../model/dashboard/customerList";
 import { accountName, ownerValidator } from "../model/records/displayNames";
 import { callValidator, isModelJob, pageOfCalls, viewCalls } from "../model/statements/callLog";
@@ -12,7 +13,7 @@ const TERMS_READ_MAX = 500;
 /** The checklist looks for a model call among this many of the first jobs, and then of the latest. */
 const JOBS_CHECKED_MAX = 100;
 
-/** `text` is a job id, or the start of a customer's name, email or id. */
+/** `text` is a job id, or the start of a customer's name, email or id. With `accountId`, it can also be a job's key. */
 export const list = operatorQuery({
   allowReadOnly: true,
   args: {
@@ -43,13 +44,18 @@ export const list = operatorQuery({
       return { ...answer, calls: await viewCalls(ctx, jobs, Date.now()), cursor: null };
     }
     let accountIds = accountId === undefined ? null : account === null ? [] : [account._id];
-    if (text !== "") {
+    if (text !== "" && account !== null) {
+      const keyed = await Promise.all(
+        [true, false].map((isService) => findJobByKey(ctx, account._id, text, isService)),
+      );
+      const jobs = keyed.filter((job) => job !== null).filter(isModelJob);
+      const start = foldText(text);
+      if (jobs.length > 0 || !searchTermsOf(account).some((term) => term.startsWith(start)))
+        return { ...answer, calls: await viewCalls(ctx, jobs, Date.now()), cursor: null };
+    } else if (text !== "" && accountId === undefined) {
       const size = { cursor: null, numItems: CUSTOMERS_MAX + 1, maximumRowsRead: TERMS_READ_MAX };
       const { page, isDone } = await matchingAccounts(ctx, text).paginate(size);
-      accountIds = page
-        .slice(0, CUSTOMERS_MAX)
-        .map(({ _id }) => _id)
-        .filter(isListed);
+      accountIds = page.slice(0, CUSTOMERS_MAX).map(({ _id }) => _id);
       answer.hasMoreCustomers = !isDone;
     }
     const page = await pageOfCalls(ctx, accountIds, cursor);

@@ -128,7 +128,7 @@ export function CallsScreen(): ReactNode {
         <FilteredList
           search={{
             label: "Search calls",
-            placeholder: "Job ID or customer…",
+            placeholder: accountId === "" ? "Job ID or customer…" : "Job ID or key…",
             value: text,
             onSearch: setText,
           }}

@@ -106,8 +106,25 @@ test("the log is paged, and is searched by job id and by customer", async () => 
     [{ accountId: other.accountId }, ids.slice(0, -1)],
     [{ accountId: other.accountId, text: first }, []],
     [{ accountId: "nobody" }, []],
+    [{ accountId: "nobody", text: "acme" }, []],
+    [{ accountId: other.accountId, text: "call-25" }, [ids[0]]],
+    [{ accountId: other.accountId, text: "plain" }, []],
+    [{ accountId: other.accountId, text: "acme" }, []],
+    [{ accountId: acme.accountId, text: "call-25" }, []],
+    [{ text: "call-25" }, []],
   ] as const)
     expect([args, await all(args)]).toEqual([args, expected]);
+});
+
+test("a search finds the filtered customer behind 20 other matches", async () => {
+  const { call, list, acme, service } = await openLog();
+  const id = await call();
+  for (let index = 0; index < 21; index++) await service(`PUT /customers/c${index}`, { name: `Aa ${index}` });
+  expect(await list({ text: "a" })).toMatchObject({ calls: [], hasMoreCustomers: true });
+  expect(await list({ text: "a", accountId: acme.accountId })).toMatchObject({
+    calls: [{ id }],
+    hasMoreCustomers: false,
+  });
 });
 
 test("a call's entry explains its plan, model and tokens, and not its cost", async () => {
