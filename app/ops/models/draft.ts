@@ -36,6 +36,15 @@ export type Draft = Record<
 /** Far below any context window, and enough for most answers. */
 const MAX_OUTPUT_TOKENS_DEFAULT = 4_096;
 
+export function costFields(cost: Model["cost"]): Pick<Draft, `cost.${keyof Weights}`> {
+  return {
+    "cost.input": cost?.input ?? "",
+    "cost.output": cost?.output ?? "",
+    "cost.cacheRead": cost?.cacheRead ?? "",
+    "cost.cacheWrite": cost?.cacheWrite ?? "",
+  };
+}
+
 export function draftOf(model: Model | null): Draft {
   const weights = model?.markup === undefined ? model?.weights : undefined;
   // A cache weight that equals the input's is left empty, so that it follows an edit of that.
@@ -51,10 +60,7 @@ export function draftOf(model: Model | null): Draft {
     capField: model === null || model.capField === defaultCapField(model.baseUrl) ? "" : model.capField,
     feature: model?.feature ?? FEATURE_TOKENS,
     cost: model === null ? "own" : model.cost === undefined ? "none" : model.costSource ? "copied" : "own",
-    "cost.input": model?.cost?.input ?? "",
-    "cost.output": model?.cost?.output ?? "",
-    "cost.cacheRead": model?.cost?.cacheRead ?? "",
-    "cost.cacheWrite": model?.cost?.cacheWrite ?? "",
+    ...costFields(model?.cost),
     billing: model?.markup === undefined ? "weights" : "markup",
     markup: model?.markup ?? "",
     "weights.input": weights?.input ?? "",

@@ -9,7 +9,7 @@ import { type FieldErrors, FieldsDialog } from "../../components/fields-dialog.t
 import { toast } from "../../components/toast.tsx";
 import { UnitsField } from "../../components/units-field.tsx";
 import { useFeatures } from "../../components/use-features.ts";
-import { type Draft, draftOf, requestOf, TOKEN_KINDS, TOKEN_NAMES } from "./draft.ts";
+import { costFields, type Draft, draftOf, requestOf, TOKEN_KINDS, TOKEN_NAMES } from "./draft.ts";
 import { costText, KeyHelp } from "./model-text.tsx";
 import { saveModel } from "./requests.ts";
 
@@ -88,6 +88,8 @@ function CatalogField({ catalog, change }: Pick<Props, "catalog"> & Pick<Form, "
       baseUrl,
       protocol: provider?.protocol ?? "openai",
       cost: provider ? "catalog" : "own",
+      // "Own prices" starts from these, also after the base URL is changed.
+      ...costFields(provider?.models.find(({ id }) => id === name)?.cost),
     });
   }
   return (
@@ -158,7 +160,7 @@ function CostFields({ form, model, catalog }: { form: Form } & Pick<Props, "mode
           { value: "none", label: "Not known" },
         ]}
         value={draft.cost}
-        error={errors["cost"]}
+        error={errors["cost"]?.replace("Send the prices", 'Choose "Own prices"')}
         onChange={(value) => change({ cost: value })}
       />
       {draft.cost === "own" && (
