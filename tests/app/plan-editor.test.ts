@@ -91,11 +91,45 @@ test.each<[Partial<Draft>, Partial<FeatureDraft>, string]>([
   expect([errors, previewOf(plan, String)]).toEqual([{}, sentence]);
 });
 
+test.each([
+  ["$12", "usd", "12"],
+  ["$1,020.50", "usd", "1020.5"],
+  ["US$ 1,020,000", "usd", "1020000"],
+  ["12 usd", "usd", "12"],
+  ["$12", "cad", "12"],
+  ["1.020,50\u00A0€", "eur", "1020.5"],
+  ["1 020,50", "eur", "1020.5"],
+  ["CHF 1'020.50", "chf", "1020.5"],
+  ["12,50", "eur", "12.5"],
+  ["0,003", "eur", "0.003"],
+  ["1.020", "usd", "1.02"],
+  [".5", "usd", "0.5"],
+])("the fee %s in %s is %s", (fee, currency, amount) => {
+  const { plan, errors } = read({ fee, currency });
+  expect([errors, plan.fee?.amount]).toEqual([{}, amount]);
+});
+
+test.each([
+  ["1,020", "1020 or 1.020"],
+  ["$1,020", "1020 or 1.020"],
+  ["€12", "currency, USD"],
+  ["CA$12", "currency, USD"],
+  ["12 EUR", "currency, USD"],
+  ["1,02.50", "separators"],
+  ["1,020,50", "separators"],
+  ["-$5", "negative"],
+  ["12k", "a number"],
+  ["$", "a number"],
+  ["0.000000000000001", "14 after"],
+])("the fee %s in USD is refused with %s", (fee, cause) => {
+  expect(read({ fee }).errors).toEqual({ fee: expect.stringContaining(cause) });
+});
+
 test.each<[string, Partial<Draft>, Partial<FeatureDraft>]>([
   ["key", { key: "free" }, {}],
   ["currency", { currency: "", fee: "5" }, {}],
   ["currency", { currency: "USB" }, {}],
-  ["fee", { fee: "1,5" }, {}],
+  ["fee", { fee: "1,500" }, {}],
   ["tokens limit", {}, { included: "5" }],
   ["tokens limit", {}, { price: "1" }],
   ["tokens perUnits", {}, { limit: "1", pricing: "package", price: "1", perUnits: "0" }],

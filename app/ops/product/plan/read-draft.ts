@@ -4,7 +4,8 @@ import type { LocalPlan } from "../../../../convex/model/catalog/plans.ts";
 import { FEATURE_CLICKS, KEY_PATTERN, KEY_RULE } from "../../../../lib/billing/features.ts";
 import { isCurrency } from "../../../../lib/billing/money.ts";
 import { priceKey, type PriceRule } from "../../../../lib/billing/prices.ts";
-import { type PricePer, unitPriceOf } from "../../../../lib/business/price-per.ts";
+import type { PricePer } from "../../../../lib/business/price-per.ts";
+import { readTypedPrice } from "../../../../lib/business/typed-price.ts";
 import type { Cap } from "../../../../lib/gate/types.ts";
 import { ownValue } from "../../../../lib/shared/own-value.ts";
 import { parseUnits } from "../../../components/parse-units.ts";
@@ -19,7 +20,10 @@ const NO_LIMIT =
   "Enter a limit, or 0 if only prepaid units and overrides give access. Without one, every call is refused.";
 
 class Fields {
-  constructor(readonly errors: Errors) {}
+  constructor(
+    readonly errors: Errors,
+    readonly currency: string = "",
+  ) {}
 
   units(field: string, typed: string): number | undefined {
     const parsed = parseUnits(typed);
@@ -28,10 +32,11 @@ class Fields {
   }
 
   price(field: string, typed: string, per: PricePer = "unit"): string | undefined {
-    const price = unitPriceOf(typed.trim(), per);
-    if (price === null && typed.trim() !== "")
-      this.errors[field] = "Enter a number such as 2.50, with at most 14 decimal places per unit.";
-    return price ?? undefined;
+    if (typed.trim() === "") return undefined;
+    const read = readTypedPrice(typed, per, this.currency);
+    if ("price" in read) return read.price;
+    this.errors[field] = read.error;
+    return undefined;
   }
 
   /** Returns a stand-in for an empty field, which is then an error. */
@@ -57,7 +62,8 @@ export function readDraft(
   taken: readonly string[],
 ): { plan: PlanChange; errors: Errors } {
   const named = { key: draft.key.trim(), name: draft.name.trim() };
-  const fields = new Fields(keyAndNameErrors(named, taken));
+  const currency = draft.currency.trim().toUpperCase() || undefined;
+  const fields = new Fields(keyAndNameErrors(named, taken), currency);
   const { errors } = fields;
   const byFeature = <Value>(
     read: (each: FeatureDraft, key: string) => Value | undefined,
@@ -77,7 +83,6 @@ export function readDraft(
     return limit;
   });
   const amount = asStored(fields.price("fee", draft.fee), stored.fee?.amount);
-  const currency = draft.currency.trim().toUpperCase() || undefined;
   if (
     currency === undefined
       ? prices !== null || amount !== undefined

@@ -1,0 +1,55 @@
+import { type PricePer, unitPriceOf } from "./price-per.ts";
+
+/** Reads a price as people type or paste it: 12, $12, 1,020.50, 1.020,50 € or USD 12. */
+
+type Read = { readonly price: string } | { readonly error: string };
+
+const NOT_A_NUMBER = "Enter a number, such as 2.50.";
+const SYMBOL = String.raw`[A-Z]{0,3}\p{Sc}|\p{L}{1,4}`;
+const PRICE = new RegExp(String.raw`^(${SYMBOL})? ?([\d.,][\d.,'’ ]*?) ?(${SYMBOL})?$`, "u");
+/** Groups of three with one separator, and then a fraction after a different mark. */
+const GROUPED = /^([1-9]\d{0,2}([.,'’ ])\d{3}(?:\2\d{3})*)(?:(?!\2)[.,](\d+))?$/;
+
+function symbolsOf(currency: string): string[] {
+  return (["code", "symbol", "narrowSymbol"] as const).flatMap((currencyDisplay) =>
+    // en-001 writes US$.
+    ["en-US", "en-001"].flatMap((locale) =>
+      new Intl.NumberFormat(locale, { style: "currency", currency, currencyDisplay })
+        .formatToParts(1)
+        .filter(({ type }) => type === "currency")
+        .map(({ value }) => value.toUpperCase()),
+    ),
+  );
+}
+
+/** A single point is always the decimal point. */
+function decimalOf(digits: string): Read {
+  if (/^[1-9]\d{0,2},\d{3}$/.test(digits)) {
+    const [whole, decimal] = [digits.replace(",", ""), digits.replace(",", ".")];
+    return { error: `"${digits}" could mean ${whole} or ${decimal}. Enter it without the comma.` };
+  }
+  if (/^(?=[.,]?\d)\d*(?:[.,]\d*)?$/.test(digits)) return { price: digits.replace(",", ".") };
+  const [, whole, , fraction = ""] = GROUPED.exec(digits) ?? [];
+  if (whole === undefined) return { error: "The separators are misplaced. Enter a number such as 1,020.50." };
+  return { price: `${whole.replaceAll(/\D/g, "")}.${fraction}` };
+}
+
+/** The exact unit price. While `currency` is not a three-letter code, any currency sign is accepted. */
+export function readTypedPrice(typed: string, per: PricePer, currency: string): Read {
+  const text = typed.normalize("NFKC").trim();
+  if (/^\D*[-−].*\d/.test(text)) return { error: "The price cannot be negative." };
+  const [, before, digits, after] = PRICE.exec(text) ?? [];
+  if (digits === undefined) return { error: NOT_A_NUMBER };
+  const own = /^[A-Z]{3}$/.test(currency) ? symbolsOf(currency) : null;
+  for (const symbol of [before, after]) {
+    if (symbol === undefined || own?.includes(symbol.toUpperCase())) continue;
+    if (!/\p{Sc}|^[A-Z]{3}$/u.test(symbol)) return { error: NOT_A_NUMBER };
+    if (own !== null) return { error: `"${symbol}" does not match the plan's currency, ${currency}.` };
+  }
+  const decimal = decimalOf(digits);
+  if ("error" in decimal) return decimal;
+  const price = unitPriceOf(decimal.price, per);
+  return price === null
+    ? { error: "A unit price can have at most 12 digits before the decimal point and 14 after it." }
+    : { price };
+}
