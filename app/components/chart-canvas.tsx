@@ -156,10 +156,12 @@ function optionsOf(data: ChartData, width: number, onCursor: (plot: uPlot) => vo
         stroke: ink,
         grid: { stroke: line, width: 1 },
         ticks: { show: false },
-        size: data.currency === undefined ? 44 : 64,
+        // uPlot first asks without labels.
+        size: (_plot, ticks: string[] | null) =>
+          Math.max(data.currency === undefined ? 44 : 64, widthOf(ticks ?? [], font) + 8),
         space: 28,
         incrs: [1, 2, 5]
-          .flatMap((step) => Array.from({ length: 14 }, (_, power) => step * 10 ** power))
+          .flatMap((step) => Array.from({ length: 21 }, (_, power) => step * 10 ** power))
           .toSorted((a, b) => a - b),
         values: (_plot, splits) => splits.map((split) => formatTick(split, data.currency)),
       },

@@ -59,7 +59,7 @@ function Totals({ overview: { charges, prepaid, counts } }: { overview: Overview
       ? `, without unpriced usage of ${countOf(Number(counts["unpriced"]), "customer")}`
       : "";
   return (
-    <ul aria-label="Totals" className="grid grid-cols-2 gap-3 xl:grid-cols-4">
+    <ul aria-label="Totals" className="flex flex-wrap gap-3">
       <Total
         name="Accrued charges"
         href="/ops/accounts?sort=charges"
@@ -90,14 +90,14 @@ function Totals({ overview: { charges, prepaid, counts } }: { overview: Overview
 
 function Total(props: { name: string; href: string; note: string; children: ReactNode }): ReactNode {
   return (
-    <li className="min-w-0">
+    <li className="max-w-full grow basis-2/5 xl:basis-1/5">
       <Link
         href={props.href}
         prefetch={false}
         className="flex h-full flex-col gap-1 rounded-xl border border-line bg-card p-4 shadow-xs hover:border-edge"
       >
         <span className="text-sm text-muted">{props.name}</span>
-        <span className="text-xl font-semibold tracking-tight wrap-anywhere tabular-nums sm:text-2xl">
+        <span className="text-xl font-semibold tracking-tight tabular-nums sm:text-2xl">
           {props.children}
         </span>
         <span className="mt-auto text-xs text-muted">{props.note}</span>
