@@ -73,9 +73,14 @@ export function NavLinks({ sections }: { sections: readonly NavSection[] }) {
   useEffect(() => {
     const strip = list.current;
     const link = strip?.querySelector(`[href="${current}"]`);
-    if (!strip || !link) return;
-    const [outer, inner] = [strip.getBoundingClientRect(), link.getBoundingClientRect()];
-    strip.scrollLeft += inner.left + inner.width / 2 - (outer.left + outer.width / 2);
+    if (!strip || !link) return undefined;
+    // Runs at once, and again when the window is resized or the phone is turned.
+    const sized = new ResizeObserver(() => {
+      const [outer, inner] = [strip.getBoundingClientRect(), link.getBoundingClientRect()];
+      strip.scrollLeft += inner.left + inner.width / 2 - (outer.left + outer.width / 2);
+    });
+    sized.observe(strip);
+    return () => sized.disconnect();
   }, [current]);
   return (
     <ul ref={list} className="flex gap-1 overflow-x-auto px-3 pb-2 lg:flex-col lg:gap-0.5">
