@@ -3,7 +3,7 @@ import { marginOf, marginValidator, withCalls } from "../../lib/business/margin"
 import { operatorQuery } from "../lib/functions";
 import { findAccount } from "../lib/lookups";
 import { readFigures } from "../model/dashboard/figures";
-import { countCalls } from "../model/dashboard/modelCosts";
+import { countCalls, isPricedByStripe } from "../model/dashboard/modelCosts";
 import { GateState } from "../model/gate/state";
 import { findRollup, findRollupState } from "../model/records/customerIndex";
 import { readBilledStatement } from "../model/statements/statement";
@@ -36,10 +36,9 @@ export const ofCustomer = operatorQuery({
     const { count, isCounting } = await countCalls(state, row?.callTally);
     if (isCounting && row?.callTally?.cycle === state.cycle.name)
       return { ...marginOf(row.totals), cycleEndMs };
-    const { totals } = await readFigures(
-      state,
-      await readBilledStatement(ctx, account, undefined, state.nowMs),
-    );
-    return { ...marginOf(withCalls(totals, count, isCounting)), cycleEndMs };
+    const current = await readBilledStatement(ctx, account, undefined, state.nowMs);
+    const { totals } = await readFigures(state, current);
+    const isPricedElsewhere = isPricedByStripe(account, current.statement.lines);
+    return { ...marginOf(withCalls(totals, count, { isCounting, isPricedElsewhere })), cycleEndMs };
   },
 });

@@ -25,6 +25,18 @@ interface Counted {
   readonly isCounting: boolean;
 }
 
+/** Whether the statement has usage that only Stripe prices. */
+export function isPricedByStripe(
+  account: Doc<"accounts">,
+  lines: readonly { readonly units: number; readonly amount: string | null }[],
+): boolean {
+  return (
+    account.stripeCustomerId !== undefined &&
+    !account.isStripeIdle &&
+    lines.some(({ units, amount }) => units > 0 && amount === null)
+  );
+}
+
 export async function countCalls(reader: AccountReader, stored: CallTally | undefined): Promise<Counted> {
   const { ctx, account, nowMs, cycle } = reader;
   const start = stored?.cycle === cycle.name ? stored : { cycle: cycle.name, until: {}, count: NO_CALLS };

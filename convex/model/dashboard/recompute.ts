@@ -13,7 +13,7 @@ import { watchFees } from "../statements/feeStatements";
 import { readBilledStatement } from "../statements/statement";
 import { accountAt } from "../terms/nextPlan";
 import { readFigures } from "./figures";
-import { countCalls } from "./modelCosts";
+import { countCalls, isPricedByStripe } from "./modelCosts";
 import { storeSummaries, summariesValidator, summarizeStatements } from "./statementRollups";
 
 /** A query computes customers and a mutation stores the results, so the rollup never conflicts with an admission. */
@@ -69,10 +69,7 @@ export async function computeDue(ctx: Reader, nowMs: number): Promise<Computed[]
       const changesAtMs =
         calls.calls > 0 ? Math.min(figures.dueAtMs ?? Infinity, state.cycle.endMs) : figures.dueAtMs;
       const dueAtMs = statements.progress.outdated.length > 0 || isCounting ? nowMs : changesAtMs;
-      const isPricedElsewhere =
-        account.stripeCustomerId !== undefined &&
-        !account.isStripeIdle &&
-        current.statement.lines.some(({ units, amount }) => units > 0 && amount === null);
+      const isPricedElsewhere = isPricedByStripe(account, current.statement.lines);
       const totals = withCalls(figures.totals, calls, { isCounting, isPricedElsewhere });
       computed.push({
         id,
