@@ -74,6 +74,12 @@ async function dashboard(page: Page, stack: TempStack): Promise<void> {
   await take(page, "customer");
   await open(page, "Customers");
   await take(page, "customers");
+  await open(page, "Statements");
+  await take(page, "statements");
+  await open(page, "Calls");
+  await take(page, "calls");
+  await page.goto(`${stack.siteUrl}/ops/product/plan?key=pro`);
+  await take(page, "plan");
   await page.goto(stack.siteUrl);
   await take(page, "landing");
   await page.setViewportSize(PHONE);

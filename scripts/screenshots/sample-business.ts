@@ -58,6 +58,19 @@ export async function addSampleBusiness(stack: TempStack, nowMs: number): Promis
       await service.events.record(events.filter(({ units }) => units > 0));
     }),
   );
+  for (const [index, { name }] of CUSTOMERS.slice(0, 3).entries()) {
+    const job = await service.start({
+      customer: name.toLowerCase(),
+      kind: "model",
+      units: 20_000,
+      metadata: { member: "support-bot" },
+    });
+    const tokens = { input: 4_200 * (index + 1), cacheRead: 0, cacheWrite: 0, output: 650, reasoning: 0 };
+    job.report(tokens.input + tokens.output, {
+      model: { name: "llama3.2", tokens, cost: `0.00${4 + index}1` },
+    });
+    await job.settle("completed");
+  }
   await service.grants.create("acme", { key: "top-up", units: 25e6 });
   await service.events.record([{ key: "refused", customer: "northwind", units: 4_000, enforce: true }]);
   return { portalUrl: (await service.customers.createPortalSession("acme")).url };
