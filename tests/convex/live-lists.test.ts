@@ -8,13 +8,15 @@ import { createCustomer, type Customer, OPERATOR_KEYS, openWorld, type World } f
 import { subscribed, wireClient } from "../helpers/sync-wire.ts";
 
 const APP = join(import.meta.dirname, "../../app");
-const LIST = /useList\(\s*api\.(\w+)\.(\w+)/g;
+const LIST = /useList\(\s*api\.([\w.]+)\.(\w+)/g;
 
 /** The queries whose pages the screens watch, as the screens name them. */
 const watched = readdirSync(APP, { recursive: true, encoding: "utf8" })
   .filter((file) => file.endsWith(".tsx"))
   .flatMap((file) =>
-    [...readFileSync(join(APP, file), "utf8").matchAll(LIST)].map(([, module, name]) => `${module}:${name}`),
+    [...readFileSync(join(APP, file), "utf8").matchAll(LIST)].map(
+      ([, module, name]) => `${module!.replaceAll(".", "/")}:${name}`,
+    ),
   );
 const { publicOnes } = await listFunctions();
 
@@ -42,6 +44,7 @@ describe("a page that a screen watches does not grow with the list", () => {
     const fn = publicOnes.find((one) => one.path === path)!;
     const named: Record<string, unknown> = {
       cycle: "2026-10",
+      month: "2026-10",
       endpointId,
       ...customer.ids,
       accountId: customer.accountId,
