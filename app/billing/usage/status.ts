@@ -15,7 +15,7 @@ export interface Status {
 
 type FormatTime = (instantMs: number) => string;
 
-/** What the customer is told about its access. */
+/** The customer's access status, as the hosted page shows it. */
 export function statusOf(
   usage: Pick<PortalUsage, "plan" | "isPaused" | "overdue" | "features" | "seller">,
   formatTime: FormatTime,
