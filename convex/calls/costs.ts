@@ -1,9 +1,9 @@
 import { v } from "convex/values";
-import { marginOf, marginValidator, withCalls } from "../../lib/business/margin";
+import { marginOf, marginValidator } from "../../lib/business/margin";
 import { operatorQuery } from "../lib/functions";
 import { findAccount } from "../lib/lookups";
 import { readFigures } from "../model/dashboard/figures";
-import { countCalls, isPricedByStripe } from "../model/dashboard/modelCosts";
+import { countCalls, totalsWithCalls } from "../model/dashboard/modelCosts";
 import { GateState } from "../model/gate/state";
 import { findRollup, findRollupState } from "../model/records/customerIndex";
 import { readBilledStatement } from "../model/statements/statement";
@@ -33,12 +33,11 @@ export const ofCustomer = operatorQuery({
     const state = new GateState(ctx, account, Date.now());
     const cycleEndMs = state.cycle.endMs;
     const row = await findRollup(ctx, account._id);
-    const { count, isCounting } = await countCalls(state, row?.callTally);
-    if (isCounting && row?.callTally?.cycle === state.cycle.name)
+    const counted = await countCalls(state, row?.callTally);
+    if (counted.isCounting && row?.callTally?.cycle === state.cycle.name)
       return { ...marginOf(row.totals), cycleEndMs };
     const current = await readBilledStatement(ctx, account, undefined, state.nowMs);
     const { totals } = await readFigures(state, current);
-    const isPricedElsewhere = isPricedByStripe(account, current.statement.lines);
-    return { ...marginOf(withCalls(totals, count, { isCounting, isPricedElsewhere })), cycleEndMs };
+    return { ...marginOf(totalsWithCalls(account, current.statement.lines, totals, counted)), cycleEndMs };
   },
 });

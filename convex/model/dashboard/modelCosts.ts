@@ -1,5 +1,6 @@
 import type { Infer } from "convex/values";
-import { addCalls, type CallCount, NO_CALLS } from "../../../lib/business/margin";
+import { addCalls, type CallCount, NO_CALLS, withCalls } from "../../../lib/business/margin";
+import type { Totals } from "../../../lib/business/totals";
 import { ownValue } from "../../../lib/shared/own-value";
 import type { Doc } from "../../_generated/dataModel";
 import type { callTallyValidator } from "../../tables/business";
@@ -25,16 +26,19 @@ interface Counted {
   readonly isCounting: boolean;
 }
 
-/** Whether the statement has usage that only Stripe prices. */
-export function isPricedByStripe(
+/** A customer's totals with its calls. `lines` are those of its current statement. */
+export function totalsWithCalls(
   account: Doc<"accounts">,
   lines: readonly { readonly units: number; readonly amount: string | null }[],
-): boolean {
-  return (
+  totals: Totals,
+  { count, isCounting }: Counted,
+): Totals {
+  // Stripe bills usage that has no local price at its own.
+  const isPricedElsewhere =
     account.stripeCustomerId !== undefined &&
     !account.isStripeIdle &&
-    lines.some(({ units, amount }) => units > 0 && amount === null)
-  );
+    lines.some(({ units, amount }) => units > 0 && amount === null);
+  return withCalls(totals, count, { isCounting, isPricedElsewhere });
 }
 
 export async function countCalls(reader: AccountReader, stored: CallTally | undefined): Promise<Counted> {

@@ -1,5 +1,4 @@
 import { type Infer, v } from "convex/values";
-import { withCalls } from "../../../lib/business/margin";
 import { replacePart } from "../../../lib/business/totals";
 import { must } from "../../../lib/shared/assert";
 import { MINUTE_MS } from "../../../lib/shared/durations";
@@ -13,7 +12,7 @@ import { watchFees } from "../statements/feeStatements";
 import { readBilledStatement } from "../statements/statement";
 import { accountAt } from "../terms/nextPlan";
 import { readFigures } from "./figures";
-import { countCalls, isPricedByStripe } from "./modelCosts";
+import { countCalls, totalsWithCalls } from "./modelCosts";
 import { storeSummaries, summariesValidator, summarizeStatements } from "./statementRollups";
 
 /** A query computes customers and a mutation stores the results, so the rollup never conflicts with an admission. */
@@ -64,13 +63,13 @@ export async function computeDue(ctx: Reader, nowMs: number): Promise<Computed[]
       const { hasFees, ...figures } = await readFigures(state, current);
       const statements = await summarizeStatements(state, current, progress, Math.max(1, left - 1));
       left -= statements.summaries.length;
-      const { tally, count: calls, isCounting } = await countCalls(state, callTally);
+      const counted = await countCalls(state, callTally);
+      const { tally, count: calls, isCounting } = counted;
       // Calls that billed nothing also leave the totals when their cycle ends.
       const changesAtMs =
         calls.calls > 0 ? Math.min(figures.dueAtMs ?? Infinity, state.cycle.endMs) : figures.dueAtMs;
       const dueAtMs = statements.progress.outdated.length > 0 || isCounting ? nowMs : changesAtMs;
-      const isPricedElsewhere = isPricedByStripe(account, current.statement.lines);
-      const totals = withCalls(figures.totals, calls, { isCounting, isPricedElsewhere });
+      const totals = totalsWithCalls(account, current.statement.lines, figures.totals, counted);
       computed.push({
         id,
         version,
