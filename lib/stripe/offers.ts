@@ -147,9 +147,11 @@ export function estimateUpgrade(
 
 /** A digest of the terms, so that a purchase names exactly what its buyer saw. */
 export async function offerId({ currentPlan, customer }: Shopper, offer: Offer): Promise<string> {
-  // Within a period the prorated charge only falls. A renewal or another current plan can raise it.
+  // Within a period the prorated charge only falls. A renewal, or another current plan or fee, can raise it.
   const isProrated = "plan" in offer && offer.isSubscriptionChange;
-  const basis = isProrated ? [currentPlan?.key, customer.subscription?.periodEndMs] : undefined;
+  const basis = isProrated
+    ? [currentPlan?.key, currentPlan?.fee, customer.subscription?.periodEndMs]
+    : undefined;
   const sorted = JSON.stringify({ ...offer, basis }, (_name, value: unknown) =>
     typeof value === "object" && value !== null && !Array.isArray(value)
       ? Object.fromEntries(Object.entries(value).toSorted(([a], [b]) => (a < b ? -1 : 1)))

@@ -145,6 +145,15 @@ test("a subscriber who pays less than its plan's list price is not charged more 
   expect([await buy((await offers())["max"]), upgrades()]).toMatchObject([{ code: "customer_conflict" }, 0]);
 });
 
+test("an upgrade is refused if the current plan's fee was lowered after its estimate", async () => {
+  const { buy, upgrades, operator, page } = await open("pro");
+  await operator("PATCH /plans/pro", { fee: { amount: "70" } });
+  const [shown] = (await page("GET /portal/offers")).plans;
+  await operator("PATCH /plans/pro", { fee: { amount: "20" } });
+  const result = await buy(shown.id);
+  expect([shown.estimatedCharge, result, upgrades()]).toMatchObject(["10.00", { status: 409 }, 0]);
+});
+
 test("deleting a customer erases the address of its last payment", async () => {
   const { ids, buy, service, backend } = await open();
   await buy(ids["small"]);
