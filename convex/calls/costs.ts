@@ -38,6 +38,6 @@ export const ofCustomer = operatorQuery({
       return { ...marginOf(row.totals), cycleEndMs };
     const current = await readBilledStatement(ctx, account, undefined, state.nowMs);
     const { totals } = await readFigures(state, current);
-    return { ...marginOf(totalsWithCalls(account, current.statement.lines, totals, counted)), cycleEndMs };
+    return { ...marginOf(totalsWithCalls(current.statement, totals, counted)), cycleEndMs };
   },
 });

@@ -133,18 +133,23 @@ test("kept differences do not hide a new one", async () => {
   expect(accounts).toMatchObject([{ name: "new" }]);
 });
 
-test("a customer whose usage only Stripe has a price for has no margin", async () => {
-  const { operator, backend, link, use } = await openStripe();
+const AT_A_LOSS = { margin: { amount: "-4" }, excluded: [] };
+const NO_MARGIN = { margin: null, excluded: [{ reason: "unpriced" }] };
+
+test.each([
+  ["was sent to Stripe", "cus_acme", {}, NO_MARGIN],
+  ["was sent to Stripe before an unlink", "cus_acme", { stripeCustomerId: null }, NO_MARGIN],
+  ["was free before a link", null, { plan: "pro", stripeCustomerId: "cus_acme" }, AT_A_LOSS],
+])("the margin of usage without a local price that %s", async (_name, stripeCustomerId, change, margin) => {
+  const { operator, service, backend, link, use, pass } = await openStripe();
   await operator("PUT /plans/metered", { name: "Metered", limits: { tokens: null } });
-  await link("acme", { plan: "metered" });
+  await link("acme", { plan: "metered", stripeCustomerId });
   await use("acme", 100, { model: { name: "gpt", tokens: { input: 60, output: 40 }, cost: "4" } });
+  await pass(HOUR_MS);
+  await service("PUT /customers/acme", change);
   const { query, refresh } = screensOf(backend());
   await refresh();
-  expect(await query("calls/costs:ofAll")).toMatchObject({
-    cost: "4",
-    margin: null,
-    excluded: [{ reason: "unpriced" }],
-  });
+  expect(await query("calls/costs:ofAll")).toMatchObject({ cost: "4", ...margin });
 });
 
 test("usage that only Stripe has a price for is not reviewed as free", async () => {

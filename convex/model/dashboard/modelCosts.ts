@@ -4,6 +4,7 @@ import type { Totals } from "../../../lib/business/totals";
 import { ownValue } from "../../../lib/shared/own-value";
 import type { Doc } from "../../_generated/dataModel";
 import type { callTallyValidator } from "../../tables/business";
+import type { Statement } from "../statements/statement";
 import { gatedFeatures } from "../catalog/features";
 import { SETTLED_AGE_MS } from "../ledger/entrySums";
 import { MODEL_JOB_KIND } from "../statements/callLog";
@@ -26,18 +27,17 @@ interface Counted {
   readonly isCounting: boolean;
 }
 
-/** A customer's totals with its calls. `lines` are those of its current statement. */
+/** A customer's totals with its calls. */
 export function totalsWithCalls(
-  account: Doc<"accounts">,
-  lines: readonly { readonly units: number; readonly amount: string | null }[],
+  { lines }: Statement,
   totals: Totals,
   { count, isCounting }: Counted,
 ): Totals {
-  // Stripe bills usage that has no local price at its own.
-  const isPricedElsewhere =
-    account.stripeCustomerId !== undefined &&
-    !account.isStripeIdle &&
-    lines.some(({ units, amount }) => units > 0 && amount === null);
+  // Stripe bills the usage that it receives at its own price, even if there is no local one.
+  const isPricedElsewhere = lines.some(
+    ({ units, amount, agreementId, reconciliation }) =>
+      units > 0 && amount === null && agreementId !== null && reconciliation !== "kept_here",
+  );
   return withCalls(totals, count, { isCounting, isPricedElsewhere });
 }
 

@@ -69,7 +69,7 @@ export async function computeDue(ctx: Reader, nowMs: number): Promise<Computed[]
       const changesAtMs =
         calls.calls > 0 ? Math.min(figures.dueAtMs ?? Infinity, state.cycle.endMs) : figures.dueAtMs;
       const dueAtMs = statements.progress.outdated.length > 0 || isCounting ? nowMs : changesAtMs;
-      const totals = totalsWithCalls(account, current.statement.lines, figures.totals, counted);
+      const totals = totalsWithCalls(current.statement, figures.totals, counted);
       computed.push({
         id,
         version,
