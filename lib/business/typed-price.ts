@@ -5,7 +5,8 @@ import { type PricePer, unitPriceOf } from "./price-per.ts";
 type Read = { readonly price: string } | { readonly error: string };
 
 const NOT_A_NUMBER = "Enter a number, such as 2.50.";
-const SYMBOL = String.raw`[A-Z]{0,3}\p{Sc}|\p{L}{1,4}`;
+/** A point after letters stays with them, so that "Rs.500" is refused and not read as 0.5. */
+const SYMBOL = String.raw`[A-Z]{0,3}\p{Sc}|\p{L}{1,4}\.?`;
 const PRICE = new RegExp(String.raw`^(${SYMBOL})? ?([\d.,][\d.,'’ ]*?) ?(${SYMBOL})?$`, "u");
 /** Groups of three with one separator, and then a fraction after a different mark. */
 const GROUPED = /^([1-9]\d{0,2}([.,'’ ])\d{3}(?:\2\d{3})*)(?:(?!\2)[.,](\d+))?$/;

@@ -127,6 +127,8 @@ test.each([
 
 test.each<[string, Partial<Draft>, Partial<FeatureDraft>]>([
   ["key", { key: "free" }, {}],
+  ["fee", { fee: "Rs.500", currency: "PKR" }, {}],
+  ["fee", { fee: "kr.12", currency: "DKK" }, {}],
   ["currency", { currency: "", fee: "5" }, {}],
   ["currency", { currency: "USB" }, {}],
   ["fee", { fee: "1,500" }, {}],
