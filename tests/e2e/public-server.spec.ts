@@ -245,6 +245,9 @@ test("in standalone mode, an operator goes from the sign-in to a customer's host
       await openTab(reader, "Statement");
       await expect(reader.getByRole("region", { name: "Statement" })).toContainText("$0.25");
       await expect(reader.getByRole("button", { name: /^(Grant credits|Pause)$/ })).toHaveCount(0);
+      await open(reader, "Customers");
+      await expect(reader.getByRole("table", { name: "Customers" })).toContainText("First customer");
+      await expect(reader.getByRole("button", { name: /Add customer|change plan/ })).toHaveCount(0);
       await open(reader, "Audit");
       await expect(reader.getByText("operator key Support")).toBeVisible();
       expect(readerErrors).toEqual([]);

@@ -13,6 +13,7 @@ import { type Column, Table } from "../../components/table.tsx";
 import { useFilter, useTextFilter } from "../../components/use-filter.ts";
 import { useList } from "../../components/use-list.ts";
 import { RefreshRollup } from "../overview/refresh-rollup.tsx";
+import { useIsReadOnly } from "../read-only.tsx";
 import { AddCustomer } from "./add-customer.tsx";
 import { ChangePlanDialog } from "./change-plan.tsx";
 import { Charges, CustomerName, GaugeBar, StatusBadge, usePlanName } from "./customer-cells.tsx";
@@ -36,7 +37,7 @@ const SORTS = {
 
 const columnsOf = (
   planName: (planKey: string | null) => string,
-  onChangePlan: (row: CustomerRow) => void,
+  onChangePlan: ((row: CustomerRow) => void) | null,
 ): Column<CustomerRow>[] => [
   { name: "Customer", cell: (row) => <CustomerName row={{ ...row, externalId: null }} /> },
   {
@@ -53,7 +54,7 @@ const columnsOf = (
   {
     name: "Plan",
     cell: (row) =>
-      row.canChangePlan ? (
+      row.canChangePlan && onChangePlan !== null ? (
         <button
           type="button"
           title="Change plan"
@@ -89,7 +90,8 @@ export function AccountsScreen(): ReactNode {
   const [sort, setSort] = useFilter("sort", SORTS, "newest");
   const plans = useQuery(api.catalog.plans, {})?.plans ?? [];
   const [changing, setChanging] = useState<CustomerRow>();
-  const columns = columnsOf(usePlanName(), setChanging);
+  const isReadOnly = useIsReadOnly();
+  const columns = columnsOf(usePlanName(), isReadOnly ? null : setChanging);
   const filter = { text, sort, ...(only !== "all" && { only }), ...(plan !== "" && { plan }) };
   const list = useList(api.screensCustomers.list, filter);
   const planOptions = [["", "All plans"] as const, ...plans.map(({ key, name }) => [key, name] as const)];
@@ -101,7 +103,7 @@ export function AccountsScreen(): ReactNode {
         action={
           <div className="flex gap-2">
             <ExportCustomers filter={filter} />
-            <AddCustomer />
+            {!isReadOnly && <AddCustomer />}
           </div>
         }
       >
