@@ -62,7 +62,7 @@ export function EntryFilters(props: {
     <ListControls>
       <SearchField
         label="Search entries"
-        placeholder="Link code or job key…"
+        placeholder="Job ID, key or link code…"
         value={filter.text ?? ""}
         onSearch={choose.text}
       />

@@ -13,6 +13,8 @@ import schema from "../../schema";
 const PAGE = 25;
 /** A page looks through this many rows at most; one with a filter may be short and still have a next one. */
 const ROWS_READ_MAX = 1_000;
+/** Ids begin alike, so a shorter text would match every job. */
+const ID_CHARS_MIN = 8;
 
 export async function firstCycleOf(ctx: QueryCtx, accountId: Id<"accounts">): Promise<string | null> {
   const names: string[] = [];
@@ -33,7 +35,7 @@ export const filterArgs = {
   /** Also the rows that count for nothing. */
   all: v.boolean(),
   linkId: v.optional(v.string()),
-  /** Part of the code of a link or of the key of a job, whatever its case. */
+  /** Part of the code of a link or of the key of a job, whatever its case, or the start of a job's id. */
   text: v.optional(v.string()),
   cursor: v.union(v.string(), v.null()),
 };
@@ -58,7 +60,7 @@ export async function readPage(
     ["atMs", "_creationTime"],
   ).filterWith(async (row) => {
     if (!(all || !isEmpty(row)) || !isOfLink(row, linkId)) return false;
-    return text === undefined || hasPart([nameOf(await view(row))], text);
+    return text === undefined || startsJobId(row, text) || hasPart([nameOf(await view(row))], text);
   });
   const page = await livePage(rows, { cursor, numItems: PAGE, maximumRowsRead: ROWS_READ_MAX });
   const entries = [];
@@ -69,6 +71,10 @@ export async function readPage(
 
 function isOfLink({ origin }: Doc<"entries">, linkId: string | undefined): boolean {
   return linkId === undefined || (origin.kind === "click" && origin.linkId === linkId);
+}
+
+function startsJobId({ origin }: Doc<"entries">, text: string): boolean {
+  return origin.kind === "job" && text.length >= ID_CHARS_MIN && origin.jobId.startsWith(text);
 }
 
 /** What an entry is known by: the code as its screen writes it, the key, or what it corrects. */

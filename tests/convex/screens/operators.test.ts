@@ -185,11 +185,16 @@ describe("what a customer was told", () => {
     expect(refused).toMatchObject({ refused: [{ key: "too-much", refusal: answer.refusal }] });
 
     const listed = { accountId, all: true, cursor: null };
-    const { entries } = await operator.query<{ entries: { id: string }[] }>(
-      "screensEntries:ofAccount",
-      listed,
-    );
+    const search = (text?: string) =>
+      operator.query<{ entries: { id: string; origin: { jobId: string } }[] }>("screensEntries:ofAccount", {
+        ...listed,
+        text,
+      });
+    const { entries } = await search();
     expect(entries).toMatchObject([{ units: 7, origin: { kind: "job", jobKey: "ended" } }]);
+    const { jobId } = entries[0]!.origin;
+    const found = await Promise.all([jobId, jobId.slice(0, 12), jobId.slice(0, 3), job.id].map(search));
+    expect(found.map((page) => page.entries.length)).toEqual([1, 1, 0, 0]);
     const entryId = entries[0]?.id ?? "";
     const why = await operator.query("entries:whyForOperator", { entryId });
     expect(why).toMatchObject({ entry: { id: entryId }, facts: { job: { usedUnits: 7 } } });
