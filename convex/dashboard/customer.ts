@@ -1,7 +1,9 @@
 import { v } from "convex/values";
+import { Stripe } from "stripe";
 import { cycleAt } from "../../lib/billing/cycle";
 import { SEATS_MAX } from "../../lib/billing/seats";
 import { checkUnits } from "../../lib/shared/units";
+import { readCustomerState } from "../../lib/stripe/reads";
 import { followsStripe, STRIPE_CUSTOMER_ID, stripeSettings } from "../../lib/stripe/settings";
 import { operatorAction, operatorMutation, operatorQuery, refuse } from "../lib/functions";
 import { findAccount } from "../lib/lookups";
@@ -49,12 +51,38 @@ export const details = operatorQuery({
   },
 });
 
+function requireStripeId(id: string): void {
+  if (!STRIPE_CUSTOMER_ID.test(id)) refuse("invalid", "Enter a Stripe customer ID, which starts with cus_");
+}
+
+/** Refuses an id that Stripe does not have. The page calls it before it links, because a mutation cannot ask Stripe. */
+export const checkStripeCustomer = operatorAction({
+  args: { id: v.string() },
+  returns: v.null(),
+  handler: async (_ctx, { id }) => {
+    requireStripeId(id);
+    const state = await withStripe((stripe) =>
+      readCustomerState(stripe, id).catch((thrown: unknown) => {
+        // A key that is restricted to meters cannot read customers.
+        if (thrown instanceof Stripe.errors.StripePermissionError) return "unknown";
+        throw thrown;
+      }),
+    );
+    if (state === "deleted") refuse("invalid", `The Stripe customer ${id} was deleted`);
+    if (state === "missing")
+      refuse(
+        "invalid",
+        `Stripe has no customer ${id}. Check the ID, and whether it is from live or test mode`,
+      );
+    return null;
+  },
+});
+
 export const update = operatorMutation({
   args: { accountId, seats, nextPlan, caps, stripeCustomerId },
   returns: v.null(),
   handler: async (ctx, { accountId: id, ...change }) => {
-    if (typeof change.stripeCustomerId === "string" && !STRIPE_CUSTOMER_ID.test(change.stripeCustomerId))
-      refuse("invalid", "Enter a Stripe customer ID, which starts with cus_");
+    if (typeof change.stripeCustomerId === "string") requireStripeId(change.stripeCustomerId);
     const externalId = requireExternalId(await requireOpenAccount(ctx, id));
     await saveCustomer(ctx, { ...change, externalId }, null, ctx.actor, Date.now());
     return null;

@@ -91,12 +91,15 @@ export async function readCustomer(stripe: Stripe, customer: string): Promise<Cu
     if (!isMissing(thrown, "customer")) throw thrown;
   }
   if (!subscriptions.every(hasEnded)) return { customer: "exists", subscriptions };
+  return { customer: await readCustomerState(stripe, customer), subscriptions };
+}
+
+export async function readCustomerState(stripe: Stripe, id: string): Promise<CustomerRead["customer"]> {
   try {
-    const { deleted } = await checked(stripe.customers.retrieve(customer));
-    return { customer: deleted ? "deleted" : "exists", subscriptions };
+    return (await checked(stripe.customers.retrieve(id))).deleted ? "deleted" : "exists";
   } catch (thrown) {
     if (!isMissing(thrown, "customer")) throw thrown;
-    return { customer: "missing", subscriptions };
+    return "missing";
   }
 }
 

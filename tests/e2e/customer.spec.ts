@@ -85,8 +85,12 @@ test("an operator manages a customer, which upgrades on the hosted page", async 
     await submit("Keep current plan");
     await press("Link to Stripe");
     await dialog.getByLabel("Stripe customer ID").fill("cus_typo");
+    await press("Link");
+    await expect(dialog).toContainText("Stripe has no customer cus_typo");
+    const stripeId = stripe.addCustomer();
+    await dialog.getByLabel("Stripe customer ID").fill(stripeId);
     await submit("Link");
-    await expect(details).toContainText("cus_typo");
+    await expect(details).toContainText(stripeId);
     await press("Unlink from Stripe");
     await submit("Unlink");
 

@@ -9,7 +9,15 @@ export const STRIPE_KEY = "sk_test_double";
 const DAY_MS = 86_400_000;
 
 /** `lost` and `recorded_503` record the event first. The others do not. */
-export type StripeFault = "lost" | "recorded_503" | "unreachable" | "503" | "bare_503" | "429" | "400";
+export type StripeFault =
+  | "lost"
+  | "recorded_503"
+  | "unreachable"
+  | "503"
+  | "bare_503"
+  | "429"
+  | "403"
+  | "400";
 
 export interface RecordedEvent {
   readonly identifier: string;

@@ -4,6 +4,7 @@ import { handleUsageLink } from "../../../lib/server/auth/usage-link.ts";
 import { SERVER_SECRET } from "../../helpers/backend.ts";
 import { screensOf } from "../../helpers/business.ts";
 import { OPERATOR, openProduct } from "../../helpers/product.ts";
+import { openStripeShop } from "../../helpers/stripe-shop.ts";
 
 const KEYS = { serverSecret: SERVER_SECRET, keyHash: hashApiKey(OPERATOR) };
 
@@ -84,4 +85,22 @@ test("no usage link is signed without a valid session, or for another site", asy
     await statusOf({ cookie, "sec-fetch-site": "cross-site" }),
     await statusOf({ cookie }),
   ]).toEqual([403, 403, 401]);
+});
+
+test("an id is checked at Stripe before a link, unless the key cannot read customers", async () => {
+  const { stripe, backend } = await openStripeShop();
+  const check = (id: string) =>
+    backend
+      .action("dashboard/customer:checkStripeCustomer", { ...KEYS, id })
+      .catch(({ data }) => data.message);
+  const [known, deleted] = [stripe.addCustomer(), stripe.addCustomer()];
+  stripe.deleteCustomer(deleted);
+  expect(await check(known)).toBeNull();
+  expect(await check(deleted)).toContain("was deleted");
+  expect(await check("cus_typo")).toContain("no customer cus_typo");
+  expect(await check("")).toContain("starts with cus_");
+  stripe.fault = () => "503";
+  expect(await check(known)).toContain("status 503");
+  stripe.fault = () => "403";
+  expect(await check(known)).toBeNull();
 });

@@ -1,6 +1,6 @@
 "use client";
 
-import { useMutation } from "convex/react";
+import { useAction, useMutation } from "convex/react";
 import type { ReactNode } from "react";
 import { api } from "../../../../convex/_generated/api";
 import { isAtProvider } from "../../../../lib/billing/provider.ts";
@@ -83,11 +83,14 @@ function PauseDetail({ account: { id, name, jobsPerMinute } }: { account: Accoun
 
 function StripeDetail({ customer, canLink }: { customer: Customer; canLink: boolean }): ReactNode {
   const update = useMutation(api.dashboard.customer.update);
+  const check = useAction(api.dashboard.customer.checkStripeCustomer);
   const { accountId, stripeCustomerId: linked, subscription } = customer;
   if (linked === undefined && !canLink)
     return <Detail name="Stripe customer">Stripe is not connected</Detail>;
   async function submit(form: FormData): Promise<null> {
-    await update({ accountId, stripeCustomerId: linked === undefined ? formText(form, "id") : null });
+    const id = linked === undefined ? formText(form, "id") : null;
+    if (id !== null) await check({ id });
+    await update({ accountId, stripeCustomerId: id });
     toast.done(linked === undefined ? "Linked to Stripe" : "Unlinked from Stripe");
     return null;
   }
