@@ -16,6 +16,8 @@ export const WEB = "web";
 export const LITESTREAM = "litestream";
 
 const EXIT_WITH_PARENT = ["--import", "./scripts/stack/exit-with-parent.mjs"];
+/** By default, V8 lets the heap grow to four times its live size before it collects old garbage. */
+const BUNDLE_FLAGS = ["--enable-source-maps", "--heap-growing-percent=50"];
 
 /** local-convex on a data file. It binds 127.0.0.1 only and ends when its stdin closes. */
 export function engineSpec(options: {
@@ -33,9 +35,7 @@ export function engineSpec(options: {
   return {
     name: ENGINE,
     args: [
-      ...(options.watch
-        ? ["--import", "tsx", "lib/local-convex/main.ts"]
-        : ["--enable-source-maps", ENGINE_BUNDLE]),
+      ...(options.watch ? ["--import", "tsx", "lib/local-convex/main.ts"] : [...BUNDLE_FLAGS, ENGINE_BUNDLE]),
       ...flags({ "data-file": options.dataFile, port: options.port, functions: "convex" }),
       "--exit-with-parent",
       ...(options.watch ? ["--watch"] : []),
@@ -123,7 +123,7 @@ export function webSpec(options: {
     extraStopMs: options.dev ? 0 : (drainSeconds + 5) * SECOND_MS,
     args: [
       ...EXIT_WITH_PARENT,
-      ...(options.dev ? ["node_modules/next/dist/bin/next", "dev"] : ["--enable-source-maps", SERVE_FILE]),
+      ...(options.dev ? ["node_modules/next/dist/bin/next", "dev"] : [...BUNDLE_FLAGS, SERVE_FILE]),
       ...flags({ hostname: options.host, port: options.port }),
       ...(options.dev ? [] : flags({ "drain-seconds": drainSeconds })),
       ...(options.apiOnly ? ["--api-only"] : []),
