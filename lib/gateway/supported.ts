@@ -101,8 +101,8 @@ export function checkRequest(body: Fields): void {
 
 function checkOptions(options: Fields, prefix: string, depth: number = 0): void {
   for (const [name, [reason, ...allowed]] of SELECTORS) {
-    if ([options[name] || false].flat().every((value) => value === false || allowed.includes(value)))
-      continue;
+    const given = options[name];
+    if (!given || [given].flat().every((value) => value === false || allowed.includes(value))) continue;
     const advice = allowed.length > 0 ? `. The supported values are ${allowed.join(", ")}` : "";
     throw new UnsupportedRequest(prefix + name, reason + advice);
   }

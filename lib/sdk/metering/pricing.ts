@@ -15,16 +15,22 @@ export function pricing(cost: ((usage: ModelUsage) => number) | undefined, model
       throw new RangeError(`cost() must return a non-negative number, got ${String(exact)} for ${modelId}`);
     }
     // 100 * 1.1 is 110.00000000000001 in floating point and must not round up to 111.
-    return Math.ceil(Number(exact.toFixed(9)));
+    return Number.isInteger(exact) ? exact : Math.ceil(Number(exact.toFixed(9)));
   };
 }
 
 /** The cached and reasoning shares are unknown until the call ends, so this prices each extreme. */
 export function possiblePrices(price: Price, inputTokens: number, outputTokens: number): number[] {
-  const uncached = { inputTokens, outputTokens, cacheReadTokens: 0, cacheWriteTokens: 0 };
-  return [{}, { cacheReadTokens: inputTokens }, { cacheWriteTokens: inputTokens }].flatMap((cache) =>
-    [0, outputTokens].map((reasoningTokens) => price({ ...uncached, ...cache, reasoningTokens })),
-  );
+  const priceWith = (cacheReadTokens: number, cacheWriteTokens: number, reasoningTokens: number): number =>
+    price({ inputTokens, outputTokens, cacheReadTokens, cacheWriteTokens, reasoningTokens });
+  return [
+    priceWith(0, 0, 0),
+    priceWith(0, 0, outputTokens),
+    priceWith(inputTokens, 0, 0),
+    priceWith(inputTokens, 0, outputTokens),
+    priceWith(0, inputTokens, 0),
+    priceWith(0, inputTokens, outputTokens),
+  ];
 }
 
 /** The largest cap from `low` to `high` that fits. `low` is known to fit. */
