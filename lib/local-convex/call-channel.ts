@@ -61,6 +61,8 @@ export class CallChannels {
     };
     client.on("error", () => client.terminate());
     client.on("message", (message: Buffer) => {
+      // A closing connection could not return the results.
+      if (client.readyState !== client.OPEN) return;
       const lines = message.toString().split("\n", BATCH_CALLS_MAX + 1);
       if (lines.length > BATCH_CALLS_MAX)
         return client.close(CLOSE_TOO_LARGE, `A message can have ${BATCH_CALLS_MAX} calls.`);

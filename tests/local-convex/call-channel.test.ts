@@ -47,10 +47,12 @@ test.each([
   { name: "a line without an id", message: call("sync:nothing", {}), code: 1002 },
   { name: "a message with 33 calls", message: Array(33).fill("1 {}").join("\n"), code: 1009 },
   { name: "a message over the body limit", message: `1 ${"x".repeat(17 * 1024 * 1024)}`, code: 1009 },
-])("$name closes the channel", async ({ message, code }) => {
+])("$name closes the channel, and no later call runs", async ({ message, code }) => {
   const socket = await rawSocket();
   socket.send(message);
+  socket.send(`2 ${call("faults:addNote", { text: "late" })}`);
   expect((await once(socket, "close"))[0]).toBe(code);
+  expect(await served.backend.readAll("notes")).toEqual([]);
 });
 
 test.each([{ origin: "http://localhost" }, { host: "example.com" }, { authorization: "Convex admin-key" }])(
@@ -95,8 +97,10 @@ test.each(["breaks", "hangs"])("a call on a channel that %s fails and is not sen
 
   isFaulty = true;
   await expect(send("faults:addNote", { text: "once" })).rejects.toBeInstanceOf(NoAnswerError);
+  // An immediate retry uses HTTP.
+  expect(send("sync:nothing")).toBeNull();
   isFaulty = false;
-  await until(async () => (channel.connect(), Boolean(await send("sync:nothing")?.catch(() => null))));
+  await until(async () => (channel.connect(), Boolean(await send("sync:nothing"))));
   expect(await served.backend.readAll("notes")).toMatchObject([{ text: "once" }]);
 });
 

@@ -21,8 +21,7 @@ export class CallChannel {
   private socket: Socket | null = null;
   private messageCount = 0;
   private triedAtMs = -Infinity;
-  /** Null unless the connection is open. */
-  private sendLine: ((line: string) => void) | null = null;
+  private sendLine: (line: string) => void = () => undefined;
 
   constructor(
     private readonly url: string,
@@ -44,14 +43,13 @@ export class CallChannel {
     socket.on("error", (error) => (reason = error.message));
     socket.on("close", () => {
       this.socket = null;
-      this.sendLine = null;
       for (const id of this.pending.keys()) this.fail(id, reason);
     });
   }
 
   /** Null if the caller must use HTTP, because the channel is not open or the call is large. Rejects with `NoAnswerError`. */
   send(body: string): Promise<Reply> | null {
-    if (this.sendLine === null || body.length > CALL_CHARS_MAX) return null;
+    if (this.socket?.readyState !== Socket.OPEN || body.length > CALL_CHARS_MAX) return null;
     const id = ++this.lastId;
     this.sendLine(`${id} ${body}`);
     return new Promise((resolve, reject) => {
