@@ -154,6 +154,18 @@ test("an upgrade is refused if the current plan's fee was lowered after its esti
   expect([shown.estimatedCharge, result, upgrades()]).toMatchObject(["10.00", { status: 409 }, 0]);
 });
 
+test("no upgrade is estimated from a cycle that is not the subscription's period", async () => {
+  const { offers, tick, deliver, stripe, subscription, backend } = await open("pro");
+  const offered = [];
+  // A month has room for a limited number of cycles, so the last anchors do not restart it.
+  for (let count = 0; count < 9; count += 1) {
+    await tick(MINUTE_MS);
+    await deliver([stripe.update(subscription, { billing_cycle_anchor: backend.nowMs() / 1000 })]);
+    offered.push(Object.keys(await offers()));
+  }
+  expect([offered[0], offered[8]]).toEqual([["max", "small"], ["small"]]);
+});
+
 test("deleting a customer erases the address of its last payment", async () => {
   const { ids, buy, service, backend } = await open();
   await buy(ids["small"]);

@@ -19,6 +19,7 @@ import { readHostedPage } from "../catalog/hostedPage";
 import { listPacks } from "../catalog/packs";
 import { listPlans } from "../catalog/plans";
 import { viewCustomer } from "../customers/customers";
+import { isCycleOfStripe } from "../customers/stripeRules";
 import { GateState } from "../gate/state";
 import { dormantIdsOf } from "./requests";
 
@@ -54,7 +55,8 @@ export async function listOffers(ctx: QueryCtx, account: Doc<"accounts">, nowMs:
   const shopper = { customer, currentPlan, dormantIds: await dormantIdsOf(ctx, account, plans) };
   for (const plan of plans) {
     const offer = forSale.plans.includes(plan.key) ? offerPlan(shopper, plan) : null;
-    if (offer === null) continue;
+    // An upgrade is estimated from the cycle, and Stripe prorates it by the subscription's period.
+    if (offer === null || (offer.isSubscriptionChange && !isCycleOfStripe(account))) continue;
     const estimatedCharge = offer.isSubscriptionChange
       ? estimateUpgrade(shopper, offer, periodOf(account, state.cycle), nowMs)
       : null;
