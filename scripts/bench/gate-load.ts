@@ -2,6 +2,7 @@
 import { Agent, request } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { quantile } from "../../lib/gate/estimates.ts";
+import { CliError } from "../support/cli.mjs";
 
 /** Sends one request as one account. Throws unless it succeeds. */
 export type Send = <Result>(path: string, body?: object, method?: string) => Promise<Result>;
@@ -20,10 +21,14 @@ export function sender(url: string, key: string, customer?: string): Send {
         let text = "";
         response.on("data", (chunk: Buffer) => (text += chunk.toString()));
         response.on("end", () =>
-          response.statusCode! < 300 ? resolve(JSON.parse(text)) : reject(new Error(text)),
+          response.statusCode! < 300
+            ? resolve(JSON.parse(text))
+            : reject(new CliError(`${method} ${path} returned ${response.statusCode}: ${text}`)),
         );
       });
-      sent.on("error", reject).end(JSON.stringify(body));
+      sent
+        .on("error", (error) => reject(new CliError(`${method} ${url} failed: ${error.message}`)))
+        .end(JSON.stringify(body));
     });
 }
 
