@@ -41,7 +41,7 @@ beforeAll(async () => {
   functions = await builtFunctions();
 });
 
-test.each([1, 2, 3, 10, 13, 903_350, today])(
+test.each([1, 2, 3, 10, 13, 903_350, 96_270_174, today])(
   "seed %i is clean",
   async (seed) => {
     const { violation, trace, begun } = await run(seed, STEPS, functions);

@@ -115,7 +115,10 @@ export class History {
       case "usage_refunded":
         return [{ kind: "refund", atMs, entryId: details.entryId }];
       case "review_decided": {
-        const meterId = mirror.rows("reviews").get(details.reviewId)!["subject"] as string;
+        const review = mirror.rows("reviews").get(details.reviewId)!;
+        // Accepting any other review of a meter, such as a pause, bills nothing.
+        if (review["kind"] !== "late_usage") return [];
+        const meterId = review["subject"] as string;
         if (details.decision === "accept") return [{ kind: "accept", atMs, meterId }];
         const carriedToMeterId = entries.find((entry) => entry.meterId !== meterId)?.meterId ?? null;
         return [{ kind: "decide", atMs, meterId, carriedToMeterId }];
