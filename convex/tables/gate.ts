@@ -135,6 +135,8 @@ export const gateTables = {
   jobs: defineTable({
     accountId: v.id("accounts"),
     ...jobFields,
+    /** Absent if the customer had no local plan at admission. Times cannot show that if the clock is set back. */
+    planSource: v.optional(v.union(v.literal("local"), v.literal("subscription"))),
     /** The runner's next step, while one is scheduled. */
     runnerStepId: v.union(v.id("_scheduled_functions"), v.null()),
   })

@@ -76,6 +76,82 @@ const CASES: Case[] = [
     },
     { amount: "2" },
   ],
+  ...Object.entries({
+    removal: (s: Shop) => s.move(null),
+    "scheduled removal": (s: Shop) => s.change({ nextPlan: { plan: null, at: new Date(s.now() + 500) } }),
+  }).map(([name, remove]): Case => [
+    `a job keeps its plan if the ${name} is dated before the job's start`,
+    { plan: "pro" },
+    async (s) => {
+      const job = await s.hold(1200);
+      s.setClockBack();
+      await remove(s);
+      await s.pass(2000);
+      await s.settle(job, 1200);
+    },
+    { amount: "2" },
+  ]),
+  [
+    "a job that starts after its plan's removal is not billed under that plan, even with an earlier time",
+    { plan: "pro", limits: { tokens: 5000 } },
+    async (s) => [await s.move(null), s.setClockBack(), await s.settle(await s.hold(1200), 1200)],
+    { lines: [{ plan: null, units: 1200 }] },
+  ],
+  ...Object.entries({
+    "a seat change": (s: Shop) => s.change({ seats: 3 }),
+    "the plan's deletion": (s: Shop) => s.operator("DELETE /plans/pro"),
+  }).map(([name, follow]): Case => [
+    `a job keeps its plan if an earlier-dated removal is followed by ${name}`,
+    { plan: "pro" },
+    async (s) => {
+      const job = await s.hold(1200);
+      s.setClockBack();
+      await s.move(null);
+      await s.pass(2000);
+      await follow(s);
+      await s.settle(job, 1200);
+    },
+    { amount: "2" },
+  ]),
+  [
+    "a job keeps its plan if an earlier-dated removal restarts the cycle",
+    { plan: "pro" },
+    async (s) => {
+      const job = await s.hold(1200);
+      s.setClockBack();
+      await s.change({ plan: null, restartCycle: true });
+      await s.pass(2000);
+      await s.settle(job, 1200);
+      const { lines } = await s.acme("GET /usage/statement");
+      expect(lines).toMatchObject([{ plan: "pro", units: 200, amount: "2" }]);
+    },
+    { lines: [] },
+  ],
+  [
+    "a job keeps a plan edit from before its start despite an earlier-dated removal",
+    { plan: "pro" },
+    async (s) => {
+      await s.patch("pro", { included: { tokens: 2000 } });
+      const job = await s.hold(1200);
+      s.setClockBack();
+      await s.move(null);
+      await s.pass(2000);
+      await s.settle(job, 1200);
+    },
+    { amount: "0" },
+  ],
+  [
+    "late usage keeps its job's plan after an earlier-dated removal",
+    { plan: "pro" },
+    async (s) => {
+      const job = await s.hold(1200);
+      s.setClockBack();
+      await s.move(null);
+      await s.pass(HOUR_MS);
+      await s.settleLate(job, 1200);
+    },
+    { amount: "2" },
+  ],
   [
     "a grant pays for usage from before its expiry",
     { plan: "metered" },

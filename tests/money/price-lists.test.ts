@@ -57,7 +57,7 @@ async function openList(customer: object) {
     change,
     statement,
     patch: shop.patch,
-    setClockBack: () => Object.assign(shop.backend().clock, { currentMs: shop.now() - 1000 }),
+    setClockBack: shop.setClockBack,
     async runJob(units: number, meanwhile: () => Promise<unknown>) {
       const { job } = await shop.as("own")("POST /jobs", { key: "job", units });
       await meanwhile();

@@ -48,6 +48,7 @@ export async function openShop(customer: object) {
     event,
     now,
     accountId,
+    setClockBack: () => Object.assign(world.backend().clock, { currentMs: now() - 1000 }),
     move: (plan: string | null) => change({ plan }),
     patch: (key: string, fields: object) => ok(operator(`PATCH /plans/${key}`, fields)),
     use: (units: number, fields: object = {}, customer = "acme") => world.use(customer, units, fields),

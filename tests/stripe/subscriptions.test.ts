@@ -382,6 +382,31 @@ const CASES: [string, (scene: Scene) => Promise<unknown>, object][] = [
     { plan: "free", total: "27.00", reviews: ["stripe_usage_discarded"] },
   ],
   [
+    "a job keeps its plan if the unlinking is dated before the job's start",
+    async (s) => {
+      await s.deliver();
+      await s.tick(MINUTE_MS);
+      const { job } = await s.acme.own("POST /jobs", { key: "job", units: 1700 });
+      Object.assign(s.backend.clock, { currentMs: s.backend.nowMs() - 5 });
+      await s.acme.put({ stripeCustomerId: null });
+      await s.tick(1000);
+      await s.acme.own(`POST /jobs/${job.id}/settle`, { outcome: "completed", usedUnits: 1700 });
+    },
+    { plan: "free", total: "27.00", reviews: ["stripe_usage_discarded"] },
+  ],
+  [
+    "a job keeps its plan if its settlement is dated before the unlinking",
+    async (s) => {
+      await s.deliver();
+      const { job } = await s.acme.own("POST /jobs", { key: "job", units: 1700 });
+      await s.tick(1000);
+      await s.acme.put({ stripeCustomerId: null });
+      Object.assign(s.backend.clock, { currentMs: s.backend.nowMs() - 5 });
+      await s.acme.own(`POST /jobs/${job.id}/settle`, { outcome: "completed", usedUnits: 1700 });
+    },
+    { plan: "free", total: "27.00", reviews: ["stripe_usage_discarded"] },
+  ],
+  [
     "a price that the subscription has no item for opens a review",
     async (s) => [
       await s.deliver(),

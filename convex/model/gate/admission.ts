@@ -12,6 +12,7 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import { findJobByKey } from "../../lib/lookups";
 import { isAnchorOpen } from "../ledger/cycleAnchor";
 import { findBlock } from "../records/settings";
+import { planSourceOf } from "../terms/earlier";
 import { expireLapsedJobs } from "./jobEnds";
 import type { RefreshAnswer } from "./refreshLease";
 import { completeRefusal, earliestLeaseEndMs, type RefusedRequest } from "./refusals";
@@ -56,6 +57,7 @@ export async function admitJob(
     accountId: account._id,
     slices,
     startedByService: isService || undefined,
+    planSource: planSourceOf(unit),
     runnerStepId: null,
   };
   const job = Object.assign(decision.job, added);

@@ -32,26 +32,35 @@ export async function planAt(reader: AccountReader, atMs: number): Promise<PlanP
   });
 }
 
+/** What gives the customer its plan now. */
+export function planSourceOf({ account, nowMs }: AccountReader): Doc<"jobs">["planSource"] {
+  const { localPlanKey, stripeSubscription: current } = account;
+  if (localPlanKey === undefined) return undefined;
+  return current?.planKey && nowMs < (current.cancelAtMs ?? Infinity) ? "subscription" : "local";
+}
+
 /** The plan of a subscription that ended while a job ran. A scheduled cancellation counts before it is read from Stripe. */
 export function endedPlanOf(
   { account, nowMs }: AccountReader,
-  job: Pick<Doc<"jobs">, "startedAtMs">,
+  job: Pick<Doc<"jobs">, "startedAtMs" | "planSource">,
 ): (PlanPlace & { untilMs: number }) | null {
   const { stripeSubscription: current, endedSubscription, planChangedAtMs = 0 } = account;
-  const ended =
-    current === undefined ? endedSubscription : { ...current, atMs: current.cancelAtMs ?? Infinity };
-  if (!ended?.planKey || ended.atMs > nowMs || ended.atMs <= job.startedAtMs || planChangedAtMs > ended.atMs)
-    return null;
+  const cancelAtMs = current?.cancelAtMs ?? Infinity;
+  if (current !== undefined && cancelAtMs > nowMs) return null;
+  const ended = current === undefined ? endedSubscription : { ...current, atMs: cancelAtMs };
+  if (!ended?.planKey || planChangedAtMs > ended.atMs) return null;
+  if (job.planSource !== "subscription" && ended.atMs <= job.startedAtMs) return null;
   return { planKey: ended.planKey, isTrial: ended.status === "trialing" || undefined, untilMs: ended.atMs };
 }
 
 /** The plan that was removed while a job ran, and when. Null if the customer has a plan, or had none meanwhile. */
 export async function removedPlanOf(
   { ctx, account, stored }: AccountReader,
-  job: Pick<Doc<"jobs">, "_creationTime" | "startedAtMs">,
+  job: Pick<Doc<"jobs">, "_creationTime" | "startedAtMs" | "planSource">,
 ): Promise<(PlanPlace & { untilMs: number }) | null> {
-  if (account.localPlanKey !== undefined || (account.planChangedAtMs ?? -Infinity) < job.startedAtMs)
-    return null;
+  if (account.localPlanKey !== undefined) return null;
+  const hadPlan = job.planSource !== undefined;
+  if (!hadPlan && (account.planChangedAtMs ?? -Infinity) < job.startedAtMs) return null;
   if (stored.localPlanKey !== undefined)
     return { planKey: stored.localPlanKey, isTrial: stored.isTrial, untilMs: account.planChangedAtMs ?? 0 };
   const newestFirst = ctx.db
@@ -62,7 +71,7 @@ export async function removedPlanOf(
   // Seats can have changed after the removal.
   for await (const row of newestFirst) {
     if (row.planKey !== null) return removal === undefined ? null : { ...row, untilMs: removal.fromMs };
-    if (row._creationTime < job._creationTime) break;
+    if (!hadPlan && row._creationTime < job._creationTime) break;
     removal = row;
   }
   return null;

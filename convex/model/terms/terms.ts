@@ -63,7 +63,7 @@ export async function termsOfJob(reader: AccountReader, job: Doc<"jobs">): Promi
   const started = job.cycle === reader.cycle.name ? null : cycleByName(account, job.cycle);
   if (removed === null && started === null) return await termsAt(reader, job.feature);
   const place = removed ?? (await planAt(reader, nowMs));
-  const untilMs = removed?.untilMs ?? nowMs;
+  const untilMs = removed === null ? nowMs : Math.max(removed.untilMs, job.startedAtMs);
   // A customer that leaves as a cycle begins does not get the edits that waited for that cycle.
   const isLeftAtStart = removed !== null && started !== null && reader.cycleAt(untilMs).startMs === untilMs;
   return await readTerms(reader, job.feature, nowMs, place, isLeftAtStart ? untilMs - 1 : untilMs, started);
