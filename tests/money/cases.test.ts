@@ -152,6 +152,20 @@ const CASES: Case[] = [
     },
     { amount: "2" },
   ],
+  ...[1000, 0].map((gapMs): Case => [
+    `a job keeps its plan if the plan is deleted ${gapMs} ms after its removal`,
+    { plan: "pro" },
+    async (s) => {
+      const job = await s.hold(1200);
+      await s.pass(1000);
+      await s.move(null);
+      await s.pass(gapMs);
+      expect(await s.operator("DELETE /plans/pro")).toMatchObject({ status: 200 });
+      await s.pass(2000);
+      await s.settle(job, 1200);
+    },
+    { amount: "2" },
+  ]),
   [
     "a grant pays for usage from before its expiry",
     { plan: "metered" },

@@ -88,9 +88,19 @@ export async function planTermsAt(
   const plan = await reader.once(`plan ${key}`, () => findLocalPlan(reader.ctx, key));
   const terms =
     (await replacedTermsAt(reader, planSubject(key), plan === null ? Infinity : plan.termsSinceMs, atMs)) ??
-    plan;
+    plan ??
+    (await lastTermsOf(reader, key));
   const isDeferred = plan === null || (plan.deferredAtMs ?? -Infinity) >= reader.cycleAt(atMs).startMs;
   return terms !== null && isDeferred ? await withoutDeferredEdits(reader, key, terms, atMs) : terms;
+}
+
+/** A running job can keep a plan that was deleted in the millisecond of its removal from the customer. */
+function lastTermsOf({ ctx }: AccountReader, planKey: string): Promise<Doc<"earlierTerms"> | null> {
+  return ctx.db
+    .query("earlierTerms")
+    .withIndex("by_subject", (q) => q.eq("subject", planSubject(planKey)))
+    .order("desc")
+    .first();
 }
 
 /** The customer's own terms, if they have been edited since. */
