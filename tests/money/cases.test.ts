@@ -53,7 +53,7 @@ const CASES: Case[] = [
   [
     "an event keeps the terms of a plan that has been deleted",
     { plan: "pro" },
-    async (s) => [await s.move("free"), await s.operator("DELETE /plans/pro"), await s.backdate(1100)],
+    async (s) => [await s.move("free"), await s.deletePlan("pro"), await s.backdate(1100)],
     { amount: "1" },
   ],
   [
@@ -99,7 +99,7 @@ const CASES: Case[] = [
   ],
   ...Object.entries({
     "a seat change": (s: Shop) => s.change({ seats: 3 }),
-    "the plan's deletion": (s: Shop) => s.operator("DELETE /plans/pro"),
+    "the plan's deletion": (s: Shop) => s.deletePlan("pro"),
   }).map(([name, follow]): Case => [
     `a job keeps its plan if an earlier-dated removal is followed by ${name}`,
     { plan: "pro" },
@@ -160,7 +160,7 @@ const CASES: Case[] = [
       await s.pass(1000);
       await s.move(null);
       await s.pass(gapMs);
-      expect(await s.operator("DELETE /plans/pro")).toMatchObject({ status: 200 });
+      await s.deletePlan("pro");
       await s.pass(2000);
       await s.settle(job, 1200);
     },

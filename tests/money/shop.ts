@@ -50,6 +50,7 @@ export async function openShop(customer: object) {
     accountId,
     setClockBack: () => Object.assign(world.backend().clock, { currentMs: now() - 1000 }),
     move: (plan: string | null) => change({ plan }),
+    deletePlan: (key: string) => ok(operator(`DELETE /plans/${key}`)),
     patch: (key: string, fields: object) => ok(operator(`PATCH /plans/${key}`, fields)),
     use: (units: number, fields: object = {}, customer = "acme") => world.use(customer, units, fields),
     /** Reports usage from a minute earlier. */
