@@ -1,7 +1,7 @@
 import { v } from "convex/values";
 import { Stripe } from "stripe";
 import { cycleAt } from "../../lib/billing/cycle";
-import { SEATS_MAX } from "../../lib/billing/seats";
+import { SEATS_MAX } from "../../lib/pricing/seats";
 import { checkUnits } from "../../lib/shared/units";
 import { readCustomerState } from "../../lib/stripe/reads";
 import { followsStripe, STRIPE_CUSTOMER_ID, stripeSettings } from "../../lib/stripe/settings";

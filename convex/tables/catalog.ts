@@ -3,7 +3,7 @@ import { v } from "convex/values";
 import { hostedPageValidator } from "../../lib/business/hosted-page";
 import { packValidator } from "../../lib/stripe/purchases";
 
-import { feeLineValidator } from "../../lib/billing/fees";
+import { feeLineValidator } from "../../lib/pricing/fees";
 import { storedModelValidator } from "../../lib/gateway/model";
 import {
   billedLineFields,

@@ -1,7 +1,7 @@
 import { type Infer, v } from "convex/values";
-import { feeValidator } from "../../lib/billing/fees";
+import { feeValidator } from "../../lib/pricing/fees";
 import { breakdownFields, priceRuleValidator } from "../../lib/billing/prices";
-import { seatUseValidator } from "../../lib/billing/seats";
+import { seatUseValidator } from "../../lib/pricing/seats";
 import {
   capValidator,
   jobViewValidator,

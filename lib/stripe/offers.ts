@@ -1,6 +1,6 @@
 import { type Infer, v } from "convex/values";
 import { FEATURE_CLICKS } from "../billing/features.ts";
-import { type Fee, feeValidator } from "../billing/fees.ts";
+import { type Fee, feeValidator } from "../pricing/fees.ts";
 import { fromScaled, rounded, times, toScaled } from "../billing/money.ts";
 import { isFreePlan, isZeroPrice, type PriceRule, priceRuleValidator } from "../billing/prices.ts";
 import { effectiveCaps } from "../gate/caps.ts";

@@ -1,5 +1,5 @@
 import { Stripe } from "stripe";
-import type { Fee } from "../billing/fees.ts";
+import type { Fee } from "../pricing/fees.ts";
 import { isZeroPrice, type PriceRule } from "../billing/prices.ts";
 import { ownValue } from "../shared/own-value.ts";
 import { toMinor } from "./amounts.ts";

@@ -1,5 +1,5 @@
 import { type Infer, v } from "convex/values";
-import { SEATS_MAX } from "../billing/seats.ts";
+import { SEATS_MAX } from "../pricing/seats.ts";
 import { DAY_MS, SECOND_MS } from "../shared/durations.ts";
 
 /* What a customer's subscriptions, as read from Stripe, mean for its plan. */

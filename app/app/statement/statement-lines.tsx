@@ -3,7 +3,7 @@
 import Link from "next/link";
 import type { ReactNode } from "react";
 import type { Statement } from "../../../convex/model/statements/statement.ts";
-import type { FeeLine } from "../../../lib/billing/fees.ts";
+import type { FeeLine } from "../../../lib/pricing/fees.ts";
 import { formatMoney, rounded } from "../../../lib/billing/money.ts";
 import { quotedPrice } from "../../../lib/business/price-per.ts";
 import { largestFirst, sumByKey } from "../../../lib/business/totals.ts";

@@ -1,9 +1,9 @@
 import type { ObjectType } from "convex/values";
 import { isZeroPrice } from "../../../lib/billing/prices";
+import { isSameValue } from "../../../lib/shared/same-value";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { planTermsFields } from "../../tables/validators";
-import { isSameValue } from "./pricing";
 
 /**
  * The history of plans and customers. A plan can have any number of customers, so an edit writes only the plan's own

@@ -1,5 +1,6 @@
 import { type ObjectType, v } from "convex/values";
 import { CURRENCY_RULE, isCurrency, PRICE_PATTERN, toScaled } from "../../../lib/billing/money";
+import { isSameValue } from "../../../lib/shared/same-value";
 import { checkUnits } from "../../../lib/shared/units";
 import { isWholeMinor } from "../../../lib/stripe/amounts";
 import { type Pack, packValidator } from "../../../lib/stripe/purchases";
@@ -10,7 +11,6 @@ import { formatAmount } from "../../../lib/shared/unit-text";
 import { recordAct } from "../records/auditLog";
 import { checkKeyAndName, requireFeature } from "./features";
 import { withdrawFromSale } from "./hostedPage";
-import { isSameValue } from "./pricing";
 
 /** Prepaid units at a price. A purchase copies the pack's terms, so packs have no history. */
 

@@ -1,7 +1,8 @@
 import { type Infer, type ObjectType, v } from "convex/values";
-import { feeValidator } from "../../../lib/billing/fees";
+import { feeValidator } from "../../../lib/pricing/fees";
 import { priceRuleError } from "../../../lib/billing/prices";
 import { isAtProvider } from "../../../lib/billing/provider";
+import { isSameValue } from "../../../lib/shared/same-value";
 import { checkUnits } from "../../../lib/shared/units";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
@@ -12,7 +13,7 @@ import { checkKeyAndName, checkLimits, meteredFeatures, requireFeature } from ".
 import { withdrawFromSale } from "./hostedPage";
 import { changedModels } from "./models";
 import { planWarnings, warningValidator } from "./planWarnings";
-import { changed, changedAccess, checkPricing, isSameValue, pricingArgs, pricingDetails } from "./pricing";
+import { changed, changedAccess, checkPricing, pricingArgs, pricingDetails } from "./pricing";
 import { CURRENCY_RULE, isCurrency, PRICE_PATTERN, PRICE_RULE } from "../../../lib/billing/money";
 import { keepPlanTerms, planSubject, recordRevision } from "./history";
 import { markPlanChanged } from "../records/customerIndex";

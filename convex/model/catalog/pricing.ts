@@ -1,4 +1,4 @@
-import { convexToJson, type ObjectType, v, type Value } from "convex/values";
+import { type ObjectType, v } from "convex/values";
 import { FLAGS_MAX, RUNNING_JOBS_MAX } from "../../../lib/billing/access";
 import { KEY_PATTERN, KEY_RULE } from "../../../lib/billing/features";
 import { capsError } from "../../../lib/gate/caps";
@@ -39,11 +39,6 @@ export function changedAccess(
 /** The value of a setting after a change. */
 export function changed<Value>(stored: Value | undefined, sent: Value | null | undefined): Value | undefined {
   return sent === undefined ? stored : (sent ?? undefined);
-}
-
-/** Ignores the order of fields, and those that are undefined. */
-export function isSameValue(one: Value, other: Value): boolean {
-  return JSON.stringify(convexToJson(one)) === JSON.stringify(convexToJson(other));
 }
 
 /** Throws `invalid`. */

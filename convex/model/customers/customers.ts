@@ -4,6 +4,7 @@ import { isAtProvider } from "../../../lib/billing/provider";
 import { JOBS_PER_MINUTE_DEFAULT } from "../../../lib/gate/rate";
 import { viewOwner } from "../../../lib/kinde/owner";
 import { must } from "../../../lib/shared/assert";
+import { isSameValue } from "../../../lib/shared/same-value";
 import { followsStripe } from "../../../lib/stripe/settings";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
@@ -14,14 +15,7 @@ import { limitsValidator, accessFields, pricingFields } from "../../tables/valid
 import { changedModels } from "../catalog/models";
 import { checkLimits } from "../catalog/features";
 import type { LocalPlan } from "../catalog/plans";
-import {
-  changed,
-  changedAccess,
-  checkPricing,
-  isSameValue,
-  pricingArgs,
-  pricingDetails,
-} from "../catalog/pricing";
+import { changed, changedAccess, checkPricing, pricingArgs, pricingDetails } from "../catalog/pricing";
 import { ownLimits, ownLimitUnits } from "../terms/limits";
 import { ownRateOf } from "../terms/rate";
 import { recordAct } from "../records/auditLog";

@@ -1,7 +1,7 @@
 import { type Infer, type ObjectType, v } from "convex/values";
 import { cycleAt, parseAnchor, periodOf } from "../../../lib/billing/cycle";
 import { isAtProvider } from "../../../lib/billing/provider";
-import { SEATS_MAX, seatUseAfter } from "../../../lib/billing/seats";
+import { SEATS_MAX, seatUseAfter } from "../../../lib/pricing/seats";
 import { DAY_MS, SECOND_MS } from "../../../lib/shared/durations";
 import { checkUnits } from "../../../lib/shared/units";
 import type { Doc } from "../../_generated/dataModel";

@@ -3,6 +3,7 @@ import { BUILT_IN_FEATURES } from "../../../lib/billing/features";
 import { modelValidator } from "../../../lib/gateway/model";
 import { DAY_MS } from "../../../lib/shared/durations";
 import type { ContractError } from "../../../lib/shared/errors";
+import { isSameValue } from "../../../lib/shared/same-value";
 import { internal } from "../../_generated/api";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
@@ -16,7 +17,6 @@ import {
   savedPlanValidator,
   savePlan,
 } from "../catalog/plans";
-import { isSameValue } from "../catalog/pricing";
 import { configuredFeatures, configuredValidator, configureFeature, featureArgs } from "../stripe/features";
 
 /** Saves features, models and plans in one transaction. A dry run does the same and rolls it back. */

@@ -1,6 +1,6 @@
 import { type Infer, v } from "convex/values";
 import { FEATURE_CLICKS } from "../../../lib/billing/features";
-import { feeLineValidator } from "../../../lib/billing/fees";
+import { feeLineValidator } from "../../../lib/pricing/fees";
 import { rounded, sum, times } from "../../../lib/billing/money";
 import { priceKey, unitPriceIn } from "../../../lib/billing/prices";
 import { expectedUnits, invoiceTotal, totalOf } from "../../../lib/billing/statement";

@@ -1,6 +1,7 @@
 import { cycleAt, CYCLES_PER_MONTH_MAX, cyclesOfMonth } from "../../../lib/billing/cycle";
 import { must } from "../../../lib/shared/assert";
 import { DAY_MS, SECOND_MS } from "../../../lib/shared/durations";
+import { isSameValue } from "../../../lib/shared/same-value";
 import {
   type CustomerRead,
   discardsUsage,
@@ -16,7 +17,6 @@ import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { listPlans, type LocalPlan } from "../catalog/plans";
-import { isSameValue } from "../catalog/pricing";
 import { type CustomerChange, saveCustomer } from "../customers/customers";
 import { applyDuePlan } from "../customers/planChanges";
 import { endOf, endOfSubscription } from "../customers/stripeRules";

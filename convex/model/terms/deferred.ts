@@ -1,6 +1,6 @@
 import type { Value } from "convex/values";
+import { isSameValue } from "../../../lib/shared/same-value";
 import { type PlanTerms, planSubject, planTermsOf } from "../catalog/history";
-import { isSameValue } from "../catalog/pricing";
 import type { AccountReader } from "./reader";
 import { accountRows, inOrderOfEffect } from "./revisions";
 

@@ -1,5 +1,5 @@
 import { isAtProvider } from "../../../lib/billing/provider";
-import type { SeatTerms } from "../../../lib/billing/seats";
+import type { SeatTerms } from "../../../lib/pricing/seats";
 import type { Doc } from "../../_generated/dataModel";
 import { accountSubject, lastRowBefore, type OwnTerms, planSubject } from "../catalog/history";
 import { findLocalPlan } from "../catalog/plans";

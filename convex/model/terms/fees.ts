@@ -1,7 +1,7 @@
 import { type Cycle, periodOf } from "../../../lib/billing/cycle";
-import { type FeeLine, feeLines, type FeeTerms } from "../../../lib/billing/fees";
+import { type FeeLine, feeLines, type FeeTerms } from "../../../lib/pricing/fees";
+import { isSameValue } from "../../../lib/shared/same-value";
 import type { PriceRow } from "../catalog/history";
-import { isSameValue } from "../catalog/pricing";
 import { isNextPlanDue } from "./nextPlan";
 import type { AccountReader } from "./reader";
 import { type AccountRow, accountRows, inOrderOfEffect, planRows } from "./revisions";

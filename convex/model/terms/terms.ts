@@ -1,7 +1,7 @@
 import { type Cycle, cycleByName, periodOf } from "../../../lib/billing/cycle";
 import { isZeroPrice } from "../../../lib/billing/prices";
 import { isAtProvider } from "../../../lib/billing/provider";
-import { includedBySeats } from "../../../lib/billing/seats";
+import { includedBySeats } from "../../../lib/pricing/seats";
 import { effectiveCaps } from "../../../lib/gate/caps";
 import type { LimitRow } from "../../../lib/gate/limit-cache";
 import type { Cap } from "../../../lib/gate/types";

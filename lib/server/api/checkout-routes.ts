@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { SEATS_MAX } from "../../billing/seats.ts";
+import { SEATS_MAX } from "../../pricing/seats.ts";
 import { isWebUrl } from "../../business/hosted-page.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import { jsonResponse } from "./answers.ts";

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { STRIPE_CUSTOMER_ID } from "../../stripe/settings.ts";
-import { SEATS_MAX } from "../../billing/seats.ts";
+import { SEATS_MAX } from "../../pricing/seats.ts";
 import { isAtProvider } from "../../billing/provider.ts";
 import { isOrgCode } from "../../kinde/owner.ts";
 import { emailAddress } from "../../shared/email.ts";

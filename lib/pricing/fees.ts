@@ -1,6 +1,6 @@
 import { type Infer, v } from "convex/values";
-import type { Cycle } from "./cycle.ts";
-import { rounded, sum, times, toScaled } from "./money.ts";
+import type { Cycle } from "../billing/cycle.ts";
+import { rounded, sum, times, toScaled } from "../billing/money.ts";
 
 /** A plan's monthly fee. */
 export const feeValidator = v.object({ amount: v.string(), perSeat: v.optional(v.boolean()) });

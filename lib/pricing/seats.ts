@@ -1,6 +1,6 @@
 import { type Infer, v } from "convex/values";
 import { UNITS_MAX } from "../shared/units.ts";
-import type { Cycle } from "./cycle.ts";
+import type { Cycle } from "../billing/cycle.ts";
 
 /*
  * Seats give included units for the part of the cycle that their fee covers. Like the fee, that does not fall when seats
