@@ -1,17 +1,16 @@
 import { defineTable } from "convex/server";
 import { v } from "convex/values";
 import { hostedPageValidator } from "../../lib/business/hosted-page";
+import { planTermsFields, storedFields } from "../../lib/pricing/fields";
 import { packValidator } from "../../lib/stripe/purchases";
 
 import { feeLineValidator } from "../../lib/pricing/fees";
 import { storedModelValidator } from "../../lib/gateway/model";
 import {
   billedLineFields,
-  planTermsFields,
   seatFields,
   planSaleFields,
   planShareValidator,
-  priceFields,
   purchaseResultValidator,
   endpointDisabledValidator,
   webhookEventValidator,
@@ -81,7 +80,7 @@ export const catalogTables = {
     subject: v.string(),
     fromMs: v.number(),
     planKey: v.union(v.string(), v.null()),
-    ...priceFields,
+    ...storedFields(["currency", "prices", "fee"]),
     seats: seatFields.seats,
     isTrial: v.optional(v.literal(true)),
     isDeferred: v.optional(v.literal(true)),

@@ -1,12 +1,11 @@
 import { defineTable } from "convex/server";
 import { v } from "convex/values";
 
+import { ACCOUNT_FIELDS, storedFields } from "../../lib/pricing/fields";
 import { accountSourceValidator, anchorSourceValidator } from "./inboxValidators";
 import { metadataValidator, providerValidator } from "../../lib/gate/validators";
 import {
   lateUsageValidator,
-  accessFields,
-  pricingFields,
   providerActValidator,
   reviewStatusValidator,
   seatFields,
@@ -90,8 +89,7 @@ export const operationTables = {
     /** When its own limits, included units, caps or seats last changed. */
     termsSinceMs: v.optional(v.number()),
     /** The customer's own settings, which override the plan's. */
-    ...pricingFields,
-    ...accessFields,
+    ...storedFields(ACCOUNT_FIELDS),
     /** Grants ever created, by feature. The gate looks for grants only where there are some. */
     grantCounts: v.optional(v.record(v.string(), v.number())),
     /** By feature, the grant count and threshold of the last `balance.low`. */

@@ -1,13 +1,7 @@
 import { type Infer, v } from "convex/values";
-import { feeValidator } from "../../lib/pricing/fees";
-import { breakdownFields, priceRuleValidator } from "../../lib/billing/prices";
+import { breakdownFields } from "../../lib/billing/prices";
 import { seatUseValidator } from "../../lib/pricing/seats";
-import {
-  capValidator,
-  jobViewValidator,
-  metadataValidator,
-  refusalValidator,
-} from "../../lib/gate/validators";
+import { jobViewValidator, metadataValidator, refusalValidator } from "../../lib/gate/validators";
 import { tokensValidator } from "../../lib/usage/model-use";
 import { WEBHOOK_EVENTS } from "../../lib/webhooks/events";
 
@@ -25,24 +19,6 @@ export const scopeValidator = v.union(
 );
 export type Scope = Infer<typeof scopeValidator>;
 
-/** Units per cycle by feature. Null means unlimited. */
-export const limitsValidator = v.record(v.string(), v.union(v.number(), v.null()));
-/** Units per cycle and feature that are not billed. */
-export const includedValidator = v.record(v.string(), v.number());
-/** The stored form of the settings that plans and customers share. */
-export const pricingFields = {
-  included: v.optional(includedValidator),
-  caps: v.optional(v.array(capValidator)),
-};
-/** The shared settings that never affect a price. */
-export const accessFields = {
-  /** The gateway models that may be called. */
-  models: v.optional(v.array(v.string())),
-  flags: v.optional(v.record(v.string(), v.boolean())),
-  maxRunningJobs: v.optional(v.number()),
-  /** By feature, the prepaid balance below which `balance.low` is sent. */
-  lowBalance: v.optional(v.record(v.string(), v.number())),
-};
 /** `UnbilledParts` of lib/ledger/parts.ts. */
 export const unbilledFields = { includedUnits: v.optional(v.number()), prepaidUnits: v.optional(v.number()) };
 const nullableString = v.union(v.string(), v.null());
@@ -109,23 +85,6 @@ export const limitUnitsValidator = v.union(v.number(), v.null());
 export const entitlementsValidator = v.array(
   v.object({ featureKey: v.string(), limitUnits: limitUnitsValidator, unitCents: v.optional(v.number()) }),
 );
-
-/** Unit prices by feature, as decimal strings (lib/billing/money.ts). */
-export const priceFields = {
-  currency: v.optional(v.string()),
-  prices: v.optional(v.record(v.string(), priceRuleValidator)),
-  fee: v.optional(feeValidator),
-};
-
-/** Everything that an edit of a plan can change for its customers. */
-export const planTermsFields = {
-  limits: limitsValidator,
-  ...priceFields,
-  ...pricingFields,
-  ...accessFields,
-  includedPerSeat: v.optional(includedValidator),
-  jobsPerMinute: v.optional(v.number()),
-};
 
 /** How a plan is sold through Stripe. Customers return to the default plan when their subscription ends. */
 export const planSaleFields = {

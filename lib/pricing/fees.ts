@@ -1,10 +1,7 @@
 import { type Infer, v } from "convex/values";
 import type { Cycle } from "../billing/cycle.ts";
 import { rounded, sum, times, toScaled } from "../billing/money.ts";
-
-/** A plan's monthly fee. */
-export const feeValidator = v.object({ amount: v.string(), perSeat: v.optional(v.boolean()) });
-export type Fee = Infer<typeof feeValidator>;
+import type { Period, Purchase } from "./timeline.ts";
 
 export const feeLineValidator = v.object({
   plan: v.string(),
@@ -19,28 +16,52 @@ export const feeLineValidator = v.object({
 });
 export type FeeLine = Infer<typeof feeLineValidator>;
 
-/** A fee that applied from an instant of a cycle on. */
-export interface FeeTerms {
-  readonly fromMs: number;
-  readonly plan: string;
-  readonly seats: number;
-  readonly fee: Fee;
-  readonly currency: string;
+/** The fee of a full month. A trial has none. */
+export function monthlyFee(purchase: Purchase | null): string {
+  const fee = purchase?.terms?.fee;
+  return fee === undefined || purchase?.isTrial
+    ? "0"
+    : times(fee.amount, fee.perSeat ? (purchase?.seats ?? 1) : 1);
 }
 
 /**
- * One line for the first fee and one for each rise, prorated to the end of the anchor's full period. A fee never falls
- * within a cycle, because an hour on a large plan would then buy its whole allowance.
+ * One line for the first fee and one for each rise, prorated to the end of `month`, the anchor's full period. A fee never
+ * falls within a cycle, because an hour on a large plan would then buy its whole allowance.
  */
-export function feeLines(history: readonly FeeTerms[], period: Omit<Cycle, "name">): FeeLine[] {
+export function feeLines(periods: readonly Period[], month: Omit<Cycle, "name">): FeeLine[] {
   const highest = new Map<string, string>();
-  return history.flatMap(({ fromMs, plan, seats, fee, currency }) => {
-    const owed = times(fee.amount, fee.perSeat ? seats : 1);
+  return chargesOf(periods).flatMap(({ period: { fromMs }, plan, currency, billed }) => {
+    const owed = monthlyFee(billed);
     const monthlyAmount = sum([owed, times(highest.get(currency) ?? "0", -1)]);
     if (toScaled(monthlyAmount) <= 0n) return [];
     highest.set(currency, owed);
-    const untilMs = period.endMs;
-    const amount = rounded(monthlyAmount, currency, untilMs - fromMs, untilMs - period.startMs);
-    return { plan, seats: fee.perSeat ? seats : null, fromMs, untilMs, currency, monthlyAmount, amount };
+    const untilMs = month.endMs;
+    const amount = rounded(monthlyAmount, currency, untilMs - fromMs, untilMs - month.startMs);
+    const seats = billed.terms?.fee?.perSeat ? billed.seats : null;
+    return { plan, seats, fromMs, untilMs, currency, monthlyAmount, amount };
   });
+}
+
+interface Charge {
+  readonly period: Period;
+  readonly plan: string;
+  readonly currency: string;
+  readonly billed: Purchase;
+}
+
+/** Fees in two currencies cannot be compared, so an edit of a plan's currency restates its fee, as it does its prices. */
+function chargesOf(periods: readonly Period[]): Charge[] {
+  let charges: Charge[] = [];
+  for (const period of periods) {
+    const { billed } = period;
+    if (!billed?.planKey || billed.isTrial || !billed.terms?.fee || !billed.terms.currency) continue;
+    const { planKey: plan, terms } = billed;
+    const { currency } = billed.terms;
+    if ((charges.findLast((each) => each.plan === plan)?.currency ?? currency) !== currency)
+      charges = charges.map((each) =>
+        each.plan === plan ? { ...each, currency, billed: { ...each.billed, terms } } : each,
+      );
+    charges.push({ period, plan, currency, billed });
+  }
+  return charges;
 }

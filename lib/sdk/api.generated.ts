@@ -2305,14 +2305,6 @@ export interface Operations {
         [k: string]: number;
       } | null;
       /**
-       * A subscription to one of these prices gives this plan. At most 200. If omitted, it is unchanged; null clears it
-       */
-      stripePriceIds?: string[] | null;
-      /**
-       * Customers get this plan when their Stripe subscription ends. true takes that role from another plan
-       */
-      isDefault?: boolean | null;
-      /**
        * A monthly fee. If omitted, it is unchanged; null clears it
        */
       fee?: {
@@ -2331,6 +2323,14 @@ export interface Operations {
          */
         [k: string]: number;
       } | null;
+      /**
+       * A subscription to one of these prices gives this plan. At most 200. If omitted, it is unchanged; null clears it
+       */
+      stripePriceIds?: string[] | null;
+      /**
+       * Customers get this plan when their Stripe subscription ends. true takes that role from another plan
+       */
+      isDefault?: boolean | null;
       /**
        * With next_cycle, each customer gets the edit at its next cycle, and a joining one at once. Defaults to now
        */
@@ -2387,8 +2387,6 @@ export interface Operations {
            */
           [k: string]: number;
         };
-        stripePriceIds?: string[];
-        isDefault?: true;
         included?: {
           /**
            * Units per cycle that are not billed
@@ -2439,6 +2437,8 @@ export interface Operations {
            */
           [k: string]: number;
         };
+        stripePriceIds?: string[];
+        isDefault?: true;
       };
       /**
        * Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used
@@ -2465,7 +2465,7 @@ export interface Operations {
        */
       currency?: string;
       /**
-       * Merged by feature. null removes one feature's value, or all of them
+       * Merged by key. null removes one key's value, or all of them
        */
       prices?: {
         [k: string]:
@@ -2493,7 +2493,7 @@ export interface Operations {
           | null;
       } | null;
       /**
-       * Merged by feature. null removes one feature's value, or all of them
+       * Merged by key. null removes one key's value, or all of them
        */
       included?: {
         [k: string]: number | null;
@@ -2560,14 +2560,6 @@ export interface Operations {
         [k: string]: number | null;
       } | null;
       /**
-       * A subscription to one of these prices gives this plan. At most 200. If omitted, it is unchanged; null clears it
-       */
-      stripePriceIds?: string[] | null;
-      /**
-       * Customers get this plan when their Stripe subscription ends. true takes that role from another plan
-       */
-      isDefault?: boolean | null;
-      /**
        * A monthly fee. If omitted, it is unchanged; null clears it
        */
       fee?: {
@@ -2578,11 +2570,19 @@ export interface Operations {
         perSeat?: boolean;
       } | null;
       /**
-       * Merged by feature. null removes one feature's value, or all of them
+       * Merged by key. null removes one key's value, or all of them
        */
       includedPerSeat?: {
         [k: string]: number | null;
       } | null;
+      /**
+       * A subscription to one of these prices gives this plan. At most 200. If omitted, it is unchanged; null clears it
+       */
+      stripePriceIds?: string[] | null;
+      /**
+       * Customers get this plan when their Stripe subscription ends. true takes that role from another plan
+       */
+      isDefault?: boolean | null;
       /**
        * With next_cycle, each customer gets the edit at its next cycle, and a joining one at once. Defaults to now
        */
@@ -2639,8 +2639,6 @@ export interface Operations {
            */
           [k: string]: number;
         };
-        stripePriceIds?: string[];
-        isDefault?: true;
         included?: {
           /**
            * Units per cycle that are not billed
@@ -2691,6 +2689,8 @@ export interface Operations {
            */
           [k: string]: number;
         };
+        stripePriceIds?: string[];
+        isDefault?: true;
       };
       /**
        * Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used
@@ -2757,8 +2757,6 @@ export interface Operations {
            */
           [k: string]: number;
         };
-        stripePriceIds?: string[];
-        isDefault?: true;
         included?: {
           /**
            * Units per cycle that are not billed
@@ -2809,6 +2807,8 @@ export interface Operations {
            */
           [k: string]: number;
         };
+        stripePriceIds?: string[];
+        isDefault?: true;
       };
     };
   };
@@ -2874,8 +2874,6 @@ export interface Operations {
            */
           [k: string]: number;
         };
-        stripePriceIds?: string[];
-        isDefault?: true;
         included?: {
           /**
            * Units per cycle that are not billed
@@ -2926,6 +2924,8 @@ export interface Operations {
            */
           [k: string]: number;
         };
+        stripePriceIds?: string[];
+        isDefault?: true;
       }[];
     };
   };
@@ -3462,14 +3462,6 @@ export interface Operations {
             [k: string]: number;
           } | null;
           /**
-           * A subscription to one of these prices gives this plan. At most 200. If omitted, it is unchanged; null clears it
-           */
-          stripePriceIds?: string[] | null;
-          /**
-           * Customers get this plan when their Stripe subscription ends. true takes that role from another plan
-           */
-          isDefault?: boolean | null;
-          /**
            * A monthly fee. If omitted, it is unchanged; null clears it
            */
           fee?: {
@@ -3488,6 +3480,14 @@ export interface Operations {
              */
             [k: string]: number;
           } | null;
+          /**
+           * A subscription to one of these prices gives this plan. At most 200. If omitted, it is unchanged; null clears it
+           */
+          stripePriceIds?: string[] | null;
+          /**
+           * Customers get this plan when their Stripe subscription ends. true takes that role from another plan
+           */
+          isDefault?: boolean | null;
         };
       };
       /**

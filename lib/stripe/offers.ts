@@ -1,11 +1,11 @@
 import { type Infer, v } from "convex/values";
 import { FEATURE_CLICKS } from "../billing/features.ts";
-import { type Fee, feeValidator } from "../pricing/fees.ts";
 import { fromScaled, rounded, times, toScaled } from "../billing/money.ts";
 import { isFreePlan, isZeroPrice, type PriceRule, priceRuleValidator } from "../billing/prices.ts";
 import { effectiveCaps } from "../gate/caps.ts";
 import type { Cap } from "../gate/types.ts";
 import { capValidator } from "../gate/validators.ts";
+import { type Fee, feeValidator } from "../pricing/fields.ts";
 import { ownValue } from "../shared/own-value.ts";
 import { type Pack, packValidator } from "./purchases.ts";
 

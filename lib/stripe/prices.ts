@@ -1,6 +1,6 @@
 import { Stripe } from "stripe";
-import type { Fee } from "../pricing/fees.ts";
 import { isZeroPrice, type PriceRule } from "../billing/prices.ts";
+import type { Fee } from "../pricing/fields.ts";
 import { ownValue } from "../shared/own-value.ts";
 import { toMinor } from "./amounts.ts";
 import { checked, dataOf, isMissing, StripeSetupError } from "./client.ts";

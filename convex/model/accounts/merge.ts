@@ -1,3 +1,5 @@
+import { ACCOUNT_FIELDS } from "../../../lib/pricing/fields";
+import { changedFields } from "../../../lib/pricing/requests";
 import { assert } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
@@ -82,13 +84,8 @@ export async function mergeAccounts(
     kindeUserId: survivor.kindeUserId ?? merged.kindeUserId,
     customerId: survivor.customerId ?? merged.customerId,
     externalId: survivor.externalId ?? merged.externalId,
-    included: survivor.included ?? merged.included,
-    caps: survivor.caps ?? merged.caps,
-    models: survivor.models ?? merged.models,
+    ...changedFields(ACCOUNT_FIELDS, merged, survivor),
     seats: survivor.seats ?? merged.seats,
-    flags: survivor.flags ?? merged.flags,
-    maxRunningJobs: survivor.maxRunningJobs ?? merged.maxRunningJobs,
-    lowBalance: survivor.lowBalance ?? merged.lowBalance,
     grantCounts: merged.grantCounts
       ? { ...merged.grantCounts, ...survivor.grantCounts }
       : survivor.grantCounts,

@@ -1,9 +1,8 @@
-import type { ObjectType } from "convex/values";
 import { isZeroPrice } from "../../../lib/billing/prices";
+import { DATED_FIELDS, pickFields, type PlanTerms, planTermsOf } from "../../../lib/pricing/fields";
 import { isSameValue } from "../../../lib/shared/same-value";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { planTermsFields } from "../../tables/validators";
 
 /**
  * The history of plans and customers. A plan can have any number of customers, so an edit writes only the plan's own
@@ -14,8 +13,10 @@ type Reader = Pick<QueryCtx, "db">;
 export type PriceRow = Doc<"priceTerms">;
 
 /** A customer's settings that affect a price. */
-export type OwnTerms = Pick<Doc<"earlierTerms">, "limits" | "included" | "caps" | "seats" | "seatUse">;
-export type PlanTerms = ObjectType<typeof planTermsFields> & { priceRevision?: number };
+export type OwnTerms = Pick<
+  Doc<"earlierTerms">,
+  "limits" | (typeof DATED_FIELDS)[number] | "seats" | "seatUse"
+>;
 type Prices = Pick<PriceRow, "planKey" | "currency" | "prices" | "fee" | "seats" | "isTrial">;
 
 export const accountSubject = (accountId: Id<"accounts">): string => `account ${accountId}`;
@@ -81,7 +82,7 @@ export function lastUnnumberedRow(ctx: Reader, subject: string, endMs: number): 
 }
 
 /** Stores the settings that an edit of a customer replaces, if it changes them. Returns its new `termsSinceMs`. */
-export async function keepOwnTerms(
+export async function recordOwnEdit(
   ctx: MutationCtx,
   subject: string,
   before: OwnTerms & { termsSinceMs?: number },
@@ -96,7 +97,7 @@ export async function keepOwnTerms(
 }
 
 /** The same for a plan. A version that lasted no time is stored too, because a deferred edit keeps it in force. */
-export async function keepPlanTerms(
+export async function recordPlanEdit(
   ctx: MutationCtx,
   before: Doc<"plans">,
   after: PlanTerms | null,
@@ -116,12 +117,23 @@ export async function keepPlanTerms(
   return untilMs;
 }
 
-function ownTermsOf({ limits, included, caps, seats, seatUse }: OwnTerms): OwnTerms {
-  return { limits, included, caps, seats, seatUse };
+/** The versions that edits replaced during a span, oldest first, and the one that was in force at its end if it was replaced. */
+export async function replacedTerms(
+  ctx: Reader,
+  subject: string,
+  { startMs, endMs }: { startMs: number; endMs: number },
+): Promise<Doc<"earlierTerms">[]> {
+  const rows: Doc<"earlierTerms">[] = [];
+  const oldestFirst = ctx.db
+    .query("earlierTerms")
+    .withIndex("by_subject", (q) => q.eq("subject", subject).gte("untilMs", startMs));
+  for await (const row of oldestFirst) {
+    rows.push(row);
+    if (row.untilMs > endMs) break;
+  }
+  return rows;
 }
 
-/** Has every field, also those that are undefined. */
-export function planTermsOf(plan: PlanTerms): PlanTerms {
-  const names = [...Object.keys(planTermsFields), "priceRevision"] as (keyof PlanTerms)[];
-  return Object.fromEntries(names.map((name) => [name, plan[name]])) as PlanTerms;
+function ownTermsOf({ limits, seats, seatUse, ...own }: OwnTerms): OwnTerms {
+  return { limits, seats, seatUse, ...pickFields(DATED_FIELDS, own) };
 }

@@ -1,21 +1,26 @@
 import { type Infer, type ObjectType, v } from "convex/values";
-import { feeValidator } from "../../../lib/pricing/fees";
-import { priceRuleError } from "../../../lib/billing/prices";
 import { isAtProvider } from "../../../lib/billing/provider";
+import {
+  FIELD_NAMES,
+  limitsValidator,
+  pickFields,
+  planTermsFields,
+  storedFields,
+} from "../../../lib/pricing/fields";
+import { changeArgs, changed, changedFields, describeFields } from "../../../lib/pricing/requests";
 import { isSameValue } from "../../../lib/shared/same-value";
-import { checkUnits } from "../../../lib/shared/units";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
-import { includedValidator, planSaleFields, planTermsFields } from "../../tables/validators";
+import { planSaleFields } from "../../tables/validators";
 import { recordAct } from "../records/auditLog";
-import { checkKeyAndName, checkLimits, meteredFeatures, requireFeature } from "./features";
+import { checkKeyAndName } from "./features";
 import { withdrawFromSale } from "./hostedPage";
 import { changedModels } from "./models";
 import { planWarnings, warningValidator } from "./planWarnings";
-import { changed, changedAccess, checkPricing, pricingArgs, pricingDetails } from "./pricing";
-import { CURRENCY_RULE, isCurrency, PRICE_PATTERN, PRICE_RULE } from "../../../lib/billing/money";
-import { keepPlanTerms, planSubject, recordRevision } from "./history";
+import { checkPricing } from "./pricing";
+import { CURRENCY_RULE, isCurrency } from "../../../lib/billing/money";
+import { recordPlanEdit, planSubject, recordRevision } from "./history";
 import { markPlanChanged } from "../records/customerIndex";
 
 const PLANS_MAX = 200;
@@ -29,15 +34,17 @@ export const planValidator = v.object({
 });
 export type LocalPlan = Infer<typeof planValidator>;
 
-/** What only a plan has, besides the fields that a `PUT` replaces. */
-export const planChangeArgs = {
-  fee: v.optional(v.union(feeValidator, v.null())),
-  includedPerSeat: v.optional(v.union(includedValidator, v.null())),
+/** A `PUT` replaces `limits`, `currency` and `prices`. Any other field stays as it is if it is omitted. */
+export const planArgs = {
+  key: v.string(),
+  name: v.string(),
+  ...changeArgs(FIELD_NAMES),
+  ...storedFields(["currency", "prices"]),
+  limits: limitsValidator,
   stripePriceIds: v.optional(v.union(v.array(v.string()), v.null())),
   isDefault: v.optional(v.union(v.boolean(), v.null())),
   effective: v.optional(v.union(v.literal("now"), v.literal("next_cycle"))),
 };
-export const planArgs = { ...planValidator.fields, ...pricingArgs, ...planChangeArgs };
 
 export const savedPlanValidator = v.object({
   plan: planValidator,
@@ -68,16 +75,8 @@ export async function listPlans(ctx: Pick<QueryCtx, "db">): Promise<LocalPlan[]>
 }
 
 export function viewPlan(row: Doc<"plans">): LocalPlan {
-  const {
-    _id,
-    _creationTime,
-    priceRevision: _revision,
-    termsSinceMs: _sinceMs,
-    deferredAtMs: _deferredAtMs,
-    hadFee: _hadFee,
-    ...plan
-  } = row;
-  return plan;
+  const { key, name, limits, stripePriceIds, isDefault } = row;
+  return { key, name, ...pickFields(FIELD_NAMES, row), limits, stripePriceIds, isDefault };
 }
 
 /** Throws `invalid` with the known keys. */
@@ -103,24 +102,21 @@ export async function savePlan(
   if (fee !== undefined && change.fee === undefined && currency !== row?.currency)
     refuse("invalid", "To change the currency, also send the fee");
   const plan: LocalPlan = {
-    ...change,
+    key: change.key,
+    name: change.name,
+    ...changedFields(FIELD_NAMES, row, change),
+    limits: change.limits,
     currency,
-    fee,
-    includedPerSeat: changed(row?.includedPerSeat, change.includedPerSeat),
-    included: changed(row?.included, change.included),
-    caps: changed(row?.caps, change.caps),
-    jobsPerMinute: changed(row?.jobsPerMinute, change.jobsPerMinute),
+    prices: change.prices,
     models: await changedModels(ctx, row?.models, change.models),
-    ...changedAccess(row, change),
     stripePriceIds: changed(
       row?.stripePriceIds,
       change.stripePriceIds && [...new Set(change.stripePriceIds)],
     ),
     isDefault: changed<boolean>(row?.isDefault, change.isDefault) || undefined,
   };
-  await claimSale(ctx, row, plan, actor, nowMs);
-  await checkLimits(ctx, plan.limits);
-  await checkPrices(ctx, row, plan);
+  await claimPricesAndDefault(ctx, row, plan, actor, nowMs);
+  checkCurrency(row, plan);
   if (row === null && (await listPlans(ctx)).length >= PLANS_MAX)
     refuse("invalid", `An installation can have at most ${PLANS_MAX} plans`);
   // Every request of the plan's customers reads its row, so a repeated save must not write it.
@@ -137,7 +133,7 @@ export async function savePlan(
 }
 
 /** A price belongs to one plan, and the plan that becomes the default takes that role from another. */
-async function claimSale(
+async function claimPricesAndDefault(
   ctx: MutationCtx,
   before: LocalPlan | null,
   { key, stripePriceIds = [], isDefault }: LocalPlan,
@@ -190,7 +186,7 @@ async function writePlan(
   const revised = { ...plan, priceRevision, hadFee: fee === undefined ? row?.hadFee : (true as const) };
   if (row === null) await ctx.db.insert("plans", { ...revised, termsSinceMs: nowMs });
   else {
-    const termsSinceMs = await keepPlanTerms(ctx, row, revised, { isDeferred, nowMs });
+    const termsSinceMs = await recordPlanEdit(ctx, row, revised, { isDeferred, nowMs });
     const deferredAtMs = isDeferred ? termsSinceMs : row.deferredAtMs;
     await ctx.db.replace(row._id, { ...revised, termsSinceMs, deferredAtMs });
   }
@@ -218,7 +214,7 @@ export async function deletePlan(ctx: MutationCtx, key: string, actor: string, n
       "plan_in_use",
       `This plan is the nextPlan of customers, such as ${JSON.stringify(joining.externalId)}`,
     );
-  await keepPlanTerms(ctx, plan, null, { nowMs });
+  await recordPlanEdit(ctx, plan, null, { nowMs });
   await ctx.db.delete(plan._id);
   await withdrawFromSale(ctx, "plans", key);
   const before = auditDetails(plan);
@@ -226,40 +222,21 @@ export async function deletePlan(ctx: MutationCtx, key: string, actor: string, n
 }
 
 function auditDetails(plan: LocalPlan): Doc<"audit">["details"] {
-  const { key, name, limits, currency, prices, fee, includedPerSeat, stripePriceIds, isDefault } = plan;
+  const { key, name, stripePriceIds, isDefault } = plan;
   return {
     key,
     name,
-    limits: JSON.stringify(limits),
-    ...(prices && { prices: `${currency} ${JSON.stringify(prices)}` }),
-    ...(fee && { fee: `${currency} ${JSON.stringify(fee)}` }),
-    ...(includedPerSeat && { includedPerSeat: JSON.stringify(includedPerSeat) }),
+    ...describeFields(plan),
     ...(stripePriceIds && { stripePriceIds: stripePriceIds.join(", ") }),
     ...(isDefault && { isDefault }),
-    ...pricingDetails(plan),
   };
 }
 
-async function checkPrices(
-  ctx: Pick<QueryCtx, "db">,
-  before: LocalPlan | null,
-  plan: LocalPlan,
-): Promise<void> {
-  const { currency, prices = {}, fee, includedPerSeat = {} } = plan;
+function checkCurrency(before: LocalPlan | null, { currency, prices = {}, fee }: LocalPlan): void {
   // Earlier versions accepted any three letters.
   if (currency !== undefined && currency !== before?.currency && !isCurrency(currency))
     refuse("invalid", `currency ${CURRENCY_RULE}`);
-  for (const [feature, rule] of Object.entries(prices)) {
-    await meteredFeatures(ctx, feature);
-    const error = priceRuleError(rule);
-    if (error !== null) refuse("invalid", `The price of ${feature} ${error}`);
-    if (currency === undefined) refuse("invalid", "A plan with prices needs a currency");
-  }
-  if (fee !== undefined && !PRICE_PATTERN.test(fee.amount)) refuse("invalid", `fee.amount ${PRICE_RULE}`);
-  if (fee !== undefined && currency === undefined) refuse("invalid", "A plan with a fee needs a currency");
-  for (const [feature, units] of Object.entries(includedPerSeat)) {
-    await requireFeature(ctx, feature);
-    const error = checkUnits(`includedPerSeat.${feature}`, units);
-    if (error !== null) refuse("invalid", error.message);
-  }
+  if (currency !== undefined) return;
+  if (Object.keys(prices).length > 0) refuse("invalid", "A plan with prices needs a currency");
+  if (fee !== undefined) refuse("invalid", "A plan with a fee needs a currency");
 }

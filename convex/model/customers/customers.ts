@@ -3,6 +3,14 @@ import { FEATURE_TOKENS } from "../../../lib/billing/features";
 import { isAtProvider } from "../../../lib/billing/provider";
 import { JOBS_PER_MINUTE_DEFAULT } from "../../../lib/gate/rate";
 import { viewOwner } from "../../../lib/kinde/owner";
+import {
+  ACCOUNT_FIELDS,
+  CUSTOMER_FIELDS,
+  limitsValidator,
+  pickFields,
+  storedFields,
+} from "../../../lib/pricing/fields";
+import { changeArgs, changedFields, describeFields } from "../../../lib/pricing/requests";
 import { must } from "../../../lib/shared/assert";
 import { isSameValue } from "../../../lib/shared/same-value";
 import { followsStripe } from "../../../lib/stripe/settings";
@@ -11,11 +19,9 @@ import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { agreementsOf, findBilling, findCustomerAccount, findLimit } from "../../lib/lookups";
 import { providerValidator } from "../../../lib/gate/validators";
-import { limitsValidator, accessFields, pricingFields } from "../../tables/validators";
 import { changedModels } from "../catalog/models";
-import { checkLimits } from "../catalog/features";
 import type { LocalPlan } from "../catalog/plans";
-import { changed, changedAccess, checkPricing, pricingArgs, pricingDetails } from "../catalog/pricing";
+import { checkPricing } from "../catalog/pricing";
 import { ownLimits, ownLimitUnits } from "../terms/limits";
 import { ownRateOf } from "../terms/rate";
 import { recordAct } from "../records/auditLog";
@@ -24,7 +30,7 @@ import { obstaclesOf } from "./deletion";
 import { type KindeOwner, linkOwner } from "./linkOwner";
 import { hasUsage, mergeAccounts } from "../accounts/merge";
 import { buryAccount } from "../accounts/softDelete";
-import { accountSubject, keepOwnTerms } from "../catalog/history";
+import { accountSubject, recordOwnEdit } from "../catalog/history";
 import { linkStripeCustomer } from "../providers/stripe/links";
 import { indexCustomer } from "../records/customerIndex";
 import { accountAt } from "../terms/nextPlan";
@@ -51,10 +57,8 @@ export const customerValidator = v.object({
   plan: nullableString,
   nextPlan: v.union(nextPlanViewValidator, v.null()),
   seats: v.number(),
+  ...storedFields(CUSTOMER_FIELDS),
   limits: limitsValidator,
-  ...pricingFields,
-  ...accessFields,
-  jobsPerMinute: v.optional(v.number()),
   kindeUserId: nullableString,
   kindeOrgCode: nullableString,
   stripeCustomerId: v.optional(v.string()),
@@ -77,8 +81,8 @@ export const customerArgs = {
   name: v.optional(v.string()),
   email: v.optional(nullableString),
   ...subscriptionArgs,
+  ...changeArgs(CUSTOMER_FIELDS),
   limits: v.optional(limitsValidator),
-  ...pricingArgs,
   stripeCustomerId: v.optional(nullableString),
 };
 export type CustomerChange = ObjectType<typeof customerArgs> & SubscriptionChange;
@@ -102,12 +106,7 @@ export async function viewCustomer(
     nextPlan: viewNextPlan(account),
     seats: account.seats ?? 1,
     limits: await ownLimitUnits(ctx, accountId),
-    included: account.included,
-    caps: account.caps,
-    models: account.models,
-    flags: account.flags,
-    maxRunningJobs: account.maxRunningJobs,
-    lowBalance: account.lowBalance,
+    ...pickFields(ACCOUNT_FIELDS, account),
     jobsPerMinute: ownRateOf(await findBilling(ctx, accountId)),
     ...viewOwner(account.kindeUserId),
     stripeCustomerId: account.stripeCustomerId,
@@ -168,25 +167,15 @@ export async function saveCustomer(
   );
   const stored = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
   const { name = (known ?? stored).name, email = known?.email ?? stored.email } = change;
-  const included = changed(stored.included, change.included);
-  const caps = changed(stored.caps, change.caps);
   const models = await changedModels(ctx, stored.models, change.models);
+  const overrides = { ...changedFields(ACCOUNT_FIELDS, stored, change), models };
   const subject = accountSubject(accountId);
-  const own = { ...stored, limits: limits ?? before?.limits ?? {}, included, caps };
+  const own = { ...stored, limits: limits ?? before?.limits ?? {}, ...overrides };
   const termsSinceMs =
     before === null
       ? stored.termsSinceMs
-      : await keepOwnTerms(ctx, subject, { ...found, limits: before.limits }, own, nowMs);
-  const fields = {
-    externalId,
-    name,
-    email,
-    included,
-    caps,
-    models,
-    ...changedAccess(stored, change),
-    termsSinceMs,
-  };
+      : await recordOwnEdit(ctx, subject, { ...found, limits: before.limits }, own, nowMs);
+  const fields = { externalId, name, email, ...overrides, termsSinceMs };
   const account = { ...stored, ...fields };
   // Every request of the customer reads this row, so a repeated upsert must not write it.
   if (!isSameValue(account, found)) {
@@ -217,13 +206,12 @@ export async function saveCustomer(
 
 /** Names and emails are left out, because the audit log outlives a customer's deletion. */
 function auditDetails(customer: SavedCustomer["customer"]): Doc<"audit">["details"] {
-  const { plan, nextPlan, seats, limits, stripeCustomerId } = customer;
+  const { plan, nextPlan, seats, stripeCustomerId } = customer;
   return {
     plan,
-    limits: JSON.stringify(limits),
     ...(nextPlan && { nextPlan: JSON.stringify(nextPlan) }),
     ...(seats !== 1 && { seats }),
-    ...pricingDetails(customer),
+    ...describeFields(customer),
     ...(stripeCustomerId && { stripeCustomerId }),
   };
 }
@@ -285,7 +273,6 @@ async function replaceLimits(
   limits: LocalPlan["limits"],
   nowMs: number,
 ): Promise<void> {
-  await checkLimits(ctx, limits);
   const missing = new Map(Object.entries(limits));
   for (const row of await ownLimits(ctx, accountId)) {
     if (missing.get(row.feature) === row.limitUnits) missing.delete(row.feature);

@@ -1,4 +1,5 @@
 import { type Infer, v } from "convex/values";
+import { limitsValidator, unitsValidator } from "../../../lib/pricing/fields";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { findBilling } from "../../lib/lookups";
@@ -10,13 +11,12 @@ import { requireExternalId } from "./openAccount";
 import { recordAct } from "../records/auditLog";
 import { type CustomerChange, saveCustomer, setOwnRate } from "./customers";
 import { capValidator } from "../../../lib/gate/validators";
-import { limitsValidator, includedValidator } from "../../tables/validators";
 
 /** A customer's own settings, which replace those of its plan. */
 
 export const overridesValidator = v.object({
   limits: limitsValidator,
-  included: includedValidator,
+  included: unitsValidator,
   caps: v.array(capValidator),
   jobsPerMinute: v.union(v.number(), v.null()),
 });

@@ -6,7 +6,7 @@ import type { Doc } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { meteredFeatures } from "../catalog/features";
-import { accountSubject, keepOwnTerms, type PriceRow, recordRevision } from "../catalog/history";
+import { accountSubject, recordOwnEdit, type PriceRow, recordRevision } from "../catalog/history";
 import { findLocalPlan, findPlanOf } from "../catalog/plans";
 import { markMeter, metersOfCycle } from "../ledger/meterState";
 import { recordAct } from "../records/auditLog";
@@ -60,7 +60,7 @@ export async function applyDuePlan(ctx: MutationCtx, account: Account, nowMs: nu
   if (seats !== account.seats) {
     const limits = await ownLimitUnits(ctx, accountId);
     const subject = accountSubject(accountId);
-    const termsSinceMs = await keepOwnTerms(
+    const termsSinceMs = await recordOwnEdit(
       ctx,
       subject,
       { ...account, limits },

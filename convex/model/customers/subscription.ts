@@ -1,6 +1,7 @@
 import { type Infer, type ObjectType, v } from "convex/values";
 import { cycleAt, parseAnchor, periodOf } from "../../../lib/billing/cycle";
 import { isAtProvider } from "../../../lib/billing/provider";
+import { changed } from "../../../lib/pricing/requests";
 import { SEATS_MAX, seatUseAfter } from "../../../lib/pricing/seats";
 import { DAY_MS, SECOND_MS } from "../../../lib/shared/durations";
 import { checkUnits } from "../../../lib/shared/units";
@@ -11,7 +12,6 @@ import { anchorFrom } from "../accounts/accounts";
 import { hasUsage } from "../accounts/merge";
 import { accountSubject, lastRowBefore } from "../catalog/history";
 import { requirePlan } from "../catalog/plans";
-import { changed } from "../catalog/pricing";
 import { setAnchor } from "../ledger/cycleAnchor";
 import { watchFees } from "../statements/feeStatements";
 import { mayOweFees } from "../terms/fees";

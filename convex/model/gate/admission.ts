@@ -12,7 +12,7 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import { findJobByKey } from "../../lib/lookups";
 import { isAnchorOpen } from "../ledger/cycleAnchor";
 import { findBlock } from "../records/settings";
-import { planSourceOf } from "../terms/earlier";
+import { planSourceOf } from "../terms/jobTerms";
 import { expireLapsedJobs } from "./jobEnds";
 import type { RefreshAnswer } from "./refreshLease";
 import { completeRefusal, earliestLeaseEndMs, type RefusedRequest } from "./refusals";

@@ -8,7 +8,7 @@ import type { Doc } from "../../_generated/dataModel";
 import { findLapsedJobs } from "../../lib/lookups";
 import { queueWebhook } from "../records/webhooks/queue";
 import { openReview } from "../records/reviews";
-import { endedPlanOf } from "../terms/earlier";
+import { endedPlanOf } from "../terms/jobTerms";
 import { recordUnbilledUse } from "./modelUse";
 import { damageOf, releaseAndCharge } from "./payment";
 import type { UnitOfWork } from "./unitOfWork";

@@ -4,7 +4,7 @@ import { hasUse, type ModelUse, type StoredUse, viewUse } from "../../../lib/usa
 import type { Doc } from "../../_generated/dataModel";
 import { type Principal, refuse } from "../../lib/functions";
 import { findOwnJob } from "../../lib/lookups";
-import { termsOfJob } from "../terms/terms";
+import { termsOfJob } from "../terms/jobTerms";
 import type { UnitOfWork } from "./unitOfWork";
 
 /** The tokens and cost of a job's model call. Summaries add up entries, so exactly one entry carries them. */

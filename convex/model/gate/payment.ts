@@ -20,8 +20,9 @@ import { BACKDATE_DAYS_MAX } from "../../../lib/usage/event";
 import type { Metadata } from "../../../lib/usage/metadata";
 import type { Doc } from "../../_generated/dataModel";
 import { findLapsedJobs } from "../../lib/lookups";
+import { termsOfJob } from "../terms/jobTerms";
 import { lastKnownUnits } from "../terms/limits";
-import { type Terms, termsAt, termsOfJob } from "../terms/terms";
+import { type Terms, termsAt } from "../terms/terms";
 import { type BalanceRow, type BudgetRow, type GateState, inOrderOfPayment, isGrant } from "./state";
 
 /** Chooses who pays for an event or a settled job, and counts it in their rows. The rules are in lib/gate/payers.ts. */

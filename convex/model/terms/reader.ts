@@ -1,9 +1,11 @@
 import { type Cycle, cycleAt } from "../../../lib/billing/cycle";
+import { isAtProvider } from "../../../lib/billing/provider";
+import { type EffectiveTerms, periodAt } from "../../../lib/pricing/timeline";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { agreementsOf, findBilling } from "../../lib/lookups";
-import { findPlanOf } from "../catalog/plans";
-import { type EffectiveTerms, withoutDeferredEdits } from "./deferred";
+import { findLocalPlan } from "../catalog/plans";
+import { termsTimeline } from "./history";
 import { accountAt } from "./nextPlan";
 
 /** One account as one transaction sees it. Each row is read once, however many requests of a batch need it. */
@@ -52,10 +54,17 @@ export class AccountReader<Ctx extends Pick<QueryCtx, "db"> = Pick<QueryCtx, "db
   /** The customer's plan as it applies now, without edits that wait for its next cycle. */
   plan(): Promise<(Doc<"plans"> & EffectiveTerms) | null> {
     return this.once("plan", async () => {
-      const plan = await findPlanOf(this.ctx, this.account);
+      const { localPlanKey } = this.account;
+      const plan =
+        localPlanKey === undefined || isAtProvider(this.account) ? null : await this.storedPlan(localPlanKey);
       if (plan?.deferredAtMs === undefined || plan.deferredAtMs < this.cycle.startMs) return plan;
-      return { ...plan, ...(await withoutDeferredEdits(this, plan.key, plan, this.nowMs)) };
+      return { ...plan, ...periodAt(await termsTimeline(this, this.cycle)).terms };
     });
+  }
+
+  /** The newest version of any plan. */
+  storedPlan(key: string): Promise<Doc<"plans"> | null> {
+    return this.once(`plan ${key}`, () => findLocalPlan(this.ctx, key));
   }
 
   billing(): Promise<Doc<"billing"> | null> {

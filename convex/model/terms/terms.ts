@@ -1,28 +1,22 @@
-import { type Cycle, cycleByName, periodOf } from "../../../lib/billing/cycle";
+import { type Cycle, periodOf } from "../../../lib/billing/cycle";
 import { isZeroPrice } from "../../../lib/billing/prices";
 import { isAtProvider } from "../../../lib/billing/provider";
-import { includedBySeats } from "../../../lib/pricing/seats";
+import type { PlanTerms } from "../../../lib/pricing/fields";
+import { includedBySeats, type SeatTerms } from "../../../lib/pricing/seats";
 import { effectiveCaps } from "../../../lib/gate/caps";
 import type { LimitRow } from "../../../lib/gate/limit-cache";
 import type { Cap } from "../../../lib/gate/types";
 import type { LineKey } from "../../../lib/ledger/lines";
 import { agreementAt } from "../../../lib/ledger/meter";
+import { periodAt, type Purchase } from "../../../lib/pricing/timeline";
 import { ownValue } from "../../../lib/shared/own-value";
 import { UNITS_MAX } from "../../../lib/shared/units";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { findLimit } from "../../lib/lookups";
 import { findFeature } from "../catalog/features";
-import type { OwnTerms, PlanTerms } from "../catalog/history";
-import {
-  earlierOwnTerms,
-  endedPlanOf,
-  planAt,
-  type PlanPlace,
-  planTermsAt,
-  removedPlanOf,
-  seatsAt,
-} from "./earlier";
+import type { OwnTerms } from "../catalog/history";
+import { earlierOwnTerms, hasLocalPlans, termsTimeline } from "./history";
 import { limitUnder } from "./limits";
 import { AccountReader } from "./reader";
 
@@ -48,25 +42,40 @@ export interface Terms extends LineKey {
 /** The terms of now need no history. */
 export function termsAt(reader: AccountReader, feature: string, atMs: number = reader.nowMs): Promise<Terms> {
   const { nowMs, account } = reader;
-  const read = async (usedMs: number, planMs: number): Promise<Terms> =>
-    await readTerms(reader, feature, usedMs, await planAt(reader, planMs), planMs);
-  if (atMs >= nowMs) return reader.once(`terms ${feature}`, () => read(nowMs, nowMs));
+  if (atMs >= nowMs)
+    return reader.once(
+      `terms ${feature}`,
+      async () => await readTerms(reader, feature, nowMs, await currentPurchase(reader)),
+    );
   // Usage that is imported into the customer's first cycle has the plan as it was when the customer was created.
   const isImported = atMs < account.createdAtMs && atMs >= reader.cycleAt(account.createdAtMs).startMs;
-  return read(atMs, isImported ? account.createdAtMs : atMs);
+  return purchaseAt(reader, isImported ? account.createdAtMs : atMs).then((purchase) =>
+    readTerms(reader, feature, atMs, purchase),
+  );
 }
 
-/** The terms of now. If the job's plan was removed while it ran, that plan applies, so cancelling does not make it free. */
-export async function termsOfJob(reader: AccountReader, job: Doc<"jobs">): Promise<Terms> {
-  const { account, nowMs } = reader;
-  const removed = endedPlanOf(reader, job) ?? (await removedPlanOf(reader, job));
-  const started = job.cycle === reader.cycle.name ? null : cycleByName(account, job.cycle);
-  if (removed === null && started === null) return await termsAt(reader, job.feature);
-  const place = removed ?? (await planAt(reader, nowMs));
-  const untilMs = removed === null ? nowMs : Math.max(removed.untilMs, job.startedAtMs);
-  // A customer that leaves as a cycle begins does not get the edits that waited for that cycle.
-  const isLeftAtStart = removed !== null && started !== null && reader.cycleAt(untilMs).startMs === untilMs;
-  return await readTerms(reader, job.feature, nowMs, place, isLeftAtStart ? untilMs - 1 : untilMs, started);
+export async function currentPurchase(reader: AccountReader): Promise<Purchase> {
+  const { seats = 1, isTrial, localPlanKey = null } = reader.account;
+  if (!hasLocalPlans(reader.account)) return { planKey: null, seats, terms: null };
+  return { planKey: localPlanKey, seats, isTrial, terms: await reader.plan() };
+}
+
+/** Most dated usage is seconds old, and needs no history either. */
+async function purchaseAt(reader: AccountReader, atMs: number): Promise<Purchase> {
+  const { account, nowMs, cycle } = reader;
+  const sinceMs = Math.max(
+    cycle.startMs,
+    account.planChangedAtMs ?? nowMs,
+    (await reader.plan())?.termsSinceMs ?? 0,
+  );
+  if (atMs >= Math.min(sinceMs, nowMs) || !hasLocalPlans(account)) return await currentPurchase(reader);
+  return periodAt(await termsTimeline(reader, reader.cycleAt(atMs)), atMs);
+}
+
+/** `stored` has the seats from before a scheduled change that has not been written yet. */
+async function seatsAt(reader: AccountReader, atMs: number): Promise<SeatTerms> {
+  const { stored, account } = reader;
+  return (await earlierOwnTerms(reader, atMs)) ?? (atMs < (stored.nextPlanAtMs ?? 0) ? stored : account);
 }
 
 export async function currentLimit(
@@ -78,17 +87,15 @@ export async function currentLimit(
   return await (await termsAt(new AccountReader(ctx, account, nowMs), feature)).limit();
 }
 
-async function readTerms(
+export async function readTerms(
   reader: AccountReader,
   feature: string,
   atMs: number,
-  { planKey, isTrial }: PlanPlace,
-  planAtMs: number,
+  { planKey, isTrial, terms: plan }: Purchase,
   /** A job that has outlasted its cycle draws on that cycle, and so has the seats that it paid for. */
   ended: Cycle | null = null,
 ): Promise<Terms> {
   const { account } = reader;
-  const plan = planKey === null ? null : await planTermsAt(reader, planKey, planAtMs);
   const earlier = await earlierOwnTerms(reader, atMs);
   const own: Omit<OwnTerms, "limits"> = earlier ?? account;
   const price = ownValue(plan?.prices, feature);

@@ -6,7 +6,7 @@ import { findOwnJob } from "../../lib/lookups";
 import { settle, type settleArgs } from "../gate/calls";
 import { addLateUnits } from "../gate/jobEnds";
 import type { UnitOfWork } from "../gate/unitOfWork";
-import { termsOfJob } from "../terms/terms";
+import { termsOfJob } from "../terms/jobTerms";
 import { recordEvents } from "./events";
 
 /**

@@ -4,58 +4,20 @@ import { convexApi } from "../backend/convex-functions.ts";
 import { apiKey } from "./answer-schemas.ts";
 import { invalidResponse, jsonResponse, problemResponse } from "./answers.ts";
 import { featureRoutes } from "./feature-routes.ts";
-import { catalogKey, limitsByFeature, NAME_LENGTH_MAX, text, units } from "./request-schemas.ts";
+import { NAME_LENGTH_MAX, text } from "./request-schemas.ts";
 import { type Route, route } from "./route.ts";
-import {
-  accessPatchBody,
-  includedUnits,
-  KEPT,
-  pricingBody,
-  pricingFields,
-  withCapOverrides,
-} from "./pricing-schemas.ts";
-import { PRICE_RULE } from "../../billing/money.ts";
-import { TIERS_MAX } from "../../billing/prices.ts";
+import { clearable, planFields, planPatchBody, planTermsBody, withCapOverrides } from "./pricing-schemas.ts";
 
 const { catalog, apiKeys } = convexApi;
 
 const name = text(NAME_LENGTH_MAX);
 const named = z.object({ key: z.string(), name: z.string() });
-const decimal = z.string(`A price is a string and ${PRICE_RULE}`);
-const price = z.union(
-  [
-    decimal,
-    z.strictObject({
-      price: decimal,
-      perUnits: units(1, "The size of a package. Each started one is charged"),
-    }),
-    z.strictObject({
-      tiers: z
-        .array(
-          z.strictObject({ upTo: units(1, "Inclusive. null in the last tier").nullable(), price: decimal }),
-        )
-        .describe(`At most ${TIERS_MAX}, in ascending order. They count billable units`),
-      mode: z
-        .enum(["graduated", "volume"])
-        .optional()
-        .describe("With volume, all units take the price of the tier that is reached. Defaults to graduated"),
-    }),
-  ],
-  {
-    error: `A price is a string and ${PRICE_RULE}, a package such as {"price":"0.9","perUnits":1000}, or tiers such as {"tiers":[{"upTo":null,"price":"0.002"}],"mode":"volume"}. Check the field names, and quote each price`,
-  },
-);
-const fee = z.strictObject({
-  amount: z.string(`A fee is a string and ${PRICE_RULE}`).describe("Per month, in the plan's currency"),
-  perSeat: z.boolean().optional(),
-});
-const includedPerSeat = z.record(catalogKey, includedUnits);
 const stripePriceIds = z.array(z.string().regex(/^[\w.-]{1,255}$/, "Must be the id of a Stripe price"));
 const planChange = {
-  stripePriceIds: stripePriceIds
-    .nullable()
-    .optional()
-    .describe(`A subscription to one of these prices gives this plan. At most 200. ${KEPT}`),
+  stripePriceIds: clearable(
+    stripePriceIds,
+    "A subscription to one of these prices gives this plan. At most 200",
+  ),
   isDefault: z
     .boolean()
     .nullable()
@@ -63,8 +25,6 @@ const planChange = {
     .describe(
       "Customers get this plan when their Stripe subscription ends. true takes that role from another plan",
     ),
-  fee: fee.nullable().optional().describe(`A monthly fee. ${KEPT}`),
-  includedPerSeat: includedPerSeat.nullable().optional().describe(`Added to included for each seat. ${KEPT}`),
   effective: z
     .enum(["now", "next_cycle"])
     .optional()
@@ -72,39 +32,17 @@ const planChange = {
       "With next_cycle, each customer gets the edit at its next cycle, and a joining one at once. Defaults to now",
     ),
 };
-const MERGED = "Merged by feature. null removes one feature's value, or all of them";
-const pricing = {
-  currency: z
-    .string()
-    .toUpperCase()
-    .optional()
-    .describe("ISO 4217 code, such as USD. Required with prices or a fee"),
-  prices: z
-    .record(catalogKey, price)
-    .optional()
-    .describe(
-      'By feature: the price of one unit in the main unit of the currency ("0.002"), a package or tiers. Use "0" for free; an omitted price is unknown',
-    ),
-};
 const serviceKey = apiKey.omit({ scopes: true, metadata: true }).describe("A service key without its secret");
 const plan = named.extend({
-  limits: limitsByFeature,
-  ...pricing,
-  fee: fee.optional(),
-  includedPerSeat: includedPerSeat.optional(),
+  ...planFields,
   stripePriceIds: stripePriceIds.optional(),
   isDefault: z.literal(true).optional(),
-  ...pricingFields,
 });
 export { plan as planSchema };
 export const planBody = z.strictObject({
   key: z.string().optional().describe("If sent, it must match the path"),
   name,
-  limits: limitsByFeature.describe(
-    "Units per cycle by feature. null is unlimited; an omitted feature has a limit of 0",
-  ),
-  ...pricing,
-  ...pricingBody,
+  ...planTermsBody,
   ...planChange,
 });
 export const savedPlan = {
@@ -149,17 +87,7 @@ export const catalogRoutes: readonly Route[] = [
     summary: "Update part of a local plan",
     tag: "Features and plans",
     auth: "operator",
-    body: z.strictObject({
-      name: name.optional(),
-      limits: limitsByFeature.optional().describe("Merged by feature. null is unlimited"),
-      currency: pricing.currency.describe("ISO 4217 code. To change it, also send every price and the fee"),
-      prices: z.record(catalogKey, price.nullable()).nullable().optional().describe(MERGED),
-      ...pricingBody,
-      ...accessPatchBody,
-      ...planChange,
-      includedPerSeat: z.record(catalogKey, includedUnits.nullable()).nullable().optional().describe(MERGED),
-      included: z.record(catalogKey, includedUnits.nullable()).nullable().optional().describe(MERGED),
-    }),
+    body: z.strictObject({ name: name.optional(), ...planTermsBody, ...planPatchBody, ...planChange }),
     answers: { 200: savedPlan },
     problems: ["not_found"],
     async handle({ params: { key = "" }, body, backend }) {

@@ -1,14 +1,49 @@
 import { z } from "zod";
 import { FLAGS_MAX, RUNNING_JOBS_MAX } from "../../billing/access.ts";
 import { FEATURE_TOKENS } from "../../billing/features.ts";
+import { PRICE_RULE } from "../../billing/money.ts";
+import { TIERS_MAX } from "../../billing/prices.ts";
 import { CAP_OVERRIDES_MAX, CAP_PERIOD_RULE, CAPS_PER_FEATURE_MAX } from "../../gate/caps.ts";
 import { JOBS_PER_MINUTE_MAX } from "../../gate/rate.ts";
 import type { Cap } from "../../gate/types.ts";
 import { MODELS_MAX } from "../../gateway/model.ts";
+import type { CUSTOMER_FIELDS, FieldName, RECORD_FIELDS } from "../../pricing/fields.ts";
 import { METADATA_VALUE_LENGTH_MAX } from "../../usage/metadata.ts";
-import { catalogKey, text, units } from "./request-schemas.ts";
+import { catalogKey, limitsByFeature, text, units } from "./request-schemas.ts";
 
-/** The settings that plans and customers share. */
+/** The API's form of the fields in lib/pricing/fields.ts. A field that is missing here does not compile. */
+
+type Schemas<Name extends FieldName> = Record<Name, z.ZodType>;
+type SharedName = Exclude<(typeof CUSTOMER_FIELDS)[number], "limits">;
+
+const decimal = z.string(`A price is a string and ${PRICE_RULE}`);
+const price = z.union(
+  [
+    decimal,
+    z.strictObject({
+      price: decimal,
+      perUnits: units(1, "The size of a package. Each started one is charged"),
+    }),
+    z.strictObject({
+      tiers: z
+        .array(
+          z.strictObject({ upTo: units(1, "Inclusive. null in the last tier").nullable(), price: decimal }),
+        )
+        .describe(`At most ${TIERS_MAX}, in ascending order. They count billable units`),
+      mode: z
+        .enum(["graduated", "volume"])
+        .optional()
+        .describe("With volume, all units take the price of the tier that is reached. Defaults to graduated"),
+    }),
+  ],
+  {
+    error: `A price is a string and ${PRICE_RULE}, a package such as {"price":"0.9","perUnits":1000}, or tiers such as {"tiers":[{"upTo":null,"price":"0.002"}],"mode":"volume"}. Check the field names, and quote each price`,
+  },
+);
+const fee = z.strictObject({
+  amount: z.string(`A fee is a string and ${PRICE_RULE}`).describe("Per month, in the plan's currency"),
+  perSeat: z.boolean().optional(),
+});
 
 const overrides = z
   .record(text(METADATA_VALUE_LENGTH_MAX), units(0, "Units per window"))
@@ -37,16 +72,41 @@ const capInput = z.strictObject({
     .optional(),
 });
 
-export const includedUnits = units(0, "Units per cycle that are not billed");
-const included = z.record(catalogKey, includedUnits);
+const included = z.record(catalogKey, units(0, "Units per cycle that are not billed"));
 const jobsPerMinute = z.number().int().min(0).max(JOBS_PER_MINUTE_MAX);
-const flag = z.boolean("A flag is true or false");
-const flags = z.record(catalogKey, flag);
+const flags = z.record(catalogKey, z.boolean("A flag is true or false"));
 const maxRunningJobs = z.number().int().min(0).max(RUNNING_JOBS_MAX);
-const lowBalanceUnits = units(0, "Prepaid units. 0 sends no event");
-const lowBalance = z.record(catalogKey, lowBalanceUnits);
-export const KEPT = "If omitted, it is unchanged; null clears it";
+const lowBalance = z.record(catalogKey, units(0, "Prepaid units. 0 sends no event"));
+const pricing = {
+  currency: z
+    .string()
+    .toUpperCase()
+    .optional()
+    .describe("ISO 4217 code, such as USD. Required with prices or a fee"),
+  prices: z
+    .record(catalogKey, price)
+    .optional()
+    .describe(
+      'By feature: the price of one unit in the main unit of the currency ("0.002"), a package or tiers. Use "0" for free; an omitted price is unknown',
+    ),
+};
 
+/** A field that a PUT leaves unchanged if it is omitted. */
+export function clearable<Schema extends z.ZodType>(
+  schema: Schema,
+  description: string,
+): z.ZodOptional<z.ZodNullable<Schema>> {
+  return schema.nullable().optional().describe(`${description}. If omitted, it is unchanged; null clears it`);
+}
+
+function mergeable<Value extends z.ZodType>(
+  record: z.ZodRecord<typeof catalogKey, Value>,
+): z.ZodOptional<z.ZodNullable<z.ZodRecord<typeof catalogKey, z.ZodNullable<Value>>>> {
+  const patch = z.record(catalogKey, record.valueType.nullable());
+  return patch.nullable().optional().describe("Merged by key. null removes one key's value, or all of them");
+}
+
+/** What plans and customers share, in responses. */
 export const pricingFields = {
   included: included.optional(),
   caps: z.array(cap).optional(),
@@ -55,50 +115,53 @@ export const pricingFields = {
   flags: flags.optional(),
   maxRunningJobs: maxRunningJobs.optional(),
   lowBalance: lowBalance.optional(),
-};
+} satisfies Schemas<SharedName>;
 
+export const planFields = {
+  limits: limitsByFeature,
+  ...pricing,
+  fee: fee.optional(),
+  includedPerSeat: included.optional(),
+  ...pricingFields,
+} satisfies Schemas<FieldName>;
+
+/** What plans and customers share, in requests. */
 export const pricingBody = {
-  included: included
-    .nullable()
-    .optional()
-    .describe(`Units per cycle that are not billed, by feature. ${KEPT}`),
-  caps: z
-    .array(capInput)
-    .nullable()
-    .optional()
-    .describe(`Limits per window, at most ${CAPS_PER_FEATURE_MAX} per feature. ${KEPT}`),
-  jobsPerMinute: jobsPerMinute.nullable().optional().describe(`New jobs per minute. ${KEPT}`),
-  models: z
-    .array(text(METADATA_VALUE_LENGTH_MAX))
-    .max(MODELS_MAX)
-    .nullable()
-    .optional()
-    .describe(
-      `The gateway models that may be called. A customer's list replaces its plan's, and without either all are allowed. ${KEPT}`,
-    ),
-  flags: flags
-    .nullable()
-    .optional()
-    .describe(
-      `At most ${FLAGS_MAX} switches that your product reads from GET /entitlements. A customer's override its plan's by key. ${KEPT}`,
-    ),
-  maxRunningJobs: maxRunningJobs
-    .nullable()
-    .optional()
-    .describe(`Jobs that may run at once, across all features. ${KEPT}`),
-  lowBalance: lowBalance
-    .nullable()
-    .optional()
-    .describe(`By feature, the prepaid balance below which balance.low is sent. ${KEPT}`),
-};
+  included: clearable(included, "Units per cycle that are not billed, by feature"),
+  caps: clearable(z.array(capInput), `Limits per window, at most ${CAPS_PER_FEATURE_MAX} per feature`),
+  jobsPerMinute: clearable(jobsPerMinute, "New jobs per minute"),
+  models: clearable(
+    z.array(text(METADATA_VALUE_LENGTH_MAX)).max(MODELS_MAX),
+    "The gateway models that may be called. A customer's list replaces its plan's, and without either all are allowed",
+  ),
+  flags: clearable(
+    flags,
+    `At most ${FLAGS_MAX} switches that your product reads from GET /entitlements. A customer's override its plan's by key`,
+  ),
+  maxRunningJobs: clearable(maxRunningJobs, "Jobs that may run at once, across all features"),
+  lowBalance: clearable(lowBalance, "By feature, the prepaid balance below which balance.low is sent"),
+} satisfies Schemas<SharedName>;
 
-const MERGED_BY_KEY = "Merged by key. null removes one key's value, or all of them";
+export const planTermsBody = {
+  limits: limitsByFeature.describe(
+    "Units per cycle by feature. null is unlimited; an omitted feature has a limit of 0",
+  ),
+  ...pricing,
+  ...pricingBody,
+  fee: clearable(fee, "A monthly fee"),
+  includedPerSeat: clearable(included, "Added to included for each seat"),
+} satisfies Schemas<FieldName>;
 
-/** The fields of `pricingBody` that differ in a PATCH. */
-export const accessPatchBody = {
-  flags: z.record(catalogKey, flag.nullable()).nullable().optional().describe(MERGED_BY_KEY),
-  lowBalance: z.record(catalogKey, lowBalanceUnits.nullable()).nullable().optional().describe(MERGED_BY_KEY),
-};
+/** The fields of `planTermsBody` that differ in a PATCH. */
+export const planPatchBody = {
+  limits: limitsByFeature.optional().describe("Merged by feature. null is unlimited"),
+  currency: pricing.currency.describe("ISO 4217 code. To change it, also send every price and the fee"),
+  prices: mergeable(pricing.prices.unwrap()),
+  included: mergeable(included),
+  includedPerSeat: mergeable(included),
+  flags: mergeable(flags),
+  lowBalance: mergeable(lowBalance),
+} satisfies Schemas<(typeof RECORD_FIELDS)[number] | "currency">;
 
 /** Shows stored caps as the API accepts them, with `overrides` as an object. */
 export function withCapOverrides<Owner extends { caps?: Cap[] }>({

@@ -1,0 +1,117 @@
+import type { Cycle } from "../../../lib/billing/cycle";
+import { isAtProvider } from "../../../lib/billing/provider";
+import { JOB_MS_MAX } from "../../../lib/gate/lease";
+import { planTermsOf } from "../../../lib/pricing/fields";
+import { type CustomerChange, type PlanEdit, type Timeline, timelineOf } from "../../../lib/pricing/timeline";
+import { MINUTE_MS } from "../../../lib/shared/durations";
+import type { Doc } from "../../_generated/dataModel";
+import { accountSubject, type OwnTerms, planSubject, type PriceRow, replacedTerms } from "../catalog/history";
+import { isNextPlanDue } from "./nextPlan";
+import type { AccountReader } from "./reader";
+
+/** Loads the stored history as the changes of lib/pricing/timeline.ts. A transaction reads each cycle once. */
+
+/** A change that is dated this long before a cycle can have been written in it, if the clock was set back. */
+const CLOCK_ERROR_MS = MINUTE_MS;
+
+/** For amounts. The terms of its periods have only the currency and the fee, whose history never expires. */
+export function priceTimeline(reader: AccountReader, cycle: Cycle): Promise<Timeline> {
+  return loadTimeline(reader, "prices", cycle, async (planKey) =>
+    (await priceRows(reader, planKey, cycle)).map((row) => ({
+      ...row,
+      kind: "edit",
+      order: row._creationTime,
+      planKey,
+      terms: { limits: {}, currency: row.currency, fee: row.fee, priceRevision: row.revision },
+    })),
+  );
+}
+
+/** With every field of the terms. The open cycle takes all changes, also those from a clock that was ahead. */
+export function termsTimeline(reader: AccountReader, cycle: Cycle): Promise<Timeline> {
+  const span = cycle.name === reader.cycle.name ? { ...cycle, endMs: Infinity } : cycle;
+  return loadTimeline(reader, "terms", span, (planKey) => planEdits(reader, planKey, span));
+}
+
+/** The revisions that the lines of a cycle can have, oldest first. A job can keep a plan from before its cycle. */
+export function priceRows(reader: AccountReader, planKey: string, cycle: Cycle): Promise<PriceRow[]> {
+  return rowsBetween(reader, planSubject(planKey), cycle.startMs - JOB_MS_MAX, cycle.endMs);
+}
+
+/** The customer's own terms at an instant, if they have been edited since. */
+export async function earlierOwnTerms(reader: AccountReader, atMs: number): Promise<OwnTerms | null> {
+  const { _id, termsSinceMs = 0 } = reader.account;
+  if (atMs >= Math.min(termsSinceMs, reader.nowMs)) return null;
+  const cycle = reader.cycleAt(atMs);
+  const rows = await reader.once(`own terms ${cycle.name}`, () =>
+    replacedTerms(reader.ctx, accountSubject(_id), cycle),
+  );
+  return rows.find(({ untilMs }) => untilMs > atMs) ?? null;
+}
+
+export function hasLocalPlans(account: Doc<"accounts">): boolean {
+  return account.source === "service" && !isAtProvider(account);
+}
+
+function loadTimeline(
+  reader: AccountReader,
+  name: string,
+  cycle: Cycle,
+  editsOf: (planKey: string) => Promise<PlanEdit[]>,
+): Promise<Timeline> {
+  return reader.once(`${name} timeline ${cycle.name} ${cycle.endMs}`, async () => {
+    const changes = await customerChanges(reader, cycle);
+    const planKeys = new Set(changes.flatMap(({ planKey }) => planKey ?? []));
+    const edits = await Promise.all([...planKeys].map(editsOf));
+    return timelineOf([...changes, ...edits.flat()], cycle, reader.account.deletedAtMs);
+  });
+}
+
+async function customerChanges(reader: AccountReader, { startMs, endMs }: Cycle): Promise<CustomerChange[]> {
+  const { stored, account, nowMs } = reader;
+  const rows = await rowsBetween(reader, accountSubject(stored._id), startMs - CLOCK_ERROR_MS, endMs);
+  const changes = rows.map((row): CustomerChange => ({
+    seats: 1,
+    ...row,
+    kind: "customer",
+    order: row._creationTime,
+  }));
+  if (isNextPlanDue(stored, nowMs)) {
+    const { localPlanKey: planKey = null, seats = 1 } = account;
+    const fromMs = stored.nextPlanAtMs;
+    changes.push({ kind: "customer", fromMs, order: Infinity, isScheduled: true, planKey, seats });
+  }
+  return changes;
+}
+
+/** Each row has the terms that an edit replaced, so the edit's result is the next row, or the plan itself. */
+async function planEdits(reader: AccountReader, planKey: string, cycle: Cycle): Promise<PlanEdit[]> {
+  const plan = await reader.storedPlan(planKey);
+  const isUnedited = plan !== null && (plan.termsSinceMs ?? 0) < cycle.startMs;
+  const rows = isUnedited ? [] : await replacedTerms(reader.ctx, planSubject(planKey), cycle);
+  return [...rows, ...(plan === null ? [] : [plan])].map((version, index) => {
+    const { untilMs: fromMs = 0, _creationTime: order = 0, isDeferred } = rows[index - 1] ?? {};
+    return { kind: "edit", fromMs, order, planKey, isDeferred, terms: planTermsOf(version) };
+  });
+}
+
+/** Oldest first, starting with the last row before `fromMs`. */
+function rowsBetween(
+  reader: AccountReader,
+  subject: string,
+  fromMs: number,
+  untilMs: number,
+): Promise<PriceRow[]> {
+  return reader.once(`rows of ${subject} ${fromMs} ${untilMs}`, async () => {
+    const rows: PriceRow[] = [];
+    const newestFirst = reader.ctx.db
+      .query("priceTerms")
+      .withIndex("by_subject", (q) => q.eq("subject", subject).lte("fromMs", untilMs))
+      .order("desc");
+    for await (const row of newestFirst) {
+      rows.push(row);
+      if (row.fromMs < fromMs) break;
+    }
+    return rows.toReversed();
+  });
+}

@@ -1,0 +1,149 @@
+import type { Cycle } from "../billing/cycle.ts";
+import { applyEdit } from "./edit.ts";
+import type { PlanTerms } from "./fields.ts";
+
+/* Folds the changes of a customer and the edits of its plans into the periods of one cycle. */
+
+export interface Dated {
+  readonly fromMs: number;
+  /** The order of writing, which a clock that is set back does not disturb. */
+  readonly order: number;
+  /** A scheduled change can be written after its instant. It comes first at that instant. */
+  readonly isScheduled?: true;
+}
+
+/** What the customer has chosen. */
+interface Choice {
+  readonly planKey: string | null;
+  readonly seats: number;
+  readonly isTrial?: true;
+}
+
+export interface CustomerChange extends Dated, Choice {
+  readonly kind: "customer";
+  /** The cycles that a cycle restart ended and began. It divides the changes of its millisecond between them. */
+  readonly restart?: { readonly ended: string; readonly began: string };
+}
+
+export interface PlanEdit extends Dated {
+  readonly kind: "edit";
+  readonly planKey: string;
+  /** The plan's newest version after the edit. */
+  readonly terms: PlanTerms;
+  /** The edit reaches a customer at its next cycle, or when it joins the plan. */
+  readonly isDeferred?: true;
+}
+
+export type Change = CustomerChange | PlanEdit;
+
+/** While an edit is deferred, `baseRevision` is the revision of the prices from before it, unless that is the newest. */
+export type EffectiveTerms = PlanTerms & { readonly baseRevision?: number };
+
+export interface Purchase extends Choice {
+  /** Null without a plan. */
+  readonly terms: EffectiveTerms | null;
+}
+
+/** A span in which nothing changed. It lasts until the next period, which can start in the same millisecond. */
+export interface Period extends Purchase {
+  readonly fromMs: number;
+  /** Null for the first period, which has what the previous cycle left. */
+  readonly cause: Change | null;
+  /** What the period is charged as. Null if a change at the cycle's first instant replaced it. */
+  readonly billed: Purchase | null;
+}
+
+export type Timeline = readonly [Period, ...Period[]];
+
+/** `changes` include the last one before the cycle, of the customer and of each of its plans, in any order. */
+export function timelineOf(
+  changes: readonly Change[],
+  cycle: Cycle,
+  deletedAtMs: number | null = null,
+): Timeline {
+  const { before, during } = splitAtCycle(
+    untilDeletion(changes.toSorted(inOrderOfEffect), deletedAtMs),
+    cycle,
+  );
+  const newest = new Map<string | null, PlanTerms>();
+  let choice: Choice = { planKey: null, seats: 1 };
+  for (const change of before) {
+    if (change.kind === "edit") newest.set(change.planKey, change.terms);
+    else choice = change;
+  }
+
+  /** The plan as the customer has it while an edit is deferred. Its `priceRevision` is that from before the edit. */
+  let pending: PlanTerms | undefined;
+  let fromMs = cycle.startMs;
+  const periodFrom = (cause: Change | null): Period => {
+    const { planKey, seats, isTrial } = choice;
+    const purchase = { planKey, seats, isTrial, terms: effectiveTerms(newest.get(planKey), pending) };
+    return { ...purchase, fromMs, cause, billed: purchase };
+  };
+
+  let periods = [periodFrom(null)];
+  if ((deletedAtMs ?? Infinity) <= cycle.startMs) periods = unbilled(periods);
+  const firstOfCustomer = during.find(({ kind }) => kind === "customer");
+  for (const change of during) {
+    fromMs = Math.max(fromMs, change.fromMs);
+    if (change.kind === "customer") {
+      const isAtStart = change.fromMs === cycle.startMs || change.restart?.began === cycle.name;
+      if (change === firstOfCustomer && isAtStart) periods = unbilled(periods);
+      if (change.planKey !== choice.planKey) pending = undefined;
+      choice = change;
+    } else {
+      const replaced = newest.get(change.planKey) ?? { limits: {} };
+      newest.set(change.planKey, change.terms);
+      if (change.planKey !== choice.planKey) continue;
+      if (change.isDeferred) pending ??= replaced;
+      else pending &&= { ...pending, ...applyEdit(pending, { before: replaced, after: change.terms }) };
+    }
+    periods.push(periodFrom(change));
+  }
+  return periods as [Period, ...Period[]];
+}
+
+/** The period of an instant. Of several that start in one millisecond, the last applies. */
+export function periodAt(timeline: Timeline, atMs: number = Infinity): Period {
+  return timeline.findLast(({ fromMs }) => fromMs <= atMs) ?? timeline[0];
+}
+
+function inOrderOfEffect(one: Dated, other: Dated): number {
+  if (!one.isScheduled && !other.isScheduled) return one.order - other.order;
+  return one.fromMs - other.fromMs || Number(!one.isScheduled) - Number(!other.isScheduled);
+}
+
+/** In the millisecond of a deletion, an edit counts only if the customer changed after it. */
+function untilDeletion(changes: readonly Change[], deletedAtMs: number | null): Change[] {
+  const last = changes.findLastIndex(({ kind }) => kind === "customer");
+  return changes.filter((change, index) => index <= last || change.fromMs < (deletedAtMs ?? Infinity));
+}
+
+/** A cycle whose `endMs` is infinite takes every later change. */
+function splitAtCycle(
+  changes: readonly Change[],
+  { name, startMs, endMs }: Cycle,
+): { before: Change[]; during: Change[] } {
+  const indexOf = (side: "began" | "ended", atMs: number): number => {
+    const restart = changes.findIndex(
+      (change) => change.kind === "customer" && change.restart?.[side] === name,
+    );
+    const index = restart >= 0 ? restart : changes.findIndex(({ fromMs }) => fromMs >= atMs);
+    return index < 0 || atMs === Infinity ? changes.length : index;
+  };
+  const start = indexOf("began", startMs);
+  return { before: changes.slice(0, start), during: changes.slice(start, indexOf("ended", endMs)) };
+}
+
+function effectiveTerms(
+  newest: PlanTerms | undefined,
+  pending: PlanTerms | undefined,
+): EffectiveTerms | null {
+  if (newest === undefined || pending === undefined) return newest ?? null;
+  const [{ priceRevision }, { priceRevision: baseRevision = 0 }] = [newest, pending];
+  return { ...pending, priceRevision, ...(baseRevision !== (priceRevision ?? 0) && { baseRevision }) };
+}
+
+function unbilled(periods: readonly Period[]): Period[] {
+  return periods.map((period) => ({ ...period, billed: null }));
+}
