@@ -43,8 +43,10 @@ export class Crons {
 
   /** The earliest due time of all crons, null when there are none. */
   async nextDueMs(): Promise<number | null> {
-    const due = await Promise.all(this.runtime.modules.crons.map((spec) => this.readDueMs(spec.name)));
-    const times = due.filter((time): time is number => time !== null);
+    const { executor, modules } = this.runtime;
+    const { value: times } = await executor.query(async (tx) =>
+      modules.crons.flatMap(({ name }) => this.read(tx, name)?.dueMs ?? []),
+    );
     return times.length === 0 ? null : Math.min(...times);
   }
 
@@ -139,11 +141,6 @@ export class Crons {
         tx.update(this.source().table, key.slice(-16), document, null);
       }
     });
-  }
-
-  private async readDueMs(name: string): Promise<number | null> {
-    const read = await this.runtime.executor.query(async (tx) => this.read(tx, name)?.dueMs ?? null);
-    return read.value;
   }
 
   private read(tx: Transaction, name: string): CronState | null {

@@ -221,10 +221,11 @@ export class Engine {
   async advance(clock: ManualClock, ms: number): Promise<void> {
     const targetMs = clock.nowMs() + ms;
     for (;;) {
-      await this.settled();
-      const dueMs = await this.nextDueMs();
+      const dueMs = await this.nextDueMsAtRest();
       if (dueMs === null || dueMs > targetMs) break;
       clock.setMs(Math.max(dueMs, clock.nowMs()));
+      // What is due starts from a timer, so looking any earlier would be wasted.
+      await sleep(this.runtime.host, 0);
     }
     clock.setMs(targetMs);
     await this.settled();
@@ -232,10 +233,17 @@ export class Engine {
 
   /** Resolves when nothing is running and nothing that is due is waiting. */
   async settled(): Promise<void> {
+    await this.nextDueMsAtRest();
+  }
+
+  private async nextDueMsAtRest(): Promise<number | null> {
     const { scheduler, crons, clock, host } = this.runtime;
+    const isBusy = (): boolean => scheduler.busy || crons.busy;
     for (;;) {
-      const nextMs = await this.nextDueMs();
-      if (!scheduler.busy && !crons.busy && (nextMs === null || nextMs > clock.nowMs())) return;
+      if (!isBusy()) {
+        const nextMs = await this.nextDueMs();
+        if (!isBusy() && (nextMs === null || nextMs > clock.nowMs())) return nextMs;
+      }
       await sleep(host, 1);
     }
   }
