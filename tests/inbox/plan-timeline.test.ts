@@ -12,6 +12,7 @@ import {
 } from "../../lib/inbox/plan.ts";
 import { seededRandom } from "../helpers/random-values.ts";
 import { FREE, PRO, STARTER } from "./model.ts";
+import { sized } from "../helpers/size.ts";
 
 const MS = 1_000_000n;
 const STARTED_NS = BigInt(STARTED_WITHIN_MS) * MS;
@@ -92,7 +93,7 @@ function randomFacts(seed: number): readonly PlanFact[] {
 
 describe("the timeline of plans", () => {
   test("says at each instant what the rules say of the facts up to then", () => {
-    for (let seed = 1; seed <= 5_000; seed += 1) {
+    for (let seed = 1; seed <= sized(1_000, 5_000); seed += 1) {
       const facts = randomFacts(seed);
       const expected = facts.flatMap(({ atNs }, index) =>
         facts[index + 1]?.atNs === atNs ? [] : { atNs, ...planAfter(facts.slice(0, index + 1)) },
@@ -103,7 +104,7 @@ describe("the timeline of plans", () => {
     }
   });
 
-  test("of a customer who changed plans 1,300 times is ready within the second that a transaction has", () => {
+  test("of a customer who changed plans 1,300 times reads each fact a bounded number of times", () => {
     const planFacts = Array.from({ length: 1_300 }, (_, round): readonly PlanFact[] => {
       const [atNs, agreementId] = [BigInt(round + 1) * 3_600_000n * MS, `agreement_${round}`];
       const fact = { atNs, agreementId, planKey: PRO };
@@ -119,9 +120,13 @@ describe("the timeline of plans", () => {
         },
       ];
     }).flat();
-    const startMs = performance.now();
-    const { plan } = consequencesOf({ ...UNKNOWN_CUSTOMER, planFacts }, DEFAULT_ALLOWANCES);
+    let reads = 0;
+    const counted = planFacts.map(
+      (fact) => new Proxy(fact, { get: (target, key) => ((reads += 1), Reflect.get(target, key)) }),
+    );
+    const { plan } = consequencesOf({ ...UNKNOWN_CUSTOMER, planFacts: counted }, DEFAULT_ALLOWANCES);
     expect(plan.planKey).toBe(FREE);
-    expect(performance.now() - startMs).toBeLessThan(1_000);
+    // Replaying the history for each fact would read each one thousands of times.
+    expect(reads / planFacts.length).toBeLessThan(100);
   });
 });

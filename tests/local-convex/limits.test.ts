@@ -1,7 +1,9 @@
 import { join } from "node:path";
 
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 
+import { systemHost } from "../../lib/local-convex/host.ts";
+import { OverlayIndex } from "../../lib/local-convex/overlay-index.ts";
 import { localBackend, type LocalBackend } from "../helpers/local-backend.ts";
 
 let backend: LocalBackend;
@@ -110,17 +112,34 @@ test("a scheduled time more than five years away is refused", async () => {
   await expect(backend.mutation("limits:scheduleFar")).rejects.toThrow("within five years");
 });
 
-test("a function that computes for more than a second fails", async () => {
-  await expect(backend.mutation("limits:longCode")).rejects.toThrow(
-    "Function execution timed out (maximum duration: 1s)",
+test.each([
+  [900, "passed"],
+  [1_100, "Function execution timed out (maximum duration: 1s)"],
+])("a function that computes for %i ms of its two seconds: %s", async (cpuMs, outcome) => {
+  await backend.close();
+  let elapsedMs = 0;
+  // The engine samples the CPU clock as a function starts.
+  const recentCpuMs = (): number => ((elapsedMs += 2_000), 0);
+  const host = { ...systemHost, elapsedMs: () => elapsedMs, recentCpuMs, cpuMs: () => cpuMs };
+  backend = await localBackend({ functionsDir: join(import.meta.dirname, "functions"), host });
+  expect(await backend.mutation("limits:writeAndRead", { count: 0 }).then(() => "passed", String)).toContain(
+    outcome,
   );
 });
 
-test("a mutation that writes much and reads its writes does not get slower and slower", async () => {
-  const startedMs = performance.now();
-  await backend.mutation("limits:writeAndRead", { count: 9_000 });
-  // Sorting the overlay for every read took minutes; a machine under load still does this in seconds.
-  expect(performance.now() - startedMs).toBeLessThan(20_000);
+test("a mutation that reads between its writes does not sort or copy them for each read", async () => {
+  const count = 3_000;
+  const sorts = [vi.spyOn(Array.prototype, "sort"), vi.spyOn(Array.prototype, "toSorted")];
+  const present = vi.spyOn(OverlayIndex.prototype, "present");
+  onTestFinished(() => void vi.restoreAllMocks());
+  await backend.mutation("limits:writeAndRead", { count });
+  const lists = [
+    ...sorts.flatMap(({ mock }) => mock.contexts),
+    ...present.mock.results.map(({ value }) => value),
+  ];
+  expect(present).toHaveBeenCalled();
+  // Handling every earlier write at each read would come to 500 keys per write.
+  expect(lists.flat().length / count).toBeLessThan(50);
 });
 
 test("an index holds keys of half a megabyte", async () => {

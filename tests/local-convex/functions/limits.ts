@@ -75,14 +75,6 @@ export const catchesLimit = query({
   },
 });
 
-export const longCode = mutation({
-  args: {},
-  handler: async () => {
-    // Work rather than time: a processor that others use as well needs longer for it.
-    for (let i = 0; i < 4e7; i++) performance.now();
-  },
-});
-
 export const writeAndRead = mutation({
   args: { count: v.number() },
   handler: async (ctx, { count }) => {

@@ -1,0 +1,12 @@
+/** Set by `npm run test:long`. */
+const IS_LONG_RUN: boolean = process.env["HOLDFAST_TEST_SIZE"] === "full";
+
+/** The size of a heavy test: `short` by default, and `full` in the long run. Both sizes make the same assertions. */
+export function sized<Size>(short: Size, full: Size): Size {
+  return IS_LONG_RUN ? full : short;
+}
+
+/** Every nth case, starting with the first. The long run takes them all. */
+export function everyNth<Case>(nth: number, cases: readonly Case[]): Case[] {
+  return cases.filter((_, index) => index % sized(nth, 1) === 0);
+}
