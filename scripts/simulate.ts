@@ -4,12 +4,13 @@
  *
  *   npm run simulate -- --seed 7 [--steps 300] [--only 3,17-20] [--trace 200]
  *   npm run simulate -- --seeds 1..50 [--workers 2] [--keep-going]
- *   npm run simulate -- --seeds 1..20 --for-seconds 150    after those, seeds that nobody has tried, until the time is up
+ *   npm run simulate -- --seeds 1..20 --for-seconds 150    after those, seeds derived from the commit, until the time is up
  */
 import { simulate } from "../lib/simulator/run.ts";
 import { removeLeftovers } from "../lib/simulator/scratch-folder.ts";
 import { makeSteps, type Step } from "../lib/simulator/steps.ts";
 import { explain } from "./simulate/explain.ts";
+import { firstFreshSeed } from "./simulate/fresh-seeds.ts";
 import { numbersOf, stepNumbers } from "./simulate/numbers.ts";
 import { writeReport } from "./simulate/report.ts";
 import { builtFunctions, runInWorkers, type Summary, summaryOf } from "./simulate/seed-runs.ts";
@@ -116,11 +117,10 @@ await runCommand("simulate", USAGE, OPTIONS, async (options) => {
   return failed.length === 0 ? 0 : 1;
 });
 
-/** The seeds that were asked for, and then, until the time is up, those of this second and on. */
+/** The seeds that were asked for, and then, until the time is up, the commit's fresh seeds. */
 function seedSource(fixed: readonly number[], forSeconds: number | undefined) {
   const untilMs = forSeconds === undefined ? 0 : performance.now() + forSeconds * 1_000;
-  // Seconds since a while ago: nine digits for the next decades.
-  const freshFrom = Math.floor(Date.now() / 1_000) - 1_700_000_000;
+  const freshFrom = firstFreshSeed();
   const waiting = [...fixed];
   let freshCount = 0;
   let isStopped = false;
