@@ -5,7 +5,7 @@ import { ENGINE_ONLY } from "./tests/helpers/engine-only.ts";
 const isMock = process.env["HOLDFAST_TEST_BACKEND"] === "convex-test";
 
 /** Pure rules, which need no engine. */
-export const UNIT = "tests/{billing,gate,inbox,lab,ledger,links,retention,webhooks}/**/*.test.ts";
+export const UNIT = "tests/{billing,gate,inbox,lab,ledger,links,pricing,retention,webhooks}/**/*.test.ts";
 /** Tests that need the Next.js build, start the stack or spend their time in child processes. */
 const SYSTEM = "tests/system/**/*.test.ts";
 /**
@@ -13,7 +13,8 @@ const SYSTEM = "tests/system/**/*.test.ts";
  * `npm test` share workers, so code is imported and optimized once.
  */
 const ISOLATED = `tests/{${[
-  "{app,server/auth}/**/*",
+  "server/auth/**/*",
+  "app/{live-connection,reminders-screen,use-admission}",
   "attack/{bodies,requests,cookie-routes}",
   "server/{next-only,request-ids,model-jobs,http/small-body,observability/health,redirect/spool-sync}",
   "{shared/file-lock-ps,scripts/restart}",
@@ -54,7 +55,8 @@ function project(
       isolate: false,
       ...options,
       // Most of what a test allocates dies with it, so a larger young generation saves garbage collections.
-      execArgv: ["--max-semi-space-size=64"],
+      // The workers already fill the cores, so the collector's helper threads would only add overhead.
+      execArgv: ["--max-semi-space-size=64", "--single-threaded-gc"],
       testTimeout: 30_000,
       hookTimeout: 60_000,
       // Many polls wait for another process or for the disk.

@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, rmSync, statfsSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestProject } from "vitest/node";
@@ -10,14 +10,28 @@ declare module "vitest" {
   }
 }
 
+const IN_MEMORY = "/dev/shm";
+/** A container's /dev/shm has 64 MiB by default, which the largest test databases exceed. */
+const FREE_BYTES_MIN = 2 ** 30;
+
+/** Thousands of tests create and delete a database, which is cheaper in memory. */
+function fastestTempFolder(): string {
+  if (!existsSync(IN_MEMORY)) return tmpdir();
+  const { bavail, bsize } = statfsSync(IN_MEMORY);
+  return bavail * bsize >= FREE_BYTES_MIN ? IN_MEMORY : tmpdir();
+}
+
 export default function setup(project: TestProject): () => void {
-  const root = mkdtempSync(join(tmpdir(), "holdfast-test-run-"));
+  const root = mkdtempSync(join(fastestTempFolder(), "holdfast-test-run-"));
   // Functions that are bundled from the folder import `convex`.
   symlinkSync(join(import.meta.dirname, "../../node_modules"), join(root, "node_modules"));
   const folder = join(root, "run");
   mkdirSync(folder);
   project.provide("runFolder", folder);
   // In watch mode, the cached bundles would be stale.
-  project.onTestsRerun(() => rmSync(folder, { recursive: true, force: true }));
+  project.onTestsRerun(() => {
+    rmSync(folder, { recursive: true, force: true });
+    mkdirSync(folder);
+  });
   return () => rmSync(root, { recursive: true, force: true });
 }

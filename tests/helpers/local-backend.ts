@@ -1,8 +1,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 import { ConvexError, convexToJson, jsonToConvex, type Value } from "convex/values";
+import { inject } from "vitest";
 
 import { ManualClock } from "../../lib/local-convex/clock.ts";
 import { createEngine, type Engine, type EngineOptions } from "../../lib/local-convex/engine.ts";
@@ -54,7 +54,7 @@ const PAGE_ROWS = 1_000;
 
 export async function localBackend(options: LocalBackendOptions): Promise<LocalBackend> {
   const { startMs = START_MS, caller = SYSTEM_CALLER, dataFile: givenFile, ...engineOptions } = options;
-  const folder = givenFile === undefined ? mkdtempSync(join(tmpdir(), "local-convex-")) : null;
+  const folder = givenFile === undefined ? mkdtempSync(join(inject("runFolder"), "local-convex-")) : null;
   const dataFile = givenFile ?? join(folder!, "data.sqlite");
   const clock = new ManualClock(startMs);
   const shared = await sharedBuild(options.functionsDir);

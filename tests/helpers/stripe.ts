@@ -1,7 +1,6 @@
 import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, onTestFinished } from "vitest";
+import { expect, inject, onTestFinished } from "vitest";
 import { systemHost } from "../../lib/local-convex/host.ts";
 import { openProduct } from "./product.ts";
 import { STRIPE_KEY, StripeDouble } from "./stripe-double.ts";
@@ -10,7 +9,7 @@ export const STRIPE_ENV = { HOLDFAST_STRIPE_KEY: STRIPE_KEY, HOLDFAST_STRIPE_URL
 
 /** The product, with `tokens` sent to a Stripe double. The clock starts on 2026-10-10 at noon UTC. */
 export async function openStripe() {
-  const folder = mkdtempSync(join(tmpdir(), "stripe-"));
+  const folder = mkdtempSync(join(inject("runFolder"), "stripe-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   const stripe = new StripeDouble(() => product.backend.nowMs());
   stripe.addMeter("api_tokens");

@@ -4,9 +4,10 @@ import { buildFunctions } from "../../lib/local-convex/bundle.ts";
 import { ManualClock } from "../../lib/local-convex/clock.ts";
 import { createEngine, type Engine } from "../../lib/local-convex/engine.ts";
 import { withTempFolder } from "../../scripts/support/temp/engine.ts";
+import { sized } from "../helpers/size.ts";
 
 const functionsDir = join(import.meta.dirname, "direct-functions");
-const SEEDS = 600;
+const SEEDS = sized(120, 600);
 
 /** A call's result or error, and the whole database after it. Stack traces differ, so they are left out. */
 async function observe(engine: Engine, path: string, args: { seed: number; ids: string[] }) {

@@ -4,8 +4,9 @@ import { createMeterEvent, connectStripe } from "../../lib/stripe/client.ts";
 import type { MeterEvent } from "../../lib/stripe/validators.ts";
 import type { StripeFault } from "../helpers/stripe-double.ts";
 import { openStripe, STRIPE_ENV } from "../helpers/stripe.ts";
+import { sized } from "../helpers/size.ts";
 
-const CUSTOMERS = 200;
+const CUSTOMERS = sized(20, 200);
 const END_MS = Date.UTC(2026, 10, 10, 12, 0, 20);
 const FAULTS: readonly StripeFault[] = [
   "lost",
@@ -17,7 +18,7 @@ const FAULTS: readonly StripeFault[] = [
   "unreachable",
 ];
 
-test("Stripe's totals equal the ledger for 200 customers across a cycle end, with faults and restarts", async () => {
+test("Stripe's totals equal the ledger for every customer across a cycle end, with faults and restarts", async () => {
   const { stripe, as, link, use, refund, pass, restart, reviews, backend, operator } = await openStripe();
   let seed = 1;
   const random = (count: number): number => (seed = (seed * 48_271) % 2_147_483_647) % count;

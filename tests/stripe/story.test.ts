@@ -4,6 +4,7 @@ import { DAY_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
 import { seededRandom } from "../helpers/random-values.ts";
 import type { Event, Subscription } from "../helpers/stripe-billing-double.ts";
 import { type Buyer, openStripeShop, type StripeShop } from "../helpers/stripe-shop.ts";
+import { sized } from "../helpers/size.ts";
 
 interface Life {
   readonly buyer: Buyer;
@@ -102,12 +103,12 @@ test("delivered in order, Stripe's meter has each period's billable units", asyn
   expect([await shop.reviews(), shop.logged]).toEqual([[], []]);
 });
 
-test("200 shuffles with duplicates, lost events and slow reads end in the same state", async () => {
+test("shuffles with duplicates, lost events and slow reads end in the same state", async () => {
   const shop = await openStripeShop();
   const random = seededRandom(7);
   shop.stripe.delay = (method) => (method === "GET" && random() < 0.1 ? sleep(random() * 20) : undefined);
   let waiting: Event[] = [];
-  await tell(shop, 200, async (events) => {
+  await tell(shop, sized(12, 200), async (events) => {
     const copies = events.flatMap((event) =>
       Array.from({ length: [0, 1, 1, 1, 2][Math.floor(random() * 5)]! }, () => event),
     );

@@ -3,6 +3,7 @@ import { sumByKey } from "../../../lib/business/totals.ts";
 import { DAY_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { screensOf } from "../../helpers/business.ts";
 import { openPriced } from "../../helpers/pricing.ts";
+import { sized } from "../../helpers/size.ts";
 
 const PRO = { limits: { tokens: null }, currency: "USD", prices: { tokens: "0.01" } };
 
@@ -70,7 +71,7 @@ test("moving the anchor of a new customer moves its fee between months", async (
   expect(await months()).toMatchObject([{ month: "2026-09", charges: { USD: String(Number(total)) } }]);
 });
 
-test.each([3, 11])(
+test.each(sized([3], [3, 11]))(
   "months equal their statements throughout history %i",
   { timeout: 120_000 },
   async (start) => {

@@ -3,6 +3,7 @@ import { afterEach, expect, test } from "vitest";
 import { CONFLICT_TRIES_MAX, conflictWaitMs } from "../../../lib/gate/conflict-retry.ts";
 import { type Backend, createBackend } from "../../helpers/backend.ts";
 import { createTenant, type Tenant } from "../../helpers/tenant.ts";
+import { sized } from "../../helpers/size.ts";
 
 let backend: Backend | undefined;
 afterEach(() => backend?.close());
@@ -48,13 +49,15 @@ test.skipIf(hasNoConflicts)(
 );
 
 test.skipIf(hasNoConflicts)(
-  "A21: at 500 at once every answer is a decision or busy, and the limit holds",
+  "A21: with very many at once every answer is a decision or busy, and the limit holds",
   async () => {
     backend = await createBackend({ concurrency: 8 });
-    const tenant = await createTenant(backend, { limitUnits: 3_000, jobsPerMinute: 10_000 });
-    const { admitted = 0, refused = 0, busy = 0 } = await admitAtOnce(tenant, 500);
-    expect(admitted + refused + busy).toBe(500);
-    expect(admitted).toBeLessThanOrEqual(300);
+    const count = sized(100, 500);
+    const fitting = count * 0.6;
+    const tenant = await createTenant(backend, { limitUnits: fitting * 10, jobsPerMinute: 10_000 });
+    const { admitted = 0, refused = 0, busy = 0 } = await admitAtOnce(tenant, count);
+    expect(admitted + refused + busy).toBe(count);
+    expect(admitted).toBeLessThanOrEqual(fitting);
     expect(await tenant.usage()).toMatchObject({ heldUnits: admitted * 10 });
   },
   // Hundreds of conflicts on one row are work; a busy machine takes its time over them.

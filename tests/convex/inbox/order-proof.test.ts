@@ -9,6 +9,7 @@ import { type Body, readCustomers } from "../../helpers/inbox-customers.ts";
 import { expectAllDone, play, type Run } from "../../helpers/inbox-runs.ts";
 import { seededRandom } from "../../helpers/random-values.ts";
 import { applyAll, settled } from "../../inbox/model.ts";
+import { everyNth, sized } from "../../helpers/size.ts";
 
 /*
  * The order proof on the engine: every run is a customer of its own in one deployment, and the runs go on side by side,
@@ -21,7 +22,7 @@ const cannotFail = process.env["HOLDFAST_TEST_BACKEND"] === "convex-test";
 const BEGIN_MS = Date.parse("2026-10-02T12:00:00Z");
 const TIMEOUT_MS = 5 * 60_000;
 const ORDERS = 120;
-const SEEDED_RUNS = 400;
+const SEEDED_RUNS = sized(80, 400);
 /** Writes of an attempt: one for a fact, up to eight for a change of plans. */
 const CRASH_WRITES = 9;
 
@@ -133,15 +134,15 @@ function text(value: unknown): string {
 
 // The pools with the most writes; every set of events is among the pure orders and the seeded runs.
 test.each([POOLS[0]!, POOLS[3]!])(
-  "all 120 orders of five events end in one state: %s",
+  "the orders of five events end in one state: %s",
   async (_, events) => {
     const orders = [...distinctOrders(events.map((__, index) => index))];
-    const runs = orders.map((order, run) => {
+    const runs = everyNth(5, orders).map((order, run) => {
       const customer = customerOf(run);
       const bodies = bodiesFor(customer, events);
       return { customer, deliveries: order.map((index) => bodies[index]!), crash: null };
     });
-    expect(runs).toHaveLength(ORDERS);
+    expect(orders).toHaveLength(ORDERS);
     await play(backend, crash, runs, 1_000);
     await expectAllDone(backend);
     const ends = await endsOf(runs);

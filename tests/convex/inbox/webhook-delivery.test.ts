@@ -13,6 +13,7 @@ import { creditsByPeriod, type CustomerRow, type EventRow, FREE, PRO, STARTER } 
 import { addCustomer, control, type Caller, type Customer } from "../../kinde-emulator/calls.ts";
 import { EMULATOR_ENV, openEmulator, type TestEmulator } from "../../kinde-emulator/emulator-server.ts";
 import { deliveriesOf, settled } from "../../kinde-emulator/webhook-receiver.ts";
+import { sized } from "../../helpers/size.ts";
 
 /*
  * The emulator's sender, the endpoint on a socket, and the functions behind it: signed tokens over HTTP, with faults on
@@ -172,7 +173,7 @@ test("an account that an event made has its limit after the first sign-in", asyn
 });
 
 describe("with faults on the way every account ends right", () => {
-  test.each([1, 2, 3])(
+  test.each(sized([1], [1, 2, 3]))(
     "duplicates, reordering, delays, a 36-hour outage and a key rotation, seed %i",
     async (seed) => {
       const customers: Customer[] = [];

@@ -18,6 +18,7 @@ import { type CustomerRow, deliver, type EventRow, FREE, PRO, settle } from "../
 import { InboxCrash } from "../../helpers/inbox-crash.ts";
 import { expectAllDone, play, type Run as Play } from "../../helpers/inbox-runs.ts";
 import { operatorOf } from "../../helpers/tenant.ts";
+import { everyNth } from "../../helpers/size.ts";
 
 interface Side {
   readonly planKey: string;
@@ -177,13 +178,14 @@ describe("S10 on the engine", () => {
 
 describe("S11 on the engine", () => {
   test(
-    "S11: all 504 distinct orders, the first change stopped, end with Pro, 500, one Pro grant and the cancellation ignored",
+    "S11: distinct orders, the first change stopped, end with Pro, 500, one Pro grant and the cancellation ignored",
     async () => {
       await backend.close();
       const crash = new InboxCrash();
       await open({ beforeWrite: crash.beforeWrite });
       const changedAtMs = changeInstant(backend.nowMs());
-      const runs = [...distinctOrders(DELIVERIES)].map((order, index): Play => {
+      const orders = [...distinctOrders(DELIVERIES)];
+      const runs = everyNth(11, orders).map((order, index): Play => {
         const ids = { userId: `kp_${index}`, customerId: `customer_${index}`, run: `r${index}` };
         const bodies = scenarioBodies(ids, PRO, changedAtMs);
         const steps = stepsOf(order);
@@ -198,16 +200,16 @@ describe("S11 on the engine", () => {
       });
       await play(backend, crash, runs, 1_000);
       const events = await expectAllDone(backend);
-      expect([runs.length, crash.count, events.length]).toEqual([504, 504, 3 * 504]);
-      expect(events.filter(({ status }) => status === "ignored")).toHaveLength(504);
-      expect(events.reduce((sum, { seenCount }) => sum + seenCount, 0)).toBe(9 * 504);
+      expect([orders.length, crash.count, events.length]).toEqual([504, runs.length, 3 * runs.length]);
+      expect(events.filter(({ status }) => status === "ignored")).toHaveLength(runs.length);
+      expect(events.reduce((sum, { seenCount }) => sum + seenCount, 0)).toBe(9 * runs.length);
       const rows = await accounts();
-      expect(rows.filter(({ planKey }) => planKey === PRO)).toHaveLength(504);
+      expect(rows.filter(({ planKey }) => planKey === PRO)).toHaveLength(runs.length);
       const credits = await backend.readAll<StoredRow & CreditRow & { accountId: string }>("credits");
       const sums = new Map<string, number>();
       for (const { accountId, units } of credits) sums.set(accountId, (sums.get(accountId) ?? 0) + units);
       expect([...new Set(sums.values())]).toEqual([500]);
-      expect(credits.filter(({ planKey }) => planKey === PRO)).toHaveLength(504);
+      expect(credits.filter(({ planKey }) => planKey === PRO)).toHaveLength(runs.length);
       console.log(`order proof on the engine: ${runs.length} orders of nine deliveries, each stopped once`);
     },
     3 * 60_000,
