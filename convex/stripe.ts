@@ -2,7 +2,7 @@ import { v } from "convex/values";
 import type { TotalRead } from "../lib/billing/provider";
 import type { Step } from "../lib/doctor/report";
 import { connectStripe, deliver, failureOf, findMeterId, isMissing, readSummary } from "../lib/stripe/client";
-import { checkStripe } from "../lib/stripe/doctor";
+import { checkStripe } from "../lib/doctor/stripe";
 import { stripeSettings } from "../lib/stripe/settings";
 import { type Delivery, deliveryValidator, meterEventValidator } from "../lib/stripe/validators";
 import { internal } from "./_generated/api";

@@ -23,7 +23,7 @@ export type Scope = Infer<typeof scopeValidator>;
 export const unbilledFields = { includedUnits: v.optional(v.number()), prepaidUnits: v.optional(v.number()) };
 const nullableString = v.union(v.string(), v.null());
 const partsFields = { units: v.number(), includedUnits: v.number(), prepaidUnits: v.number() };
-/** `BilledLine` of lib/billing/statement-changes.ts. */
+/** `BilledLine` of lib/statements/changes.ts. */
 export const billedLineFields = {
   feature: v.string(),
   plan: nullableString,

@@ -2,7 +2,7 @@ import type { SettingsFault } from "../kinde/environment.ts";
 import { parseWebhookSecret, webhookUrlError } from "../webhooks/request.ts";
 import { parseAllowances, REMINDERS_OF_PERIOD_MAX } from "./allowance.ts";
 import { parseSilenceHours } from "./silence.ts";
-import { OVER_LIMIT_EVENTS_RULE, parseOverLimitEvents } from "../usage/over-limit.ts";
+import { OVER_LIMIT_EVENTS_RULE, parseOverLimitEvents } from "../gate/over-limit.ts";
 import { hasCents } from "../billing/money.ts";
 
 /** The settings of the inbox as environment variables, judged once at start. Each may be left out. */

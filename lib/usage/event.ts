@@ -1,9 +1,10 @@
-import { KEY_LENGTH_MAX } from "../gate/request.ts";
 import { DAY_MS, MINUTE_MS } from "../shared/durations.ts";
 import { checkUnits } from "../shared/units.ts";
 import { type Metadata, metadataError, sortedMetadata } from "./metadata.ts";
 import { isSameUse, type ModelUse, modelUseError } from "./model-use.ts";
 
+/** Long enough for a UUID with a prefix, and short enough for an index key. */
+export const EVENT_KEY_LENGTH_MAX = 200;
 export const EVENTS_MAX = 500;
 /** Long enough to reach into the previous cycle. */
 export const BACKDATE_DAYS_MAX = 35;
@@ -22,7 +23,8 @@ export interface UsageEvent {
 
 /** Why a new event is invalid, or null. */
 export function eventError({ key, units, atMs, metadata, model }: UsageEvent, nowMs: number): string | null {
-  if (key.length < 1 || key.length > KEY_LENGTH_MAX) return `key must have 1 to ${KEY_LENGTH_MAX} characters`;
+  if (key.length < 1 || key.length > EVENT_KEY_LENGTH_MAX)
+    return `key must have 1 to ${EVENT_KEY_LENGTH_MAX} characters`;
   if (atMs !== undefined && !(atMs >= nowMs - BACKDATE_DAYS_MAX * DAY_MS && atMs <= nowMs + CLOCK_SKEW_MS)) {
     return `atMs must be a Unix time in milliseconds within the last ${BACKDATE_DAYS_MAX} days`;
   }

@@ -1,4 +1,3 @@
-import { sumUnits } from "../gate/audit.ts";
 import type { Metadata } from "./metadata.ts";
 import { sumUse, type UseTotals } from "./model-use.ts";
 
@@ -65,7 +64,7 @@ export function keepLargest(breakdown: Breakdown): Breakdown {
   if (dropped[0] === undefined) return breakdown;
   return {
     groups,
-    otherUnits: breakdown.otherUnits + sumUnits(dropped),
+    otherUnits: breakdown.otherUnits + dropped.reduce((sum, { units }) => sum + units, 0),
     unlistedUnitsMax: unitsMax(dropped[0]),
   };
 }
@@ -106,7 +105,7 @@ export async function readSummary(
     (a, b) => (groupBy === "day" ? 0 : b.units - a.units) || (a.key < b.key ? -1 : 1),
   );
   const dropped = groups.splice(GROUPS_MAX);
-  const otherUnits = breakdown.otherUnits + sumUnits(dropped);
+  const otherUnits = breakdown.otherUnits + dropped.reduce((sum, { units }) => sum + units, 0);
   return {
     feature: page.feature,
     cycle: page.cycle,
@@ -116,7 +115,7 @@ export async function readSummary(
     fromPreviousCycleUnits: page.fromPreviousCycleUnits,
     toNextCycleUnits: page.toNextCycleUnits,
     groups,
-    ungroupedUnits: totalUnits - sumUnits(groups) - otherUnits,
+    ungroupedUnits: totalUnits - groups.reduce((sum, { units }) => sum + units, 0) - otherUnits,
     otherUnits,
     isComplete: dropped.length === 0 && breakdown.unlistedUnitsMax === undefined,
     metadataKeys: metadataKeys.toSorted(),

@@ -39,6 +39,6 @@ export async function deploymentSteps(installation: Installation): Promise<Step[
     return steps;
   }
   if (stripeSettings(env) === null) return [];
-  const { checkStripe } = await import("../../lib/stripe/doctor.ts");
+  const { checkStripe } = await import("../../lib/doctor/stripe.ts");
   return await checkStripe(env, null);
 }

@@ -2,7 +2,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeAll, describe, expect, test } from "vitest";
 import { judgeMachineToken } from "../../lib/doctor/machine.ts";
-import { HANDLED_TYPES } from "../../lib/kinde/events.ts";
+import { HANDLED_TYPES } from "../../lib/inbox/kinde-events.ts";
 import type { Step } from "../../lib/doctor/report.ts";
 import type { Catalogue } from "../../lib/kinde-emulator/catalogue.ts";
 import { withTempFolder } from "../../scripts/support/temp/engine.ts";

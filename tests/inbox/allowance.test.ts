@@ -11,7 +11,7 @@ import {
 } from "../../lib/inbox/allowance.ts";
 import { consequencesOf, UNKNOWN_CUSTOMER, type CustomerState } from "../../lib/inbox/consequences.ts";
 import { decideEvent } from "../../lib/inbox/handlers.ts";
-import { readEvent } from "../../lib/kinde/events.ts";
+import { readEvent } from "../../lib/inbox/kinde-events.ts";
 import { distinctOrders } from "../../lib/inbox/scenario.ts";
 import { apply, applyAll, creditsOf, event, FREE, PRO, settled, STARTER, withEffects } from "./model.ts";
 

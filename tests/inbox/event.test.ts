@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { msOfNs, nsOfMs, parseEventNs } from "../../lib/inbox/event-time.ts";
 import { parseBody, quarantineReason } from "../../lib/inbox/event.ts";
-import { readEvent } from "../../lib/kinde/events.ts";
+import { readEvent } from "../../lib/inbox/kinde-events.ts";
 import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
 import { event } from "./model.ts";
 

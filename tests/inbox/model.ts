@@ -4,7 +4,7 @@ import { UNKNOWN_CUSTOMER, type CustomerState, type Effect } from "../../lib/inb
 import { parseBody } from "../../lib/inbox/event.ts";
 import { decideEvent, type Outcome } from "../../lib/inbox/handlers.ts";
 import { decideIntake, eventKeyOf, type DeliveryFlag, type StoredIdentity } from "../../lib/inbox/intake.ts";
-import { readEvent } from "../../lib/kinde/events.ts";
+import { readEvent } from "../../lib/inbox/kinde-events.ts";
 import {
   claim,
   fail,

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { decideEvent, NEWER_CANCELLATION, NEWER_CHANGE, NOTHING_TO_END } from "../../lib/inbox/handlers.ts";
 import { DEFAULT_ALLOWANCES } from "../../lib/inbox/allowance.ts";
 import { UNKNOWN_CUSTOMER } from "../../lib/inbox/consequences.ts";
-import { readEvent } from "../../lib/kinde/events.ts";
+import { readEvent } from "../../lib/inbox/kinde-events.ts";
 import { distinctOrders } from "../../lib/inbox/scenario.ts";
 import { apply, applyAll, creditsOf, event, FREE, PRO, settled, STARTER } from "./model.ts";
 

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { parseEventNs } from "../../lib/inbox/event-time.ts";
-import { readEvent } from "../../lib/kinde/events.ts";
+import { readEvent } from "../../lib/inbox/kinde-events.ts";
 import { SENT_TYPES } from "../../lib/kinde-emulator/webhooks-types.ts";
 import { addCustomer, control, machine, signIn, type Caller, type Customer } from "./calls.ts";
 import { openEmulator, type TestEmulator } from "./emulator-server.ts";

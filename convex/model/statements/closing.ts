@@ -1,4 +1,4 @@
-import { type Bill, billDifference } from "../../../lib/billing/statement-changes";
+import { type Bill, billDifference } from "../../../lib/statements/changes";
 import { must } from "../../../lib/shared/assert";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";

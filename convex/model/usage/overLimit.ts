@@ -8,7 +8,7 @@ import {
   decideOverLimit,
   OVER_LIMIT_EVENTS_DEFAULT,
   parseOverLimitEvents,
-} from "../../../lib/usage/over-limit";
+} from "../../../lib/gate/over-limit";
 import type { Principal } from "../../lib/functions";
 import type { UnitOfWork } from "../gate/unitOfWork";
 import { lastKnownUnits } from "../terms/limits";

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { CUSTOMER_HEADER, customerRows, ownCsv } from "../../billing/statement-csv.ts";
+import { CUSTOMER_HEADER, customerRows, ownCsv } from "../../statements/csv.ts";
 import { STANDINGS } from "../../ledger/standing.ts";
 import { askWithLimit } from "../backend/admission.ts";
 import { convexApi } from "../backend/convex-functions.ts";

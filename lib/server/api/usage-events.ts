@@ -1,9 +1,8 @@
 import { z } from "zod";
 import { FEATURE_TOKENS } from "../../billing/features.ts";
-import { KEY_LENGTH_MAX } from "../../gate/request.ts";
 import { assert, must } from "../../shared/assert.ts";
 import { atOnce } from "../../shared/at-once.ts";
-import { BACKDATE_DAYS_MAX, type UsageEvent } from "../../usage/event.ts";
+import { BACKDATE_DAYS_MAX, EVENT_KEY_LENGTH_MAX, type UsageEvent } from "../../usage/event.ts";
 import { admitWithRefresh } from "../backend/admission.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import { BackendError } from "../backend/convex.ts";
@@ -18,7 +17,7 @@ import type { CallerBackend } from "./route.ts";
 import { validate } from "./validate.ts";
 
 export const usageEvent = z.strictObject({
-  key: text(KEY_LENGTH_MAX).describe("Idempotency key, unique per customer"),
+  key: text(EVENT_KEY_LENGTH_MAX).describe("Idempotency key, unique per customer"),
   feature: featureField.default(FEATURE_TOKENS),
   units: units(0, "Units that were used"),
   customer: externalIdSchema

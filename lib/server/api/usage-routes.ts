@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { KEY_LENGTH_MAX } from "../../gate/request.ts";
-import { EVENTS_MAX } from "../../usage/event.ts";
+import { EVENT_KEY_LENGTH_MAX, EVENTS_MAX } from "../../usage/event.ts";
 import { GROUP_BY_PATTERN, GROUP_BY_RULE, GROUPS_MAX, readSummary } from "../../usage/summary.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import { cycleDifference, usage } from "./answer-schemas.ts";
@@ -99,7 +99,7 @@ export const usageRoutes: readonly Route[] = [
     scope: "jobs:write",
     body: z.strictObject({
       jobId: text(KEY_LENGTH_MAX).optional(),
-      eventKey: text(KEY_LENGTH_MAX).optional().describe("Send either jobId or eventKey"),
+      eventKey: text(EVENT_KEY_LENGTH_MAX).optional().describe("Send either jobId or eventKey"),
     }),
     answers: {
       200: {

@@ -1,9 +1,9 @@
-import { personName } from "./person-name.ts";
-import { isRecord } from "../inbox/event.ts";
-import { parseEventNs } from "../inbox/event-time.ts";
-import type { PaymentFact } from "../inbox/facts.ts";
-import { EventFieldError, object, optionalObject, optionalText, text } from "../inbox/fields.ts";
-import { type EventContent, type ReadEvent, type Subject } from "../inbox/read-event.ts";
+import { personName } from "../kinde/person-name.ts";
+import { isRecord } from "./event.ts";
+import { parseEventNs } from "./event-time.ts";
+import type { PaymentFact } from "./facts.ts";
+import { EventFieldError, object, optionalObject, optionalText, text } from "./fields.ts";
+import { type EventContent, type ReadEvent, type Subject } from "./read-event.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 type Identity = { readonly eventId: string; readonly atNs: bigint };

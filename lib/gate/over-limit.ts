@@ -1,4 +1,4 @@
-import { decideRate } from "../gate/rate.ts";
+import { decideRate } from "./rate.ts";
 
 /** The rate of events that a customer's own key records beyond its limit. Events are kept forever, so they need a bound. */
 

@@ -1,5 +1,5 @@
 import { type Cell, csvRow } from "../shared/csv.ts";
-import type { Cycle } from "./cycle.ts";
+import type { Cycle } from "../billing/cycle.ts";
 import type { FeeLine } from "../pricing/fees.ts";
 
 /** Statements as CSV, for the API and the dashboard's export. */

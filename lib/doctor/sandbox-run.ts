@@ -1,8 +1,8 @@
 import type { Stripe } from "stripe";
-import { failed, type Finding, ok, type Step } from "../doctor/report.ts";
+import { failed, type Finding, ok, type Step } from "./report.ts";
 import { DAY_MS, MINUTE_MS, SECOND_MS } from "../shared/durations.ts";
-import { deliver } from "./client.ts";
-import type { MeterEvent } from "./validators.ts";
+import { deliver } from "../stripe/client.ts";
+import type { MeterEvent } from "../stripe/validators.ts";
 
 /* What the checks of a sandbox share. */
 

@@ -1,9 +1,9 @@
 import type { Stripe } from "stripe";
-import { ok } from "../doctor/report.ts";
+import { ok } from "./report.ts";
 import { HOUR_MS, MINUTE_MS, SECOND_MS } from "../shared/durations.ts";
-import { cancelAtPeriodEnd, changeAtPeriodEnd, changeNow } from "./changes.ts";
-import { failureOf, isMissing, readSummary } from "./client.ts";
-import { readCustomer } from "./reads.ts";
+import { cancelAtPeriodEnd, changeAtPeriodEnd, changeNow } from "../stripe/changes.ts";
+import { failureOf, isMissing, readSummary } from "../stripe/client.ts";
+import { readCustomer } from "../stripe/reads.ts";
 import {
   assumption,
   createPrice,
@@ -15,7 +15,7 @@ import {
   waitFor,
   withTestClock,
 } from "./sandbox-run.ts";
-import type { Subscription } from "./subscriptions.ts";
+import type { Subscription } from "../stripe/subscriptions.ts";
 
 /* Runs Holdfast's own changes and reads of subscriptions against a sandbox. */
 
