@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { expect, test, vi } from "vitest";
 import { firstFreshSeed } from "../../scripts/simulate/fresh-seeds.ts";
 import { runSteps, selectSteps, type Step } from "../../scripts/support/steps.ts";
-import { openEngine, withTempFolder } from "../../scripts/support/temp/engine.ts";
+import { withTempFolder } from "../../scripts/support/temp/engine.ts";
 
 const step = (name: string, program = "true"): Step => ({ name, command: [program] });
 const build = step("build");
