@@ -84,6 +84,7 @@ import type * as model_catalog_hostedPage from "../model/catalog/hostedPage.js";
 import type * as model_catalog_modelAccess from "../model/catalog/modelAccess.js";
 import type * as model_catalog_models from "../model/catalog/models.js";
 import type * as model_catalog_packs from "../model/catalog/packs.js";
+import type * as model_catalog_pendingEdits from "../model/catalog/pendingEdits.js";
 import type * as model_catalog_planPatch from "../model/catalog/planPatch.js";
 import type * as model_catalog_planWarnings from "../model/catalog/planWarnings.js";
 import type * as model_catalog_plans from "../model/catalog/plans.js";
@@ -389,6 +390,7 @@ declare const fullApi: ApiFromModules<{
   "model/catalog/modelAccess": typeof model_catalog_modelAccess;
   "model/catalog/models": typeof model_catalog_models;
   "model/catalog/packs": typeof model_catalog_packs;
+  "model/catalog/pendingEdits": typeof model_catalog_pendingEdits;
   "model/catalog/planPatch": typeof model_catalog_planPatch;
   "model/catalog/planWarnings": typeof model_catalog_planWarnings;
   "model/catalog/plans": typeof model_catalog_plans;

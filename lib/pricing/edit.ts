@@ -19,16 +19,66 @@ export function applyEdit(terms: PlanTerms, edit: Edit): PlanTerms {
   return merged.fee === undefined ? merged : { ...merged, currency: terms.currency };
 }
 
-function mergeField(name: FieldName, terms: PlanTerms, { before, after }: Edit): Value | undefined {
+/**
+ * The path of a value that cannot be edited at once without also giving `terms` a part of a deferred edit, or null. For
+ * example, tiers are one value, so lowering the second would bring a deferred rise of the first.
+ */
+export function inseparablePath(terms: PlanTerms, { before, after }: Edit): string | null {
+  const isCurrencyPending = terms.currency !== undefined && terms.currency !== before.currency;
+  for (const name of FIELD_NAMES) {
+    if (isSameValue(before[name], after[name]) || after[name] === undefined) continue;
+    if (isCurrencyPending && after.currency === before.currency && (name === "fee" || name === "prices"))
+      return "currency";
+    const [own, was, is] = [partsOf(name, terms), partsOf(name, before), partsOf(name, after)];
+    // An absent set has every member, so "all but one" cannot be expressed.
+    if (FIELDS[name].merge === "set" && (terms[name] === undefined) !== (before[name] === undefined)) {
+      const [part, whole] = terms[name] === undefined ? [was, is] : [is, own];
+      if ([...part.keys()].some((member) => !whole.has(member))) return name;
+    }
+    for (const [key, part] of is) {
+      if (!isSameValue(was.get(key), part) && keepsDeferredPart(own.get(key), was.get(key), part))
+        return key === "" ? name : `${name}.${key}`;
+    }
+  }
+  return null;
+}
+
+type Part = Value | undefined;
+
+/** Whether some detail that differs between `own` and `was` is unchanged from `was` to `is`. */
+function keepsDeferredPart(own: Part, was: Part, is: Part): boolean {
+  if (isSameValue(own, was) || isSameValue(own, is)) return false;
+  if (isSameValue(was, is)) return true;
+  if (typeof was !== "object" || typeof is !== "object") return false;
+  // Items that have moved cannot be matched.
+  if (Array.isArray(was) && Array.isArray(is) && was.length !== is.length) return true;
+  const [owns, before, after] = [detailsOf(own), detailsOf(was), detailsOf(is)];
+  return Object.keys({ ...owns, ...before }).some((key) =>
+    keepsDeferredPart(owns[key], before[key], after[key]),
+  );
+}
+
+function detailsOf(part: Part): Record<string, Part> {
+  return typeof part === "object" && part !== null ? (part as Record<string, Part>) : {};
+}
+
+function mergeField(name: FieldName, terms: PlanTerms, { before, after }: Edit): Part {
   if (isSameValue(before[name], after[name])) return terms[name];
   const { merge } = FIELDS[name];
   if (merge === "value" || isSameValue(terms[name], before[name])) return after[name];
+  if (merge === "set" && (before[name] === undefined || after[name] === undefined)) return after[name];
+  if (merge === "set" && terms[name] === undefined) return undefined;
   const [parts, was, is] = [partsOf(name, terms), partsOf(name, before), partsOf(name, after)];
   for (const key of was.keys()) if (!is.has(key)) parts.delete(key);
   for (const [key, part] of is) if (!isSameValue(was.get(key), part)) parts.set(key, part);
-  return Object.fromEntries(parts);
+  return merge === "record" ? Object.fromEntries(parts) : [...parts.values()];
 }
 
-function partsOf(name: FieldName, terms: PlanTerms): Map<string, Value> {
-  return new Map(Object.entries(terms[name] ?? {}));
+function partsOf(name: FieldName, { [name]: value }: PlanTerms): Map<string, Value> {
+  if (value === undefined) return new Map();
+  if (FIELDS[name].merge === "value") return new Map([["", value]]);
+  if (!Array.isArray(value)) return new Map(Object.entries(value));
+  return new Map(
+    value.map((item) => [typeof item === "string" ? item : `${item.feature}.${item.key}`, item]),
+  );
 }

@@ -19,8 +19,8 @@ export const limitsValidator = v.record(v.string(), v.union(v.number(), v.null()
 export const unitsValidator = v.record(v.string(), v.number());
 
 interface FieldRules<Value> {
-  /** The parts that an edit can change separately. */
-  readonly merge: "value" | "record";
+  /** What an edit can change separately: nothing, each key, each item with a feature and a key, or each member. */
+  readonly merge: "value" | "record" | "keyedList" | "set";
   /**
    * Where a customer's own value is stored: on its account, there and in its history (`dated`, for what affects a bill), or
    * in another table. With `none`, only plans have the field.
@@ -75,7 +75,7 @@ export const FIELDS = {
   includedPerSeat: field(unitsValidator, { merge: "record", override: "none" }, byFeature()),
   caps: field(
     v.array(capValidator),
-    { merge: "value", override: "dated" },
+    { merge: "keyedList", override: "dated" },
     { check: capsError, features: (caps) => caps.map(({ feature }) => feature) },
   ),
   jobsPerMinute: field(
@@ -84,7 +84,7 @@ export const FIELDS = {
     inRange({ maximum: JOBS_PER_MINUTE_MAX }),
   ),
   /** The gateway models that may be called. Without a list, all may. */
-  models: field(v.array(v.string()), { merge: "value", override: "account" }),
+  models: field(v.array(v.string()), { merge: "set", override: "account" }),
   flags: field(
     v.record(v.string(), v.boolean()),
     { merge: "record", override: "account" },

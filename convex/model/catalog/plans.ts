@@ -17,6 +17,7 @@ import { recordAct } from "../records/auditLog";
 import { checkKeyAndName } from "./features";
 import { withdrawFromSale } from "./hostedPage";
 import { changedModels } from "./models";
+import { checkImmediateEdit, customersOfPlan } from "./pendingEdits";
 import { planWarnings, warningValidator } from "./planWarnings";
 import { checkPricing } from "./pricing";
 import { CURRENCY_RULE, isCurrency } from "../../../lib/billing/money";
@@ -122,6 +123,7 @@ export async function savePlan(
   // Every request of the plan's customers reads its row, so a repeated save must not write it.
   if (row === null || !isSameValue(viewPlan(row), plan)) {
     const isForNextCycle = effective === "next_cycle";
+    if (row !== null && !isForNextCycle) await checkImmediateEdit(ctx, { before: row, after: plan }, nowMs);
     await writePlan(ctx, row, plan, isForNextCycle, nowMs);
     const [details, before] = [
       { ...auditDetails(plan), ...(isForNextCycle && { effective }) },
@@ -196,11 +198,8 @@ async function writePlan(
 /** Earlier statements keep their prices, which are stored apart from the plan. */
 export async function deletePlan(ctx: MutationCtx, key: string, actor: string, nowMs: number): Promise<void> {
   const plan = (await findLocalPlan(ctx, key)) ?? refuse("not_found", `No such plan: ${JSON.stringify(key)}`);
-  const customer = await ctx.db
-    .query("accounts")
-    .withIndex("by_local_plan", (q) => q.eq("localPlanKey", key).eq("deletedAtMs", null))
-    .first();
-  if (customer !== null)
+  const [customer] = await customersOfPlan(ctx, key, 1);
+  if (customer !== undefined)
     refuse(
       "plan_in_use",
       `Move the plan's customers to another plan first, such as ${JSON.stringify(customer.externalId)}`,

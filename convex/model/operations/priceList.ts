@@ -1,7 +1,6 @@
 import { ConvexError, type Infer, type ObjectType, v, type Validator } from "convex/values";
 import { BUILT_IN_FEATURES } from "../../../lib/billing/features";
 import { modelValidator } from "../../../lib/gateway/model";
-import { DAY_MS } from "../../../lib/shared/durations";
 import type { ContractError } from "../../../lib/shared/errors";
 import { isSameValue } from "../../../lib/shared/same-value";
 import { internal } from "../../_generated/api";
@@ -9,6 +8,7 @@ import { internalMutation, type MutationCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { lastRowBefore, planSubject } from "../catalog/history";
 import { allModels, saveModel, viewModel } from "../catalog/models";
+import { CYCLE_MS_MAX } from "../catalog/pendingEdits";
 import {
   findLocalPlan,
   listPlans,
@@ -84,7 +84,7 @@ export async function pushPriceList(
     const { freeBefore = [] } =
       (await lastRowBefore(ctx, planSubject(plan.key), Number.MAX_SAFE_INTEGER)) ?? {};
     const deferredAtMs = (await findLocalPlan(ctx, plan.key))?.deferredAtMs ?? -Infinity;
-    const hasPendingEdit = deferredAtMs > nowMs - 31 * DAY_MS;
+    const hasPendingEdit = deferredAtMs > nowMs - CYCLE_MS_MAX;
     pushed.plans.push({ before: plans.get(plan.key), after: plan, warnings, freeBefore, hasPendingEdit });
     plans.delete(plan.key);
   }

@@ -1,0 +1,81 @@
+import { cycleAt } from "../../../lib/billing/cycle";
+import { applyEdit, inseparablePath } from "../../../lib/pricing/edit";
+import type { PlanTerms } from "../../../lib/pricing/fields";
+import { DAY_MS } from "../../../lib/shared/durations";
+import type { Doc } from "../../_generated/dataModel";
+import type { QueryCtx } from "../../_generated/server";
+import { refuse } from "../../lib/functions";
+import { planSubject, replacedTerms } from "./history";
+
+/** The older versions of a plan that its customers still have, because they await a deferred edit. */
+
+type Reader = Pick<QueryCtx, "db">;
+
+export const CYCLE_MS_MAX = 31 * DAY_MS;
+/** A plan with more customers is assumed to have one on every version. */
+export const CUSTOMERS_READ_MAX = 2_000;
+
+export interface PendingVersion {
+  readonly deferredAtMs: number;
+  readonly terms: PlanTerms;
+}
+
+/** One for each deferred edit that can still be pending, oldest first. */
+export async function pendingVersions(
+  ctx: Reader,
+  plan: Doc<"plans">,
+  nowMs: number,
+): Promise<PendingVersion[]> {
+  const startMs = nowMs - CYCLE_MS_MAX;
+  if ((plan.deferredAtMs ?? 0) < startMs) return [];
+  const rows = await replacedTerms(ctx, planSubject(plan.key), { startMs, endMs: Infinity });
+  let versions: PendingVersion[] = [];
+  for (const [index, before] of rows.entries()) {
+    const edit = { before, after: rows[index + 1] ?? plan };
+    if (before.isDeferred) versions.push({ deferredAtMs: before.untilMs, terms: before });
+    else versions = versions.map((version) => ({ ...version, terms: applyEdit(version.terms, edit) }));
+  }
+  return versions;
+}
+
+/** Undefined if the customer has the newest version. */
+export function versionOf(
+  account: Doc<"accounts">,
+  versions: readonly PendingVersion[],
+  nowMs: number,
+): PendingVersion | undefined {
+  const sinceMs = Math.max(cycleAt(account, nowMs).startMs, account.planChangedAtMs ?? 0);
+  return versions.find(({ deferredAtMs }) => deferredAtMs >= sinceMs);
+}
+
+export function customersOfPlan(ctx: Reader, key: string, countMax: number): Promise<Doc<"accounts">[]> {
+  return ctx.db
+    .query("accounts")
+    .withIndex("by_local_plan", (q) => q.eq("localPlanKey", key).eq("deletedAtMs", null))
+    .take(countMax);
+}
+
+/** Throws `invalid` if an immediate edit would bring a part of a deferred one forward. */
+export async function checkImmediateEdit(
+  ctx: Reader,
+  edit: { readonly before: Doc<"plans">; readonly after: PlanTerms },
+  nowMs: number,
+): Promise<void> {
+  const errorOf = ({ terms }: PendingVersion): string | null => {
+    const path = inseparablePath(terms, edit);
+    return (
+      path &&
+      `An edit of ${path} is waiting for the next cycle, and this edit would apply part of it now. To defer both, send this edit with "effective": "next_cycle". To apply both now, first restore the earlier value with "effective": "next_cycle", then send both changes`
+    );
+  };
+  const versions = await pendingVersions(ctx, edit.before, nowMs);
+  if (!versions.some(errorOf)) return;
+  const customers = await customersOfPlan(ctx, edit.before.key, CUSTOMERS_READ_MAX + 1);
+  const inForce = new Set(
+    customers.length > CUSTOMERS_READ_MAX
+      ? versions
+      : customers.flatMap((account) => versionOf(account, versions, nowMs) ?? []),
+  );
+  const error = [...inForce].map(errorOf).find(Boolean);
+  if (error) refuse("invalid", error);
+}

@@ -1,0 +1,101 @@
+import { expect, test } from "vitest";
+import {
+  day,
+  edit,
+  fee,
+  LATER,
+  operator,
+  refused,
+  runStory,
+  type Step,
+  type Story,
+  titled,
+  tokens,
+  total,
+  usage,
+  use,
+} from "./story.ts";
+
+const tiers = (first: string, second: string) => ({
+  prices: tokens({
+    tiers: [
+      { upTo: 100, price: first },
+      { upTo: null, price: second },
+    ],
+  }),
+});
+const caps = (daily: number, weekly: number) => ({
+  caps: [
+    { key: "daily", per: "day", units: daily },
+    { key: "weekly", per: "week", units: weekly },
+  ],
+});
+const addModels = ["a", "b", "c"].map((name) =>
+  operator(`PUT /models/${name}`, {
+    protocol: "openai",
+    baseUrl: "http://127.0.0.1:9/v1",
+    maxOutputTokens: 100,
+  }),
+);
+const models =
+  (...names: string[]): Step =>
+  async ({ own }) =>
+    expect((await own("GET /entitlements")).models).toEqual(names);
+const deferRise = [day(1), use(200), edit("metered", { ...tiers("2", "0.5"), ...LATER })];
+const tiered = { metered: tiers("1", "0.5") };
+
+const STORIES: Story[] = [
+  [
+    "an edit of another tier is refused while a tier's rise is deferred",
+    { plan: "metered" },
+    [...deferRise, edit("metered", tiers("2", "0.1"), refused(/prices\.tokens/)), total("150.00")],
+    tiered,
+  ],
+  [
+    "restoring the deferred value lets both edits apply now",
+    { plan: "metered" },
+    [
+      ...deferRise,
+      edit("metered", { ...tiers("1", "0.5"), ...LATER }),
+      edit("metered", tiers("2", "0.1")),
+      total("210.00"),
+    ],
+    tiered,
+  ],
+  [
+    "the edit is accepted once every customer has the deferred one",
+    { plan: "metered" },
+    [...deferRise, day(30.5), edit("metered", tiers("2", "0.1")), total("150.00")],
+    tiered,
+  ],
+  [
+    "adding a model leaves the removal of another deferred",
+    { plan: "starter" },
+    [
+      ...addModels,
+      edit("starter", { models: ["a", "b"] }),
+      edit("starter", { models: ["a"], ...LATER }),
+      edit("starter", { models: ["a", "c"] }),
+      models("a", "b", "c"),
+      day(31),
+      models("a", "c"),
+    ],
+  ],
+  [
+    "resizing a cap leaves the edit of another deferred",
+    { plan: "starter" },
+    [edit("starter", { ...caps(5, 700), ...LATER }), edit("starter", caps(5, 900)), usage(caps(100, 900))],
+    { starter: caps(100, 700) },
+  ],
+  [
+    "a new amount does not release a deferred fee per seat",
+    { plan: "starter", seats: 9 },
+    [
+      edit("starter", { ...fee("20", true), ...LATER }),
+      edit("starter", fee("18", true), refused(/fee/)),
+      total("20.00"),
+    ],
+  ],
+];
+
+test.each(titled(STORIES))("%s", (_, story) => runStory(story));
