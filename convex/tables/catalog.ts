@@ -16,6 +16,9 @@ import {
   webhookEventValidator,
 } from "./validators";
 
+/** `RULESET` of lib/pricing/timeline.ts when the row was written. */
+const ruleset = v.optional(v.number());
+
 /** What operators configure for their product. */
 export const catalogTables = {
   /** Added features, and renamed built-in ones. Never deleted, because ledger entries refer to them. */
@@ -70,6 +73,7 @@ export const catalogTables = {
     isDeferred: v.optional(v.literal(true)),
     ...planTermsFields,
     ...seatFields,
+    ruleset,
     priceRevision: v.optional(v.number()),
   })
     .index("by_subject", ["subject", "untilMs"])
@@ -84,6 +88,7 @@ export const catalogTables = {
     seats: seatFields.seats,
     isTrial: v.optional(v.literal(true)),
     isDeferred: v.optional(v.literal(true)),
+    ruleset,
     /** A `nextPlan`, which can be written after its instant. */
     isScheduled: v.optional(v.literal(true)),
     /** The cycles that a restart ended and began. The row divides the changes of that millisecond between them. */

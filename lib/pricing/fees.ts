@@ -27,16 +27,25 @@ export function monthlyFee(purchase: Purchase | null): string {
 /**
  * One line for the first fee and one for each rise, prorated to the end of `month`, the anchor's full period. A fee never
  * falls within a cycle, because an hour on a large plan would then buy its whole allowance.
+ *
+ * The running total is rounded and not each line, so seats cost the same whether they are added together or one by one.
  */
 export function feeLines(periods: readonly Period[], month: Omit<Cycle, "name">): FeeLine[] {
-  const highest = new Map<string, string>();
-  return chargesOf(periods).flatMap(({ period: { fromMs }, plan, currency, billed }) => {
-    const owed = monthlyFee(billed);
-    const monthlyAmount = sum([owed, times(highest.get(currency) ?? "0", -1)]);
+  const totals = new Map<string, { highest: string; timesMs: string; total: string }>();
+  const [untilMs, monthMs] = [month.endMs, month.endMs - month.startMs];
+  return chargesOf(periods).flatMap(({ period: { fromMs, cause }, plan, currency, billed }) => {
+    const before = totals.get(currency) ?? { highest: "0", timesMs: "0", total: "0" };
+    const highest = monthlyFee(billed);
+    const monthlyAmount = sum([highest, times(before.highest, -1)]);
     if (toScaled(monthlyAmount) <= 0n) return [];
-    highest.set(currency, owed);
-    const untilMs = month.endMs;
-    const amount = rounded(monthlyAmount, currency, untilMs - fromMs, untilMs - month.startMs);
+    let timesMs = sum([before.timesMs, times(monthlyAmount, untilMs - fromMs)]);
+    let total = rounded(timesMs, currency, 1, monthMs);
+    if (cause?.ruleset === undefined) {
+      total = sum([before.total, rounded(monthlyAmount, currency, untilMs - fromMs, monthMs)]);
+      timesMs = times(total, monthMs);
+    }
+    totals.set(currency, { highest, timesMs, total });
+    const amount = rounded(sum([total, times(before.total, -1)]), currency);
     const seats = billed.terms?.fee?.perSeat ? billed.seats : null;
     return { plan, seats, fromMs, untilMs, currency, monthlyAmount, amount };
   });

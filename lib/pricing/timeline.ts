@@ -4,7 +4,12 @@ import type { PlanTerms } from "./fields.ts";
 
 /* Folds the changes of a customer and the edits of its plans into the periods of one cycle. */
 
-export interface Dated {
+/** Counts the releases that changed a billing rule. A change follows the rules of the release that wrote it. */
+export const RULESET = 2;
+
+interface Dated {
+  /** Absent on changes from version 0.3 and earlier. */
+  readonly ruleset?: number;
   readonly fromMs: number;
   /** The order of writing, which a clock that is set back does not disturb. */
   readonly order: number;

@@ -1,5 +1,6 @@
 import { isZeroPrice } from "../../../lib/billing/prices";
 import { DATED_FIELDS, pickFields, type PlanTerms, planTermsOf } from "../../../lib/pricing/fields";
+import { RULESET } from "../../../lib/pricing/timeline";
 import { isSameValue } from "../../../lib/shared/same-value";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
@@ -36,7 +37,7 @@ export async function recordRevision(
     return newest.revision;
   const revision = (newest?.revision ?? 0) + 1;
   const fromMs = Math.max(nowMs, newest?.fromMs ?? 0);
-  const row = { subject, fromMs, revision, ...fields };
+  const row = { subject, fromMs, revision, ruleset: RULESET, ...fields };
   if (plan === undefined) await ctx.db.insert("priceTerms", row);
   else {
     // A new plan can have the key of a deleted one.
@@ -112,6 +113,7 @@ export async function recordPlanEdit(
     fromMs,
     untilMs,
     isDeferred,
+    ruleset: RULESET,
     ...terms,
   });
   return untilMs;

@@ -2,7 +2,13 @@ import type { Cycle } from "../../../lib/billing/cycle";
 import { isAtProvider } from "../../../lib/billing/provider";
 import { JOB_MS_MAX } from "../../../lib/gate/lease";
 import { planTermsOf } from "../../../lib/pricing/fields";
-import { type CustomerChange, type PlanEdit, type Timeline, timelineOf } from "../../../lib/pricing/timeline";
+import {
+  type CustomerChange,
+  type PlanEdit,
+  RULESET,
+  type Timeline,
+  timelineOf,
+} from "../../../lib/pricing/timeline";
 import { MINUTE_MS } from "../../../lib/shared/durations";
 import type { Doc } from "../../_generated/dataModel";
 import { accountSubject, type OwnTerms, planSubject, type PriceRow, replacedTerms } from "../catalog/history";
@@ -79,7 +85,15 @@ async function customerChanges(reader: AccountReader, { startMs, endMs }: Cycle)
   if (isNextPlanDue(stored, nowMs)) {
     const { localPlanKey: planKey = null, seats = 1 } = account;
     const fromMs = stored.nextPlanAtMs;
-    changes.push({ kind: "customer", fromMs, order: Infinity, isScheduled: true, planKey, seats });
+    changes.push({
+      kind: "customer",
+      fromMs,
+      order: Infinity,
+      isScheduled: true,
+      ruleset: RULESET,
+      planKey,
+      seats,
+    });
   }
   return changes;
 }
@@ -90,8 +104,8 @@ async function planEdits(reader: AccountReader, planKey: string, cycle: Cycle): 
   const isUnedited = plan !== null && (plan.termsSinceMs ?? 0) < cycle.startMs;
   const rows = isUnedited ? [] : await replacedTerms(reader.ctx, planSubject(planKey), cycle);
   return [...rows, ...(plan === null ? [] : [plan])].map((version, index) => {
-    const { untilMs: fromMs = 0, _creationTime: order = 0, isDeferred } = rows[index - 1] ?? {};
-    return { kind: "edit", fromMs, order, planKey, isDeferred, terms: planTermsOf(version) };
+    const { untilMs: fromMs = 0, _creationTime: order = 0, isDeferred, ruleset } = rows[index - 1] ?? {};
+    return { kind: "edit", fromMs, order, planKey, isDeferred, ruleset, terms: planTermsOf(version) };
   });
 }
 
