@@ -89,6 +89,8 @@ export const catalogTables = {
     isTrial: v.optional(v.literal(true)),
     isDeferred: v.optional(v.literal(true)),
     ruleset,
+    /** Present if a Stripe subscription sets the plan: the event names of the meters that it bills. */
+    subscribedMeters: v.optional(v.array(v.string())),
     /** A `nextPlan`, which can be written after its instant. */
     isScheduled: v.optional(v.literal(true)),
     /** The cycles that a restart ended and began. The row divides the changes of that millisecond between them. */

@@ -77,6 +77,8 @@ export const operationTables = {
     isTrial: v.optional(v.literal(true)),
     /** When `localPlanKey` or `isTrial` last changed. Older releases did not always set it. */
     planChangedAtMs: v.optional(v.number()),
+    /** The time of its newest row in `priceTerms`. Version 0.3 and earlier did not set it. */
+    revisedAtMs: v.optional(v.number()),
     /** A scheduled change to this plan, or to none. Read the plan through model/terms/nextPlan.ts. */
     nextPlanKey: v.optional(v.string()),
     nextPlanAtMs: v.optional(v.number()),

@@ -18,10 +18,12 @@ interface Dated {
 }
 
 /** What the customer has chosen. */
-interface Choice {
+export interface Choice {
   readonly planKey: string | null;
   readonly seats: number;
   readonly isTrial?: true;
+  /** Present if a Stripe subscription sets the plan: the event names of the meters that it bills. */
+  readonly subscribedMeters?: string[];
 }
 
 export interface CustomerChange extends Dated, Choice {
@@ -81,8 +83,14 @@ export function timelineOf(
   let pending: PlanTerms | undefined;
   let fromMs = cycle.startMs;
   const periodFrom = (cause: Change | null): Period => {
-    const { planKey, seats, isTrial } = choice;
-    const purchase = { planKey, seats, isTrial, terms: effectiveTerms(newest.get(planKey), pending) };
+    const { planKey, seats, isTrial, subscribedMeters } = choice;
+    const purchase = {
+      planKey,
+      seats,
+      isTrial,
+      subscribedMeters,
+      terms: effectiveTerms(newest.get(planKey), pending),
+    };
     return { ...purchase, fromMs, cause, billed: purchase };
   };
 

@@ -18,7 +18,8 @@ export type OwnTerms = Pick<
   Doc<"earlierTerms">,
   "limits" | (typeof DATED_FIELDS)[number] | "seats" | "seatUse"
 >;
-type Prices = Pick<PriceRow, "planKey" | "currency" | "prices" | "fee" | "seats" | "isTrial">;
+const COMPARED = ["planKey", "currency", "prices", "fee", "seats", "isTrial", "subscribedMeters"] as const;
+type Prices = Pick<PriceRow, (typeof COMPARED)[number]>;
 
 export const accountSubject = (accountId: Id<"accounts">): string => `account ${accountId}`;
 export const planSubject = (planKey: string): string => `plan ${planKey}`;
@@ -53,16 +54,8 @@ function chargedIn(prices: PriceRow["prices"] = {}): string[] {
   return Object.entries(prices).flatMap(([feature, price]) => (isZeroPrice(price) ? [] : feature));
 }
 
-export function hasSamePrices(...rows: Prices[]): boolean {
-  const [one = null, other = null] = rows.map(({ planKey, currency, prices = {}, fee, seats, isTrial }) => ({
-    planKey,
-    currency,
-    prices,
-    fee,
-    seats,
-    isTrial,
-  }));
-  return isSameValue(one, other);
+export function hasSamePrices(one: Prices, other: Prices): boolean {
+  return COMPARED.every((name) => isSameValue(one[name] ?? {}, other[name] ?? {}));
 }
 
 export function lastRowBefore(ctx: Reader, subject: string, endMs: number): Promise<PriceRow | null> {

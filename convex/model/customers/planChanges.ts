@@ -2,17 +2,25 @@ import { v } from "convex/values";
 import { cycleAt, CYCLES_PER_MONTH_MAX, cyclesOfMonth } from "../../../lib/billing/cycle";
 import { must } from "../../../lib/shared/assert";
 import { internal } from "../../_generated/api";
-import type { Doc } from "../../_generated/dataModel";
+import type { Doc, Id } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { meteredFeatures } from "../catalog/features";
-import { accountSubject, recordOwnEdit, type PriceRow, recordRevision } from "../catalog/history";
+import {
+  accountSubject,
+  hasSamePrices,
+  lastRowBefore,
+  type PriceRow,
+  recordOwnEdit,
+  recordRevision,
+} from "../catalog/history";
 import { findLocalPlan, findPlanOf } from "../catalog/plans";
 import { markMeter, metersOfCycle } from "../ledger/meterState";
 import { recordAct } from "../records/auditLog";
 import { indexCustomer } from "../records/customerIndex";
 import { queueWebhook } from "../records/webhooks/queue";
 import { watchFees } from "../statements/feeStatements";
+import { choiceOf } from "../terms/history";
 import { ownLimitUnits } from "../terms/limits";
 import { accountAt, isNextPlanDue, NO_NEXT_PLAN } from "../terms/nextPlan";
 
@@ -20,19 +28,23 @@ import { accountAt, isNextPlanDue, NO_NEXT_PLAN } from "../terms/nextPlan";
 
 type Account = Doc<"accounts">;
 
-/** Writes the history of a restart or a change of plan, seats or trial, which `after` already has. `before` is null for a new customer. */
+/** Writes the history of a cycle restart, or of a change of plan, seats, trial or subscription that is already stored. */
 export async function recordPlanChange(
   ctx: MutationCtx,
+  accountId: Id<"accounts">,
+  /** Null for a new customer. */
   before: Account | null,
-  after: Account,
   { atMs, ...cause }: { readonly atMs: number } & Pick<PriceRow, "isScheduled" | "restart">,
   nowMs: number,
 ): Promise<void> {
-  const { _id: accountId, localPlanKey: plan = null, seats, isTrial } = after;
-  const previousPlan = before?.localPlanKey ?? null;
-  if (plan === previousPlan && seats === before?.seats && isTrial === before?.isTrial && !cause.restart)
-    return;
-  await recordRevision(ctx, accountSubject(accountId), { planKey: plan, seats, isTrial, ...cause }, atMs);
+  const after = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
+  const choice = { ...choiceOf(after, atMs), seats: after.seats };
+  const [plan, previousPlan] = [choice.planKey, before?.localPlanKey ?? null];
+  const subject = accountSubject(accountId);
+  const newest = await lastRowBefore(ctx, subject, Infinity);
+  if (hasSamePrices(newest ?? { planKey: null }, choice) && plan === previousPlan && !cause.restart) return;
+  await recordRevision(ctx, subject, { ...choice, ...cause }, atMs);
+  await ctx.db.patch(accountId, { revisedAtMs: Math.max(atMs, newest?.fromMs ?? 0) });
   const plans = await Promise.all(
     [previousPlan, plan].flatMap((key) => (key === null ? [] : findLocalPlan(ctx, key))),
   );
@@ -69,7 +81,7 @@ export async function applyDuePlan(ctx: MutationCtx, account: Account, nowMs: nu
     );
     await ctx.db.patch(accountId, { termsSinceMs });
   }
-  await recordPlanChange(ctx, account, after, { atMs: nextPlanAtMs, isScheduled: true }, nowMs);
+  await recordPlanChange(ctx, accountId, account, { atMs: nextPlanAtMs, isScheduled: true }, nowMs);
   await indexCustomer(ctx, accountId);
   const [details, before] = [{ plan: after.localPlanKey ?? null }, { plan: account.localPlanKey ?? null }];
   await recordAct(ctx, { actor: "schedule", action: "next_plan_applied", accountId, details, before, nowMs });

@@ -74,7 +74,8 @@ export async function changeSubscription(
   const seats = change.seats === 1 ? undefined : changed(before.seats, change.seats);
   const { isTrial } = fromStripe ?? (isPlanChanged ? {} : before);
   const isMoved = isPlanChanged || isTrial !== before.isTrial;
-  if (isRestart || isMoved || seats !== before.seats) {
+  const isChanged = isRestart || isMoved || seats !== before.seats;
+  if (isChanged) {
     const isWholeCycle =
       isNew || isRestart || (nowMs === cycle.startMs && !(await wasChangedAt(ctx, before, nowMs)));
     const seatUse =
@@ -95,14 +96,10 @@ export async function changeSubscription(
       seatUse: isWholeCycle ? undefined : seatUse,
     };
     await ctx.db.patch(before._id, fields);
+  }
+  if (isChanged || fromStripe !== undefined) {
     const restart = isRestart ? { ended: cycleAt(before, nowMs).name, began: cycle.name } : undefined;
-    await recordPlanChange(
-      ctx,
-      isNew ? null : before,
-      { ...account, ...fields },
-      { atMs: nowMs, restart },
-      nowMs,
-    );
+    await recordPlanChange(ctx, before._id, isNew ? null : before, { atMs: nowMs, restart }, nowMs);
   }
   if (account !== before) await moveFees(ctx, account, nowMs);
 

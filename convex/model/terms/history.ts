@@ -3,6 +3,7 @@ import { isAtProvider } from "../../../lib/billing/provider";
 import { JOB_MS_MAX } from "../../../lib/gate/lease";
 import { planTermsOf } from "../../../lib/pricing/fields";
 import {
+  type Choice,
   type CustomerChange,
   type PlanEdit,
   RULESET,
@@ -59,6 +60,23 @@ export function hasLocalPlans(account: Doc<"accounts">): boolean {
   return account.source === "service" && !isAtProvider(account);
 }
 
+/** What an account's row says at an instant. A scheduled cancellation counts before it is read from Stripe. */
+export function choiceOf(account: Doc<"accounts">, atMs: number): Choice {
+  const { localPlanKey: planKey = null, seats = 1, isTrial, stripeSubscription: subscription } = account;
+  const isSubscribed =
+    planKey !== null && subscription?.planKey && atMs < (subscription.cancelAtMs ?? Infinity);
+  return { planKey, seats, isTrial, subscribedMeters: isSubscribed ? subscription.eventNames : undefined };
+}
+
+/** When the customer's plan, seats or own terms last changed. */
+export function changedAtMs({
+  planChangedAtMs = 0,
+  revisedAtMs = 0,
+  termsSinceMs = 0,
+}: Doc<"accounts">): number {
+  return Math.max(planChangedAtMs, revisedAtMs, termsSinceMs);
+}
+
 function loadTimeline(
   reader: AccountReader,
   name: string,
@@ -78,21 +96,22 @@ async function customerChanges(reader: AccountReader, { startMs, endMs }: Cycle)
   const rows = await rowsBetween(reader, accountSubject(stored._id), startMs - CLOCK_ERROR_MS, endMs);
   const changes = rows.map((row): CustomerChange => ({
     seats: 1,
+    // Earlier versions did not record the subscription, so today's is the best evidence.
+    ...(row.ruleset === undefined &&
+      row.planKey !== null && { subscribedMeters: choiceOf(stored, row.fromMs).subscribedMeters }),
     ...row,
     kind: "customer",
     order: row._creationTime,
   }));
   if (isNextPlanDue(stored, nowMs)) {
-    const { localPlanKey: planKey = null, seats = 1 } = account;
     const fromMs = stored.nextPlanAtMs;
     changes.push({
+      ...choiceOf(account, fromMs),
       kind: "customer",
       fromMs,
       order: Infinity,
       isScheduled: true,
       ruleset: RULESET,
-      planKey,
-      seats,
     });
   }
   return changes;

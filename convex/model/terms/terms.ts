@@ -16,7 +16,7 @@ import type { QueryCtx } from "../../_generated/server";
 import { findLimit } from "../../lib/lookups";
 import { findFeature } from "../catalog/features";
 import type { OwnTerms } from "../catalog/history";
-import { earlierOwnTerms, hasLocalPlans, termsTimeline } from "./history";
+import { changedAtMs, choiceOf, earlierOwnTerms, hasLocalPlans, termsTimeline } from "./history";
 import { limitUnder } from "./limits";
 import { AccountReader } from "./reader";
 
@@ -55,9 +55,8 @@ export function termsAt(reader: AccountReader, feature: string, atMs: number = r
 }
 
 export async function currentPurchase(reader: AccountReader): Promise<Purchase> {
-  const { seats = 1, isTrial, localPlanKey = null } = reader.account;
-  if (!hasLocalPlans(reader.account)) return { planKey: null, seats, terms: null };
-  return { planKey: localPlanKey, seats, isTrial, terms: await reader.plan() };
+  if (!hasLocalPlans(reader.account)) return { planKey: null, seats: 1, terms: null };
+  return Object.assign(choiceOf(reader.account, reader.nowMs), { terms: await reader.plan() });
 }
 
 /** Most dated usage is seconds old, and needs no history either. */
@@ -65,7 +64,7 @@ async function purchaseAt(reader: AccountReader, atMs: number): Promise<Purchase
   const { account, nowMs, cycle } = reader;
   const sinceMs = Math.max(
     cycle.startMs,
-    account.planChangedAtMs ?? nowMs,
+    account.planChangedAtMs === undefined ? nowMs : changedAtMs(account),
     (await reader.plan())?.termsSinceMs ?? 0,
   );
   if (atMs >= Math.min(sinceMs, nowMs) || !hasLocalPlans(account)) return await currentPurchase(reader);
@@ -91,7 +90,7 @@ export async function readTerms(
   reader: AccountReader,
   feature: string,
   atMs: number,
-  { planKey, isTrial, terms: plan }: Purchase,
+  { planKey, isTrial, subscribedMeters, terms: plan }: Purchase,
   /** A job that has outlasted its cycle draws on that cycle, and so has the seats that it paid for. */
   ended: Cycle | null = null,
 ): Promise<Terms> {
@@ -111,8 +110,10 @@ export async function readTerms(
       (includedUnits ?? 0) + includedBySeats(unitsPerSeat, seats, planKey, period),
     );
   }
-  const isWaived =
-    isTrial ?? ((price === undefined && (await isUnsold(reader, feature, planKey))) || undefined);
+  // Neither the plan nor its subscription charges for the feature.
+  const isUncharged =
+    price === undefined && subscribedMeters?.includes((await eventNameOf(reader, feature)) ?? "") === false;
+  const isWaived = isTrial ?? (isUncharged || undefined);
   const isZeroPriced = isWaived ?? (price !== undefined && isZeroPrice(price));
   const limit = (): Promise<LimitRow | null> => limitUnder(reader, feature, planKey, plan, earlier);
   return {
@@ -133,14 +134,6 @@ export async function readTerms(
     limit: isTrial && includedUnits !== null ? () => atMost(limit(), includedUnits) : limit,
     isPriced: async () => !isZeroPriced && (await isPriced(reader, feature, atMs, plan)),
   };
-}
-
-/** Whether a subscription sets the plan, and has no item for the feature's meter. */
-async function isUnsold(reader: AccountReader, feature: string, planKey: string | null): Promise<boolean> {
-  const subscription = reader.account.stripeSubscription;
-  if (planKey === null || subscription?.planKey !== planKey) return false;
-  const eventName = await eventNameOf(reader, feature);
-  return eventName === undefined || !subscription.eventNames.includes(eventName);
 }
 
 async function eventNameOf(reader: AccountReader, feature: string): Promise<string | undefined> {
