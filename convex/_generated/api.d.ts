@@ -244,6 +244,7 @@ import type * as model_subscriptions_requests from "../model/subscriptions/reque
 import type * as model_subscriptions_reviews from "../model/subscriptions/reviews.js";
 import type * as model_subscriptions_selling from "../model/subscriptions/selling.js";
 import type * as model_subscriptions_sync from "../model/subscriptions/sync.js";
+import type * as model_terms_allowance from "../model/terms/allowance.js";
 import type * as model_terms_fees from "../model/terms/fees.js";
 import type * as model_terms_history from "../model/terms/history.js";
 import type * as model_terms_jobTerms from "../model/terms/jobTerms.js";
@@ -550,6 +551,7 @@ declare const fullApi: ApiFromModules<{
   "model/subscriptions/reviews": typeof model_subscriptions_reviews;
   "model/subscriptions/selling": typeof model_subscriptions_selling;
   "model/subscriptions/sync": typeof model_subscriptions_sync;
+  "model/terms/allowance": typeof model_terms_allowance;
   "model/terms/fees": typeof model_terms_fees;
   "model/terms/history": typeof model_terms_history;
   "model/terms/jobTerms": typeof model_terms_jobTerms;

@@ -43,6 +43,8 @@ export const catalogTables = {
     termsSinceMs: v.optional(v.number()),
     /** When it was last edited with effect from each customer's next cycle. */
     deferredAtMs: v.optional(v.number()),
+    /** When a fee that it had was last edited with effect at once. */
+    feeEditedAtMs: v.optional(v.number()),
     hadFee: v.optional(v.literal(true)),
   }).index("by_key", ["key"]),
 

@@ -86,9 +86,13 @@ export const operationTables = {
     nextSeats: v.optional(v.number()),
     nextPlanJobId: v.optional(v.id("_scheduled_functions")),
     ...seatFields,
+    /** Its included units by feature after its last change. A cache of model/terms/allowance.ts, valid while `basis` matches. */
+    allowance: v.optional(
+      v.object({ basis: v.string(), units: v.record(v.string(), v.union(v.number(), v.null())) }),
+    ),
     /** Set when it joins or leaves a plan that has had a fee. */
     hadFee: v.optional(v.literal(true)),
-    /** When its own limits, included units, caps or seats last changed. */
+    /** When its own limits, included units or caps last changed. */
     termsSinceMs: v.optional(v.number()),
     /** The customer's own settings, which override the plan's. */
     ...storedFields(ACCOUNT_FIELDS),

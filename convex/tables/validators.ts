@@ -1,6 +1,5 @@
 import { type Infer, v } from "convex/values";
 import { breakdownFields } from "../../lib/billing/prices";
-import { seatUseValidator } from "../../lib/pricing/seats";
 import { jobViewValidator, metadataValidator, refusalValidator } from "../../lib/gate/validators";
 import { tokensValidator } from "../../lib/usage/model-use";
 import { WEBHOOK_EVENTS } from "../../lib/webhooks/events";
@@ -104,8 +103,14 @@ export const purchaseResultValidator = v.object({
 });
 export type PurchaseResult = Infer<typeof purchaseResultValidator>;
 
-/** `seats` is absent for one seat. */
-export const seatFields = { seats: v.optional(v.number()), seatUse: v.optional(seatUseValidator) };
+export const seatFields = {
+  /** Absent for one seat. */
+  seats: v.optional(v.number()),
+  /** Written by version 0.3, and no longer read. */
+  seatUse: v.optional(
+    v.object({ cycle: v.string(), planKey: nullableString, mostSeats: v.number(), seatMs: v.number() }),
+  ),
+};
 
 /** The words of lib/gate/limit-state.ts. */
 export const limitStateValidator = v.union(v.literal("known"), v.literal("unlimited"), v.literal("unknown"));

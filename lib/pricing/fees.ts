@@ -24,6 +24,12 @@ export function monthlyFee(purchase: Purchase | null): string {
     : times(fee.amount, fee.perSeat ? (purchase?.seats ?? 1) : 1);
 }
 
+/** Fees in two currencies are both owed in full, so any fee counts as higher than one in another currency. */
+export function hasHigherFee(one: Purchase | null, other: Purchase): boolean {
+  const isComparable = one?.terms?.currency === other.terms?.currency;
+  return toScaled(monthlyFee(one)) > (isComparable ? toScaled(monthlyFee(other)) : 0n);
+}
+
 /**
  * One line for the first fee and one for each rise, prorated to the end of `month`, the anchor's full period. A fee never
  * falls within a cycle, because an hour on a large plan would then buy its whole allowance.

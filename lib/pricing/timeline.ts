@@ -56,7 +56,7 @@ export interface Period extends Purchase {
   readonly fromMs: number;
   /** Null for the first period, which has what the previous cycle left. */
   readonly cause: Change | null;
-  /** What the period is charged as. Null if a change at the cycle's first instant replaced it. */
+  /** What the period is charged as. Null if a change at the first instant of the cycle or the customer replaced it. */
   readonly billed: Purchase | null;
 }
 
@@ -66,7 +66,7 @@ export type Timeline = readonly [Period, ...Period[]];
 export function timelineOf(
   changes: readonly Change[],
   cycle: Cycle,
-  deletedAtMs: number | null = null,
+  { createdAtMs, deletedAtMs }: { readonly createdAtMs: number; readonly deletedAtMs: number | null },
 ): Timeline {
   const { before, during } = splitAtCycle(
     untilDeletion(changes.toSorted(inOrderOfEffect), deletedAtMs),
@@ -100,7 +100,8 @@ export function timelineOf(
   for (const change of during) {
     fromMs = Math.max(fromMs, change.fromMs);
     if (change.kind === "customer") {
-      const isAtStart = change.fromMs === cycle.startMs || change.restart?.began === cycle.name;
+      const isAtStart =
+        change.fromMs === Math.max(cycle.startMs, createdAtMs) || change.restart?.began === cycle.name;
       if (change === firstOfCustomer && isAtStart) periods = unbilled(periods);
       if (change.planKey !== choice.planKey) pending = undefined;
       choice = change;

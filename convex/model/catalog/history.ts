@@ -14,10 +14,7 @@ type Reader = Pick<QueryCtx, "db">;
 export type PriceRow = Doc<"priceTerms">;
 
 /** A customer's settings that affect a price. */
-export type OwnTerms = Pick<
-  Doc<"earlierTerms">,
-  "limits" | (typeof DATED_FIELDS)[number] | "seats" | "seatUse"
->;
+export type OwnTerms = Pick<Doc<"earlierTerms">, "limits" | (typeof DATED_FIELDS)[number]>;
 const COMPARED = ["planKey", "currency", "prices", "fee", "seats", "isTrial", "subscribedMeters"] as const;
 type Prices = Pick<PriceRow, (typeof COMPARED)[number]>;
 
@@ -129,6 +126,6 @@ export async function replacedTerms(
   return rows;
 }
 
-function ownTermsOf({ limits, seats, seatUse, ...own }: OwnTerms): OwnTerms {
-  return { limits, seats, seatUse, ...pickFields(DATED_FIELDS, own) };
+function ownTermsOf(own: OwnTerms): OwnTerms {
+  return { limits: own.limits, ...pickFields(DATED_FIELDS, own) };
 }

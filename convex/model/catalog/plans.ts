@@ -190,7 +190,10 @@ async function writePlan(
   else {
     const termsSinceMs = await recordPlanEdit(ctx, row, revised, { isDeferred, nowMs });
     const deferredAtMs = isDeferred ? termsSinceMs : row.deferredAtMs;
-    await ctx.db.replace(row._id, { ...revised, termsSinceMs, deferredAtMs });
+    const isFeeEdited =
+      row.hadFee && !isDeferred && (!isSameValue(row.fee, fee) || row.currency !== currency);
+    const feeEditedAtMs = isFeeEdited ? termsSinceMs : row.feeEditedAtMs;
+    await ctx.db.replace(row._id, { ...revised, termsSinceMs, deferredAtMs, feeEditedAtMs });
   }
   await markPlanChanged(ctx, planKey);
 }

@@ -22,10 +22,12 @@ import { providerValidator } from "../../../lib/gate/validators";
 import { changedModels } from "../catalog/models";
 import type { LocalPlan } from "../catalog/plans";
 import { checkPricing } from "../catalog/pricing";
+import { storeAllowance } from "../terms/allowance";
 import { ownLimits, ownLimitUnits } from "../terms/limits";
 import { ownRateOf } from "../terms/rate";
 import { recordAct } from "../records/auditLog";
 import { insertAccount } from "../accounts/accounts";
+import { readAccount } from "../terms/reader";
 import { obstaclesOf } from "./deletion";
 import { type KindeOwner, linkOwner } from "./linkOwner";
 import { hasUsage, mergeAccounts } from "../accounts/merge";
@@ -180,6 +182,7 @@ export async function saveCustomer(
   // Every request of the customer reads this row, so a repeated upsert must not write it.
   if (!isSameValue(account, found)) {
     await ctx.db.patch(accountId, fields);
+    await storeAllowance(await readAccount(ctx, accountId, nowMs));
     await indexCustomer(ctx, accountId);
   }
   if (change.jobsPerMinute !== undefined) await setOwnRate(ctx, accountId, change.jobsPerMinute);

@@ -11,7 +11,6 @@ import {
   hasSamePrices,
   lastRowBefore,
   type PriceRow,
-  recordOwnEdit,
   recordRevision,
 } from "../catalog/history";
 import { findLocalPlan, findPlanOf } from "../catalog/plans";
@@ -20,9 +19,10 @@ import { recordAct } from "../records/auditLog";
 import { indexCustomer } from "../records/customerIndex";
 import { queueWebhook } from "../records/webhooks/queue";
 import { watchFees } from "../statements/feeStatements";
+import { storeAllowance } from "../terms/allowance";
 import { choiceOf } from "../terms/history";
-import { ownLimitUnits } from "../terms/limits";
 import { accountAt, isNextPlanDue, NO_NEXT_PLAN } from "../terms/nextPlan";
+import { readAccount } from "../terms/reader";
 
 /** Changes of a customer's plan, seats and cycle, now or later. */
 
@@ -44,7 +44,7 @@ export async function recordPlanChange(
   const newest = await lastRowBefore(ctx, subject, Infinity);
   if (hasSamePrices(newest ?? { planKey: null }, choice) && plan === previousPlan && !cause.restart) return;
   await recordRevision(ctx, subject, { ...choice, ...cause }, atMs);
-  await ctx.db.patch(accountId, { revisedAtMs: Math.max(atMs, newest?.fromMs ?? 0) });
+  await ctx.db.patch(accountId, { revisedAtMs: Math.max(atMs, newest?.fromMs ?? 0), allowance: undefined });
   const plans = await Promise.all(
     [previousPlan, plan].flatMap((key) => (key === null ? [] : findLocalPlan(ctx, key))),
   );
@@ -69,19 +69,8 @@ export async function applyDuePlan(ctx: MutationCtx, account: Account, nowMs: nu
     seats,
     planChangedAtMs: nextPlanAtMs,
   });
-  if (seats !== account.seats) {
-    const limits = await ownLimitUnits(ctx, accountId);
-    const subject = accountSubject(accountId);
-    const termsSinceMs = await recordOwnEdit(
-      ctx,
-      subject,
-      { ...account, limits },
-      { ...after, limits },
-      nextPlanAtMs,
-    );
-    await ctx.db.patch(accountId, { termsSinceMs });
-  }
   await recordPlanChange(ctx, accountId, account, { atMs: nextPlanAtMs, isScheduled: true }, nowMs);
+  await storeAllowance(await readAccount(ctx, accountId, nowMs));
   await indexCustomer(ctx, accountId);
   const [details, before] = [{ plan: after.localPlanKey ?? null }, { plan: account.localPlanKey ?? null }];
   await recordAct(ctx, { actor: "schedule", action: "next_plan_applied", accountId, details, before, nowMs });

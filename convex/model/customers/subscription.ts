@@ -1,8 +1,8 @@
 import { type Infer, type ObjectType, v } from "convex/values";
-import { cycleAt, parseAnchor, periodOf } from "../../../lib/billing/cycle";
+import { cycleAt, parseAnchor } from "../../../lib/billing/cycle";
 import { isAtProvider } from "../../../lib/billing/provider";
 import { changed } from "../../../lib/pricing/requests";
-import { SEATS_MAX, seatUseAfter } from "../../../lib/pricing/seats";
+import { SEATS_MAX } from "../../../lib/pricing/seats";
 import { DAY_MS, SECOND_MS } from "../../../lib/shared/durations";
 import { checkUnits } from "../../../lib/shared/units";
 import type { Doc } from "../../_generated/dataModel";
@@ -10,7 +10,6 @@ import type { MutationCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { anchorFrom } from "../accounts/accounts";
 import { hasUsage } from "../accounts/merge";
-import { accountSubject, lastRowBefore } from "../catalog/history";
 import { requirePlan } from "../catalog/plans";
 import { setAnchor } from "../ledger/cycleAnchor";
 import { watchFees } from "../statements/feeStatements";
@@ -76,26 +75,8 @@ export async function changeSubscription(
   const isMoved = isPlanChanged || isTrial !== before.isTrial;
   const isChanged = isRestart || isMoved || seats !== before.seats;
   if (isChanged) {
-    const isWholeCycle =
-      isNew || isRestart || (nowMs === cycle.startMs && !(await wasChangedAt(ctx, before, nowMs)));
-    const seatUse =
-      seats === before.seats
-        ? before.seatUse
-        : seatUseAfter(
-            { ...before, planKey: before.localPlanKey ?? null },
-            { seats: seats ?? 1, planKey: localPlanKey ?? null },
-            periodOf(account, cycle),
-            nowMs,
-          );
     const planChangedAtMs = isMoved ? nowMs : before.planChangedAtMs;
-    const fields = {
-      localPlanKey,
-      isTrial,
-      planChangedAtMs,
-      seats,
-      seatUse: isWholeCycle ? undefined : seatUse,
-    };
-    await ctx.db.patch(before._id, fields);
+    await ctx.db.patch(before._id, { localPlanKey, isTrial, planChangedAtMs, seats });
   }
   if (isChanged || fromStripe !== undefined) {
     const restart = isRestart ? { ended: cycleAt(before, nowMs).name, began: cycle.name } : undefined;
@@ -135,11 +116,6 @@ export async function moveNextPlan(
     seats: before.nextSeats,
     atMs: cycleAt(after, nowMs).endMs,
   });
-}
-
-/** Seats that were set at a cycle's first instant are already owed, unlike those that the previous cycle left. */
-async function wasChangedAt(ctx: MutationCtx, account: Account, atMs: number): Promise<boolean> {
-  return (await lastRowBefore(ctx, accountSubject(account._id), atMs + 1))?.fromMs === atMs;
 }
 
 async function checkChange(ctx: MutationCtx, account: Account, change: SubscriptionChange): Promise<void> {

@@ -87,12 +87,13 @@ function loadTimeline(
     const changes = await customerChanges(reader, cycle);
     const planKeys = new Set(changes.flatMap(({ planKey }) => planKey ?? []));
     const edits = await Promise.all([...planKeys].map(editsOf));
-    return timelineOf([...changes, ...edits.flat()], cycle, reader.account.deletedAtMs);
+    return timelineOf([...changes, ...edits.flat()], cycle, reader.account);
   });
 }
 
 async function customerChanges(reader: AccountReader, { startMs, endMs }: Cycle): Promise<CustomerChange[]> {
   const { stored, account, nowMs } = reader;
+  if (!hasLocalPlans(account)) return [];
   const rows = await rowsBetween(reader, accountSubject(stored._id), startMs - CLOCK_ERROR_MS, endMs);
   const changes = rows.map((row): CustomerChange => ({
     seats: 1,

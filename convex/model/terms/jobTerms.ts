@@ -3,6 +3,7 @@ import { cyclesBetween } from "../../../lib/business/months";
 import { periodsOfJob } from "../../../lib/pricing/job-plan";
 import type { Period } from "../../../lib/pricing/timeline";
 import type { Doc } from "../../_generated/dataModel";
+import { allowanceAfterMove, allowanceIn } from "./allowance";
 import { termsTimeline } from "./history";
 import type { AccountReader } from "./reader";
 import { currentPurchase, readTerms, type Terms, termsAt } from "./terms";
@@ -34,7 +35,18 @@ export async function termsOfJob(reader: AccountReader, job: Job): Promise<Terms
   const earlier = await earlierPeriodOf(reader, job);
   const started = job.cycle === reader.cycle.name ? null : cycleByName(account, job.cycle);
   if (earlier === undefined && started === null) return await termsAt(reader, job.feature);
-  return await readTerms(reader, job.feature, nowMs, earlier ?? (await currentPurchase(reader)), started);
+  const [{ feature }, budgetCycle] = [job, started ?? reader.cycle];
+  const purchase = earlier ?? (await currentPurchase(reader));
+  const isOfCycle = earlier !== undefined && (await termsTimeline(reader, budgetCycle)).includes(earlier);
+  const amounts = [
+    isOfCycle
+      ? await allowanceIn(reader, budgetCycle, feature, earlier, nowMs)
+      : await allowanceAfterMove(reader, feature, purchase, budgetCycle, Infinity),
+    // A job that has outlasted its cycle still has the included units that the cycle ended with.
+    started && (await allowanceIn(reader, started, feature)),
+  ].filter((amount) => amount !== null);
+  const includedUnits = amounts.length === 0 ? null : Math.max(...amounts);
+  return await readTerms(reader, purchase, { feature, atMs: nowMs, budgetCycle, includedUnits });
 }
 
 async function earlierPeriodOf(reader: AccountReader, job: Job): Promise<Period | undefined> {

@@ -1,7 +1,8 @@
 import { type Cycle, cycleAt } from "../../../lib/billing/cycle";
 import { isAtProvider } from "../../../lib/billing/provider";
 import { type EffectiveTerms, periodAt } from "../../../lib/pricing/timeline";
-import type { Doc } from "../../_generated/dataModel";
+import { must } from "../../../lib/shared/assert";
+import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { agreementsOf, findBilling } from "../../lib/lookups";
 import { findLocalPlan } from "../catalog/plans";
@@ -74,4 +75,13 @@ export class AccountReader<Ctx extends Pick<QueryCtx, "db"> = Pick<QueryCtx, "db
   agreements(): Promise<Doc<"agreements">[]> {
     return this.once("agreements", () => agreementsOf(this.ctx, this.account._id));
   }
+}
+
+/** A reader that sees what the transaction has written so far. */
+export async function readAccount<Ctx extends Pick<QueryCtx, "db">>(
+  ctx: Ctx,
+  accountId: Id<"accounts">,
+  nowMs: number,
+): Promise<AccountReader<Ctx>> {
+  return new AccountReader(ctx, must(await ctx.db.get(accountId), `account ${accountId} is missing`), nowMs);
 }

@@ -1,8 +1,7 @@
-import { type Cycle, periodOf } from "../../../lib/billing/cycle";
+import type { Cycle } from "../../../lib/billing/cycle";
 import { isZeroPrice } from "../../../lib/billing/prices";
 import { isAtProvider } from "../../../lib/billing/provider";
 import type { PlanTerms } from "../../../lib/pricing/fields";
-import { includedBySeats, type SeatTerms } from "../../../lib/pricing/seats";
 import { effectiveCaps } from "../../../lib/gate/caps";
 import type { LimitRow } from "../../../lib/gate/limit-cache";
 import type { Cap } from "../../../lib/gate/types";
@@ -10,12 +9,12 @@ import type { LineKey } from "../../../lib/ledger/lines";
 import { agreementAt } from "../../../lib/ledger/meter";
 import { periodAt, type Purchase } from "../../../lib/pricing/timeline";
 import { ownValue } from "../../../lib/shared/own-value";
-import { UNITS_MAX } from "../../../lib/shared/units";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { findLimit } from "../../lib/lookups";
 import { findFeature } from "../catalog/features";
 import type { OwnTerms } from "../catalog/history";
+import { allowanceIn, currentAllowance } from "./allowance";
 import { changedAtMs, choiceOf, earlierOwnTerms, hasLocalPlans, termsTimeline } from "./history";
 import { limitUnder } from "./limits";
 import { AccountReader } from "./reader";
@@ -29,6 +28,8 @@ export interface Terms extends LineKey {
   readonly atMs: number;
   /** Whether the plan and its prices are still those of today. */
   readonly isCurrent: boolean;
+  /** The cycle whose budget pays. A job draws on the cycle in which it started. */
+  readonly budgetCycle: Cycle;
   readonly includedUnits: number | null;
   readonly caps: readonly Cap[];
   /** The local plan's price is 0 or waived, so the usage is sent to no provider. */
@@ -41,16 +42,16 @@ export interface Terms extends LineKey {
 
 /** The terms of now need no history. */
 export function termsAt(reader: AccountReader, feature: string, atMs: number = reader.nowMs): Promise<Terms> {
-  const { nowMs, account } = reader;
-  if (atMs >= nowMs)
-    return reader.once(
-      `terms ${feature}`,
-      async () => await readTerms(reader, feature, nowMs, await currentPurchase(reader)),
-    );
-  // Usage that is imported into the customer's first cycle has the plan as it was when the customer was created.
-  const isImported = atMs < account.createdAtMs && atMs >= reader.cycleAt(account.createdAtMs).startMs;
-  return purchaseAt(reader, isImported ? account.createdAtMs : atMs).then((purchase) =>
-    readTerms(reader, feature, atMs, purchase),
+  if (atMs < reader.nowMs) return earlierTerms(reader, feature, atMs);
+  return reader.once(
+    `terms ${feature}`,
+    async () =>
+      await readTerms(reader, await currentPurchase(reader), {
+        feature,
+        atMs: reader.nowMs,
+        budgetCycle: reader.cycle,
+        includedUnits: await currentAllowance(reader, feature),
+      }),
   );
 }
 
@@ -59,22 +60,17 @@ export async function currentPurchase(reader: AccountReader): Promise<Purchase> 
   return Object.assign(choiceOf(reader.account, reader.nowMs), { terms: await reader.plan() });
 }
 
-/** Most dated usage is seconds old, and needs no history either. */
-async function purchaseAt(reader: AccountReader, atMs: number): Promise<Purchase> {
-  const { account, nowMs, cycle } = reader;
-  const sinceMs = Math.max(
-    cycle.startMs,
-    account.planChangedAtMs === undefined ? nowMs : changedAtMs(account),
-    (await reader.plan())?.termsSinceMs ?? 0,
-  );
-  if (atMs >= Math.min(sinceMs, nowMs) || !hasLocalPlans(account)) return await currentPurchase(reader);
-  return periodAt(await termsTimeline(reader, reader.cycleAt(atMs)), atMs);
-}
-
-/** `stored` has the seats from before a scheduled change that has not been written yet. */
-async function seatsAt(reader: AccountReader, atMs: number): Promise<SeatTerms> {
-  const { stored, account } = reader;
-  return (await earlierOwnTerms(reader, atMs)) ?? (atMs < (stored.nextPlanAtMs ?? 0) ? stored : account);
+async function earlierTerms(reader: AccountReader, feature: string, atMs: number): Promise<Terms> {
+  const { account, cycle } = reader;
+  const sinceMs = Math.max(cycle.startMs, changedAtMs(account), (await reader.plan())?.termsSinceMs ?? 0);
+  // Most dated usage is seconds old, and needs no history either.
+  if (atMs >= sinceMs && (account.planChangedAtMs !== undefined || !hasLocalPlans(account)))
+    return { ...(await termsAt(reader, feature)), atMs };
+  const budgetCycle = reader.cycleAt(atMs);
+  // Usage that is imported into the customer's first cycle has the plan as it was when the customer was created.
+  const period = periodAt(await termsTimeline(reader, budgetCycle), Math.max(atMs, account.createdAtMs));
+  const includedUnits = await allowanceIn(reader, budgetCycle, feature, period, atMs);
+  return await readTerms(reader, period, { feature, atMs, budgetCycle, includedUnits });
 }
 
 export async function currentLimit(
@@ -88,11 +84,13 @@ export async function currentLimit(
 
 export async function readTerms(
   reader: AccountReader,
-  feature: string,
-  atMs: number,
   { planKey, isTrial, subscribedMeters, terms: plan }: Purchase,
-  /** A job that has outlasted its cycle draws on that cycle, and so has the seats that it paid for. */
-  ended: Cycle | null = null,
+  {
+    feature,
+    atMs,
+    budgetCycle,
+    includedUnits,
+  }: Pick<Terms, "feature" | "atMs" | "budgetCycle" | "includedUnits">,
 ): Promise<Terms> {
   const { account } = reader;
   const earlier = await earlierOwnTerms(reader, atMs);
@@ -100,16 +98,6 @@ export async function readTerms(
   const price = ownValue(plan?.prices, feature);
   const priceRevision = plan?.priceRevision ?? 0;
   const current = await reader.plan();
-  let includedUnits = ownValue(own.included, feature) ?? ownValue(plan?.included, feature) ?? null;
-  const unitsPerSeat = ownValue(plan?.includedPerSeat, feature);
-  if (unitsPerSeat !== undefined) {
-    const period = periodOf(account, ended ?? reader.cycleAt(atMs));
-    const seats = await seatsAt(reader, ended === null ? atMs : ended.endMs - 1);
-    includedUnits = Math.min(
-      UNITS_MAX,
-      (includedUnits ?? 0) + includedBySeats(unitsPerSeat, seats, planKey, period),
-    );
-  }
   // Neither the plan nor its subscription charges for the feature.
   const isUncharged =
     price === undefined && subscribedMeters?.includes((await eventNameOf(reader, feature)) ?? "") === false;
@@ -128,6 +116,7 @@ export async function readTerms(
       planKey === (current?.key ?? null) &&
       priceRevision === (current?.priceRevision ?? 0) &&
       plan?.baseRevision === current?.baseRevision,
+    budgetCycle,
     includedUnits,
     caps: effectiveCaps(feature, plan?.caps, own.caps),
     isZeroPriced,
