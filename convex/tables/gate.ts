@@ -135,7 +135,9 @@ export const gateTables = {
   jobs: defineTable({
     accountId: v.id("accounts"),
     ...jobFields,
-    /** Absent if the customer had no local plan at admission. Times cannot show that if the clock is set back. */
+    /** The local plan at admission. Times cannot show it if the clock is set back. */
+    planKey: v.optional(v.string()),
+    /** Set if a subscription gave that plan. Version 0.3 wrote "local" for other plans, and no `planKey`. */
     planSource: v.optional(v.union(v.literal("local"), v.literal("subscription"))),
     /** The runner's next step, while one is scheduled. */
     runnerStepId: v.union(v.id("_scheduled_functions"), v.null()),

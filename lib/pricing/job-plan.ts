@@ -1,3 +1,4 @@
+import { ownValue } from "../shared/own-value.ts";
 import type { Period, Timeline } from "./timeline.ts";
 
 /* Chooses the period whose terms price a job. */
@@ -20,4 +21,12 @@ export function periodsOfJob(timelines: readonly Timeline[], admission: Admissio
     (cause.order < admission.order || (cause.isScheduled === true && cause.fromMs <= admission.startedAtMs));
   const admitted = periods.findLastIndex((period) => isEarlier(period) && admission.matches(period));
   return periods.slice(Math.max(0, admitted));
+}
+
+/** The last plan that priced the feature, as it was when the customer left it. An edit that removed the price counts. */
+export function lastPricedPeriod(periods: readonly Period[], feature: string): Period | undefined {
+  return periods.findLast(
+    ({ planKey, terms }, index) =>
+      planKey !== periods[index + 1]?.planKey && ownValue(terms?.prices, feature) !== undefined,
+  );
 }

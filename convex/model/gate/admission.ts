@@ -12,7 +12,7 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import { findJobByKey } from "../../lib/lookups";
 import { isAnchorOpen } from "../ledger/cycleAnchor";
 import { findBlock } from "../records/settings";
-import { planSourceOf } from "../terms/jobTerms";
+import { choiceOf } from "../terms/history";
 import { expireLapsedJobs } from "./jobEnds";
 import type { RefreshAnswer } from "./refreshLease";
 import { completeRefusal, earliestLeaseEndMs, type RefusedRequest } from "./refusals";
@@ -57,7 +57,8 @@ export async function admitJob(
     accountId: account._id,
     slices,
     startedByService: isService || undefined,
-    planSource: planSourceOf(unit),
+    planKey: account.localPlanKey,
+    planSource: choiceOf(account, nowMs).subscribedMeters && ("subscription" as const),
     runnerStepId: null,
   };
   const job = Object.assign(decision.job, added);

@@ -68,7 +68,7 @@ export async function chargeEvent(
   }
   const planWindows = windows.filter(({ cap }) => cap.counts === "plan");
   const planWindowUnits = Math.min(...planWindows.map((window) => unspentUnits(window.units, window)));
-  const budget = await state.budget(feature, state.cycleAt(terms.atMs).name);
+  const budget = await state.budget(feature, terms.budgetCycle.name);
   const payment = choosePayers(await payersOf(terms, budget, grants, planWindowUnits), units);
   const counted = windows.map((window) => ({
     window,
@@ -93,7 +93,7 @@ export async function releaseAndCharge(
   }
   if (units === 0) return null;
 
-  const terms = await termsOfJob(state, job);
+  const terms = await termsOfJob(state, job, units);
   // Of units that have lapsed or were taken back, a job takes at most what it held.
   const candidates = new Set([...[...holds.keys()].filter(isGrant), ...(await state.grants(job.feature))]);
   const grants = inOrderOfPayment(candidates).map((grant) => ({

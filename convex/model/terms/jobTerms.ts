@@ -1,23 +1,19 @@
 import { cycleByName } from "../../../lib/billing/cycle";
 import { cyclesBetween } from "../../../lib/business/months";
-import { periodsOfJob } from "../../../lib/pricing/job-plan";
+import { monthlyFee } from "../../../lib/pricing/fees";
+import { lastPricedPeriod, periodsOfJob } from "../../../lib/pricing/job-plan";
 import type { Period } from "../../../lib/pricing/timeline";
+import { ownValue } from "../../../lib/shared/own-value";
 import type { Doc } from "../../_generated/dataModel";
 import { allowanceAfterMove, allowanceIn } from "./allowance";
 import { termsTimeline } from "./history";
+import { lastKnownUnits } from "./limits";
 import type { AccountReader } from "./reader";
 import { currentPurchase, readTerms, type Terms, termsAt } from "./terms";
 
 /** The terms under which a job is settled. */
 
 type Job = Doc<"jobs">;
-
-/** What gives the customer its plan now. */
-export function planSourceOf({ account, nowMs }: AccountReader): Job["planSource"] {
-  const { localPlanKey, stripeSubscription: current } = account;
-  if (localPlanKey === undefined) return undefined;
-  return current?.planKey && nowMs < (current.cancelAtMs ?? Infinity) ? "subscription" : "local";
-}
 
 /** The plan of a subscription that ended while a job ran. A scheduled cancellation counts before it is read from Stripe. */
 export function endedPlanOf({ account, nowMs }: AccountReader, job: Job): string | null {
@@ -29,10 +25,10 @@ export function endedPlanOf({ account, nowMs }: AccountReader, job: Job): string
   return job.planSource === "subscription" || ended.atMs > job.startedAtMs ? ended.planKey : null;
 }
 
-/** The terms of now. If the job's plan was removed while it ran, that plan applies, so cancelling does not make it free. */
-export async function termsOfJob(reader: AccountReader, job: Job): Promise<Terms> {
+/** The terms of now, unless a plan change while the job ran would make its `units` free. */
+export async function termsOfJob(reader: AccountReader, job: Job, units: number): Promise<Terms> {
   const { account, nowMs } = reader;
-  const earlier = await earlierPeriodOf(reader, job);
+  const earlier = await earlierPeriodOf(reader, job, units);
   const started = job.cycle === reader.cycle.name ? null : cycleByName(account, job.cycle);
   if (earlier === undefined && started === null) return await termsAt(reader, job.feature);
   const [{ feature }, budgetCycle] = [job, started ?? reader.cycle];
@@ -49,12 +45,36 @@ export async function termsOfJob(reader: AccountReader, job: Job): Promise<Terms
   return await readTerms(reader, purchase, { feature, atMs: nowMs, budgetCycle, includedUnits });
 }
 
-async function earlierPeriodOf(reader: AccountReader, job: Job): Promise<Period | undefined> {
-  const { localPlanKey, planChangedAtMs = -Infinity } = reader.account;
+/** The period that prices a job instead of the current one, if any. */
+async function earlierPeriodOf(reader: AccountReader, job: Job, units: number): Promise<Period | undefined> {
+  const { localPlanKey = null, planChangedAtMs = -Infinity } = reader.account;
   const ended = endedPlanOf(reader, job);
-  if (ended !== null) return (await readPeriods(reader, job)).findLast(({ planKey }) => planKey === ended);
-  if (localPlanKey !== undefined || (!job.planSource && planChangedAtMs < job.startedAtMs)) return undefined;
-  return (await readPeriods(reader, job)).findLast(({ planKey }) => planKey !== null);
+  if (ended !== null) {
+    const periods = await readPeriods(reader, job);
+    return (
+      periods.findLast(({ subscribedMeters }) => subscribedMeters) ??
+      periods.findLast(({ planKey }) => planKey === ended)
+    );
+  }
+  const isUnmoved = planChangedAtMs < job.startedAtMs && wasAdmittedOn(job, localPlanKey);
+  if (isUnmoved || (await isCoveredByPlan(reader, job.feature, units))) return undefined;
+  const periods = await readPeriods(reader, job);
+  const priced = lastPricedPeriod(periods, job.feature);
+  return localPlanKey === null ? (priced ?? periods.findLast(({ planKey }) => planKey !== null)) : priced;
+}
+
+/** Whether the current plan has a price for the feature, or a fee that buys this many units. */
+async function isCoveredByPlan(reader: AccountReader, feature: string, units: number): Promise<boolean> {
+  const purchase = await currentPurchase(reader);
+  if (ownValue(purchase.terms?.prices, feature) !== undefined) return true;
+  if (Number(monthlyFee(purchase)) === 0) return false;
+  const terms = await termsAt(reader, feature);
+  return units <= (lastKnownUnits(await terms.limit()) ?? Infinity);
+}
+
+function wasAdmittedOn(job: Job, planKey: string | null): boolean {
+  if (job.planKey !== undefined) return job.planKey === planKey;
+  return job.planSource === undefined || planKey !== null;
 }
 
 async function readPeriods(reader: AccountReader, job: Job): Promise<Period[]> {
@@ -62,9 +82,10 @@ async function readPeriods(reader: AccountReader, job: Job): Promise<Period[]> {
   const cycles = cyclesBetween(account, job.cycle, reader.cycle.name).flatMap(
     (name) => cycleByName(account, name) ?? [],
   );
-  return periodsOfJob(await Promise.all(cycles.map((cycle) => termsTimeline(reader, cycle))), {
-    startedAtMs: job.startedAtMs,
-    order: job._creationTime,
-    matches: ({ planKey }) => job.planSource === undefined || planKey !== null,
-  });
+  const timelines = await Promise.all(cycles.map((cycle) => termsTimeline(reader, cycle)));
+  const matches = ({ planKey }: Period): boolean => wasAdmittedOn(job, planKey);
+  // A clock that was set back can date the change in the cycle before the job's.
+  if (!timelines.flat().some(matches))
+    timelines.unshift(await termsTimeline(reader, reader.cycleAt((cycles[0] ?? reader.cycle).startMs - 1)));
+  return periodsOfJob(timelines, { startedAtMs: job.startedAtMs, order: job._creationTime, matches });
 }

@@ -158,6 +158,7 @@ async function recordEvent(
   const atMs = isAtProvider(account) ? terms.atMs : datedMs;
   const origin = { kind: "event" as const, metadata, reportedAtMs: event.atMs };
   await unit.spend(charge, { key, atMs, origin, use: storeUse(event.model) });
+  if (lateTerms !== undefined) await unit.tallyAcrossCycles(charge.budget, unit.cycle.name, event.units);
   return { status: "recorded" };
 }
 

@@ -1,0 +1,130 @@
+import { test } from "vitest";
+import { hashApiKey } from "../../../lib/server/auth/api-keys.ts";
+import { SERVER_SECRET } from "../../helpers/backend.ts";
+import {
+  day,
+  fee,
+  hold,
+  included,
+  move,
+  operator,
+  runStory,
+  setClockBack,
+  settle,
+  type Step,
+  type Story,
+  titled,
+  tokens,
+  total,
+  usage,
+  use,
+} from "./story.ts";
+
+const flat = (limit: number | null) => ({ flat: { currency: "USD", ...fee("30"), limits: tokens(limit) } });
+const during = (...steps: Step[]) => [day(15), hold(50_000), ...steps, settle(50_000)];
+const endsOn = (plan: string | null) => ({ plan: "big", nextPlan: { plan, at: "cycle_end" } });
+const acrossEnd = (units: number) => [day(30, -10), hold(units), day(30, 10), settle(units)];
+const settleLate =
+  (usedUnits: number): Step =>
+  ({ shop, jobs }) =>
+    shop
+      .backend()
+      .mutation("gateway:settleLate", {
+        serverSecret: SERVER_SECRET,
+        keyHash: hashApiKey(shop.secret()),
+        onBehalfOf: "own",
+        jobId: jobs[0],
+        outcome: "completed",
+        usedUnits,
+      });
+
+const STORIES: Story[] = [
+  [
+    "a move to a free plan does not make a running job free",
+    { plan: "metered" },
+    [...during(move("free")), total("2500.00")],
+  ],
+  [
+    "nor does a move that is dated before the job",
+    { plan: "metered" },
+    [...during(setClockBack, move("free")), total("2500.00")],
+  ],
+  [
+    "nor does a move to a free plan and then to none",
+    { plan: "metered" },
+    [...during(move("free"), move(null)), total("2500.00")],
+  ],
+  [
+    "nor does a cycle restart",
+    { plan: "metered" },
+    [...during(move("free", { restartCycle: true })), total("2500.00", "2026-11.2")],
+  ],
+  [
+    "nor does a move in the cycle's first millisecond",
+    { plan: "metered" },
+    [day(30), hold(1000), move("free"), settle(1000), total("50.00", "2026-12")],
+  ],
+  [
+    "nor does a move that is dated in the previous cycle",
+    { plan: "metered" },
+    [day(30), hold(1000), setClockBack, move("free"), day(30, 1), settle(1000), total("50.00", "2026-12")],
+  ],
+  [
+    "a fee covers a job within its plan's limit",
+    { plan: "metered" },
+    [...during(move("flat")), total("15.00")],
+    flat(50_000),
+  ],
+  [
+    "a fee does not cover a job above its plan's limit",
+    { plan: "metered" },
+    [...during(move("flat")), total("2515.00")],
+    flat(49_999),
+  ],
+  ["an explicit price of 0 is free", { plan: "metered" }, [...during(move("zero")), total("0.00")]],
+  [
+    "a job that starts after the move is free",
+    { plan: "metered" },
+    [day(1), move("free"), hold(100), settle(100), total("0")],
+  ],
+  [
+    "a plan that is deleted and created again keeps its earlier price",
+    { plan: "metered" },
+    [
+      ...during(
+        move(null),
+        operator("DELETE /plans/metered"),
+        operator("PUT /plans/metered", { name: "New", limits: {} }),
+      ),
+      total("2500.00"),
+    ],
+  ],
+  [
+    "a job that outlasts its cycle has that cycle's included units",
+    endsOn("starter"),
+    [
+      use(5000),
+      ...acrossEnd(800),
+      total("200.00"),
+      total("20.00", "2026-12"),
+      usage({ included: { units: 1000, usedUnits: 0 } }),
+    ],
+  ],
+  [
+    "it pays for what that cycle has already given",
+    endsOn("starter"),
+    [use(19_500), ...acrossEnd(800), total("35.00", "2026-12")],
+  ],
+  [
+    "it has its new plan's included units if those are more",
+    { ...endsOn("big"), plan: "starter" },
+    [use(1000), ...acrossEnd(800), total("200.00", "2026-12")],
+  ],
+  [
+    "usage that misses the lease gets no second allowance",
+    endsOn(null),
+    [use(20_000), day(30, -10), hold(800), day(30, 900), settleLate(800), total("40.00", "2026-12")],
+  ],
+];
+
+test.each(titled(STORIES))("%s", (_, story) => runStory(story));
