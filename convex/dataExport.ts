@@ -4,7 +4,7 @@ import { FEATURE_TOKENS } from "../lib/billing/features";
 import { limitStateOf } from "../lib/gate/limit-state";
 import type { Doc } from "./_generated/dataModel";
 import { grantValidator, listGrants } from "./model/gate/grants";
-import { currentLimit } from "./model/terms/terms";
+import { currentLimit } from "./model/gate/state";
 import { entryReader, entryViewValidator } from "./model/statements/entryViews";
 import { accountQuery } from "./lib/functions";
 import { eventViewValidator, findEvent, viewEvent } from "./model/inbox/eventViews";

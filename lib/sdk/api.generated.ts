@@ -1033,6 +1033,15 @@ export interface Operations {
         [k: string]: number;
       } | null;
       /**
+       * By feature, the most units per cycle beyond the included ones. It can only lower a limit. If omitted, it is unchanged; null clears it
+       */
+      maxOverage?: {
+        /**
+         * Billable units per cycle
+         */
+        [k: string]: number;
+      } | null;
+      /**
        * Limits per window, at most 4 per feature. If omitted, it is unchanged; null clears it
        */
       caps?:
@@ -1252,6 +1261,15 @@ export interface Operations {
       included?: {
         /**
          * Units per cycle that are not billed
+         */
+        [k: string]: number;
+      } | null;
+      /**
+       * By feature, the most units per cycle beyond the included ones. It can only lower a limit. If omitted, it is unchanged; null clears it
+       */
+      maxOverage?: {
+        /**
+         * Billable units per cycle
          */
         [k: string]: number;
       } | null;
@@ -2241,6 +2259,15 @@ export interface Operations {
         [k: string]: number;
       } | null;
       /**
+       * By feature, the most units per cycle beyond the included ones. It can only lower a limit. If omitted, it is unchanged; null clears it
+       */
+      maxOverage?: {
+        /**
+         * Billable units per cycle
+         */
+        [k: string]: number;
+      } | null;
+      /**
        * Limits per window, at most 4 per feature. If omitted, it is unchanged; null clears it
        */
       caps?:
@@ -2393,6 +2420,12 @@ export interface Operations {
            */
           [k: string]: number;
         };
+        maxOverage?: {
+          /**
+           * Billable units per cycle
+           */
+          [k: string]: number;
+        };
         caps?: {
           /**
            * Unique per feature. A customer's cap replaces the plan's cap with the same key
@@ -2441,7 +2474,7 @@ export interface Operations {
         isDefault?: true;
       };
       /**
-       * Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used
+       * Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used. `limit_ignores_seats`: its included units grow with seats, and its limit does not. `price_missing`: it is unlimited and has no price
        */
       warnings: {
         code: string;
@@ -2496,6 +2529,12 @@ export interface Operations {
        * Merged by key. null removes one key's value, or all of them
        */
       included?: {
+        [k: string]: number | null;
+      } | null;
+      /**
+       * Merged by key. null removes one key's value, or all of them
+       */
+      maxOverage?: {
         [k: string]: number | null;
       } | null;
       /**
@@ -2645,6 +2684,12 @@ export interface Operations {
            */
           [k: string]: number;
         };
+        maxOverage?: {
+          /**
+           * Billable units per cycle
+           */
+          [k: string]: number;
+        };
         caps?: {
           /**
            * Unique per feature. A customer's cap replaces the plan's cap with the same key
@@ -2693,7 +2738,7 @@ export interface Operations {
         isDefault?: true;
       };
       /**
-       * Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used
+       * Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used. `limit_ignores_seats`: its included units grow with seats, and its limit does not. `price_missing`: it is unlimited and has no price
        */
       warnings: {
         code: string;
@@ -2760,6 +2805,12 @@ export interface Operations {
         included?: {
           /**
            * Units per cycle that are not billed
+           */
+          [k: string]: number;
+        };
+        maxOverage?: {
+          /**
+           * Billable units per cycle
            */
           [k: string]: number;
         };
@@ -2877,6 +2928,12 @@ export interface Operations {
         included?: {
           /**
            * Units per cycle that are not billed
+           */
+          [k: string]: number;
+        };
+        maxOverage?: {
+          /**
+           * Billable units per cycle
            */
           [k: string]: number;
         };
@@ -3394,6 +3451,15 @@ export interface Operations {
           included?: {
             /**
              * Units per cycle that are not billed
+             */
+            [k: string]: number;
+          } | null;
+          /**
+           * By feature, the most units per cycle beyond the included ones. It can only lower a limit. If omitted, it is unchanged; null clears it
+           */
+          maxOverage?: {
+            /**
+             * Billable units per cycle
              */
             [k: string]: number;
           } | null;
@@ -6332,6 +6398,12 @@ export interface Customer {
   included?: {
     /**
      * Units per cycle that are not billed
+     */
+    [k: string]: number;
+  };
+  maxOverage?: {
+    /**
+     * Billable units per cycle
      */
     [k: string]: number;
   };

@@ -1,22 +1,35 @@
+import { literals } from "convex-helpers/validators";
 import { type Infer, v } from "convex/values";
 import { FEATURE_CLICKS } from "../../../lib/billing/features";
 import { priceKey } from "../../../lib/billing/prices";
+import { monthlyAllowance } from "../../../lib/pricing/allowance";
+import type { PlanTerms } from "../../../lib/pricing/fields";
 import { ownValue } from "../../../lib/shared/own-value";
-import type { Doc } from "../../_generated/dataModel";
 
 export const warningValidator = v.object({
-  code: v.union(v.literal("price_removed"), v.literal("limit_missing"), v.literal("included_above_limit")),
+  code: literals(
+    "price_removed",
+    "price_missing",
+    "limit_missing",
+    "included_above_limit",
+    "limit_ignores_seats",
+  ),
   feature: v.string(),
   message: v.string(),
 });
 type Warning = Infer<typeof warningValidator>;
-type Plan = Pick<Doc<"plans">, "limits" | "included" | "includedPerSeat" | "currency" | "prices">;
+type Plan = PlanTerms;
 
 /** The effects of saving a plan that may be unintended. */
-export function planWarnings(before: Plan | null, plan: Plan): Warning[] {
-  const features = new Set(Object.keys({ ...plan.included, ...plan.includedPerSeat, ...plan.prices }));
-  features.delete(FEATURE_CLICKS);
-  return [...removedPrices(before, plan), ...[...features].flatMap((key) => limitWarning(plan, key) ?? [])];
+export function planWarnings(before: Plan | null, plan: Plan, quantities: readonly string[]): Warning[] {
+  const features = new Set(
+    Object.keys({ ...plan.limits, ...plan.included, ...plan.includedPerSeat, ...plan.prices }),
+  );
+  for (const feature of [FEATURE_CLICKS, ...quantities]) features.delete(feature);
+  return [
+    ...removedPrices(before, plan),
+    ...[...features].flatMap((key) => limitWarning(plan, key) ?? overageWarning(plan, key) ?? []),
+  ];
 }
 
 function removedPrices(before: Plan | null, { prices = {} }: Plan): Warning[] {
@@ -41,4 +54,18 @@ function limitWarning(
   if (typeof limit !== "number" || units <= limit) return null;
   const message = `${feature} has ${units} included units but a limit of ${limit}, so only ${limit} of them can be used`;
   return { code: "included_above_limit", feature, message };
+}
+
+function overageWarning(plan: Plan, feature: string): Warning | null {
+  const { limits, includedPerSeat, maxOverage, prices = {} } = plan;
+  const limit = ownValue(limits, feature);
+  const isUnbounded = !Object.hasOwn(prices, feature) && ownValue(maxOverage, feature) === undefined;
+  const isForOneSeat = (limit ?? Infinity) < (monthlyAllowance({ terms: plan, seats: 2 }, feature) ?? 0);
+  if (ownValue(includedPerSeat, feature) && (isUnbounded || isForOneSeat)) {
+    const message = `${feature} has included units per seat, but its limit is the same for any number of seats. To stop at the included units, set limits.${feature} to null and maxOverage.${feature} to 0`;
+    return { code: "limit_ignores_seats", feature, message };
+  }
+  if (limit !== null || !isUnbounded || Object.keys(prices).length === 0) return null;
+  const message = `${feature} is unlimited and has no price, so it is free unless a Stripe meter bills it. Set prices.${feature}, to "0" if it should be free`;
+  return { code: "price_missing", feature, message };
 }

@@ -14,7 +14,7 @@ import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { planSaleFields } from "../../tables/validators";
 import { recordAct } from "../records/auditLog";
-import { checkKeyAndName } from "./features";
+import { checkKeyAndName, quantityFeatures } from "./features";
 import { withdrawFromSale } from "./hostedPage";
 import { changedModels } from "./models";
 import { checkImmediateEdit, customersOfPlan } from "./pendingEdits";
@@ -131,7 +131,7 @@ export async function savePlan(
     ];
     await recordAct(ctx, { actor, action: "plan_saved", accountId: null, details, before, nowMs });
   }
-  return { plan, warnings: planWarnings(row, plan) };
+  return { plan, warnings: planWarnings(row, plan, await quantityFeatures(ctx)) };
 }
 
 /** A price belongs to one plan, and the plan that becomes the default takes that role from another. */

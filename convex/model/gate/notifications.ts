@@ -28,8 +28,11 @@ async function notifyLimitUse(unit: UnitOfWork, budget: BudgetRow): Promise<void
   const type = "usage.threshold_reached";
   if ((await subscribers(unit, type)).length === 0) return;
   const limitUnits = (await unit.limitRow(feature))?.limitUnits ?? null;
-  if (limitUnits !== null)
-    await notifyThresholds(unit, budget, type, limitUnits, { feature, cycle, usedUnits, limitUnits });
+  if (limitUnits === null) return;
+  // Under `maxOverage` the limit moves with the usage, so the terms identify it.
+  const terms = await termsAt(unit, feature);
+  const name = String(Math.min(limitUnits, (terms.includedUnits ?? 0) + (terms.maxOverageUnits ?? Infinity)));
+  await notifyThresholds(unit, budget, type, limitUnits, { feature, cycle, usedUnits, limitUnits }, name);
 }
 
 /** Queues `included.threshold_reached` once per amount of included units and percentage. */
@@ -42,7 +45,7 @@ async function notifyIncludedUse(unit: UnitOfWork, budget: BudgetRow): Promise<v
   // Units that were billed before an upgrade have not used up the new allowance.
   const usedUnits = givenUnits < includedUnits ? givenUnits : budget.usedUnits;
   const data = { feature, cycle, usedUnits, includedUnits };
-  await notifyThresholds(unit, budget, type, includedUnits, data, " included");
+  await notifyThresholds(unit, budget, type, includedUnits, data, `${includedUnits} included`);
 }
 
 /** Queues `grant.threshold_reached` once per grant and percentage. */
@@ -101,13 +104,13 @@ async function notifyThresholds(
   type: WebhookEvent,
   sizeUnits: number,
   data: { readonly usedUnits: number; readonly [field: string]: unknown },
-  nameSuffix: string = "",
+  sizeName: string = String(sizeUnits),
 ): Promise<void> {
   const endpoints = await subscribers(unit, type);
   for (const threshold of endpoints.flatMap(({ thresholds }) => thresholds).toSorted((a, b) => a - b)) {
     if (!hasReached(data.usedUnits, sizeUnits, threshold)) return;
     const receivers = endpoints.filter(({ thresholds }) => thresholds.includes(threshold));
-    const name = `${threshold}% of ${sizeUnits}${nameSuffix}`;
+    const name = `${threshold}% of ${sizeName}`;
     await notifyOnce(unit, row, name, type, { ...data, threshold }, receivers);
   }
 }

@@ -69,7 +69,7 @@ export async function chargeEvent(
   const planWindows = windows.filter(({ cap }) => cap.counts === "plan");
   const planWindowUnits = Math.min(...planWindows.map((window) => unspentUnits(window.units, window)));
   const budget = await state.budget(feature, terms.budgetCycle.name);
-  const payment = choosePayers(await payersOf(terms, budget, grants, planWindowUnits), units);
+  const payment = choosePayers(await payersOf(state, terms, budget, grants, planWindowUnits), units);
   const counted = windows.map((window) => ({
     window,
     units: window.cap.counts === "plan" ? payment.budgetUnits : units,
@@ -105,7 +105,7 @@ export async function releaseAndCharge(
   }));
   const planRooms = await planRoomsOf(state, terms, job, holds);
   const planWindowUnits = Math.min(...planRooms.map(sumUnits));
-  const payers = await payersOf(terms, budget, grants, planWindowUnits);
+  const payers = await payersOf(state, terms, budget, grants, planWindowUnits);
   const chosen = choosePayers(payers, units);
   const shortUnits = await takeShortfall(state, job, terms, payers, chosen);
   const budgetUnits = chosen.budgetUnits - shortUnits;
@@ -162,13 +162,14 @@ export function assumeExpiries(state: GateState): Promise<void> {
 
 /** The limit and the price matter only if a grant could pay instead of the budget. */
 async function payersOf(
+  state: GateState,
   terms: Terms,
   budget: BudgetRow,
   grants: Payers["grants"],
   planWindowUnits: number,
 ): Promise<Payers> {
   const hasGrants = grants.length > 0;
-  const limitUnits = hasGrants ? lastKnownUnits(await terms.limit()) : null;
+  const limitUnits = hasGrants ? lastKnownUnits(await state.limitUnder(terms)) : null;
   const isPriced = hasGrants && (await terms.isPriced());
   return { budget, grants, planWindowUnits, limitUnits, isPriced, includedUnits: terms.includedUnits };
 }
@@ -226,7 +227,7 @@ async function takeShortfall(
   });
   const unitsMax = Math.min(
     beyondUnits,
-    unitsBeyondLimit(payers, payment, lastKnownUnits(await terms.limit())),
+    unitsBeyondLimit(payers, payment, lastKnownUnits(await state.limitUnder(terms))),
   );
   const matched = takeInOrder(lapsed, unitsMax);
   for (const { grant, units } of matched) {

@@ -9,6 +9,7 @@ import type { RateWindow } from "../../../lib/gate/rate";
 import { runningJobsRefusal } from "../../../lib/gate/running-jobs";
 import type { BalanceId, Cap, Refusal, WindowId } from "../../../lib/gate/types";
 import type { Parts } from "../../../lib/ledger/parts";
+import { overageLimit } from "../../../lib/pricing/overage";
 import { must } from "../../../lib/shared/assert";
 import { ownValue } from "../../../lib/shared/own-value";
 import { addUnits } from "../../../lib/shared/units";
@@ -18,7 +19,7 @@ import type { QueryCtx } from "../../_generated/server";
 import { findBudget } from "../../lib/lookups";
 import { rateOf } from "../terms/rate";
 import { AccountReader } from "../terms/reader";
-import { termsAt } from "../terms/terms";
+import { type Terms, termsAt } from "../terms/terms";
 
 /** `_id` is null until the row is inserted. */
 export type BudgetRow = Omit<Doc<"budgets">, "_id" | "_creationTime"> & { _id: Id<"budgets"> | null };
@@ -73,7 +74,17 @@ export class GateState<Ctx extends Pick<QueryCtx, "db"> = Pick<QueryCtx, "db">> 
   }
 
   async limitRow(feature: string): Promise<LimitRow | null> {
-    return await (await termsAt(this, feature)).limit();
+    return await this.limitUnder(await termsAt(this, feature));
+  }
+
+  /** The limit of the terms, with the parts that depend on the budget. */
+  async limitUnder(terms: Terms): Promise<LimitRow | null> {
+    const { feature, budgetCycle, maxOverageUnits } = terms;
+    const row = await terms.limit();
+    if (row === null || row.readAtMs === null || maxOverageUnits === undefined) return row;
+    const budget = await this.budget(feature, budgetCycle.name);
+    const mostUnits = overageLimit(budget, terms.includedUnits ?? 0, maxOverageUnits);
+    return { ...row, limitUnits: Math.min(row.limitUnits ?? Infinity, mostUnits) };
   }
 
   /** A customer that has no plan but has an unexpired grant has a limit of 0. */
@@ -275,6 +286,15 @@ export class GateState<Ctx extends Pick<QueryCtx, "db"> = Pick<QueryCtx, "db">> 
     if (name === undefined || row.cycleName !== undefined) return row.cycleName === name;
     return !followsRestart(this.account, this.cycleAt(atMs));
   }
+}
+
+export function currentLimit(
+  ctx: Pick<QueryCtx, "db">,
+  account: Doc<"accounts">,
+  feature: string,
+  nowMs: number,
+): Promise<LimitRow | null> {
+  return new GateState(ctx, account, nowMs).limitRow(feature);
 }
 
 /** Soonest end first, then oldest. */

@@ -122,7 +122,7 @@ export class UnitOfWork extends GateState<MutationCtx> {
 
   /** Grants the caller the lease to read the limit. Later calls of the transaction wait for it. */
   async requestRefresh(feature: string): Promise<RefreshAnswer> {
-    const row = (await this.limitRow(feature)) ?? emptyLimitRow(this.account.provider);
+    const row = (await (await termsAt(this, feature)).limit()) ?? emptyLimitRow(this.account.provider);
     const granted = grantRefresh(row, this.nowMs);
     this.remember(cachedLimitName(feature), granted);
     return await grantRefreshLease(this.ctx, this.account._id, feature, granted);

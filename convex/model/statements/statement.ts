@@ -206,7 +206,7 @@ async function projectBillable(
 
   // The gate stops usage at the limit, so the projection stops there too. Without a plan, only grants pay.
   const terms = await termsAt(state, feature);
-  const limitUnits = lastKnownUnits(await terms.limit()) ?? Infinity;
+  const limitUnits = lastKnownUnits(await state.limitUnder(terms)) ?? Infinity;
   const budget = await state.budget(feature, cycle);
   const includedUnits = Math.max(0, (terms.includedUnits ?? 0) - (budget.includedUnits ?? 0));
   const prepaidUnits = prepaidUnitsOf(await state.grantBalances(feature));

@@ -69,7 +69,8 @@ async function isCoveredByPlan(reader: AccountReader, feature: string, units: nu
   if (ownValue(purchase.terms?.prices, feature) !== undefined) return true;
   if (Number(monthlyFee(purchase)) === 0) return false;
   const terms = await termsAt(reader, feature);
-  return units <= (lastKnownUnits(await terms.limit()) ?? Infinity);
+  const mostUnits = (terms.includedUnits ?? 0) + (terms.maxOverageUnits ?? Infinity);
+  return units <= Math.min(mostUnits, lastKnownUnits(await terms.limit()) ?? Infinity);
 }
 
 function wasAdmittedOn(job: Job, planKey: string | null): boolean {

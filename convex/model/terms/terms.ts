@@ -9,15 +9,13 @@ import type { LineKey } from "../../../lib/ledger/lines";
 import { agreementAt } from "../../../lib/ledger/meter";
 import { periodAt, type Purchase } from "../../../lib/pricing/timeline";
 import { ownValue } from "../../../lib/shared/own-value";
-import type { Doc } from "../../_generated/dataModel";
-import type { QueryCtx } from "../../_generated/server";
 import { findLimit } from "../../lib/lookups";
 import { findFeature } from "../catalog/features";
 import type { OwnTerms } from "../catalog/history";
 import { allowanceIn, currentAllowance } from "./allowance";
 import { changedAtMs, choiceOf, earlierOwnTerms, hasLocalPlans, termsTimeline } from "./history";
 import { limitUnder } from "./limits";
-import { AccountReader } from "./reader";
+import type { AccountReader } from "./reader";
 
 /**
  * What a customer may use of one feature at one instant, and what that costs. One instant decides everything about a
@@ -31,6 +29,7 @@ export interface Terms extends LineKey {
   /** The cycle whose budget pays. A job draws on the cycle in which it started. */
   readonly budgetCycle: Cycle;
   readonly includedUnits: number | null;
+  readonly maxOverageUnits: number | undefined;
   readonly caps: readonly Cap[];
   /** The local plan's price is 0 or waived, so the usage is sent to no provider. */
   readonly isZeroPriced: boolean;
@@ -73,15 +72,6 @@ async function earlierTerms(reader: AccountReader, feature: string, atMs: number
   return await readTerms(reader, period, { feature, atMs, budgetCycle, includedUnits });
 }
 
-export async function currentLimit(
-  ctx: Pick<QueryCtx, "db">,
-  account: Doc<"accounts">,
-  feature: string,
-  nowMs: number,
-): Promise<LimitRow | null> {
-  return await (await termsAt(new AccountReader(ctx, account, nowMs), feature)).limit();
-}
-
 export async function readTerms(
   reader: AccountReader,
   { planKey, isTrial, subscribedMeters, terms: plan }: Purchase,
@@ -118,6 +108,7 @@ export async function readTerms(
       plan?.baseRevision === current?.baseRevision,
     budgetCycle,
     includedUnits,
+    maxOverageUnits: ownValue(own.maxOverage, feature) ?? ownValue(plan?.maxOverage, feature),
     caps: effectiveCaps(feature, plan?.caps, own.caps),
     isZeroPriced,
     limit: isTrial && includedUnits !== null ? () => atMost(limit(), includedUnits) : limit,

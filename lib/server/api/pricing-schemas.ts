@@ -73,6 +73,7 @@ const capInput = z.strictObject({
 });
 
 const included = z.record(catalogKey, units(0, "Units per cycle that are not billed"));
+const maxOverage = z.record(catalogKey, units(0, "Billable units per cycle"));
 const jobsPerMinute = z.number().int().min(0).max(JOBS_PER_MINUTE_MAX);
 const flags = z.record(catalogKey, z.boolean("A flag is true or false"));
 const maxRunningJobs = z.number().int().min(0).max(RUNNING_JOBS_MAX);
@@ -109,6 +110,7 @@ function mergeable<Value extends z.ZodType>(
 /** What plans and customers share, in responses. */
 export const pricingFields = {
   included: included.optional(),
+  maxOverage: maxOverage.optional(),
   caps: z.array(cap).optional(),
   jobsPerMinute: jobsPerMinute.optional(),
   models: z.array(z.string()).optional(),
@@ -128,6 +130,10 @@ export const planFields = {
 /** What plans and customers share, in requests. */
 export const pricingBody = {
   included: clearable(included, "Units per cycle that are not billed, by feature"),
+  maxOverage: clearable(
+    maxOverage,
+    "By feature, the most units per cycle beyond the included ones. It can only lower a limit",
+  ),
   caps: clearable(z.array(capInput), `Limits per window, at most ${CAPS_PER_FEATURE_MAX} per feature`),
   jobsPerMinute: clearable(jobsPerMinute, "New jobs per minute"),
   models: clearable(
@@ -159,6 +165,7 @@ export const planPatchBody = {
   prices: mergeable(pricing.prices.unwrap()),
   included: mergeable(included),
   includedPerSeat: mergeable(included),
+  maxOverage: mergeable(maxOverage),
   flags: mergeable(flags),
   lowBalance: mergeable(lowBalance),
 } satisfies Schemas<(typeof RECORD_FIELDS)[number] | "currency">;

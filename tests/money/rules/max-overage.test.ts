@@ -1,0 +1,116 @@
+import { expect, test } from "vitest";
+import {
+  change,
+  day,
+  edit,
+  hold,
+  LATER,
+  move,
+  openStory,
+  operator,
+  refundFirst,
+  refused,
+  runStory,
+  settle,
+  type Step,
+  type Story,
+  titled,
+  tokens,
+  total,
+  usage,
+  use,
+  warns,
+} from "./story.ts";
+
+const most = (units: number) => ({ maxOverage: tokens(units) });
+const room = (freeUnits: number | null) => usage({ freeUnits });
+const seated = { team: { includedPerSeat: tokens(3000), prices: {} } };
+const isRefused =
+  (units: number): Step =>
+  async ({ own }) =>
+    expect(await own("POST /jobs", { key: "over", units })).toMatchObject({ code: "limit_reached" });
+
+const STORIES: Story[] = [
+  [
+    "five seats of 3,000 can use exactly 15,000",
+    { plan: "team", seats: 5 },
+    [
+      edit("team", { limits: tokens(3000) }, warns("limit_ignores_seats")),
+      room(3000),
+      edit("team", { limits: tokens(null), ...most(0) }, warns()),
+      room(15_000),
+      isRefused(15_001),
+      hold(15_000),
+      settle(15_000),
+      room(0),
+    ],
+    seated,
+  ],
+  [
+    "a limit below two seats warns although there is a price",
+    {},
+    [edit("team", { limits: tokens(1000) }, warns("limit_ignores_seats"))],
+  ],
+  [
+    "an unlimited feature without a price warns beside other prices",
+    {},
+    [edit("metered", { prices: { tokens: null, clicks: "1" } }, warns("price_removed", "price_missing"))],
+  ],
+  [
+    "overage before an upgrade does not reduce the new allowance",
+    { plan: "starter" },
+    [use(1500), move("big"), room(19_000)],
+    { big: most(0) },
+  ],
+  [
+    "overage counts across plans",
+    { plan: "starter", ...most(800) },
+    [use(1500), room(300), move("big"), room(19_300)],
+  ],
+  ["it never raises a limit", { plan: "free", ...most(5000) }, [room(100)]],
+  [
+    "a customer's value overrides the plan's until it is cleared",
+    { plan: "starter", ...most(50) },
+    [room(1050), change({ maxOverage: null }), room(1000)],
+    { starter: most(0) },
+  ],
+  ["a refund returns room", { plan: "starter", ...most(100) }, [use(1300), room(0), refundFirst, room(1100)]],
+  [
+    "grants continue past it",
+    { plan: "starter", ...most(0) },
+    [
+      ({ shop }) => shop.service("PUT /customers/own/grants/pack", { units: 500 }),
+      room(1500),
+      use(1500),
+      total("20.00"),
+    ],
+  ],
+  [
+    "it can be deferred",
+    { plan: "starter" },
+    [edit("starter", { ...most(0), ...LATER }), room(null), day(31), room(1000)],
+  ],
+  [
+    "invalid values are refused",
+    { plan: "starter" },
+    [
+      change(most(-1), refused(/maxOverage/)),
+      edit("starter", { maxOverage: { tokns: 1 } }, refused(/maxOverage.*tokns/)),
+      room(null),
+    ],
+  ],
+];
+
+test.each(titled(STORIES))("%s", (_, story) => runStory(story));
+
+test("usage beyond it sends each threshold once", async () => {
+  const story = await openStory({ plan: "starter" }, { big: most(0) });
+  const { shop } = story;
+  await shop.operator("POST /webhook-endpoints", {
+    url: "https://hooks.test/usage",
+    events: ["usage.threshold_reached"],
+    thresholds: [80],
+  });
+  for (const step of [use(1500), move("big"), use(18_000), use(1500), use(1)]) await step(story);
+  expect(await shop.backend().readAll("alerts")).toHaveLength(1);
+});
