@@ -82,8 +82,11 @@ export function nextCycle(schedule: Schedule, cycle: Cycle): Cycle {
 
 /** A cycle's name with the bounds of its anchor's full period, which is longer if a restart began or ended the cycle. */
 export function periodOf(schedule: Schedule, { name, startMs }: Cycle): Cycle {
-  const anchorMs = restartsOf(schedule).find(({ atMs }) => atMs > startMs)?.anchorMs ?? anchorOf(schedule);
-  return { ...cycleAt(anchorMs, startMs), name };
+  return { ...cycleAt(anchorAt(schedule, startMs), startMs), name };
+}
+
+export function anchorAt(schedule: Schedule, instantMs: number): number | null {
+  return restartsOf(schedule).find(({ atMs }) => atMs > instantMs)?.anchorMs ?? anchorOf(schedule);
 }
 
 export function followsRestart(schedule: Schedule, { startMs }: Pick<Cycle, "startMs">): boolean {

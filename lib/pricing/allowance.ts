@@ -1,7 +1,8 @@
 import type { Cycle } from "../billing/cycle.ts";
+import { rounded } from "../billing/money.ts";
 import { ownValue } from "../shared/own-value.ts";
 import { UNITS_MAX } from "../shared/units.ts";
-import { hasHigherFee } from "./fees.ts";
+import { hasHigherFee, monthlyFee } from "./fees.ts";
 import { chargesPerSeat, type PaidSeats, withSeats } from "./seats.ts";
 import type { Period, Purchase } from "./timeline.ts";
 
@@ -14,6 +15,8 @@ export interface Scope {
   readonly feature: string;
   /** The anchor's full period, which is longer than the cycle if a cycle restart began or ended it. */
   readonly month: Omit<Cycle, "name">;
+  /** The cycle's anchor is not in its future, so a subscription that restarted it has paid for the whole month. */
+  readonly isAnchorPast: boolean;
   /** The customer's own `included`, which replaces that of every plan. */
   readonly ownUnits?: number;
 }
@@ -25,7 +28,14 @@ type Stay = readonly [Step, ...Step[]];
 interface Bought {
   readonly last: Step;
   readonly units: number;
+  /** The cycle's highest monthly allowance, and the most units that it has had, times the month's length. */
+  readonly highestUnits: bigint;
+  readonly mostUnitMs: bigint;
   readonly seatsByPlan: ReadonlyMap<string | null, PaidSeats>;
+}
+
+export function isProrated(terms: Purchase["terms"]): boolean {
+  return terms?.prorateIncluded === true;
 }
 
 /** The included units of a full month without changes. Null if neither the plan nor the customer sets any. */
@@ -89,8 +99,33 @@ function buy(stay: Stay, before: Bought | undefined, scope: Scope): Bought {
     seatsAtMove(stay[0], before, month),
   );
   const seatsByPlan = new Map(before?.seatsByPlan).set(last.planKey, paid);
-  const unitMs = baseUnits * monthMs + unitsPerSeat * BigInt(paid.seatMs);
-  return { last, seatsByPlan, units: Number((unitMs + monthMs - 1n) / monthMs) };
+  const prorates = isProrated(last.terms) && !last.isTrial;
+  let { highestUnits = 0n, mostUnitMs = 0n } = before ?? {};
+  for (const step of stay) {
+    const addedUnits = baseUnits + unitsPerSeat * BigInt(step.seats) - highestUnits;
+    if (addedUnits <= 0n) continue;
+    highestUnits += addedUnits;
+    const isWholeMonth = prorates && step === stay[0] && paysWholeFee(step, scope);
+    if (prorates)
+      mostUnitMs += addedUnits * (isWholeMonth ? monthMs : BigInt(Math.max(0, month.endMs - step.fromMs)));
+  }
+  let unitMs =
+    baseUnits * monthMs + unitsPerSeat * (prorates ? BigInt(paid.count) * monthMs : BigInt(paid.seatMs));
+  if (unitMs > mostUnitMs) {
+    if (prorates) unitMs = mostUnitMs;
+    else mostUnitMs = unitMs;
+  }
+  return { last, seatsByPlan, highestUnits, mostUnitMs, units: Number((unitMs + monthMs - 1n) / monthMs) };
+}
+
+/** A cycle starts here a little after it does at Stripe, or after an anchor that the backend computed. */
+function paysWholeFee(step: Step, { month: { startMs, endMs }, isAnchorPast }: Scope): boolean {
+  const { cause, subscribedMeters, terms, fromMs } = step;
+  if (cause?.kind === "customer" && cause.restart && subscribedMeters && isAnchorPast) return true;
+  const [fee, currency] = [monthlyFee(step), terms?.currency];
+  if (currency === undefined || fromMs <= startMs || fromMs >= endMs) return false;
+  const owed = rounded(fee, currency, endMs - fromMs, endMs - startMs);
+  return Number(owed) > 0 && owed === rounded(fee, currency);
 }
 
 /** The seats that a stay starts with. Seats that cost nothing on the previous plan count as added now, except the first. */

@@ -73,6 +73,8 @@ export const FIELDS = {
   /** Units per cycle that are not billed. */
   included: field(unitsValidator, { merge: "record", override: "dated" }, byFeature()),
   includedPerSeat: field(unitsValidator, { merge: "record", override: "none" }, byFeature()),
+  /** Included units are prorated like the fee. */
+  prorateIncluded: field(v.boolean(), { merge: "value", override: "none" }),
   /** The most billable units of a cycle. It can only lower a limit. */
   maxOverage: field(unitsValidator, { merge: "record", override: "dated" }, byFeature()),
   caps: field(

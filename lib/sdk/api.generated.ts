@@ -2351,6 +2351,10 @@ export interface Operations {
         [k: string]: number;
       } | null;
       /**
+       * A customer that joins the plan within a cycle gets the same share of the included units as it pays of the fee. If omitted, it is unchanged; null clears it
+       */
+      prorateIncluded?: boolean | null;
+      /**
        * A subscription to one of these prices gives this plan. At most 200. If omitted, it is unchanged; null clears it
        */
       stripePriceIds?: string[] | null;
@@ -2414,6 +2418,7 @@ export interface Operations {
            */
           [k: string]: number;
         };
+        prorateIncluded?: boolean;
         included?: {
           /**
            * Units per cycle that are not billed
@@ -2615,6 +2620,10 @@ export interface Operations {
         [k: string]: number | null;
       } | null;
       /**
+       * A customer that joins the plan within a cycle gets the same share of the included units as it pays of the fee. If omitted, it is unchanged; null clears it
+       */
+      prorateIncluded?: boolean | null;
+      /**
        * A subscription to one of these prices gives this plan. At most 200. If omitted, it is unchanged; null clears it
        */
       stripePriceIds?: string[] | null;
@@ -2678,6 +2687,7 @@ export interface Operations {
            */
           [k: string]: number;
         };
+        prorateIncluded?: boolean;
         included?: {
           /**
            * Units per cycle that are not billed
@@ -2802,6 +2812,7 @@ export interface Operations {
            */
           [k: string]: number;
         };
+        prorateIncluded?: boolean;
         included?: {
           /**
            * Units per cycle that are not billed
@@ -2925,6 +2936,7 @@ export interface Operations {
            */
           [k: string]: number;
         };
+        prorateIncluded?: boolean;
         included?: {
           /**
            * Units per cycle that are not billed
@@ -3546,6 +3558,10 @@ export interface Operations {
              */
             [k: string]: number;
           } | null;
+          /**
+           * A customer that joins the plan within a cycle gets the same share of the included units as it pays of the fee. If omitted, it is unchanged; null clears it
+           */
+          prorateIncluded?: boolean | null;
           /**
            * A subscription to one of these prices gives this plan. At most 200. If omitted, it is unchanged; null clears it
            */

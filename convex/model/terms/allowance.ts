@@ -1,5 +1,5 @@
-import { type Cycle, periodOf } from "../../../lib/billing/cycle";
-import { allowanceOf, monthlyAllowance, type Scope } from "../../../lib/pricing/allowance";
+import { anchorAt, type Cycle, periodOf } from "../../../lib/billing/cycle";
+import { allowanceOf, isProrated, monthlyAllowance, type Scope } from "../../../lib/pricing/allowance";
 import { type Period, periodAt, type Purchase, RULESET } from "../../../lib/pricing/timeline";
 import { ownValue } from "../../../lib/shared/own-value";
 import type { Doc } from "../../_generated/dataModel";
@@ -73,13 +73,16 @@ export async function allowanceAfterMove(
 async function scopeOf(reader: AccountReader, cycle: Cycle, feature: string, atMs: number): Promise<Scope> {
   const { account } = reader;
   const { included } = (await earlierOwnTerms(reader, atMs)) ?? account;
-  return { feature, month: periodOf(account, cycle), ownUnits: ownValue(included, feature) };
+  const isAnchorPast = (anchorAt(account, cycle.startMs) ?? 0) <= cycle.startMs;
+  return { feature, month: periodOf(account, cycle), isAnchorPast, ownUnits: ownValue(included, feature) };
 }
 
 function dependsOnHistory({ account, stored, cycle }: AccountReader, plan: Doc<"plans">): boolean {
   if ((plan.feeEditedAtMs ?? 0) >= cycle.startMs) return true;
   if (changedAtMs(account) < cycle.startMs) return false;
-  return account !== stored || account.hadFee === true || plan.includedPerSeat !== undefined;
+  return (
+    account !== stored || account.hadFee === true || plan.includedPerSeat !== undefined || isProrated(plan)
+  );
 }
 
 /** Everything but the customer's history that the stored units follow from. */
@@ -92,5 +95,6 @@ function basisOf({ account, cycle }: AccountReader, plan: Doc<"plans">): string 
     priceRevision,
     included,
     includedPerSeat,
+    isProrated(plan),
   ]);
 }

@@ -1,5 +1,6 @@
 import { cycleByName } from "../../../lib/billing/cycle";
 import { cyclesBetween } from "../../../lib/business/months";
+import { isProrated } from "../../../lib/pricing/allowance";
 import { monthlyFee } from "../../../lib/pricing/fees";
 import { lastPricedPeriod, periodsOfJob } from "../../../lib/pricing/job-plan";
 import type { Period } from "../../../lib/pricing/timeline";
@@ -37,7 +38,9 @@ export async function termsOfJob(reader: AccountReader, job: Job, units: number)
   const amounts = [
     isOfCycle
       ? await allowanceIn(reader, budgetCycle, feature, earlier, nowMs)
-      : await allowanceAfterMove(reader, feature, purchase, budgetCycle, Infinity),
+      : started && isProrated(purchase.terms)
+        ? null
+        : await allowanceAfterMove(reader, feature, purchase, budgetCycle, Infinity),
     // A job that has outlasted its cycle still has the included units that the cycle ended with.
     started && (await allowanceIn(reader, started, feature)),
   ].filter((amount) => amount !== null);

@@ -124,6 +124,7 @@ export const planFields = {
   ...pricing,
   fee: fee.optional(),
   includedPerSeat: included.optional(),
+  prorateIncluded: z.boolean().optional(),
   ...pricingFields,
 } satisfies Schemas<FieldName>;
 
@@ -156,6 +157,10 @@ export const planTermsBody = {
   ...pricingBody,
   fee: clearable(fee, "A monthly fee"),
   includedPerSeat: clearable(included, "Added to included for each seat"),
+  prorateIncluded: clearable(
+    z.boolean(),
+    "A customer that joins the plan within a cycle gets the same share of the included units as it pays of the fee",
+  ),
 } satisfies Schemas<FieldName>;
 
 /** The fields of `planTermsBody` that differ in a PATCH. */
