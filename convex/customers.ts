@@ -1,12 +1,12 @@
 import { v } from "convex/values";
 import { requireCustomer, serviceAction, serviceMutation, serviceQuery } from "./lib/functions";
 import { findStripeAccount, nextCursor } from "./lib/lookups";
+import { changeCustomer, changedCustomerValidator } from "./model/customers/changeEffects";
 import { saveLinkedCustomer } from "./model/customers/customerLink";
 import {
   customerArgs,
   customerValidator,
   deleteCustomer,
-  saveCustomer,
   type SavedCustomer,
   savedCustomerValidator,
   viewCustomer,
@@ -21,8 +21,8 @@ import { matchingAccounts, TERMS_READ_MAX } from "./model/dashboard/customerList
 
 export const put = serviceMutation({
   args: customerArgs,
-  returns: savedCustomerValidator,
-  handler: (ctx, change) => saveCustomer(ctx, change, null, ctx.actor, Date.now()),
+  returns: changedCustomerValidator,
+  handler: (ctx, change) => changeCustomer(ctx, change, ctx.actor, Date.now()),
 });
 
 /** `ownerId` is a Kinde user id or organization code. */

@@ -16,6 +16,10 @@ const OPTIONS = {
   },
   "dry-run": { type: "boolean", help: "validate and show the differences, but save nothing" },
   "next-cycle": { type: "boolean", help: "apply plan edits at each customer's next cycle instead of now" },
+  "correct-fee": {
+    type: "string",
+    help: "plans, separated by commas, whose higher fee in the open cycle was a mistake",
+  },
   ...SERVER_OPTIONS,
   json: { type: "boolean", help: "print the result as JSON only" },
 } as const;
@@ -28,7 +32,8 @@ await runCommand("push", USAGE, OPTIONS, async (options) => {
   if (options.file === undefined) throw usageError("name the file to push (see --help)");
   const url = serverUrl(options.url);
   const effective = options["next-cycle"] ? "next_cycle" : "now";
-  const body = { ...(await readPriceList(options.file)), effective, dryRun: options["dry-run"] };
+  const correctFee = options["correct-fee"]?.split(",").map((key) => key.trim());
+  const body = { ...(await readPriceList(options.file)), effective, correctFee, dryRun: options["dry-run"] };
   const result = await send(url, {
     method: "PUT",
     path: "/price-list",

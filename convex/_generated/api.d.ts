@@ -89,6 +89,7 @@ import type * as model_catalog_planPatch from "../model/catalog/planPatch.js";
 import type * as model_catalog_planWarnings from "../model/catalog/planWarnings.js";
 import type * as model_catalog_plans from "../model/catalog/plans.js";
 import type * as model_catalog_pricing from "../model/catalog/pricing.js";
+import type * as model_customers_changeEffects from "../model/customers/changeEffects.js";
 import type * as model_customers_customerLink from "../model/customers/customerLink.js";
 import type * as model_customers_customers from "../model/customers/customers.js";
 import type * as model_customers_deletion from "../model/customers/deletion.js";
@@ -396,6 +397,7 @@ declare const fullApi: ApiFromModules<{
   "model/catalog/planWarnings": typeof model_catalog_planWarnings;
   "model/catalog/plans": typeof model_catalog_plans;
   "model/catalog/pricing": typeof model_catalog_pricing;
+  "model/customers/changeEffects": typeof model_customers_changeEffects;
   "model/customers/customerLink": typeof model_customers_customerLink;
   "model/customers/customers": typeof model_customers_customers;
   "model/customers/deletion": typeof model_customers_deletion;

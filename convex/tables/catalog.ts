@@ -18,6 +18,8 @@ import {
 
 /** `RULESET` of lib/pricing/timeline.ts when the row was written. */
 const ruleset = v.optional(v.number());
+/** The change was sent with `correctFee`. */
+const correctsFee = v.optional(v.literal(true));
 
 /** What operators configure for their product. */
 export const catalogTables = {
@@ -76,6 +78,7 @@ export const catalogTables = {
     ...planTermsFields,
     ...seatFields,
     ruleset,
+    correctsFee,
     priceRevision: v.optional(v.number()),
   })
     .index("by_subject", ["subject", "untilMs"])
@@ -91,6 +94,7 @@ export const catalogTables = {
     isTrial: v.optional(v.literal(true)),
     isDeferred: v.optional(v.literal(true)),
     ruleset,
+    correctsFee,
     /** Present if a Stripe subscription sets the plan: the event names of the meters that it bills. */
     subscribedMeters: v.optional(v.array(v.string())),
     /** A `nextPlan`, which can be written after its instant. */

@@ -16,8 +16,10 @@ export const feeLineValidator = v.object({
 });
 export type FeeLine = Infer<typeof feeLineValidator>;
 
+type Priced = Pick<Purchase, "terms" | "seats" | "isTrial">;
+
 /** The fee of a full month. A trial has none. */
-export function monthlyFee(purchase: Purchase | null): string {
+export function monthlyFee(purchase: Priced | null): string {
   const fee = purchase?.terms?.fee;
   return fee === undefined || purchase?.isTrial
     ? "0"
@@ -25,7 +27,7 @@ export function monthlyFee(purchase: Purchase | null): string {
 }
 
 /** Fees in two currencies are both owed in full, so any fee counts as higher than one in another currency. */
-export function hasHigherFee(one: Purchase | null, other: Purchase): boolean {
+export function hasHigherFee(one: Priced | null, other: Priced): boolean {
   const isComparable = one?.terms?.currency === other.terms?.currency;
   return toScaled(monthlyFee(one)) > (isComparable ? toScaled(monthlyFee(other)) : 0n);
 }

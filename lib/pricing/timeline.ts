@@ -1,4 +1,5 @@
 import type { Cycle } from "../billing/cycle.ts";
+import { correctCustomerFee, correctPlanFee } from "./corrections.ts";
 import { applyEdit } from "./edit.ts";
 import type { PlanTerms } from "./fields.ts";
 
@@ -15,6 +16,8 @@ interface Dated {
   readonly order: number;
   /** A scheduled change can be written after its instant. It comes first at that instant. */
   readonly isScheduled?: true;
+  /** The change was sent with `correctFee`. */
+  readonly correctsFee?: true;
 }
 
 /** What the customer has chosen. */
@@ -56,8 +59,10 @@ export interface Period extends Purchase {
   readonly fromMs: number;
   /** Null for the first period, which has what the previous cycle left. */
   readonly cause: Change | null;
-  /** What the period is charged as. Null if a change at the first instant of the cycle or the customer replaced it. */
+  /** What decides its fee and included units. A correction restates it. Null if a change at the first instant of the cycle or the customer replaced it. */
   readonly billed: Purchase | null;
+  /** A customer's correction reached back to this period. */
+  readonly isCorrected?: boolean;
 }
 
 export type Timeline = readonly [Period, ...Period[]];
@@ -68,9 +73,13 @@ export function timelineOf(
   cycle: Cycle,
   { createdAtMs, deletedAtMs }: { readonly createdAtMs: number; readonly deletedAtMs: number | null },
 ): Timeline {
-  const { before, during } = splitAtCycle(
-    untilDeletion(changes.toSorted(inOrderOfEffect), deletedAtMs),
-    cycle,
+  const sorted = changes.toSorted(inOrderOfEffect);
+  const { before, during } = splitAtCycle(sorted, cycle);
+  // In the millisecond of a deletion, an edit counts only if the customer changed after it.
+  const afterDeletion = new Set(
+    sorted
+      .slice(sorted.findLastIndex(({ kind }) => kind === "customer") + 1)
+      .filter((change) => change.fromMs >= (deletedAtMs ?? Infinity)),
   );
   const newest = new Map<string | null, PlanTerms>();
   let choice: Choice = { planKey: null, seats: 1 };
@@ -82,15 +91,12 @@ export function timelineOf(
   /** The plan as the customer has it while an edit is deferred. Its `priceRevision` is that from before the edit. */
   let pending: PlanTerms | undefined;
   let fromMs = cycle.startMs;
-  const periodFrom = (cause: Change | null): Period => {
+  const currentPurchase = (): Purchase => {
     const { planKey, seats, isTrial, subscribedMeters } = choice;
-    const purchase = {
-      planKey,
-      seats,
-      isTrial,
-      subscribedMeters,
-      terms: effectiveTerms(newest.get(planKey), pending),
-    };
+    return { planKey, seats, isTrial, subscribedMeters, terms: effectiveTerms(newest.get(planKey), pending) };
+  };
+  const periodFrom = (cause: Change | null): Period => {
+    const purchase = currentPurchase();
     return { ...purchase, fromMs, cause, billed: purchase };
   };
 
@@ -105,10 +111,12 @@ export function timelineOf(
       if (change === firstOfCustomer && isAtStart) periods = unbilled(periods);
       if (change.planKey !== choice.planKey) pending = undefined;
       choice = change;
+      if (change.correctsFee) periods = correctCustomerFee(periods, currentPurchase());
     } else {
+      if (change.correctsFee) periods = correctPlanFee(periods, change);
       const replaced = newest.get(change.planKey) ?? { limits: {} };
       newest.set(change.planKey, change.terms);
-      if (change.planKey !== choice.planKey) continue;
+      if (change.planKey !== choice.planKey || afterDeletion.has(change)) continue;
       if (change.isDeferred) pending ??= replaced;
       else pending &&= { ...pending, ...applyEdit(pending, { before: replaced, after: change.terms }) };
     }
@@ -125,12 +133,6 @@ export function periodAt(timeline: Timeline, atMs: number = Infinity): Period {
 function inOrderOfEffect(one: Dated, other: Dated): number {
   if (!one.isScheduled && !other.isScheduled) return one.order - other.order;
   return one.fromMs - other.fromMs || Number(!one.isScheduled) - Number(!other.isScheduled);
-}
-
-/** In the millisecond of a deletion, an edit counts only if the customer changed after it. */
-function untilDeletion(changes: readonly Change[], deletedAtMs: number | null): Change[] {
-  const last = changes.findLastIndex(({ kind }) => kind === "customer");
-  return changes.filter((change, index) => index <= last || change.fromMs < (deletedAtMs ?? Infinity));
 }
 
 /** A cycle whose `endMs` is infinite takes every later change. */

@@ -1018,6 +1018,10 @@ export interface Operations {
        */
       restartCycle?: boolean;
       /**
+       * Undoes a mistaken plan or number of seats. Since the customer's last rise in the open cycle, or else for the whole cycle, it owes no higher fee than this request leaves
+       */
+      correctFee?: boolean;
+      /**
        * Replaces all of the customer's own limits. null is unlimited
        */
       limits?: {
@@ -1119,6 +1123,13 @@ export interface Operations {
     output: {
       customer: Customer;
       created: boolean;
+      /**
+       * Effects that may be unintended. `fee_still_owed`: the open cycle still owes a higher fee. `next_plan_removed`: a scheduled change was removed
+       */
+      warnings: {
+        code: string;
+        message: string;
+      }[];
     };
   };
   getCustomer: {
@@ -2363,6 +2374,10 @@ export interface Operations {
        */
       isDefault?: boolean | null;
       /**
+       * Undoes a mistaken fee. In each customer's open cycle, the time on this plan owes no higher fee than this request leaves. Closed cycles need adjustments
+       */
+      correctFee?: boolean;
+      /**
        * With next_cycle, each customer gets the edit at its next cycle, and a joining one at once. Defaults to now
        */
       effective?: "now" | "next_cycle";
@@ -2479,7 +2494,7 @@ export interface Operations {
         isDefault?: true;
       };
       /**
-       * Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used. `limit_ignores_seats`: its included units grow with seats, and its limit does not. `price_missing`: it is unlimited and has no price
+       * Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used. `limit_ignores_seats`: its included units grow with seats, and its limit does not. `price_missing`: it is unlimited and has no price. `fee_still_owed`, with an empty feature: the fee was lowered without correctFee
        */
       warnings: {
         code: string;
@@ -2632,6 +2647,10 @@ export interface Operations {
        */
       isDefault?: boolean | null;
       /**
+       * Undoes a mistaken fee. In each customer's open cycle, the time on this plan owes no higher fee than this request leaves. Closed cycles need adjustments
+       */
+      correctFee?: boolean;
+      /**
        * With next_cycle, each customer gets the edit at its next cycle, and a joining one at once. Defaults to now
        */
       effective?: "now" | "next_cycle";
@@ -2748,7 +2767,7 @@ export interface Operations {
         isDefault?: true;
       };
       /**
-       * Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used. `limit_ignores_seats`: its included units grow with seats, and its limit does not. `price_missing`: it is unlimited and has no price
+       * Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used. `limit_ignores_seats`: its included units grow with seats, and its limit does not. `price_missing`: it is unlimited and has no price. `fee_still_owed`, with an empty feature: the fee was lowered without correctFee
        */
       warnings: {
         code: string;
@@ -3701,6 +3720,10 @@ export interface Operations {
        */
       effective?: "now" | "next_cycle";
       /**
+       * The listed plans whose fee was a mistake, or true for all of them. See PUT /plans/{key}
+       */
+      correctFee?: string[] | boolean;
+      /**
        * Validate and return the differences, but save nothing
        */
       dryRun?: boolean;
@@ -3714,6 +3737,10 @@ export interface Operations {
         type: "feature" | "model" | "plan";
         key: string;
         action: "create" | "update" | "none";
+        /**
+         * Present for a plan that correctFee names
+         */
+        correctsFee?: true;
         fields: {
           /**
            * The names that lead to the field, such as ["prices", "images"]

@@ -10,7 +10,10 @@ export function reportOf({ dryRun, changes, unlisted, warnings }: PushResult, ur
   const sections = [
     changes.flatMap(linesOf),
     others.map(([section, keys]) => `Not in the file, left unchanged: ${section} ${keys.join(", ")}`),
-    warnings.map(({ plan, message }) => `Warning: plan ${plan}: ${message}.`),
+    warnings.map(
+      ({ plan, message }) =>
+        `Warning: plan ${plan}: ${message.replace('"correctFee": true', `--correct-fee ${plan}`)}.`,
+    ),
     [
       dryRun
         ? `Dry run on ${url}: ${created} to create, ${updated} to update, ${unchanged} unchanged. Nothing was saved.`
@@ -20,12 +23,13 @@ export function reportOf({ dryRun, changes, unlisted, warnings }: PushResult, ur
   return sections.flatMap((lines) => (lines.length > 0 ? lines.join("\n") : [])).join("\n\n");
 }
 
-function linesOf({ type, key, action, fields }: Change): string[] {
-  if (action === "none") return [];
+function linesOf({ type, key, action, fields, correctsFee }: Change): string[] {
+  if (action === "none" && !correctsFee) return [];
   const lines = fields.map(({ path, before, after, reprices }) => {
     const values = action === "create" ? shown(after) : `${shown(before)} -> ${shown(after)}`;
     return `    ${path.join(".")}: ${values}${reprices ? "  (reprices the open cycle)" : ""}`;
   });
+  if (correctsFee) lines.push("    The fee is corrected in open cycles. Closed cycles need adjustments.");
   return [`${action === "create" ? "+" : "~"} ${type} ${key}`, ...lines];
 }
 

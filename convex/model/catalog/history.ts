@@ -26,12 +26,18 @@ export const planSubject = (planKey: string): string => `plan ${planKey}`;
 export async function recordRevision(
   ctx: MutationCtx,
   subject: string,
-  fields: Prices & Pick<PriceRow, "isDeferred" | "isScheduled" | "restart">,
+  fields: Prices & Pick<PriceRow, "isDeferred" | "isScheduled" | "restart" | "correctsFee">,
   nowMs: number,
   plan?: { readonly includedFeatures: readonly string[]; readonly isNew: boolean },
 ): Promise<number | undefined> {
   const newest = await lastRowBefore(ctx, subject, Number.MAX_SAFE_INTEGER);
-  if (newest !== null && !plan?.isNew && !fields.restart && hasSamePrices(newest, fields))
+  if (
+    newest !== null &&
+    !plan?.isNew &&
+    !fields.restart &&
+    !fields.correctsFee &&
+    hasSamePrices(newest, fields)
+  )
     return newest.revision;
   const revision = (newest?.revision ?? 0) + 1;
   const fromMs = Math.max(nowMs, newest?.fromMs ?? 0);
@@ -92,7 +98,7 @@ export async function recordPlanEdit(
   ctx: MutationCtx,
   before: Doc<"plans">,
   after: PlanTerms | null,
-  { isDeferred, nowMs }: { isDeferred?: true; nowMs: number },
+  { nowMs, ...effect }: Pick<PriceRow, "isDeferred" | "correctsFee"> & { nowMs: number },
 ): Promise<number | undefined> {
   const terms = planTermsOf(before);
   if (after !== null && isSameValue(terms, planTermsOf(after))) return before.termsSinceMs;
@@ -102,7 +108,7 @@ export async function recordPlanEdit(
     subject: planSubject(before.key),
     fromMs,
     untilMs,
-    isDeferred,
+    ...effect,
     ruleset: RULESET,
     ...terms,
   });

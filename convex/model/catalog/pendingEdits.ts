@@ -2,6 +2,7 @@ import { cycleAt } from "../../../lib/billing/cycle";
 import { applyEdit, inseparablePath } from "../../../lib/pricing/edit";
 import type { PlanTerms } from "../../../lib/pricing/fields";
 import { DAY_MS } from "../../../lib/shared/durations";
+import { isSameValue } from "../../../lib/shared/same-value";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
@@ -58,10 +59,12 @@ export function customersOfPlan(ctx: Reader, key: string, countMax: number): Pro
 /** Throws `invalid` if an immediate edit would bring a part of a deferred one forward. */
 export async function checkImmediateEdit(
   ctx: Reader,
-  edit: { readonly before: Doc<"plans">; readonly after: PlanTerms },
+  edit: { readonly before: Doc<"plans">; readonly after: PlanTerms; readonly correctFee: boolean },
   nowMs: number,
 ): Promise<void> {
   const errorOf = ({ terms }: PendingVersion): string | null => {
+    if (edit.correctFee && !isSameValue(terms.fee, edit.before.fee))
+      return "correctFee cannot be used while an edit of the fee is waiting for the next cycle. First replace that edit by setting a different fee at once, then send the correction";
     const path = inseparablePath(terms, edit);
     return (
       path &&

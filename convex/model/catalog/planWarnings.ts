@@ -3,7 +3,9 @@ import { type Infer, v } from "convex/values";
 import { FEATURE_CLICKS } from "../../../lib/billing/features";
 import { priceKey } from "../../../lib/billing/prices";
 import { monthlyAllowance } from "../../../lib/pricing/allowance";
+import { hasHigherFee } from "../../../lib/pricing/fees";
 import type { PlanTerms } from "../../../lib/pricing/fields";
+import { SEATS_MAX } from "../../../lib/pricing/seats";
 import { ownValue } from "../../../lib/shared/own-value";
 
 export const warningValidator = v.object({
@@ -13,7 +15,9 @@ export const warningValidator = v.object({
     "limit_missing",
     "included_above_limit",
     "limit_ignores_seats",
+    "fee_still_owed",
   ),
+  /** Empty in a warning about the fee. */
   feature: v.string(),
   message: v.string(),
 });
@@ -30,6 +34,17 @@ export function planWarnings(before: Plan | null, plan: Plan, quantities: readon
     ...removedPrices(before, plan),
     ...[...features].flatMap((key) => limitWarning(plan, key) ?? overageWarning(plan, key) ?? []),
   ];
+}
+
+/** A new currency restates the fee of the open cycle, so nothing stays owed. */
+export function loweredFee(before: Plan, plan: Plan): Warning[] {
+  if (plan.fee !== undefined && plan.currency !== before.currency) return [];
+  const isLower = [1, SEATS_MAX].some((seats) =>
+    hasHigherFee({ terms: before, seats }, { terms: plan, seats }),
+  );
+  const message =
+    'Customers still owe the higher fee for their open cycle. If it was a mistake, save the plan again with "correctFee": true. Cycles that have closed need adjustments';
+  return isLower ? [{ code: "fee_still_owed", feature: "", message }] : [];
 }
 
 function removedPrices(before: Plan | null, { prices = {} }: Plan): Warning[] {

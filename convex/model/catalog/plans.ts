@@ -18,10 +18,10 @@ import { checkKeyAndName, quantityFeatures } from "./features";
 import { withdrawFromSale } from "./hostedPage";
 import { changedModels } from "./models";
 import { checkImmediateEdit, customersOfPlan } from "./pendingEdits";
-import { planWarnings, warningValidator } from "./planWarnings";
+import { loweredFee, planWarnings, warningValidator } from "./planWarnings";
 import { checkPricing } from "./pricing";
 import { CURRENCY_RULE, isCurrency } from "../../../lib/billing/money";
-import { recordPlanEdit, planSubject, recordRevision } from "./history";
+import { lastRowBefore, planSubject, type PriceRow, recordPlanEdit, recordRevision } from "./history";
 import { markPlanChanged } from "../records/customerIndex";
 
 const PLANS_MAX = 200;
@@ -45,6 +45,7 @@ export const planArgs = {
   stripePriceIds: v.optional(v.union(v.array(v.string()), v.null())),
   isDefault: v.optional(v.union(v.boolean(), v.null())),
   effective: v.optional(v.union(v.literal("now"), v.literal("next_cycle"))),
+  correctFee: v.optional(v.boolean()),
 };
 
 export const savedPlanValidator = v.object({
@@ -90,10 +91,16 @@ export async function requirePlan(ctx: Pick<QueryCtx, "db">, key: string): Promi
 /** Creates or replaces a plan. The gate reads plans directly, so new limits apply to the next request. */
 export async function savePlan(
   ctx: MutationCtx,
-  { effective, ...change }: ObjectType<typeof planArgs>,
+  { effective, correctFee = false, ...change }: ObjectType<typeof planArgs>,
   actor: string,
   nowMs: number,
 ): Promise<SavedPlan> {
+  const isForNextCycle = effective === "next_cycle";
+  if (correctFee && isForNextCycle)
+    refuse(
+      "invalid",
+      'correctFee changes the open cycle, so it cannot be combined with "effective": "next_cycle"',
+    );
   checkKeyAndName(change);
   await checkPricing(ctx, change);
   const row = await findLocalPlan(ctx, change.key);
@@ -120,18 +127,25 @@ export async function savePlan(
   checkCurrency(row, plan);
   if (row === null && (await listPlans(ctx)).length >= PLANS_MAX)
     refuse("invalid", `An installation can have at most ${PLANS_MAX} plans`);
+  if (row !== null && !isForNextCycle)
+    await checkImmediateEdit(ctx, { before: row, after: plan, correctFee }, nowMs);
+  const isNewCorrection =
+    correctFee && !(await lastRowBefore(ctx, planSubject(plan.key), Infinity))?.correctsFee;
   // Every request of the plan's customers reads its row, so a repeated save must not write it.
-  if (row === null || !isSameValue(viewPlan(row), plan)) {
-    const isForNextCycle = effective === "next_cycle";
-    if (row !== null && !isForNextCycle) await checkImmediateEdit(ctx, { before: row, after: plan }, nowMs);
-    await writePlan(ctx, row, plan, isForNextCycle, nowMs);
-    const [details, before] = [
-      { ...auditDetails(plan), ...(isForNextCycle && { effective }) },
-      row && auditDetails(row),
-    ];
+  if (row === null || isNewCorrection || !isSameValue(viewPlan(row), plan)) {
+    const isDeferred = (isForNextCycle && row !== null) || undefined;
+    await writePlan(ctx, row, plan, { isDeferred, correctsFee: correctFee || undefined }, nowMs);
+    const details = {
+      ...auditDetails(plan),
+      ...(isForNextCycle && { effective }),
+      ...(correctFee && { correctFee }),
+    };
+    const before = row && auditDetails(row);
     await recordAct(ctx, { actor, action: "plan_saved", accountId: null, details, before, nowMs });
   }
-  return { plan, warnings: planWarnings(row, plan, await quantityFeatures(ctx)) };
+  const warnings = planWarnings(row, plan, await quantityFeatures(ctx));
+  if (row !== null && !isForNextCycle && !correctFee) warnings.push(...loweredFee(row, plan));
+  return { plan, warnings };
 }
 
 /** A price belongs to one plan, and the plan that becomes the default takes that role from another. */
@@ -166,11 +180,11 @@ async function writePlan(
   ctx: MutationCtx,
   row: Doc<"plans"> | null,
   plan: LocalPlan,
-  isForNextCycle: boolean,
+  effect: Pick<PriceRow, "isDeferred" | "correctsFee">,
   nowMs: number,
 ): Promise<void> {
   const { key: planKey, currency, prices, fee } = plan;
-  const isDeferred = (isForNextCycle && row !== null) || undefined;
+  const { isDeferred, correctsFee } = effect;
   const included = [row, plan].flatMap((each) =>
     [each?.included, each?.includedPerSeat].flatMap((units) => Object.entries(units ?? {})),
   );
@@ -178,7 +192,7 @@ async function writePlan(
   const priceRevision = await recordRevision(
     ctx,
     planSubject(planKey),
-    { planKey, currency, prices, fee, isDeferred },
+    { planKey, currency, prices, fee, ...effect },
     nowMs,
     {
       includedFeatures,
@@ -188,14 +202,15 @@ async function writePlan(
   const revised = { ...plan, priceRevision, hadFee: fee === undefined ? row?.hadFee : (true as const) };
   if (row === null) await ctx.db.insert("plans", { ...revised, termsSinceMs: nowMs });
   else {
-    const termsSinceMs = await recordPlanEdit(ctx, row, revised, { isDeferred, nowMs });
+    const termsSinceMs = await recordPlanEdit(ctx, row, revised, { ...effect, nowMs });
     const deferredAtMs = isDeferred ? termsSinceMs : row.deferredAtMs;
     const isFeeEdited =
       row.hadFee && !isDeferred && (!isSameValue(row.fee, fee) || row.currency !== currency);
     const feeEditedAtMs = isFeeEdited ? termsSinceMs : row.feeEditedAtMs;
     await ctx.db.replace(row._id, { ...revised, termsSinceMs, deferredAtMs, feeEditedAtMs });
   }
-  await markPlanChanged(ctx, planKey);
+  // A correction also reaches the customers that have left the plan.
+  await markPlanChanged(ctx, correctsFee ? null : planKey);
 }
 
 /** Earlier statements keep their prices, which are stored apart from the plan. */

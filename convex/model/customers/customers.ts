@@ -160,7 +160,7 @@ export async function saveCustomer(
           nowMs,
         })));
   const found = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
-  await changeSubscription(
+  const correctFee = await changeSubscription(
     ctx,
     found,
     await underStripeRules(ctx, found, change, nowMs),
@@ -198,9 +198,13 @@ export async function saveCustomer(
   const stripeSubscription =
     stripeCustomerId === stored.stripeCustomerId ? stored.stripeSubscription : undefined;
   const customer = await viewCustomer(ctx, { ...account, stripeCustomerId, stripeSubscription }, nowMs);
-  if (!isSameValue(customer, before)) {
+  if (correctFee || !isSameValue(customer, before)) {
     const isRestarted = found.cycleRestarts?.length !== stored.cycleRestarts?.length;
-    const details = { ...auditDetails(customer), ...(isRestarted && { restartCycle: true }) };
+    const details = {
+      ...auditDetails(customer),
+      ...(isRestarted && { restartCycle: true }),
+      ...(correctFee && { correctFee }),
+    };
     const values = { details, before: before && auditDetails(before) };
     await recordAct(ctx, { actor, action: "customer_saved", accountId, ...values, nowMs });
   }

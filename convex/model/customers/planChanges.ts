@@ -34,7 +34,7 @@ export async function recordPlanChange(
   accountId: Id<"accounts">,
   /** Null for a new customer. */
   before: Account | null,
-  { atMs, ...cause }: { readonly atMs: number } & Pick<PriceRow, "isScheduled" | "restart">,
+  { atMs, ...cause }: { readonly atMs: number } & Pick<PriceRow, "isScheduled" | "restart" | "correctsFee">,
   nowMs: number,
 ): Promise<void> {
   const after = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
@@ -42,7 +42,13 @@ export async function recordPlanChange(
   const [plan, previousPlan] = [choice.planKey, before?.localPlanKey ?? null];
   const subject = accountSubject(accountId);
   const newest = await lastRowBefore(ctx, subject, Infinity);
-  if (hasSamePrices(newest ?? { planKey: null }, choice) && plan === previousPlan && !cause.restart) return;
+  if (
+    hasSamePrices(newest ?? { planKey: null }, choice) &&
+    plan === previousPlan &&
+    !cause.restart &&
+    !cause.correctsFee
+  )
+    return;
   await recordRevision(ctx, subject, { ...choice, ...cause }, atMs);
   await ctx.db.patch(accountId, { revisedAtMs: Math.max(atMs, newest?.fromMs ?? 0), allowance: undefined });
   const plans = await Promise.all(

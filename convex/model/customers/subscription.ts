@@ -3,6 +3,7 @@ import { cycleAt, parseAnchor } from "../../../lib/billing/cycle";
 import { isAtProvider } from "../../../lib/billing/provider";
 import { changed } from "../../../lib/pricing/requests";
 import { SEATS_MAX } from "../../../lib/pricing/seats";
+import { periodAt } from "../../../lib/pricing/timeline";
 import { DAY_MS, SECOND_MS } from "../../../lib/shared/durations";
 import { checkUnits } from "../../../lib/shared/units";
 import type { Doc } from "../../_generated/dataModel";
@@ -14,8 +15,10 @@ import { requirePlan } from "../catalog/plans";
 import { setAnchor } from "../ledger/cycleAnchor";
 import { watchFees } from "../statements/feeStatements";
 import { mayOweFees } from "../terms/fees";
+import { priceTimeline } from "../terms/history";
 import { AccountReader } from "../terms/reader";
 import { recordPlanChange, restartCycle, scheduleNextPlan } from "./planChanges";
+import { decidingSubscription } from "./stripeRules";
 
 /** The part of the customer upsert that sets the plan, the seats and the cycle. */
 
@@ -32,6 +35,7 @@ export const subscriptionArgs = {
   nextPlan: v.optional(v.union(nextPlanValidator, v.null())),
   cycleAnchor: v.optional(v.string()),
   restartCycle: v.optional(v.boolean()),
+  correctFee: v.optional(v.boolean()),
 };
 export type SubscriptionChange = ObjectType<typeof subscriptionArgs> & {
   /** What only a subscription at Stripe sets. `nextSeats` goes with `nextPlan`. */
@@ -46,14 +50,14 @@ export function viewNextPlan(account: Account): Infer<typeof nextPlanViewValidat
   return nextPlanAtMs === undefined ? null : { plan, at: new Date(nextPlanAtMs).toISOString(), seats };
 }
 
-/** `before` has no scheduled change that is due. */
+/** `before` has no scheduled change that is due. Returns whether a correction was recorded. */
 export async function changeSubscription(
   ctx: MutationCtx,
   before: Account,
   change: SubscriptionChange,
   isNew: boolean,
   nowMs: number,
-): Promise<void> {
+): Promise<boolean> {
   await checkChange(ctx, before, change);
   const { nextPlan, fromStripe } = change;
   const datedMs = nextPlan && nextPlan.at !== "cycle_end" ? instantOf(nextPlan.at, nowMs) : undefined;
@@ -78,9 +82,19 @@ export async function changeSubscription(
     const planChangedAtMs = isMoved ? nowMs : before.planChangedAtMs;
     await ctx.db.patch(before._id, { localPlanKey, isTrial, planChangedAtMs, seats });
   }
-  if (isChanged || fromStripe !== undefined) {
+  const correctsFee =
+    change.correctFee === true &&
+    !isNew &&
+    (isChanged || (await isCorrectable(new AccountReader(ctx, account, nowMs))));
+  if (isChanged || correctsFee || fromStripe !== undefined) {
     const restart = isRestart ? { ended: cycleAt(before, nowMs).name, began: cycle.name } : undefined;
-    await recordPlanChange(ctx, before._id, isNew ? null : before, { atMs: nowMs, restart }, nowMs);
+    await recordPlanChange(
+      ctx,
+      before._id,
+      isNew ? null : before,
+      { atMs: nowMs, restart, correctsFee: correctsFee || undefined },
+      nowMs,
+    );
   }
   if (account !== before) await moveFees(ctx, account, nowMs);
 
@@ -96,6 +110,13 @@ export async function changeSubscription(
     });
   else if (nextPlan !== undefined || isPlanChanged) await scheduleNextPlan(ctx, before, null);
   else await moveNextPlan(ctx, before, account, nowMs);
+  return correctsFee;
+}
+
+/** False for a repeated correction, which must not lengthen the history. */
+async function isCorrectable(reader: AccountReader): Promise<boolean> {
+  const { cause } = periodAt(await priceTimeline(reader, reader.cycle));
+  return cause !== null && !(cause.kind === "customer" && cause.correctsFee);
 }
 
 /** After a cycle's end has moved, its fee is announced at the new one. */
@@ -120,8 +141,21 @@ export async function moveNextPlan(
 
 async function checkChange(ctx: MutationCtx, account: Account, change: SubscriptionChange): Promise<void> {
   const { plan, nextPlan, seats } = change;
-  if (isAtProvider(account) && (typeof plan === "string" || nextPlan || change.restartCycle))
+  if (
+    isAtProvider(account) &&
+    (typeof plan === "string" || nextPlan || change.restartCycle || change.correctFee)
+  )
     refuse("limit_of_plan", "Kinde sets this customer's plan. Change it there, or override it with limits");
+  if (change.correctFee && change.restartCycle)
+    refuse(
+      "invalid",
+      "correctFee changes the open cycle, so it cannot be combined with restartCycle. Send the correction first",
+    );
+  if (change.correctFee && decidingSubscription(account) !== undefined)
+    refuse(
+      "customer_conflict",
+      "A Stripe subscription bills this customer, so correctFee would not reach its invoice. Credit it in Stripe",
+    );
   for (const key of [plan, nextPlan?.plan]) if (typeof key === "string") await requirePlan(ctx, key);
   const error = checkUnits("seats", seats ?? 1, { minimum: 1, maximum: SEATS_MAX });
   if (error !== null) refuse("invalid", error.message);

@@ -86,11 +86,14 @@ function dueNow(row: Doc<"customerRollups"> | null): { dueAtMs: number; version:
   return { dueAtMs: Math.min(row?.dueAtMs ?? Infinity, Date.now()), version: (row?.version ?? 0) + 1 };
 }
 
-/** Starts the sweep again, with this plan's customers. Before the first run there is nothing to correct. */
-export async function markPlanChanged(ctx: MutationCtx, planKey: string): Promise<void> {
+/** Starts the sweep again, with this plan's customers, or all for null. Before the first run there is nothing to correct. */
+export async function markPlanChanged(ctx: MutationCtx, planKey: string | null): Promise<void> {
   const state = await findRollupState(ctx);
   if (state === null) return;
   const { planKeys } = state.sweep ?? { planKeys: [] };
-  const sweep = { after: 0, planKeys: planKeys && [...new Set([...planKeys, planKey])] };
+  const sweep = {
+    after: 0,
+    planKeys: planKey === null ? null : planKeys && [...new Set([...planKeys, planKey])],
+  };
   await ctx.db.patch(state._id, { sweep });
 }

@@ -1,5 +1,6 @@
 import { anchorAt, type Cycle, periodOf } from "../../../lib/billing/cycle";
 import { allowanceOf, isProrated, monthlyAllowance, type Scope } from "../../../lib/pricing/allowance";
+import { hasHigherFee } from "../../../lib/pricing/fees";
 import { type Period, periodAt, type Purchase, RULESET } from "../../../lib/pricing/timeline";
 import { ownValue } from "../../../lib/shared/own-value";
 import type { Doc } from "../../_generated/dataModel";
@@ -9,7 +10,7 @@ import type { AccountReader } from "./reader";
 
 /** Reads a customer's included units. The rules are in lib/pricing/allowance.ts. */
 
-/** The included units of now. They need the history only if the plan was edited after `storeAllowance`, or its fee was. */
+/** The included units of now. They need the history only in a cycle with a downgrade or an edit of the plan. */
 export async function currentAllowance(reader: AccountReader, feature: string): Promise<number | null> {
   const { account } = reader;
   const plan = await reader.plan();
@@ -26,8 +27,13 @@ export async function storeAllowance(reader: AccountReader<MutationCtx>): Promis
   const { ctx, account, cycle } = reader;
   const plan = await reader.plan();
   let allowance: Doc<"accounts">["allowance"];
-  if (plan !== null && dependsOnHistory(reader, plan)) {
-    const timeline = await termsTimeline(reader, cycle);
+  const timeline = plan !== null && dependsOnHistory(reader, plan) ? await termsTimeline(reader, cycle) : [];
+  // Units that were kept from another plan end if that plan's fee is corrected, which no basis would show.
+  const mayKeepUnits = timeline.some(({ billed }, index) => {
+    const previous = timeline[index - 1]?.billed ?? null;
+    return billed !== null && previous?.planKey !== billed.planKey && hasHigherFee(previous, billed);
+  });
+  if (plan !== null && timeline.length > 0 && !mayKeepUnits) {
     allowance = { basis: basisOf(reader, plan), units: {} };
     for (const feature of new Set(
       timeline.flatMap(({ terms }) => Object.keys({ ...terms?.included, ...terms?.includedPerSeat })),

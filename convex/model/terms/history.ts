@@ -124,8 +124,23 @@ async function planEdits(reader: AccountReader, planKey: string, cycle: Cycle): 
   const isUnedited = plan !== null && (plan.termsSinceMs ?? 0) < cycle.startMs;
   const rows = isUnedited ? [] : await replacedTerms(reader.ctx, planSubject(planKey), cycle);
   return [...rows, ...(plan === null ? [] : [plan])].map((version, index) => {
-    const { untilMs: fromMs = 0, _creationTime: order = 0, isDeferred, ruleset } = rows[index - 1] ?? {};
-    return { kind: "edit", fromMs, order, planKey, isDeferred, ruleset, terms: planTermsOf(version) };
+    const {
+      untilMs: fromMs = 0,
+      _creationTime: order = 0,
+      isDeferred,
+      ruleset,
+      correctsFee,
+    } = rows[index - 1] ?? {};
+    return {
+      kind: "edit",
+      fromMs,
+      order,
+      planKey,
+      isDeferred,
+      ruleset,
+      correctsFee,
+      terms: planTermsOf(version),
+    };
   });
 }
 

@@ -25,6 +25,12 @@ const planChange = {
     .describe(
       "Customers get this plan when their Stripe subscription ends. true takes that role from another plan",
     ),
+  correctFee: z
+    .boolean()
+    .optional()
+    .describe(
+      "Undoes a mistaken fee. In each customer's open cycle, the time on this plan owes no higher fee than this request leaves. Closed cycles need adjustments",
+    ),
   effective: z
     .enum(["now", "next_cycle"])
     .optional()
@@ -52,7 +58,7 @@ export const savedPlan = {
     warnings: z
       .array(z.object({ code: z.string(), feature: z.string(), message: z.string() }))
       .describe(
-        "Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used. `limit_ignores_seats`: its included units grow with seats, and its limit does not. `price_missing`: it is unlimited and has no price",
+        "Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used. `limit_ignores_seats`: its included units grow with seats, and its limit does not. `price_missing`: it is unlimited and has no price. `fee_still_owed`, with an empty feature: the fee was lowered without correctFee",
       ),
   }),
 };

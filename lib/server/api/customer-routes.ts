@@ -71,6 +71,12 @@ export const customerBody = z
       .describe(
         "Ends the open cycle now, if the request changes plan or cycleAnchor. The anchor defaults to now",
       ),
+    correctFee: z
+      .boolean()
+      .optional()
+      .describe(
+        "Undoes a mistaken plan or number of seats. Since the customer's last rise in the open cycle, or else for the whole cycle, it owes no higher fee than this request leaves",
+      ),
     limits: limitsByFeature
       .optional()
       .describe("Replaces all of the customer's own limits. null is unlimited"),
@@ -93,6 +99,13 @@ export const customerBody = z
   });
 
 export const savedCustomer = z.object({ customer: customerSchema, created: z.boolean() });
+const changedCustomer = savedCustomer.extend({
+  warnings: z
+    .array(z.object({ code: z.string(), message: z.string() }))
+    .describe(
+      "Effects that may be unintended. `fee_still_owed`: the open cycle still owes a higher fee. `next_plan_removed`: a scheduled change was removed",
+    ),
+});
 export const customerParams = z.object({ externalId: externalIdSchema });
 
 export const customerRoutes: readonly Route[] = [
@@ -105,8 +118,8 @@ export const customerRoutes: readonly Route[] = [
     auth: "service",
     body: customerBody,
     answers: {
-      201: { description: "The customer was created", schema: savedCustomer },
-      200: { description: "The customer was updated. Omitted fields are unchanged", schema: savedCustomer },
+      201: { description: "The customer was created", schema: changedCustomer },
+      200: { description: "The customer was updated. Omitted fields are unchanged", schema: changedCustomer },
     },
     problems: ["customer_conflict", "limit_of_plan"],
     repeatAdvice: "It is safe to retry.",
@@ -117,7 +130,7 @@ export const customerRoutes: readonly Route[] = [
         ? backend.mutation(customers.put, change)
         : backend.action(customers.putLinked, { ...change, ownerId }));
       return jsonResponse(
-        { ...result, customer: withCapOverrides(result.customer) },
+        { warnings: [], ...result, customer: withCapOverrides(result.customer) },
         result.created ? 201 : 200,
       );
     },

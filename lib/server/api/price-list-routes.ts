@@ -28,12 +28,16 @@ function section<Item extends z.ZodType>(key: z.ZodString, item: Item, countMax:
     .describe(`At most ${countMax} ${what}`);
 }
 
-const listedPlan = planBody.omit({ key: true, effective: true });
+const listedPlan = planBody.omit({ key: true, effective: true, correctFee: true });
 const priceListBody = z.strictObject({
   features: section(catalogKey, z.strictObject(featureBody.shape), FEATURES_MAX, "features by key"),
   plans: section(catalogKey, listedPlan, PLANS_PER_PUSH_MAX, "plans by key"),
   models: section(z.string(), modelBody.omit({ name: true }), MODELS_PER_PUSH_MAX, "models by name"),
   effective: planBody.shape.effective,
+  correctFee: z
+    .union([z.array(catalogKey), z.boolean()], "Must be a list of plan keys, or true for every listed plan")
+    .optional()
+    .describe("The listed plans whose fee was a mistake, or true for all of them. See PUT /plans/{key}"),
   dryRun: z.boolean().default(false).describe("Validate and return the differences, but save nothing"),
 });
 
@@ -46,6 +50,7 @@ const pushResult = z.object({
         type: z.enum(["feature", "model", "plan"]),
         key: z.string(),
         action: z.enum(["create", "update", "none"]),
+        correctsFee: z.literal(true).optional().describe("Present for a plan that correctFee names"),
         fields: z.array(
           z.object({
             path: keys.readonly().describe('The names that lead to the field, such as ["prices", "images"]'),
@@ -95,13 +100,27 @@ export const priceListRoutes: readonly Route[] = [
       },
     },
     repeatAdvice: "It is safe to retry.",
-    async handle({ body: { features = {}, plans = {}, models = {}, effective, dryRun }, backend, deps }) {
+    async handle({
+      body: { features = {}, plans = {}, models = {}, effective, correctFee, dryRun },
+      backend,
+      deps,
+    }) {
       const defaults = Object.keys(plans).filter((key) => plans[key]?.isDefault);
       if (defaults.length > 1)
         throw invalidField("plans", `Only one plan can be the default, not ${defaults.join(" and ")}.`);
+      const corrected = correctFee === true ? Object.keys(plans) : correctFee || [];
+      const unlisted = corrected.find((key) => !Object.hasOwn(plans, key));
+      if (unlisted !== undefined)
+        throw invalidField("correctFee", `The price list has no plan ${JSON.stringify(unlisted)}.`);
       const pushed = await backend.mutation(convexApi.catalog.push, {
         features: Object.entries(features).map(([key, feature]) => ({ ...feature, key })),
-        plans: Object.entries(plans).map(([key, plan]) => ({ ...CLEARED, ...plan, key, effective })),
+        plans: Object.entries(plans).map(([key, plan]) => ({
+          ...CLEARED,
+          ...plan,
+          key,
+          effective,
+          correctFee: corrected.includes(key),
+        })),
         models: await Promise.all(
           Object.entries(models).map(([name, model]) => listedModel(name, model, deps.nowMs())),
         ),
@@ -110,7 +129,9 @@ export const priceListRoutes: readonly Route[] = [
       const changes = [
         ...pushed.features.map(({ before, after }) => changeOf("feature", after.key, before, after)),
         ...pushed.models.map(({ before, after }) => changeOf("model", after.name, before, after)),
-        ...pushed.plans.map((plan) => planChange(plan, effective !== "next_cycle")),
+        ...pushed.plans.map((plan) =>
+          planChange(plan, effective !== "next_cycle", corrected.includes(plan.after.key)),
+        ),
       ];
       const warnings = pushed.plans.flatMap(({ after, warnings: own }) =>
         own.map((each) => ({ plan: after.key, ...each })),
@@ -145,10 +166,18 @@ function changeOf(
   return { type, key, action: fields.length > 0 ? "update" : "none", fields };
 }
 
-function planChange(pushed: PushedPlan, isImmediate: boolean): Change {
+function planChange(pushed: PushedPlan, isImmediate: boolean, correctsFee: boolean): Change {
   const { before, after } = pushed;
-  const reprices = ({ path }: FieldChange): boolean => isImmediate && repricesOpenCycle(pushed, path);
-  return changeOf("plan", after.key, before && withCapOverrides(before), withCapOverrides(after), reprices);
+  const reprices = ({ path }: FieldChange): boolean =>
+    (correctsFee && path[0] === "fee") || (isImmediate && repricesOpenCycle(pushed, path));
+  const change = changeOf(
+    "plan",
+    after.key,
+    before && withCapOverrides(before),
+    withCapOverrides(after),
+    reprices,
+  );
+  return { ...change, ...(correctsFee && { correctsFee }) };
 }
 
 function repricesOpenCycle(
