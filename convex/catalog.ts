@@ -84,5 +84,7 @@ export const push = operatorMutation({
   args: { ...priceListArgs, dryRun: v.boolean() },
   returns: pushedValidator,
   handler: (ctx, { dryRun, ...list }): Promise<Pushed> =>
-    dryRun ? previewPriceList(ctx, list, ctx.actor) : pushPriceList(ctx, list, ctx.actor, Date.now()),
+    dryRun
+      ? previewPriceList(ctx, list, ctx.actor, Date.now())
+      : pushPriceList(ctx, list, ctx.actor, Date.now()),
 });

@@ -1,7 +1,11 @@
 import { v } from "convex/values";
 import { requireCustomer, serviceAction, serviceMutation, serviceQuery } from "./lib/functions";
 import { findStripeAccount, nextCursor } from "./lib/lookups";
-import { changeCustomer, changedCustomerValidator } from "./model/customers/changeEffects";
+import {
+  changeCustomer,
+  type ChangedCustomer,
+  changedCustomerValidator,
+} from "./model/customers/changeEffects";
 import { saveLinkedCustomer } from "./model/customers/customerLink";
 import {
   customerArgs,
@@ -20,9 +24,9 @@ import { matchingAccounts, TERMS_READ_MAX } from "./model/dashboard/customerList
 /** Customers by the developer's own ids. Only our server calls these, after it has validated the fields. */
 
 export const put = serviceMutation({
-  args: customerArgs,
+  args: { ...customerArgs, dryRun: v.optional(v.boolean()) },
   returns: changedCustomerValidator,
-  handler: (ctx, change) => changeCustomer(ctx, change, ctx.actor, Date.now()),
+  handler: (ctx, change): Promise<ChangedCustomer> => changeCustomer(ctx, change, ctx.actor, Date.now()),
 });
 
 /** `ownerId` is a Kinde user id or organization code. */

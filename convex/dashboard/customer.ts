@@ -8,6 +8,11 @@ import { followsStripe, STRIPE_CUSTOMER_ID, stripeSettings } from "../../lib/str
 import { operatorAction, operatorMutation, operatorQuery, refuse } from "../lib/functions";
 import { findAccount } from "../lib/lookups";
 import { planValidator, viewPlan } from "../model/catalog/plans";
+import {
+  changeCustomer,
+  type ChangedCustomer,
+  changedCustomerValidator,
+} from "../model/customers/changeEffects";
 import { customerArgs, customerValidator, saveCustomer, viewCustomer } from "../model/customers/customers";
 import { requireExternalId, requireOpenAccount } from "../model/customers/openAccount";
 import { setPaused } from "../model/customers/pause";
@@ -86,6 +91,22 @@ export const update = operatorMutation({
     const externalId = requireExternalId(await requireOpenAccount(ctx, id));
     await saveCustomer(ctx, { ...change, externalId }, null, ctx.actor, Date.now());
     return null;
+  },
+});
+
+/** Changes the plan or the seats, or previews that. */
+export const changeLocalPlan = operatorMutation({
+  args: {
+    accountId,
+    plan: customerArgs.plan,
+    seats,
+    correctFee: customerArgs.correctFee,
+    dryRun: v.optional(v.boolean()),
+  },
+  returns: changedCustomerValidator,
+  handler: async (ctx, { accountId: id, ...change }): Promise<ChangedCustomer> => {
+    const externalId = requireExternalId(await requireOpenAccount(ctx, id));
+    return await changeCustomer(ctx, { ...change, externalId }, ctx.actor, Date.now());
   },
 });
 

@@ -1018,6 +1018,10 @@ export interface Operations {
        */
       restartCycle?: boolean;
       /**
+       * Validate and return the result with a preview, but save nothing
+       */
+      dryRun?: boolean;
+      /**
        * Undoes a mistaken plan or number of seats. Since the customer's last rise in the open cycle, or else for the whole cycle, it owes no higher fee than this request leaves
        */
       correctFee?: boolean;
@@ -1123,6 +1127,28 @@ export interface Operations {
     output: {
       customer: Customer;
       created: boolean;
+      /**
+       * Present in a dry run
+       */
+      preview?: {
+        /**
+         * The cycle that is open after the change
+         */
+        cycle: string;
+        currency: string | null;
+        /**
+         * The total of the open statement. A cycle that the change restarts still owes it
+         */
+        totalBefore: string | null;
+        /**
+         * The total of the open statement after the change
+         */
+        totalAfter: string | null;
+        /**
+         * How far back correctFee reaches
+         */
+        correctedFromMs?: number;
+      };
       /**
        * Effects that may be unintended. `fee_still_owed`: the open cycle still owes a higher fee. `next_plan_removed`: a scheduled change was removed
        */
@@ -2374,6 +2400,10 @@ export interface Operations {
        */
       isDefault?: boolean | null;
       /**
+       * Validate and return the result with a preview, but save nothing
+       */
+      dryRun?: boolean;
+      /**
        * Undoes a mistaken fee. In each customer's open cycle, the time on this plan owes no higher fee than this request leaves. Closed cycles need adjustments
        */
       correctFee?: boolean;
@@ -2492,6 +2522,24 @@ export interface Operations {
         };
         stripePriceIds?: string[];
         isDefault?: true;
+      };
+      /**
+       * Present in a dry run
+       */
+      preview?: {
+        /**
+         * The plan's customers. One request counts at most 2,000
+         */
+        customers: number;
+        /**
+         * If true, a customer that was not counted can owe more, for more seats
+         */
+        hasMoreCustomers: boolean;
+        currency: string | null;
+        /**
+         * The most that the edit adds to the fees of one customer's open cycle. It excludes repriced usage
+         */
+        maxAdditionalFee: string;
       };
       /**
        * Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used. `limit_ignores_seats`: its included units grow with seats, and its limit does not. `price_missing`: it is unlimited and has no price. `fee_still_owed`, with an empty feature: the fee was lowered without correctFee
@@ -2647,6 +2695,10 @@ export interface Operations {
        */
       isDefault?: boolean | null;
       /**
+       * Validate and return the result with a preview, but save nothing
+       */
+      dryRun?: boolean;
+      /**
        * Undoes a mistaken fee. In each customer's open cycle, the time on this plan owes no higher fee than this request leaves. Closed cycles need adjustments
        */
       correctFee?: boolean;
@@ -2765,6 +2817,24 @@ export interface Operations {
         };
         stripePriceIds?: string[];
         isDefault?: true;
+      };
+      /**
+       * Present in a dry run
+       */
+      preview?: {
+        /**
+         * The plan's customers. One request counts at most 2,000
+         */
+        customers: number;
+        /**
+         * If true, a customer that was not counted can owe more, for more seats
+         */
+        hasMoreCustomers: boolean;
+        currency: string | null;
+        /**
+         * The most that the edit adds to the fees of one customer's open cycle. It excludes repriced usage
+         */
+        maxAdditionalFee: string;
       };
       /**
        * Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used. `limit_ignores_seats`: its included units grow with seats, and its limit does not. `price_missing`: it is unlimited and has no price. `fee_still_owed`, with an empty feature: the fee was lowered without correctFee
@@ -3737,6 +3807,24 @@ export interface Operations {
         type: "feature" | "model" | "plan";
         key: string;
         action: "create" | "update" | "none";
+        /**
+         * Present in a dry run, for a plan whose fee changes
+         */
+        preview?: {
+          /**
+           * The plan's customers. One request counts at most 2,000
+           */
+          customers: number;
+          /**
+           * If true, a customer that was not counted can owe more, for more seats
+           */
+          hasMoreCustomers: boolean;
+          currency: string | null;
+          /**
+           * The most that the edit adds to the fees of one customer's open cycle. It excludes repriced usage
+           */
+          maxAdditionalFee: string;
+        };
         /**
          * Present for a plan that correctFee names
          */

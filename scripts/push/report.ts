@@ -1,3 +1,4 @@
+import { formatMoney } from "../../lib/billing/money.ts";
 import type { PushResult } from "../../lib/server/api/price-list-routes.ts";
 
 type Change = PushResult["changes"][number];
@@ -23,12 +24,19 @@ export function reportOf({ dryRun, changes, unlisted, warnings }: PushResult, ur
   return sections.flatMap((lines) => (lines.length > 0 ? lines.join("\n") : [])).join("\n\n");
 }
 
-function linesOf({ type, key, action, fields, correctsFee }: Change): string[] {
+function linesOf({ type, key, action, fields, correctsFee, preview }: Change): string[] {
   if (action === "none" && !correctsFee) return [];
   const lines = fields.map(({ path, before, after, reprices }) => {
     const values = action === "create" ? shown(after) : `${shown(before)} -> ${shown(after)}`;
     return `    ${path.join(".")}: ${values}${reprices ? "  (reprices the open cycle)" : ""}`;
   });
+  if (preview?.currency && Number(preview.maxAdditionalFee) > 0) {
+    const { customers, hasMoreCustomers, maxAdditionalFee, currency } = preview;
+    const count = `${hasMoreCustomers ? "more than " : ""}${customers}`;
+    lines.push(
+      `    Customers on this plan: ${count}. Each would owe up to ${formatMoney(maxAdditionalFee, currency)} more for its open cycle.`,
+    );
+  }
   if (correctsFee) lines.push("    The fee is corrected in open cycles. Closed cycles need adjustments.");
   return [`${action === "create" ? "+" : "~"} ${type} ${key}`, ...lines];
 }

@@ -18,6 +18,7 @@ import { checkKeyAndName, quantityFeatures } from "./features";
 import { withdrawFromSale } from "./hostedPage";
 import { changedModels } from "./models";
 import { checkImmediateEdit, customersOfPlan } from "./pendingEdits";
+import { planPreviewValidator, previewEdit } from "./planPreview";
 import { loweredFee, planWarnings, warningValidator } from "./planWarnings";
 import { checkPricing } from "./pricing";
 import { CURRENCY_RULE, isCurrency } from "../../../lib/billing/money";
@@ -46,11 +47,13 @@ export const planArgs = {
   isDefault: v.optional(v.union(v.boolean(), v.null())),
   effective: v.optional(v.union(v.literal("now"), v.literal("next_cycle"))),
   correctFee: v.optional(v.boolean()),
+  dryRun: v.optional(v.boolean()),
 };
 
 export const savedPlanValidator = v.object({
   plan: planValidator,
   warnings: v.array(warningValidator),
+  preview: v.optional(planPreviewValidator),
 });
 export type SavedPlan = Infer<typeof savedPlanValidator>;
 
@@ -91,7 +94,7 @@ export async function requirePlan(ctx: Pick<QueryCtx, "db">, key: string): Promi
 /** Creates or replaces a plan. The gate reads plans directly, so new limits apply to the next request. */
 export async function savePlan(
   ctx: MutationCtx,
-  { effective, correctFee = false, ...change }: ObjectType<typeof planArgs>,
+  { effective, correctFee = false, dryRun, ...change }: ObjectType<typeof planArgs>,
   actor: string,
   nowMs: number,
 ): Promise<SavedPlan> {
@@ -123,12 +126,25 @@ export async function savePlan(
     ),
     isDefault: changed<boolean>(row?.isDefault, change.isDefault) || undefined,
   };
-  await claimPricesAndDefault(ctx, row, plan, actor, nowMs);
+  await checkStripePrices(ctx, row, plan);
   checkCurrency(row, plan);
   if (row === null && (await listPlans(ctx)).length >= PLANS_MAX)
     refuse("invalid", `An installation can have at most ${PLANS_MAX} plans`);
   if (row !== null && !isForNextCycle)
     await checkImmediateEdit(ctx, { before: row, after: plan, correctFee }, nowMs);
+  const warnings = planWarnings(row, plan, await quantityFeatures(ctx));
+  if (row !== null && !isForNextCycle && !correctFee) warnings.push(...loweredFee(row, plan));
+  if (dryRun)
+    return {
+      plan,
+      warnings,
+      preview: await previewEdit(ctx, { before: row, after: plan, isDeferred: isForNextCycle }, nowMs),
+    };
+
+  if (plan.isDefault && !row?.isDefault) {
+    const previous = (await listPlans(ctx)).find(({ isDefault }) => isDefault);
+    if (previous !== undefined) await savePlan(ctx, { ...previous, isDefault: false }, actor, nowMs);
+  }
   const isNewCorrection =
     correctFee && !(await lastRowBefore(ctx, planSubject(plan.key), Infinity))?.correctsFee;
   // Every request of the plan's customers reads its row, so a repeated save must not write it.
@@ -143,18 +159,14 @@ export async function savePlan(
     const before = row && auditDetails(row);
     await recordAct(ctx, { actor, action: "plan_saved", accountId: null, details, before, nowMs });
   }
-  const warnings = planWarnings(row, plan, await quantityFeatures(ctx));
-  if (row !== null && !isForNextCycle && !correctFee) warnings.push(...loweredFee(row, plan));
   return { plan, warnings };
 }
 
-/** A price belongs to one plan, and the plan that becomes the default takes that role from another. */
-async function claimPricesAndDefault(
-  ctx: MutationCtx,
+/** A price belongs to one plan. */
+async function checkStripePrices(
+  ctx: Pick<QueryCtx, "db">,
   before: LocalPlan | null,
-  { key, stripePriceIds = [], isDefault }: LocalPlan,
-  actor: string,
-  nowMs: number,
+  { stripePriceIds = [] }: LocalPlan,
 ): Promise<void> {
   if (stripePriceIds.length > STRIPE_PRICES_MAX)
     refuse(
@@ -162,13 +174,11 @@ async function claimPricesAndDefault(
       `A plan can have at most ${STRIPE_PRICES_MAX} stripePriceIds. Remove those without subscribers`,
     );
   const added = stripePriceIds.filter((id) => !before?.stripePriceIds?.includes(id));
-  if (added.length === 0 && (!isDefault || before?.isDefault)) return;
+  if (added.length === 0) return;
   for (const other of await listPlans(ctx)) {
     const taken = added.find((id) => other.stripePriceIds?.includes(id));
     if (taken !== undefined)
       refuse("invalid", `The price ${taken} already belongs to the plan "${other.key}"`);
-    if (isDefault && other.isDefault && other.key !== key)
-      await savePlan(ctx, { ...other, isDefault: false }, actor, nowMs);
   }
 }
 

@@ -3,15 +3,18 @@ import { type Infer, v } from "convex/values";
 import { owesHigherFee } from "../../../lib/pricing/corrections";
 import { hasHigherFee } from "../../../lib/pricing/fees";
 import { periodAt } from "../../../lib/pricing/timeline";
-import type { Doc } from "../../_generated/dataModel";
-import type { MutationCtx } from "../../_generated/server";
+import { internal } from "../../_generated/api";
+import type { Doc, Id } from "../../_generated/dataModel";
+import { internalMutation, type MutationCtx } from "../../_generated/server";
+import { rollBack, rolledBack } from "../../lib/dryRun";
 import { findCustomerAccount } from "../../lib/lookups";
+import { readStatement } from "../statements/statement";
 import { priceTimeline } from "../terms/history";
 import { accountAt } from "../terms/nextPlan";
 import { type AccountReader, readAccount } from "../terms/reader";
-import { type CustomerChange, saveCustomer, savedCustomerValidator } from "./customers";
+import { customerArgs, type CustomerChange, saveCustomer, savedCustomerValidator } from "./customers";
 
-/** Saves a change to a customer, and describes its effects to the seller. */
+/** Saves or previews a change to a customer, and describes its effects to the seller. */
 
 const warningValidator = v.object({
   code: literals("fee_still_owed", "next_plan_removed"),
@@ -21,15 +24,28 @@ type Warning = Infer<typeof warningValidator>;
 
 export const changedCustomerValidator = savedCustomerValidator.extend({
   warnings: v.array(warningValidator),
+  preview: v.optional(
+    v.object({
+      cycle: v.string(),
+      currency: v.nullable(v.string()),
+      totalBefore: v.nullable(v.string()),
+      totalAfter: v.nullable(v.string()),
+      correctedFromMs: v.optional(v.number()),
+    }),
+  ),
 });
 export type ChangedCustomer = Infer<typeof changedCustomerValidator>;
 
 export async function changeCustomer(
   ctx: MutationCtx,
-  change: CustomerChange,
+  { dryRun, ...change }: CustomerChange & { readonly dryRun?: boolean },
   actor: string,
   nowMs: number,
 ): Promise<ChangedCustomer> {
+  if (dryRun)
+    return await rolledBack(
+      ctx.runMutation(internal.model.customers.changeEffects.changeAndRollBack, { change, actor }),
+    );
   const before = await findCustomerAccount(ctx, change.externalId);
   const saved = await saveCustomer(ctx, change, null, actor, nowMs);
   if (before === null) return { ...saved, warnings: [] };
@@ -38,6 +54,29 @@ export async function changeCustomer(
     warnings: await warningsOf(accountAt(before, nowMs), await readAccount(ctx, before._id, nowMs), change),
   };
 }
+
+export const changeAndRollBack = internalMutation({
+  args: { change: v.object(customerArgs), actor: v.string() },
+  returns: v.null(),
+  handler: async (ctx, { change, actor }): Promise<null> => {
+    const nowMs = Date.now();
+    const account = await findCustomerAccount(ctx, change.externalId);
+    const before =
+      account === null ? { total: "0", currency: null } : await readStatement(ctx, account, undefined, nowMs);
+    const changed = await changeCustomer(ctx, change, actor, nowMs);
+    const reader = await readAccount(ctx, changed.customer.accountId as Id<"accounts">, nowMs);
+    const { cycle, currency, total } = await readStatement(ctx, reader.stored, undefined, nowMs);
+    const periods = change.correctFee ? await priceTimeline(reader, cycle) : [];
+    const preview = {
+      cycle: cycle.name,
+      currency: currency ?? before.currency,
+      totalBefore: before.total,
+      totalAfter: total,
+      correctedFromMs: periods.findLast(({ isCorrected }) => isCorrected)?.fromMs,
+    };
+    return rollBack({ ...changed, preview });
+  },
+});
 
 async function warningsOf(
   before: Doc<"accounts">,

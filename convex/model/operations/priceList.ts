@@ -5,10 +5,12 @@ import type { ContractError } from "../../../lib/shared/errors";
 import { isSameValue } from "../../../lib/shared/same-value";
 import { internal } from "../../_generated/api";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
+import { rollBack, rolledBack } from "../../lib/dryRun";
 import { refuse } from "../../lib/functions";
 import { lastRowBefore, planSubject } from "../catalog/history";
 import { allModels, saveModel, viewModel } from "../catalog/models";
-import { CYCLE_MS_MAX } from "../catalog/pendingEdits";
+import { CUSTOMERS_READ_MAX, CYCLE_MS_MAX } from "../catalog/pendingEdits";
+import { previewEdit } from "../catalog/planPreview";
 import {
   findLocalPlan,
   listPlans,
@@ -27,7 +29,7 @@ const RESERVE = { databaseQueries: 800, documentsRead: 4_000, bytesRead: 4 * 102
 export const priceListArgs = {
   features: v.array(v.object(featureArgs)),
   models: v.array(modelValidator),
-  plans: v.array(v.object(planArgs)),
+  plans: v.array(v.object(planArgs).omit("dryRun")),
 };
 type PriceList = ObjectType<typeof priceListArgs>;
 
@@ -41,6 +43,7 @@ export const pushedValidator = v.object({
   plans: v.array(
     edit(planValidator).extend({
       warnings: savedPlanValidator.fields.warnings,
+      preview: savedPlanValidator.fields.preview,
       /** The features whose usage stays free although the plan's newest prices charge for them. */
       freeBefore: keys,
       /** Customers can still have the terms from before an edit for their next cycle. */
@@ -111,23 +114,37 @@ async function saveItem<Saved>(ctx: MutationCtx, path: string, save: () => Promi
   }
 }
 
-/** What `pushPriceList` would return or throw. */
-export async function previewPriceList(ctx: MutationCtx, list: PriceList, actor: string): Promise<Pushed> {
-  try {
-    await ctx.runMutation(internal.model.operations.priceList.pushAndRollBack, { ...list, actor });
-  } catch (error) {
-    const pushed = error instanceof ConvexError ? (error.data as { pushed?: Pushed }).pushed : undefined;
-    if (pushed === undefined) throw error;
-    return pushed;
+/** What `pushPriceList` would return or throw, with a preview for each plan whose fee changes. */
+export async function previewPriceList(
+  ctx: MutationCtx,
+  list: PriceList,
+  actor: string,
+  nowMs: number,
+): Promise<Pushed> {
+  const pushed = await rolledBack<Pushed>(
+    ctx.runMutation(internal.model.operations.priceList.pushAndRollBack, { ...list, actor }),
+  );
+  const edited = pushed.plans.filter(
+    ({ before, after }) =>
+      before && (!isSameValue(before.fee, after.fee) || before.currency !== after.currency),
+  );
+  for (const plan of edited) {
+    const { after } = plan;
+    const isDeferred = list.plans.find(({ key }) => key === after.key)?.effective === "next_cycle";
+    const before = await findLocalPlan(ctx, after.key);
+    plan.preview = await previewEdit(
+      ctx,
+      { before, after, isDeferred },
+      nowMs,
+      Math.floor(CUSTOMERS_READ_MAX / edited.length),
+    );
   }
-  throw new Error("A dry run was not rolled back");
+  return pushed;
 }
 
-/** Throwing discards a nested mutation's writes and scheduled functions, so the result travels in the error. */
 export const pushAndRollBack = internalMutation({
   args: { ...priceListArgs, actor: v.string() },
   returns: v.null(),
-  handler: async (ctx, { actor, ...list }): Promise<null> => {
-    throw new ConvexError({ pushed: await pushPriceList(ctx, list, actor, Date.now()) });
-  },
+  handler: async (ctx, { actor, ...list }): Promise<null> =>
+    rollBack(await pushPriceList(ctx, list, actor, Date.now())),
 });

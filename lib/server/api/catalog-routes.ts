@@ -25,6 +25,7 @@ const planChange = {
     .describe(
       "Customers get this plan when their Stripe subscription ends. true takes that role from another plan",
     ),
+  dryRun: z.boolean().optional().describe("Validate and return the result with a preview, but save nothing"),
   correctFee: z
     .boolean()
     .optional()
@@ -55,6 +56,21 @@ export const savedPlan = {
   description: "The plan",
   schema: z.object({
     plan,
+    preview: z
+      .object({
+        customers: z.number().int().describe("The plan's customers. One request counts at most 2,000"),
+        hasMoreCustomers: z
+          .boolean()
+          .describe("If true, a customer that was not counted can owe more, for more seats"),
+        currency: z.string().nullable(),
+        maxAdditionalFee: z
+          .string()
+          .describe(
+            "The most that the edit adds to the fees of one customer's open cycle. It excludes repriced usage",
+          ),
+      })
+      .optional()
+      .describe("Present in a dry run"),
     warnings: z
       .array(z.object({ code: z.string(), feature: z.string(), message: z.string() }))
       .describe(

@@ -20,7 +20,7 @@ import {
 import { customerKeyRoutes } from "./customer-key-routes.ts";
 import { nextPlan, nextPlanView, pricingBody, pricingFields, withCapOverrides } from "./pricing-schemas.ts";
 import { type Route, route } from "./route.ts";
-import { validate } from "./validate.ts";
+import { invalidField, validate } from "./validate.ts";
 import { emulatorControl } from "../backend/emulator-control.ts";
 
 const TAG = "Customers";
@@ -71,6 +71,10 @@ export const customerBody = z
       .describe(
         "Ends the open cycle now, if the request changes plan or cycleAnchor. The anchor defaults to now",
       ),
+    dryRun: z
+      .boolean()
+      .optional()
+      .describe("Validate and return the result with a preview, but save nothing"),
     correctFee: z
       .boolean()
       .optional()
@@ -100,6 +104,19 @@ export const customerBody = z
 
 export const savedCustomer = z.object({ customer: customerSchema, created: z.boolean() });
 const changedCustomer = savedCustomer.extend({
+  preview: z
+    .object({
+      cycle: z.string().describe("The cycle that is open after the change"),
+      currency: z.string().nullable(),
+      totalBefore: z
+        .string()
+        .nullable()
+        .describe("The total of the open statement. A cycle that the change restarts still owes it"),
+      totalAfter: z.string().nullable().describe("The total of the open statement after the change"),
+      correctedFromMs: z.number().optional().describe("How far back correctFee reaches"),
+    })
+    .optional()
+    .describe("Present in a dry run"),
   warnings: z
     .array(z.object({ code: z.string(), message: z.string() }))
     .describe(
@@ -119,19 +136,27 @@ export const customerRoutes: readonly Route[] = [
     body: customerBody,
     answers: {
       201: { description: "The customer was created", schema: changedCustomer },
-      200: { description: "The customer was updated. Omitted fields are unchanged", schema: changedCustomer },
+      200: {
+        description: "The customer was updated, or this was a dry run. Omitted fields are unchanged",
+        schema: changedCustomer,
+      },
     },
     problems: ["customer_conflict", "limit_of_plan"],
     repeatAdvice: "It is safe to retry.",
-    async handle({ params, body: { kindeUserId, kindeOrgCode, ...fields }, backend }) {
+    async handle({ params, body: { kindeUserId, kindeOrgCode, dryRun, ...fields }, backend }) {
       const change = { ...fields, ...validate(customerParams, params) };
       const ownerId = kindeUserId ?? kindeOrgCode;
+      if (dryRun && ownerId !== undefined)
+        throw invalidField(
+          "dryRun",
+          "dryRun cannot preview a link to Kinde. Omit kindeUserId and kindeOrgCode.",
+        );
       const result = await (ownerId === undefined
-        ? backend.mutation(customers.put, change)
+        ? backend.mutation(customers.put, { ...change, dryRun })
         : backend.action(customers.putLinked, { ...change, ownerId }));
       return jsonResponse(
         { warnings: [], ...result, customer: withCapOverrides(result.customer) },
-        result.created ? 201 : 200,
+        result.created && !dryRun ? 201 : 200,
       );
     },
   }),

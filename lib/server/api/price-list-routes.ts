@@ -28,7 +28,7 @@ function section<Item extends z.ZodType>(key: z.ZodString, item: Item, countMax:
     .describe(`At most ${countMax} ${what}`);
 }
 
-const listedPlan = planBody.omit({ key: true, effective: true, correctFee: true });
+const listedPlan = planBody.omit({ key: true, effective: true, correctFee: true, dryRun: true });
 const priceListBody = z.strictObject({
   features: section(catalogKey, z.strictObject(featureBody.shape), FEATURES_MAX, "features by key"),
   plans: section(catalogKey, listedPlan, PLANS_PER_PUSH_MAX, "plans by key"),
@@ -50,6 +50,9 @@ const pushResult = z.object({
         type: z.enum(["feature", "model", "plan"]),
         key: z.string(),
         action: z.enum(["create", "update", "none"]),
+        preview: savedPlan.schema.shape.preview.describe(
+          "Present in a dry run, for a plan whose fee changes",
+        ),
         correctsFee: z.literal(true).optional().describe("Present for a plan that correctFee names"),
         fields: z.array(
           z.object({
@@ -177,7 +180,7 @@ function planChange(pushed: PushedPlan, isImmediate: boolean, correctsFee: boole
     withCapOverrides(after),
     reprices,
   );
-  return { ...change, ...(correctsFee && { correctsFee }) };
+  return { ...change, preview: pushed.preview, ...(correctsFee && { correctsFee }) };
 }
 
 function repricesOpenCycle(

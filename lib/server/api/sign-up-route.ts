@@ -14,7 +14,9 @@ export const signUpRoute: Route = route({
   tag: "Customers",
   auth: "service",
   // Linking to Kinde calls Kinde, so it cannot be part of this transaction.
-  body: z.strictObject(customerBody.shape).omit({ kindeUserId: true, kindeOrgCode: true, correctFee: true }),
+  body: z
+    .strictObject(customerBody.shape)
+    .omit({ kindeUserId: true, kindeOrgCode: true, correctFee: true, dryRun: true }),
   answers: {
     201: { description: "The customer was created", schema: savedCustomer },
     200: { description: "The customer already exists and is unchanged", schema: savedCustomer },

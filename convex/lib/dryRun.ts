@@ -1,0 +1,19 @@
+import { ConvexError, type Value } from "convex/values";
+
+/** Ends a nested mutation. Throwing discards its writes and scheduled functions, so the result travels in the error. */
+export function rollBack(result: Value): never {
+  throw new ConvexError({ dryRunResult: result });
+}
+
+/** The result that a nested mutation passed to `rollBack`. Any other error is thrown again. */
+export async function rolledBack<Result>(mutation: Promise<null>): Promise<Result> {
+  try {
+    await mutation;
+  } catch (error) {
+    const result =
+      error instanceof ConvexError ? (error.data as { dryRunResult?: Result }).dryRunResult : undefined;
+    if (result === undefined) throw error;
+    return result;
+  }
+  throw new Error("A dry run was not rolled back");
+}

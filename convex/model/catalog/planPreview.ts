@@ -1,0 +1,59 @@
+import { type Infer, v } from "convex/values";
+import { cycleAt, periodOf } from "../../../lib/billing/cycle";
+import { fromScaled, rounded, toScaled } from "../../../lib/billing/money";
+import { monthlyFee } from "../../../lib/pricing/fees";
+import type { PlanTerms } from "../../../lib/pricing/fields";
+import { isSameValue } from "../../../lib/shared/same-value";
+import type { Doc } from "../../_generated/dataModel";
+import type { QueryCtx } from "../../_generated/server";
+import { CUSTOMERS_READ_MAX, customersOfPlan, pendingVersions, versionOf } from "./pendingEdits";
+
+export const planPreviewValidator = v.object({
+  customers: v.number(),
+  hasMoreCustomers: v.boolean(),
+  currency: v.union(v.string(), v.null()),
+  maxAdditionalFee: v.string(),
+});
+
+/**
+ * The most that an edit adds to the fees of one customer's open cycle. It reads no customer's history, so one that already
+ * owes a higher fee from earlier in its cycle pays less than this.
+ */
+export async function previewEdit(
+  ctx: Pick<QueryCtx, "db">,
+  { before, after, isDeferred }: { before: Doc<"plans"> | null; after: PlanTerms; isDeferred: boolean },
+  nowMs: number,
+  customersMax: number = CUSTOMERS_READ_MAX,
+): Promise<Infer<typeof planPreviewValidator>> {
+  const customers = before === null ? [] : await customersOfPlan(ctx, before.key, customersMax + 1);
+  const hasMoreCustomers = customers.length > customersMax;
+  const { currency = null } = after;
+  let most = 0n;
+  if (
+    before !== null &&
+    !isDeferred &&
+    (!isSameValue(before.fee, after.fee) || before.currency !== after.currency)
+  ) {
+    const versions = await pendingVersions(ctx, before, nowMs);
+    for (const account of customers) {
+      const { seats = 1, isTrial } = account;
+      const feeOf = (terms: PlanTerms): bigint => toScaled(monthlyFee({ terms, seats, isTrial }));
+      const terms = versionOf(account, versions, nowMs)?.terms ?? before;
+      // A fee in a new currency replaces that of the whole cycle.
+      const isRestated = terms.fee !== undefined && terms.currency !== currency;
+      const { startMs, endMs } = periodOf(account, cycleAt(account, nowMs));
+      // The cycle of a customer that was not read can have just begun.
+      const leftMs = endMs - (isRestated || hasMoreCustomers ? startMs : nowMs);
+      const added =
+        ((feeOf(after) - (isRestated ? 0n : feeOf(terms))) * BigInt(leftMs)) / BigInt(endMs - startMs);
+      if (added > most) most = added;
+    }
+  }
+  const maxAdditionalFee = currency === null ? "0" : rounded(fromScaled(most), currency);
+  return {
+    customers: Math.min(customers.length, customersMax),
+    hasMoreCustomers,
+    currency,
+    maxAdditionalFee,
+  };
+}
