@@ -130,6 +130,7 @@ import type * as model_gate_refreshLease from "../model/gate/refreshLease.js";
 import type * as model_gate_refusals from "../model/gate/refusals.js";
 import type * as model_gate_requests from "../model/gate/requests.js";
 import type * as model_gate_results from "../model/gate/results.js";
+import type * as model_gate_rollover from "../model/gate/rollover.js";
 import type * as model_gate_state from "../model/gate/state.js";
 import type * as model_gate_sweep from "../model/gate/sweep.js";
 import type * as model_gate_unitOfWork from "../model/gate/unitOfWork.js";
@@ -440,6 +441,7 @@ declare const fullApi: ApiFromModules<{
   "model/gate/refusals": typeof model_gate_refusals;
   "model/gate/requests": typeof model_gate_requests;
   "model/gate/results": typeof model_gate_results;
+  "model/gate/rollover": typeof model_gate_rollover;
   "model/gate/state": typeof model_gate_state;
   "model/gate/sweep": typeof model_gate_sweep;
   "model/gate/unitOfWork": typeof model_gate_unitOfWork;

@@ -53,6 +53,8 @@ export const gateTables = {
     heldUnits: v.number(),
     /** Included units are part of `usedUnits`. Prepaid units are not. */
     ...unbilledFields,
+    /** Included units that earlier cycles left. Written by model/gate/rollover.ts. */
+    rolledUnits: v.optional(v.number()),
     /** Unbilled work of the cycle's jobs. */
     lateUnits: v.optional(v.number()),
     overCapUnits: v.optional(v.number()),

@@ -34,8 +34,17 @@ interface Bought {
   readonly seatsByPlan: ReadonlyMap<string | null, PaidSeats>;
 }
 
+/** Without proration, an upgrade on the last day would roll a whole month's units over. */
 export function isProrated(terms: Purchase["terms"]): boolean {
-  return terms?.prorateIncluded === true;
+  return terms?.prorateIncluded === true || Object.keys(terms?.rollover ?? {}).length > 0;
+}
+
+/** For how many cycles a feature's unused included units stay. A trial rolls nothing. */
+export function rolloverCycles(
+  { terms, isTrial }: Pick<Purchase, "terms" | "isTrial">,
+  feature: string,
+): number {
+  return isTrial ? 0 : (ownValue(terms?.rollover, feature) ?? 0);
 }
 
 /** The included units of a full month without changes. Null if neither the plan nor the customer sets any. */

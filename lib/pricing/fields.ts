@@ -10,6 +10,8 @@ import { checkUnits } from "../shared/units.ts";
 
 /* Every field of a plan's terms, declared once. Tables, function arguments, edits and the audit log derive from it. */
 
+export const ROLLOVER_CYCLES_MAX = 12;
+
 /** A plan's monthly fee. */
 export const feeValidator = v.object({ amount: v.string(), perSeat: v.optional(v.boolean()) });
 export type Fee = Infer<typeof feeValidator>;
@@ -75,6 +77,12 @@ export const FIELDS = {
   includedPerSeat: field(unitsValidator, { merge: "record", override: "none" }, byFeature()),
   /** Included units are prorated like the fee. */
   prorateIncluded: field(v.boolean(), { merge: "value", override: "none" }),
+  /** For how many cycles unused included units stay. */
+  rollover: field(
+    unitsValidator,
+    { merge: "record", override: "none" },
+    byFeature({ minimum: 1, maximum: ROLLOVER_CYCLES_MAX }),
+  ),
   /** The most billable units of a cycle. It can only lower a limit. */
   maxOverage: field(unitsValidator, { merge: "record", override: "dated" }, byFeature()),
   caps: field(

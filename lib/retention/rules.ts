@@ -98,9 +98,9 @@ export const RETENTION = {
   features: bounded("32"),
   priceTerms: forEver("earlier statements keep their prices"),
   earlierTerms: removed(
-    70,
+    500,
     "all, counted from the edit that replaced them",
-    "usage can be backdated by 35 days, into a cycle that a deferred edit has not reached",
+    "units roll over for up to 12 cycles, into a cycle that usage can be backdated to",
   ),
   planPeriods: forEver("earlier statements keep their plans"),
   closedStatements: forEver("a correction is the difference from them"),

@@ -444,6 +444,10 @@ export interface Operations {
       included: {
         units: number;
         usedUnits: number;
+        /**
+         * The part of units that earlier cycles left. Present if the plan has rollover
+         */
+        rolledUnits?: number;
       } | null;
       /**
        * Free units in active grants
@@ -1209,6 +1213,10 @@ export interface Operations {
         included: {
           units: number;
           usedUnits: number;
+          /**
+           * The part of units that earlier cycles left. Present if the plan has rollover
+           */
+          rolledUnits?: number;
         } | null;
         /**
          * Free units in active grants
@@ -1761,6 +1769,10 @@ export interface Operations {
         included: {
           units: number;
           usedUnits: number;
+          /**
+           * The part of units that earlier cycles left. Present if the plan has rollover
+           */
+          rolledUnits?: number;
         } | null;
         /**
          * Free units in active grants
@@ -2388,6 +2400,12 @@ export interface Operations {
         [k: string]: number;
       } | null;
       /**
+       * By feature, for how many cycles unused included units stay. It implies prorateIncluded. If omitted, it is unchanged; null clears it
+       */
+      rollover?: {
+        [k: string]: number;
+      } | null;
+      /**
        * A customer that joins the plan within a cycle gets the same share of the included units as it pays of the fee. If omitted, it is unchanged; null clears it
        */
       prorateIncluded?: boolean | null;
@@ -2461,6 +2479,9 @@ export interface Operations {
           /**
            * Units per cycle that are not billed
            */
+          [k: string]: number;
+        };
+        rollover?: {
           [k: string]: number;
         };
         prorateIncluded?: boolean;
@@ -2542,7 +2563,7 @@ export interface Operations {
         maxAdditionalFee: string;
       };
       /**
-       * Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used. `limit_ignores_seats`: its included units grow with seats, and its limit does not. `price_missing`: it is unlimited and has no price. `fee_still_owed`, with an empty feature: the fee was lowered without correctFee
+       * Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used. `limit_ignores_seats`: its included units grow with seats, and its limit does not. `price_missing`: it is unlimited and has no price. `rollover_without_included`: it has no included units to roll over. `fee_still_owed`, with an empty feature: the fee was lowered without correctFee
        */
       warnings: {
         code: string;
@@ -2683,6 +2704,12 @@ export interface Operations {
         [k: string]: number | null;
       } | null;
       /**
+       * Merged by key. null removes one key's value, or all of them
+       */
+      rollover?: {
+        [k: string]: number | null;
+      } | null;
+      /**
        * A customer that joins the plan within a cycle gets the same share of the included units as it pays of the fee. If omitted, it is unchanged; null clears it
        */
       prorateIncluded?: boolean | null;
@@ -2756,6 +2783,9 @@ export interface Operations {
           /**
            * Units per cycle that are not billed
            */
+          [k: string]: number;
+        };
+        rollover?: {
           [k: string]: number;
         };
         prorateIncluded?: boolean;
@@ -2837,7 +2867,7 @@ export interface Operations {
         maxAdditionalFee: string;
       };
       /**
-       * Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used. `limit_ignores_seats`: its included units grow with seats, and its limit does not. `price_missing`: it is unlimited and has no price. `fee_still_owed`, with an empty feature: the fee was lowered without correctFee
+       * Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used. `limit_ignores_seats`: its included units grow with seats, and its limit does not. `price_missing`: it is unlimited and has no price. `rollover_without_included`: it has no included units to roll over. `fee_still_owed`, with an empty feature: the fee was lowered without correctFee
        */
       warnings: {
         code: string;
@@ -2899,6 +2929,9 @@ export interface Operations {
           /**
            * Units per cycle that are not billed
            */
+          [k: string]: number;
+        };
+        rollover?: {
           [k: string]: number;
         };
         prorateIncluded?: boolean;
@@ -3023,6 +3056,9 @@ export interface Operations {
           /**
            * Units per cycle that are not billed
            */
+          [k: string]: number;
+        };
+        rollover?: {
           [k: string]: number;
         };
         prorateIncluded?: boolean;
@@ -3645,6 +3681,12 @@ export interface Operations {
             /**
              * Units per cycle that are not billed
              */
+            [k: string]: number;
+          } | null;
+          /**
+           * By feature, for how many cycles unused included units stay. It implies prorateIncluded. If omitted, it is unchanged; null clears it
+           */
+          rollover?: {
             [k: string]: number;
           } | null;
           /**

@@ -16,6 +16,7 @@ export const warningValidator = v.object({
     "included_above_limit",
     "limit_ignores_seats",
     "fee_still_owed",
+    "rollover_without_included",
   ),
   /** Empty in a warning about the fee. */
   feature: v.string(),
@@ -27,7 +28,13 @@ type Plan = PlanTerms;
 /** The effects of saving a plan that may be unintended. */
 export function planWarnings(before: Plan | null, plan: Plan, quantities: readonly string[]): Warning[] {
   const features = new Set(
-    Object.keys({ ...plan.limits, ...plan.included, ...plan.includedPerSeat, ...plan.prices }),
+    Object.keys({
+      ...plan.limits,
+      ...plan.rollover,
+      ...plan.included,
+      ...plan.includedPerSeat,
+      ...plan.prices,
+    }),
   );
   for (const feature of [FEATURE_CLICKS, ...quantities]) features.delete(feature);
   return [
@@ -57,7 +64,7 @@ function removedPrices(before: Plan | null, { prices = {} }: Plan): Warning[] {
 }
 
 function limitWarning(
-  { limits, included, includedPerSeat, prices = {} }: Plan,
+  { limits, included, includedPerSeat, rollover, prices = {} }: Plan,
   feature: string,
 ): Warning | null {
   const limit = ownValue(limits, feature);
@@ -65,6 +72,10 @@ function limitWarning(
   if (limit === undefined && (units > 0 || Object.hasOwn(prices, feature))) {
     const message = `${feature} has ${units > 0 ? "included units" : "a price"} but no limit, so every call is refused unless a grant or the customer's own limit covers it. Set limits.${feature}, to null for unlimited`;
     return { code: "limit_missing", feature, message };
+  }
+  if (units === 0 && ownValue(rollover, feature) !== undefined) {
+    const message = `Only included units roll over, and ${feature} has none. Set included.${feature}`;
+    return { code: "rollover_without_included", feature, message };
   }
   if (typeof limit !== "number" || units <= limit) return null;
   const message = `${feature} has ${units} included units but a limit of ${limit}, so only ${limit} of them can be used`;

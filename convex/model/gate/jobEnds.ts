@@ -11,6 +11,7 @@ import { openReview } from "../records/reviews";
 import { endedPlanOf } from "../terms/jobTerms";
 import { recordUnbilledUse } from "./modelUse";
 import { damageOf, releaseAndCharge } from "./payment";
+import { rollForward } from "./rollover";
 import type { UnitOfWork } from "./unitOfWork";
 
 /** Every job ends here, whatever its outcome. */
@@ -51,6 +52,8 @@ export async function endJob(
     }
   } else if (use !== undefined) await recordUnbilledUse(unit, job, jobId, use);
   const budget = await unit.budget(feature, cycle);
+  // A job that found no payer has still released its hold.
+  if (charge !== null && usedUnits === 0) await rollForward(unit, budget);
   unit.tally(budget, "overCapUnits", overCapUnits);
   await unit.tallyAcrossCycles(budget, unit.cycle.name, usedUnits);
   return Object.assign(changed, patch);

@@ -31,7 +31,9 @@ async function notifyLimitUse(unit: UnitOfWork, budget: BudgetRow): Promise<void
   if (limitUnits === null) return;
   // Under `maxOverage` the limit moves with the usage, so the terms identify it.
   const terms = await termsAt(unit, feature);
-  const name = String(Math.min(limitUnits, (terms.includedUnits ?? 0) + (terms.maxOverageUnits ?? Infinity)));
+  const name = String(
+    Math.min(limitUnits, ((await unit.includedUnder(terms)) ?? 0) + (terms.maxOverageUnits ?? Infinity)),
+  );
   await notifyThresholds(unit, budget, type, limitUnits, { feature, cycle, usedUnits, limitUnits }, name);
 }
 
@@ -40,7 +42,7 @@ async function notifyIncludedUse(unit: UnitOfWork, budget: BudgetRow): Promise<v
   const { feature, cycle, includedUnits: givenUnits = 0 } = budget;
   const type = "included.threshold_reached";
   if ((await subscribers(unit, type)).length === 0) return;
-  const { includedUnits } = await termsAt(unit, feature);
+  const includedUnits = await unit.includedUnder(await termsAt(unit, feature));
   if (includedUnits === null || includedUnits === 0) return;
   // Units that were billed before an upgrade have not used up the new allowance.
   const usedUnits = givenUnits < includedUnits ? givenUnits : budget.usedUnits;

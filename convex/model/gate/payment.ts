@@ -23,6 +23,7 @@ import { findLapsedJobs } from "../../lib/lookups";
 import { termsOfJob } from "../terms/jobTerms";
 import { lastKnownUnits } from "../terms/limits";
 import { type Terms, termsAt } from "../terms/terms";
+import { rollForward } from "./rollover";
 import { type BalanceRow, type BudgetRow, type GateState, inOrderOfPayment, isGrant } from "./state";
 
 /** Chooses who pays for an event or a settled job, and counts it in their rows. The rules are in lib/gate/payers.ts. */
@@ -91,7 +92,10 @@ export async function releaseAndCharge(
     await state.addToBalance(id, 0, -heldUnits);
     holds.set(must(await state.balance(id), `grant or cap window ${id} is missing`), heldUnits);
   }
-  if (units === 0) return null;
+  if (units === 0) {
+    await rollForward(state, budget);
+    return null;
+  }
 
   const terms = await termsOfJob(state, job, units);
   // Of units that have lapsed or were taken back, a job takes at most what it held.
@@ -130,8 +134,9 @@ export async function applyCharge(
   state: GateState,
   charge: Charge,
 ): Promise<{ parts: Parts; draws: Draw[] }> {
-  const parts = splitPayment(charge, charge.terms.includedUnits, charge.budget);
+  const parts = splitPayment(charge, await state.includedUnder(charge.terms), charge.budget);
   state.addToBudget(charge.budget, parts);
+  await rollForward(state, charge.budget);
   const draws: Draw[] = charge.grants.map(({ grantId, units }) => ({ balanceId: grantId, units }));
   for (const { window, units } of charge.windows) {
     if (units > 0)
@@ -171,7 +176,8 @@ async function payersOf(
   const hasGrants = grants.length > 0;
   const limitUnits = hasGrants ? lastKnownUnits(await state.limitUnder(terms)) : null;
   const isPriced = hasGrants && (await terms.isPriced());
-  return { budget, grants, planWindowUnits, limitUnits, isPriced, includedUnits: terms.includedUnits };
+  const includedUnits = await state.includedUnder(terms);
+  return { budget, grants, planWindowUnits, limitUnits, isPriced, includedUnits };
 }
 
 /**

@@ -12,7 +12,7 @@ import type { Parts } from "../../../lib/ledger/parts";
 import { overageLimit } from "../../../lib/pricing/overage";
 import { must } from "../../../lib/shared/assert";
 import { ownValue } from "../../../lib/shared/own-value";
-import { addUnits } from "../../../lib/shared/units";
+import { addUnits, UNITS_MAX } from "../../../lib/shared/units";
 import type { Metadata } from "../../../lib/usage/metadata";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
@@ -20,6 +20,7 @@ import { findBudget } from "../../lib/lookups";
 import { rateOf } from "../terms/rate";
 import { AccountReader } from "../terms/reader";
 import { type Terms, termsAt } from "../terms/terms";
+import { includedWithRollover, mayHaveEnded, rolledUnitsOf } from "./rollover";
 
 /** `_id` is null until the row is inserted. */
 export type BudgetRow = Omit<Doc<"budgets">, "_id" | "_creationTime"> & { _id: Id<"budgets"> | null };
@@ -79,12 +80,23 @@ export class GateState<Ctx extends Pick<QueryCtx, "db"> = Pick<QueryCtx, "db">> 
 
   /** The limit of the terms, with the parts that depend on the budget. */
   async limitUnder(terms: Terms): Promise<LimitRow | null> {
-    const { feature, budgetCycle, maxOverageUnits } = terms;
+    const { feature, budgetCycle, maxOverageUnits, hasRollover } = terms;
     const row = await terms.limit();
-    if (row === null || row.readAtMs === null || maxOverageUnits === undefined) return row;
+    if (row === null || row.readAtMs === null || (maxOverageUnits === undefined && !hasRollover)) return row;
+    let { limitUnits } = row;
+    // A limit of 0 blocks the feature, whatever has rolled over.
+    if (hasRollover)
+      limitUnits &&= Math.min(UNITS_MAX, limitUnits + (await rolledUnitsOf(this, feature, budgetCycle)));
+    if (maxOverageUnits === undefined) return { ...row, limitUnits };
     const budget = await this.budget(feature, budgetCycle.name);
-    const mostUnits = overageLimit(budget, terms.includedUnits ?? 0, maxOverageUnits);
-    return { ...row, limitUnits: Math.min(row.limitUnits ?? Infinity, mostUnits) };
+    const mostUnits = overageLimit(budget, (await this.includedUnder(terms)) ?? 0, maxOverageUnits);
+    return { ...row, limitUnits: Math.min(limitUnits ?? Infinity, mostUnits) };
+  }
+
+  /** The included units of the terms, with what has rolled into and out of their cycle. */
+  includedUnder(terms: Terms): Promise<number | null> {
+    const mayRoll = terms.hasRollover || mayHaveEnded(this, terms.budgetCycle);
+    return mayRoll ? includedWithRollover(this, terms) : Promise.resolve(terms.includedUnits);
   }
 
   /** A customer that has no plan but has an unexpired grant has a limit of 0. */
@@ -205,7 +217,7 @@ export class GateState<Ctx extends Pick<QueryCtx, "db"> = Pick<QueryCtx, "db">> 
     const grants = await this.grantBalances(feature);
     return {
       budget: await this.budget(feature),
-      includedUnits: terms.includedUnits,
+      includedUnits: await this.includedUnder(terms),
       // The price decides only whether grants pay before the limit.
       isPriced: grants.length > 0 && (await terms.isPriced()),
       grants,

@@ -20,6 +20,7 @@ import { notifyBudget, notifyGrant, notifyLimitReached } from "./notifications";
 import { grantRefreshLease, type RefreshAnswer } from "./refreshLease";
 import { type RefusedRequest, storeRefusals } from "./refusals";
 import { applyCharge, type Charge, type Draw } from "./payment";
+import { rollForward } from "./rollover";
 import { type BudgetRow, GateState, isGrant, type NewWindow } from "./state";
 import { cachedLimitName } from "../terms/limits";
 import { termsAt } from "../terms/terms";
@@ -75,6 +76,7 @@ export class UnitOfWork extends GateState<MutationCtx> {
     }
     const totals = sumSlices(slices);
     this.addToBudget(budget, { units: 0 }, totals.budget.heldUnits);
+    await rollForward(this, budget);
     for (const [id, { heldUnits }] of totals.balances) await this.addToBalance(id, 0, heldUnits);
     return slices;
   }
@@ -93,6 +95,7 @@ export class UnitOfWork extends GateState<MutationCtx> {
   /** Applies a refund's negative parts and draws. The caller records its ledger entry. */
   async reverse(budget: BudgetRow, entryKey: string, parts: Parts, draws: readonly Draw[]): Promise<void> {
     this.addToBudget(budget, parts);
+    await rollForward(this, budget);
     for (const { balanceId, units } of draws) await this.addToBalance(balanceId, units, 0);
     await this.insertDraws(entryKey, draws);
   }

@@ -208,7 +208,7 @@ async function projectBillable(
   const terms = await termsAt(state, feature);
   const limitUnits = lastKnownUnits(await state.limitUnder(terms)) ?? Infinity;
   const budget = await state.budget(feature, cycle);
-  const includedUnits = Math.max(0, (terms.includedUnits ?? 0) - (budget.includedUnits ?? 0));
+  const includedUnits = Math.max(0, ((await state.includedUnder(terms)) ?? 0) - (budget.includedUnits ?? 0));
   const prepaidUnits = prepaidUnitsOf(await state.grantBalances(feature));
   return Math.max(0, Math.min(limitUnits - budget.usedUnits, units - prepaidUnits) - includedUnits);
 }

@@ -19,7 +19,7 @@ import type { AccountReader } from "./reader";
 /** Loads the stored history as the changes of lib/pricing/timeline.ts. A transaction reads each cycle once. */
 
 /** A change that is dated this long before a cycle can have been written in it, if the clock was set back. */
-const CLOCK_ERROR_MS = MINUTE_MS;
+export const CLOCK_ERROR_MS = MINUTE_MS;
 
 /** For amounts. The terms of its periods have only the currency and the fee, whose history never expires. */
 export function priceTimeline(reader: AccountReader, cycle: Cycle): Promise<Timeline> {

@@ -1,9 +1,9 @@
 import { cycleByName } from "../../../lib/billing/cycle";
 import { cyclesBetween } from "../../../lib/business/months";
-import { isProrated } from "../../../lib/pricing/allowance";
+import { isProrated, rolloverCycles } from "../../../lib/pricing/allowance";
 import { monthlyFee } from "../../../lib/pricing/fees";
 import { lastPricedPeriod, periodsOfJob } from "../../../lib/pricing/job-plan";
-import type { Period } from "../../../lib/pricing/timeline";
+import { type Period, periodAt } from "../../../lib/pricing/timeline";
 import { ownValue } from "../../../lib/shared/own-value";
 import type { Doc } from "../../_generated/dataModel";
 import { allowanceAfterMove, allowanceIn } from "./allowance";
@@ -45,7 +45,9 @@ export async function termsOfJob(reader: AccountReader, job: Job, units: number)
     started && (await allowanceIn(reader, started, feature)),
   ].filter((amount) => amount !== null);
   const includedUnits = amounts.length === 0 ? null : Math.max(...amounts);
-  return await readTerms(reader, purchase, { feature, atMs: nowMs, budgetCycle, includedUnits });
+  const terms = await readTerms(reader, purchase, { feature, atMs: nowMs, budgetCycle, includedUnits });
+  const endedWithRollover = rolloverCycles(periodAt(await termsTimeline(reader, budgetCycle)), feature) > 0;
+  return { ...terms, hasRollover: terms.hasRollover || endedWithRollover };
 }
 
 /** The period that prices a job instead of the current one, if any. */

@@ -1,6 +1,7 @@
 import type { Cycle } from "../../../lib/billing/cycle";
 import { isZeroPrice } from "../../../lib/billing/prices";
 import { isAtProvider } from "../../../lib/billing/provider";
+import { rolloverCycles } from "../../../lib/pricing/allowance";
 import type { PlanTerms } from "../../../lib/pricing/fields";
 import { effectiveCaps } from "../../../lib/gate/caps";
 import type { LimitRow } from "../../../lib/gate/limit-cache";
@@ -28,7 +29,9 @@ export interface Terms extends LineKey {
   readonly isCurrent: boolean;
   /** The cycle whose budget pays. A job draws on the cycle in which it started. */
   readonly budgetCycle: Cycle;
+  /** Without units that rolled over, which `GateState.includedUnder` adds. */
   readonly includedUnits: number | null;
+  readonly hasRollover: boolean;
   readonly maxOverageUnits: number | undefined;
   readonly caps: readonly Cap[];
   /** The local plan's price is 0 or waived, so the usage is sent to no provider. */
@@ -108,6 +111,7 @@ export async function readTerms(
       plan?.baseRevision === current?.baseRevision,
     budgetCycle,
     includedUnits,
+    hasRollover: rolloverCycles({ terms: plan, isTrial }, feature) > 0,
     maxOverageUnits: ownValue(own.maxOverage, feature) ?? ownValue(plan?.maxOverage, feature),
     caps: effectiveCaps(feature, plan?.caps, own.caps),
     isZeroPriced,

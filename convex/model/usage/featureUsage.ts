@@ -16,6 +16,7 @@ import { gatedFeatures } from "../catalog/features";
 import { activeGrants, grantValidator } from "../gate/grants";
 import { assumeExpiries } from "../gate/payment";
 import { GateState } from "../gate/state";
+import { termsAt } from "../terms/terms";
 
 const nullableNumber = v.union(v.number(), v.null());
 
@@ -34,7 +35,10 @@ export const featureUsageValidator = v.object({
   /** Unbilled work: reported after a job had ended, and reported beyond a job's hold. */
   lateUnits: v.number(),
   overCapUnits: v.number(),
-  included: v.union(v.object({ units: v.number(), usedUnits: v.number() }), v.null()),
+  included: v.union(
+    v.object({ units: v.number(), usedUnits: v.number(), rolledUnits: v.optional(v.number()) }),
+    v.null(),
+  ),
   /** Free units in open grants. */
   prepaidUnits: v.number(),
   /** Usage of this cycle that grants paid for. It is not part of `usedUnits`. */
@@ -52,6 +56,7 @@ export async function featureUsage(state: GateState, feature: string): Promise<F
   const limit = judged.kind === "use" ? judged.limit : null;
   const hasNoPlan = judged.kind === "unknown" && judged.refusal.code === "no_plan";
   const budget = await state.budget(feature);
+  const rolledUnits = (await termsAt(state, feature)).hasRollover ? budget.rolledUnits : undefined;
   const shared = sources.windows.filter(({ cap }) => cap.by === undefined);
   const windows = await Promise.all(sources.windows.map((window) => windowsOfCap(state, window)));
   return {
@@ -73,7 +78,7 @@ export async function featureUsage(state: GateState, feature: string): Promise<F
     included:
       sources.includedUnits === null
         ? null
-        : { units: sources.includedUnits, usedUnits: budget.includedUnits ?? 0 },
+        : { units: sources.includedUnits, usedUnits: budget.includedUnits ?? 0, rolledUnits },
     prepaidUnits: prepaidUnitsOf(sources.grants),
     prepaidUsedUnits: budget.prepaidUnits ?? 0,
     grants: await activeGrants(state, feature),

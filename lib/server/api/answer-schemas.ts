@@ -259,7 +259,15 @@ export const usage = z.object({
       "The most that could be held now, including grants and caps without `by`. 0 without a plan; null if unlimited or unknown",
     ),
   included: z
-    .object({ units: z.number().int(), usedUnits: z.number().int() })
+    .object({
+      units: z.number().int(),
+      usedUnits: z.number().int(),
+      rolledUnits: z
+        .number()
+        .int()
+        .optional()
+        .describe("The part of units that earlier cycles left. Present if the plan has rollover"),
+    })
     .nullable()
     .describe("Units per cycle that are not billed"),
   prepaidUnits: z.number().int().describe("Free units in active grants"),

@@ -7,7 +7,12 @@ import { CAP_OVERRIDES_MAX, CAP_PERIOD_RULE, CAPS_PER_FEATURE_MAX } from "../../
 import { JOBS_PER_MINUTE_MAX } from "../../gate/rate.ts";
 import type { Cap } from "../../gate/types.ts";
 import { MODELS_MAX } from "../../gateway/model.ts";
-import type { CUSTOMER_FIELDS, FieldName, RECORD_FIELDS } from "../../pricing/fields.ts";
+import {
+  type CUSTOMER_FIELDS,
+  type FieldName,
+  type RECORD_FIELDS,
+  ROLLOVER_CYCLES_MAX,
+} from "../../pricing/fields.ts";
 import { METADATA_VALUE_LENGTH_MAX } from "../../usage/metadata.ts";
 import { catalogKey, limitsByFeature, text, units } from "./request-schemas.ts";
 
@@ -74,6 +79,7 @@ const capInput = z.strictObject({
 
 const included = z.record(catalogKey, units(0, "Units per cycle that are not billed"));
 const maxOverage = z.record(catalogKey, units(0, "Billable units per cycle"));
+const rollover = z.record(catalogKey, z.number().int().min(1).max(ROLLOVER_CYCLES_MAX));
 const jobsPerMinute = z.number().int().min(0).max(JOBS_PER_MINUTE_MAX);
 const flags = z.record(catalogKey, z.boolean("A flag is true or false"));
 const maxRunningJobs = z.number().int().min(0).max(RUNNING_JOBS_MAX);
@@ -124,6 +130,7 @@ export const planFields = {
   ...pricing,
   fee: fee.optional(),
   includedPerSeat: included.optional(),
+  rollover: rollover.optional(),
   prorateIncluded: z.boolean().optional(),
   ...pricingFields,
 } satisfies Schemas<FieldName>;
@@ -157,6 +164,10 @@ export const planTermsBody = {
   ...pricingBody,
   fee: clearable(fee, "A monthly fee"),
   includedPerSeat: clearable(included, "Added to included for each seat"),
+  rollover: clearable(
+    rollover,
+    "By feature, for how many cycles unused included units stay. It implies prorateIncluded",
+  ),
   prorateIncluded: clearable(
     z.boolean(),
     "A customer that joins the plan within a cycle gets the same share of the included units as it pays of the fee",
@@ -171,6 +182,7 @@ export const planPatchBody = {
   included: mergeable(included),
   includedPerSeat: mergeable(included),
   maxOverage: mergeable(maxOverage),
+  rollover: mergeable(rollover),
   flags: mergeable(flags),
   lowBalance: mergeable(lowBalance),
 } satisfies Schemas<(typeof RECORD_FIELDS)[number] | "currency">;

@@ -1,0 +1,118 @@
+import { type Cycle, cycleByName } from "../../../lib/billing/cycle";
+import { cyclesBetween } from "../../../lib/business/months";
+import { monthlyAllowance, rolloverCycles } from "../../../lib/pricing/allowance";
+import { ROLLOVER_CYCLES_MAX } from "../../../lib/pricing/fields";
+import { periodAt } from "../../../lib/pricing/timeline";
+import { must } from "../../../lib/shared/assert";
+import { ownValue } from "../../../lib/shared/own-value";
+import { UNITS_MAX } from "../../../lib/shared/units";
+import { CYCLE_MS_MAX } from "../catalog/pendingEdits";
+import { allowanceIn } from "../terms/allowance";
+import { CLOCK_ERROR_MS, earlierOwnTerms, termsTimeline } from "../terms/history";
+import type { Terms } from "../terms/terms";
+import type { BudgetRow, GateState } from "./state";
+
+/**
+ * Included units that a cycle leaves to the next. They are one number on the next cycle's budget, which is stored with that
+ * budget's first write, so no worker runs when a cycle ends. Dated lots would give the same amounts, with a row for each.
+ */
+
+export async function rolledUnitsOf(state: GateState, feature: string, cycle: Cycle): Promise<number> {
+  const budget = await state.budget(feature, cycle.name);
+  return (budget.rolledUnits ??= await computeRolled(state, feature, cycle));
+}
+
+/** The included units of the terms with those that rolled in, less those that a later cycle has spent or holds. */
+export async function includedWithRollover(state: GateState, terms: Terms): Promise<number | null> {
+  const { feature, budgetCycle: cycle, includedUnits, hasRollover } = terms;
+  const rolledUnits = hasRollover ? await rolledUnitsOf(state, feature, cycle) : 0;
+  if (includedUnits === null && rolledUnits === 0) return null;
+  const units = Math.min(UNITS_MAX, (includedUnits ?? 0) + rolledUnits);
+  const takenUnits = await takenByNext(state, feature, cycle);
+  if (takenUnits === 0) return units;
+  const allUnits =
+    ((await allowanceIn(state, cycle, feature)) ?? 0) + (await rolledUnitsOf(state, feature, cycle));
+  return Math.max(0, Math.min(units, Math.max(units, allUnits) - takenUnits));
+}
+
+/** Call it after a change to a budget. If its cycle has ended, the later cycles get what it leaves now. */
+export async function rollForward(state: GateState, { feature, cycle: name }: BudgetRow): Promise<void> {
+  let cycle = name === state.cycle.name ? state.cycle : cycleByName(state.account, name);
+  // The units of an older cycle have lapsed, and its terms may no longer be stored.
+  if (cycle === null || cycle.endMs < state.nowMs - ROLLOVER_CYCLES_MAX * CYCLE_MS_MAX) return;
+  while (mayHaveEnded(state, cycle) && (await ceilingAfter(state, feature, cycle)) > 0) {
+    const takenUnits = await takenByNext(state, feature, cycle);
+    cycle = cycleAfter(state, cycle);
+    const budget = await state.budget(feature, cycle.name);
+    if (budget.rolledUnits === undefined) continue;
+    const rolledUnits = Math.max(takenUnits, await computeRolled(state, feature, cycle));
+    if (rolledUnits === budget.rolledUnits) return;
+    budget.rolledUnits = rolledUnits;
+    if (budget._id !== null) state.changedBudgets.add(budget);
+  }
+}
+
+/** A transaction that began just before a cycle's end can commit after the next cycle's first. */
+export function mayHaveEnded({ nowMs }: GateState, { endMs }: Cycle): boolean {
+  return endMs <= nowMs + CLOCK_ERROR_MS;
+}
+
+/** What rolls into a cycle, up to `unitsMax`. It goes back through idle cycles only until that is reached. */
+async function computeRolled(
+  state: GateState,
+  feature: string,
+  cycle: Cycle,
+  unitsMax: number = UNITS_MAX,
+  cyclesMax: number = ROLLOVER_CYCLES_MAX,
+): Promise<number> {
+  if (cyclesMax === 0 || cycle.startMs < state.account.createdAtMs) return 0;
+  const previous = cycleBefore(state, cycle);
+  const ceiling = Math.min(unitsMax, await ceilingAfter(state, feature, previous));
+  if (ceiling === 0) return 0;
+  const leftUnits = await unusedAllowance(state, feature, previous);
+  if (leftUnits >= ceiling) return ceiling;
+  const { rolledUnits = await computeRolled(state, feature, previous, ceiling - leftUnits, cyclesMax - 1) } =
+    await state.budget(feature, previous.name);
+  return Math.max(0, Math.min(ceiling, leftUnits + rolledUnits));
+}
+
+/** How many of the units that a cycle left are needed for what later cycles have spent or hold beyond their own. */
+async function takenByNext(state: GateState, feature: string, cycle: Cycle): Promise<number> {
+  const ceiling = mayHaveEnded(state, cycle) ? await ceilingAfter(state, feature, cycle) : 0;
+  if (ceiling === 0) return 0;
+  const next = cycleAfter(state, cycle);
+  const { rolledUnits = ceiling } = await state.budget(feature, next.name);
+  const neededUnits =
+    (await takenByNext(state, feature, next)) - (await unusedAllowance(state, feature, next));
+  return Math.max(0, Math.min(rolledUnits, neededUnits));
+}
+
+/** Negative if the cycle has given or holds more than its own included units. */
+async function unusedAllowance(state: GateState, feature: string, cycle: Cycle): Promise<number> {
+  const { includedUnits: givenUnits = 0, heldUnits } = await state.budget(feature, cycle.name);
+  return ((await allowanceIn(state, cycle, feature)) ?? 0) - givenUnits - heldUnits;
+}
+
+/** The most that can roll over a cycle's end: the lower ceiling of the plans on its two sides. */
+async function ceilingAfter(state: GateState, feature: string, cycle: Cycle): Promise<number> {
+  const cycles = rolloverCycles(periodAt(await termsTimeline(state, cycle)), feature);
+  if (cycles === 0) return 0;
+  const next = (await termsTimeline(state, cycleAfter(state, cycle))).find(({ billed }) => billed)?.billed;
+  if (!next) return 0;
+  const { included } = (await earlierOwnTerms(state, cycle.endMs)) ?? state.account;
+  return Math.min(
+    cycles * ((await allowanceIn(state, cycle, feature)) ?? 0),
+    rolloverCycles(next, feature) * (monthlyAllowance(next, feature, ownValue(included, feature)) ?? 0),
+  );
+}
+
+/** These two go by name, because a cycle that was restarted at its first instant contains no instant. */
+function cycleBefore(state: GateState, { name, startMs }: Cycle): Cycle {
+  const names = cyclesBetween(state.account, state.cycleAt(startMs - 1).name, name);
+  return must(cycleByName(state.account, names.at(-2) ?? ""), `no cycle precedes ${name}`);
+}
+
+function cycleAfter(state: GateState, { name, endMs }: Cycle): Cycle {
+  const names = cyclesBetween(state.account, name, state.cycleAt(endMs).name);
+  return must(cycleByName(state.account, names[1] ?? ""), `no cycle follows ${name}`);
+}
