@@ -19,6 +19,7 @@ const ORDER = [
   "usage-and-customers",
   "pricing",
   "price-lists",
+  "billing-rules",
   "entitlements",
   "plans-as-code",
   "migrating",

@@ -146,7 +146,7 @@ function PlanForm(props: {
           id="effective"
           title="Current customers"
           about={EFFECTS[draft.effective]}
-          docs="statements#when-prices-change"
+          docs="billing-rules#when-prices-change"
         >
           <ChoiceField
             label="Apply this edit"
