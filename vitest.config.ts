@@ -77,8 +77,8 @@ export default defineConfig({
       project("system", SYSTEM, { isolate: true, env: { HOLDFAST_TEST_WARM_UP_JOBS: "5" } }),
     ],
     globalSetup: ["tests/helpers/global-setup.ts"],
-    // Many tests wait for a timer or a process, so three workers keep two cores busy.
-    maxWorkers: 3,
+    // Many tests wait for a timer or a process, so it takes four workers to keep two cores busy.
+    maxWorkers: 4,
     sequence: { sequencer: SlowFirst },
   },
 });

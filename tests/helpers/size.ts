@@ -1,5 +1,5 @@
 /** Set by `npm run test:long`. */
-const IS_LONG_RUN: boolean = process.env["HOLDFAST_TEST_SIZE"] === "full";
+export const IS_LONG_RUN: boolean = process.env["HOLDFAST_TEST_SIZE"] === "full";
 
 /** The size of a heavy test: `short` by default, and `full` in the long run. Both sizes make the same assertions. */
 export function sized<Size>(short: Size, full: Size): Size {

@@ -9,6 +9,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { seededRandom } from "../../lib/local-convex/random.ts";
 import { startEngineProcess, type EngineProcess } from "../helpers/engine-process.ts";
 import { localBackend } from "../helpers/local-backend.ts";
+import { sized } from "../helpers/size.ts";
 
 const FUNCTIONS = join(import.meta.dirname, "../local-convex/functions");
 const addNote = makeFunctionReference<"mutation">("faults:addNote");
@@ -40,7 +41,7 @@ async function start(): Promise<ConvexHttpClient> {
 test("every answered mutation is there after SIGKILL at random instants, ids unique, times increasing", async () => {
   const random = seededRandom(7);
   const answered: string[] = [];
-  for (let round = 0; round < 5; round++) {
+  for (let round = 0; round < sized(2, 5); round++) {
     const client = await start();
     const engine = running!;
     let left = 20 + Math.floor(random.next() * 150);

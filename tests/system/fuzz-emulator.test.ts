@@ -12,6 +12,7 @@ import { addCustomer, authUrl, machineToken, signIn } from "../kinde-emulator/ca
 import { CONTROL_KEY, EMULATOR_ENV } from "../kinde-emulator/emulator-server.ts";
 import { type EmulatorProcess, startProcess } from "../kinde-emulator/emulator-process.ts";
 import { fuzz, type FuzzSeed } from "../attack/fuzz.ts";
+import { sized } from "../helpers/size.ts";
 
 /** The emulator as a process of its own, under requests that make no sense: it answers each, and goes on being right. */
 
@@ -38,7 +39,7 @@ const routes = [...PUBLIC_ROUTES, ...controlRoutes(new Faults(), new RequestLog(
   ({ path }) => !LEFT_OUT.has(path),
 );
 
-test.each([1, 2])(
+test.each(sized([1], [1, 2]))(
   "seed %d: 500 bent requests, no fault, no hang, and people sign in as before",
   { timeout: TIMEOUT_MS },
   async (seed) => {

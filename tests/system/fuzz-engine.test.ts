@@ -10,6 +10,7 @@ import { RandomValues, seededRandom } from "../helpers/random-values.ts";
 import { connect, mutation, querySet, subscribed, wireClient } from "../helpers/sync-wire.ts";
 import { fuzz } from "../attack/fuzz.ts";
 import { listFunctions } from "../attack/function-list.ts";
+import { sized } from "../helpers/size.ts";
 
 /** The engine as a process of its own, under requests that make no sense: it answers each, and goes on being right. */
 
@@ -38,7 +39,7 @@ const health = async () => {
   ).json()) as unknown;
 };
 
-test.each([1, 2])(
+test.each(sized([1], [1, 2]))(
   "seed %d: 500 bent requests, no fault, no hang, and the next call is right",
   { timeout: TIMEOUT_MS },
   async (seed) => {

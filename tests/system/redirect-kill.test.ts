@@ -11,6 +11,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { ClickBatch } from "../../lib/server/redirect/click.ts";
 import { decodeRecords, encodeRecord } from "../../lib/server/redirect/spool-records.ts";
 import { makeClick, makeLink } from "../server/redirect/helpers.ts";
+import { sized } from "../helpers/size.ts";
 
 const REPOSITORY = join(import.meta.dirname, "..", "..");
 const AT_A_TIME = 50;
@@ -180,9 +181,9 @@ function leftBehind(): string[] {
 
 describe("B42: SIGKILL under load loses no answered click", () => {
   test.each([
-    ["up", 3],
-    ["reply lost", 2],
-    ["down", 2],
+    ["up", sized(2, 3)],
+    ["reply lost", sized(1, 2)],
+    ["down", sized(1, 2)],
   ] as const)(
     "while the ledger is %s, %d times in a row",
     async (mode, rounds) => {

@@ -11,6 +11,7 @@ import { clockFile, replaceClock } from "../../scripts/stack/test-clock.ts";
 import { openReceiver, statuses } from "../helpers/product.ts";
 import { missing, RELEASES, unpack } from "../release/releases.ts";
 import { recordedReferrers } from "../scripts/clicking.ts";
+import { sized } from "../helpers/size.ts";
 
 type Responses = Readonly<Record<string, object>>;
 
@@ -42,6 +43,7 @@ const EXPECTED: Readonly<Record<string, { limitUnits: number; headClicks: null[]
   dd609f6e: { limitUnits: 10_000, headClicks: [null] },
   "99a81782": { limitUnits: 100_000, headClicks: [null] },
 };
+const SOURCES = ["backup", "data directory"];
 const REFERRERS = ["recorded", "spooled-1", "spooled-2"].map((name) => `https://${name}.example.com/`);
 
 function readArchive(commit: string, source: string): Recorded & { dataDir: string } {
@@ -94,7 +96,10 @@ async function readMetrics({ url, operatorKey }: TempStack): Promise<Record<stri
 }
 
 test.each(
-  RELEASES.flatMap(({ commit }) => ["data directory", "backup"].map((source) => [source, commit] as const)),
+  // Every release's data is opened. By default, its two sources take turns.
+  RELEASES.flatMap(({ commit }, index) =>
+    sized([SOURCES[index % 2]!], SOURCES).map((source) => [source, commit] as const),
+  ),
 )(
   "a %s of %s opens whole and its pending work completes",
   { timeout: 10 * MINUTE_MS },

@@ -4,8 +4,11 @@ import { simulate } from "../../lib/simulator/run.ts";
 import type { Step, StepKind } from "../../lib/simulator/steps.ts";
 import type { Functions } from "../../lib/simulator/world.ts";
 import { builtFunctions, sabotaged } from "../simulator/functions.ts";
+import { everyNth } from "../helpers/size.ts";
 
 /* Each row puts one bug into the gate and names the invariant that finds it. */
+
+type Bug = [name: string, text: string, replacement: string];
 
 let functions: Functions;
 beforeAll(async () => {
@@ -26,7 +29,7 @@ const steps: Step[] = Array.from({ length: 180 }, (_, index) => ({
   what: KINDS[index % KINDS.length]!,
 }));
 
-test.each([
+const GATE_BUGS: readonly Bug[] = [
   [
     "used + held is within the grant",
     "grant.isOpen ? remainingUnits(grant.units, grant) : 0",
@@ -55,7 +58,9 @@ test.each([
     "const returned = draws.map(",
     'const returned = draws.filter((draw) => ctx.db.normalizeId("grants", draw.balanceId)).map(',
   ],
-])(
+];
+
+test.each(everyNth(4, GATE_BUGS))(
   "finds a violation of: %s",
   async (rule, text, replacement) => {
     const { violation } = await simulate(1, steps, sabotaged(functions, text, replacement));
@@ -82,11 +87,13 @@ const billingSteps: Step[] = Array.from({ length: 160 }, (_, index) => ({
   what: BILLING_KINDS[index % BILLING_KINDS.length]!,
 }));
 
-test("the judge agrees with the unchanged product", async () => {
-  expect((await simulate(2, billingSteps, functions)).violation).toBeNull();
+test("the judge agrees with the unchanged product, also after a refused carry-over", async () => {
+  const { violation, trace } = await simulate(2, billingSteps, functions);
+  expect(violation).toBeNull();
+  expect(trace.filter((line) => line.includes("price_differs"))).not.toEqual([]);
 }, 90_000);
 
-test.each([
+const BILLING_BUGS: readonly Bug[] = [
   [
     "a backdated event under today's plan",
     "await planAt(reader, planMs)",
@@ -94,7 +101,9 @@ test.each([
   ],
   ["an edit that reprices a customer who left", "each.wasOnPlan && ", ""],
   ["a refund that credits written-off usage", "if (removal === null) return true;", "return true;"],
-])(
+];
+
+test.each(everyNth(4, BILLING_BUGS))(
   "the judge finds %s",
   async (_, text, replacement) => {
     const { violation } = await simulate(2, billingSteps, sabotaged(functions, text, replacement));
@@ -103,4 +112,11 @@ test.each([
     );
   },
   90_000,
+);
+
+test.each([...GATE_BUGS, ...BILLING_BUGS])(
+  "the long run can still insert its bug: %s",
+  (_, text, replacement) => {
+    expect(() => sabotaged(functions, text, replacement)).not.toThrow();
+  },
 );

@@ -6,8 +6,9 @@ import { ruleOf, simulate } from "../../lib/simulator/run.ts";
 import { makeSteps, type Step } from "../../lib/simulator/steps.ts";
 import type { Functions } from "../../lib/simulator/world.ts";
 import { builtFunctions, firstViolation, run, sabotaged } from "../simulator/functions.ts";
+import { IS_LONG_RUN, sized } from "../helpers/size.ts";
 
-/* The simulator can fail: each of these faults is put into the product, and found. */
+/* The simulator can fail: each of these faults is put into the product, and found. Those that show only at the end of a run are in the long run. */
 
 let functions: Functions;
 beforeAll(async () => {
@@ -47,7 +48,7 @@ test("a step that is charged again when it comes again", async () => {
   expect(violation).toMatchObject({ rule: "steps sent in order do not conflict" });
 });
 
-test("a sweeper that finds nothing", async () => {
+test.runIf(IS_LONG_RUN)("a sweeper that finds nothing", async () => {
   const blind = sabotaged(
     functions,
     'q.eq("status", "running").lte("leaseExpiresAtMs", nowMs)',
@@ -57,46 +58,54 @@ test("a sweeper that finds nothing", async () => {
   expect(violation).toMatchObject({ rule: "all holds are eventually released" });
 });
 
-test("a reporter that takes a lost answer for a good one", async () => {
-  const blind = sabotaged(
-    functions,
-    'if (answer.kind !== "failed") return { kind: "confirmed" }',
-    'if (answer.kind !== "failed" || answer.committed === "unknown") return { kind: "confirmed" }',
-  );
-  const violation = await firstViolation([1, 2, 3, 4], 200, blind);
-  expect(violation).toMatchObject({ rule: "a total marked as sent reached the meter" });
-}, 90_000);
+test.runIf(IS_LONG_RUN)(
+  "a reporter that takes a lost answer for a good one",
+  async () => {
+    const blind = sabotaged(
+      functions,
+      'if (answer.kind !== "failed") return { kind: "confirmed" }',
+      'if (answer.kind !== "failed" || answer.committed === "unknown") return { kind: "confirmed" }',
+    );
+    const violation = await firstViolation([1, 2, 3, 4], 200, blind);
+    expect(violation).toMatchObject({ rule: "a total marked as sent reached the meter" });
+  },
+  90_000,
+);
 
-test("a ledger that asks nobody again about a closed meter that was decided on", async () => {
-  const isDecided = 'await newestReview(ctx, meter, "late_usage", "decided") !== null';
-  const reporter = sabotaged(
-    functions,
-    "differences.length === 0 && maybeSentUnits === null",
-    `differences.length === 0 && maybeSentUnits === null || ${isDecided}`,
-  );
-  const blind = sabotaged(reporter, "if (isAsReported && ", `if (${isDecided} || isAsReported && `);
-  // Late usage has to arrive on both sides of a decision, which the usual mix of steps rarely produces.
-  const kinds = [
-    "clicks",
-    "plan_change",
-    "clicks",
-    "usage_events",
-    "clicks",
-    "report",
-    "decide",
-    "decide",
-  ] as const;
-  const steps = Array.from({ length: 160 }, (_, index) => ({
-    number: index + 1,
-    atMs: index * 1_000,
-    what: kinds[index % kinds.length]!,
-  }));
-  expect((await simulate(11, steps, functions)).violation).toBeNull();
-  const { violation } = await simulate(11, steps, blind);
-  expect(violation).toMatchObject({ rule: "final ledger, reported and meter totals match" });
-}, 90_000);
+test.runIf(IS_LONG_RUN)(
+  "a ledger that asks nobody again about a closed meter that was decided on",
+  async () => {
+    const isDecided = 'await newestReview(ctx, meter, "late_usage", "decided") !== null';
+    const reporter = sabotaged(
+      functions,
+      "differences.length === 0 && maybeSentUnits === null",
+      `differences.length === 0 && maybeSentUnits === null || ${isDecided}`,
+    );
+    const blind = sabotaged(reporter, "if (isAsReported && ", `if (${isDecided} || isAsReported && `);
+    // Late usage has to arrive on both sides of a decision, which the usual mix of steps rarely produces.
+    const kinds = [
+      "clicks",
+      "plan_change",
+      "clicks",
+      "usage_events",
+      "clicks",
+      "report",
+      "decide",
+      "decide",
+    ] as const;
+    const steps = Array.from({ length: 160 }, (_, index) => ({
+      number: index + 1,
+      atMs: index * 1_000,
+      what: kinds[index % kinds.length]!,
+    }));
+    expect((await simulate(11, steps, functions)).violation).toBeNull();
+    const { violation } = await simulate(11, steps, blind);
+    expect(violation).toMatchObject({ rule: "final ledger, reported and meter totals match" });
+  },
+  90_000,
+);
 
-test("an inbox that grants the credits of a month again and again", async () => {
+test.runIf(IS_LONG_RUN)("an inbox that grants the credits of a month again and again", async () => {
   const blind = sabotaged(functions, "const missing = units - sumOf(written);", "const missing = units;");
   const { violation } = await run(1, 120, blind);
   expect(violation).toMatchObject({ rule: "final credits match the month's highest plan" });
@@ -116,7 +125,7 @@ test("a failure is shrunk to the steps that matter", async () => {
     return violation !== null && ruleOf(violation) === LIMIT;
   };
   const { begun } = await simulate(1, busySteps, blind);
-  let triesLeft = 12;
+  let triesLeft = sized(6, 12);
   const kept = await shrink(busySteps.slice(0, begun), fails, () => triesLeft-- > 0);
   expect(kept.length).toBeLessThan(begun);
   expect(await fails(kept)).toBe(true);

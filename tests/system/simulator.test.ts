@@ -2,15 +2,20 @@ import { beforeAll, expect, test } from "vitest";
 
 import type { Functions } from "../../lib/simulator/world.ts";
 import { builtFunctions, run } from "../simulator/functions.ts";
+import { sized } from "../helpers/size.ts";
 
 const STEPS = 300;
-/** Other seeds on other days, so that the fixed ones are not all that is ever tried. The name of the test tells them. */
-const today = Math.floor(Date.now() / 86_400_000);
+const SEEDS = sized([1, 2], [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 13, 903_350, 96_270_174]);
 
 /** A run in which nothing happened would be clean as well. */
-const TROUBLE = {
+const COMMON_TROUBLE = {
   "a call of ours was repeated": /unanswered|again with/,
   "the engine died and came back": /engine restarted/,
+  "a job was refused": /job-\d+ refused/,
+} as const;
+/** Only the long run has enough seeds to meet all of these. */
+const TROUBLE = {
+  ...COMMON_TROUBLE,
   "a write was done without an answer": /wire lost_reply POST .*meter_usage/,
   "a write landed late": /wire (hang_and_)?late POST .*meter_usage/,
   "the provider refused for now": /wire rate_limited/,
@@ -21,7 +26,6 @@ const TROUBLE = {
   "a repair was needed": /"repaired":[1-9]/,
   "late usage was put before a person": /review late_usage .*"kind":"decided"/,
   "drift was seen": /"sighted":[1-9]/,
-  "a job was refused": /job-\d+ refused/,
   "a job lost its lease": /lease_lost/,
   "a key conflict": /again with \d+: refused/,
   "credits were taken back": /reminder of .* cancelled: cancelled/,
@@ -41,7 +45,7 @@ beforeAll(async () => {
   functions = await builtFunctions();
 });
 
-test.each([1, 2, 3, 10, 13, 903_350, 96_270_174, today])(
+test.each(SEEDS)(
   "seed %i is clean",
   async (seed) => {
     const { violation, trace, begun } = await run(seed, STEPS, functions);
@@ -56,7 +60,9 @@ test.each([1, 2, 3, 10, 13, 903_350, 96_270_174, today])(
 );
 
 test("all kinds of trouble were among them", () => {
-  expect(Object.keys(TROUBLE).filter((name) => !happened.has(name))).toEqual([]);
+  expect(Object.keys(sized<object>(COMMON_TROUBLE, TROUBLE)).filter((name) => !happened.has(name))).toEqual(
+    [],
+  );
 });
 
 test("the same seed goes the same way, byte for byte", async () => {
