@@ -10,8 +10,10 @@ import { exampleCommand } from "../../../app/(site)/docs/api/examples.ts";
 import { systemHost } from "../../../lib/local-convex/host.ts";
 import { scope } from "../../../lib/server/api/answer-schemas.ts";
 import { handleApi, routes } from "../../../lib/server/api/router.ts";
+import { hashApiKey } from "../../../lib/server/auth/api-keys.ts";
 import { createFrontDoor } from "../../../lib/server/http/fast-path.ts";
 import { DAY_MS } from "../../../lib/shared/durations.ts";
+import { SERVER_SECRET } from "../../helpers/backend.ts";
 import { screensOf } from "../../helpers/business.ts";
 import { customerEvent, deliver } from "../../helpers/inbox.ts";
 import { OPERATOR, openProduct, openReceiver } from "../../helpers/product.ts";
@@ -167,6 +169,15 @@ test("every example of the API reference succeeds, and its sample has the fields
     expect(answers[status], `${command}\n${stdout.slice(0, 600)}`).toBeDefined();
     if (answers[status]?.schema === undefined) continue;
     responses[operationId] = JSON.parse(text);
+    expect(
+      answers[status].schema.safeParse(responses[operationId]).error,
+      `schema of ${operationId}`,
+    ).toBeUndefined();
+    const hidden = [SERVER_SECRET, ...[OPERATOR, secret, variables["API_KEY"]!].map(hashApiKey)];
+    expect(
+      hidden.filter((each) => text.includes(each)),
+      `secrets in ${operationId}`,
+    ).toEqual([]);
     samples[operationId] = asSample(text);
   }
 

@@ -135,7 +135,7 @@ ajv.addSchema({ ...document, $id: "holdfast" });
 const compile = (pointer: string) => ajv.compile({ $ref: `holdfast${pointer}` });
 const escape = (key: string): string => encodeURIComponent(key.replaceAll("~", "~0").replaceAll("/", "~1"));
 
-/** Bodies as the handlers answer them; happy-paths.test.ts checks that they do. */
+/** Bodies as the handlers answer them; examples.test.ts checks that they do. */
 const ANSWERS: Readonly<Record<string, unknown>> = {
   startJob: { job, replayed: false, limit },
   previewJob: { kind: "would_refuse", refusal: { code: "limit_reached", ...room } },
