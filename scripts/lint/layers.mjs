@@ -1,42 +1,71 @@
-// An oxlint plugin: a folder of convex/model may use only the folders that its README lists before it.
+// An oxlint plugin. A folder of lib or convex/model may use only earlier folders, and nothing imports a Convex entry file.
 import { readFileSync } from "node:fs";
-import { dirname, relative, resolve, sep } from "node:path";
+import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 
-const MODEL = fileURLToPath(new URL("../../convex/model", import.meta.url));
-const SECTION = readFileSync(resolve(MODEL, "README.md"), "utf8")
+const ROOT = fileURLToPath(new URL("../..", import.meta.url));
+
+const LIB_LAYERS = `
+  shared sdk local-convex retention lab
+  billing links usage ledger gate pricing statements business gateway
+  kinde webhooks inbox stripe kinde-emulator
+  server doctor testing simulator`
+  .trim()
+  .split(/\s+/);
+
+const MODEL_README = "convex/model/README.md";
+const SECTION = readFileSync(join(ROOT, MODEL_README), "utf8")
   .split("\n## ")
   .find((text) => text.startsWith("Layers"));
-const LAYERS = [...(SECTION ?? "").matchAll(/^\| `(\w+)` \|/gm)].map(([, folder]) => folder);
+const MODEL_LAYERS = [...(SECTION ?? "").matchAll(/^\| `(\w+)` \|/gm)].map(([, folder]) => folder);
 
-/** @param {string} path */
-const layerOf = (path) => relative(MODEL, path).split(sep)[0] ?? "";
+const TREES = [
+  { prefix: "lib/", layers: LIB_LAYERS, listedIn: "scripts/lint/layers.mjs" },
+  { prefix: "convex/model/", layers: MODEL_LAYERS, listedIn: MODEL_README },
+];
 
-/** @typedef {{ filename: string, report(problem: { node: unknown, message: string }): void }} Context */
+const ENTRY_FILE = /^convex\/(?!(?:_generated|lib|model|tables)\/|schema(?:\.ts)?$)/;
 
-/** @param {Context} context */
+/**
+ * Why a file may not use another, or null if it may. Both paths start at the repository's root.
+ * @param {string} file
+ * @param {string} target
+ * @returns {string | null}
+ */
+export function layerError(file, target) {
+  if (ENTRY_FILE.test(target)) return "Do not import an entry file. Move shared code to convex/model.";
+  if (/^convex\/(?:lib|tables)\//.test(file) && target.startsWith("convex/model/"))
+    return "Builders and tables must not import convex/model.";
+  const tree = TREES.find(({ prefix }) => file.startsWith(prefix) && target.startsWith(prefix));
+  if (tree === undefined) return null;
+  const { prefix, layers, listedIn } = tree;
+  const [own = "", used = ""] = [file, target].map((path) => path.slice(prefix.length).split("/")[0]);
+  const unlisted = [own, used].find((folder) => !layers.includes(folder));
+  if (unlisted !== undefined) return `Add ${unlisted} to the layers in ${listedIn}.`;
+  if (layers.indexOf(used) <= layers.indexOf(own)) return null;
+  return `${prefix}${own} cannot use ${used}, which is a later layer. See ${listedIn}.`;
+}
+
+/** @param {{ filename: string, report(problem: { node: unknown, message: string }): void }} context */
 function create(context) {
-  const own = layerOf(context.filename);
-  /** @type {(node: unknown, used: string) => void} */
-  const check = (node, used) => {
-    if (LAYERS.includes(own) && LAYERS.indexOf(used) <= LAYERS.indexOf(own)) return;
-    const message = LAYERS.includes(own)
-      ? `convex/model/${own} cannot use ${used}, which is a later layer. See convex/model/README.md.`
-      : `Add ${own} to the layers in convex/model/README.md.`;
-    context.report({ node, message });
+  const file = relative(ROOT, context.filename);
+  /** @type {(node: unknown, target: string) => void} */
+  const check = (node, target) => {
+    const message = layerError(file, target);
+    if (message !== null) context.report({ node, message });
   };
-  /** @param {{ source?: { value: string } | null }} node */
+  /** @param {{ source?: { value?: string } | null }} node */
   const checkImport = (node) => {
-    if (node.source?.value.startsWith("."))
-      check(node, layerOf(resolve(dirname(context.filename), node.source.value)));
+    if (node.source?.value?.startsWith(".")) check(node, join(dirname(file), node.source.value));
   };
   return {
     ImportDeclaration: checkImport,
+    ImportExpression: checkImport,
     ExportNamedDeclaration: checkImport,
     ExportAllDeclaration: checkImport,
     /** @param {{ property: { name: string } }} node */
     'MemberExpression[object.object.name="internal"][object.property.name="model"]': (node) =>
-      check(node, node.property.name),
+      check(node, `convex/model/${node.property.name}`),
   };
 }
 
