@@ -12,7 +12,16 @@ import { onStopSignal } from "./stack/stop-signals.ts";
 type Result = { readonly kind: "caught"; readonly by: string } | { readonly kind: "survived" | "lost" };
 
 /** The pure rules, which Stryker mutates. */
-const RULE_FILES = ["billing", "gate", "ledger", "links", "inbox", "webhooks"].flatMap((system) =>
+const RULE_FILES = [
+  "billing",
+  "pricing",
+  "statements",
+  "gate",
+  "ledger",
+  "links",
+  "inbox",
+  "webhooks",
+].flatMap((system) =>
   readdirSync(join(ROOT, "lib", system))
     .filter((name) => name.endsWith(".ts"))
     .map((name) => `lib/${system}/${name}`),
@@ -22,7 +31,10 @@ const SEEDS = 4;
 
 const OPTIONS = {
   only: { type: "string", help: "mutant ids or rule files, separated by commas" },
-  system: { type: "string", help: "gate, ledger, inbox, access, billing, links or webhooks" },
+  system: {
+    type: "string",
+    help: "gate, ledger, inbox, access, billing, pricing, statements, links or webhooks",
+  },
   list: { type: "boolean", help: "list the mutants without running them" },
   save: RESULT_OPTIONS.save,
   "skip-sound": { type: "boolean", help: "skip the baseline test run on unmodified code" },
