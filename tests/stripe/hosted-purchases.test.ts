@@ -100,6 +100,19 @@ test("concurrent and repeated upgrades charge a subscriber once", async () => {
   expect([upgrades(), (await acme.get()).plan]).toEqual([1, "max"]);
 });
 
+test("no purchase starts while another waits for Stripe", async () => {
+  const { ids, buy, upgrades, stripe } = await open("pro");
+  let meanwhile: unknown[] = [];
+  stripe.delay = async () => {
+    stripe.delay = () => undefined;
+    meanwhile = [await buy(ids["max"], "a"), await buy(ids["max"], "b"), await buy(ids["small"], "c")];
+  };
+  expect(await buy(ids["max"], "a")).toMatchObject({ outcome: "changed" });
+  expect(meanwhile).toMatchObject([{ status: 429 }, { status: 429 }, { status: 429 }]);
+  expect(upgrades()).toBe(1);
+  expect(await buy(ids["small"], "c")).toMatchObject({ outcome: "checkout" });
+});
+
 test("a declined upgrade returns its invoice, once, and leaves the plan", async () => {
   const { ids, buy, upgrades, acme, stripe, subscription } = await open("pro");
   stripe.declining.add(subscription.customer);
