@@ -1,4 +1,4 @@
-// Opens each release's database with today's functions. 99a81782 recorded its own statements, wrong amounts included:
+// Opens each release's database with today's functions. Later releases recorded their own statements, wrong amounts included:
 // a cycle that closed before the upgrade has been invoiced, so corrected rules must not change it.
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import { systemHost } from "../../lib/local-convex/host.ts";
 import { DAY_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
 import { openProduct } from "../helpers/product.ts";
-import { StripeDouble } from "../helpers/stripe-double.ts";
+import { StripeBillingDouble } from "../helpers/stripe-billing-double.ts";
 import { STRIPE_ENV } from "../helpers/stripe.ts";
 import { unpack } from "./releases.ts";
 
@@ -27,8 +27,10 @@ async function upgrade(commit: string, afterMs = 0) {
   const folder = unpack(`${commit}-data.tar.gz`);
   const recorded = JSON.parse(readFileSync(join(folder, "recorded.json"), "utf8"));
   const startMs = recorded.stoppedAtMs + afterMs;
-  const stripe = new StripeDouble(() => startMs);
+  let nowMs = (): number => startMs;
+  const stripe = new StripeBillingDouble(() => nowMs());
   stripe.addMeter("api_tokens");
+  Object.assign(stripe, recorded.billing?.stripeObjects);
   stripe.events = recorded.billing?.stripeEvents ?? [];
   const webhooks: Fields[] = [];
   const respond: typeof fetch = async (input, init) => {
@@ -42,9 +44,13 @@ async function upgrade(commit: string, afterMs = 0) {
   const product = await openProduct({
     dataFile,
     startMs,
-    env: STRIPE_ENV,
+    env: {
+      ...STRIPE_ENV,
+      ...(stripe.subscriptions.length > 0 && { HOLDFAST_STRIPE_WEBHOOK_SECRET: "whsec_release" }),
+    },
     host: { ...systemHost, fetch: respond },
   });
+  nowMs = () => product.backend.nowMs();
   const statement = (accountId: string, cycle: string) =>
     product.operator(`GET /accounts/${accountId}/statement?cycle=${cycle}`);
   const as = (customer: string) => product.client(product.secret, customer);
@@ -144,4 +150,77 @@ test("99a81782: its records open whole, and its job, review and Stripe event com
     ["backdated", 2, "5", "-5"],
     ["undecided", 3, "2", "-3"],
   ]);
+});
+
+test("5cf0195e: closed statements keep their fees and totals, also after later edits", async () => {
+  const { recorded, backend, operator, service, statement, webhooks } = await upgrade("5cf0195e");
+  await operator("POST /webhook-endpoints", {
+    url: "http://127.0.0.1:9/hook",
+    events: ["statement.closed", "statement.corrected"],
+  });
+  const closed = Object.entries<Fields>(recorded.billing.statements).filter(([, { isOpen }]) => !isOpen);
+  expect(closed).toHaveLength(29);
+  const expectUnchanged = async (): Promise<void> => {
+    for (const [name, released] of closed) {
+      const { accountId, cycle, total, fees, lines } = released;
+      // An unknown total may become known, but its known lines stay.
+      const known = lines.map(({ units, amount }: Fields) => ({ units, ...(amount !== null && { amount }) }));
+      expect
+        .soft(await statement(accountId, cycle.name), name)
+        .toMatchObject(total === null ? { fees, lines: known } : { ...billOf(released), fees, total });
+    }
+  };
+  await expectUnchanged();
+
+  const edit = { fee: { amount: "7" }, prices: { tokens: "7" }, included: { tokens: 1 } };
+  for (const key of ["starter", "big", "team", "raised", "images"])
+    expect(await operator(`PATCH /plans/${key}`, edit)).toMatchObject({ status: 200 });
+  for (const customer of ["downgraded", "deferred", "tiered", "one-by-one"])
+    expect(await service(`PUT /customers/${customer}`, { plan: "free", seats: 1 })).toMatchObject({
+      status: 200,
+    });
+  await backend.advanceMs(3 * MINUTE_MS);
+  await expectUnchanged();
+  expect(webhooks).toEqual([]);
+});
+
+test("5cf0195e: its job, deferred edit, scheduled downgrade and subscription continue", async () => {
+  const { recorded, backend, operator, service, as, stripe } = await upgrade("5cf0195e");
+  const { operatorResponses, serviceResponses, heldJobId } = recorded.billing;
+  expect(await operator("GET /plans")).toMatchObject(operatorResponses["/plans"]);
+  for (const [path, response] of Object.entries<Fields>(serviceResponses))
+    expect(await service(`GET ${path}`)).toMatchObject(response);
+  const totalsAfterUse = async (key: string): Promise<Fields> => {
+    const totals: Fields = {};
+    for (const customer of ["seats", "deferred", "leaving", "subscriber"]) {
+      await as(customer)("POST /usage/events", { events: [{ key, units: 100 }] });
+      totals[customer] = (await as(customer)("GET /usage/statement")).total;
+    }
+    await backend.advanceMs(3 * MINUTE_MS);
+    return totals;
+  };
+
+  // Six seats at $9.99 include 600 units.
+  await as("seats")(`POST /jobs/${heldJobId}/settle`, { outcome: "completed", usedUnits: 900, fence: 1 });
+  expect(await totalsAfterUse("december")).toEqual({
+    seats: "63.94",
+    deferred: "46.00",
+    leaving: "200.00",
+    subscriber: "24.00",
+  });
+  expect(stripe.events.map(({ units }) => units)).toEqual([4000, 4000, 300, 100]);
+  expect(await service("DELETE /customers/subscriber/subscription")).toMatchObject({
+    customer: { plan: "pro", nextPlan: { plan: "free" } },
+  });
+
+  backend.clock.advanceMs(31 * DAY_MS);
+  stripe.catchUp();
+  await backend.advanceMs(3 * MINUTE_MS);
+  expect(await totalsAfterUse("january")).toEqual({
+    seats: "59.94",
+    deferred: "54.00",
+    leaving: "20.00",
+    subscriber: "0",
+  });
+  expect(await operator("POST /ops/audit")).toMatchObject({ repaired: 0 });
 });

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
 
+import fourth from "./5cf0195e.json" with { type: "json" };
 import first from "./89bf7d2.json" with { type: "json" };
 import third from "./99a81782.json" with { type: "json" };
 import second from "./dd609f6e.json" with { type: "json" };
@@ -37,6 +38,7 @@ export const RELEASES: readonly Release[] = [
   { commit: "89bf7d2", ...first },
   { commit: "dd609f6e", ...second },
   { commit: "99a81782", ...third },
+  { commit: "5cf0195e", ...fourth },
 ];
 
 export const missing = (released: readonly string[], current: readonly string[]): string[] =>

@@ -184,6 +184,13 @@ expectTypeOf<
     sdk.PlanInUseProblem,
     sdk.TypedWebhookEvent,
     sdk.WebhookEventData,
+    sdk.ModelUse,
+    sdk.Account,
+    sdk.ModelNotAllowedProblem,
+    sdk.TooManyRunningJobsProblem,
+    sdk.PriceList,
+    sdk.ListOperation,
+    sdk.ListItem<"listJobs">,
     ai.MiddlewareOptions,
     ai.ModelUsage,
   ]

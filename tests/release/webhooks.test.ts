@@ -34,12 +34,32 @@ test("webhooks and alerts keep their released fields", async () => {
   await acme("POST /usage/events", { events: [{ key: "used", units: 130 }] });
   await acme("POST /jobs", { key: "over the cap", units: 10 });
   await acme("POST /jobs", { key: "expires", units: 10, metadata: { member: "ann" } });
+  await operator("PUT /plans/team", {
+    name: "Team",
+    limits: { tokens: null },
+    currency: "USD",
+    fee: { amount: "10", perSeat: true },
+    prices: {
+      tokens: {
+        tiers: [
+          { upTo: 10, price: "0.02" },
+          { upTo: null, price: "0.01" },
+        ],
+      },
+    },
+    included: { tokens: 10 },
+    lowBalance: { tokens: 10 },
+  });
+  const team = await customer("team", { plan: "team" });
+  await service("PUT /customers/team/grants/top-up", { units: 50 });
+  await team("POST /usage/events", { events: [{ key: "used", units: 100 }] });
   await acme("POST /reminders", { key: "due", text: "Hello", dueAtMs: startMs + MINUTE_MS });
   await backend.advanceMs(3 * MINUTE_MS);
 
   backend.clock.setMs(startMs + 32 * DAY_MS);
   await backend.advanceMs(3 * MINUTE_MS);
-  await acme("POST /usage/events", { events: [{ key: "late", units: 10, atMs: startMs + DAY_MS }] });
+  for (const client of [acme, team])
+    await client("POST /usage/events", { events: [{ key: "late", units: 10, atMs: startMs + DAY_MS }] });
   await backend.advanceMs(3 * MINUTE_MS);
 
   for (const [type, fields] of RELEASES.flatMap(({ webhooks = {} }) => Object.entries(webhooks)))

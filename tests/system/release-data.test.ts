@@ -33,7 +33,7 @@ interface Recorded {
   readonly accounts: object;
   /** Jobs, reminders and billing events, by API path. */
   readonly responses: Responses;
-  /** Only in dd609f6e. `tests/release/billing.test.ts` checks the local customers of 99a81782. */
+  /** Only in dd609f6e. `tests/release/billing.test.ts` checks the local customers of later releases. */
   readonly product?: Product;
 }
 
@@ -41,6 +41,7 @@ interface Recorded {
 const EXPECTED: Readonly<Record<string, { limitUnits: number; headClicks: null[] }>> = {
   "89bf7d2": { limitUnits: 100_000, headClicks: [] },
   dd609f6e: { limitUnits: 10_000, headClicks: [null] },
+  "5cf0195e": { limitUnits: 100_000, headClicks: [null] },
   "99a81782": { limitUnits: 100_000, headClicks: [null] },
 };
 const SOURCES = ["backup", "data directory"];
