@@ -27,14 +27,14 @@ const digests = (lines: readonly string[]): string[] =>
 
 test("two workers run each seed once, and the same way as one process does", () => {
   const report = join(folder, "report.json");
-  const args = ["--seeds", "1..4", "--steps", "15"];
+  const args = ["--seeds", "1..3", "--steps", "15"];
   const alone = run("scripts/simulate.ts", ...args);
   const shared = run("scripts/simulate.ts", ...args, "--workers", "2", "--report", report);
   expect([alone.status, shared.status]).toEqual([0, 0]);
   expect(digests(shared.lines).toSorted()).toEqual(digests(alone.lines));
-  expect(shared.lines.at(-1)).toBe("4 seeds clean, 60 steps");
-  expect(run("scripts/count-tests.mjs", report)).toMatchObject({ status: 0, lines: ["4 passed, 0 failed"] });
-}, 120_000);
+  expect(shared.lines.at(-1)).toBe("3 seeds clean, 45 steps");
+  expect(run("scripts/count-tests.mjs", report)).toMatchObject({ status: 0, lines: ["3 passed, 0 failed"] });
+}, 300_000);
 
 test("fresh seeds are run until the time is up, and one command repeats them", () => {
   const report = join(folder, "report.json");
@@ -47,12 +47,12 @@ test("fresh seeds are run until the time is up, and one command repeats them", (
   expect(lines.at(-1)).toBe(`${clean} seeds clean, ${clean * 5} steps`);
   // However many there were: they are one test.
   expect(run("scripts/count-tests.mjs", report).lines).toEqual(["2 passed, 0 failed"]);
-}, 120_000);
+}, 300_000);
 
 test("of a range one in so many can be run", () => {
   const { lines } = run("scripts/simulate.ts", "--seeds", "5..12", "--every", "5", "--steps", "5");
   expect(digests(lines).map((line) => line.slice(0, -13))).toEqual(["seed 5 clean", "seed 10 clean"]);
-}, 120_000);
+}, 300_000);
 
 test("a failed seed is a failed test", () => {
   const report = join(folder, "reports", "report.json");

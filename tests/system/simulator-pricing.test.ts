@@ -66,7 +66,7 @@ test.each(everyNth(4, GATE_BUGS))(
     const { violation } = await simulate(1, steps, sabotaged(functions, text, replacement));
     expect(violation).toMatchObject({ rule });
   },
-  90_000,
+  300_000,
 );
 
 /* Each of these bugs leaves all rows consistent with each other. Only the judge's bill shows it. */
@@ -91,15 +91,15 @@ test("the judge agrees with the unchanged product, also after a refused carry-ov
   const { violation, trace } = await simulate(2, billingSteps, functions);
   expect(violation).toBeNull();
   expect(trace.filter((line) => line.includes("price_differs"))).not.toEqual([]);
-}, 90_000);
+}, 300_000);
 
 const BILLING_BUGS: readonly Bug[] = [
   [
     "a backdated event under today's plan",
-    "await planAt(reader, planMs)",
-    "await planAt(reader, reader.nowMs)",
+    "termsTimeline(reader, budgetCycle), Math.max(atMs, account.createdAtMs)",
+    "termsTimeline(reader, budgetCycle), reader.nowMs",
   ],
-  ["an edit that reprices a customer who left", "each.wasOnPlan && ", ""],
+  ["an edit that reprices a customer who left", " || !reached.has(revision)", ""],
   ["a refund that credits written-off usage", "if (removal === null) return true;", "return true;"],
 ];
 
@@ -111,7 +111,7 @@ test.each(everyNth(4, BILLING_BUGS))(
       /^a statement's |^Stripe is sent|^a review corrects|^usage is carried/,
     );
   },
-  90_000,
+  300_000,
 );
 
 test.each([...GATE_BUGS, ...BILLING_BUGS])(

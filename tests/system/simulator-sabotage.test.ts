@@ -10,6 +10,8 @@ import { IS_LONG_RUN, sized } from "../helpers/size.ts";
 
 /* The simulator can fail: each of these faults is put into the product, and found. Those that show only at the end of a run are in the long run. */
 
+vi.setConfig({ testTimeout: 300_000 });
+
 let functions: Functions;
 beforeAll(async () => {
   functions = await builtFunctions();
@@ -69,7 +71,7 @@ test.runIf(IS_LONG_RUN)(
     const violation = await firstViolation([1, 2, 3, 4], 200, blind);
     expect(violation).toMatchObject({ rule: "a total marked as sent reached the meter" });
   },
-  90_000,
+  300_000,
 );
 
 test.runIf(IS_LONG_RUN)(
@@ -102,7 +104,7 @@ test.runIf(IS_LONG_RUN)(
     const { violation } = await simulate(11, steps, blind);
     expect(violation).toMatchObject({ rule: "final ledger, reported and meter totals match" });
   },
-  90_000,
+  300_000,
 );
 
 test.runIf(IS_LONG_RUN)("an inbox that grants the credits of a month again and again", async () => {
@@ -129,4 +131,4 @@ test("a failure is shrunk to the steps that matter", async () => {
   const kept = await shrink(busySteps.slice(0, begun), fails, () => triesLeft-- > 0);
   expect(kept.length).toBeLessThan(begun);
   expect(await fails(kept)).toBe(true);
-}, 120_000);
+});

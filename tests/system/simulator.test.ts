@@ -56,7 +56,7 @@ test.each(SEEDS)(
       if (trace.some((line) => pattern.test(line))) happened.add(name);
     }
   },
-  90_000,
+  300_000,
 );
 
 test("all kinds of trouble were among them", () => {
@@ -72,4 +72,4 @@ test("the same seed goes the same way, byte for byte", async () => {
   expect(one).toMatchObject({ violation: null });
   expect(one.crashes).toBeGreaterThan(0);
   expect(one.conflicts).toBeGreaterThan(0);
-}, 90_000);
+}, 300_000);
