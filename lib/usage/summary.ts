@@ -64,7 +64,7 @@ export function keepLargest(breakdown: Breakdown): Breakdown {
   if (dropped[0] === undefined) return breakdown;
   return {
     groups,
-    otherUnits: breakdown.otherUnits + dropped.reduce((sum, { units }) => sum + units, 0),
+    otherUnits: breakdown.otherUnits + unitsOfGroups(dropped),
     unlistedUnitsMax: unitsMax(dropped[0]),
   };
 }
@@ -105,7 +105,7 @@ export async function readSummary(
     (a, b) => (groupBy === "day" ? 0 : b.units - a.units) || (a.key < b.key ? -1 : 1),
   );
   const dropped = groups.splice(GROUPS_MAX);
-  const otherUnits = breakdown.otherUnits + dropped.reduce((sum, { units }) => sum + units, 0);
+  const otherUnits = breakdown.otherUnits + unitsOfGroups(dropped);
   return {
     feature: page.feature,
     cycle: page.cycle,
@@ -115,9 +115,13 @@ export async function readSummary(
     fromPreviousCycleUnits: page.fromPreviousCycleUnits,
     toNextCycleUnits: page.toNextCycleUnits,
     groups,
-    ungroupedUnits: totalUnits - groups.reduce((sum, { units }) => sum + units, 0) - otherUnits,
+    ungroupedUnits: totalUnits - unitsOfGroups(groups) - otherUnits,
     otherUnits,
     isComplete: dropped.length === 0 && breakdown.unlistedUnitsMax === undefined,
     metadataKeys: metadataKeys.toSorted(),
   };
+}
+
+function unitsOfGroups(groups: readonly { readonly units: number }[]): number {
+  return groups.reduce((sum, { units }) => sum + units, 0);
 }
