@@ -1,14 +1,21 @@
 // `npm run test:long [-- --only simulator,chaos --seeds 1..50]`: the full size of what `npm run check` runs briefly.
+import { readdirSync } from "node:fs";
 import { availableParallelism } from "node:os";
+import { join } from "node:path";
 import { firstFreshSeed, freshSeeds } from "./simulate/fresh-seeds.ts";
 import { numbersOf } from "./simulate/numbers.ts";
 import { runCommand } from "./support/cli.mjs";
+import { ROOT } from "./support/root.ts";
 import { type Groups, npmRun, runSteps, selectSteps } from "./support/steps.ts";
 
 const SEEDS = 300;
 const WORKERS = Math.min(availableParallelism(), 64);
 const FUZZ = "tests/system/fuzz-";
 const SABOTAGE = "tests/system/simulator-";
+/** Listed by name, because Vitest's --exclude does not reach projects. */
+const OTHER_SYSTEM_TESTS = readdirSync(join(ROOT, "tests/system"))
+  .map((name) => `tests/system/${name}`)
+  .filter((path) => !path.startsWith(FUZZ) && !path.startsWith(SABOTAGE));
 
 const OPTIONS = {
   only: {
@@ -41,7 +48,7 @@ await runCommand("test:long", USAGE, OPTIONS, ({ only, seeds = freshSeeds(SEEDS)
     system: [
       {
         name: "system tests",
-        command: npmRun("test:system", `--exclude=${FUZZ}*`, `--exclude=${SABOTAGE}*`),
+        command: npmRun("test:system", ...OTHER_SYSTEM_TESTS),
         env,
       },
     ],
