@@ -77,8 +77,7 @@ export class ReplicatedLog {
     const { file, whilePaused } = this.options;
     const sync = (): Promise<string | null> => this.call("/sync", { path: file });
     if (await this.isSnapshotting()) return;
-    // This waits for the same lock as a sync, so the engine does not pause for a Litestream that is busy.
-    const isReady = (await this.call("/list")) !== null;
+    const isReady = await this.waitUntilIdle();
     if (!isReady && this.pages() < UNREPLICATED_PAGES_MAX) return;
     await whilePaused(async () => {
       const isCopied = isReady && (await sync()) !== null;
@@ -90,6 +89,18 @@ export class ReplicatedLog {
       else if (this.pages() >= UNREPLICATED_PAGES_MAX)
         await this.unpinned(() => this.log.pragma("wal_checkpoint(TRUNCATE)"));
     });
+  }
+
+  /** The engine must not pause for a Litestream that is busy, for example with a full copy. */
+  private async waitUntilIdle(): Promise<boolean> {
+    // Up to 0.5.12, this waits for a sync in progress. Later releases report one at a route that 0.5.10 lacks.
+    if ((await this.call("/list")) === null) return false;
+    const untilMs = performance.now() + CALL_TIMEOUT_MS;
+    while (/"active":\s*true/.test((await this.call("/debug/sync-status")) ?? "")) {
+      if (performance.now() >= untilMs) return false;
+      await sleep(CHECK_EVERY_MS);
+    }
+    return true;
   }
 
   private async unpinned(work: () => unknown): Promise<void> {

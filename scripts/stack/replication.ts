@@ -47,7 +47,7 @@ export async function keepReplicating(replication: Replication): Promise<void> {
 async function poll({ socket, kill, onSynced, log }: Replication, signal: AbortSignal): Promise<void> {
   const call = (path: string): Promise<string | null> => callLitestream(socket, path, { timeoutMs: POLL_MS });
   for (let missed = 0; await pause(POLL_MS, signal);) {
-    // Unlike /list, this does not wait for a sync in progress.
+    // Unlike /list before 0.5.13, this does not wait for a sync in progress.
     missed = (await call("/info")) === null ? missed + 1 : 0;
     if (missed >= MISSED_POLLS_MAX && !signal.aborted) {
       log("litestream is not responding; killing it");

@@ -95,3 +95,21 @@ test("a checkpoint takes effect only after a sync with the engine paused, and no
   stacks = "";
   await expect.poll(() => syncs).toContain("complete");
 });
+
+test("the engine does not pause while Litestream 0.5.13 or later reports a sync in progress", async () => {
+  const { litestreamSocket, write } = await openShared();
+  const calls: unknown[] = [];
+  let active = true;
+  const server = createServer(({ url }, response) => {
+    calls.push(url);
+    response.end(url === "/debug/sync-status" ? JSON.stringify({ databases: [{ active }] }) : "");
+  });
+  await once(server.listen(litestreamSocket), "listening");
+  onTestFinished(() => void server.close());
+
+  await write(17);
+  await expect.poll(() => calls.length).toBeGreaterThan(5);
+  expect(calls).not.toContain("/sync");
+  active = false;
+  await expect.poll(() => calls).toContain("/sync");
+});
