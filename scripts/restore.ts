@@ -5,7 +5,8 @@ import { dirname, join, resolve } from "node:path";
 import { type Lock, lockOwner, takeLock } from "../lib/shared/file-lock.ts";
 import { PRIVATE_FILE_MODE, PRIVATE_FOLDER_MODE } from "../lib/shared/private-files.ts";
 import { checkBackup, ENGINE_FILE } from "./backup/files.ts";
-import { checkReplicaUrl, describeReplica, downloadReplica } from "./backup/replica.ts";
+import { describeReplica } from "./backup/litestream.ts";
+import { checkReplicaUrl, downloadReplica } from "./backup/replica.ts";
 import { checkCopy } from "./backup/sources.ts";
 import { readEnvFile } from "./stack/env-file.ts";
 import { CliError, runCommand, usageError } from "./support/cli.mjs";
@@ -17,6 +18,11 @@ import { RESTORED_AT_FILE } from "./backup/restored-at.ts";
 const OPTIONS = {
   from: { type: "string", help: "backup directory to restore" },
   "replica-url": { type: "string", help: "Litestream replica to restore, instead of a backup" },
+  generation: {
+    type: "integer",
+    minimum: 1,
+    help: "generation of the replica to restore; by default the newest",
+  },
   "env-file": { type: "string", help: "load variables, such as the replica's credentials, from this file" },
   "data-dir": { type: "string", default: ".holdfast", help: "data directory to restore into" },
   replace: { type: "boolean", help: "move existing data aside first" },
@@ -33,12 +39,16 @@ await runCommand("restore", USAGE, OPTIONS, async (options) => {
     throw usageError("--from is required: the backup directory to restore; or use --replica-url");
   if (from !== undefined && replicaUrl !== undefined)
     throw usageError("--from cannot be combined with --replica-url");
+  if (from !== undefined && options.generation !== undefined)
+    throw usageError("--generation requires --replica-url");
   if (options["env-file"] !== undefined) Object.assign(process.env, readEnvFile(options["env-file"]));
   const dataDir = resolve(options["data-dir"]);
   // A large backup takes its time to be proven; who has to stop the stack first is told now.
   requireStopped(dataDir);
   const source =
-    from === undefined ? replicaSource(checkReplicaUrl(replicaUrl!)) : await backupSource(resolve(from));
+    from === undefined
+      ? replicaSource(checkReplicaUrl(replicaUrl!), options.generation)
+      : await backupSource(resolve(from));
   openDataDir(dataDir);
   const lock = lockDataDir(dataDir);
   try {
@@ -72,14 +82,14 @@ async function backupSource(from: string): Promise<Source> {
   };
 }
 
-function replicaSource(url: string): Source {
+function replicaSource(url: string, generation: number | undefined): Source {
   const description = `the replica ${describeReplica(url)}`;
   return {
     description,
     replacedIn: databaseFilesOf,
     async copyTo(draft) {
       await mkdir(draft, { mode: PRIVATE_FOLDER_MODE });
-      await downloadReplica(url, draft);
+      console.log(`downloaded generation ${await downloadReplica(url, draft, generation)}`);
       await chmod(join(draft, ENGINE_FILE), PRIVATE_FILE_MODE);
       checkCopy(join(draft, ENGINE_FILE), description);
     },

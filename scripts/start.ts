@@ -44,6 +44,7 @@ const OPTIONS = {
     type: "string",
     help: "replicate the database continuously with Litestream, for example to s3://bucket/path",
   },
+  "take-over": { type: "boolean", help: "start after a restore even if the replica has newer writes" },
   "env-file": { type: "string", help: "load variables from this file; they override the environment" },
   "test-clock": { type: "boolean", help: "use a clock that `npm run clock` can advance; for test data only" },
   "spool-fsync": {
@@ -112,6 +113,7 @@ function supervisorOptions(options: Parsed<typeof OPTIONS>): SupervisorOptions {
     throw usageError("--offline cannot stop a Convex deployment from sending; unset CONVEX_URL");
   }
   const replicaUrl = options["replica-url"] === undefined ? null : checkReplicaUrl(options["replica-url"]);
+  if (replicaUrl === null && options["take-over"]) throw usageError("--take-over requires --replica-url");
   if (replicaUrl !== null && options.offline)
     throw usageError("--offline cannot be combined with --replica-url");
   if (replicaUrl !== null && convexUrl !== null)
@@ -132,6 +134,7 @@ function supervisorOptions(options: Parsed<typeof OPTIONS>): SupervisorOptions {
     offline: options.offline,
     convexUrl,
     replicaUrl,
+    takesOver: options["take-over"],
   };
 }
 

@@ -63,6 +63,13 @@ groups:
         annotations:
           summary: The replica is over a minute behind, and a disk failure would lose those writes. See Litestream's log.
 
+      - alert: HoldfastReplicaBroken
+        expr: holdfast_replica_restorable == 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: The replica cannot be restored. See the reason in /api/health.
+
       - alert: HoldfastRestarting
         expr: increase(holdfast_process_restarts_total[30m]) > 2
         labels: { severity: warning }

@@ -48,6 +48,8 @@ export class ReplicatedLog {
   async close(): Promise<void> {
     this.isClosing = true;
     await this.running;
+    // Litestream opens the database a second after its start. Stopped before that, it would upload nothing.
+    await this.call("/sync", { path: this.options.file });
     this.pin.close();
     this.log.close();
   }

@@ -1,27 +1,33 @@
 // A replica of the embedded database, kept by Litestream: its settings, and the commands that read it.
-import { execFile } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
 import { CHECKPOINT_PAGES } from "../../lib/local-convex/database-file.ts";
 import { SECOND_MS } from "../../lib/shared/durations.ts";
 import { PRIVATE_FILE_MODE, PRIVATE_FOLDER_MODE } from "../../lib/shared/private-files.ts";
 import { CliError, usageError } from "../support/cli.mjs";
-import { undoneAtSignal } from "../support/interrupts.ts";
 import { ENGINE_FILE, REPLICA_FOLDER } from "./files.ts";
+import {
+  claimGeneration,
+  generationUrl,
+  isClaimed,
+  newestGeneration,
+  readRole,
+  supersededMessage,
+  writeRole,
+} from "./generations.ts";
+import { describeReplica, litestream, requireLitestream } from "./litestream.ts";
 
-/** The oldest release that the engine's checkpoint protocol has been run against. */
-const PATCH_MIN = 10;
-const INSTALL = `install Litestream 0.5.${PATCH_MIN} or a later 0.5 release from https://litestream.io or conda-forge`;
-/** Litestream retries an unreachable server for minutes. */
-const LIST_TIMEOUT_MS = 30 * SECOND_MS;
+/** How long a silent replica delays a start. */
+const START_CHECK_MS = 3 * SECOND_MS;
 /** Of a Unix socket on macOS. Linux allows 107. */
 const SOCKET_PATH_BYTES_MAX = 103;
 
 export interface Replica {
+  readonly url: string;
+  readonly generation: number;
   readonly configFile: string;
   /** Litestream's control socket. */
   readonly socket: string;
@@ -41,25 +47,25 @@ export function checkReplicaUrl(text: string): string {
   return text;
 }
 
-/** Without its password and query. */
-export function describeReplica(url: string): string {
-  const { protocol, host, pathname } = new URL(url);
-  return `${protocol}//${host}${pathname}`;
-}
-
 /**
  * Writes Litestream's configuration. Litestream makes any database the replica's latest state, so a data directory may
  * begin to use a replica only if that is empty, or if the directory was restored from it. Throws CliError otherwise.
  */
-export async function prepareReplica(dataDir: string, url: string, isNewDatabase: boolean): Promise<Replica> {
+export async function prepareReplica(
+  dataDir: string,
+  url: string,
+  isNewDatabase: boolean,
+  takesOver = false,
+): Promise<Replica> {
   await requireLitestream();
   const folder = join(dataDir, REPLICA_FOLDER);
   const idFile = join(folder, "replica-id");
   if (isNewDatabase || !existsSync(idFile) || readFileSync(idFile, "utf8") !== idOf(url)) {
     await requireEmpty(url, isNewDatabase);
-    claimReplica(dataDir, url);
+    recordReplica(dataDir, url);
   }
-  const replica = { configFile: join(folder, "config.yml"), socket: socketOf(folder) };
+  const generation = await ownGeneration(dataDir, url, takesOver);
+  const replica = { url, generation, configFile: join(folder, "config.yml"), socket: socketOf(folder) };
   const database = {
     path: join(dataDir, ENGINE_FILE),
     "meta-path": join(folder, "state"),
@@ -68,7 +74,7 @@ export async function prepareReplica(dataDir: string, url: string, isNewDatabase
     "checkpoint-interval": "0s",
     "truncate-page-n": 1_000_000_000,
     "busy-timeout": "200ms",
-    replica: { url },
+    replica: { url: generationUrl(url, generation) },
   };
   const config = {
     socket: { enabled: true, path: replica.socket },
@@ -83,16 +89,61 @@ export async function prepareReplica(dataDir: string, url: string, isNewDatabase
   return replica;
 }
 
-/** Writes the replica's latest state into the data directory `dataDir`, which may then continue that replica. */
-export async function downloadReplica(url: string, dataDir: string): Promise<void> {
+/** The generation that this directory writes to. Throws CliError if another server has newer data. */
+async function ownGeneration(dataDir: string, url: string, takesOver: boolean): Promise<number> {
+  const role = readRole(dataDir);
+  const name = describeReplica(url);
+  if (role.kind === "superseded") throw new CliError(supersededMessage(url));
+  if (role.kind === "writer") {
+    const isSuperseded = await isClaimed(url, role.generation + 1, `cannot list the replica ${name}`, {
+      timeoutMs: START_CHECK_MS,
+    }).catch((error: Error) => {
+      console.error(
+        `holdfast: ${error.message}; starting without knowing whether another server has taken over`,
+      );
+      return false;
+    });
+    if (!isSuperseded) return role.generation;
+    writeRole(dataDir, { kind: "superseded" });
+    throw new CliError(supersededMessage(url));
+  }
+  const failure = `cannot take over the replica ${name}`;
+  requireMounted(url, failure);
+  const newest = await newestGeneration(url, failure);
+  if (!takesOver && (newest.generation > role.generation || newest.txid > role.txid)) {
+    throw new CliError(
+      `the replica ${name} has newer writes than this restore, so another server may be running; stop it and restore again with --replace, or give up those writes with --take-over`,
+    );
+  }
+  const generation = newest.generation + 1;
+  await claimGeneration(url, generation, failure);
+  writeRole(dataDir, { kind: "writer", generation });
+  return generation;
+}
+
+/** Writes the latest state of a generation, by default the newest, into `dataDir`. Returns the generation. */
+export async function downloadReplica(url: string, dataDir: string, wanted?: number): Promise<number> {
   await requireLitestream();
   const failure = `cannot restore from ${describeReplica(url)}`;
-  await litestream(["restore", "-o", join(dataDir, ENGINE_FILE), url], failure);
-  claimReplica(dataDir, url);
+  // Before the download, so that no later write goes unnoticed.
+  const newest = await newestGeneration(url, failure);
+  const generation = wanted ?? newest.generation;
+  const args = ["restore", "-o", join(dataDir, ENGINE_FILE), generationUrl(url, generation)];
+  await litestream(args, `${failure}, generation ${generation} of ${newest.generation}`).catch(
+    (error: Error) => {
+      if (generation === 1 || generation > newest.generation) throw error;
+      throw new CliError(
+        `${error.message}; to give up its writes, restore with --generation ${generation - 1}`,
+      );
+    },
+  );
+  recordReplica(dataDir, url);
+  writeRole(dataDir, { kind: "restored", ...newest });
+  return generation;
 }
 
 /** Also drops Litestream's position in an earlier replica. */
-function claimReplica(dataDir: string, url: string): void {
+function recordReplica(dataDir: string, url: string): void {
   const folder = join(dataDir, REPLICA_FOLDER);
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { mode: PRIVATE_FOLDER_MODE });
@@ -108,38 +159,18 @@ function idOf(url: string): string {
 async function requireEmpty(url: string, isNewDatabase: boolean): Promise<void> {
   const name = describeReplica(url);
   const failure = `cannot verify that the replica ${name} is empty`;
-  // Litestream would list the folder of an unmounted disk as empty.
-  if (url.startsWith("file:") && !existsSync(fileURLToPath(url)))
-    throw new CliError(`${failure}: the folder does not exist; mount or create it`);
-  const listing = await litestream(["ltx", "-level", "all", url], failure, LIST_TIMEOUT_MS);
-  if (!/^\d/m.test(listing)) return;
+  requireMounted(url, failure);
+  const { generation, txid } = await newestGeneration(url, failure);
+  if (generation === 1 && txid === 0) return;
   throw new CliError(
     `the replica ${name} already has data, which ${isNewDatabase ? "a new" : "this"} database would replace; recover it with holdfast restore --replica-url, or choose an unused path`,
   );
 }
 
-async function requireLitestream(): Promise<void> {
-  const version = (await litestream(["version"], "cannot run litestream")).trim();
-  const [, minor, patch] = /^v?0\.(\d+)\.(\d+)/.exec(version) ?? [];
-  // Builds from source have no version number.
-  if (minor !== undefined && (minor !== "5" || Number(patch) < PATCH_MIN))
-    throw new CliError(`Litestream ${version} is not supported; ${INSTALL}`);
-}
-
-async function litestream(args: string[], failure: string, timeoutMs = 0): Promise<string> {
-  const running = promisify(execFile)("litestream", args, { timeout: timeoutMs, maxBuffer: Infinity });
-  const forget = undoneAtSignal(() => running.child.kill());
-  try {
-    return (await running).stdout;
-  } catch (cause) {
-    const { code, killed, stdout, stderr } = cause as Record<string, unknown>;
-    if (code === "ENOENT") throw new CliError(`--replica-url needs litestream on PATH; ${INSTALL}`);
-    // The error's own message quotes the URL.
-    const output = `${String(stdout)}${String(stderr)}`.trim().split("\n").at(-1) || String(code);
-    throw new CliError(`${failure}: ${killed ? `no response in ${timeoutMs / SECOND_MS} s` : output}`);
-  } finally {
-    forget();
-  }
+function requireMounted(url: string, failure: string): void {
+  // Litestream would list the folder of an unmounted disk as empty.
+  if (url.startsWith("file:") && !existsSync(fileURLToPath(url)))
+    throw new CliError(`${failure}: the folder does not exist; mount or create it`);
 }
 
 function socketOf(folder: string): string {

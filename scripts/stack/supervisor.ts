@@ -12,6 +12,7 @@ import { runAudit } from "../support/convex-call.ts";
 import { dropDraft, isHalfExchanged } from "../backup/replace-data.ts";
 import { hasTenant, type KindeStack, planKinde, requireOwnSettings } from "./kinde.ts";
 import { devSetupError } from "./convex-dev.ts";
+import { watchReplica } from "./replica-watch.ts";
 import { keepReplicating } from "./replication.ts";
 import { keepRunning } from "./restart.ts";
 import { logFormat } from "./log-format.ts";
@@ -37,8 +38,10 @@ import { StatusFeed } from "./status.ts";
 import { prepareClock } from "./test-clock.ts";
 import { waitHealthy } from "./wait-healthy.ts";
 import { warmUp } from "./warm-up.ts";
-import { ENGINE_FILE } from "../backup/files.ts";
-import { describeReplica, prepareReplica, type Replica } from "../backup/replica.ts";
+import { ENGINE_FILE, REPLICA_FOLDER } from "../backup/files.ts";
+import { supersededMessage, writeRole } from "../backup/generations.ts";
+import { describeReplica } from "../backup/litestream.ts";
+import { prepareReplica, type Replica } from "../backup/replica.ts";
 import { restoredAtEnv } from "../backup/restored-at.ts";
 
 export interface SupervisorOptions {
@@ -63,6 +66,8 @@ export interface SupervisorOptions {
   readonly convexUrl: string | null;
   /** Where Litestream replicates the embedded database. */
   readonly replicaUrl: string | null;
+  /** A restored directory starts even if the replica has newer writes. */
+  readonly takesOver: boolean;
 }
 
 const LOOPBACK = "127.0.0.1";
@@ -101,6 +106,11 @@ export async function supervise(options: SupervisorOptions, stop: AbortControlle
     children,
     options.convexUrl === null ? join(options.dataDir, ENGINE_FILE) : null,
   );
+  const fail = (reason: string | null): void => {
+    if (children.stopping) return;
+    failure = reason;
+    stop.abort();
+  };
   const watch = async (spec: ChildSpec, readyUrl: string) => {
     const reason = await keepRunning({
       start: () => status.run(options.offline ? offlineSpec(spec, peerUrls(options)) : spec),
@@ -113,15 +123,14 @@ export async function supervise(options: SupervisorOptions, stop: AbortControlle
       signal: stop.signal,
       log,
     });
-    if (children.stopping) return;
-    failure = reason;
-    stop.abort();
+    fail(reason);
   };
   try {
     await startStack(options, {
       children,
       status,
       watch,
+      fail,
       signal: stop.signal,
       graceMs: lock.takenOver ? ORPHAN_GRACE_MS : 0,
     });
@@ -181,6 +190,8 @@ interface Starting {
   readonly status: StatusFeed;
   /** Starts a part and keeps it running. Settles when it has ended, so nobody waits for it. */
   readonly watch: (spec: ChildSpec, readyUrl: string) => Promise<void>;
+  /** Stops the stack with exit code 1. */
+  readonly fail: (reason: string) => void;
   readonly signal: AbortSignal;
   readonly graceMs: number;
 }
@@ -194,7 +205,13 @@ async function startStack(options: SupervisorOptions, starting: Starting): Promi
   const isNew = options.convexUrl === null && needsNewDatabase(options);
   // Before the secrets: a start that the replica refuses must not leave new ones for the restore to keep.
   const { replicaUrl } = options;
-  const replica = replicaUrl === null ? null : await prepareReplica(options.dataDir, replicaUrl, isNew);
+  const replica =
+    replicaUrl === null ? null : await prepareReplica(options.dataDir, replicaUrl, isNew, options.takesOver);
+  const replicaFolder = join(options.dataDir, REPLICA_FOLDER);
+  if (replica === null && options.convexUrl === null && !options.offline && existsSync(replicaFolder))
+    log(
+      `this data has a replica, but --replica-url is not set, so new writes are not replicated; if that is intended, delete ${replicaFolder}`,
+    );
   const secrets = openSecretsFor(options.convexUrl, options.dataDir, process.env);
   requireOwnSettings(process.env);
   const kinde = planKinde({ ...options, env: process.env, secrets });
@@ -219,7 +236,7 @@ async function startStack(options: SupervisorOptions, starting: Starting): Promi
   if (isEmbedded) await waitForEngine(convexUrl, signal);
   if (signal.aborted) return;
   // Only now: a database that the engine refuses must not replace the replica.
-  if (replica !== null) startReplication(replica, starting);
+  if (replica !== null) startReplication(options.dataDir, replica, starting);
 
   const timeoutMs = options.dev ? HEALTHY_TIMEOUT_DEV_MS : HEALTHY_TIMEOUT_MS;
   if (!(await waitHealthy("the app", `${webUrl}/api/health`, { timeoutMs, signal }))) return;
@@ -312,17 +329,34 @@ async function startEmulator(
   await waitHealthy(EMULATOR, readyUrl, waiting);
 }
 
-function startReplication(replica: Replica, { children, status, signal }: Starting): void {
-  const onSynced = (replicatedAtMs: number): void => status.publish({ replicatedAtMs });
-  onSynced(Date.now());
+function startReplication(
+  dataDir: string,
+  replica: Replica,
+  { children, status, signal, fail }: Starting,
+): void {
+  let hasSynced = false;
+  status.publish({ replicatedAtMs: Date.now(), isReplicaCopying: true });
   void keepReplicating({
     start: () => status.run(litestreamSpec(replica.configFile)),
     kill: () => children.kill(LITESTREAM),
     socket: replica.socket,
-    onSynced,
+    onSynced(replicatedAtMs) {
+      hasSynced = true;
+      status.publish({ replicatedAtMs, isReplicaCopying: false });
+    },
     signal,
     log,
   });
+  const onFault = (replicaFault: string | null): void => status.publish({ replicaFault });
+  const stopIfSuperseded = async (): Promise<void> => {
+    if ((await watchReplica(replica, { hasSynced: () => hasSynced, onFault, signal, log })) === "stopped")
+      return;
+    fail(supersededMessage(replica.url));
+    // Without a drain, during which this server would acknowledge more writes that the new one lacks.
+    children.kill(WEB);
+    writeRole(dataDir, { kind: "superseded" });
+  };
+  stopIfSuperseded().catch((error: Error) => log(error.message));
 }
 
 interface Setup {

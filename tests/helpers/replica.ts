@@ -26,14 +26,22 @@ export async function startBucket() {
   mkdirSync(join(folder, "bucket"));
   const address = `127.0.0.1:${await freePort()}`;
   const key = `${S3_ENV.AWS_ACCESS_KEY_ID},${S3_ENV.AWS_SECRET_ACCESS_KEY}`;
-  const server = spawn("rclone", ["serve", "s3", folder, "--addr", address, "--auth-key", key], {
-    stdio: "ignore",
-  });
+  const server = spawn(
+    "rclone",
+    ["serve", "s3", folder, "--addr", address, "--auth-key", key, "--dir-cache-time", "0s"],
+    {
+      stdio: "ignore",
+    },
+  );
   const ended = once(server, "close");
   onTestFinished(async () => {
     server.kill("SIGKILL");
     await ended;
   });
   await expect.poll(() => fetch(`http://${address}`).then(Boolean, () => false)).toBe(true);
-  return { server, url: `s3://bucket/holdfast?endpoint=http://${address}&region=us-east-1` };
+  return {
+    server,
+    folder: join(folder, "bucket/holdfast"),
+    url: `s3://bucket/holdfast?endpoint=http://${address}&region=us-east-1`,
+  };
 }

@@ -18,6 +18,7 @@ const CASES: [alert: string, series: string, healthy: string, faulty: string][] 
   ["DiskLow", "holdfast_disk_free_bytes", "2e10x30", "9e9x30"],
   ["SpoolDown", "holdfast_spool_up", "1x28 0 0", "0x30"],
   ["ReplicaLag", "holdfast_replica_lag_seconds", "2x29 90", "0+60x30"],
+  ["ReplicaBroken", "holdfast_replica_restorable", "1x29 0", "0x30"],
   ["Restarting", 'holdfast_process_restarts_total{process="web"}', "0x15 1x14", "0+1x30"],
   ["MemoryHigh", 'holdfast_process_resident_memory_bytes{process="web"}', "4e8x30", "2e9x30"],
   ["WorkerUnhealthy", 'holdfast_worker_healthy{name="sweeper"}', "1x30", "0x30"],

@@ -21,9 +21,10 @@ test("a new server exports every alerting metric and none of its warm-up", { tim
   for (const name of process.platform === "linux" ? ["web", "local-convex"] : ["web"])
     expect(samples[`holdfast_process_resident_memory_bytes{process="${name}"}`]).toBeGreaterThan(20e6);
   const alerting = readFileSync("deploy/prometheus/alerts.yml", "utf8").match(/holdfast_\w+/g)!;
-  // replica.test.ts covers the one that needs a replica.
+  // replica.test.ts covers those that need a replica.
   expect(alerting.filter((name) => !text.includes(`# TYPE ${name} `))).toEqual([
     "holdfast_replica_lag_seconds",
+    "holdfast_replica_restorable",
   ]);
 
   for (const [part, name] of [

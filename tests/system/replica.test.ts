@@ -172,6 +172,7 @@ test.skipIf(!hasReplicaTools)(
       stdout: expect.stringContaining("Copy operator-key"),
     });
     const restored = await runStack(copy, ["--api-only"]);
+    expect(restored.output()).toContain("--replica-url");
     expect(await call(restored, load.secret, "/usage")).toMatchObject({
       usedUnits: BATCH * load.acknowledged.length,
     });

@@ -24,6 +24,8 @@ export async function currentHealth(): Promise<HealthReport> {
     freeDiskBytes: readDisk(process.env.HOLDFAST_SPOOL_DIR)?.freeBytes,
     diskFault: stackStatus().diskFault,
     replicaLagSeconds: replicaLagSeconds(stackStatus()),
+    replicaFault: stackStatus().replicaFault,
+    isReplicaCopying: stackStatus().isReplicaCopying,
     nowMs: () => processClock().nowMs(),
     elapsedMs: () => performance.now(),
     uptimeSeconds: () => process.uptime(),

@@ -66,7 +66,11 @@ export interface HealthReport {
     /** The disk of the spool, which is also that of the embedded database. Absent without a spool. */
     readonly disk?: { readonly status: "ok" | "degraded"; readonly freeBytes: number };
     /** Absent without a replica. */
-    readonly replica?: { readonly status: "ok" | "degraded"; readonly lagSeconds: number };
+    readonly replica?: {
+      readonly status: "ok" | "degraded";
+      readonly lagSeconds: number;
+      readonly reason?: string;
+    };
   } & Readonly<Record<WorkerName, RunPart | { readonly status: "unknown" }>>;
 }
 
@@ -78,6 +82,8 @@ export interface HealthDeps {
   readonly backlog?: Backlog;
   readonly freeDiskBytes?: number;
   readonly replicaLagSeconds?: number | null;
+  readonly replicaFault?: string | null;
+  readonly isReplicaCopying?: boolean;
   /** Why the supervisor keeps the database stopped, if it does. */
   readonly diskFault?: string | null;
   /** When the oldest click happened that is not in the ledger yet; null when none waits. */
@@ -95,7 +101,7 @@ export async function checkHealth(deps: HealthDeps): Promise<HealthReport> {
   const web = { status: "ok", uptimeSeconds: Math.floor(deps.uptimeSeconds()) } as const;
   const spool = { ...spoolPart(deps), backlog: deps.backlog };
   const disk = diskPart(deps.freeDiskBytes);
-  const replica = replicaPart(deps.replicaLagSeconds ?? null);
+  const replica = replicaPart(deps);
   const down = (reason: string): HealthReport => ({
     status: "down",
     atMs: deps.nowMs(),
@@ -162,9 +168,12 @@ function diskPart(freeBytes: number | undefined): HealthReport["parts"]["disk"] 
   return { status: freeBytes < DISK_LOW_BYTES ? "degraded" : "ok", freeBytes };
 }
 
-function replicaPart(lagSeconds: number | null): HealthReport["parts"]["replica"] {
+function replicaPart(deps: HealthDeps): HealthReport["parts"]["replica"] {
+  const { replicaLagSeconds: lagSeconds = null, replicaFault, isReplicaCopying } = deps;
   if (lagSeconds === null) return undefined;
-  return { status: lagSeconds > REPLICA_LATE_SECONDS ? "degraded" : "ok", lagSeconds };
+  if (replicaFault) return { status: "degraded", lagSeconds, reason: replicaFault };
+  const reason = isReplicaCopying ? "the first upload since the start has not finished" : undefined;
+  return { status: lagSeconds > REPLICA_LATE_SECONDS ? "degraded" : "ok", lagSeconds, reason };
 }
 
 /** A process without a spool has clicks that wait as well, in memory. */

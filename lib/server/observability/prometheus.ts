@@ -174,6 +174,7 @@ function resourceFamilies({
   disk,
   databaseBytes,
   replicaLagSeconds,
+  isReplicaRestorable,
   processes,
   isSpoolUp,
 }: Metrics): Family[] {
@@ -183,6 +184,7 @@ function resourceFamilies({
     ["disk_size_bytes", "Size of the disk of the data directory.", disk?.sizeBytes],
     ["database_size_bytes", "Size of the embedded database and its write-ahead log.", databaseBytes],
     ["replica_lag_seconds", "Time since the replica was last up to date.", replicaLagSeconds],
+    ["replica_restorable", "0 if the replica lacks files or cannot be listed.", isReplicaRestorable],
     [
       "process_resident_memory_bytes",
       "Resident memory of each process.",

@@ -21,6 +21,7 @@ export interface Resources {
   readonly databaseBytes: number | null;
   /** Null without a replica. */
   readonly replicaLagSeconds: number | null;
+  readonly isReplicaRestorable: boolean | null;
   readonly processes: readonly ProcessUsage[];
 }
 
@@ -32,6 +33,7 @@ export function readResources(status: StackStatus, spoolDir: string | undefined)
     disk: readDisk(spoolDir),
     databaseBytes: databaseFile === null ? null : sizeOf(databaseFile) + sizeOf(`${databaseFile}-wal`),
     replicaLagSeconds: replicaLagSeconds(status),
+    isReplicaRestorable: status.replicatedAtMs === null ? null : !status.replicaFault,
     processes: [
       { process: "web", memoryBytes: process.memoryUsage.rss(), restarts: web?.restarts ?? null },
       ...Object.entries(others).map(([name, { pid, restarts }]) => ({

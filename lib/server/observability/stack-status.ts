@@ -14,6 +14,10 @@ export interface StackStatus {
   readonly isWarmingUp: boolean;
   /** When the replica was last up to date, or before that when replication began. Null without a replica. */
   readonly replicatedAtMs: number | null;
+  /** Nothing has been uploaded since the start. */
+  readonly isReplicaCopying?: boolean;
+  /** Why the replica cannot be restored. */
+  readonly replicaFault?: string | null;
 }
 
 const UNSUPERVISED: StackStatus = {

@@ -1,0 +1,88 @@
+// Two servers that write to one Litestream replica corrupt it. So each restored server writes to a new generation,
+// URL/g2, URL/g3 and so on, which it first claims under URL/claims. A claim is tiny, so the old server sees it long before
+// the first copy is uploaded, and it outlives the deletion of its generation's data.
+import { existsSync, mkdtempSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { z } from "zod";
+import { parseJson } from "../../lib/shared/json.ts";
+import { PRIVATE_FILE_MODE } from "../../lib/shared/private-files.ts";
+import { CliError } from "../support/cli.mjs";
+import { removedAfter } from "../support/interrupts.ts";
+import { REPLICA_FOLDER } from "./files.ts";
+import { describeReplica, type Limits, LIST_TIMEOUT_MS, listFiles, litestream } from "./litestream.ts";
+
+const generationShape = z.number().int().min(1);
+const roleShape = z.discriminatedUnion("kind", [
+  /** Not started since a restore, at which the replica ended at this position. */
+  z.object({ kind: z.literal("restored"), generation: generationShape, txid: z.number() }),
+  z.object({ kind: z.literal("writer"), generation: generationShape }),
+  z.object({ kind: z.literal("superseded") }),
+]);
+/** What a data directory is to its replica. */
+type Role = z.infer<typeof roleShape>;
+
+const roleFile = (dataDir: string): string => join(dataDir, REPLICA_FOLDER, "generation.json");
+
+export function readRole(dataDir: string): Role {
+  const file = roleFile(dataDir);
+  if (!existsSync(file)) return { kind: "writer", generation: 1 };
+  const { data } = roleShape.safeParse(parseJson(readFileSync(file, "utf8")));
+  if (data === undefined) throw new CliError(`${file} is damaged; start with an unused --replica-url`);
+  return data;
+}
+
+export function writeRole(dataDir: string, role: Role): void {
+  const file = roleFile(dataDir);
+  writeFileSync(`${file}.new`, JSON.stringify(role), { mode: PRIVATE_FILE_MODE, flush: true });
+  renameSync(`${file}.new`, file);
+}
+
+const below = (url: string, path: string): string => url.replace(/\/*(?=[?#]|$)/, `/${path}`);
+const claimUrl = (url: string, generation: number): string => below(url, `claims/g${generation}`);
+
+export function generationUrl(url: string, generation: number): string {
+  return generation === 1 ? url : below(url, `g${generation}`);
+}
+
+export async function isClaimed(
+  url: string,
+  generation: number,
+  failure: string,
+  limits?: Limits,
+): Promise<boolean> {
+  return (await listFiles(claimUrl(url, generation), "0", failure, limits)).length > 0;
+}
+
+/** The newest generation and its last transaction. Data without a claim counts too, in case the claims were deleted. */
+export async function newestGeneration(
+  url: string,
+  failure: string,
+): Promise<{ generation: number; txid: number }> {
+  const lastTxid = async (generation: number): Promise<number> => {
+    const files = await listFiles(generationUrl(url, generation), "all", failure);
+    return files.reduce((txid, { maxTxid }) => Math.max(txid, maxTxid), 0);
+  };
+  let generation = 1;
+  while ((await isClaimed(url, generation + 1, failure)) || (await lastTxid(generation + 1)) > 0)
+    generation += 1;
+  return { generation, txid: await lastTxid(generation) };
+}
+
+/** Litestream is the only client of the storage, so a claim is the replica of an empty database. */
+export async function claimGeneration(url: string, generation: number, failure: string): Promise<void> {
+  const folder = mkdtempSync(join(tmpdir(), "holdfast-claim-"));
+  await removedAfter(folder, async () => {
+    const file = join(folder, "claim.sqlite");
+    writeFileSync(file, "");
+    await litestream(["replicate", "-once", file, claimUrl(url, generation)], failure, {
+      timeoutMs: LIST_TIMEOUT_MS,
+    });
+  });
+  if (!(await isClaimed(url, generation, failure)))
+    throw new CliError(`${failure}: the claim was not stored`);
+}
+
+export function supersededMessage(url: string): string {
+  return `another server has taken over the replica ${describeReplica(url)}, so this data is out of date; inspect it with --offline, or replace it with holdfast restore --replace`;
+}

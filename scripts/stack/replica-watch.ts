@@ -1,0 +1,77 @@
+// Litestream never reads back what it has uploaded. This lists the replica to find missing files and a takeover.
+import { sleep } from "../../lib/sdk/transport.ts";
+import { backoffMs } from "../../lib/shared/backoff.ts";
+import { MINUTE_MS, SECOND_MS } from "../../lib/shared/durations.ts";
+import { generationUrl, isClaimed } from "../backup/generations.ts";
+import { listFiles, type ReplicaFile } from "../backup/litestream.ts";
+import type { Replica } from "../backup/replica.ts";
+
+const SNAPSHOT_LEVEL = 9;
+const UNLISTED = "the replica cannot be listed";
+
+interface Watch {
+  /** False until Litestream's first upload since the start, before which the replica may be empty. */
+  readonly hasSynced: () => boolean;
+  /** Gets each change. The text is public, so it names no host. */
+  readonly onFault: (fault: string | null) => void;
+  readonly signal: AbortSignal;
+  readonly log: (line: string) => void;
+}
+
+/** Checks every minute, and more often just after the start. */
+export async function watchReplica(
+  { url, generation }: Replica,
+  watch: Watch,
+): Promise<"superseded" | "stopped"> {
+  const { signal, log } = watch;
+  const sizes = new Map<string, number>();
+  let reported: string | null = null;
+  for (let checks = 1; ; checks++) {
+    await sleep(backoffMs(checks, SECOND_MS, MINUTE_MS), signal);
+    if (signal.aborted) return "stopped";
+    let fault: string | null;
+    try {
+      if (await isClaimed(url, generation + 1, UNLISTED, { signal })) return "superseded";
+      if (!watch.hasSynced()) continue;
+      fault = restoreFault(
+        await listFiles(generationUrl(url, generation), "all", UNLISTED, { signal }),
+        sizes,
+      );
+      if (generation > 1 && !(await isClaimed(url, generation, UNLISTED, { signal })))
+        fault ??= "the replica's claim is missing";
+      if (fault !== null && fault !== reported) log(`${fault}; restart with an unused --replica-url`);
+    } catch (error) {
+      if (signal.aborted) return "stopped";
+      fault = UNLISTED;
+      if (fault !== reported) log((error as Error).message);
+    }
+    if (fault !== reported) watch.onFault(fault);
+    reported = fault;
+  }
+}
+
+/**
+ * Why a restore would fail, or null. A restore reads the newest snapshot, and then always the adjoining file that reaches
+ * furthest. `sizes` carries each file's largest size from one call to the next.
+ */
+export function restoreFault(files: readonly ReplicaFile[], sizes: Map<string, number>): string | null {
+  const earlier = new Map(sizes);
+  sizes.clear();
+  for (const file of files) sizes.set(nameOf(file), Math.max(file.bytes, earlier.get(nameOf(file)) ?? 1));
+  if (files.length === 0) return "the replica is empty";
+  const newestFirst = files.toSorted((a, b) => b.maxTxid - a.maxTxid || b.level - a.level);
+  const after = (txid: number): ReplicaFile | undefined =>
+    newestFirst.find(({ minTxid, maxTxid }) => minTxid <= txid + 1 && maxTxid > txid);
+  let txid = 0;
+  for (
+    let file = newestFirst.find(({ level }) => level === SNAPSHOT_LEVEL) ?? after(0);
+    file;
+    file = after(txid)
+  ) {
+    if (file.bytes < sizes.get(nameOf(file))!) return "a file of the replica is truncated";
+    txid = file.maxTxid;
+  }
+  return txid < newestFirst[0]!.maxTxid ? "a file of the replica is missing" : null;
+}
+
+const nameOf = ({ level, minTxid, maxTxid }: ReplicaFile): string => `${level}/${minTxid}-${maxTxid}`;

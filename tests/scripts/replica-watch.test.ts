@@ -1,0 +1,28 @@
+import { expect, test } from "vitest";
+import type { ReplicaFile } from "../../scripts/backup/litestream.ts";
+import { restoreFault } from "../../scripts/stack/replica-watch.ts";
+
+/** Each file is level:first-last. One with a ! has half of its size. */
+const filesOf = (listing: string): ReplicaFile[] =>
+  [...listing.matchAll(/(\d):(\d)-(\d)(!?)/g)].map(([, level, min, max, isCut]) => ({
+    level: Number(level),
+    minTxid: Number(min),
+    maxTxid: Number(max),
+    bytes: isCut ? 500 : 1_000,
+  }));
+
+test.each([
+  ["0:1-1 0:2-2", true],
+  ["0:7-7 1:3-6 9:1-4", true],
+  ["0:2-2! 0:5-5 9:1-4", true],
+  ["", false],
+  ["0:2-2 0:3-3", false],
+  ["0:6-6 9:1-4", false],
+  ["0:5-5! 9:1-4", false],
+  ["1:1-5 9:1-4!", false],
+])("a replica with the files [%s] is restorable: %s", (listing, isRestorable) => {
+  const sizes = new Map<string, number>();
+  restoreFault(filesOf(listing.replaceAll("!", "")), sizes);
+  for (let check = 0; check < 2; check++)
+    expect(restoreFault(filesOf(listing), sizes) === null).toBe(isRestorable);
+});

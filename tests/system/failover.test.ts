@@ -1,0 +1,61 @@
+import { readdirSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { hasReplicaTools, S3_ENV, startBucket } from "../helpers/replica.ts";
+import { runStack, tempFolder } from "../helpers/running-stack.ts";
+import { runScript } from "../scripts/run-script.ts";
+
+test.skipIf(!hasReplicaTools)(
+  "a takeover stops the old server for good, the new one's writes restore, and a lost generation is reported",
+  { timeout: 240_000 },
+  async () => {
+    const { url, folder } = await startBucket();
+    const [a, b, c] = [tempFolder(), tempFolder(), tempFolder()];
+    const start = (dataDir: string, ...more: string[]) =>
+      runStack(dataDir, ["--api-only", "--replica-url", url, ...more], S3_ENV);
+    const restore = (dataDir: string, ...more: string[]) =>
+      runScript(
+        ["--import", "tsx", "scripts/restore.ts", "--data-dir", dataDir, "--replica-url", url, ...more],
+        S3_ENV,
+      );
+    const uploads = (): number => readdirSync(join(folder, "0000")).length;
+
+    const old = await start(a);
+    await expect.poll(uploads).toBeGreaterThan(0);
+    expect(await restore(b)).toMatchObject({ status: 0 });
+    const before = uploads();
+    await old.operator("/accounts", { name: "given up", limitUnits: 1 });
+    await expect.poll(uploads).toBeGreaterThan(before);
+    await expect(start(b)).rejects.toThrow("--take-over");
+
+    const next = await start(b, "--take-over");
+    const { account } = (await next.operator("/accounts", { name: "kept", limitUnits: 1 })).json;
+    expect(await old.ended).toBe(1);
+    expect(await next.stop()).toBe(0);
+
+    // The data of an earlier generation is not needed.
+    for (const level of readdirSync(folder).filter((name) => /^\d/.test(name)))
+      rmSync(join(folder, level), { recursive: true });
+    expect(await restore(c)).toMatchObject({ status: 0 });
+    const third = await start(c);
+    expect((await third.operator(`/accounts/${account.id}`)).status).toBe(200);
+    const health = async () => await (await fetch(`${third.url}/api/health`)).json();
+    await expect
+      .poll(async () => (await health()).parts.replica, { interval: 500 })
+      .toEqual({ status: "ok", lagSeconds: expect.any(Number) });
+    rmSync(join(folder, "g3"), { recursive: true, maxRetries: 5 });
+    await expect(start(b, "--take-over")).rejects.toThrow("taken over");
+    await expect
+      .poll(health, { timeout: 70_000, interval: 1_000 })
+      .toMatchObject({ status: "degraded", parts: { replica: { status: "degraded" } } });
+    expect(await third.scrape()).toContain("holdfast_replica_restorable 0");
+    expect(await restore(tempFolder())).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining("--generation 2"),
+    });
+    expect(await restore(tempFolder(), "--generation", "2")).toMatchObject({ status: 0 });
+
+    rmSync(join(folder, "claims"), { recursive: true });
+    await expect(start(a)).rejects.toThrow("taken over");
+  },
+);
