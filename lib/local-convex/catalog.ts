@@ -6,6 +6,7 @@ import { indexKey } from "./stored-document.ts";
 import type { TableCodec } from "./values/compile-copy.ts";
 import type { JsonObject } from "./values/json.ts";
 import { encodeId } from "./values/doc-id.ts";
+import { widens } from "./values/widening.ts";
 import type { Row, Storage } from "./storage.ts";
 
 export interface IndexInfo {
@@ -207,6 +208,7 @@ export class Catalog {
   private checkStored({ table, spec }: TablePlan): void {
     const check = spec.checkDocument;
     if (check === null || spec.rules === table.rules || spec.rules === null) return;
+    if (table.rules !== null && widens(JSON.parse(table.rules), JSON.parse(spec.rules))) return;
     for (const rows of this.batches(table)) {
       for (const [internalId, { value }] of rows) {
         const failure = check(value);
