@@ -5,6 +5,7 @@ import { makeCheckpointsDurable } from "../shared/durable-commits.ts";
 import { closeDatabaseToOthers, PRIVATE_FILE_MODE } from "../shared/private-files.ts";
 import { StorageError } from "./errors.ts";
 import { flushRecordPath, readFlushRecord } from "./flush-record.ts";
+import { takeOrderlyStop } from "./orderly-stop.ts";
 import { PACKS_TABLE } from "./packs.ts";
 
 /** "HOLD": marks the file as ours, so that a foreign database is never written to. */
@@ -56,12 +57,14 @@ export function openFile<T>(file: string, options: OpenOptions, use: (db: Databa
     db.pragma(`wal_autocheckpoint = ${options.isShared ? 0 : CHECKPOINT_PAGES}`);
     // Taking the write lock now makes a second opener fail at once instead of at its first write.
     db.exec("BEGIN IMMEDIATE; COMMIT");
-    if (db.pragma("user_version", { simple: true }) !== FORMAT_VERSION)
-      db.exec(`BEGIN; ${PACKS_TABLE}; PRAGMA user_version = ${FORMAT_VERSION}; COMMIT`);
+    const isUpgrade = db.pragma("user_version", { simple: true }) !== FORMAT_VERSION;
+    // An emptied log makes Litestream upload the whole database again.
+    const keepsLog = takeOrderlyStop(file) && options.isShared && !isUpgrade;
+    if (isUpgrade) db.exec(`BEGIN; ${PACKS_TABLE}; PRAGMA user_version = ${FORMAT_VERSION}; COMMIT`);
     // After a crash or a failed flush, the log can hold commits that are only in the page cache. They reach the disk here,
     // before anything reads them. So does a new format version, which an older release reads from the file's header.
     // A running Litestream can prevent this, so `Storage` flushes a shared log as well.
-    withoutWaiting(db, (open) => open.pragma("wal_checkpoint(TRUNCATE)"));
+    if (!keepsLog) withoutWaiting(db, (open) => open.pragma("wal_checkpoint(TRUNCATE)"));
     if (options.pagesMax !== undefined) db.pragma(`max_page_count = ${options.pagesMax}`);
     return use(db);
   } catch (error) {

@@ -6,6 +6,7 @@ import { writeSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { fileClock } from "./file-clock.ts";
 import { createEngine } from "./engine.ts";
+import { recordOrderlyStop } from "./orderly-stop.ts";
 import { startServer } from "./server.ts";
 import { failFunctionsOnRejection } from "./unhandled-rejections.ts";
 import { startWatchdog } from "./watchdog.ts";
@@ -68,6 +69,7 @@ async function main(): Promise<void> {
   const url = `http://${options.host}:${options.port}`;
   // Without a port of their own, HTTP actions are below /http of this one.
   const siteUrl = options.sitePort === null ? `${url}/http` : `http://${options.host}:${options.sitePort}`;
+  let hasFailed = false;
   const engine = await createEngine({
     dataFile: options.dataFile,
     functionsDir: options.functions,
@@ -77,7 +79,10 @@ async function main(): Promise<void> {
     litestreamSocket: options["litestream-socket"],
     onReport: (source, text) => writeSync(2, `${source}: ${text}\n`),
     // The callers of the failed batch get their answer first.
-    onFatal: (error) => setTimeout(() => end(`${error.message} Stopping.`), 100),
+    onFatal(error) {
+      hasFailed = true;
+      setTimeout(() => end(`${error.message} Stopping.`), 100);
+    },
   });
   failFunctionsOnRejection(
     (source, error) => engine.report(source, error),
@@ -108,6 +113,7 @@ async function main(): Promise<void> {
     engine.startNothing();
     await server.close();
     await engine.close();
+    if (options["litestream-socket"] && !hasFailed) recordOrderlyStop(options.dataFile);
     stopWatchdog();
     process.exit(0);
   };

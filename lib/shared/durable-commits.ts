@@ -1,4 +1,4 @@
-import { fdatasync } from "node:fs";
+import { closeSync, fdatasync, fsyncSync, openSync } from "node:fs";
 import { promisify } from "node:util";
 import type Database from "better-sqlite3";
 
@@ -24,3 +24,13 @@ export function makeCheckpointsDurable(db: Database.Database): void {
 
 /** Runs on the thread pool. On macOS, Node uses `F_FULLFSYNC` for it. */
 export const flushFile: (descriptor: number) => Promise<void> = promisify(fdatasync);
+
+/** Makes the creation or removal of a file in `folder` durable. */
+export function syncFolder(folder: string): void {
+  const fd = openSync(folder, "r");
+  try {
+    fsyncSync(fd);
+  } finally {
+    closeSync(fd);
+  }
+}

@@ -11,7 +11,7 @@ import { contentsOf } from "../backup/replace-data.ts";
 
 /** What the parts keep in a data directory. Nothing else in the folder is touched. */
 const OWN_FILE =
-  /^(?:(?:convex|kinde)\.sqlite(?:-wal|-shm|-journal|-lock)?|convex\.flushed|clock\.json|convex-dev\.env|supervisor\.lock|server-secret|operator-key|kinde-(?:client-secret|m2m-secret|control-key))$/;
+  /^(?:(?:convex|kinde)\.sqlite(?:-wal|-shm|-journal|-lock|-closed)?|convex\.flushed|clock\.json|convex-dev\.env|supervisor\.lock|server-secret|operator-key|kinde-(?:client-secret|m2m-secret|control-key))$/;
 const SPOOL = "spool";
 const STICKY = 0o1000;
 /** More than one block, so that a disk without room shows. */

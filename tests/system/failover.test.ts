@@ -1,4 +1,4 @@
-import { readdirSync, rmSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { hasReplicaTools, S3_ENV, startBucket } from "../helpers/replica.ts";
@@ -28,7 +28,12 @@ test.skipIf(!hasReplicaTools)(
     await expect.poll(uploads).toBeGreaterThan(before);
     await expect(start(b)).rejects.toThrow("--take-over");
 
-    const next = await start(b, "--take-over");
+    expect(await (await start(b, "--take-over")).stop()).toBe(0);
+    // With the same log after a restart, Litestream continues instead of copying the database again.
+    const logHeader = (): Buffer => readFileSync(join(b, "convex.sqlite-wal")).subarray(0, 32);
+    const header = logHeader();
+    const next = await start(b);
+    expect(logHeader()).toEqual(header);
     const { account } = (await next.operator("/accounts", { name: "kept", limitUnits: 1 })).json;
     expect(await old.ended).toBe(1);
     expect(await next.stop()).toBe(0);

@@ -1,5 +1,6 @@
-import { closeSync, fdatasync, fsyncSync, ftruncateSync, openSync } from "node:fs";
+import { closeSync, fdatasync, ftruncateSync, openSync } from "node:fs";
 import { dirname } from "node:path";
+import { syncFolder } from "../../shared/durable-commits.ts";
 import { promisify } from "node:util";
 import { must } from "../../shared/assert.ts";
 import { FILE_MODE, removeFile, writeAll, type WriteBytes } from "./spool-files.ts";
@@ -144,14 +145,5 @@ export class Segment {
 
   #openFd(): number {
     return must(this.#fd, `the segment ${this.path} is sealed`);
-  }
-}
-
-function syncFolder(folder: string): void {
-  const fd = openSync(folder, "r");
-  try {
-    fsyncSync(fd);
-  } finally {
-    closeSync(fd);
   }
 }
