@@ -16,7 +16,8 @@ export async function openStripe() {
   const dataFile = join(folder, "data.sqlite");
   const logged: string[] = [];
   const onReport = (_source: string, text: string) => void logged.push(text);
-  const options = { dataFile, env: STRIPE_ENV, host: { ...systemHost, fetch: stripe.fetch }, onReport };
+  const fetch: typeof stripe.fetch = (...args) => stripe.fetch(...args);
+  const options = { dataFile, env: STRIPE_ENV, host: { ...systemHost, fetch }, onReport };
   let product = await openProduct(options);
   const operator: typeof product.operator = (...args) => product.operator(...args);
   const service: typeof product.service = (...args) => product.service(...args);

@@ -1,4 +1,4 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../../lib/shared/durations.ts";
 import { openProduct } from "../helpers/product.ts";
 import type { StripeFault } from "../helpers/stripe-double.ts";
@@ -8,6 +8,25 @@ const CYCLE_MS = 31 * DAY_MS;
 const END_MS = Date.UTC(2026, 10, 10, 12);
 
 describe("what is sent", () => {
+  test("one event per run, although usage keeps arriving", async () => {
+    const { stripe, backend, link, use, report } = await openStripe();
+    await link("acme");
+    await use("acme", 100);
+    const { fetch } = stripe;
+    const busy = vi.spyOn(stripe, "fetch").mockImplementation(async (...args) => {
+      if (stripe.events.length < 5) await use("acme", 1);
+      return await fetch(...args);
+    });
+    await backend().action("reporter:run");
+    expect(stripe.events).toMatchObject([{ units: 100 }]);
+    expect(await backend().readAll("runs")).toContainEqual(
+      expect.objectContaining({ name: "reporter", status: "good" }),
+    );
+    busy.mockRestore();
+    await report();
+    expect(stripe.events).toMatchObject([{ units: 100 }, { units: 1 }]);
+  });
+
   test("only billable usage after the link, of features with an event name", async () => {
     const { stripe, service, as, link, use, pass } = await openStripe();
     await service("PUT /customers/acme", { plan: "pro", included: { tokens: 100 } });

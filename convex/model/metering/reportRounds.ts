@@ -33,7 +33,7 @@ export const next = internalMutation({
     counts: v.record(v.string(), v.number()),
     hadFailed: v.boolean(),
     hasError: v.boolean(),
-    /** Fixed by the caller, so that a retry does not conflict with newer marks. Null when its time is up. */
+    /** Fixed by the caller, so that a retry does not conflict with newer marks. Null ends the run. */
     dueAtMs: v.union(v.number(), v.null()),
   },
   returns: v.array(v.id("meters")),

@@ -37,7 +37,7 @@ export type ReportCounts = {
 interface Round {
   readonly counts: ReportCounts;
   readonly hasError: boolean;
-  /** Null when the run's time is up. */
+  /** Null ends the run. */
   readonly dueAtMs: number | null;
 }
 
@@ -91,6 +91,8 @@ class Reporter {
   };
   /** Each account's agreements are read at most once per run. */
   private readonly agreementReads = new Map<Id<"accounts">, Promise<Learnt>>();
+  /** New usage marks a busy meter again at once. Its mark goes to the end of the queue, and waits for the next run. */
+  private readonly reported = new Set<Id<"meters">>();
 
   constructor(private readonly ctx: ActionCtx) {}
 
@@ -117,12 +119,10 @@ class Reporter {
             );
         }
       });
-      const due = await nextRound({
-        counts,
-        hasError: errors.size > 0,
-        dueAtMs: hasTime() ? Date.now() : null,
-      });
-      meterIds = due.filter((meterId) => !errors.has(meterId));
+      const round = { counts, hasError: errors.size > 0 };
+      const due = await nextRound({ ...round, dueAtMs: hasTime() ? Date.now() : null });
+      meterIds = due.filter((meterId) => !errors.has(meterId) && !this.reported.has(meterId));
+      if (due.length > 0 && meterIds.length === 0) await nextRound({ ...round, dueAtMs: null });
     } while (meterIds.length > 0);
     for (const error of errors.values()) throw error;
     return counts;
@@ -137,6 +137,8 @@ class Reporter {
       const areAgreementsRead = await this.readAgreements(claimed.accountId);
       claimed = await ctx.runMutation(claim, { meterId, areAgreementsRead });
     }
+    if (claimed.kind === "send" || (claimed.kind === "send_delta" && !claimed.isRetry))
+      this.reported.add(meterId);
     if (claimed.kind === "send") await this.sendTotal(claimed);
     else if (claimed.kind === "send_delta") this.countAttempt(await sendDelta(ctx, claimed), "sent");
     else if (claimed.kind === "read_back") {

@@ -46,6 +46,8 @@ export const deltaClaimValidator = v.object({
   kind: v.literal("send_delta"),
   meterId: v.id("meters"),
   event: meterEventValidator,
+  /** An earlier event is sent again, so usage since then is still to be sent. */
+  isRetry: v.boolean(),
 });
 
 /** Stores the next delta. Its mark stays until Stripe confirms it, so a crash only delays it. */
@@ -66,7 +68,7 @@ export async function claimDelta(
     await saveSnapshot(ctx, meterId, unitsByLine, acceptedUnits);
   if (step.kind === "send") {
     await setMark(ctx, meterId, step.outbox.notBeforeMs);
-    return { kind: "send_delta", meterId, event: step.event };
+    return { kind: "send_delta", meterId, event: step.event, isRetry: number === stripe.outbox.number };
   }
   if (step.kind === "wait") {
     await setMark(ctx, meterId, Math.min(step.untilMs, nowMs + WAIT_MS_MAX));
