@@ -1,4 +1,3 @@
-import { ChevronRight } from "lucide-react";
 import type { ReactNode } from "react";
 
 /**
@@ -9,9 +8,9 @@ export function Fold({ id, head, children }: { id: string; head: ReactNode; chil
   return (
     <details className="group/fold">
       <summary className="flex cursor-pointer list-none items-start gap-2 px-4 py-2.5 hover:bg-sunken [&::-webkit-details-marker]:hidden">
-        <ChevronRight
+        <span
           aria-hidden
-          className="mt-1 size-4 shrink-0 text-muted transition-transform group-open/fold:rotate-90"
+          className="mx-1 mt-2 size-1.5 shrink-0 -rotate-45 border-r border-b border-muted transition-transform group-open/fold:rotate-45"
         />
         <div className="min-w-0 flex-1">{head}</div>
       </summary>

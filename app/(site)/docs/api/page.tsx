@@ -1,33 +1,20 @@
 import type { Metadata } from "next";
-import type { ReactNode } from "react";
-import { openApiDocument, routes } from "../../../../lib/server/api/router.ts";
+import { openApiDocument } from "../../../../lib/server/api/router.ts";
 import { processClock } from "../../../../lib/server/process-clock.ts";
 import { linkClass } from "../../../components/button.tsx";
 import { Code, Commands, Text } from "../../text.tsx";
 import { siteOrigin } from "../../origin.ts";
 import { DocsHead } from "../docs-head.tsx";
-import { type ApiDocument, operationsByTag } from "./api-document.ts";
-import { exampleCommand } from "./examples.ts";
-import { OperationPart } from "./operation-part.tsx";
-import { Fold } from "./fold.tsx";
-import { SchemaFields } from "./schema-fields.tsx";
+import type { ApiDocument } from "./api-document.ts";
+import { referenceHtml } from "./reference.tsx";
 
 export const metadata: Metadata = { title: "API reference" };
 
-const OBJECTS = "Objects";
-
 /** Rendered from the document that the server itself answers with, so that neither can say what the other does not. */
 export default async function ApiPage() {
-  const origin = await siteOrigin();
   const document = openApiDocument() as unknown as ApiDocument;
   const base = document.servers[0]?.url ?? "";
-  const groups = operationsByTag(document);
-  const nowMs = processClock().nowMs();
-  const commands = new Map(
-    routes.map((route) => [route.operationId, exampleCommand(route, origin + base, nowMs)]),
-  );
-  const objects = Object.entries(document.components.schemas);
-  const objectsLine = [OBJECTS, objects.length] as const;
+  const reference = await referenceHtml(document, await siteOrigin(), processClock().nowMs());
   return (
     <>
       <DocsHead title="API reference">{document.info.description}</DocsHead>
@@ -58,53 +45,7 @@ export default async function ApiPage() {
         </Text>
         <Commands text="export OPERATOR_KEY=$(cat .holdfast/operator-key)" />
       </div>
-      <nav aria-label="Contents">
-        <ul className="flex flex-wrap gap-x-5 gap-y-2 text-sm">
-          {[...groups.map(({ tag, operations }) => [tag, operations.length] as const), objectsLine].map(
-            ([name, count]) => (
-              <li key={name}>
-                <a href={`#${groupId(name)}`} className={linkClass}>
-                  {name}
-                </a>{" "}
-                <span className="text-muted tabular-nums">{count}</span>
-              </li>
-            ),
-          )}
-        </ul>
-      </nav>
-      {groups.map(({ tag, operations }) => (
-        <Group key={tag} name={tag}>
-          {operations.map((operation) => (
-            <OperationPart
-              key={operation.id}
-              operation={operation}
-              base={base}
-              command={commands.get(operation.id) ?? ""}
-            />
-          ))}
-        </Group>
-      ))}
-      <Group name={OBJECTS}>
-        {objects.map(([name, schema]) => (
-          <Fold key={name} id={name} head={<h3 className="font-mono text-sm font-medium">{name}</h3>}>
-            <SchemaFields schema={schema} />
-          </Fold>
-        ))}
-      </Group>
+      <div className="flex flex-col gap-10" dangerouslySetInnerHTML={{ __html: reference }} />
     </>
-  );
-}
-
-const groupId = (name: string): string => `group-${name.toLowerCase().replaceAll(/[^a-z]+/g, "-")}`;
-
-function Group({ name, children }: { name: string; children: ReactNode }) {
-  const id = groupId(name);
-  return (
-    <section aria-labelledby={id} className="flex flex-col gap-3">
-      <h2 id={id} className="scroll-mt-6 text-xl font-semibold tracking-tight">
-        {name}
-      </h2>
-      <div className="flex flex-col divide-y divide-line rounded-xl border border-line">{children}</div>
-    </section>
   );
 }

@@ -12,6 +12,9 @@ export interface Section {
 }
 
 export const QUERY_LENGTH_MAX = 100;
+/** Search is public. Each word costs a pass over the index, and a short prefix would match most of it. */
+const WORDS_MAX = 8;
+const PREFIX_LENGTH_MIN = 3;
 const RESULTS_MAX = 20;
 const EXCERPT_LENGTH = 200;
 
@@ -60,11 +63,17 @@ function indexOf(guides: readonly Guide[]): MiniSearch<Section> {
 /** The best sections, each with its text cut to an excerpt. Sections that contain every word are preferred. */
 export function searchDocs(query: string): Section[] {
   const index = indexOf(readGuides());
+  const words = new Set(
+    query
+      .slice(0, QUERY_LENGTH_MAX)
+      .toLowerCase()
+      .match(/[^\s\p{Z}\p{P}]+/gu),
+  );
   const search = (combineWith: "AND" | "OR") =>
-    index.search(query.slice(0, QUERY_LENGTH_MAX), {
+    index.search([...words].slice(0, WORDS_MAX).join(" "), {
       combineWith,
-      prefix: true,
-      fuzzy: 0.2,
+      prefix: (word) => word.length >= PREFIX_LENGTH_MIN,
+      fuzzy: (word) => word.length > PREFIX_LENGTH_MIN && 0.2,
       boost: { heading: 3 },
     });
   const withAllWords = search("AND");

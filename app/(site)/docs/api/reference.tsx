@@ -1,0 +1,89 @@
+import type { ReactElement, ReactNode } from "react";
+import { routes } from "../../../../lib/server/api/router.ts";
+import { HOUR_MS } from "../../../../lib/shared/durations.ts";
+import { linkClass } from "../../../components/button.tsx";
+import { type ApiDocument, operationsByTag } from "./api-document.ts";
+import { exampleCommand } from "./examples.ts";
+import { OperationPart } from "./operation-part.tsx";
+import { Fold } from "./fold.tsx";
+import { SchemaFields } from "./schema-fields.tsx";
+
+const OBJECTS = "Objects";
+/** The origin can come from a request header, so it must not be a key of the cache. */
+const ORIGIN = "{origin}";
+
+let cached: { hour: number; html: string } | undefined;
+
+/**
+ * The operations and objects, which are too many elements to render for each anonymous request on the gateway's thread.
+ * They are rendered once an hour, because an example has a due time. They cannot contain client components.
+ */
+export async function referenceHtml(document: ApiDocument, origin: string, nowMs: number): Promise<string> {
+  // Next.js refuses a static import of this module in a page.
+  const { renderToStaticMarkup } = await import("react-dom/server");
+  const hour = Math.floor(nowMs / HOUR_MS);
+  if (cached?.hour !== hour)
+    cached = { hour, html: renderToStaticMarkup(<Reference document={document} nowMs={nowMs} />) };
+  return cached.html.split(ORIGIN).join(renderToStaticMarkup(origin));
+}
+
+function Reference({ document, nowMs }: { document: ApiDocument; nowMs: number }): ReactElement {
+  const base = document.servers[0]?.url ?? "";
+  const groups = operationsByTag(document);
+  const commands = new Map(
+    routes.map((route) => [route.operationId, exampleCommand(route, ORIGIN + base, nowMs)]),
+  );
+  const objects = Object.entries(document.components.schemas);
+  const objectsLine = [OBJECTS, objects.length] as const;
+  return (
+    <>
+      <nav aria-label="Contents">
+        <ul className="flex flex-wrap gap-x-5 gap-y-2 text-sm">
+          {[...groups.map(({ tag, operations }) => [tag, operations.length] as const), objectsLine].map(
+            ([name, count]) => (
+              <li key={name}>
+                <a href={`#${groupId(name)}`} className={linkClass}>
+                  {name}
+                </a>{" "}
+                <span className="text-muted tabular-nums">{count}</span>
+              </li>
+            ),
+          )}
+        </ul>
+      </nav>
+      {groups.map(({ tag, operations }) => (
+        <Group key={tag} name={tag}>
+          {operations.map((operation) => (
+            <OperationPart
+              key={operation.id}
+              operation={operation}
+              base={base}
+              command={commands.get(operation.id) ?? ""}
+            />
+          ))}
+        </Group>
+      ))}
+      <Group name={OBJECTS}>
+        {objects.map(([name, schema]) => (
+          <Fold key={name} id={name} head={<h3 className="font-mono text-sm font-medium">{name}</h3>}>
+            <SchemaFields schema={schema} />
+          </Fold>
+        ))}
+      </Group>
+    </>
+  );
+}
+
+const groupId = (name: string): string => `group-${name.toLowerCase().replaceAll(/[^a-z]+/g, "-")}`;
+
+function Group({ name, children }: { name: string; children: ReactNode }) {
+  const id = groupId(name);
+  return (
+    <section aria-labelledby={id} className="flex flex-col gap-3">
+      <h2 id={id} className="scroll-mt-6 text-xl font-semibold tracking-tight">
+        {name}
+      </h2>
+      <div className="flex flex-col divide-y divide-line rounded-xl border border-line">{children}</div>
+    </section>
+  );
+}
