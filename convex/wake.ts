@@ -15,6 +15,7 @@ import { dueMeters } from "./model/metering/dueMeters";
 import { findRun, noteIdleRun, save } from "./lib/runs";
 import { jobsDue, jobsLeasedTooLong } from "./model/gate/sweep";
 import { hasUnfinishedRun, timesAfterIdleCheck } from "./model/operations/idleChecks";
+import { resumeImportedSchedule } from "./model/operations/importedSchedule";
 
 /**
  * Starts the workers that look for work every minute or more often, when there is some. On Convex's cloud each call of a
@@ -71,6 +72,7 @@ export const run = internalMutation({
   returns: v.null(),
   handler: async (ctx, { workers }) => {
     const nowMs = Date.now();
+    await resumeImportedSchedule(ctx);
     const group = workers[0] ?? "";
     const check = await ctx.db
       .query("idleChecks")

@@ -194,6 +194,7 @@ import type * as model_metering_unbilledUsage from "../model/metering/unbilledUs
 import type * as model_operations_auditPages from "../model/operations/auditPages.js";
 import type * as model_operations_backlog from "../model/operations/backlog.js";
 import type * as model_operations_idleChecks from "../model/operations/idleChecks.js";
+import type * as model_operations_importedSchedule from "../model/operations/importedSchedule.js";
 import type * as model_operations_operationRuns from "../model/operations/operationRuns.js";
 import type * as model_operations_operationSteps from "../model/operations/operationSteps.js";
 import type * as model_operations_priceList from "../model/operations/priceList.js";
@@ -505,6 +506,7 @@ declare const fullApi: ApiFromModules<{
   "model/operations/auditPages": typeof model_operations_auditPages;
   "model/operations/backlog": typeof model_operations_backlog;
   "model/operations/idleChecks": typeof model_operations_idleChecks;
+  "model/operations/importedSchedule": typeof model_operations_importedSchedule;
   "model/operations/operationRuns": typeof model_operations_operationRuns;
   "model/operations/operationSteps": typeof model_operations_operationSteps;
   "model/operations/priceList": typeof model_operations_priceList;

@@ -317,6 +317,11 @@ export const operationTables = {
     ["group"],
   ),
 
+  /** Scheduled functions, which Convex does not import. `holdfast export` writes them, and importedSchedule.ts removes them. */
+  importedSchedule: defineTable({ name: v.string(), args: v.any(), dueAtMs: v.number() }).index("by_due", [
+    "dueAtMs",
+  ]),
+
   /** An operation requested over HTTP, kept for polling. Written by model/operations/operationRuns.ts. */
   operationRuns: defineTable({
     operation: operationValidator,

@@ -115,6 +115,7 @@ export const RETENTION = {
   audit: forEver("the record of changes and their authors"),
   runs: bounded("one per worker"),
   operationRuns: bounded("those of the last two days; each run schedules its own removal"),
+  importedSchedule: bounded("emptied just after an import"),
   idleChecks: bounded("one per cron that wakes workers"),
   runHistory: bounded("50 per worker"),
 

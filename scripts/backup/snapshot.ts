@@ -5,6 +5,7 @@ import { ZipFile } from "yazl";
 import { Catalog, type TableInfo } from "../../lib/local-convex/catalog.ts";
 import { JOBS_TABLE, jobsTable } from "../../lib/local-convex/scheduled-jobs.ts";
 import type { Storage } from "../../lib/local-convex/storage.ts";
+import { decodeId, encodeId } from "../../lib/local-convex/values/doc-id.ts";
 import type { JsonObject, JsonValue } from "../../lib/local-convex/values/json.ts";
 import type { FieldJson, ValidatorJson } from "../../lib/local-convex/values/validator.ts";
 
@@ -16,20 +17,68 @@ const EXPORTED_EMPTY: ReadonlySet<string> = new Set(["providerTokens", "operatio
 
 /**
  * Scheduled functions are not imported. These can be dropped: a cron finds their work in the tables again, or they
- * belong to a demo. Any other one blocks the export.
+ * belong to a demo. Any other one blocks the export, unless it is carried.
  */
 const DROPPABLE =
   /^(?:(?:alerts|audit|billing\/stripeEvents|drift|model\/subscriptions\/catchUp|engineRoomSteps|inboxWorker|labPurge|labSteps|limits|ops|reconciler|reporter|retention|runner|statements|sweeper|wake):\w+|reminders:(?:deliver|run)|usage:checkpoint)$/;
 
+/** Their rows refer to the scheduled function, or are not exported. */
+const NOT_CARRIED = /^(?:engineRoomSteps|labSteps|ops|runner):/;
+const SCHEDULE_TABLE = "importedSchedule";
+
+type Scheduled = {
+  _id: string;
+  _creationTime: number;
+  name: string;
+  args: [JsonObject];
+  scheduledTime: number;
+  state: { kind: string };
+};
+
+function* unfinishedFunctions(storage: Storage): Generator<Scheduled> {
+  for (const page of pagesOf(storage, jobsTable(new Catalog(storage)))) {
+    for (const job of page as Scheduled[]) {
+      if (job.state.kind === "pending" || job.state.kind === "inProgress")
+        yield { ...job, name: job.name.replace(".js:", ":") };
+    }
+  }
+}
+
+/**
+ * Work for a later time travels in `SCHEDULE_TABLE`. Immediate work and the retry of a scan from its `place` do not,
+ * because their arguments may hold this engine's cursors.
+ */
+function isCarried({ name, args, state, scheduledTime, _creationTime }: Scheduled): boolean {
+  return (
+    state.kind === "pending" &&
+    scheduledTime > _creationTime &&
+    !NOT_CARRIED.test(name) &&
+    !("place" in args[0])
+  );
+}
+
 /** The pending functions that nothing would schedule again after an import. */
 export function unfinishedWork(storage: Storage): string[] {
   const names = new Set<string>();
-  for (const page of pagesOf(storage, jobsTable(new Catalog(storage)))) {
-    for (const { name, state } of page as { name: string; state: { kind: string } }[]) {
-      if (state.kind === "pending" || state.kind === "inProgress") names.add(name.replace(".js:", ":"));
-    }
+  for (const job of unfinishedFunctions(storage))
+    if (!isCarried(job) && !DROPPABLE.test(job.name)) names.add(job.name);
+  return [...names];
+}
+
+function* schedulePages(storage: Storage, tableNumber: number): Generator<JsonObject[]> {
+  for (const job of unfinishedFunctions(storage)) {
+    if (!isCarried(job)) continue;
+    const { _creationTime, name, args, scheduledTime: dueAtMs } = job;
+    yield [
+      {
+        _id: encodeId(tableNumber, decodeId(job._id)!.internal),
+        _creationTime,
+        name,
+        args: args[0],
+        dueAtMs,
+      },
+    ];
   }
-  return [...names].filter((name) => !DROPPABLE.test(name));
 }
 
 /** Streams all user tables, empty ones too. Returns the number of documents in each. */
@@ -38,11 +87,18 @@ export async function writeSnapshot(storage: Storage, output: Writable): Promise
   const tables = [...catalog.tableNumbers]
     .flatMap((number) => catalog.findByNumber(number) ?? [])
     .filter(({ isSystem }) => !isSystem);
+  // The data of an earlier release lacks this table.
+  if (catalog.find(SCHEDULE_TABLE) === null) {
+    const number = Math.max(...catalog.tableNumbers) + 1;
+    tables.push({ ...jobsTable(catalog), name: SCHEDULE_TABLE, number, isSystem: false });
+  }
   const counts = new Map(tables.map(({ name }) => [name, 0]));
   function* linesOf(table: TableInfo): Generator<Buffer> {
     if (EXPORTED_EMPTY.has(table.name)) return;
     const references = schedulerReferences(table);
-    for (const page of pagesOf(storage, table)) {
+    const pages =
+      table.name === SCHEDULE_TABLE ? schedulePages(storage, table.number) : pagesOf(storage, table);
+    for (const page of pages) {
       for (const [name, { optional }] of references) {
         for (const document of page) {
           if (optional) delete document[name];

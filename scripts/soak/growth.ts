@@ -67,6 +67,7 @@ const BOUNDS: Readonly<Record<string, { readonly by: string; readonly each: numb
   operatorSessions: 100,
   // Kept for two days; this allows one a minute.
   operationRuns: 2 * 24 * 60,
+  importedSchedule: 0,
   idleChecks: 20,
   runs: 20,
   runHistory: 200,

@@ -60,9 +60,20 @@ test("a snapshot fits the schema and has every document with its id and values",
   for (const table of ["entries", "inboxEvents", "reminders"]) expect(expected.get(table)).not.toEqual([]);
 
   expect(await runExport()).toMatchObject({ status: 0, stderr: "" });
-  expect(Object.fromEntries(await readSnapshot(at("out.zip")))).toEqual(Object.fromEntries(expected));
+  expect(Object.fromEntries(await readSnapshot(at("out.zip")))).toEqual({
+    ...Object.fromEntries(expected),
+    importedSchedule: expect.arrayContaining([expect.objectContaining({ name: "reminders:deliver" })]),
+  });
   expect(statSync(at("out.zip")).mode & 0o077).toBe(0);
   expect((await runExport()).stderr).toContain("already exists");
+});
+
+test("data that only an earlier release has opened is exported with its schedule", async () => {
+  rmSync(at("data/spool"), { recursive: true });
+  expect(await runExport()).toMatchObject({ status: 0, stderr: "" });
+  expect((await readSnapshot(at("out.zip"))).get("importedSchedule")).toContainEqual(
+    expect.objectContaining({ name: "reminders:deliver" }),
+  );
 });
 
 test("spooled clicks, an unfinished deletion and a running server each block the export", async () => {
