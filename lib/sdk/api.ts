@@ -114,7 +114,7 @@ export function createCall(options: ApiOptions): Call {
   };
 }
 
-function apiUrlOf(baseUrl = ""): string {
+export function apiUrlOf(baseUrl = ""): string {
   if (!/^\s*https?:\/\//i.test(baseUrl) || !URL.canParse(baseUrl)) {
     throw new TypeError("baseUrl must be an http or https URL, such as http://localhost:3000");
   }

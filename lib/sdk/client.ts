@@ -7,6 +7,9 @@ import {
   type Input,
   type RequestOptions,
 } from "./api.ts";
+import { entitlementsReader } from "./entitlements.ts";
+import { enforceEvent, eventRecorder, type UsageEvent } from "./events.ts";
+import { failingFast } from "./fail-fast.ts";
 import type { RunningJob, StartedJob } from "./job.ts";
 import { iterate, type ListItem, type ListOperation, type ListParams } from "./pages.ts";
 import { type JobOptions, startJob } from "./start-job.ts";
@@ -19,16 +22,19 @@ export interface HoldfastOptions extends ApiOptions {
 type Params<Id extends keyof Operations> = Omit<Input<Id>, "externalId" | "linkId" | "jobId"> &
   RequestOptions;
 
-export type UsageEvent = Input<"recordUsageEvents">["events"][number];
-
 export class Holdfast {
   /** Calls any operation of the API by its OpenAPI id. */
   readonly call: CallForText & Call;
   readonly #onError: (error: unknown) => void;
   readonly #deferred = new Set<Promise<unknown>>();
+  readonly #failingFast: Call;
+  // The resources below are created before the constructor's body runs.
+  readonly #call: Call = (id, input) => this.call(id, input);
+  readonly #fastCall: Call = (id, input) => this.#failingFast(id, input);
 
   constructor(options: HoldfastOptions) {
     this.call = createCall(options) as CallForText & Call;
+    this.#failingFast = failingFast(this.#call, options);
     // oxlint-disable-next-line no-console -- unbilled usage must be visible by default
     this.#onError = options.onError ?? ((error) => console.error("[holdfast]", error));
   }
@@ -101,7 +107,7 @@ export class Holdfast {
 
   readonly entitlements = {
     /** The customer's plan, seats, flags, models and quantities. */
-    get: (params: Params<"getEntitlements"> = {}) => this.call("getEntitlements", params),
+    get: entitlementsReader(this.#call, this.#fastCall),
   };
 
   /** Things that a customer has, such as projects. Adding or removing an item twice changes nothing. */
@@ -123,8 +129,10 @@ export class Holdfast {
 
   readonly events = {
     /** Records up to 500 usage events. Check the status of each result: one bad event does not fail the batch. */
-    record: (events: UsageEvent[], params?: RequestOptions) =>
-      this.call("recordUsageEvents", { ...params, events }),
+    record: eventRecorder(this.#call, this.#fastCall, (work, waitUntil) => this.defer(work, waitUntil)),
+    /** Records one usage event within the customer's limits. Throws unless it is recorded, now or by an earlier call with its key. */
+    enforce: (event: Omit<UsageEvent, "enforce">, params?: RequestOptions) =>
+      enforceEvent(this.call, event, params),
   };
 
   readonly jobs = {
@@ -169,7 +177,8 @@ export class Holdfast {
 
   /** Like `run`, for work that does not fit in one function. The job sends heartbeats until you settle it. */
   start(options: JobOptions): Promise<StartedJob> {
-    return startJob(this.call, options, (work) => this.defer(work, options.waitUntil));
+    const admit = options.failOpen ? this.#failingFast : this.call;
+    return startJob(this.call, options, (work) => this.defer(work, options.waitUntil), admit);
   }
 
   /** Tracks background work: `flush` and `waitUntil` wait for it, and `onError` receives its failure. */

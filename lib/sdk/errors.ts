@@ -1,4 +1,4 @@
-import type { Job, Problem, Problems } from "./api.generated.ts";
+import type { Job, Problem, Problems, Refusal } from "./api.generated.ts";
 
 /** Codes that the SDK raises itself. All others come from the API. */
 type ClientErrorCode =
@@ -8,6 +8,7 @@ type ClientErrorCode =
   | "job_running"
   | "capped"
   | "usage_not_recorded"
+  | "usage_refused"
   | "unbounded_call"
   | "invalid_webhook";
 
@@ -62,6 +63,17 @@ export class HoldfastJobError extends HoldfastError {
   constructor(code: "job_ended" | "job_running" | "capped" | "lease_lost", message: string, job: Job) {
     super(code, message);
     this.job = job;
+  }
+}
+
+/** A limit, a cap or a block refused an enforced usage event. */
+export class HoldfastRefusalError extends HoldfastError {
+  override name = "HoldfastRefusalError";
+  readonly refusal: Refusal;
+
+  constructor(message: string, refusal: Refusal) {
+    super("usage_refused", message);
+    this.refusal = refusal;
   }
 }
 

@@ -1,14 +1,16 @@
 export type * from "./api.generated.ts";
 export type { Input, Output, PriceList, RequestOptions } from "./api.ts";
-export { Holdfast, type HoldfastOptions, type UsageEvent } from "./client.ts";
+export { Holdfast, type HoldfastOptions } from "./client.ts";
 export {
   type ErrorCode,
   HoldfastApiError,
   HoldfastConnectionError,
   HoldfastError,
   HoldfastJobError,
+  HoldfastRefusalError,
   isApiError,
 } from "./errors.ts";
+export type { UsageEvent } from "./events.ts";
 export type { Charge, Outcome, RunningJob, StartedJob } from "./job.ts";
 export type { ListItem, ListOperation } from "./pages.ts";
 export type { JobOptions } from "./start-job.ts";

@@ -16,17 +16,22 @@ export interface JobOptions extends Omit<Input<"startJob">, "key" | "runner" | "
 }
 
 /** How long the usage of a fail-open job waits in memory for Holdfast to return. */
-const REPORT_RETRY_MS = 10 * 60_000;
+export const REPORT_RETRY_MS = 10 * 60_000;
 
-/** Places the hold. `defer` takes work that continues after the job has settled. */
-export async function startJob(call: Call, options: JobOptions, defer: Defer): Promise<StartedJob> {
+/** Places the hold. `defer` takes work that continues after the job has settled. `admit` sends the first request. */
+export async function startJob(
+  call: Call,
+  options: JobOptions,
+  defer: Defer,
+  admit: Call = call,
+): Promise<StartedJob> {
   const { key = crypto.randomUUID(), extend, failOpen, signal, waitUntil: _, ...request } = options;
   signal?.throwIfAborted();
   const workerId = crypto.randomUUID();
   let admitted;
   try {
     // Not abortable: an abandoned request could leave a hold that nobody settles.
-    admitted = await call("startJob", { ...request, key, workerId });
+    admitted = await admit("startJob", { ...request, key, workerId });
   } catch (error) {
     if (!failOpen || !isOutage(error)) throw error;
     return unheldJob(options, (usage) => defer(reportUsage(call, options, key, usage, defer)));

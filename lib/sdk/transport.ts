@@ -152,7 +152,7 @@ function reasonOf(error: unknown): string {
   return inner === undefined ? error.message : reasonOf(inner);
 }
 
-function backoffMs(attempt: number, retryAfterMs: number | null): number {
+export function backoffMs(attempt: number, retryAfterMs: number | null): number {
   if (retryAfterMs) return retryAfterMs * (1 + Math.random() / 10);
   return Math.min(BACKOFF_FIRST_MS * 2 ** attempt, BACKOFF_MAX_MS) * (0.5 + Math.random() / 2);
 }

@@ -101,3 +101,22 @@ test("reads entitlements, and counts an item once after a lost response", async 
   expect((await client.quantities.list(customer, "projects")).items).toMatchObject([{ itemId: "a/b" }]);
   expect(await client.quantities.remove(customer, "projects", "a/b")).toEqual({ count: 0, removed: true });
 });
+
+test.each<[string, object, string]>([
+  ["a new event", {}, "recorded"],
+  ["a retry", { key: "first" }, "duplicate"],
+  ["too many units", { units: 10, enforce: false }, "throws usage_refused"],
+  ["a misspelt feature", { feature: "tokns" }, "throws usage_not_recorded"],
+  ["an unknown customer", { customer: "nobody" }, "throws usage_not_recorded"],
+  ["a reused key", { key: "first", units: 2 }, "throws usage_not_recorded"],
+])("events.enforce returns only for recorded usage: %s", async (_name, fields, expected) => {
+  const { client, customer } = await holdfast.createCustomer(10);
+  await client.events.enforce({ customer, key: "first", units: 1 });
+  const outcome = client.events.enforce({ customer, key: "second", units: 1, ...fields });
+  expect(
+    await outcome.then(
+      ({ status }) => status,
+      ({ code }) => `throws ${code}`,
+    ),
+  ).toBe(expected);
+});
