@@ -1,6 +1,6 @@
 // Where the databases of a backup come from: the processes that have them open, or the files when nothing runs.
 import { once } from "node:events";
-import { existsSync, rmSync } from "node:fs";
+import { existsSync, rmSync, statSync } from "node:fs";
 import { type IncomingMessage, request } from "node:http";
 import { join } from "node:path";
 import { text as textOf } from "node:stream/consumers";
@@ -16,8 +16,8 @@ import { beingCopied, isStack } from "../stack/data-dir.ts";
 import { openSecrets } from "../stack/secrets.ts";
 import { backupKeyOf } from "../stack/processes.ts";
 
-/** Copying a large database takes its time. */
-const COPY_TIMEOUT_MS = 30 * 60_000;
+/** A copy may take any time, as long as its file changes this often. */
+const PROGRESS_EVERY_MS = 10 * 60_000;
 
 export interface Sources {
   readonly isRunning: boolean;
@@ -130,17 +130,26 @@ async function explained(work: () => void | Promise<void>): Promise<true> {
 async function post(what: string, url: string, key: string, file: string): Promise<void> {
   let response: IncomingMessage;
   let text: string;
+  const stalled = new AbortController();
+  let changedAtMs: number | undefined;
+  const watch = setInterval(() => {
+    const before = changedAtMs;
+    changedAtMs = statSync(`${file}.part`, { throwIfNoEntry: false })?.mtimeMs;
+    if (changedAtMs === before) stalled.abort();
+  }, PROGRESS_EVERY_MS);
   try {
     const asked = request(url, {
       method: "POST",
       headers: { authorization: `Bearer ${key}`, "content-type": "application/json" },
-      signal: AbortSignal.timeout(COPY_TIMEOUT_MS),
+      signal: stalled.signal,
     });
     asked.end(JSON.stringify({ file }));
     [response] = (await once(asked, "response")) as [IncomingMessage];
     text = await textOf(response);
   } catch (cause) {
     throw new CliError(`${what} did not respond; if Holdfast is still starting, try again`, { cause });
+  } finally {
+    clearInterval(watch);
   }
   if (response.statusCode !== 200) {
     throw new CliError(`${what} failed to copy its data (${response.statusCode}): ${text.slice(0, 300)}`);
