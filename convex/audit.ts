@@ -1,20 +1,37 @@
 import { v } from "convex/values";
+import { DAY_MS } from "../lib/shared/durations";
 import { internal } from "./_generated/api";
-import { internalQuery } from "./_generated/server";
+import { internalMutation, internalQuery } from "./_generated/server";
 import { internalAction } from "./lib/conflictRetry";
+import { findRun, save } from "./lib/runs";
+import type { AuditScope } from "./model/gate/budgetCheck";
 import { NAME, ACCOUNTS_PAGE, audit, accountValidator } from "./model/gate/budgetAudit";
 
 /**
  * Checks the budgets of all accounts. Each hourly run resumes where the previous one stopped, and the run after the last
- * account starts over. Startup audits only open budgets, because admissions and running jobs use no others.
+ * account starts over. Admissions and running jobs use only open budgets, so the others are checked in one pass a day.
  */
 export const run = internalAction({
   args: {},
   returns: v.null(),
-  handler: async (ctx) => {
-    const after: number = (await ctx.runQuery(internal.lib.runs.get, { name: NAME }))?.goOnAfter ?? 0;
-    await audit(ctx, { after, isHourly: true });
+  handler: async (ctx): Promise<null> => {
+    await audit(ctx, { ...(await ctx.runMutation(internal.audit.planRun, {})), isHourly: true });
     return null;
+  },
+});
+
+export const planRun = internalMutation({
+  args: {},
+  returns: v.object({ after: v.number(), scope: v.union(v.literal("open"), v.literal("all")) }),
+  handler: async (ctx): Promise<{ after: number; scope: AuditScope }> => {
+    const { goOnAfter: after = 0, fullPass } = (await findRun(ctx, NAME)) ?? {};
+    if (after > 0) return { after, scope: fullPass?.isCurrent === false ? "open" : "all" };
+    const nowMs = Date.now();
+    const isFull = fullPass === undefined || Math.abs(nowMs - fullPass.startedAtMs) >= DAY_MS;
+    await save(ctx, NAME, {
+      fullPass: { startedAtMs: isFull ? nowMs : fullPass.startedAtMs, isCurrent: isFull },
+    });
+    return { after, scope: isFull ? "all" : "open" };
   },
 });
 

@@ -73,15 +73,14 @@ export const get = internalQuery({
     v.object({
       status: v.union(v.literal("running"), v.literal("good"), v.literal("failed")),
       lastStartedAtMs: v.number(),
-      goOnAfter: v.union(v.number(), v.null()),
     }),
     v.null(),
   ),
   handler: async (ctx, { name }) => {
     const row = await findRun(ctx, name);
     if (row === null) return null;
-    const { status, lastStartedAtMs, goOnAfter = null } = row;
-    return { status, lastStartedAtMs, goOnAfter };
+    const { status, lastStartedAtMs } = row;
+    return { status, lastStartedAtMs };
   },
 });
 

@@ -97,7 +97,7 @@ export const ledgerTables = {
     ...unbilledFields,
   }).index("by_meter_shard", ["meterId", "shard"]),
 
-  /** The sum of the older entries of a counter or a budget that has thousands of them. Written by entrySums.ts. */
+  /** The sum of the older rows of a counter, budget, grant or cap window. Written by entrySums.ts. */
   entrySums: defineTable({
     accountId: v.id("accounts"),
     /** Which counter or budget it is of. */

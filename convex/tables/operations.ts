@@ -307,6 +307,8 @@ export const operationTables = {
     counts: v.record(v.string(), v.number()),
     /** Where the next run goes on, of a worker that need not come through everything in one. */
     goOnAfter: v.optional(v.number()),
+    /** The audit's latest pass over all cycles. It can span several runs. */
+    fullPass: v.optional(v.object({ startedAtMs: v.number(), isCurrent: v.boolean() })),
     /** The newest run that wake.ts started. */
     jobId: v.optional(v.id("_scheduled_functions")),
   }).index("by_name", ["name", "status"]),

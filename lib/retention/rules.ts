@@ -44,7 +44,7 @@ export const RETENTION = {
   meters: forEver("ledger entries refer to them"),
   entries: forEver("the ledger"),
   shards: bounded("64 per meter"),
-  entrySums: bounded("one per counter and budget with thousands of entries"),
+  entrySums: bounded("one per counter, budget, grant and cap window"),
   usageSummaries: bounded("32 per budget with thousands of entries"),
   marks: bounded("one per meter"),
   reports: bounded("one per meter"),

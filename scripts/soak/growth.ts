@@ -38,7 +38,7 @@ const BOUNDS: Readonly<Record<string, { readonly by: string; readonly each: numb
   fixedLimits: { by: "accounts", each: 2 },
   quantities: { by: "accounts", each: 32 },
   shards: { by: "meters", each: 64 },
-  entrySums: { by: "entries", each: 1 },
+  entrySums: { by: "entries", each: 3 },
   marks: { by: "meters", each: 1 },
   reports: { by: "meters", each: 1 },
   reportSnapshots: { by: "meters", each: 2 },

@@ -1,6 +1,6 @@
 import { type Infer, v } from "convex/values";
 import { capIdentity } from "../../../lib/gate/caps";
-import { grantIndexFields } from "../../../lib/gate/grants";
+import { grantEndMs, grantIndexFields } from "../../../lib/gate/grants";
 import { slicesOf, sumSlices } from "../../../lib/gate/slices";
 import type { Balance, BalanceId } from "../../../lib/gate/types";
 import { balanceIdValidator } from "../../../lib/gate/validators";
@@ -9,7 +9,16 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "../../_generated/server";
 import { findRunningJobs, nextCursor } from "../../lib/lookups";
 import { AccountReader } from "../terms/reader";
-import { catchUpSum, ENTRIES_MAX, sumEntries, TAIL_MAX } from "../ledger/entrySums";
+import {
+  catchUpSum,
+  ENTRIES_MAX,
+  isWorthCheckpoint,
+  saveCheckpoints,
+  sumEntries,
+  type SumTarget,
+  sumTargetValidator,
+  TAIL_MAX,
+} from "../ledger/entrySums";
 import { recordAct } from "../records/auditLog";
 import { openReview } from "../records/reviews";
 import { isGrant } from "./state";
@@ -48,6 +57,7 @@ export async function checkBalances(
     let cursor: string | null = null;
     do {
       const page: ComparedPage = await ctx.runQuery(compare, { accountId, group, nowMs, cursor });
+      await saveCheckpoints(ctx, page.toCheckpoint);
       for (const balanceId of page.suspects) {
         if (!(await catchUpSum(ctx, { kind: "balance", balanceId }, { isTimeUp })))
           return { repaired, isComplete: false };
@@ -62,6 +72,7 @@ export async function checkBalances(
 const comparedPageValidator = v.object({
   /** Rows that differ, or that have too many draws to tell in this query. */
   suspects: v.array(balanceIdValidator),
+  toCheckpoint: v.array(sumTargetValidator),
   cursor: v.union(v.string(), v.null()),
 });
 type ComparedPage = Infer<typeof comparedPageValidator>;
@@ -90,11 +101,16 @@ export const compare = internalQuery({
     const page = await rows.paginate({ numItems: PAGE, cursor });
     const running = await findRunningJobs(ctx, accountId, TAIL_MAX);
     const suspects: BalanceId[] = [];
+    const toCheckpoint: SumTarget[] = [];
     for (const row of page.page) {
-      const expected = await recompute(ctx, row._id, running, DRAWS_MAX);
+      const target = { kind: "balance" as const, balanceId: row._id };
+      const drawn = await sumEntries(ctx, target, DRAWS_MAX);
+      const expected = recompute(row._id, running, drawn);
+      const hasEnded = isGrant(row) && (row.usedUnits >= row.units || grantEndMs(row) <= nowMs);
       if (expected === null || differs(row, expected)) suspects.push(row._id);
+      else if (isWorthCheckpoint(drawn?.rows ?? [], hasEnded, nowMs)) toCheckpoint.push(target);
     }
-    return { suspects, cursor: nextCursor(page) };
+    return { suspects, toCheckpoint, cursor: nextCursor(page) };
   },
 });
 
@@ -107,12 +123,9 @@ export const repair = internalMutation({
     if (row === null) return false;
     const { accountId, feature } = row;
     const nowMs = Date.now();
-    const expected = await recompute(
-      ctx,
-      balanceId,
-      await findRunningJobs(ctx, accountId, TAIL_MAX),
-      TAIL_MAX,
-    );
+    const running = await findRunningJobs(ctx, accountId, TAIL_MAX);
+    const drawn = await sumEntries(ctx, { kind: "balance", balanceId }, TAIL_MAX);
+    const expected = recompute(balanceId, running, drawn);
     if (expected === null) {
       const detail = `check skipped: more than ${TAIL_MAX} running jobs or new entries`;
       await openReview(ctx, { kind: "audit_too_large", subject: balanceId, accountId, detail, nowMs });
@@ -137,13 +150,11 @@ export const repair = internalMutation({
 });
 
 /** Null if there are too many rows to read. */
-async function recompute(
-  ctx: Reader,
+function recompute(
   balanceId: BalanceId,
   running: readonly Doc<"jobs">[],
-  drawsMax: number,
-): Promise<Balance | null> {
-  const drawn = await sumEntries(ctx, { kind: "balance", balanceId }, drawsMax);
+  drawn: { units: number } | null,
+): Balance | null {
   if (drawn === null || running.length === TAIL_MAX) return null;
   const heldUnits = sumSlices(running.flatMap(slicesOf)).balances.get(balanceId)?.heldUnits ?? 0;
   return { usedUnits: drawn.units, heldUnits };

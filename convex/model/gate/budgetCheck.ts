@@ -7,14 +7,22 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "../../_generated/server";
 import { findBudget, findRunningJobs } from "../../lib/lookups";
 import { gatedFeatures } from "../catalog/features";
-import { catchUpSum, ENTRIES_MAX, sumEntries, TAIL_MAX } from "../ledger/entrySums";
+import {
+  catchUpSum,
+  ENTRIES_MAX,
+  isWorthCheckpoint,
+  saveCheckpoints,
+  sumEntries,
+  sumTargetValidator,
+  TAIL_MAX,
+} from "../ledger/entrySums";
 import { recordAct } from "../records/auditLog";
 import { openReview } from "../records/reviews";
 import { type BalanceGroup, balanceGroupsOf, balanceGroupValidator, checkBalances } from "./balanceCheck";
 
 /**
  * Audits an account's budgets: held units against running jobs, and used units against ledger entries. A query compares
- * them, and only a suspect budget costs a mutation. So auditing correct budgets never conflicts with an admission.
+ * them, and only a suspect budget is read in a mutation. So auditing correct budgets never conflicts with an admission.
  */
 
 /** Per query. Each cycle takes a few of a function's 4,096 reads. */
@@ -36,6 +44,7 @@ const pageValidator = v.object({
   budgets: v.number(),
   /** Cycles whose budget differs from its rows, or has too many to compare here. */
   suspects: v.array(v.string()),
+  toCheckpoint: v.array(sumTargetValidator),
   nextCycle: v.union(v.string(), v.null()),
   /** Listed only with the default feature, which saves a call per account. */
   features: v.array(v.string()),
@@ -57,6 +66,7 @@ export async function checkBudgets(
     let fromCycle = scope === "open" ? null : "";
     do {
       const page: Page = await ctx.runQuery(compare, { nowMs: Date.now(), accountId, feature, fromCycle });
+      await saveCheckpoints(ctx, page.toCheckpoint);
       groups ??= page.groups;
       for (const other of page.features) features.add(other);
       for (const cycle of page.suspects) {
@@ -83,7 +93,14 @@ export const compare = internalQuery({
   },
   returns: pageValidator,
   handler: async (ctx, { nowMs, accountId, feature, fromCycle }): Promise<Page> => {
-    const page: Page = { budgets: 0, suspects: [], nextCycle: null, features: [], groups: [] };
+    const page: Page = {
+      budgets: 0,
+      suspects: [],
+      toCheckpoint: [],
+      nextCycle: null,
+      features: [],
+      groups: [],
+    };
     const account = await ctx.db.get(accountId);
     if (account === null) return page;
     if (feature === FEATURE_TOKENS) {
@@ -97,15 +114,17 @@ export const compare = internalQuery({
     for (const cycle of await cyclesFrom(ctx, accountId, feature, jobs, fromCycle ?? firstOpen)) {
       if (page.budgets === CYCLES_MAX || entries >= ENTRIES_PER_QUERY) return { ...page, nextCycle: cycle };
       const stored = await findBudget(ctx, accountId, feature, cycle);
-      const summed = await sumEntries(ctx, { kind: "budget", accountId, feature, cycle });
+      const target = { kind: "budget" as const, accountId, feature, cycle };
+      const summed = await sumEntries(ctx, target);
       if (
         summed === null ||
         running.length === TAIL_MAX ||
         budgetDiffers(stored, recomputeBudget(summed, jobs, cycle))
       )
         page.suspects.push(cycle);
+      else if (isWorthCheckpoint(summed.rows, cycle < firstOpen, nowMs)) page.toCheckpoint.push(target);
       page.budgets += 1;
-      entries += summed?.rows ?? ENTRIES_MAX;
+      entries += summed?.rows.length ?? ENTRIES_MAX;
     }
     return page;
   },

@@ -4,12 +4,12 @@ import { balanceIdValidator } from "../../../lib/gate/validators";
 import { makeParts, type Parts, sumParts } from "../../../lib/ledger/parts";
 import { MINUTE_MS } from "../../../lib/shared/durations";
 import { internal } from "../../_generated/api";
-import type { Doc } from "../../_generated/dataModel";
-import { type ActionCtx, internalMutation, type QueryCtx } from "../../_generated/server";
+import type { Doc, Id } from "../../_generated/dataModel";
+import { type ActionCtx, internalMutation, type MutationCtx, type QueryCtx } from "../../_generated/server";
 
 /**
- * Sums the entries of a counter or budget, or the draws of a grant or cap window, when there are more than one function
- * can read. Those rows never change, so the sum of the older ones is stored as a checkpoint. The rest is then short enough
+ * Sums the entries of a counter or budget, or the draws of a grant or cap window without rereading their history.
+ * Those rows never change, so the sum of the older ones is stored as a checkpoint. The rest is then short enough
  * to be read in the same snapshot as the total that it is compared with.
  */
 
@@ -19,8 +19,10 @@ export const SETTLED_AGE_MS = MINUTE_MS;
 export const ENTRIES_MAX = 2_000;
 /** For a repair. New entries and running jobs together stay below the 32,000 documents that a function can read. */
 export const TAIL_MAX = 12_000;
+/** While a target still gains rows, rereading this many costs less than writing a checkpoint. */
+const REREAD_ROWS_MAX = 20;
 
-const sumTargetValidator = v.union(
+export const sumTargetValidator = v.union(
   v.object({ kind: v.literal("counter"), meterId: v.id("meters"), shard: v.number() }),
   v.object({
     kind: v.literal("budget"),
@@ -30,26 +32,26 @@ const sumTargetValidator = v.union(
   }),
   v.object({ kind: v.literal("balance"), balanceId: balanceIdValidator }),
 );
-type SumTarget = Infer<typeof sumTargetValidator>;
+export type SumTarget = Infer<typeof sumTargetValidator>;
 
 type Reader = Pick<QueryCtx, "db">;
+
+type Row = Doc<"entries"> | Doc<"draws">;
 
 export interface Progress {
   isTimeUp(): boolean;
   onRows?(rows: number): Promise<void>;
 }
 
-/** The target's total, and how many rows were read for it. Null if more than `rowsMax` follow the checkpoint. */
+/** The target's total, and the rows that were read for it. Null if more than `rowsMax` follow the checkpoint. */
 export async function sumEntries(
   ctx: Reader,
   target: SumTarget,
   rowsMax: number = ENTRIES_MAX,
-): Promise<(Parts & { rows: number }) | null> {
+): Promise<(Parts & { rows: Row[] }) | null> {
   const checkpoint = await findCheckpoint(ctx, target);
   const rows = await rowsAfter(ctx, target, checkpoint, rowsMax + 1);
-  return rows.length > rowsMax
-    ? null
-    : { ...sumParts([checkpoint ?? { units: 0 }, ...rows]), rows: rows.length };
+  return rows.length > rowsMax ? null : { ...sumParts([checkpoint ?? { units: 0 }, ...rows]), rows };
 }
 
 /** Advances the checkpoint until the remaining rows are few or recent. Returns false if the time ran out first. */
@@ -74,20 +76,60 @@ export const advance = internalMutation({
     // Rows with the same creation time stay on one side of the checkpoint.
     const beforeMs = Math.min(firstOfNextPage._creationTime, Date.now() - SETTLED_AGE_MS);
     const settled = rows.filter((row) => row._creationTime < beforeMs);
-    const last = settled.at(-1);
-    if (last === undefined) return 0;
-    const { units, includedUnits, prepaidUnits } = sumParts([checkpoint ?? { units: 0 }, ...settled]);
-    const position = {
-      accountId: last.accountId,
-      part: storedName(target),
-      untilCreationTime: last._creationTime,
-    };
-    const next = { ...position, ...makeParts(units, includedUnits, prepaidUnits) };
-    if (checkpoint === null) await ctx.db.insert("entrySums", next);
-    else await ctx.db.replace(checkpoint._id, next);
-    return settled.length;
+    return await addToCheckpoint(ctx, target, checkpoint, settled);
   },
 });
+
+export function isWorthCheckpoint(rows: readonly Row[], hasEnded: boolean, nowMs: number): boolean {
+  const settled = rows.filter((row) => row._creationTime < nowMs - SETTLED_AGE_MS);
+  return settled.length > (hasEnded ? 0 : REREAD_ROWS_MAX);
+}
+
+/** For the targets that one query has found correct. Their rows therefore fit one mutation. */
+export async function saveCheckpoints(ctx: ActionCtx, targets: SumTarget[]): Promise<void> {
+  if (targets.length > 0) await ctx.runMutation(internal.model.ledger.entrySums.addSettled, { targets });
+}
+
+/** Reads no recent row, so it does not conflict with new usage. */
+export const addSettled = internalMutation({
+  args: { targets: v.array(sumTargetValidator) },
+  returns: v.null(),
+  handler: async (ctx, { targets }): Promise<null> => {
+    for (const target of targets) {
+      const checkpoint = await findCheckpoint(ctx, target);
+      const rows = await rowsAfter(ctx, target, checkpoint, ENTRIES_MAX + 1, Date.now() - SETTLED_AGE_MS);
+      if (rows.length <= ENTRIES_MAX) await addToCheckpoint(ctx, target, checkpoint, rows);
+    }
+    return null;
+  },
+});
+
+async function addToCheckpoint(
+  ctx: MutationCtx,
+  target: SumTarget,
+  checkpoint: Doc<"entrySums"> | null,
+  settled: readonly Row[],
+): Promise<number> {
+  const last = settled.at(-1);
+  if (last === undefined) return 0;
+  const { units, includedUnits, prepaidUnits } = sumParts([checkpoint ?? { units: 0 }, ...settled]);
+  const position = {
+    accountId: last.accountId,
+    part: storedName(target),
+    untilCreationTime: last._creationTime,
+  };
+  const next = { ...position, ...makeParts(units, includedUnits, prepaidUnits) };
+  if (checkpoint === null) await ctx.db.insert("entrySums", next);
+  else await ctx.db.replace(checkpoint._id, next);
+  return settled.length;
+}
+
+export async function hasCounterCheckpoint(ctx: Reader, meterId: Id<"meters">): Promise<boolean> {
+  const counters = ctx.db
+    .query("entrySums")
+    .withIndex("by_part", (q) => q.gt("part", `${meterId}/`).lt("part", `${meterId}/~`));
+  return (await counters.first()) !== null;
+}
 
 function findCheckpoint(ctx: Reader, target: SumTarget): Promise<Doc<"entrySums"> | null> {
   return ctx.db
@@ -108,19 +150,26 @@ function rowsAfter(
   target: SumTarget,
   checkpoint: Doc<"entrySums"> | null,
   count: number,
-): Promise<(Doc<"entries"> | Doc<"draws">)[]> {
+  beforeTime: number = Infinity,
+): Promise<Row[]> {
   const afterTime = checkpoint?.untilCreationTime ?? 0;
   switch (target.kind) {
     case "balance":
       return db
         .query("draws")
-        .withIndex("by_balance", (q) => q.eq("balanceId", target.balanceId).gt("_creationTime", afterTime))
+        .withIndex("by_balance", (q) =>
+          q.eq("balanceId", target.balanceId).gt("_creationTime", afterTime).lt("_creationTime", beforeTime),
+        )
         .take(count);
     case "counter":
       return db
         .query("entries")
         .withIndex("by_meter_shard", (q) =>
-          q.eq("meterId", target.meterId).eq("shard", target.shard).gt("_creationTime", afterTime),
+          q
+            .eq("meterId", target.meterId)
+            .eq("shard", target.shard)
+            .gt("_creationTime", afterTime)
+            .lt("_creationTime", beforeTime),
         )
         .take(count);
     case "budget":
@@ -131,7 +180,8 @@ function rowsAfter(
             .eq("accountId", target.accountId)
             .eq("feature", target.feature)
             .eq("budgetCycle", target.cycle)
-            .gt("_creationTime", afterTime),
+            .gt("_creationTime", afterTime)
+            .lt("_creationTime", beforeTime),
         )
         .take(count);
   }

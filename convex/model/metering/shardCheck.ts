@@ -2,9 +2,18 @@ import { type Infer, v } from "convex/values";
 import { sumUnits } from "../../../lib/gate/audit";
 import { SHARDS } from "../../../lib/ledger/shard";
 import { internal } from "../../_generated/api";
-import type { Id } from "../../_generated/dataModel";
-import { type ActionCtx, internalMutation, internalQuery } from "../../_generated/server";
-import { catchUpSum, ENTRIES_MAX, type Progress, sumEntries } from "../ledger/entrySums";
+import type { Doc, Id } from "../../_generated/dataModel";
+import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "../../_generated/server";
+import {
+  catchUpSum,
+  ENTRIES_MAX,
+  hasCounterCheckpoint,
+  isWorthCheckpoint,
+  type Progress,
+  saveCheckpoints,
+  sumEntries,
+  sumTargetValidator,
+} from "../ledger/entrySums";
 import { recordAct } from "../records/auditLog";
 import { openReview } from "../records/reviews";
 
@@ -14,6 +23,8 @@ import { openReview } from "../records/reviews";
 const READ_ATTEMPTS = 3;
 /** Small shards are read together, so a meter with few entries takes one query. */
 const SMALL_SHARDS_ROWS = 500;
+/** One read of so few entries costs less than a checkpoint for each shard. */
+const TINY_METER_ROWS = 100;
 
 /** Stored in the arguments of scheduled functions. */
 export const shardCursorValidator = v.object({
@@ -32,6 +43,7 @@ const pageValidator = v.object({
   rows: v.number(),
   /** Shards whose counter differs from their entries, or that have too many to compare here. */
   suspects: v.array(v.number()),
+  toCheckpoint: v.array(sumTargetValidator),
   /** The page's only shard has too many entries. */
   needsCheckpoint: v.boolean(),
   nextShard: v.number(),
@@ -50,6 +62,7 @@ export async function checkShards(
   while (shard !== null && !progress.isTimeUp()) {
     const page = await readPage(ctx, meterId, shard, READ_ATTEMPTS);
     await progress.onRows(page.rows);
+    await saveCheckpoints(ctx, page.toCheckpoint);
     if (page.needsCheckpoint && !(await catchUpSum(ctx, { kind: "counter", meterId, shard }, progress)))
       break;
     for (const suspect of page.suspects) {
@@ -73,7 +86,11 @@ async function readPage(
   attempts: number,
 ): Promise<Page> {
   try {
-    return await ctx.runQuery(internal.model.metering.shardCheck.compare, { meterId, shard });
+    return await ctx.runQuery(internal.model.metering.shardCheck.compare, {
+      meterId,
+      shard,
+      nowMs: Date.now(),
+    });
   } catch (error) {
     if (attempts === 1) throw error;
     return await readPage(ctx, meterId, shard, attempts - 1);
@@ -82,34 +99,77 @@ async function readPage(
 
 /** Compares one shard, and as many of the following ones as fit in `SMALL_SHARDS_ROWS`. */
 export const compare = internalQuery({
-  args: shardArgs,
+  args: { ...shardArgs, nowMs: v.number() },
   returns: pageValidator,
-  handler: async (ctx, { meterId, shard: first }): Promise<Page> => {
+  handler: async (ctx, { meterId, shard: first, nowMs }): Promise<Page> => {
     const counters = await ctx.db
       .query("shards")
       .withIndex("by_meter_shard", (q) => q.eq("meterId", meterId).gte("shard", first))
       .take(SHARDS);
+    const page: Page = {
+      rows: 0,
+      suspects: [],
+      toCheckpoint: [],
+      needsCheckpoint: false,
+      nextShard: first + 1,
+    };
     const summed = await sumEntries(ctx, { kind: "counter", meterId, shard: first });
-    if (summed === null) return { rows: 0, suspects: [first], needsCheckpoint: true, nextShard: first + 1 };
+    if (summed === null) return { ...page, suspects: [first], needsCheckpoint: true };
 
+    const hasCheckpoint = await hasCounterCheckpoint(ctx, meterId);
     // A large shard's neighbour is usually large too, so it is not tried.
-    const rowsMax = Math.max(0, SMALL_SHARDS_ROWS - summed.rows);
-    const following = await ctx.db
-      .query("entries")
-      .withIndex("by_meter_shard", (q) => q.eq("meterId", meterId).gt("shard", first))
-      .take(rowsMax);
-    // If the read was cut off, its last shard may be incomplete.
-    const nextShard = following.length < rowsMax ? SHARDS : (following.at(-1)?.shard ?? first + 1);
-    const complete = following.filter(({ shard }) => shard < nextShard);
-    const suspects: number[] = [];
-    for (let shard = first; shard < nextShard; shard += 1) {
-      const units =
-        shard === first ? summed.units : sumUnits(complete.filter((entry) => entry.shard === shard));
-      if (units !== (counters.find((counter) => counter.shard === shard)?.units ?? 0)) suspects.push(shard);
+    const rowsMax = Math.max(0, SMALL_SHARDS_ROWS - summed.rows.length);
+    const sums = [
+      summed,
+      ...(await (hasCheckpoint ? sumEach : sumTogether)(ctx, meterId, first + 1, rowsMax)),
+    ];
+    page.rows = sums.reduce((count, { rows }) => count + rows.length, 0);
+    page.nextShard = first + sums.length;
+    const isTiny = !hasCheckpoint && sums.length === SHARDS && page.rows <= TINY_METER_ROWS;
+    const hasEnded = ((await ctx.db.get(meterId))?.cycleEndMs ?? Infinity) <= nowMs;
+    for (const [index, { units, rows }] of sums.entries()) {
+      const shard = first + index;
+      if (units !== (counters.find((counter) => counter.shard === shard)?.units ?? 0))
+        page.suspects.push(shard);
+      else if (!isTiny && isWorthCheckpoint(rows, hasEnded, nowMs))
+        page.toCheckpoint.push({ kind: "counter", meterId, shard });
     }
-    return { rows: summed.rows + complete.length, suspects, needsCheckpoint: false, nextShard };
+    return page;
   },
 });
+
+type Sum = { readonly units: number; readonly rows: readonly (Doc<"entries"> | Doc<"draws">)[] };
+
+/** The sums of consecutive shards, each from its checkpoint. */
+async function sumEach(ctx: QueryCtx, meterId: Id<"meters">, from: number, rowsMax: number): Promise<Sum[]> {
+  const sums: Sum[] = [];
+  for (let shard = from, rowsLeft = rowsMax; shard < SHARDS && rowsLeft > 0; shard += 1) {
+    const summed = await sumEntries(ctx, { kind: "counter", meterId, shard }, rowsLeft);
+    if (summed === null) break;
+    sums.push(summed);
+    rowsLeft -= summed.rows.length;
+  }
+  return sums;
+}
+
+/** The same in one read, for a meter without checkpoints. */
+async function sumTogether(
+  ctx: QueryCtx,
+  meterId: Id<"meters">,
+  from: number,
+  rowsMax: number,
+): Promise<Sum[]> {
+  const entries = await ctx.db
+    .query("entries")
+    .withIndex("by_meter_shard", (q) => q.eq("meterId", meterId).gte("shard", from))
+    .take(rowsMax);
+  // If the read was cut off, its last shard may be incomplete.
+  const until = entries.length < rowsMax ? SHARDS : (entries.at(-1)?.shard ?? from);
+  return Array.from({ length: until - from }, (_, index) => {
+    const rows = entries.filter(({ shard }) => shard === from + index);
+    return { units: sumUnits(rows), rows };
+  });
+}
 
 const rebuiltValidator = v.object({ rows: v.number(), addedUnits: v.number() });
 type Rebuilt = Infer<typeof rebuiltValidator>;
@@ -133,7 +193,7 @@ export const rebuild = internalMutation({
       });
       return { rows: 0, addedUnits: 0 };
     }
-    const { units, rows } = summed;
+    const [units, rows] = [summed.units, summed.rows.length];
     const counter = await ctx.db
       .query("shards")
       .withIndex("by_meter_shard", (q) => q.eq("meterId", meterId).eq("shard", shard))
