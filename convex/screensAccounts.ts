@@ -168,7 +168,9 @@ export const holds = operatorQuery({
   returns: v.array(jobViewValidator),
   handler: async (ctx, { accountId }) => {
     const account = await findAccount(ctx, accountId);
-    return account === null ? [] : await runningJobs(ctx, account._id);
+    if (account === null) return [];
+    const jobs = await runningJobs(ctx, account._id);
+    return account.deletedAtMs === null ? jobs : jobs.map((job) => ({ ...job, metadata: {} }));
   },
 });
 

@@ -6,7 +6,7 @@ import type { QueryCtx } from "./_generated/server";
 import { accountQuery, operatorQuery } from "./lib/functions";
 import { livePage } from "./lib/pagination";
 import schema from "./schema";
-import { findAccount } from "./lib/lookups";
+import { findAccount, hidesLabels } from "./lib/lookups";
 import { refusalValidator } from "../lib/gate/validators";
 
 /** Refused jobs, for the screen that shows them after the answer itself is gone. */
@@ -59,8 +59,13 @@ async function readPage(ctx: QueryCtx, accountId: Id<"accounts">, cursor: string
     .withIndex("by_account", (q) => q.eq("accountId", accountId))
     .order("desc");
   const page = await livePage(all, { numItems: PAGE, cursor });
+  const isHidden = await hidesLabels(ctx, accountId);
   const refused = page.rows.map(({ _id: id, key, kind, isEvent, requestedUnits, refusal, atMs, times }) => {
-    return { id, key, kind, isEvent, requestedUnits, refusal, atMs, times };
+    const shown =
+      isHidden && "cap" in refusal && refusal.cap
+        ? { ...refusal, cap: { ...refusal.cap, value: undefined } }
+        : refusal;
+    return { id, key, kind, isEvent, requestedUnits, refusal: shown, atMs, times };
   });
   return { refused, cursor: page.cursor };
 }

@@ -38,7 +38,7 @@ export const sendTestEvent = operatorMutation({
   args: { endpointId: v.string() },
   returns: v.object({ delivery: deliveryValidator }),
   handler: async (ctx, { endpointId }) => ({
-    delivery: viewDelivery(await queueTestEvent(ctx, endpointId, ctx.actor, Date.now())),
+    delivery: await viewDelivery(ctx, await queueTestEvent(ctx, endpointId, ctx.actor, Date.now())),
   }),
 });
 
@@ -78,7 +78,10 @@ export const listDeliveries = operatorQuery({
       .query("alerts")
       .withIndex("by_endpoint", (q) => q.eq("endpointId", id));
     const page = await livePage(rows.order("desc"), { numItems: limit, cursor });
-    return { deliveries: page.rows.map(viewDelivery), cursor: page.cursor };
+    return {
+      deliveries: await Promise.all(page.rows.map((row) => viewDelivery(ctx, row))),
+      cursor: page.cursor,
+    };
   },
 });
 
@@ -86,6 +89,6 @@ export const replayDelivery = operatorMutation({
   args: { deliveryId: v.string() },
   returns: v.object({ delivery: deliveryValidator }),
   handler: async (ctx, { deliveryId }) => ({
-    delivery: viewDelivery(await requeueDelivery(ctx, deliveryId, ctx.actor, Date.now())),
+    delivery: await viewDelivery(ctx, await requeueDelivery(ctx, deliveryId, ctx.actor, Date.now())),
   }),
 });

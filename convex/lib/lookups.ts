@@ -39,6 +39,11 @@ export async function findSurvivor(ctx: Reader, accountId: string): Promise<Doc<
   return await survivorOf(ctx, await findAccount(ctx, accountId));
 }
 
+/** Labels can name people and their rows are kept, so every reader that an operator can reach hides a deleted customer's. */
+export async function hidesLabels(ctx: Reader, accountId: Id<"accounts"> | null): Promise<boolean> {
+  return accountId !== null && typeof (await ctx.db.get(accountId))?.deletedAtMs === "number";
+}
+
 /** The jobs of an account that run, for its screens: those whose lease ends first. */
 export async function runningJobs(
   ctx: Reader,

@@ -3,7 +3,7 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { recordAct } from "../records/auditLog";
 import { findApiKey, refuse } from "../../lib/functions";
-import { findLiveKeys } from "../../lib/lookups";
+import { findLiveKeys, hidesLabels } from "../../lib/lookups";
 import { findNamedKey } from "../../lib/operators";
 import type { Scope } from "../../tables/validators";
 
@@ -62,7 +62,10 @@ export async function listKeys(ctx: Pick<QueryCtx, "db">, accountId: KeyOwner) {
     .withIndex("by_account", (q) => q.eq("accountId", accountId).gt("revokedAtMs", null))
     .order("desc")
     .take(REVOKED_LISTED_MAX);
-  return [...live, ...revoked].toSorted((one, other) => other._creationTime - one._creationTime).map(viewKey);
+  const isHidden = await hidesLabels(ctx, accountId);
+  return [...live, ...revoked]
+    .toSorted((one, other) => other._creationTime - one._creationTime)
+    .map((key) => viewKey(isHidden ? { ...key, metadata: undefined } : key));
 }
 
 /** Ends a key for good. Revoking twice keeps the first instant. */
@@ -109,7 +112,8 @@ async function findKey(
 ): Promise<Doc<"apiKeys"> | null> {
   const id = ctx.db.normalizeId("apiKeys", apiKeyId);
   const key = id === null ? null : await ctx.db.get(id);
-  return key?.accountId === accountId ? key : null;
+  if (key?.accountId !== accountId) return null;
+  return (await hidesLabels(ctx, accountId)) ? { ...key, metadata: undefined } : key;
 }
 
 /** A hash that exists already would make one of two keys answer for the other's account. */

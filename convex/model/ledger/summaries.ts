@@ -73,11 +73,13 @@ export async function readSummaryPage(
   const { name, startMs, endMs } = requireCycle(account, args.cycle, nowMs);
   const id = { accountId: account._id, feature, cycle: name };
 
+  const isHidden = (dimension: string): boolean =>
+    account.deletedAtMs !== null && dimension.startsWith("metadata.");
   const stored = args.after === undefined ? await checkpointsOf(ctx, id) : [];
   const { position, start } = startOf(stored, args.groupBy);
   const { rows, next } = await readEntries(ctx, id, args.after ?? position?.untilCreationTime ?? 0, Infinity);
   // The caller applies the bound on groups, since it alone sees all pages.
-  const breakdown = addGroups(start, groupsOf(rows, args.groupBy));
+  const breakdown = isHidden(args.groupBy) ? EMPTY_BREAKDOWN : addGroups(start, groupsOf(rows, args.groupBy));
   const visible = <Totals extends UseTotals>(totals: Totals): Totals =>
     seesCosts ? totals : { ...totals, cost: undefined };
   return {
@@ -89,7 +91,7 @@ export async function readSummaryPage(
     groups: breakdown.groups.map(visible),
     ...(await cycleDifferenceOf(ctx, account, feature, { name, startMs })),
     metadataKeys: dimensionsOf(stored, rows)
-      .filter((dimension) => dimension.startsWith("metadata."))
+      .filter((dimension) => dimension.startsWith("metadata.") && !isHidden(dimension))
       .map((dimension) => dimension.slice("metadata.".length)),
     next,
   };

@@ -103,7 +103,7 @@ export async function viewCalls(ctx: Reader, jobs: readonly Doc<"jobs">[], nowMs
     calls.push({
       id,
       account: { id: accountId, name: accountName(reader.account) },
-      member: metadata?.["member"] ?? null,
+      member: reader.account.deletedAtMs === null ? (metadata?.["member"] ?? null) : null,
       modelName: job.model?.name ?? metadata?.["model"] ?? null,
       use: viewUse(job, { seesCosts: true }),
       status,

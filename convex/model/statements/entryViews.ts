@@ -6,6 +6,7 @@ import { eventKeyOf } from "../../../lib/usage/event";
 import { type CostReader, modelUseValidator, viewUse } from "../../../lib/usage/model-use";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
+import { hidesLabels } from "../../lib/lookups";
 import { findLocalPlan } from "../catalog/plans";
 import { findLastMove } from "../ledger/entries";
 import { lineOfEntry } from "../ledger/lines";
@@ -100,11 +101,13 @@ export function entryReader(
 ): (entry: Doc<"entries">) => Promise<EntryView> {
   const meterOf = keep((id: Id<"meters">) => ctx.db.get(id));
   const linkOf = keep((id: Id<"links">) => ctx.db.get(id));
+  const isHidden = keep((id: Id<"accounts">) => hidesLabels(ctx, id));
   return async (entry) => {
     const meter = must(await meterOf(entry.meterId), `the meter of entry ${entry._id} is gone`);
     const { _id: id, _creationTime: bookedAtMs, feature, cycle, key, atMs } = entry;
     const parts = makeParts(entry.units, entry.includedUnits, entry.prepaidUnits);
     const origin = await viewOrigin(ctx, linkOf, entry);
+    if (origin.kind === "event" && (await isHidden(entry.accountId))) origin.metadata = {};
     const [{ agreementId }, model] = [meter, viewUse(entry, reader)];
     return { id, agreementId, feature, cycle, key, ...parts, atMs, bookedAtMs, origin, model };
   };

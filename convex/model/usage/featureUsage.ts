@@ -102,7 +102,7 @@ export async function usageOfAllFeatures(
 /** The window of requests without a value, then the open windows of named values. */
 async function windowsOfCap(state: GateState, unnamed: CapWindow): Promise<CapWindow[]> {
   const { cap } = unnamed;
-  if (cap.by === undefined) return [unnamed];
+  if (cap.by === undefined || state.account.deletedAtMs !== null) return [unnamed];
   const rows = await state.ctx.db
     .query("capWindows")
     .withIndex("by_end", (q) =>

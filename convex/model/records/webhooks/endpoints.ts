@@ -12,6 +12,7 @@ import {
 import { parseWebhookSecret, webhookUrlError } from "../../../../lib/webhooks/request";
 import type { Doc } from "../../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../../_generated/server";
+import { hidesLabels } from "../../../lib/lookups";
 import { refuse } from "../../../lib/functions";
 import { endpointDisabledValidator, webhookEventValidator } from "../../../tables/validators";
 import { recordAct } from "../auditLog";
@@ -208,12 +209,23 @@ export function viewEndpoint({
 
 const STATUSES = { waiting: "pending", sent: "delivered", given_up: "failed" } as const;
 
-export function viewDelivery(row: Doc<"alerts">): Infer<typeof deliveryValidator> {
+function withoutLabels(payload: string): string {
+  return JSON.stringify(JSON.parse(payload), (name, value) => {
+    if (name === "metadata") return {};
+    return name === "cap" && value?.value ? { ...value, value: null } : value;
+  });
+}
+
+export async function viewDelivery(
+  ctx: Pick<QueryCtx, "db">,
+  row: Doc<"alerts">,
+): Promise<Infer<typeof deliveryValidator>> {
+  const isHidden = await hidesLabels(ctx, ctx.db.normalizeId("accounts", row.subject));
   const { _id: id, kind: type, detail: payload, attempts, nextAttemptAtMs, error, createdAtMs } = row;
   return {
     id,
     type,
-    payload,
+    payload: isHidden ? withoutLabels(payload) : payload,
     status: STATUSES[row.status],
     attempts,
     nextAttemptAtMs,
