@@ -2,6 +2,7 @@
 // Runs as one file of JavaScript (build/serve-bundle.ts) and expects a production build. Ends when its stdin closes
 // (exit-with-parent) and on SIGTERM or SIGINT.
 import { createServer } from "node:http";
+import { backendPause } from "../lib/server/backend/pause.ts";
 import { parseTrustedProxies, proxyFaults } from "../lib/server/rate-limit/client-address.ts";
 import { apiOnlyRoutes, createFrontDoor, fastRoutes } from "../lib/server/http/fast-path.ts";
 import { DRAIN_SECONDS_DEFAULT, processDrain } from "../lib/server/drain.ts";
@@ -51,7 +52,14 @@ await runMain("serve", async (argv) => {
         .join("; "),
     );
   }
-  process.on("message", (status) => setStackStatus(status as StackStatus));
+  process.on("message", (message: StackStatus | "pause" | "resume") => {
+    if (message === "pause")
+      void backendPause()
+        .pause()
+        .then(() => process.connected && process.send?.("paused"));
+    else if (message === "resume") backendPause().resume();
+    else setStackStatus(message);
+  });
   // Without the supervisor the engine stops too, so calls could not be settled after a drain.
   const orphaned = new AbortController();
   process.once("disconnect", () => orphaned.abort());

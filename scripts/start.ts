@@ -51,6 +51,10 @@ const OPTIONS = {
     type: "boolean",
     help: "flush each click to disk before redirecting, so clicks survive a power failure",
   },
+  handover: {
+    type: "boolean",
+    help: "take the database from a running server, which keeps serving on its own --port",
+  },
   "drain-seconds": {
     type: "integer",
     minimum: 0,
@@ -112,6 +116,10 @@ function supervisorOptions(options: Parsed<typeof OPTIONS>): SupervisorOptions {
   if (options.offline && convexUrl !== null) {
     throw usageError("--offline cannot stop a Convex deployment from sending; unset CONVEX_URL");
   }
+  if (options.handover && convexUrl !== null)
+    throw usageError(
+      "--handover requires the embedded engine; with CONVEX_URL, restart one web server at a time",
+    );
   const replicaUrl = options["replica-url"] === undefined ? null : checkReplicaUrl(options["replica-url"]);
   if (replicaUrl === null && options["take-over"]) throw usageError("--take-over requires --replica-url");
   if (replicaUrl !== null && options.offline)
@@ -128,6 +136,7 @@ function supervisorOptions(options: Parsed<typeof OPTIONS>): SupervisorOptions {
     testClock: options["test-clock"],
     spoolFsync: options["spool-fsync"],
     drainSeconds: options["drain-seconds"],
+    handover: options.handover,
     dev: options.dev,
     apiOnly: options["api-only"],
     standalone: options.standalone,

@@ -4,6 +4,7 @@ import { createLog } from "./observability/log.ts";
 import { createConvexGateway, type ConvexGateway } from "./backend/convex.ts";
 import type { LogEvent, ServerDeps } from "./deps.ts";
 import { gatherGateCalls } from "./backend/gate-batches.ts";
+import { backendPause } from "./backend/pause.ts";
 import { type AnsweredRequest, processRequestCounts, requestLine } from "./observability/request-counts.ts";
 import { readSessionToken } from "./auth/session-token.ts";
 
@@ -24,7 +25,7 @@ export function processDeps(env: NodeJS.ProcessEnv = process.env): ServerDeps {
   const serverSecret = readVariable(env, "HOLDFAST_SERVER_SECRET");
   if (kept?.url !== url || kept.serverSecret !== serverSecret) {
     const gateway = gatherGateCalls(createConvexGateway({ url, serverSecret }), Date.now, setImmediate);
-    kept = { url, serverSecret, gateway };
+    kept = { url, serverSecret, gateway: backendPause().wrap(gateway) };
   }
   return {
     convex: kept.gateway,

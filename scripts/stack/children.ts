@@ -1,5 +1,6 @@
 // The processes of the stack: started, watched and ended together. Knows nothing about what they are.
 import { spawn, type ChildProcess, type ChildProcessWithoutNullStreams } from "node:child_process";
+import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type LineFormat, textFormat } from "./log-format.ts";
 import { copyLines } from "./log-prefix.ts";
@@ -107,9 +108,17 @@ export class Children {
   }
 
   /** Does nothing unless the child is running and takes messages. A failed send means that it is exiting. */
-  send(name: string, message: object): void {
+  send(name: string, message: object | string): void {
     const child = this.#find(name);
     if (child?.connected) child.send(message, () => undefined);
+  }
+
+  /** Sends a message, and waits briefly for a reply. */
+  async request(name: string, message: string): Promise<void> {
+    const child = this.#find(name);
+    if (!child?.connected) return;
+    this.send(name, message);
+    await Promise.race([once(child, "message"), sleep(STOP_GRACE_MS, undefined, { ref: false })]);
   }
 
   #find(name: string): ChildProcess | undefined {
@@ -126,12 +135,14 @@ export class Children {
    * later uses what was started before, and may have something to hand over. Returns when all are gone.
    */
   stopAll(): Promise<void> {
-    this.#stopped ??= this.#endAll();
+    this.#stopped ??= this.stopExcept(null);
     return this.#stopped;
   }
 
-  async #endAll(): Promise<void> {
-    const inOrder = [...this.#running].toSorted((a, b) => a.position - b.position);
+  async stopExcept(kept: string | null): Promise<void> {
+    const inOrder = [...this.#running]
+      .filter(({ name }) => name !== kept)
+      .toSorted((a, b) => a.position - b.position);
     for (const child of inOrder.toReversed()) await endOne(child);
   }
 }

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { forDeployment, forShell, setVariable } from "../../lib/doctor/convex-commands.ts";
 import { isLoopbackHost } from "../../lib/kinde-emulator/loopback.ts";
-import { type LockOwner, takeLock } from "../../lib/shared/file-lock.ts";
+import { type Lock, type LockOwner, takeLock } from "../../lib/shared/file-lock.ts";
 import { ensureBuilt } from "../build/next-build.ts";
 import { Children, type ChildSpec } from "./children.ts";
 import { CliError } from "../support/cli.mjs";
@@ -14,6 +14,7 @@ import { hasTenant, type KindeStack, planKinde, requireOwnSettings } from "./kin
 import { devSetupError } from "./convex-dev.ts";
 import { watchReplica } from "./replica-watch.ts";
 import { keepReplicating } from "./replication.ts";
+import { handOver, HANDOVER_SIGNAL, requestHandover } from "./handover.ts";
 import { keepRunning } from "./restart.ts";
 import { logFormat } from "./log-format.ts";
 import { requirePort } from "./ports.ts";
@@ -40,7 +41,7 @@ import { waitHealthy } from "./wait-healthy.ts";
 import { warmUp } from "./warm-up.ts";
 import { ENGINE_FILE, REPLICA_FOLDER } from "../backup/files.ts";
 import { supersededMessage, writeRole } from "../backup/generations.ts";
-import { describeReplica } from "../backup/litestream.ts";
+import { describeReplica, requireLitestream } from "../backup/litestream.ts";
 import { prepareReplica, type Replica } from "../backup/replica.ts";
 import { restoredAtEnv } from "../backup/restored-at.ts";
 
@@ -68,6 +69,8 @@ export interface SupervisorOptions {
   readonly replicaUrl: string | null;
   /** A restored directory starts even if the replica has newer writes. */
   readonly takesOver: boolean;
+  /** Replaces a server that is running on the data directory. */
+  readonly handover: boolean;
 }
 
 const LOOPBACK = "127.0.0.1";
@@ -87,25 +90,22 @@ const ORPHAN_GRACE_MS = 7000;
 export async function supervise(options: SupervisorOptions, stop: AbortController): Promise<number> {
   openDataDir(options.dataDir);
   const lockPath = join(options.dataDir, "supervisor.lock");
-  const outcome = takeLock(lockPath, noteOf(options));
-  if (outcome.kind === "held") {
-    if (!isStack(outcome.owner)) throw beingCopied(options.dataDir, outcome.owner);
-    throw new CliError(
-      `already running on ${options.dataDir} (process ${outcome.owner.pid}); stop it first, or choose another --data-dir`,
-    );
-  }
-  if (outcome.kind === "contended") {
-    throw new CliError(`cannot acquire the lock ${lockPath}; delete it if its process has exited`);
-  }
-  const { lock } = outcome;
   const children = new Children(options.root, logFormat);
   stop.signal.addEventListener("abort", () => void children.stopAll(), { once: true });
+  const engineUrl = `http://${LOOPBACK}:${options.convexPort}`;
+  if (options.handover)
+    await requestHandover(lockPath, engineUrl, () => prepareHandover(options, children), stop.signal);
+  const lock = lockDataDir(lockPath, options);
   let failure: string | null = null;
   let hasStarted = false;
   const status = new StatusFeed(
     children,
     options.convexUrl === null ? join(options.dataDir, ENGINE_FILE) : null,
   );
+  const retired = new AbortController();
+  const signal = AbortSignal.any([stop.signal, retired.signal]);
+  // A request that arrives during the start waits for its end.
+  const handoverRequested = new Promise((resolve) => process.on(HANDOVER_SIGNAL, resolve));
   const fail = (reason: string | null): void => {
     if (children.stopping) return;
     failure = reason;
@@ -119,11 +119,13 @@ export async function supervise(options: SupervisorOptions, stop: AbortControlle
       mayRestart: () =>
         hasStarted && (spec.name !== ENGINE || existsSync(join(options.dataDir, ENGINE_FILE))),
       // The web process must answer while the disk is full.
-      waitForCause: spec.name === WEB ? undefined : () => waitForDisk(spec, options, status, stop.signal),
-      signal: stop.signal,
+      waitForCause: spec.name === WEB ? undefined : () => waitForDisk(spec, options, status, signal),
+      signal,
       log,
     });
-    fail(reason);
+    if (!retired.signal.aborted) fail(reason);
+    // Not a failure: a service manager would restart this version, which would take the database back.
+    else if (spec.name === WEB) stop.abort();
   };
   try {
     await startStack(options, {
@@ -131,10 +133,16 @@ export async function supervise(options: SupervisorOptions, stop: AbortControlle
       status,
       watch,
       fail,
-      signal: stop.signal,
+      signal,
       graceMs: lock.takenOver ? ORPHAN_GRACE_MS : 0,
     });
     hasStarted = true;
+    await Promise.race([aborted(stop.signal), handoverRequested]);
+    if (!stop.signal.aborted) {
+      retired.abort();
+      await handOver(children, lock, engineUrl, stop.signal).catch((error: Error) => log(error.message));
+      status.publish({ replicatedAtMs: null });
+    }
     await aborted(stop.signal);
   } catch (error) {
     // What fails because everything is being stopped is not the fault to tell about.
@@ -144,6 +152,20 @@ export async function supervise(options: SupervisorOptions, stop: AbortControlle
     lock.release();
   }
   return report(failure);
+}
+
+function lockDataDir(lockPath: string, options: SupervisorOptions): Lock {
+  const outcome = takeLock(lockPath, noteOf(options));
+  if (outcome.kind === "held") {
+    if (!isStack(outcome.owner)) throw beingCopied(options.dataDir, outcome.owner);
+    throw new CliError(
+      `already running on ${options.dataDir} (process ${outcome.owner.pid}); stop it first, or choose another --data-dir`,
+    );
+  }
+  if (outcome.kind === "contended") {
+    throw new CliError(`cannot acquire the lock ${lockPath}; delete it if its process has exited`);
+  }
+  return outcome.lock;
 }
 
 const log = (line: string): void => console.error(`holdfast: ${line}`);
@@ -182,7 +204,7 @@ function noteOf({
   const engineUrl = convexUrl === null ? `http://${LOOPBACK}:${convexPort}` : "";
   const emulatorUrl =
     apiOnly || standalone || hasTenant(process.env) ? "" : `http://${LOOPBACK}:${kindePort}`;
-  return { testClock, engineUrl, emulatorUrl, servesBuild: !dev };
+  return { testClock, engineUrl, emulatorUrl, servesBuild: !dev, handsOver: !dev };
 }
 
 interface Starting {
@@ -216,9 +238,7 @@ async function startStack(options: SupervisorOptions, starting: Starting): Promi
   requireOwnSettings(process.env);
   const kinde = planKinde({ ...options, env: process.env, secrets });
   await requirePorts(options, kinde, starting.graceMs);
-  if (options.dev) requireBuildPackages(options.root);
-  else if (options.apiOnly) bundleProcesses(options.root);
-  else await ensureBuilt(options.root, starting.children);
+  await build(options, starting.children);
   if (signal.aborted) return;
 
   const clockFile =
@@ -245,6 +265,23 @@ async function startStack(options: SupervisorOptions, starting: Starting): Promi
   if (isEmbedded) await auditWhileServing(convexUrl, secrets, signal);
   if (signal.aborted) return;
   console.log(welcome(options, { convexUrl, webUrl, secrets, kinde }));
+}
+
+async function build(options: SupervisorOptions, children: Children): Promise<void> {
+  if (options.dev) requireBuildPackages(options.root);
+  else if (options.apiOnly) bundleProcesses(options.root);
+  else await ensureBuilt(options.root, children);
+}
+
+/** The checks of a start that can run beside the old server. */
+async function prepareHandover(options: SupervisorOptions, children: Children): Promise<void> {
+  await requireAppPort(options, 0);
+  requireSqlite();
+  requireOwnSettings(process.env);
+  if (options.replicaUrl !== null) await requireLitestream();
+  if (existsSync(join(options.dataDir, "server-secret")))
+    planKinde({ ...options, env: process.env, secrets: openSecretsFor(null, options.dataDir, process.env) });
+  await build(options, children);
 }
 
 async function audit(convexUrl: string, secrets: Secrets, signal: AbortSignal): Promise<void> {
@@ -300,16 +337,19 @@ function startWeb(options: SupervisorOptions, convexUrl: string, setup: Setup, s
   return url;
 }
 
-async function requirePorts(options: SupervisorOptions, kinde: KindeStack, graceMs: number): Promise<void> {
-  const { host, port, convexPort } = options;
+async function requireAppPort({ host, port }: SupervisorOptions, graceMs: number): Promise<void> {
   const app = { what: "the app", host, port, isBrowsed: isLoopbackHost(host) };
   await requirePort({ ...app, option: "--port", hostOption: "--host" }, graceMs);
+}
+
+async function requirePorts(options: SupervisorOptions, kinde: KindeStack, graceMs: number): Promise<void> {
+  await requireAppPort(options, graceMs);
   if (kinde.emulator !== null) {
     const emulator = { what: "the Kinde emulator", host: LOOPBACK, port: kinde.emulator.port };
     await requirePort({ ...emulator, option: "--kinde-port", hostOption: "--host" }, graceMs);
   }
   if (options.convexUrl !== null) return;
-  const engine = { what: ENGINE, host: LOOPBACK, port: convexPort };
+  const engine = { what: ENGINE, host: LOOPBACK, port: options.convexPort };
   await requirePort({ ...engine, option: "--convex-port", hostOption: "--host" }, graceMs);
 }
 

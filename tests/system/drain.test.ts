@@ -42,6 +42,7 @@ test(
     const stopped = stack.stop();
     await expect.poll(async () => (await gateway("/models")).status).toBe(503);
     expect((await call()).headers.get("retry-after")).toBe("2");
+    expect((await fetch(`${stack.url}/api/health`)).status).toBe(503);
     upstream[0]!.end(
       'data: {"choices":[],"usage":{"prompt_tokens":30,"completion_tokens":12}}\n\ndata: [DONE]\n\n',
     );

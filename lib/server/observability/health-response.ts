@@ -1,4 +1,5 @@
 import { jsonResponse } from "../api/answers.ts";
+import { processDrain } from "../drain.ts";
 import { checkHealth, type HealthReport } from "./health.ts";
 import { readDisk } from "./resources.ts";
 import { installationId } from "./server-setup.ts";
@@ -37,7 +38,12 @@ export async function currentHealth(): Promise<HealthReport> {
  * `degraded` with 200, because admissions still work and restarting the web process would not help.
  */
 export async function healthResponse(): Promise<PlainResponse> {
-  const report = await currentHealth();
+  const checked = await currentHealth();
+  const web = { ...checked.parts.web, status: "down", reason: "the server is shutting down" };
+  // A load balancer must stop sending model calls, which are refused from now on.
+  const report = processDrain().isDraining
+    ? { ...checked, status: "down", parts: { ...checked.parts, web } }
+    : checked;
   const { HOLDFAST_SERVER_SECRET: serverSecret } = process.env;
   const installation = serverSecret ? installationId(serverSecret) : undefined;
   const answer = jsonResponse({ ...report, installation }, report.status === "down" ? 503 : 200);
