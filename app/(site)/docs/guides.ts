@@ -32,6 +32,7 @@ const ORDER = [
   "configuration",
   "deployment",
   "operations",
+  "backups",
   "security",
   "benchmarks",
   "testing",
