@@ -25,6 +25,7 @@ import {
   dueRollups,
   storeComputed,
 } from "./model/dashboard/recompute";
+import { RULES_VERSION } from "./model/dashboard/statementRollups";
 import { findRollupState } from "./model/records/customerIndex";
 
 /** The worker behind the overview, the months and the customer list. Every step checks what it read, so runs may overlap. */
@@ -33,7 +34,12 @@ const NAME = "rollup";
 /** Ends before the cron's next run, which continues the work. */
 const RUN_MS = 100 * SECOND_MS;
 const REFRESH_MS = 10 * SECOND_MS;
-const FIRST_SWEEP = { sweep: { after: 0, planKeys: null }, asOfMs: null, hasMonths: true } as const;
+const FIRST_SWEEP = {
+  sweep: { after: 0, planKeys: null },
+  asOfMs: null,
+  hasMonths: true,
+  rulesVersion: RULES_VERSION,
+} as const;
 
 /** An idle deployment pays for this one call, which reads two rows. */
 export const wake = internalMutation({
@@ -102,7 +108,8 @@ async function rollUp(
 async function openState(ctx: MutationCtx): Promise<Doc<"rollupState">> {
   const found = await findRollupState(ctx);
   if (found !== null) {
-    const restart = restartAfterClockChange(found, Date.now()) ?? (found.hasMonths ? null : FIRST_SWEEP);
+    const isCurrent = found.hasMonths && found.rulesVersion === RULES_VERSION;
+    const restart = restartAfterClockChange(found, Date.now()) ?? (isCurrent ? null : FIRST_SWEEP);
     if (restart !== null) await ctx.db.patch(found._id, restart);
     return { ...found, ...restart };
   }

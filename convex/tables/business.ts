@@ -124,5 +124,7 @@ export const businessTables = {
     asOfMs: nullableNumber,
     /** Absent in data from before `monthRollups` and call tallies, until the sweep that fills them has begun. */
     hasMonths: v.optional(v.literal(true)),
+    /** The `RULES_VERSION` of the last sweep of all customers. Absent in data from version 0.3 and earlier. */
+    rulesVersion: v.optional(v.number()),
   }),
 };

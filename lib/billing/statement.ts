@@ -31,7 +31,7 @@ export function totalOf(lines: readonly Amounts[]): Amounts {
   };
 }
 
-interface Charged {
+export interface Charged {
   readonly currency: string | null;
   readonly amount: string | null;
 }

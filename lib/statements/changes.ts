@@ -1,7 +1,7 @@
 import { isEmpty, negateParts, type Parts, sumParts } from "../ledger/parts.ts";
 import { rounded, sum, times } from "../billing/money.ts";
 import type { Breakdown } from "../billing/prices.ts";
-import { invoiceTotal } from "../billing/statement.ts";
+import { type Charged, invoiceTotal } from "../billing/statement.ts";
 
 /** What a statement webhook says about one feature under one plan. */
 export interface BilledLine extends Required<Parts>, Breakdown {
@@ -36,7 +36,26 @@ export function billDifference(before: Bill, after: Bill): Bill {
     lines.set(name, { ...line, ...sumParts([earlier ?? { units: 0 }, line]), amount });
   }
   const changed = [...lines.values()].filter((line) => !isEmpty(line) || Number(line.amount) !== 0);
-  return { ...amountDifference(before, after), total: totalDifference(before, after), lines: changed };
+  const usage = amountDifference(before, after);
+  const { currency, total } = totalDifference(before, after);
+  return { currency: usage.currency ?? currency, amount: usage.amount, total, lines: changed };
+}
+
+/** Version 0.3 and earlier stored no total if any line had no price. It is known if all such lines are `uncharged`. */
+export function withKnownTotal(
+  bill: Bill & { readonly fees?: readonly Charged[] },
+  uncharged: readonly BilledLine[],
+): Bill {
+  if (typeof bill.total === "string" || bill.amount !== null) return bill;
+  const nameOf = ({ feature, plan, agreementId }: BilledLine): string =>
+    JSON.stringify([feature, plan, agreementId]);
+  const free = new Set(uncharged.map(nameOf));
+  const billed = bill.lines.filter(
+    (line) =>
+      line.agreementId !== null && (line.amount !== null || (line.units !== 0 && !free.has(nameOf(line)))),
+  );
+  const known = invoiceTotal([...billed, ...(bill.fees ?? [])]);
+  return known.total === null ? bill : { ...bill, ...known };
 }
 
 /** A bill on which nothing has a price counts as zero. One that lacks only some prices has an unknown total. */
@@ -49,7 +68,7 @@ function amountDifference(before: Bill, after: Bill): Pick<Bill, "currency" | "a
   return { currency, amount: sum([after.amount ?? "0", times(before.amount ?? "0", -1)]) };
 }
 
-function totalDifference(before: Bill, after: Bill): string | null {
+function totalDifference(before: Bill, after: Bill): ReturnType<typeof invoiceTotal> {
   const signed = [
     [before, -1],
     [after, 1],
@@ -58,7 +77,7 @@ function totalDifference(before: Bill, after: Bill): string | null {
     const { currency, total = earlierTotal(bill) } = bill;
     return total === "0" ? [] : { currency, amount: total && times(total, sign) };
   });
-  return invoiceTotal(totals).total;
+  return invoiceTotal(totals);
 }
 
 function earlierTotal({ currency, amount, lines }: Bill): string | null {

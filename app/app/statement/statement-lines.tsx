@@ -134,10 +134,10 @@ function columnsOf({
   hasProjection = true,
   nameOfPlan = planName,
 }: Props): Column<Line>[] {
-  const { cycle, isOpen, lines, amount } = statement;
+  const { cycle, isOpen, lines, amount, total } = statement;
   // If the statement has a total, a line without a price adds nothing to it.
   const money = (value: string | null, { currency }: Line): string =>
-    value === null && amount !== null ? "No charge" : moneyText(value, currency);
+    value === null && (total ?? amount) !== null ? "No charge" : moneyText(value, currency);
   const projected: Column<Line> = {
     name: "Projected",
     isNumber: true,

@@ -13,6 +13,9 @@ import type { AccountReader } from "../terms/reader";
  * A closed cycle's statement changes only with a new entry, the customer's anchor or its agreements.
  */
 
+/** Raise it when a release changes what closed statements show. All of them are then summarized again. */
+export const RULES_VERSION = 1;
+
 type Progress = Infer<typeof cycleProgressValidator>;
 
 const summaryValidator = v.object({
@@ -37,7 +40,7 @@ export async function summarizeStatements(
 ): Promise<Summaries> {
   const { ctx, stored, nowMs, cycle: open } = reader;
   const agreements = (await reader.agreements()).map(({ planKey, untilMs }) => [planKey, untilMs]);
-  const basis = JSON.stringify([stored.cycleAnchorMs, agreements]);
+  const basis = JSON.stringify([stored.cycleAnchorMs, agreements, RULES_VERSION]);
   const names =
     before?.basis === basis
       ? [...before.outdated, ...cyclesBetween(stored, before.open, open.name)]

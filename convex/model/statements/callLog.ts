@@ -13,6 +13,7 @@ import { livePage } from "../../lib/pagination";
 import schema from "../../schema";
 import { correctionsOf, findEntryByKey, findLastMove } from "../ledger/entries";
 import { lineOfEntry } from "../ledger/lines";
+import { isMeterAtProvider } from "../providers/meters";
 import { accountName } from "../records/displayNames";
 import { priceOfLine } from "../terms/prices";
 import { AccountReader } from "../terms/reader";
@@ -151,7 +152,8 @@ async function chargeOfEntry(reader: AccountReader, recorded: Doc<"entries">): P
   // Usage under no agreement reaches no invoice.
   if (meter.agreementId === null || isFree || (price !== null && isZeroPrice(price.rule)))
     return { kind: "none" };
-  if (price === null) return { kind: "unpriced" };
+  if (price === null)
+    return { kind: (await isMeterAtProvider(ctx, meter, reader.account)) ? "unpriced" : "none" };
   const unitPrice = unitPriceIn(price);
   if (unitPrice === null) return { kind: "tiered" };
   return { kind: "amount", amount: times(unitPrice, entry.units), currency: price.currency };

@@ -1,11 +1,11 @@
-import { type Bill, billDifference } from "../../../lib/statements/changes";
+import { type Bill, billDifference, withKnownTotal } from "../../../lib/statements/changes";
 import { must } from "../../../lib/shared/assert";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { endpointsOf, queueWebhook } from "../records/webhooks/queue";
 import { freezeAnchor } from "../ledger/cycleAnchor";
 import { SETTLED_AGE_MS } from "../ledger/entrySums";
-import { readStatement, type Statement } from "./statement";
+import { readBilledStatement, type Statement } from "./statement";
 
 /** Announces the statement of an ended cycle, and every later change to it. */
 
@@ -36,7 +36,7 @@ export async function announceStatement(
   nowMs: number,
 ): Promise<boolean> {
   const accountId = account._id;
-  const statement = await readStatement(ctx, account, cycle, nowMs);
+  const { statement, uncharged } = await readBilledStatement(ctx, account, cycle, nowMs);
   // The cycle was moved after this meter opened. The meters that its usage moved to end with the new one.
   if (statement.isOpen) return false;
 
@@ -45,7 +45,8 @@ export async function announceStatement(
     .withIndex("by_account", (q) => q.eq("accountId", accountId).eq("cycle", cycle))
     .unique();
   const bill = billOf(statement, stored?.currency ?? null);
-  const difference = billDifference(stored ?? { currency: null, amount: null, lines: [] }, bill);
+  const before = withKnownTotal(stored ?? { currency: null, amount: null, lines: [] }, uncharged);
+  const difference = billDifference(before, bill);
   if (difference.lines.length === 0 && (stored !== null || bill.fees.length === 0)) return false;
   const revision = (stored?.revision ?? 0) + 1;
   const { startMs: cycleStartMs, endMs: cycleEndMs } = statement.cycle;

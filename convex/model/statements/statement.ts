@@ -51,8 +51,12 @@ export const statementValidator = v.object({
 });
 export type Statement = Infer<typeof statementValidator>;
 
-/** `isFree`: the line's local plan has no prices at all, or there was no plan. */
-type Line = Omit<Statement["lines"][number], "name"> & { readonly isFree: boolean };
+type Line = Omit<Statement["lines"][number], "name"> & {
+  /** The line's local plan has no prices at all, or there was no plan. */
+  readonly isFree: boolean;
+  /** It has no price, and is sent to no provider that could have one. */
+  readonly isUncharged: boolean;
+};
 type PlanUsage = Required<Parts> & { readonly correctionUnits: number };
 
 /** One line per meter, plan and price. It reads counters instead of entries, so its cost does not grow with usage. */
@@ -69,6 +73,8 @@ export interface BilledStatement {
   readonly statement: Statement;
   /** The lines that its total consists of. */
   readonly billed: readonly Line[];
+  /** The lines without a price that add nothing to its total, including refunded ones. */
+  readonly uncharged: readonly Line[];
 }
 
 export async function readBilledStatement(
@@ -93,15 +99,15 @@ export async function readBilledStatement(
   const counted = lines.filter(
     (line) => line.agreementId !== null && !line.isFree && (line.units !== 0 || line.amount !== null),
   );
-  const billed = counted.filter(({ isHidden }) => !isHidden);
+  const visible = counted.filter(({ isHidden }) => !isHidden);
   // If all priced usage was refunded, the amount is 0 in its currency.
-  const summed = billed.length > 0 ? billed : counted.slice(-1);
+  const summed = visible.length > 0 ? visible : counted.slice(-1);
   const usage = totalOf(summed);
   const fees = await feesOf(state, cycle);
-  const { currency, total } = invoiceTotal([...summed, ...fees]);
+  const { currency, total } = invoiceTotal([...summed.filter(({ isUncharged }) => !isUncharged), ...fees]);
   // A statement has one currency, so usage that is too small to be invoiced in another has no amount in it.
   const isForeign = currency !== null && usage.currency !== currency && fees.length > 0;
-  const amount = summed.every((line) => Number(line.amount) === 0) ? "0" : null;
+  const amount = summed.every((line) => line.amount !== null && Number(line.amount) === 0) ? "0" : null;
   const statement: Statement = {
     cycle,
     isOpen: nowMs < cycle.endMs,
@@ -111,10 +117,16 @@ export async function readBilledStatement(
     currency: currency ?? usage.currency,
     total,
     fees,
-    lines: lines.flatMap(({ isFree: _isFree, isHidden, ...line }) => (isHidden ? [] : line)),
+    lines: lines.flatMap(({ isFree: _isFree, isUncharged: _isUncharged, isHidden, ...line }) =>
+      isHidden ? [] : line,
+    ),
     cycleDifferences,
   };
-  return { statement, billed };
+  return {
+    statement,
+    billed: visible.filter(({ isUncharged }) => !isUncharged),
+    uncharged: lines.filter((line) => line.isUncharged || (line.isFree && line.units !== 0)),
+  };
 }
 
 /** A line is hidden if nothing is left on it. */
@@ -124,7 +136,11 @@ async function linesOfMeter(
 ): Promise<(Line & { isHidden: boolean })[]> {
   const { feature, agreementId } = meter;
   const all = await pricedLinesOf(state, meter);
-  const { standing: reconciliation, reading } = await proofOf(state.ctx, meter, sumUsage(all).units);
+  const {
+    standing: reconciliation,
+    reading,
+    isAtProvider,
+  } = await proofOf(state.ctx, meter, sumUsage(all).units);
   const providerUnits = reading?.meterUnits ?? null;
   const current = await currentLineOf(state, meter, all);
   const furtherUnits = current === undefined ? 0 : await projectBillable(state, meter, all, current);
@@ -159,6 +175,7 @@ async function linesOfMeter(
       reconciliation,
       providerUnits,
       isFree,
+      isUncharged: price === null && !isAtProvider,
       isHidden: !isUsed(usage) && !(showsProvider && group === groups.at(-1)),
     };
   });

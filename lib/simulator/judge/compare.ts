@@ -115,7 +115,12 @@ function checkStatement({ name }: Actor, bill: Bill, { cycle, amount, lines }: S
 }
 
 /** A clock that was set back can move a change by a moment, and so a prorated fee by a cent. */
-function checkFees({ name }: Actor, bill: Bill, cycle: Cycle, { amount, total, fees }: Statement): void {
+function checkFees(
+  { name }: Actor,
+  bill: Bill,
+  cycle: Cycle,
+  { amount, total, fees, lines }: Statement,
+): void {
   const owed = bill.timeline.feesOf(cycle);
   const shown = fees.map((fee) => centsIn(fee.amount));
   const describe = (): string =>
@@ -123,7 +128,8 @@ function checkFees({ name }: Actor, bill: Bill, cycle: Cycle, { amount, total, f
   const isRight =
     owed.length === shown.length && owed.every((cents, index) => Math.abs(cents - shown[index]!) <= 1);
   check(isRight, "a statement's fees match the bill", describe);
-  const sumCents = shown.reduce((sum, cents) => sum + cents, centsIn(amount));
+  const usageCents = lines.reduce((sum, line) => sum + centsIn(line.amount), 0);
+  const sumCents = shown.reduce((sum, cents) => sum + cents, usageCents);
   const isTotal = total === null ? amount === null : centsIn(total) === sumCents;
   check(isTotal, "a statement's total is its fees and its usage", describe);
 }

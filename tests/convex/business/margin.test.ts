@@ -31,12 +31,11 @@ async function openBusiness() {
   };
 }
 
-test("the margin leaves out customers with an unknown cost, another currency or unpriced usage", async () => {
+test("the margin leaves out customers with an unknown cost or another currency", async () => {
   const { join, all } = await openBusiness();
   const cases = [
     ["unknownCost", "USD", { model: use() }],
     ["otherCurrency", "EUR", {}],
-    ["unpriced", "USD", { feature: "images" }],
   ] as const;
   for (const [reason, currency, usage] of cases) {
     const customer = await join(reason, currency);
@@ -44,10 +43,11 @@ test("the margin leaves out customers with an unknown cost, another currency or 
     await customer.use(usage);
     expect(await customer.margin()).toMatchObject({ cost: "4", margin: null, excluded: [{ reason }] });
   }
-  expect(await all()).toMatchObject({ cost: "12", margin: null });
+  expect(await all()).toMatchObject({ cost: "8", margin: null });
 
   const known = await join("known");
   await known.use({ model: use("0.25") }, 2);
+  await known.use({ feature: "images" });
   await join("idle");
   expect(await known.margin()).toMatchObject({
     calls: 2,
@@ -55,9 +55,9 @@ test("the margin leaves out customers with an unknown cost, another currency or 
     margin: { charges: "22", amount: "21.5" },
   });
   expect(await all()).toEqual({
-    calls: 6,
+    calls: 5,
     uncostedCalls: 1,
-    cost: "12.5",
+    cost: "8.5",
     margin: { charges: "42", amount: "41.5" },
     excluded: cases.map(([reason]) => ({ reason, count: 1 })),
   });

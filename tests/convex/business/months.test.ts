@@ -189,12 +189,12 @@ test("a month lists the largest first, in pages, and finds customers by name or,
   );
 });
 
-test("usage without a price is counted apart from the total", async () => {
+test("usage without a price adds nothing to the total", async () => {
   const { event, months, listed } = await open({ ...PRO, limits: { tokens: null, images: null } });
   await event(100);
   await event(5, { feature: "images" });
-  expect(await months()).toMatchObject([{ charges: { USD: "1" }, unpriced: 1 }]);
-  expect(await listed("2026-10")).toMatchObject([{ isUnpriced: true }]);
+  expect(await months()).toMatchObject([{ charges: { USD: "1" }, unpriced: 0 }]);
+  expect(await listed("2026-10")).toMatchObject([{ isUnpriced: false }]);
 });
 
 test("the API lists every cycle of a month once, within the page's limit", async () => {

@@ -172,20 +172,20 @@ test("figures that omit the newest entries are dated before them, in health too"
   expect(runs).toContainEqual(expect.objectContaining({ name: "rollup", lastGoodAtMs: recordedAtMs }));
 });
 
-test("a plan's new limit, a pause and a missing price reach the overview", async () => {
+test("a plan's new limit and a pause reach the overview", async () => {
   const { operator, service, use, hold, overview, query } = await open();
   await use(100);
   await overview();
   await operator("PUT /plans/pro", { ...PRO, name: "Pro", limits: { tokens: 110 }, prices: { images: "1" } });
   await use(1);
   expect(await overview()).toMatchObject({
-    counts: { near_limit: "1", unpriced: "1" },
-    near: [{ isUnpriced: true }],
+    counts: { near_limit: "1" },
+    near: [{ isUnpriced: false }],
   });
   await service("PUT /customers/acme", { jobsPerMinute: 0 });
   await hold(1);
   await hold(2);
-  expect((await overview()).counts).toEqual({ paused: "1", unpriced: "1" });
+  expect((await overview()).counts).toEqual({ paused: "1" });
   expect(await query("screensOverview:refusals")).toMatchObject([
     { account: { name: "acme" }, requestedUnits: 2 },
   ]);

@@ -56,7 +56,7 @@ test.each([
   ],
   [{ ...PRICED, included: { tokens: 1_500 } }, { kind: "included" }],
   [{ currency: "EUR", prices: { tokens: { price: "1", perUnits: 1_000 } } }, { kind: "tiered" }],
-  [{ currency: "EUR", prices: { images: "1" } }, { kind: "unpriced" }],
+  [{ currency: "EUR", prices: { images: "1" } }, { kind: "none" }],
   [{}, { kind: "none" }],
 ])("on a plan with %j, the charge is %j", async (plan, charge) => {
   const { call, list } = await openLog(plan);
