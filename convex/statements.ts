@@ -3,10 +3,11 @@ import { internal } from "./_generated/api";
 import type { Id } from "./_generated/dataModel";
 import { internalMutation, internalQuery } from "./_generated/server";
 import { internalAction } from "./lib/conflictRetry";
-import { operatorOrServiceQuery, refuse } from "./lib/functions";
+import { operatorOrServiceMutation, operatorOrServiceQuery, refuse } from "./lib/functions";
 import { findAccount, nextCursor } from "./lib/lookups";
 import { checkPageSize } from "./lib/pagination";
 import { withRun } from "./lib/runs";
+import { adjustmentArgs, saveAdjustment, savedAdjustmentValidator } from "./model/statements/adjust";
 import { announceMeter, metersToAnnounce } from "./model/statements/closing";
 import {
   customerStatementValidator,
@@ -45,6 +46,15 @@ export const ofAccount = operatorOrServiceQuery({
   handler: async (ctx, { accountId, cycle }) => {
     const account = (await findAccount(ctx, accountId)) ?? refuse("not_found", "Account not found");
     return await readCustomerStatement(ctx, account, cycle, Date.now());
+  },
+});
+
+export const adjust = operatorOrServiceMutation({
+  args: { accountId: v.string(), ...adjustmentArgs },
+  returns: savedAdjustmentValidator,
+  handler: async (ctx, { accountId, ...request }) => {
+    const account = (await findAccount(ctx, accountId)) ?? refuse("not_found", "Account not found");
+    return await saveAdjustment(ctx, account, request, ctx.actor, Date.now());
   },
 });
 

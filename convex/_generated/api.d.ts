@@ -228,6 +228,8 @@ import type * as model_records_webhooks_attempts from "../model/records/webhooks
 import type * as model_records_webhooks_endpoints from "../model/records/webhooks/endpoints.js";
 import type * as model_records_webhooks_queue from "../model/records/webhooks/queue.js";
 import type * as model_records_webhooks_sender from "../model/records/webhooks/sender.js";
+import type * as model_statements_adjust from "../model/statements/adjust.js";
+import type * as model_statements_adjustments from "../model/statements/adjustments.js";
 import type * as model_statements_callLog from "../model/statements/callLog.js";
 import type * as model_statements_closing from "../model/statements/closing.js";
 import type * as model_statements_customerStatements from "../model/statements/customerStatements.js";
@@ -540,6 +542,8 @@ declare const fullApi: ApiFromModules<{
   "model/records/webhooks/endpoints": typeof model_records_webhooks_endpoints;
   "model/records/webhooks/queue": typeof model_records_webhooks_queue;
   "model/records/webhooks/sender": typeof model_records_webhooks_sender;
+  "model/statements/adjust": typeof model_statements_adjust;
+  "model/statements/adjustments": typeof model_statements_adjustments;
   "model/statements/callLog": typeof model_statements_callLog;
   "model/statements/closing": typeof model_statements_closing;
   "model/statements/customerStatements": typeof model_statements_customerStatements;

@@ -406,6 +406,18 @@ export const operatorOrServiceQuery = customQuery(query, {
   },
 });
 
+export const operatorOrServiceMutation = customMutation(mutation, {
+  args: vouchedArgs,
+  input: async (ctx, args) => {
+    const keyHash = vouchedKey(args);
+    if (keyHash === null || (await findOperator(ctx, keyHash)) !== null)
+      return { ctx: { actor: (await requireOperator(ctx, args, {})).actor }, args: {} };
+    const apiKey = await requireServiceKey(ctx, args);
+    await noteUse(ctx, apiKey);
+    return { ctx: { actor: serviceActor(apiKey) }, args: {} };
+  },
+});
+
 export const serviceMutation = customMutation(mutation, {
   args: vouchedArgs,
   input: async (ctx, args) => {

@@ -1,5 +1,6 @@
 import { defineTable } from "convex/server";
 import { v } from "convex/values";
+import { adjustmentValidator } from "../../lib/billing/adjustments";
 import { hostedPageValidator } from "../../lib/business/hosted-page";
 import { planTermsFields, storedFields } from "../../lib/pricing/fields";
 import { packValidator } from "../../lib/stripe/purchases";
@@ -129,10 +130,16 @@ export const catalogTables = {
     amount: billedLineFields.amount,
     total: v.optional(billedLineFields.amount),
     fees: v.optional(v.array(feeLineValidator)),
+    adjustments: v.optional(v.array(adjustmentValidator)),
     lines: v.array(v.object(billedLineFields)),
   }).index("by_account", ["accountId", "cycle"]),
 
-  /** For each customer with a fee, an instant of its oldest cycle that has not been announced, and that cycle's end. */
+  /** Amounts that the seller added to statements. Append only; written by model/statements/adjust.ts. */
+  adjustments: defineTable({ accountId: v.id("accounts"), ...adjustmentValidator.fields })
+    .index("by_account", ["accountId", "cycle"])
+    .index("by_key", ["accountId", "key"]),
+
+  /** For each customer with a fee or an adjustment, an instant of its oldest cycle that has not been announced, and that cycle's end. */
   feeStatements: defineTable({
     accountId: v.id("accounts"),
     fromMs: v.number(),

@@ -90,7 +90,7 @@ export const operationTables = {
     allowance: v.optional(
       v.object({ basis: v.string(), units: v.record(v.string(), v.union(v.number(), v.null())) }),
     ),
-    /** Set when it joins or leaves a plan that has had a fee. */
+    /** Set when it joins or leaves a plan that has had a fee, or gets an adjustment: it can owe money without usage. */
     hadFee: v.optional(v.literal(true)),
     /** When its own limits, included units or caps last changed. */
     termsSinceMs: v.optional(v.number()),

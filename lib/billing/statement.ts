@@ -47,3 +47,11 @@ export function invoiceTotal(lines: readonly Charged[]): { currency: string | nu
   if (currency === undefined) return { currency: null, total: "0" };
   return { currency, total: rounded(sum(owed.map(({ amount }) => amount)), currency) };
 }
+
+export function isEmptyStatement({
+  lines,
+  fees,
+  adjustments,
+}: Record<"lines" | "fees" | "adjustments", readonly unknown[]>): boolean {
+  return lines.length + fees.length + adjustments.length === 0;
+}

@@ -835,7 +835,7 @@ export interface Operations {
        */
       projectedAmount: string | null;
       /**
-       * The sum of the fees and usage lines, each rounded. amount covers only usage
+       * The sum of the fees, adjustments and rounded usage lines, which can be negative. amount covers only usage
        */
       total: string | null;
       /**
@@ -858,6 +858,20 @@ export interface Operations {
          * Prorated, and rounded to the currency's minor unit
          */
         amount: string;
+      }[];
+      /**
+       * Credits and charges that you added, oldest first
+       */
+      adjustments: {
+        key: string;
+        cycle: string;
+        /**
+         * A decimal in the main unit of the currency. A credit is negative: "-17.40"
+         */
+        amount: string;
+        currency: string;
+        reason: string;
+        createdAtMs: number;
       }[];
       /**
        * One per feature, agreement and plan
@@ -989,6 +1003,42 @@ export interface Operations {
     output: {
       statements: CustomerStatement[];
       cursor: string | null;
+    };
+  };
+  putAdjustment: {
+    input: {
+      accountId: string;
+      key: string;
+      /**
+       * The UTC month in which the cycle starts. After a restart, its second cycle is 2026-10.2. Defaults to the current cycle
+       */
+      cycle?: string;
+      /**
+       * A decimal in the main unit of the currency. A credit is negative: "-17.40"
+       */
+      amount: string;
+      /**
+       * The statement's currency
+       */
+      currency: string;
+      /**
+       * The customer sees it on the statement
+       */
+      reason: string;
+    };
+    output: {
+      adjustment: {
+        key: string;
+        cycle: string;
+        /**
+         * A decimal in the main unit of the currency. A credit is negative: "-17.40"
+         */
+        amount: string;
+        currency: string;
+        reason: string;
+        createdAtMs: number;
+      };
+      created: boolean;
     };
   };
   putCustomer: {
@@ -1714,7 +1764,7 @@ export interface Operations {
       }[];
       currentCycle: string;
       /**
-       * The first cycle with usage
+       * The first cycle that can have usage, a fee or an adjustment
        */
       firstCycle: string | null;
       /**
@@ -1941,7 +1991,7 @@ export interface Operations {
        */
       projectedAmount: string | null;
       /**
-       * The sum of the fees and usage lines, each rounded. amount covers only usage
+       * The sum of the fees, adjustments and rounded usage lines, which can be negative. amount covers only usage
        */
       total: string | null;
       /**
@@ -1964,6 +2014,20 @@ export interface Operations {
          * Prorated, and rounded to the currency's minor unit
          */
         amount: string;
+      }[];
+      /**
+       * Credits and charges that you added, oldest first
+       */
+      adjustments: {
+        key: string;
+        cycle: string;
+        /**
+         * A decimal in the main unit of the currency. A credit is negative: "-17.40"
+         */
+        amount: string;
+        currency: string;
+        reason: string;
+        createdAtMs: number;
       }[];
       /**
        * One per feature, agreement and plan
@@ -6400,7 +6464,7 @@ export interface CustomerStatement {
    */
   projectedAmount: string | null;
   /**
-   * The sum of the fees and usage lines, each rounded. amount covers only usage
+   * The sum of the fees, adjustments and rounded usage lines, which can be negative. amount covers only usage
    */
   total: string | null;
   /**
@@ -6423,6 +6487,20 @@ export interface CustomerStatement {
      * Prorated, and rounded to the currency's minor unit
      */
     amount: string;
+  }[];
+  /**
+   * Credits and charges that you added, oldest first
+   */
+  adjustments: {
+    key: string;
+    cycle: string;
+    /**
+     * A decimal in the main unit of the currency. A credit is negative: "-17.40"
+     */
+    amount: string;
+    currency: string;
+    reason: string;
+    createdAtMs: number;
   }[];
   /**
    * One per feature, agreement and plan
@@ -7239,6 +7317,7 @@ export const ROUTES = {
   getStatement: ["GET", "/usage/statement"],
   getAccountStatement: ["GET", "/accounts/{accountId}/statement"],
   listStatements: ["GET", "/statements", {"items":"statements"}],
+  putAdjustment: ["PUT", "/accounts/{accountId}/adjustments/{key}"],
   putCustomer: ["PUT", "/customers/{externalId}"],
   getCustomer: ["GET", "/customers/{externalId}"],
   deleteCustomer: ["DELETE", "/customers/{externalId}"],

@@ -125,6 +125,9 @@ export class Holdfast {
     list: (params: Omit<Params<"listStatements">, "format"> = {}) => this.call("listStatements", params),
     get: (accountId: string, params?: Omit<Params<"getAccountStatement">, "accountId" | "format">) =>
       this.call("getAccountStatement", { ...params, accountId }),
+    /** Adds a charge, or a credit if `amount` is negative, once per `key`. */
+    adjust: (accountId: string, params: Omit<Params<"putAdjustment">, "accountId">) =>
+      this.call("putAdjustment", { ...params, accountId }),
   };
 
   readonly events = {

@@ -15,8 +15,17 @@ interface Bill {
   currency: string | null;
   /** The exact amount of the usage. */
   amount: string | null;
-  /** The sum of the fees and lines, each rounded to the currency's minor unit. */
+  /** The sum of the fees, adjustments and lines, each rounded to the currency's minor unit. */
   total: string | null;
+  /** A credit is negative. A `difference` lists only the new ones. */
+  adjustments: {
+    key: string;
+    cycle: string;
+    amount: string;
+    currency: string;
+    reason: string;
+    createdAtMs: number;
+  }[];
   lines: {
     feature: string;
     plan: string | null;

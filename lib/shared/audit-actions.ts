@@ -41,6 +41,7 @@ export const AUDIT_ACTIONS = [
   "purchase_started",
   "usage_link_created",
   "usage_refunded",
+  "statement_adjusted",
   "webhook_endpoint_created",
   "webhook_endpoint_updated",
   "webhook_endpoint_disabled",

@@ -1,4 +1,5 @@
 import { type Cell, csvRow } from "../shared/csv.ts";
+import type { Adjustment } from "../billing/adjustments.ts";
 import type { Cycle } from "../billing/cycle.ts";
 import type { FeeLine } from "../pricing/fees.ts";
 
@@ -16,6 +17,7 @@ interface Statement {
   readonly isOpen: boolean;
   readonly lines: readonly Line[];
   readonly fees: readonly FeeLine[];
+  readonly adjustments: readonly Adjustment[];
 }
 
 interface CustomerStatement extends Statement {
@@ -25,9 +27,10 @@ interface CustomerStatement extends Statement {
 
 const decimal = (amount?: string | null): Cell => (typeof amount === "string" ? { decimal: amount } : null);
 
-/** A usage line or a fee. A fee has no `estimatedAmount`, so that column still adds up to the usage amount. */
+/** Only a usage line has an `estimatedAmount`, so that column still adds up to the usage amount. */
 type Row = Partial<Line> & {
-  readonly type: "usage" | "fee";
+  readonly type: "usage" | "fee" | "adjustment";
+  readonly reason?: string;
   readonly seats?: number | null;
 };
 
@@ -50,9 +53,10 @@ const COLUMNS: Readonly<Record<string, (row: Row) => Cell | undefined>> = {
   type: (row) => row.type,
   seats: (row) => row.seats,
   total: (row) => decimal(row.total),
+  reason: (row) => row.reason,
 };
 
-function rowsOf({ lines, fees }: Statement): Row[] {
+function rowsOf({ lines, fees, adjustments }: Statement): Row[] {
   return [
     ...lines.map((row): Row => ({ type: "usage", ...row })),
     ...fees.map(({ plan, seats, currency, amount }): Row => ({
@@ -61,6 +65,12 @@ function rowsOf({ lines, fees }: Statement): Row[] {
       seats,
       currency,
       total: amount,
+    })),
+    ...adjustments.map(({ currency, amount, reason }): Row => ({
+      type: "adjustment",
+      currency,
+      total: amount,
+      reason,
     })),
   ];
 }

@@ -484,7 +484,7 @@ test("a statement shows its tiers, packages and fees, also as CSV", async () => 
     text
       .trim()
       .split("\r\n")
-      .map((row: string) => row.split(",").slice(-3).join()),
+      .map((row: string) => row.split(",").slice(-4, -1).join()),
   ).toEqual(["type,seats,total", "usage,,105.00", "usage,,1.80", "fee,,10.00"]);
 });
 
@@ -603,7 +603,10 @@ test("the usage page offers the restarted cycles of earlier months", async () =>
   const { url } = await shop.service("POST /customers/own/portal-sessions", {});
   const page = await shop.client(new URL(url).hash.slice(1))("GET /portal/usage");
   expect(page).toMatchObject({ currentCycle: "2026-12" });
-  expect(cyclesBefore(page.currentCycle, page.firstCycle, page.extraCycles)).toEqual(["2026-11.2"]);
+  expect(cyclesBefore(page.currentCycle, page.firstCycle, page.extraCycles)).toEqual([
+    "2026-11.2",
+    "2026-11",
+  ]);
 });
 
 test("a month has at most nine cycles", async () => {

@@ -41,6 +41,7 @@ export const ACTIONS: Readonly<Record<AuditAction, string>> = {
   hosted_page_saved: "Hosted page saved",
   purchase_started: "Purchase started",
   usage_link_created: "Usage link created",
+  statement_adjusted: "Statement adjusted",
   usage_refunded: "Usage refunded",
   webhook_endpoint_created: "Webhook endpoint created",
   webhook_endpoint_deleted: "Webhook endpoint deleted",

@@ -176,7 +176,7 @@ async function moveAnchor(ctx: MutationCtx, account: Account, cycleAnchorMs: num
     const advice = isAtProvider(account) ? "" : " without restartCycle";
     refuse(
       "customer_conflict",
-      `cycleAnchor cannot change after the first usage${advice}. This customer's is ${current}`,
+      `cycleAnchor cannot change after the first usage or adjustment${advice}. This customer's is ${current}`,
     );
   }
   return await setAnchor(ctx, account, { cycleAnchorMs, cycleAnchorSource: "operator" });

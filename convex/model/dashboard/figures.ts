@@ -1,5 +1,6 @@
 import type { ObjectType } from "convex/values";
 import { NO_PLAN } from "../../../lib/billing/provider";
+import { isEmptyStatement } from "../../../lib/billing/statement";
 import {
   type CustomerStatus,
   type FeatureBalance,
@@ -73,7 +74,7 @@ export async function readFigures(
 ): Promise<Figures & { dueAtMs: number | null; hasFees: boolean }> {
   const { status, gauge, balances, endsMs } = await readStanding(state);
   const charges = sumByKey(
-    [...billed, ...statement.fees].flatMap(({ currency, amount }) =>
+    [...billed, ...statement.fees, ...statement.adjustments].flatMap(({ currency, amount }) =>
       currency === null || amount === null ? [] : [[currency, amount]],
     ),
   );
@@ -81,10 +82,10 @@ export async function readFigures(
   const counts = { [status]: "1", ...(billed.some(({ amount }) => amount === null) && { unpriced: "1" }) };
   const [largest] = largestFirst(charges);
   const hasFees = statement.fees.length > 0;
-  const hasUsage =
-    statement.lines.length > 0 || balances.some((each) => each.usedUnits + each.prepaidUsedUnits > 0);
+  const hasUsage = balances.some((each) => each.usedUnits + each.prepaidUsedUnits > 0);
   const isEditPending = ((await state.plan())?.deferredAtMs ?? -Infinity) >= state.cycle.startMs;
-  const changesMs = hasUsage || hasFees || isEditPending ? [...endsMs, state.cycle.endMs] : endsMs;
+  const changesMs =
+    hasUsage || !isEmptyStatement(statement) || isEditPending ? [...endsMs, state.cycle.endMs] : endsMs;
   return {
     status,
     gauge,

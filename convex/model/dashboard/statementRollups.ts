@@ -1,5 +1,6 @@
 import { type Infer, v } from "convex/values";
 import { cycleByName } from "../../../lib/billing/cycle";
+import { isEmptyStatement } from "../../../lib/billing/statement";
 import { cyclesBetween, monthOf } from "../../../lib/business/months";
 import { largestFirst, NO_TOTALS, replacePart, sumByKey } from "../../../lib/business/totals";
 import type { Doc, Id } from "../../_generated/dataModel";
@@ -10,7 +11,7 @@ import type { AccountReader } from "../terms/reader";
 
 /**
  * Keeps a summary of each statement, and each month's sum of them. One transaction writes both, so they always agree.
- * A closed cycle's statement changes only with a new entry, the customer's anchor or its agreements.
+ * A closed cycle's statement changes only with a new entry or adjustment, the customer's anchor or its agreements.
  */
 
 /** Raise it when a release changes what closed statements show. All of them are then summarized again. */
@@ -20,7 +21,7 @@ type Progress = Infer<typeof cycleProgressValidator>;
 
 const summaryValidator = v.object({
   cycle: v.string(),
-  /** Null for a statement without usage or fees, which is not listed. */
+  /** Null for an empty statement, which is not listed. */
   figures: v.union(v.object(statementFigureFields), v.null()),
 });
 type Summary = Infer<typeof summaryValidator>;
@@ -74,9 +75,14 @@ async function allCyclesOf(reader: AccountReader): Promise<string[]> {
   ];
 }
 
-function summaryOf({ statement: { cycle, isOpen, lines, fees }, billed }: BilledStatement): Summary {
-  if (lines.length + fees.length === 0) return { cycle: cycle.name, figures: null };
-  const owed = [...billed.map(({ currency, total }) => ({ currency, amount: total })), ...fees];
+function summaryOf({ statement, billed }: BilledStatement): Summary {
+  const { cycle, isOpen, lines, fees, adjustments } = statement;
+  if (isEmptyStatement(statement)) return { cycle: cycle.name, figures: null };
+  const owed = [
+    ...billed.map(({ currency, total }) => ({ currency, amount: total })),
+    ...fees,
+    ...adjustments,
+  ];
   const charges = sumByKey(
     owed.flatMap(({ currency, amount }) =>
       currency === null || amount === null ? [] : [[currency, amount]],

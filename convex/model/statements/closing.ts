@@ -1,4 +1,5 @@
 import { type Bill, billDifference, withKnownTotal } from "../../../lib/statements/changes";
+import { isEmptyStatement } from "../../../lib/billing/statement";
 import { must } from "../../../lib/shared/assert";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
@@ -46,8 +47,10 @@ export async function announceStatement(
     .unique();
   const bill = billOf(statement, stored?.currency ?? null);
   const before = withKnownTotal(stored ?? { currency: null, amount: null, lines: [] }, uncharged);
-  const difference = billDifference(before, bill);
-  if (difference.lines.length === 0 && (stored !== null || bill.fees.length === 0)) return false;
+  const adjustments = bill.adjustments.slice(stored?.adjustments?.length ?? 0);
+  const difference = { ...billDifference(before, bill), adjustments };
+  if (difference.lines.length + adjustments.length === 0 && (stored !== null || bill.fees.length === 0))
+    return false;
   const revision = (stored?.revision ?? 0) + 1;
   const { startMs: cycleStartMs, endMs: cycleEndMs } = statement.cycle;
   const data = { cycle, cycleStartMs, cycleEndMs, revision, ...bill };
@@ -70,15 +73,19 @@ export async function announceStatement(
 }
 
 /** A statement whose usage was all refunded comes to zero in its earlier currency. */
-function billOf(statement: Statement, earlierCurrency: string | null): Bill & Pick<Statement, "fees"> {
-  const { currency, amount, total, fees, lines } = statement;
-  if (lines.length === 0 && fees.length === 0)
-    return { currency: earlierCurrency, amount: earlierCurrency && "0", total, fees, lines: [] };
+function billOf(
+  statement: Statement,
+  earlierCurrency: string | null,
+): Bill & Pick<Statement, "fees" | "adjustments"> {
+  const { currency, amount, total, fees, adjustments, lines } = statement;
+  if (isEmptyStatement(statement))
+    return { currency: earlierCurrency, amount: earlierCurrency && "0", total, fees, adjustments, lines: [] };
   return {
     currency,
     amount,
     total,
     fees,
+    adjustments,
     lines: lines.map((line) => {
       const { feature, plan, agreementId, units, includedUnits, prepaidUnits, unitPrice, tiers, packages } =
         line;

@@ -1,5 +1,6 @@
 import { type Infer, v } from "convex/values";
 import { CYCLE_NAME_PATTERN, cyclesOfMonth } from "../../../lib/billing/cycle";
+import { isEmptyStatement } from "../../../lib/billing/statement";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { nextCursor } from "../../lib/lookups";
@@ -10,7 +11,7 @@ import { readStatement, statementValidator } from "./statement";
 
 /** A function has 4,096 reads. A statement needs a few, and more for each feature that was used. */
 const READS_MAX = 3_600;
-const READS_PER_STATEMENT = 4;
+const READS_PER_STATEMENT = 5;
 const READS_PER_FEATURE = 36;
 
 const nullableString = v.union(v.string(), v.null());
@@ -37,7 +38,7 @@ export async function readCustomerStatement(
 /** A cursor that continues within a page of accounts: the index and cycle of the last statement, and that page's cursor. */
 const INNER_CURSOR = /^(\d\d?)_([\d.-]+)_(.*)$/s;
 
-/** Oldest account first. One without usage or fees is listed only if it existed during the cycle, so a page can be short. */
+/** Oldest account first. An empty statement is listed only if its account existed during the cycle, so a page can be short. */
 export async function listStatements(
   ctx: Pick<QueryCtx, "db">,
   { cycle, cursor, limit }: { cycle?: string; cursor: string | null; limit: number },
@@ -63,7 +64,7 @@ export async function listStatements(
         account.mergedIntoAccountId === null &&
         account.createdAtMs < endMs &&
         (account.deletedAtMs ?? Infinity) >= startMs;
-      return existed || statement.lines.length + statement.fees.length > 0 ? [statement] : [];
+      return existed || !isEmptyStatement(statement) ? [statement] : [];
     }),
   );
   const last = wanted.length > size ? wanted[size - 1] : undefined;

@@ -1,10 +1,12 @@
 import { isEmpty } from "../../../lib/ledger/parts";
 import { mergedStream, stream } from "convex-helpers/server/stream";
 import { type ObjectType, v } from "convex/values";
+import { cycleAt } from "../../../lib/billing/cycle";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { requireCycle } from "../ledger/cycles";
 import { meteredFeatures } from "../catalog/features";
+import { findPlanOf } from "../catalog/plans";
 import { entryReader, type EntryView } from "./entryViews";
 import { livePage } from "../../lib/pagination";
 import { hasPart } from "../../lib/lookups";
@@ -18,6 +20,10 @@ const ID_CHARS_MIN = 8;
 
 export async function firstCycleOf(ctx: QueryCtx, accountId: Id<"accounts">): Promise<string | null> {
   const names: string[] = [];
+  const account = await ctx.db.get(accountId);
+  // Fees and adjustments need no meter.
+  if (account !== null && (account.hadFee ?? (await findPlanOf(ctx, account))?.hadFee))
+    names.push(cycleAt(account, account.createdAtMs).name);
   for (const feature of await meteredFeatures(ctx)) {
     const meter = await ctx.db
       .query("meters")

@@ -6,12 +6,13 @@ import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { SETTLED_AGE_MS } from "../ledger/entrySums";
 import { feesOf } from "../terms/fees";
 import { AccountReader } from "../terms/reader";
+import { adjustmentsOf } from "./adjustments";
 import { announceStatement } from "./closing";
 import { withOwnerId } from "./customerStatements";
 
-/** A fee is owed without usage, and so without a meter. A row of `feeStatements` follows such a customer's cycles instead. */
+/** A fee or an adjustment is owed without usage, and so without a meter. A row of `feeStatements` follows such a customer's cycles instead. */
 
-/** Call it when a customer gets a fee or its cycle changes. */
+/** Call it when a customer gets a fee or an adjustment, or its cycle changes. */
 export async function watchFees(ctx: MutationCtx, accountId: Id<"accounts">, nowMs: number): Promise<void> {
   const account = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
   const row = await ctx.db
@@ -34,7 +35,7 @@ export function feesToAnnounce(
     .withIndex("by_end", (q) => q.lte("cycleEndMs", nowMs - SETTLED_AGE_MS));
 }
 
-/** Announces the row's cycle if it has ended and has fees, and moves on to the next. Returns whether it was announced. */
+/** Announces the row's cycle if it has ended and has either, and moves on to the next. Returns whether it was announced. */
 export async function announceFees(
   ctx: MutationCtx,
   row: Doc<"feeStatements">,
@@ -46,11 +47,18 @@ export async function announceFees(
   const hasEnded = cycle.endMs <= nowMs - SETTLED_AGE_MS;
   const emptyCycle = hasEnded && cycle.startMs === cycle.endMs ? cycle.name : row.emptyCycle;
   const next = hasEnded ? cycleFrom(account, cycle.endMs, emptyCycle) : cycle;
-  const isLast = next.endMs > nowMs && (await feesOf(reader, next)).length === 0;
+  const isLast = next.endMs > nowMs && !(await owesWithoutUsage(reader, next));
   if (isLast) await ctx.db.delete(row._id);
   else await ctx.db.patch(row._id, { fromMs: next.startMs, cycleEndMs: next.endMs, emptyCycle });
-  if (!hasEnded || (await feesOf(reader, cycle)).length === 0) return false;
+  if (!hasEnded || !(await owesWithoutUsage(reader, cycle))) return false;
   return await announceStatement(ctx, await withOwnerId(ctx, account), cycle.name, cycle.endMs, nowMs);
+}
+
+async function owesWithoutUsage(reader: AccountReader, cycle: Cycle): Promise<boolean> {
+  return (
+    (await feesOf(reader, cycle)).length > 0 ||
+    (await adjustmentsOf(reader.ctx, reader.account, cycle.name)).length > 0
+  );
 }
 
 /** The cycle of an instant. Cycles that began and ended at that instant come first, unless they were announced. */

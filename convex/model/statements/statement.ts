@@ -1,4 +1,5 @@
 import { type Infer, v } from "convex/values";
+import { adjustmentValidator, netAdjustments } from "../../../lib/billing/adjustments";
 import { FEATURE_CLICKS } from "../../../lib/billing/features";
 import { feeLineValidator } from "../../../lib/pricing/fees";
 import { rounded, sum, times } from "../../../lib/billing/money";
@@ -20,6 +21,7 @@ import { feesOf } from "../terms/fees";
 import { lastKnownUnits } from "../terms/limits";
 import { priceOfLine } from "../terms/prices";
 import { termsAt } from "../terms/terms";
+import { adjustmentsOf } from "./adjustments";
 
 type Reader = Pick<QueryCtx, "db">;
 
@@ -34,6 +36,7 @@ export const statementValidator = v.object({
   projectedAmount: nullableString,
   total: nullableString,
   fees: v.array(feeLineValidator),
+  adjustments: v.array(adjustmentValidator),
   lines: v.array(
     v.object({
       ...billedLineFields,
@@ -104,9 +107,14 @@ export async function readBilledStatement(
   const summed = visible.length > 0 ? visible : counted.slice(-1);
   const usage = totalOf(summed);
   const fees = await feesOf(state, cycle);
-  const { currency, total } = invoiceTotal([...summed.filter(({ isUncharged }) => !isUncharged), ...fees]);
+  const adjustments = await adjustmentsOf(ctx, account, cycle.name);
+  const { currency, total } = invoiceTotal([
+    ...netAdjustments(adjustments),
+    ...summed.filter(({ isUncharged }) => !isUncharged),
+    ...fees,
+  ]);
   // A statement has one currency, so usage that is too small to be invoiced in another has no amount in it.
-  const isForeign = currency !== null && usage.currency !== currency && fees.length > 0;
+  const isForeign = currency !== null && usage.currency !== currency && fees.length + adjustments.length > 0;
   const amount = summed.every((line) => line.amount !== null && Number(line.amount) === 0) ? "0" : null;
   const statement: Statement = {
     cycle,
@@ -117,6 +125,7 @@ export async function readBilledStatement(
     currency: currency ?? usage.currency,
     total,
     fees,
+    adjustments,
     lines: lines.flatMap(({ isFree: _isFree, isUncharged: _isUncharged, isHidden, ...line }) =>
       isHidden ? [] : line,
     ),

@@ -41,7 +41,7 @@ const portalUsage = z.object({
     .array(z.object({ key: z.string(), name: z.string() }))
     .describe("The current and earlier local plans"),
   currentCycle: z.string(),
-  firstCycle: z.string().nullable().describe("The first cycle with usage"),
+  firstCycle: z.string().nullable().describe("The first cycle that can have usage, a fee or an adjustment"),
   extraCycles: z
     .array(z.string())
     .optional()

@@ -1,5 +1,7 @@
 import { z } from "zod";
+import { REASON_LENGTH_MAX } from "../../billing/adjustments.ts";
 import { CUSTOMER_HEADER, customerRows, ownCsv } from "../../statements/csv.ts";
+import { KEY_LENGTH_MAX } from "../../gate/request.ts";
 import { STANDINGS } from "../../ledger/standing.ts";
 import { askWithLimit } from "../backend/admission.ts";
 import { convexApi } from "../backend/convex-functions.ts";
@@ -8,8 +10,9 @@ import { cycleDifference, usage } from "./answer-schemas.ts";
 import { jsonResponse } from "./answers.ts";
 import { CSV_TYPE, downloadHeaders, streamPages } from "./download.ts";
 import { wantedFormat } from "./entry-export.ts";
-import { entriesQuery, pageQuery } from "./request-schemas.ts";
+import { entriesQuery, pageQuery, text as textField } from "./request-schemas.ts";
 import { type Route, route } from "./route.ts";
+import { validate } from "./validate.ts";
 
 const money = z
   .string()
@@ -57,6 +60,15 @@ const fee = z.object({
   amount: z.string().describe("Prorated, and rounded to the currency's minor unit"),
 });
 
+const adjustment = z.object({
+  key: z.string(),
+  cycle: z.string(),
+  amount: z.string().describe('A decimal in the main unit of the currency. A credit is negative: "-17.40"'),
+  currency: z.string(),
+  reason: z.string(),
+  createdAtMs: z.number(),
+});
+
 const statement = z.object({
   cycle: usage.shape.cycle,
   isOpen: z.boolean(),
@@ -64,8 +76,11 @@ const statement = z.object({
     .literal(true)
     .describe("Excludes discounts, taxes and fees that only the billing provider knows"),
   ...amounts,
-  total: money.describe("The sum of the fees and usage lines, each rounded. amount covers only usage"),
+  total: money.describe(
+    "The sum of the fees, adjustments and rounded usage lines, which can be negative. amount covers only usage",
+  ),
   fees: z.array(fee).describe("The plan's fee, and each rise of it within the cycle"),
+  adjustments: z.array(adjustment).describe("Credits and charges that you added, oldest first"),
   lines: z.array(line).describe("One per feature, agreement and plan"),
   cycleDifferences: z
     .array(z.object({ feature: z.string(), ...cycleDifference }))
@@ -86,7 +101,7 @@ const EXPORT_PAGE = 100;
 const statementQuery = entriesQuery.pick({ cycle: true }).extend({
   format: z.enum(["json", "csv"]).optional().describe("Defaults to the Accept header, else JSON"),
 });
-const texts = { "text/csv": "One row per usage line and fee" };
+const texts = { "text/csv": "One row per usage line, fee and adjustment" };
 
 function wantsCsv({ format }: z.output<typeof statementQuery>, headers: PlainRequest["headers"]): boolean {
   return (format ?? wantedFormat(headers.get("accept"))) === "csv";
@@ -171,4 +186,46 @@ const allStatements = route({
   },
 });
 
-export const statementRoutes: readonly Route[] = [ownStatement, accountStatement, allStatements];
+const savedAdjustment = z.object({ adjustment, created: z.boolean() });
+const adjustmentParams = z.object({ accountId: z.string(), key: textField(KEY_LENGTH_MAX) });
+
+const putAdjustment = route({
+  method: "PUT",
+  path: "/accounts/{accountId}/adjustments/{key}",
+  operationId: "putAdjustment",
+  summary: "Add a credit or a charge to a statement",
+  tag: "Usage",
+  auth: "operator or service",
+  body: z.strictObject({
+    cycle: entriesQuery.shape.cycle,
+    amount: adjustment.shape.amount,
+    currency: z.string().describe("The statement's currency"),
+    reason: textField(REASON_LENGTH_MAX).describe("The customer sees it on the statement"),
+  }),
+  answers: {
+    201: {
+      description: "The adjustment was added. To reverse it, add the opposite amount with another key",
+      schema: savedAdjustment,
+    },
+    200: {
+      description: "This key already has the same adjustment. Nothing was added",
+      schema: savedAdjustment,
+    },
+  },
+  problems: ["not_found", "key_conflict", "customer_conflict"],
+  repeatAdvice: "It is safe to retry with the same key.",
+  async handle({ params, body, backend }) {
+    const result = await backend.mutation(convexApi.statements.adjust, {
+      ...body,
+      ...validate(adjustmentParams, params),
+    });
+    return jsonResponse(result, result.created ? 201 : 200);
+  },
+});
+
+export const statementRoutes: readonly Route[] = [
+  ownStatement,
+  accountStatement,
+  allStatements,
+  putAdjustment,
+];

@@ -128,6 +128,7 @@ test("every table that points at an account, or at what belongs to one, is known
     "planPeriods",
     "closedStatements",
     "feeStatements",
+    "adjustments",
     "reportSnapshots",
     "stripeOutboxes",
     "stripeReads",

@@ -46,6 +46,24 @@ async function openKinde(planKey: string = FREE) {
   };
 }
 
+test("a link to Kinde leaves an adjustment on the earlier account, and refuses new ones", async () => {
+  const { link, service } = await openKinde(PRICED);
+  const adjust = (accountId: string) =>
+    service(`PUT /accounts/${accountId}/adjustments/setup`, {
+      amount: "99",
+      currency: "USD",
+      reason: "Setup",
+    });
+  const { accountId } = (await service("PUT /customers/acme", {})).customer;
+  await adjust(accountId);
+  expect(await adjust((await link()).accountId)).toMatchObject({ code: "customer_conflict" });
+  expect(await adjust(accountId)).toMatchObject({ created: false });
+  expect((await service("GET /statements")).statements).toMatchObject([
+    { accountId, externalId: "acme", total: "99.00" },
+    { adjustments: [] },
+  ]);
+});
+
 test("included and prepaid units never reach the Kinde meter", async () => {
   const { link, grant, use, event, meter, line } = await openKinde(PRICED);
   await link({ included: { tokens: 1000 } });

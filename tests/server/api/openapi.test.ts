@@ -116,7 +116,7 @@ test("every route but the description asks for a key, operator routes for the op
       path === "/openapi.json"
         ? []
         : /^\/(?:statements|accounts\/.*\/(?:statement|summary))$/.test(path) ||
-            /^(?:getPlan|listPlans|listPacks)$/.test(operation.operationId)
+            /^(?:getPlan|listPlans|listPacks|putAdjustment)$/.test(operation.operationId)
           ? ["operatorKey", "serviceKey"]
           : isOperators
             ? ["operatorKey"]

@@ -39,7 +39,9 @@ test("a local plan prices and projects a cycle, and a later price change leaves 
     amount: "0.303003",
   });
   const { text } = await ada("GET /usage/statement?cycle=2026-10&format=csv");
-  expect(text.split("\r\n")[1]).toBe("2026-10,images,pro,3,0,EUR,0.1,0.3,0,3,0.3,kept_here,,0,0,usage,,0.30");
+  expect(text.split("\r\n")[1]).toBe(
+    "2026-10,images,pro,3,0,EUR,0.1,0.3,0,3,0.3,kept_here,,0,0,usage,,0.30,",
+  );
 });
 
 test("invalid prices are rejected", async () => {

@@ -43,6 +43,10 @@ const examplesAt = (nowMs: number): Readonly<Record<string, Example>> => ({
   getOrCreateCustomer: { body: { name: "Acme", plan: "pro" } },
   createCustomerKey: { body: { name: "Chat client" } },
   putGrant: { body: { feature: "tokens", units: 50_000 } },
+  putAdjustment: {
+    name: "outage-1",
+    body: { amount: "-17.40", currency: "USD", reason: "Outage on 3 April" },
+  },
   createPortalSession: { body: { expiresInSeconds: 900, allowPurchases: true } },
   createPortalPurchase: { body: { offerId: "$OFFER_ID", key: "order-1" } },
   updatePlan: { body: { limits: { images: 1000 } } },

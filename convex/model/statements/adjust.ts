@@ -1,0 +1,143 @@
+import { type Infer, type ObjectType, v } from "convex/values";
+import {
+  adjustmentError,
+  ADJUSTMENTS_PER_CYCLE_MAX,
+  adjustmentValidator,
+  isReversal,
+  netAdjustments,
+} from "../../../lib/billing/adjustments";
+import { rounded } from "../../../lib/billing/money";
+import { isAtProvider } from "../../../lib/billing/provider";
+import { isEmptyStatement } from "../../../lib/billing/statement";
+import { KEY_LENGTH_MAX } from "../../../lib/gate/request";
+import { DAY_MS } from "../../../lib/shared/durations";
+import type { Doc } from "../../_generated/dataModel";
+import type { MutationCtx } from "../../_generated/server";
+import { refuse } from "../../lib/functions";
+import { freezeAnchor } from "../ledger/cycleAnchor";
+import { recordAct } from "../records/auditLog";
+import { markChanged } from "../records/customerIndex";
+import { AccountReader } from "../terms/reader";
+import { viewAdjustment } from "./adjustments";
+import { announceStatement } from "./closing";
+import { withOwnerId } from "./customerStatements";
+import { watchFees } from "./feeStatements";
+import { readStatement, type Statement } from "./statement";
+
+/** Adds an adjustment to a statement, once per key. */
+
+export const adjustmentArgs = {
+  key: v.string(),
+  cycle: v.optional(v.string()),
+  amount: v.string(),
+  currency: v.string(),
+  reason: v.string(),
+};
+type AdjustmentRequest = ObjectType<typeof adjustmentArgs>;
+
+export const savedAdjustmentValidator = v.object({ adjustment: adjustmentValidator, created: v.boolean() });
+
+export async function saveAdjustment(
+  ctx: MutationCtx,
+  account: Doc<"accounts">,
+  request: AdjustmentRequest,
+  actor: string,
+  nowMs: number,
+): Promise<Infer<typeof savedAdjustmentValidator>> {
+  const { key, currency, reason } = request;
+  const accountId = account._id;
+  if (key === "" || key.length > KEY_LENGTH_MAX)
+    refuse("invalid", `key must have 1 to ${KEY_LENGTH_MAX} characters`);
+  const error = adjustmentError(request);
+  if (error !== null) refuse("invalid", error);
+  const amount = rounded(request.amount, currency);
+  const existing = await ctx.db
+    .query("adjustments")
+    .withIndex("by_key", (q) => q.eq("accountId", accountId).eq("key", key))
+    .unique();
+  if (existing !== null) {
+    checkRepeat(existing, { ...request, amount });
+    return { adjustment: viewAdjustment(existing), created: false };
+  }
+
+  const statement = await readStatement(ctx, account, request.cycle, nowMs);
+  await checkStatement(new AccountReader(ctx, account, nowMs), statement, request);
+  const cycle = statement.cycle.name;
+  const details = { key, cycle, amount, currency, reason };
+  const adjustment = { ...details, createdAtMs: nowMs };
+  await ctx.db.insert("adjustments", { accountId, ...adjustment });
+  if (!account.hadFee) await ctx.db.patch(accountId, { hadFee: true });
+  // Another anchor would give the cycle's name to other dates.
+  const adjusted = await freezeAnchor(ctx, { ...account, hadFee: true }, nowMs);
+  await recordAct(ctx, { actor, action: "statement_adjusted", accountId, details, nowMs });
+  await markChanged(ctx, accountId, [cycle]);
+  if (statement.isOpen) await watchFees(ctx, accountId, nowMs);
+  else await announceStatement(ctx, await withOwnerId(ctx, adjusted), cycle, nowMs, nowMs);
+  return { adjustment, created: true };
+}
+
+/** A request without a cycle is still a repeat after the cycle has ended. */
+function checkRepeat(existing: Doc<"adjustments">, request: AdjustmentRequest): void {
+  const differences = (["cycle", "amount", "currency", "reason"] as const)
+    .filter((field) => request[field] !== undefined && request[field] !== existing[field])
+    .map((field) => `${field} was ${JSON.stringify(existing[field])}`);
+  if (differences.length > 0)
+    refuse("key_conflict", `This key was used for a different adjustment: ${differences.join(", ")}`);
+}
+
+async function checkStatement(
+  reader: AccountReader,
+  statement: Statement,
+  request: AdjustmentRequest,
+): Promise<void> {
+  const { account, nowMs } = reader;
+  const { cycle, adjustments } = statement;
+  if (account.source === "lab") refuse("customer_conflict", "A lab account has no statements to adjust");
+  if (isAtProvider(account))
+    refuse("customer_conflict", "Kinde bills this customer, so an adjustment would not reach its invoice");
+  if (cycle.startMs > nowMs) refuse("invalid", `cycle ${cycle.name} has not started yet`);
+  if (cycle.endMs <= account.createdAtMs && isEmptyStatement(statement))
+    refuse("invalid", `cycle ${cycle.name} ended before this customer was created`);
+  if (adjustments.length >= ADJUSTMENTS_PER_CYCLE_MAX)
+    refuse("customer_conflict", `A cycle can have at most ${ADJUSTMENTS_PER_CYCLE_MAX} adjustments`);
+  // A mistake can still be undone after the customer has subscribed or changed its currency.
+  if (isReversal(adjustments, request)) return;
+  if (await isBilledByStripe(reader, statement))
+    refuse(
+      "customer_conflict",
+      `Stripe bills the cycle ${cycle.name}, so an adjustment would not reach its invoice. Credit or charge the customer in Stripe`,
+    );
+  const currencies = await currenciesOf(reader, statement);
+  if (currencies.length > 0 && !currencies.includes(request.currency))
+    refuse("invalid", `currency must be the statement's: ${currencies.join(" or ")}`);
+}
+
+/** An open statement without charges will get the currency of the plan. */
+async function currenciesOf(reader: AccountReader, statement: Statement): Promise<string[]> {
+  const { lines, fees, adjustments, isOpen } = statement;
+  const owed = [
+    ...lines.map(({ currency, total }) => ({ currency, amount: total })),
+    ...fees,
+    ...netAdjustments(adjustments),
+  ].filter(({ amount }) => Number(amount) !== 0);
+  const plan = isOpen ? await reader.plan() : null;
+  const sources = owed.length > 0 ? owed : plan?.currency === undefined ? lines : [plan];
+  return [...new Set(sources.flatMap(({ currency }) => currency ?? []))];
+}
+
+async function isBilledByStripe(
+  reader: AccountReader,
+  { cycle, isOpen, lines }: Statement,
+): Promise<boolean> {
+  const { stripeSubscription, endedSubscription } = reader.account;
+  if (isOpen && stripeSubscription !== undefined) return true;
+  const endedAtMs = endedSubscription?.atMs ?? -Infinity;
+  if (endedAtMs > cycle.startMs && endedAtMs <= cycle.endMs) return true;
+  return (await reader.agreements()).some(({ provider, agreementId, fromMs, untilMs }) => {
+    if (provider !== "stripe" || fromMs >= cycle.endMs) return false;
+    if (untilMs === null || untilMs >= cycle.endMs) return true;
+    // A link lasts until Holdfast reads that there is no subscription, which takes up to a day if a webhook is lost.
+    const isBrief = untilMs - Math.max(fromMs, cycle.startMs) <= DAY_MS;
+    return !isBrief || lines.some((line) => line.agreementId === agreementId && Number(line.total) !== 0);
+  });
+}
