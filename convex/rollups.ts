@@ -8,6 +8,8 @@ import { type ActionCtx, internalMutation, internalQuery, type MutationCtx } fro
 import { internalAction } from "./lib/conflictRetry";
 import { operatorAction } from "./lib/functions";
 import { findRun, noteIdleRun } from "./lib/runs";
+import { scheduleFeeWatch } from "./model/catalog/planFollowUps";
+import { listPlans } from "./model/catalog/plans";
 import {
   applyChanges,
   type Changes,
@@ -108,8 +110,11 @@ async function rollUp(
 async function openState(ctx: MutationCtx): Promise<Doc<"rollupState">> {
   const found = await findRollupState(ctx);
   if (found !== null) {
+    if (found.rulesVersion === undefined)
+      await handOverFees(ctx, Math.min(found.asOfMs ?? Infinity, Date.now()));
     const isCurrent = found.hasMonths && found.rulesVersion === RULES_VERSION;
-    const restart = restartAfterClockChange(found, Date.now()) ?? (isCurrent ? null : FIRST_SWEEP);
+    const afterClockChange = restartAfterClockChange(found, Date.now());
+    const restart = isCurrent ? afterClockChange : { ...afterClockChange, ...FIRST_SWEEP };
     if (restart !== null) await ctx.db.patch(found._id, restart);
     return { ...found, ...restart };
   }
@@ -120,6 +125,12 @@ async function openState(ctx: MutationCtx): Promise<Doc<"rollupState">> {
     ...FIRST_SWEEP,
   });
   return must(await ctx.db.get(id), "the rollup's state is missing");
+}
+
+/** In version 0.3 the rollup found the customers of a fee that an edit added. It may not have reached all of them. */
+async function handOverFees(ctx: MutationCtx, sinceMs: number): Promise<void> {
+  for (const { key, fee } of await listPlans(ctx))
+    if (fee !== undefined) await scheduleFeeWatch(ctx, key, sinceMs);
 }
 
 /** In health, the worker's last good run is the time of its figures. */

@@ -14,7 +14,7 @@ import {
   listStatements,
   readCustomerStatement,
 } from "./model/statements/customerStatements";
-import { announceFees, feesToAnnounce } from "./model/statements/feeStatements";
+import { announceFees, feesToAnnounce, watchCustomersOfPlan } from "./model/statements/feeStatements";
 import { afterArgs } from "./tables/validators";
 
 /** Statements of any customer, and the worker that announces those of ended cycles. */
@@ -114,5 +114,15 @@ export const announce = internalMutation({
     return await ("feature" in row
       ? announceMeter(ctx, row, Date.now())
       : announceFees(ctx, row, Date.now()));
+  },
+});
+
+export const watchPlan = internalMutation({
+  args: { planKey: v.string(), sinceMs: v.number(), cursor: cursorValidator },
+  returns: v.null(),
+  handler: async (ctx, args): Promise<null> => {
+    const cursor = await watchCustomersOfPlan(ctx, args);
+    if (cursor !== null) await ctx.scheduler.runAfter(0, internal.statements.watchPlan, { ...args, cursor });
+    return null;
   },
 });

@@ -86,6 +86,7 @@ import type * as model_catalog_modelAccess from "../model/catalog/modelAccess.js
 import type * as model_catalog_models from "../model/catalog/models.js";
 import type * as model_catalog_packs from "../model/catalog/packs.js";
 import type * as model_catalog_pendingEdits from "../model/catalog/pendingEdits.js";
+import type * as model_catalog_planFollowUps from "../model/catalog/planFollowUps.js";
 import type * as model_catalog_planPatch from "../model/catalog/planPatch.js";
 import type * as model_catalog_planPreview from "../model/catalog/planPreview.js";
 import type * as model_catalog_planWarnings from "../model/catalog/planWarnings.js";
@@ -400,6 +401,7 @@ declare const fullApi: ApiFromModules<{
   "model/catalog/models": typeof model_catalog_models;
   "model/catalog/packs": typeof model_catalog_packs;
   "model/catalog/pendingEdits": typeof model_catalog_pendingEdits;
+  "model/catalog/planFollowUps": typeof model_catalog_planFollowUps;
   "model/catalog/planPatch": typeof model_catalog_planPatch;
   "model/catalog/planPreview": typeof model_catalog_planPreview;
   "model/catalog/planWarnings": typeof model_catalog_planWarnings;

@@ -16,6 +16,7 @@ import { planSaleFields } from "../../tables/validators";
 import { recordAct } from "../records/auditLog";
 import { checkKeyAndName, quantityFeatures } from "./features";
 import { withdrawFromSale } from "./hostedPage";
+import { schedulePlanFollowUps } from "./planFollowUps";
 import { changedModels } from "./models";
 import { checkImmediateEdit, customersOfPlan } from "./pendingEdits";
 import { planPreviewValidator, previewEdit } from "./planPreview";
@@ -221,6 +222,7 @@ async function writePlan(
   }
   // A correction also reaches the customers that have left the plan.
   await markPlanChanged(ctx, correctsFee ? null : planKey);
+  if (row !== null) await schedulePlanFollowUps(ctx, row, plan, nowMs);
 }
 
 /** Earlier statements keep their prices, which are stored apart from the plan. */

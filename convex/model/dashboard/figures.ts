@@ -71,7 +71,7 @@ function lastKnownLimit(row: LimitRow | null): FeatureBalance["limitUnits"] {
 export async function readFigures(
   state: GateState,
   { statement, billed }: BilledStatement,
-): Promise<Figures & { dueAtMs: number | null; hasFees: boolean }> {
+): Promise<Figures & { dueAtMs: number | null }> {
   const { status, gauge, balances, endsMs } = await readStanding(state);
   const charges = sumByKey(
     [...billed, ...statement.fees, ...statement.adjustments].flatMap(({ currency, amount }) =>
@@ -81,7 +81,6 @@ export async function readFigures(
   const prepaid = sumByKey(balances.map((each) => [each.feature, String(each.prepaidLeftUnits)]));
   const counts = { [status]: "1", ...(billed.some(({ amount }) => amount === null) && { unpriced: "1" }) };
   const [largest] = largestFirst(charges);
-  const hasFees = statement.fees.length > 0;
   const hasUsage = balances.some((each) => each.usedUnits + each.prepaidUsedUnits > 0);
   const isEditPending = ((await state.plan())?.deferredAtMs ?? -Infinity) >= state.cycle.startMs;
   const changesMs =
@@ -94,7 +93,6 @@ export async function readFigures(
     amount: Number(largest?.[1] ?? 0),
     usedUnits: statement.lines.reduce((total, line) => total + usageOf(line) - line.correctionUnits, 0),
     share: shareOf(gauge),
-    hasFees,
     dueAtMs: changesMs.length === 0 ? null : changesMs.reduce((a, b) => Math.min(a, b)),
   };
 }

@@ -8,7 +8,6 @@ import { callTallyValidator, figureFields } from "../../tables/business";
 import { planOf } from "../customers/customers";
 import { listFeatures } from "../catalog/features";
 import { GateState } from "../gate/state";
-import { watchFees } from "../statements/feeStatements";
 import { readBilledStatement } from "../statements/statement";
 import { accountAt } from "../terms/nextPlan";
 import { readFigures } from "./figures";
@@ -28,7 +27,6 @@ const RETRY_MS = 5 * MINUTE_MS;
 export const computedValidator = v.object({
   id: v.id("customerRollups"),
   version: v.number(),
-  hasFees: v.optional(v.boolean()),
   statements: v.optional(summariesValidator),
   /** Null if they could not be computed. */
   figures: v.union(
@@ -60,7 +58,7 @@ export async function computeDue(ctx: Reader, nowMs: number): Promise<Computed[]
       const account = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
       const state = new GateState(ctx, account, nowMs);
       const current = await readBilledStatement(ctx, account, undefined, nowMs);
-      const { hasFees, ...figures } = await readFigures(state, current);
+      const figures = await readFigures(state, current);
       const statements = await summarizeStatements(state, current, progress, Math.max(1, left - 1));
       left -= statements.summaries.length;
       const counted = await countCalls(state, callTally);
@@ -73,7 +71,6 @@ export async function computeDue(ctx: Reader, nowMs: number): Promise<Computed[]
       computed.push({
         id,
         version,
-        hasFees,
         statements,
         figures: {
           ...figures,
@@ -102,11 +99,9 @@ export async function storeComputed(
   nowMs: number,
 ): Promise<void> {
   let { totals } = state;
-  for (const { id, version, hasFees, statements, figures } of computed) {
+  for (const { id, version, statements, figures } of computed) {
     const row = await ctx.db.get(id);
     if (row?.version !== version) continue;
-    // An edit that adds a fee writes only its plan, so this is where its customers are found.
-    if (hasFees) await watchFees(ctx, row.accountId, nowMs);
     const change = figures ?? {
       totals: { ...row.totals, counts: { ...row.totals.counts, failed: "1" } },
       dueAtMs: nowMs + RETRY_MS,

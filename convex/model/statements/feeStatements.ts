@@ -3,6 +3,8 @@ import { type Cycle, cycleAt, cyclesOfMonth } from "../../../lib/billing/cycle";
 import { must } from "../../../lib/shared/assert";
 import type { DataModel, Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { nextCursor } from "../../lib/lookups";
+import { findPlanOf } from "../catalog/plans";
 import { SETTLED_AGE_MS } from "../ledger/entrySums";
 import { feesOf } from "../terms/fees";
 import { AccountReader } from "../terms/reader";
@@ -11,6 +13,9 @@ import { announceStatement } from "./closing";
 import { withOwnerId } from "./customerStatements";
 
 /** A fee or an adjustment is owed without usage, and so without a meter. A row of `feeStatements` follows such a customer's cycles instead. */
+
+/** A small page rarely conflicts with a change of one of its customers. */
+const CUSTOMERS_PAGE = 100;
 
 /** Call it when a customer gets a fee or an adjustment, or its cycle changes. */
 export async function watchFees(ctx: MutationCtx, accountId: Id<"accounts">, nowMs: number): Promise<void> {
@@ -24,6 +29,19 @@ export async function watchFees(ctx: MutationCtx, accountId: Id<"accounts">, now
   const cycleEndMs = cycleFrom(account, fromMs, row?.emptyCycle).endMs;
   if (row === null) await ctx.db.insert("feeStatements", { accountId, fromMs, cycleEndMs });
   else if (row.cycleEndMs !== cycleEndMs) await ctx.db.patch(row._id, { cycleEndMs });
+}
+
+/** Watches one page of the customers of a plan that has had a fee since `sinceMs`. Returns the next page's cursor. */
+export async function watchCustomersOfPlan(
+  ctx: MutationCtx,
+  { planKey, sinceMs, cursor }: { planKey: string; sinceMs: number; cursor: string | null },
+): Promise<string | null> {
+  const page = await ctx.db
+    .query("accounts")
+    .withIndex("by_local_plan", (q) => q.eq("localPlanKey", planKey).eq("deletedAtMs", null))
+    .paginate({ numItems: CUSTOMERS_PAGE, cursor });
+  for (const { _id } of page.page) await watchFees(ctx, _id, sinceMs);
+  return nextCursor(page);
 }
 
 export function feesToAnnounce(
@@ -47,7 +65,10 @@ export async function announceFees(
   const hasEnded = cycle.endMs <= nowMs - SETTLED_AGE_MS;
   const emptyCycle = hasEnded && cycle.startMs === cycle.endMs ? cycle.name : row.emptyCycle;
   const next = hasEnded ? cycleFrom(account, cycle.endMs, emptyCycle) : cycle;
-  const isLast = next.endMs > nowMs && !(await owesWithoutUsage(reader, next));
+  // A fee from a deferred edit starts in a later cycle.
+  const hasPlanFee =
+    account.deletedAtMs === null && (await findPlanOf(ctx, reader.account))?.fee !== undefined;
+  const isLast = next.endMs > nowMs && !hasPlanFee && !(await owesWithoutUsage(reader, next));
   if (isLast) await ctx.db.delete(row._id);
   else await ctx.db.patch(row._id, { fromMs: next.startMs, cycleEndMs: next.endMs, emptyCycle });
   if (!hasEnded || !(await owesWithoutUsage(reader, cycle))) return false;
