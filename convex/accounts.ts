@@ -5,6 +5,7 @@ import { checkPageSize } from "./lib/pagination";
 import { requireFeature } from "./model/catalog/features";
 import { readRate } from "./model/terms/rate";
 import { recordAct } from "./model/records/auditLog";
+import { reviewOverrides } from "./model/customers/overrideReviews";
 import { moveFees, moveNextPlan } from "./model/customers/subscription";
 import { setAnchor } from "./model/ledger/cycleAnchor";
 import { operatorMutation, operatorQuery, refuse, sessionOwner } from "./lib/functions";
@@ -117,6 +118,7 @@ export const setLimit = operatorMutation({
     }
     const details = { feature, before: fixed?.limitUnits ?? null, wasSet: fixed !== null, after: limitUnits };
     await recordAct(ctx, { actor: ctx.actor, action: "limit_set", accountId, details, nowMs });
+    await reviewOverrides(ctx, account, nowMs);
     return { kind: "set" as const, feature, limitUnits, setAtMs: nowMs };
   },
 });
@@ -140,6 +142,7 @@ export const removeLimit = operatorMutation({
         nowMs: Date.now(),
       });
     }
+    await reviewOverrides(ctx, account, Date.now());
     return { kind: "removed" as const };
   },
 });

@@ -1,8 +1,11 @@
 import { type Infer, v } from "convex/values";
 import { checkUnits } from "../lib/shared/units";
+import { internal } from "./_generated/api";
 import type { Doc } from "./_generated/dataModel";
-import type { QueryCtx } from "./_generated/server";
+import { internalMutation, type QueryCtx } from "./_generated/server";
 import { externalIdOf } from "./model/accounts/accounts";
+import { recheckOverrideReviews } from "./model/customers/overrideReviews";
+import { removeExcessOverrides } from "./model/customers/overrides";
 import { recordAct } from "./model/records/auditLog";
 import { operatorMutation, operatorQuery, refuse } from "./lib/functions";
 import { nextCursor } from "./lib/lookups";
@@ -47,10 +50,7 @@ export const list = operatorQuery({
   },
 });
 
-/**
- * Decides a review. Late usage is booked and signed in this one transaction; of everything else a person can only say
- * that it was seen, with a note of what was done about it.
- */
+/** Stores a decision, and in the same transaction corrects late usage or removes overrides. */
 export const decide = operatorMutation({
   args: { reviewId: v.string(), ...decisionArgs },
   returns: v.union(
@@ -79,6 +79,8 @@ export const decide = operatorMutation({
       const { decision } = args;
       const signed = { status: "decided" as const, decision, decidedBy: ctx.actor, decidedAtMs: nowMs, note };
       await ctx.db.patch(review._id, signed);
+      if (decision === "remove_overrides" && review.accountId !== null)
+        await removeExcessOverrides(ctx, review.accountId, ctx.actor, nowMs);
       await recordAct(ctx, {
         actor: ctx.actor,
         action: "review_decided",
@@ -99,5 +101,15 @@ export const decide = operatorMutation({
       review: await viewForApi(ctx, (await ctx.db.get(review._id))!),
       entries,
     };
+  },
+});
+
+export const recheckOverrides = internalMutation({
+  args: { cursor: v.union(v.string(), v.null()) },
+  returns: v.null(),
+  handler: async (ctx, args): Promise<null> => {
+    const cursor = await recheckOverrideReviews(ctx, args.cursor, Date.now());
+    if (cursor !== null) await ctx.scheduler.runAfter(0, internal.reviews.recheckOverrides, { cursor });
+    return null;
   },
 });

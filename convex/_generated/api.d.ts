@@ -99,6 +99,7 @@ import type * as model_customers_deletion from "../model/customers/deletion.js";
 import type * as model_customers_entitlements from "../model/customers/entitlements.js";
 import type * as model_customers_linkOwner from "../model/customers/linkOwner.js";
 import type * as model_customers_openAccount from "../model/customers/openAccount.js";
+import type * as model_customers_overrideReviews from "../model/customers/overrideReviews.js";
 import type * as model_customers_overrides from "../model/customers/overrides.js";
 import type * as model_customers_pause from "../model/customers/pause.js";
 import type * as model_customers_planChanges from "../model/customers/planChanges.js";
@@ -414,6 +415,7 @@ declare const fullApi: ApiFromModules<{
   "model/customers/entitlements": typeof model_customers_entitlements;
   "model/customers/linkOwner": typeof model_customers_linkOwner;
   "model/customers/openAccount": typeof model_customers_openAccount;
+  "model/customers/overrideReviews": typeof model_customers_overrideReviews;
   "model/customers/overrides": typeof model_customers_overrides;
   "model/customers/pause": typeof model_customers_pause;
   "model/customers/planChanges": typeof model_customers_planChanges;

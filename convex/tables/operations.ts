@@ -218,6 +218,7 @@ export const operationTables = {
       v.literal("customer_taken"),
       v.literal("cycle_differs"),
       v.literal("default_organization"),
+      v.literal("own_limits"),
       v.literal("stripe_paused"),
       v.literal("stripe_mismatch"),
       v.literal("stripe_customer_missing"),

@@ -6074,7 +6074,10 @@ export interface Operations {
   decideReview: {
     input: {
       reviewId: string;
-      decision: "carry_over" | "write_off" | "accept";
+      /**
+       * remove_overrides resolves an own_limits review by removing the settings that exceed the plan's
+       */
+      decision: "carry_over" | "write_off" | "accept" | "remove_overrides";
       /**
        * The total billed for the closed meter. Required if the last report was not confirmed. In a Stripe review, the total at Stripe
        */
@@ -6084,7 +6087,7 @@ export interface Operations {
        */
       ledgerUnits?: number;
       /**
-       * Required if the decision creates no ledger entries
+       * Required if the decision creates no ledger entries, except for an own_limits review
        */
       note?: string;
     };

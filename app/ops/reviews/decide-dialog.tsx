@@ -16,11 +16,12 @@ import { type GapChoice, gapChoicesOf, summaryOf } from "./amounts.ts";
 import { Choices } from "./choices.tsx";
 import {
   consequenceOf,
-  type Decision,
+  type AnyDecision,
   DECISIONS,
   kindOf,
   LATE_DECISIONS,
   notSignedText,
+  OVERRIDE_CHOICES,
   type ReviewView,
 } from "./words.ts";
 
@@ -34,7 +35,10 @@ export function DecideDialog(props: {
   const { review, userId, isOpen, onClose } = props;
   const { late, read } = review;
   const decide = useMutation(api.reviews.decide);
-  const [decision, setDecision] = useState<Decision | null>(late === null ? "accept" : null);
+  const isOwnLimits = review.kind === "own_limits";
+  const [decision, setDecision] = useState<AnyDecision | null>(
+    late === null && !isOwnLimits ? "accept" : null,
+  );
   // What was read is chosen already; a person may know better.
   const possible = late === null ? [] : [late.sentUnits, late.maybeSentUnits];
   const [chosen, setBilled] = useState(
@@ -49,7 +53,7 @@ export function DecideDialog(props: {
   const gapChoices = gapChoicesOf(review.difference, unitName);
   const [gapChoice, setGapChoice] = useState<GapChoice["value"] | null>(null);
   const gap = gapChoices.find(({ value }) => value === gapChoice);
-  const needsNote = late === null && gapChoices.length === 0;
+  const needsNote = late === null && !isOwnLimits && gapChoices.length === 0;
   const sending = useSending<string>(onClose);
 
   const mustSayBilled = late !== null && late.maybeSentUnits !== null;
@@ -144,6 +148,7 @@ export function DecideDialog(props: {
           />
         </>
       )}
+      {isOwnLimits && <Choices choices={OVERRIDE_CHOICES} value={decision} onChoose={setDecision} />}
       {gapChoices.length > 0 && <Choices choices={gapChoices} value={gapChoice} onChoose={setGapChoice} />}
       {review.kind === "stripe_mismatch" && gapChoices.length === 0 && (
         <p className="text-sm">

@@ -9,7 +9,7 @@ import { useUnitName } from "../accounts/customer-cells.tsx";
 import { Actor } from "../actor.tsx";
 import { OwnerLink } from "../owner-link.tsx";
 import { summaryOf } from "./amounts.ts";
-import { type Decision, DECISIONS, kindOf, type ReviewView } from "./words.ts";
+import { type AnyDecision, DECISIONS, kindOf, type ReviewView } from "./words.ts";
 
 const METER_KINDS: readonly string[] = [
   "late_usage",
@@ -32,7 +32,7 @@ export function ReviewItem({ review, onDecide }: { review: ReviewView; onDecide:
           <h3 className="flex flex-wrap items-center gap-2 text-sm font-semibold">
             {name}
             {review.decision !== null && (
-              <Badge tone="good">{DECISIONS[review.decision as Decision]?.done ?? review.decision}</Badge>
+              <Badge tone="good">{DECISIONS[review.decision as AnyDecision]?.done ?? review.decision}</Badge>
             )}
           </h3>
           <p className="flex flex-wrap items-center gap-x-2 text-sm text-muted">

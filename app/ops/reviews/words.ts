@@ -3,7 +3,9 @@ import type { api } from "../../../convex/_generated/api";
 import { formatUnits } from "../../components/format.ts";
 
 export type ReviewView = FunctionReturnType<typeof api.screensOperators.reviews>["reviews"][number];
-export type Decision = FunctionArgs<typeof api.reviews.decide>["decision"];
+export type AnyDecision = FunctionArgs<typeof api.reviews.decide>["decision"];
+/** A decision about usage. */
+export type Decision = Exclude<AnyDecision, "remove_overrides">;
 
 type Known = NonNullable<FunctionArgs<typeof api.screensOperators.reviews>["kind"]>;
 
@@ -67,6 +69,11 @@ export const KINDS: Record<Known, { name: string; about: string }> = {
     about:
       "What the customer pays no longer matches what it has. Settle the difference in Stripe, or accept it.",
   },
+  own_limits: {
+    name: "Overrides without a paid plan",
+    about:
+      "Overrides stay after a plan change, so this customer gets more than its plan allows at no charge. Remove or keep them.",
+  },
   dead_event: {
     name: "Billing event failed",
     about: "The event ran out of attempts or cannot be applied. Inspect and replay it in the inbox.",
@@ -116,11 +123,25 @@ export function kindOf(kind: string): { name: string; about: string } {
   return KINDS[kind as Known] ?? { name: kind, about: "" };
 }
 
-export const DECISIONS: Record<Decision, { name: string; done: string }> = {
+export const DECISIONS: Record<AnyDecision, { name: string; done: string }> = {
   carry_over: { name: "Carry over", done: "Carried over" },
   write_off: { name: "Write off", done: "Written off" },
   accept: { name: "Accept difference", done: "Accepted" },
+  remove_overrides: { name: "Remove overrides", done: "Overrides removed" },
 };
+
+export const OVERRIDE_CHOICES = [
+  {
+    value: "remove_overrides",
+    name: DECISIONS.remove_overrides.name,
+    consequence: "The plan's values replace these settings now. Other overrides stay.",
+  },
+  {
+    value: "accept",
+    name: "Keep overrides",
+    consequence: "The customer keeps these settings in every cycle.",
+  },
+] as const;
 
 export const LATE_DECISIONS: readonly Decision[] = ["carry_over", "write_off", "accept"];
 

@@ -11,6 +11,11 @@ export async function schedulePlanFollowUps(
   nowMs: number,
 ): Promise<void> {
   if (before.fee === undefined && after.fee !== undefined) await scheduleFeeWatch(ctx, before.key, nowMs);
+  const review = await ctx.db
+    .query("reviews")
+    .withIndex("by_kind_subject_status", (q) => q.eq("kind", "own_limits"))
+    .first();
+  if (review !== null) await ctx.scheduler.runAfter(0, internal.reviews.recheckOverrides, { cursor: null });
 }
 
 /** Makes sure that the statements of the plan's customers are announced, also without usage. */

@@ -30,6 +30,7 @@ import { insertAccount } from "../accounts/accounts";
 import { readAccount } from "../terms/reader";
 import { obstaclesOf } from "./deletion";
 import { type KindeOwner, linkOwner } from "./linkOwner";
+import { reviewOverrides } from "./overrideReviews";
 import { hasUsage, mergeAccounts } from "../accounts/merge";
 import { buryAccount } from "../accounts/softDelete";
 import { accountSubject, recordOwnEdit } from "../catalog/history";
@@ -208,6 +209,7 @@ export async function saveCustomer(
     const values = { details, before: before && auditDetails(before) };
     await recordAct(ctx, { actor, action: "customer_saved", accountId, ...values, nowMs });
   }
+  if (known !== null) await reviewOverrides(ctx, known, nowMs);
   return { customer, created: known === null };
 }
 
@@ -307,5 +309,6 @@ export async function deleteCustomer(
       "Cancel the subscription first, with DELETE /customers/{externalId}/subscription",
     );
   await buryAccount(ctx, await endSubscription(ctx, account, nowMs), nowMs);
+  await reviewOverrides(ctx, account, nowMs);
   await recordAct(ctx, { actor, action: "account_deleted", accountId: account._id, details: {}, nowMs });
 }

@@ -1,13 +1,14 @@
 import { type Infer, v } from "convex/values";
 import { limitsValidator, unitsValidator } from "../../../lib/pricing/fields";
-import type { Doc } from "../../_generated/dataModel";
+import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { findBilling } from "../../lib/lookups";
 import { ownLimitUnits } from "../terms/limits";
 import { ownRateOf } from "../terms/rate";
 import { AccountReader } from "../terms/reader";
 import { termsAt } from "../terms/terms";
-import { requireExternalId } from "./openAccount";
+import { requireExternalId, requireOpenAccount } from "./openAccount";
+import { excessOverrides } from "./overrideReviews";
 import { recordAct } from "../records/auditLog";
 import { type CustomerChange, saveCustomer, setOwnRate } from "./customers";
 import { capValidator } from "../../../lib/gate/validators";
@@ -59,6 +60,26 @@ export async function resetOverride(
     const details = { before: own.jobsPerMinute, after: null };
     await recordAct(ctx, { actor, action: "rate_set", accountId, details, nowMs });
   }
+}
+
+/** Resolves an `own_limits` review. Overrides that restrict the customer stay. */
+export async function removeExcessOverrides(
+  ctx: MutationCtx,
+  accountId: Id<"accounts">,
+  actor: string,
+  nowMs: number,
+): Promise<void> {
+  const account = await requireOpenAccount(ctx, accountId);
+  const own = await readOverrides(ctx, account);
+  const change: CustomerChange = { externalId: requireExternalId(account) };
+  for (const { field, feature } of await excessOverrides(ctx, accountId, nowMs)) {
+    const left = changeWithout(
+      { ...own, [field]: change[field] ?? own[field] },
+      { kind: field === "limits" ? "limit" : field, feature },
+    );
+    Object.assign(change, left);
+  }
+  await saveCustomer(ctx, change, null, actor, nowMs);
 }
 
 /** Overrides the named caps of a feature with copies that do not count prepaid units. Their windows keep their usage. */

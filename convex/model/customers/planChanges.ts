@@ -23,6 +23,7 @@ import { storeAllowance } from "../terms/allowance";
 import { choiceOf } from "../terms/history";
 import { accountAt, isNextPlanDue, NO_NEXT_PLAN } from "../terms/nextPlan";
 import { readAccount } from "../terms/reader";
+import { reviewOverrides } from "./overrideReviews";
 
 /** Changes of a customer's plan, seats and cycle, now or later. */
 
@@ -80,6 +81,7 @@ export async function applyDuePlan(ctx: MutationCtx, account: Account, nowMs: nu
   await indexCustomer(ctx, accountId);
   const [details, before] = [{ plan: after.localPlanKey ?? null }, { plan: account.localPlanKey ?? null }];
   await recordAct(ctx, { actor: "schedule", action: "next_plan_applied", accountId, details, before, nowMs });
+  await reviewOverrides(ctx, account, nowMs);
   return must(await ctx.db.get(accountId), `account ${accountId} is missing`);
 }
 

@@ -12,7 +12,7 @@ import { undecidedLinesOf } from "./unreported";
 /** Opens reviews about a meter, and withdraws them when their cause is gone. */
 
 export interface Withdrawal {
-  readonly actor: "reporter" | "reconciler" | "Stripe";
+  readonly actor: "reporter" | "reconciler" | "Stripe" | "Holdfast";
   readonly note: string;
 }
 

@@ -30,7 +30,12 @@ import { termsAt } from "../terms/terms";
 
 /** Applies an operator's decision about a review. The rules for late usage are in lib/ledger/late-usage.ts. */
 
-const decisionValidator = v.union(v.literal("carry_over"), v.literal("write_off"), v.literal("accept"));
+const decisionValidator = v.union(
+  v.literal("carry_over"),
+  v.literal("write_off"),
+  v.literal("accept"),
+  v.literal("remove_overrides"),
+);
 
 export const decisionArgs = {
   decision: decisionValidator,
@@ -48,9 +53,12 @@ export async function applyDecision(
   args: DecisionArgs,
   nowMs: number,
 ): Promise<LateOutcome> {
-  if (review.late !== null) return await decideLate(ctx, review, review.late, args, nowMs);
+  const { decision } = args;
+  if (review.kind === "own_limits" || decision === "remove_overrides")
+    return decideOwnLimits(review, decision);
+  if (review.late !== null) return await decideLate(ctx, review, review.late, { ...args, decision }, nowMs);
   if (review.status === "decided") return { kind: "already_decided" };
-  if (args.decision !== "accept") {
+  if (decision !== "accept") {
     const message = `A ${review.kind} review has no usage to adjust and can only be accepted`;
     return { kind: "refused", code: "not_late", message };
   }
@@ -59,11 +67,26 @@ export async function applyDecision(
   return outcome ?? { kind: "decided", lateUnits: 0, removed: [] };
 }
 
+/** The caller removes the overrides after it has stored the decision, because that would withdraw an open review. */
+function decideOwnLimits(review: Doc<"reviews">, decision: DecisionArgs["decision"]): LateOutcome {
+  if (review.kind !== "own_limits")
+    refuse("invalid", "decision can be remove_overrides only for an own_limits review");
+  if (decision !== "accept" && decision !== "remove_overrides")
+    refuse("invalid", "decision must be accept or remove_overrides for an own_limits review");
+  if (review.status === "open") return { kind: "decided", lateUnits: 0, removed: [] };
+  if (review.decision === decision) return { kind: "already_decided" };
+  return {
+    kind: "refused",
+    code: "decided_otherwise",
+    message: `The review was already resolved with ${review.decision}`,
+  };
+}
+
 async function decideLate(
   ctx: MutationCtx,
   review: Doc<"reviews">,
   late: NonNullable<Doc<"reviews">["late"]>,
-  args: DecisionArgs,
+  args: DecisionArgs & { readonly decision: LateDecision },
   nowMs: number,
 ): Promise<LateOutcome> {
   const meterId = must(ctx.db.normalizeId("meters", review.subject), `${review.subject} is not a meter id`);

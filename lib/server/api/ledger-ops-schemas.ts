@@ -18,7 +18,11 @@ const reviewStatus = z
   .describe("withdrawn: the cause cleared before the review was resolved. The note has the reason");
 export const reviewsQuery = pageQuery.extend({ status: reviewStatus.default("open") });
 export const decideBody = z.strictObject({
-  decision: z.enum(["carry_over", "write_off", "accept"]),
+  decision: z
+    .enum(["carry_over", "write_off", "accept", "remove_overrides"])
+    .describe(
+      "remove_overrides resolves an own_limits review by removing the settings that exceed the plan's",
+    ),
   billedUnits: z
     .number()
     .int()
@@ -39,7 +43,7 @@ export const decideBody = z.strictObject({
     .string()
     .max(NOTE_LENGTH_MAX)
     .optional()
-    .describe("Required if the decision creates no ledger entries"),
+    .describe("Required if the decision creates no ledger entries, except for an own_limits review"),
 });
 export const evidenceQuery = pageQuery.extend({ accountId: id });
 export const auditLogQuery = pageQuery.extend({
