@@ -14,7 +14,7 @@ import {
   readOverrides,
   resetOverride,
 } from "./model/customers/overrides";
-import { isRefundable, listRefundable, refundableValidator } from "./model/usage/refundable";
+import { isRefundable, listRefundable, refundableValidator } from "./model/statements/refundable";
 import { customerRowValidator, listArgs, listCustomers } from "./model/dashboard/customerList";
 import { readStanding } from "./model/dashboard/figures";
 import {

@@ -239,6 +239,7 @@ import type * as model_statements_entryPages from "../model/statements/entryPage
 import type * as model_statements_entrySearch from "../model/statements/entrySearch.js";
 import type * as model_statements_entryViews from "../model/statements/entryViews.js";
 import type * as model_statements_feeStatements from "../model/statements/feeStatements.js";
+import type * as model_statements_refundable from "../model/statements/refundable.js";
 import type * as model_statements_statement from "../model/statements/statement.js";
 import type * as model_stripe_eventNames from "../model/stripe/eventNames.js";
 import type * as model_stripe_features from "../model/stripe/features.js";
@@ -272,7 +273,6 @@ import type * as model_usage_featureUsage from "../model/usage/featureUsage.js";
 import type * as model_usage_lateUsage from "../model/usage/lateUsage.js";
 import type * as model_usage_overLimit from "../model/usage/overLimit.js";
 import type * as model_usage_quantities from "../model/usage/quantities.js";
-import type * as model_usage_refundable from "../model/usage/refundable.js";
 import type * as model_usage_refunds from "../model/usage/refunds.js";
 import type * as onboarding from "../onboarding.js";
 import type * as operatorSessions from "../operatorSessions.js";
@@ -555,6 +555,7 @@ declare const fullApi: ApiFromModules<{
   "model/statements/entrySearch": typeof model_statements_entrySearch;
   "model/statements/entryViews": typeof model_statements_entryViews;
   "model/statements/feeStatements": typeof model_statements_feeStatements;
+  "model/statements/refundable": typeof model_statements_refundable;
   "model/statements/statement": typeof model_statements_statement;
   "model/stripe/eventNames": typeof model_stripe_eventNames;
   "model/stripe/features": typeof model_stripe_features;
@@ -588,7 +589,6 @@ declare const fullApi: ApiFromModules<{
   "model/usage/lateUsage": typeof model_usage_lateUsage;
   "model/usage/overLimit": typeof model_usage_overLimit;
   "model/usage/quantities": typeof model_usage_quantities;
-  "model/usage/refundable": typeof model_usage_refundable;
   "model/usage/refunds": typeof model_usage_refunds;
   onboarding: typeof onboarding;
   operatorSessions: typeof operatorSessions;
