@@ -15,6 +15,7 @@ import {
   resetOverride,
 } from "./model/customers/overrides";
 import { isRefundable, listRefundable, refundableValidator } from "./model/statements/refundable";
+import { AccountReader } from "./model/terms/reader";
 import { customerRowValidator, listArgs, listCustomers } from "./model/dashboard/customerList";
 import { readStanding } from "./model/dashboard/figures";
 import {
@@ -151,7 +152,7 @@ export const refundable = operatorQuery({
   args: { ...accountArg, cycle: v.string(), key: v.string() },
   returns: v.array(refundableValidator),
   handler: async (ctx, { accountId, ...filter }) =>
-    await listRefundable(ctx, (await requireAccount(ctx, accountId))._id, filter),
+    await listRefundable(new AccountReader(ctx, await requireAccount(ctx, accountId), Date.now()), filter),
 });
 
 export const refund = operatorMutation({

@@ -22,24 +22,9 @@ import { useKept } from "../../components/use-kept.ts";
 import { useList } from "../../components/use-list.ts";
 import { useUnitName } from "../accounts/customer-cells.tsx";
 import { OwnerLink } from "../owner-link.tsx";
-
-const CHARGE_NAMES: Readonly<Record<Exclude<Call["charge"]["kind"], "amount">, string>> = {
-  pending: "Pending",
-  none: "No charge",
-  included: "Included",
-  prepaid: "Prepaid",
-  refunded: "Refunded",
-  tiered: "On the statement",
-  unpriced: "Not known",
-};
+import { chargeText } from "./charge-text.tsx";
 
 const muted = (text: string): ReactNode => <span className="text-muted">{text}</span>;
-
-function chargeText({ charge }: Call): ReactNode {
-  return charge.kind === "amount"
-    ? formatMoney(charge.amount, charge.currency)
-    : muted(CHARGE_NAMES[charge.kind]);
-}
 
 function costText({ use, status, units, isEstimated }: Call): ReactNode {
   if (use?.cost !== undefined) return `${isEstimated ? "About " : ""}${formatMoney(use.cost, "USD")}`;

@@ -28,7 +28,7 @@ const PAGE = 25;
 /** Among many other jobs, a page may be short and still have a next one. */
 const JOBS_READ_MAX = 1_000;
 
-const chargeValidator = v.union(
+export const chargeValidator = v.union(
   v.object({ kind: v.literal("amount"), amount: v.string(), currency: v.string() }),
   v.object({
     /** With `tiered`, only the statement has an amount, because it depends on the cycle's other usage. */
@@ -119,7 +119,7 @@ export async function viewCalls(ctx: Reader, jobs: readonly Doc<"jobs">[], nowMs
 }
 
 /** What the entries' billable units add to the statement, or why they add nothing. */
-async function chargeOf(reader: AccountReader, all: readonly Doc<"entries">[]): Promise<Charge> {
+export async function chargeOf(reader: AccountReader, all: readonly Doc<"entries">[]): Promise<Charge> {
   const { ctx } = reader;
   const entries: Doc<"entries">[] = [];
   for (const entry of all) {

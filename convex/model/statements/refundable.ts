@@ -5,7 +5,9 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { findJobByKey } from "../../lib/lookups";
 import { gatedFeatures } from "../catalog/features";
-import { correctionsOf, findEntryByKey } from "../ledger/entries";
+import { findEntryByKey } from "../ledger/entries";
+import type { AccountReader } from "../terms/reader";
+import { chargeOf, chargeValidator } from "./callLog";
 
 /** The jobs and events that an operator can choose from for a refund. */
 
@@ -23,6 +25,8 @@ export const refundableValidator = v.object({
   units: v.number(),
   atMs: v.number(),
   isRefunded: v.boolean(),
+  modelName: v.union(v.string(), v.null()),
+  charge: chargeValidator,
 });
 
 export const isRefundable = (entry: Doc<"entries">): boolean =>
@@ -30,24 +34,27 @@ export const isRefundable = (entry: Doc<"entries">): boolean =>
 
 /** Those with exactly this key in any cycle, or without a key the newest of `cycle`. */
 export async function listRefundable(
-  ctx: Reader,
-  accountId: Id<"accounts">,
+  reader: AccountReader,
   { cycle, key }: { cycle: string; key: string },
 ): Promise<Infer<typeof refundableValidator>[]> {
+  const { ctx } = reader;
+  const accountId = reader.account._id;
   const found = key === "" ? await newestOf(ctx, accountId, cycle) : await withKey(ctx, accountId, key);
   const entries = found.filter(isRefundable).toSorted((a, b) => b.atMs - a.atMs);
   return await Promise.all(
     entries.slice(0, SHOWN).map(async (entry) => {
       const { _id: entryId, origin, feature, atMs } = entry;
       const job = origin.kind === "job" ? await ctx.db.get(origin.jobId) : null;
-      const isRefunded = (await correctionsOf(ctx, entryId)).some((each) => each.origin.kind === "take_back");
+      const charge = await chargeOf(reader, [entry]);
       return {
         entryId,
         key: job?.key ?? eventKeyOf(entry.key),
         feature,
         units: usageOf(entry),
         atMs,
-        isRefunded,
+        isRefunded: charge.kind === "refunded",
+        modelName: entry.model?.name ?? job?.metadata?.["model"] ?? null,
+        charge,
       };
     }),
   );

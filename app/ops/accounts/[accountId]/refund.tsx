@@ -4,13 +4,13 @@ import { useMutation, useQuery } from "convex/react";
 import { type ReactNode, useState } from "react";
 import { formatAmount } from "../../../../lib/shared/unit-text.ts";
 import { api } from "../../../../convex/_generated/api";
-import { Badge } from "../../../components/badge.tsx";
 import { Button } from "../../../components/button.tsx";
 import { FormDialog, formText } from "../../../components/form-dialog.tsx";
 import { SearchField } from "../../../components/list-controls.tsx";
 import { Loading } from "../../../components/states.tsx";
 import { Instant } from "../../../components/time.tsx";
 import { toast } from "../../../components/toast.tsx";
+import { chargeText } from "../../calls/charge-text.tsx";
 import { useUnitName } from "../customer-cells.tsx";
 
 interface Props {
@@ -91,10 +91,14 @@ function Choices({ accountId, cycle }: Props): ReactNode {
               <span className="block truncate font-mono">{row.key}</span>
               <span className="text-muted">
                 <Instant ms={row.atMs} />
+                {row.modelName !== null && <span className="block truncate">{row.modelName}</span>}
               </span>
             </span>
-            {row.isRefunded && <Badge>Refunded</Badge>}
-            <span className="tabular-nums">{formatAmount(row.units, unitName(row.feature))}</span>
+
+            <span className="text-right tabular-nums">
+              {formatAmount(row.units, unitName(row.feature))}
+              <span className="block text-xs">{chargeText(row)}</span>
+            </span>
           </label>
         ))}
       </div>
