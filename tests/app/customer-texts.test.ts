@@ -27,7 +27,7 @@ test.each([
   ["a provider's unknown price", { lines: [line(null, null, { reconciliation: "proven" }), usd, eur] }, null],
   ["an unknown price in one currency", { lines: [line(null, null), usd] }, null],
 ])("the total of a statement with %s", (_, fields, text) => {
-  const statement = { total: null, amount: null, currency: null, fees: [], ...fields };
+  const statement = { total: null, amount: null, currency: null, fees: [], adjustments: [], ...fields };
   expect(totalText(statement as unknown as Statement)).toBe(text);
 });
 

@@ -3,6 +3,7 @@
 import Link from "next/link";
 import type { ReactNode } from "react";
 import type { Statement } from "../../../convex/model/statements/statement.ts";
+import type { Adjustment } from "../../../lib/billing/adjustments.ts";
 import type { FeeLine } from "../../../lib/pricing/fees.ts";
 import { formatMoney, rounded } from "../../../lib/billing/money.ts";
 import { quotedPrice } from "../../../lib/business/price-per.ts";
@@ -40,16 +41,16 @@ export function moneyText(amount: string | null, currency: string | null): strin
 }
 
 /** Such as "$27.32", or "€51.15 and $27.32" after a change of currency. Null if there is no total. */
-export function totalText({ total, amount, currency, lines, fees }: Statement): string | null {
+export function totalText({ total, amount, currency, lines, fees, adjustments }: Statement): string | null {
   if (total !== null && currency !== null)
-    return moneyText(Number(total) === 0 ? (amount ?? total) : total, currency);
+    return moneyText(Number(total) === 0 && adjustments.length === 0 ? (amount ?? total) : total, currency);
   const billed = lines.filter(({ agreementId }) => agreementId !== null);
   // A provider may have a price that is unknown here, and a partial sum would understate its invoice.
   if (billed.some((line) => line.total === null && line.units !== 0 && line.reconciliation !== "kept_here"))
     return null;
   const owed = [
     ...billed.map((line) => [line.currency, line.total]),
-    ...fees.map((fee) => [fee.currency, fee.amount]),
+    ...[...fees, ...adjustments].map((each) => [each.currency, each.amount]),
   ];
   const totals = largestFirst(sumByKey(owed.flatMap(([key, value]) => (key && value ? [[key, value]] : []))));
   return totals.length > 1 ? totals.map(([key, value]) => moneyText(value, key)).join(" and ") : null;
@@ -124,6 +125,7 @@ interface Props {
   /** False for a paused customer, whose usage does not continue. */
   readonly hasProjection?: boolean;
   readonly nameOfPlan?: (planKey: string) => string;
+  readonly renderAction?: (adjustment: Adjustment) => ReactNode;
 }
 
 function columnsOf({
@@ -211,8 +213,25 @@ function feeColumns({ nameOfPlan = planName }: Props): Column<FeeLine>[] {
   ];
 }
 
+function adjustmentColumns({ renderAction }: Props): Column<Adjustment>[] {
+  return [
+    {
+      name: "Adjustment",
+      isWide: true,
+      cell: ({ reason }) => <span className="wrap-anywhere">{reason}</span>,
+    },
+    { name: "Added", cell: ({ createdAtMs }) => formatInstant(createdAtMs) },
+    {
+      name: "Amount",
+      isNumber: true,
+      cell: ({ amount, currency }) => <span className="font-semibold">{moneyText(amount, currency)}</span>,
+    },
+    ...(renderAction ? [{ name: "Actions", isActions: true, cell: renderAction }] : []),
+  ];
+}
+
 export function StatementLines(props: Props): ReactNode {
-  const { fees, lines } = props.statement;
+  const { fees, lines, adjustments } = props.statement;
   return (
     <>
       {fees.length > 0 && (
@@ -229,6 +248,14 @@ export function StatementLines(props: Props): ReactNode {
           columns={columnsOf(props)}
           rows={lines}
           keyOf={(line) => String(lines.indexOf(line))}
+        />
+      )}
+      {adjustments.length > 0 && (
+        <Table
+          label="Adjustments"
+          columns={adjustmentColumns(props)}
+          rows={adjustments}
+          keyOf={({ key }) => key}
         />
       )}
     </>

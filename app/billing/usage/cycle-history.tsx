@@ -3,6 +3,7 @@
 import { ReceiptText } from "lucide-react";
 import { type ReactNode, useMemo } from "react";
 import type { Statement } from "../../../convex/model/statements/statement.ts";
+import { isEmptyStatement } from "../../../lib/billing/statement.ts";
 import { DAY_MS } from "../../../lib/shared/durations.ts";
 import { noChargesText, StatementLines, totalText } from "../../app/statement/statement-lines.tsx";
 import { Chart, type ChartData } from "../../components/chart.tsx";
@@ -34,7 +35,7 @@ export function CycleHistory({
   if (read.kind !== "read") return <NotRead kind={read.kind} what="the statement" />;
   const statement = read.value;
   const hasFees = statement.fees.length > 0;
-  const title = hasFees ? "Total" : "Usage charges";
+  const title = hasFees || statement.adjustments.length > 0 ? "Total" : "Usage charges";
   const noCharges = noChargesText(statement, nameOfPlan);
   const total = totalText(statement);
   const features = new Map(statement.lines.map(({ feature, name }) => [feature, name]));
@@ -45,7 +46,7 @@ export function CycleHistory({
         title="Statement"
         about={`${formatInstant(statement.cycle.startMs)} to ${formatInstant(statement.cycle.endMs)}`}
       >
-        {statement.lines.length === 0 && !hasFees ? (
+        {isEmptyStatement(statement) ? (
           <Empty icon={ReceiptText} title="No usage in this cycle" />
         ) : (
           <>

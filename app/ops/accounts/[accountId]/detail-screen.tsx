@@ -20,6 +20,7 @@ import { useIsReadOnly } from "../../read-only.tsx";
 import { GaugeText, StatusBadge, usePlanName } from "../customer-cells.tsx";
 import { ActivityPanels } from "./activity-panels.tsx";
 import { ActsPanel, SettleOverdue } from "./acts-panel.tsx";
+import { AdjustStatement } from "./adjust-statement.tsx";
 import { DetailsColumn } from "./details-column.tsx";
 import { FeatureUsagePanel, UsagePanels } from "./feature-usage-panel.tsx";
 import { GrantCredits } from "./grant-credits.tsx";
@@ -89,6 +90,9 @@ export function DetailScreen({ accountId }: { accountId: string }): ReactNode {
       )}
     </>
   );
+  const adjust = !isAtProvider(account) && details.customer?.subscription === undefined && (
+    <AdjustStatement account={account} planCurrency={details.plan?.currency} />
+  );
   const keys = <KeysPanel accountId={accountId} />;
   const activity = <ActivityPanels accountId={accountId} cycle={cycle} />;
   return (
@@ -98,8 +102,8 @@ export function DetailScreen({ accountId }: { accountId: string }): ReactNode {
         <ScreenHead
           title={account.name}
           action={
-            isOpen &&
-            !isReadOnly && (
+            !isReadOnly &&
+            (isOpen ? (
               <div className="flex flex-wrap items-center gap-2">
                 <UsageLink
                   accountId={accountId}
@@ -107,9 +111,12 @@ export function DetailScreen({ accountId }: { accountId: string }): ReactNode {
                 />
                 <CreateKey accountId={accountId} />
                 <Refund accountId={accountId} cycle={cycle} />
+                {adjust}
                 <GrantCredits accountId={accountId} feature={feature} rows={rows} />
               </div>
-            )
+            ) : (
+              adjust
+            ))
           }
         >
           {[account.externalId, account.email].map(

@@ -21,7 +21,7 @@ import { useFeatures } from "../../../components/use-features.ts";
 import { readNow } from "../../../components/use-now.ts";
 import { useUnitName } from "../customer-cells.tsx";
 
-const newKey = (): string =>
+export const newKey = (): string =>
   `manual_${Array.from(crypto.getRandomValues(new Uint8Array(6)), (byte) => byte.toString(16).padStart(2, "0")).join("")}`;
 
 type Rows = FunctionReturnType<typeof api.usage.ofAccount>;

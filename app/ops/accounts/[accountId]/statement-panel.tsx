@@ -4,6 +4,7 @@ import { useQuery } from "convex/react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
 import type { Statement } from "../../../../convex/model/statements/statement.ts";
+import { isEmptyStatement } from "../../../../lib/billing/statement.ts";
 import { cyclesBefore } from "../../../app/entries/cycles-before.ts";
 import {
   moneyText,
@@ -15,7 +16,9 @@ import { formatInstant } from "../../../components/format.ts";
 import { FilterField } from "../../../components/list-controls.tsx";
 import { Figure, Figures, Panel } from "../../../components/panel.tsx";
 import { Loading } from "../../../components/states.tsx";
+import { useIsReadOnly } from "../../read-only.tsx";
 import { usePlanName } from "../customer-cells.tsx";
+import { ReverseAdjustment } from "./adjust-statement.tsx";
 
 export function StatementPanel({
   accountId,
@@ -35,6 +38,7 @@ export function StatementPanel({
   );
   const [chosen, choose] = useState("");
   const statement = useQuery(api.statements.ofAccount, { accountId, cycle: chosen || cycle });
+  const isReadOnly = useIsReadOnly();
   const planName = usePlanName();
   return (
     <Panel
@@ -57,7 +61,7 @@ export function StatementPanel({
     >
       {statement === undefined ? (
         <Loading what="the statement" rows={1} />
-      ) : statement.lines.length + statement.fees.length === 0 ? (
+      ) : isEmptyStatement(statement) ? (
         <p className="text-sm text-muted">No usage in this cycle.</p>
       ) : (
         <>
@@ -65,6 +69,17 @@ export function StatementPanel({
           <StatementLines
             statement={statement}
             hasLinks={false}
+            renderAction={
+              isReadOnly
+                ? undefined
+                : (adjustment) => (
+                    <ReverseAdjustment
+                      accountId={accountId}
+                      adjustment={adjustment}
+                      all={statement.adjustments}
+                    />
+                  )
+            }
             hasProjection={!isPaused}
             nameOfPlan={planName}
           />
@@ -84,7 +99,7 @@ function Total({
   nameOfPlan: (planKey: string) => string;
 }): ReactNode {
   const total = totalText(statement);
-  const { currency, isOpen, fees, projectedAmount } = statement;
+  const { currency, isOpen, fees, adjustments, projectedAmount } = statement;
   if (total === null) {
     const unknown = "There is no total, because some usage has no price";
     return <p className="text-sm text-muted">{noChargesText(statement, nameOfPlan) ?? unknown}.</p>;
@@ -93,7 +108,7 @@ function Total({
     <Figures>
       <Figure name={isOpen ? "Total so far" : "Total"}>{total}</Figure>
       {isOpen && !isPaused && statement.total !== null && projectedAmount !== null && (
-        <Figure name={fees.length > 0 ? "Projected usage" : "Projected"}>
+        <Figure name={fees.length + adjustments.length > 0 ? "Projected usage" : "Projected"}>
           {moneyText(projectedAmount, currency)}
         </Figure>
       )}

@@ -1,0 +1,153 @@
+"use client";
+
+import { useMutation, useQuery } from "convex/react";
+import { type ReactNode, useState } from "react";
+import { api } from "../../../../convex/_generated/api";
+import { type Adjustment, isReversal, REASON_LENGTH_MAX } from "../../../../lib/billing/adjustments.ts";
+import { formatMoney, times } from "../../../../lib/billing/money.ts";
+import { readTypedPrice } from "../../../../lib/business/typed-price.ts";
+import { cyclesBefore } from "../../../app/entries/cycles-before.ts";
+import { totalText } from "../../../app/statement/statement-lines.tsx";
+import { Button } from "../../../components/button.tsx";
+import { SelectField, TextField } from "../../../components/field.tsx";
+import { FormDialog, formText } from "../../../components/form-dialog.tsx";
+import { toast } from "../../../components/toast.tsx";
+import type { AccountView } from "./detail-screen.tsx";
+import { DialogButton } from "./detail.tsx";
+import { newKey } from "./grant-credits.tsx";
+
+interface Props {
+  readonly account: AccountView;
+  readonly planCurrency: string | undefined;
+}
+
+export function AdjustStatement(props: Props): ReactNode {
+  const adjust = useMutation(api.statements.adjust);
+  const [isOpen, setIsOpen] = useState(false);
+  // Kept until the adjustment is confirmed, so that a repeat adds nothing.
+  const [key, setKey] = useState(newKey);
+
+  async function submit(form: FormData): Promise<string | null> {
+    const currency = formText(form, "currency").toUpperCase();
+    const read = readTypedPrice(formText(form, "amount"), "unit", currency);
+    if ("error" in read) return read.error;
+    const isCredit = formText(form, "type") === "credit";
+    const amount = times(read.price, isCredit ? -1 : 1);
+    await adjust({
+      accountId: props.account.id,
+      key,
+      cycle: formText(form, "cycle"),
+      amount,
+      currency,
+      reason: formText(form, "reason"),
+    });
+    setKey(newKey());
+    toast.done(`${isCredit ? "Credited" : "Charged"} ${formatMoney(read.price, currency)}`);
+    return null;
+  }
+
+  return (
+    <>
+      <Button onClick={() => setIsOpen(true)}>Adjust statement</Button>
+      <FormDialog
+        title="Adjust a statement"
+        submitLabel="Add adjustment"
+        isOpen={isOpen}
+        onClose={() => setIsOpen(false)}
+        submit={submit}
+      >
+        <Fields {...props} />
+      </FormDialog>
+    </>
+  );
+}
+
+function Fields({ account, planCurrency }: Props): ReactNode {
+  const accountId = account.id;
+  const [cycle, setCycle] = useState(account.cycle.name);
+  const [currency, setCurrency] = useState<string>();
+  const first = useQuery(api.screensEntries.firstCycleOfAccount, { accountId }) ?? null;
+  const statement = useQuery(api.statements.ofAccount, { accountId, cycle });
+  return (
+    <>
+      <div className="grid grid-cols-2 items-start gap-4">
+        <TextField label="Amount" name="amount" inputMode="decimal" autoComplete="off" required />
+        <TextField
+          label="Currency"
+          name="currency"
+          required
+          value={currency ?? statement?.currency ?? planCurrency ?? ""}
+          onChange={({ target }) => setCurrency(target.value)}
+        />
+        <SelectField label="Type" name="type" hint="A credit lowers the total.">
+          <option value="credit">Credit</option>
+          <option value="charge">Charge</option>
+        </SelectField>
+        <SelectField
+          label="Cycle"
+          name="cycle"
+          hint={`Total: ${statement === undefined ? "…" : (totalText(statement) ?? "none")}`}
+          value={cycle}
+          onChange={({ target }) => setCycle(target.value)}
+        >
+          <option value={account.cycle.name}>This cycle</option>
+          {cyclesBefore(account.cycle.name, first, account.extraCycles).map((name) => (
+            <option key={name}>{name}</option>
+          ))}
+        </SelectField>
+      </div>
+      <TextField
+        label="Reason"
+        name="reason"
+        required
+        maxLength={REASON_LENGTH_MAX}
+        hint="The customer sees this on its statement. Holdfast moves no money."
+      />
+    </>
+  );
+}
+
+/** `all` are the adjustments of its cycle. They never change, so a position names one in the key of its reversal. */
+export function ReverseAdjustment({
+  accountId,
+  adjustment,
+  all,
+}: {
+  accountId: string;
+  adjustment: Adjustment;
+  all: readonly Adjustment[];
+}): ReactNode {
+  const adjust = useMutation(api.statements.adjust);
+  const { cycle, currency } = adjustment;
+  const key = `reversal_${cycle}_${all.indexOf(adjustment) + 1}`;
+  const amount = times(adjustment.amount, -1);
+  if (all.some((each) => each.key === key)) return <span className="text-muted">Reversed</span>;
+  if (!isReversal(all, { amount, currency })) return null;
+
+  async function submit(): Promise<null> {
+    const full = `Reversed: ${adjustment.reason}`;
+    await adjust({
+      accountId,
+      key,
+      cycle,
+      amount,
+      currency,
+      reason: full.length > REASON_LENGTH_MAX ? "Reversal" : full,
+    });
+    toast.done("Adjustment reversed");
+    return null;
+  }
+
+  return (
+    <DialogButton label="Reverse">
+      {(dialog) => (
+        <FormDialog {...dialog} title="Reverse this adjustment?" submitLabel="Reverse" submit={submit}>
+          <p className="text-sm text-muted">
+            This adds {formatMoney(amount, currency)} to the statement of {cycle}. Both adjustments stay on
+            it.
+          </p>
+        </FormDialog>
+      )}
+    </DialogButton>
+  );
+}
