@@ -15,7 +15,11 @@ interface Amounts {
 /** The fields of one feature's usage that `Balances` shows. */
 export interface BalancesData {
   readonly cycle: { readonly endMs: number };
-  readonly included: { readonly units: number; readonly usedUnits: number } | null;
+  readonly included: {
+    readonly units: number;
+    readonly usedUnits: number;
+    readonly rolledUnits?: number;
+  } | null;
   readonly grants: readonly (Amounts & { readonly key: string; readonly expiresAtMs: number | null })[];
   readonly caps: readonly (CapView & Amounts & { readonly resetsAtMs: number | null })[];
 }
@@ -31,7 +35,15 @@ export function Balances({ usage, isPlain = false }: { usage: BalancesData; isPl
   return (
     <ul className="flex flex-col gap-5 text-sm">
       {included !== null && (
-        <Balance name="Included" amounts={withoutHolds(included)}>
+        <Balance
+          name="Included"
+          amounts={withoutHolds(included)}
+          note={
+            included.rolledUnits
+              ? `${formatUnits(included.rolledUnits)} rolled over from earlier cycles`
+              : undefined
+          }
+        >
           Resets <Instant ms={cycle.endMs} />
         </Balance>
       )}

@@ -7,7 +7,7 @@ const limits = { tokens: 50_000 };
 /** Acme is on Metered, with its own limit. Hobby is free and has 100 tokens and 20 images. */
 async function openWithOwnLimit(): Promise<Shop> {
   const shop = await openShop({ plan: "metered", limits });
-  await shop.put("hobby", { limits: { tokens: 100, images: 20 } });
+  await shop.put("hobby", { limits: { tokens: 100, images: 20 }, maxOverage: { tokens: 100 } });
   return shop;
 }
 
@@ -61,10 +61,14 @@ test.each<[string, string | null, Steps]>([
   );
 });
 
-const own = { limits: { ...limits, images: 5 }, included: { tokens: 9, images: 2 } };
+const own = {
+  limits: { ...limits, images: 5 },
+  included: { tokens: 9, images: 2 },
+  maxOverage: { tokens: 101, images: 1 },
+};
 
 test.each([
-  ["remove_overrides", "accept", { limits: { images: 5 } }],
+  ["remove_overrides", "accept", { limits: { images: 5 }, maxOverage: { images: 1 } }],
   ["accept", "remove_overrides", own],
 ])("%s resolves the review once", async (decision, other, expected) => {
   const shop = await openWithOwnLimit();
@@ -75,7 +79,9 @@ test.each([
     statuses.push((await shop.operator(`POST /ops/reviews/${id}/decide`, { decision: each })).status);
   expect(statuses).toEqual([400, 200, 200, 409]);
   const { customer } = await shop.change({ name: "Acme" });
-  expect({ limits: customer.limits, included: customer.included }).toEqual(expected);
+  expect({ limits: customer.limits, included: customer.included, maxOverage: customer.maxOverage }).toEqual(
+    expected,
+  );
   expect(await shop.backend().readAll("reviews")).toMatchObject([{ status: "decided", decision }]);
 });
 

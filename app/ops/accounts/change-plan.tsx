@@ -11,7 +11,7 @@ import { refusalMessage } from "../../components/form-dialog.tsx";
 import { toast } from "../../components/toast.tsx";
 import { useKept } from "../../components/use-kept.ts";
 import { useSending } from "../../components/use-sending.ts";
-import { capText, includedTexts, limitTexts, priceTexts } from "../product/plan-terms.tsx";
+import { allowanceTexts, capText, includedTexts, limitTexts, priceTexts } from "../product/plan-terms.tsx";
 import { useUnitName } from "./customer-cells.tsx";
 
 export interface PlanHolder {
@@ -39,6 +39,7 @@ export function ChangePlanDialog(props: {
       terms: [
         ...limitTexts(plan, unitName),
         ...includedTexts(plan, unitName).map((text) => `${text} included`),
+        ...allowanceTexts(plan, unitName),
         ...(plan.caps ?? []).map((cap) => `at most ${capText(cap, unitName)}`),
         ...priceTexts(plan, unitName),
       ],

@@ -1,3 +1,4 @@
+import { RECORD_FIELDS } from "../../../lib/pricing/fields.ts";
 import { parseJson } from "../../../lib/shared/json.ts";
 import { planName } from "../../app/plan/plans.ts";
 import { formatInstant, formatUnits } from "../../components/format.ts";
@@ -12,7 +13,7 @@ const CODE = /^[a-z]+(?:_[a-z]+)+$/;
 /** Chosen by an operator, so an underscore in them is not a code's. */
 const TYPED = new Set(["name", "key", "feature", "upstreamModel"]);
 /** These are keyed by the operator's own features and flags, which are shown as typed. */
-const RECORDS = new Set(["limits", "included", "includedPerSeat", "lowBalance", "prices", "flags"]);
+const RECORDS = new Set<string>(RECORD_FIELDS);
 /** Other details can be anyone's text, which stays as it is even if it looks like JSON. */
 const NESTED = new Set([...RECORDS, "caps", "models", "nextPlan", "fee", "weights", "cost"]);
 

@@ -5,8 +5,10 @@ import type { PriceRule } from "../../../lib/billing/prices.ts";
 import { quotedPrice } from "../../../lib/business/price-per.ts";
 import { hoursOf } from "../../../lib/gate/caps.ts";
 import type { Cap } from "../../../lib/gate/types.ts";
+import { isProrated } from "../../../lib/pricing/allowance.ts";
+import { ownValue } from "../../../lib/shared/own-value.ts";
 import { formatAmount, unitAfter } from "../../../lib/shared/unit-text.ts";
-import { countOf } from "../../components/format.ts";
+import { countOf, formatUnits } from "../../components/format.ts";
 import { limitFigure } from "../../components/limit-text.ts";
 import type { Column } from "../../components/table.tsx";
 
@@ -14,10 +16,14 @@ import type { Column } from "../../components/table.tsx";
 
 type UnitName = (feature: string) => string;
 
-export function limitTexts({ limits }: LocalPlan, unitName: UnitName): string[] {
-  return Object.entries(limits).map(
-    ([feature, limitUnits]) => `${limitFigure({ limitUnits })} ${unitAfter(limitUnits, unitName(feature))}`,
-  );
+export function limitTexts({ limits, maxOverage = {} }: LocalPlan, unitName: UnitName): string[] {
+  return Object.entries(limits).map(([feature, limitUnits]) => {
+    const limit = `${limitFigure({ limitUnits })} ${unitAfter(limitUnits, unitName(feature))}`;
+    const overageUnits = ownValue(maxOverage, feature);
+    if (overageUnits === undefined) return limit;
+    const overage = overageUnits === 0 ? "no overage" : `overage up to ${formatUnits(overageUnits)}`;
+    return `${limitUnits === null ? unitName(feature) : limit}: ${overage}`;
+  });
 }
 
 export function includedTexts(
@@ -27,6 +33,15 @@ export function includedTexts(
   const texts = (units: Record<string, number>, per: string): string[] =>
     Object.entries(units).map(([feature, count]) => `${formatAmount(count, unitName(feature))}${per}`);
   return [...texts(included, ""), ...texts(includedPerSeat, " per seat")];
+}
+
+/** How included units are prorated and rolled over. */
+export function allowanceTexts(plan: LocalPlan, unitName: UnitName): string[] {
+  if (includedTexts(plan, unitName).length === 0 || !isProrated(plan)) return [];
+  const rolled = Object.entries(plan.rollover ?? {}).map(
+    ([feature, cycles]) => `${unitName(feature)} roll over for ${countOf(cycles, "cycle")}`,
+  );
+  return ["prorated", ...rolled];
 }
 
 export function priceTexts({ prices = {}, currency, fee }: LocalPlan, unitName: UnitName): string[] {
@@ -70,7 +85,10 @@ function lines(texts: readonly string[]): ReactNode {
 export function termColumns(unitName: UnitName): Column<LocalPlan>[] {
   return [
     { name: "Limits", cell: (plan) => lines(limitTexts(plan, unitName)) },
-    { name: "Included", cell: (plan) => lines(includedTexts(plan, unitName)) },
+    {
+      name: "Included",
+      cell: (plan) => lines([...includedTexts(plan, unitName), ...allowanceTexts(plan, unitName)]),
+    },
     { name: "Prices", cell: (plan) => lines(priceTexts(plan, unitName)) },
     {
       name: "Caps",

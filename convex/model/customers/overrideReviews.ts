@@ -23,7 +23,7 @@ const REVIEWS_PAGE = 50;
 
 /** Unlimited is `Infinity`. */
 interface Excess {
-  readonly field: "limits" | "included";
+  readonly field: "limits" | "included" | "maxOverage";
   readonly feature: string;
   readonly ownUnits: number;
   readonly planUnits: number;
@@ -83,7 +83,7 @@ export async function excessOverrides(
       const ownUnits = units ?? Infinity;
       return ownUnits > planUnits ? { field, feature, ownUnits, planUnits } : [];
     });
-  return [...excessOf("limits", 0), ...excessOf("included", 0)];
+  return [...excessOf("limits", 0), ...excessOf("included", 0), ...excessOf("maxOverage", Infinity)];
 }
 
 const isPaid = (plan: Doc<"plans"> | null): boolean => plan !== null && !isFreePlan(plan);

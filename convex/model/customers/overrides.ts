@@ -18,12 +18,16 @@ import { capValidator } from "../../../lib/gate/validators";
 export const overridesValidator = v.object({
   limits: limitsValidator,
   included: unitsValidator,
+  maxOverage: unitsValidator,
   caps: v.array(capValidator),
   jobsPerMinute: v.union(v.number(), v.null()),
 });
 
 export const overrideValidator = v.union(
-  v.object({ kind: v.union(v.literal("limit"), v.literal("included")), feature: v.string() }),
+  v.object({
+    kind: v.union(v.literal("limit"), v.literal("included"), v.literal("maxOverage")),
+    feature: v.string(),
+  }),
   v.object({ kind: v.literal("cap"), feature: v.string(), key: v.string() }),
   v.object({ kind: v.literal("rate") }),
 );
@@ -38,6 +42,7 @@ export async function readOverrides(
   return {
     limits,
     included: account.included ?? {},
+    maxOverage: account.maxOverage ?? {},
     caps: account.caps ?? [],
     jobsPerMinute: ownRateOf(await findBilling(ctx, account._id)) ?? null,
   };
@@ -115,6 +120,6 @@ function changeWithout(own: Infer<typeof overridesValidator>, override: Override
   }
   if (override.kind === "limit")
     return { limits: Object.fromEntries(Object.entries(own.limits).filter(isOther)) };
-  const included = Object.entries(own.included).filter(isOther);
-  return { included: included.length === 0 ? null : Object.fromEntries(included) };
+  const left = Object.entries(own[override.kind]).filter(isOther);
+  return { [override.kind]: left.length === 0 ? null : Object.fromEntries(left) };
 }

@@ -27,7 +27,7 @@ interface Row {
 }
 
 function rowsOf(
-  { limits, included, caps, jobsPerMinute }: Standing["overrides"],
+  { limits, included, maxOverage, caps, jobsPerMinute }: Standing["overrides"],
   plan: LocalPlan | undefined,
   isAtProvider: boolean,
   unitName: (feature: string) => string,
@@ -54,6 +54,12 @@ function rowsOf(
       override: { kind: "included", feature },
       own: formatUnits(units),
       inherited: inherited(plan?.included, feature),
+    })),
+    ...Object.entries(maxOverage).map(([feature, units]): Row => ({
+      name: `Maximum overage of ${unitName(feature)}`,
+      override: { kind: "maxOverage", feature },
+      own: formatUnits(units),
+      inherited: inherited(plan?.maxOverage, feature),
     })),
     ...caps.map((cap): Row => {
       const { feature, key } = cap;

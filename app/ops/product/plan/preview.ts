@@ -3,7 +3,7 @@ import type { PriceRule } from "../../../../lib/billing/prices.ts";
 import { quotedPrice } from "../../../../lib/business/price-per.ts";
 import { ownValue } from "../../../../lib/shared/own-value.ts";
 import { unitAfter } from "../../../../lib/shared/unit-text.ts";
-import { formatUnits } from "../../../components/format.ts";
+import { countOf, formatUnits } from "../../../components/format.ts";
 import { capText } from "../plan-terms.tsx";
 import type { PlanChange } from "./read-draft.ts";
 
@@ -23,22 +23,33 @@ export function previewOf(plan: PlanChange, unitName: (feature: string) => strin
   const features = new Set(Object.keys({ ...limits, ...plan.prices }));
   const clauses = [...features].map((feature) => {
     const name = unitName(feature);
-    const [limit, rule] = [ownValue(limits, feature), ownValue(plan.prices, feature)];
-    const [own, perSeat] = [plan.included, plan.includedPerSeat].map((units) =>
-      ownValue(units ?? {}, feature),
-    );
+    const rule = ownValue(plan.prices, feature);
+    const [own, perSeat, overage, cycles] = [
+      plan.included,
+      plan.includedPerSeat,
+      plan.maxOverage,
+      plan.rollover,
+    ].map((units) => ownValue(units ?? {}, feature));
     const included = [
       own && `${shortUnits(own)} ${unitAfter(own, name)}`,
       perSeat && `${shortUnits(perSeat)} ${unitAfter(perSeat, name)} per seat`,
     ]
       .filter(Boolean)
       .join(" and ");
-    const upTo = typeof limit === "number" ? `up to ${shortUnits(limit)}` : "";
-    if (included === "" && rule === undefined)
-      return `${upTo || "unlimited"} ${unitAfter(limit ?? null, name)}`;
+    // Without included units, all usage is overage.
+    const limit = Math.min(
+      ownValue(limits, feature) ?? Infinity,
+      included === "" ? (overage ?? Infinity) : Infinity,
+    );
+    const upTo = limit < Infinity ? `up to ${shortUnits(limit)}` : "";
+    if (included === "" && rule === undefined) return `${upTo || "unlimited"} ${unitAfter(limit, name)}`;
     const charge =
       rule !== undefined && `${included === "" ? `${name} at` : "then"} ${ruleText(rule, money)}`;
-    return [included && `${included} included`, charge, upTo].filter(Boolean).join(", ");
+    if (included === "") return [charge, upTo].filter(Boolean).join(", ");
+    const rollover = cycles ? ` (unused ones roll over for ${countOf(cycles, "cycle")})` : "";
+    const beyond =
+      overage === 0 ? ["no overage"] : [charge, overage && `at most ${shortUnits(overage)} more`];
+    return [`${included} included${rollover}`, ...beyond, upTo].filter(Boolean).join(", ");
   });
   const start = fee ? `${money(fee.amount)} ${fee.perSeat ? "per seat " : ""}a month` : "No monthly fee";
   const caps = (plan.caps ?? []).map((cap) => ` At most ${capText(cap, unitName)}.`);
