@@ -3,6 +3,7 @@ import { type Draft, draftOf, type FeatureDraft, NEW_PLAN } from "../../app/ops/
 import { previewOf } from "../../app/ops/product/plan/preview.ts";
 import { readDraft } from "../../app/ops/product/plan/read-draft.ts";
 import type { LocalPlan } from "../../convex/model/catalog/plans.ts";
+import type { FieldName } from "../../lib/pricing/fields.ts";
 
 const FEATURES = ["tokens", "emails", "constructor"].map((key) => ({ key, name: key }));
 
@@ -16,7 +17,7 @@ function read(fields: Partial<Draft>, tokens: Partial<FeatureDraft> = {}) {
 const tiers = (...upTo: string[]) => upTo.map((each, index) => ({ upTo: each, price: String(3 - index) }));
 
 test("saving a plan that was not edited changes none of its fields", () => {
-  const plan: LocalPlan = {
+  const plan: LocalPlan & Record<FieldName, unknown> = {
     key: "team",
     name: "Team",
     currency: "USD",
@@ -25,6 +26,9 @@ test("saving a plan that was not edited changes none of its fields", () => {
     included: { tokens: 0 },
     includedPerSeat: { tokens: 1900 },
     lowBalance: { tokens: 5 },
+    maxOverage: { tokens: 0 },
+    rollover: { tokens: 2 },
+    prorateIncluded: false,
     prices: {
       tokens: "0.000003",
       emails: { price: "0.90", perUnits: 1000 },
@@ -60,6 +64,12 @@ test("saving a plan that was not edited changes none of its fields", () => {
 
 test.each<[Partial<Draft>, Partial<FeatureDraft>, string]>([
   [{}, {}, "No monthly fee."],
+  [{}, { isUnlimited: true, maxOverage: "50" }, "No monthly fee, up to 50 tokens."],
+  [
+    { fee: "20" },
+    { isUnlimited: true, included: "100", price: "1", maxOverage: "0", rollover: "2" },
+    "$20 a month, 100 tokens included (unused ones roll over for 2 cycles), no overage.",
+  ],
   [
     { caps: [{ key: "daily", feature: "tokens", per: "day", by: "", units: "500" }] },
     { isUnlimited: true },
@@ -140,4 +150,17 @@ test.each<[string, Partial<Draft>, Partial<FeatureDraft>]>([
   ["flag 1", { flags: [true, false].map((isOn) => ({ key: "sso", isOn })) }, {}],
 ])("the field %s has the only error of %j with tokens %j", (field, fields, tokens) => {
   expect(Object.keys(read(fields, tokens).errors)).toEqual([field]);
+});
+
+test.each<[Partial<Draft>, boolean | null]>([
+  [{}, null],
+  [{ fee: "20" }, true],
+  [{ fee: "20", prorateIncluded: false }, null],
+  [{ prorateIncluded: true }, true],
+])("a new plan with %j has prorateIncluded %s", (fields, expected) => {
+  expect(read(fields).plan.prorateIncluded).toBe(expected);
+});
+
+test.each(["0", "13"])("a rollover of %s cycles is an error of its field", (rollover) => {
+  expect(Object.keys(read({}, { rollover }).errors)).toEqual(["tokens rollover"]);
 });

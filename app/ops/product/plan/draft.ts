@@ -3,6 +3,7 @@ import type { Feature } from "../../../../lib/billing/features.ts";
 import type { PriceRule } from "../../../../lib/billing/prices.ts";
 import { type PricePer, quotedPrice } from "../../../../lib/business/price-per.ts";
 import type { Cap } from "../../../../lib/gate/types.ts";
+import type { FieldName, FieldValue } from "../../../../lib/pricing/fields.ts";
 import { ownValue } from "../../../../lib/shared/own-value.ts";
 
 /** A plan as it is typed in the editor. `read-draft.ts` turns it back into a plan. */
@@ -19,13 +20,15 @@ export interface PriceDraft {
   readonly tiers: readonly TierDraft[];
 }
 
-export interface FeatureDraft extends PriceDraft {
+/** The plan fields that have one number per feature. */
+export type UnitsFieldName = {
+  [Name in FieldName]: FieldValue<Name> extends Record<string, number> ? Name : never;
+}[FieldName];
+
+export interface FeatureDraft extends PriceDraft, Readonly<Record<UnitsFieldName, string>> {
   readonly feature: Feature;
   readonly limit: string;
   readonly isUnlimited: boolean;
-  readonly included: string;
-  readonly includedPerSeat: string;
-  readonly lowBalance: string;
 }
 
 /** `counts` and `overrides` are those of the cap. Overrides have no fields, and are kept. */
@@ -37,6 +40,8 @@ export interface Draft {
   readonly currency: string;
   readonly fee: string;
   readonly isPerSeat: boolean;
+  /** Null until it is chosen for a new plan, which then prorates if it has a fee. */
+  readonly prorateIncluded: boolean | null;
   readonly features: readonly FeatureDraft[];
   readonly caps: readonly CapDraft[];
   readonly flags: readonly { readonly key: string; readonly isOn: boolean }[];
@@ -63,12 +68,15 @@ export function draftOf(plan: LocalPlan, features: readonly Feature[]): Draft {
     currency: plan.currency ?? "",
     fee: plan.fee?.amount ?? "",
     isPerSeat: plan.fee?.perSeat ?? false,
+    prorateIncluded: plan === NEW_PLAN ? null : (plan.prorateIncluded ?? false),
     features: features.map((feature) => ({
       feature,
       limit: text(ownValue(plan.limits, feature.key)),
       isUnlimited: ownValue(plan.limits, feature.key) === null,
       included: text(ownValue(plan.included, feature.key)),
       includedPerSeat: text(ownValue(plan.includedPerSeat, feature.key)),
+      maxOverage: text(ownValue(plan.maxOverage, feature.key)),
+      rollover: text(ownValue(plan.rollover, feature.key)),
       lowBalance: text(ownValue(plan.lowBalance, feature.key)),
       ...priceDraftOf(ownValue(plan.prices, feature.key)),
     })),

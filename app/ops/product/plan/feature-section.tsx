@@ -8,7 +8,26 @@ import { CheckField, SelectField, TextField } from "../../../components/field.ts
 import { Panel } from "../../../components/panel.tsx";
 import { UnitsField } from "../../../components/units-field.tsx";
 import { bindCheck, bindText, FIELD_GRID, itemsOf, type Part, partOf } from "./bind.ts";
-import { EMPTY_TIER, type FeatureDraft } from "./draft.ts";
+import { EMPTY_TIER, type FeatureDraft, type UnitsFieldName } from "./draft.ts";
+
+const UNITS_FIELDS: Readonly<
+  Record<UnitsFieldName, { label: string; hint: string; placeholder?: string; isAfterPrice?: true }>
+> = {
+  included: { label: "included", hint: "The free part of the limit." },
+  includedPerSeat: { label: "included per seat", hint: "Added for each seat." },
+  maxOverage: {
+    label: "maximum overage",
+    hint: "Enter 0 to stop at the included units.",
+    placeholder: "Up to the limit",
+    isAfterPrice: true,
+  },
+  rollover: { label: "rollover cycles", hint: "How long unused included units stay.", isAfterPrice: true },
+  lowBalance: {
+    label: "low balance",
+    hint: "Sends balance.low below this many prepaid units.",
+    isAfterPrice: true,
+  },
+};
 
 /** One feature's limit, included units and price. Clicks have only a price, and a quantity has only a limit. */
 export function FeatureSection({ part }: { part: Part<FeatureDraft> }): ReactNode {
@@ -16,18 +35,19 @@ export function FeatureSection({ part }: { part: Part<FeatureDraft> }): ReactNod
   const { key, name } = feature;
   const isQuantity = feature.kind === "quantity";
   const hasAllowance = !isQuantity && key !== FEATURE_CLICKS;
-  const units = (
-    field: "included" | "includedPerSeat" | "lowBalance",
-    label: string,
-    hint: string,
-  ): ReactNode => (
-    <UnitsField
-      label={`${name} ${label}`}
-      placeholder="None"
-      hint={hint}
-      {...bindText(part, field, `${key} ${field}`)}
-    />
-  );
+  const units = (place: "before" | "after"): ReactNode =>
+    hasAllowance &&
+    Object.entries(UNITS_FIELDS)
+      .filter(([, { isAfterPrice }]) => place === (isAfterPrice ? "after" : "before"))
+      .map(([field, { label, hint, placeholder = "None" }]) => (
+        <UnitsField
+          key={field}
+          label={`${name} ${label}`}
+          placeholder={placeholder}
+          hint={hint}
+          {...bindText(part, field as UnitsFieldName, `${key} ${field}`)}
+        />
+      ));
   return (
     <Panel id={`feature-${key}`} title={name}>
       <div className={FIELD_GRID}>
@@ -50,11 +70,9 @@ export function FeatureSection({ part }: { part: Part<FeatureDraft> }): ReactNod
             />
           </div>
         )}
-        {hasAllowance && units("included", "included", "The free part of the limit.")}
-        {hasAllowance && units("includedPerSeat", "included per seat", "Added for each seat.")}
+        {units("before")}
         {!isQuantity && <PriceFields part={part} />}
-        {hasAllowance &&
-          units("lowBalance", "low balance", "Sends balance.low below this many prepaid units.")}
+        {units("after")}
       </div>
       {["graduated", "volume"].includes(part.value.pricing) && <Tiers part={part} />}
     </Panel>

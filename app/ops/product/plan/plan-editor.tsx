@@ -5,11 +5,11 @@ import { SearchX } from "lucide-react";
 import { useRouter } from "next/navigation";
 import { type FormEvent, type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
-import type { LocalPlan } from "../../../../convex/model/catalog/plans.ts";
+import type { LocalPlan, SavedPlan } from "../../../../convex/model/catalog/plans.ts";
 import { type Feature, FEATURE_CLICKS } from "../../../../lib/billing/features.ts";
 import { BackLink } from "../../../components/back-link.tsx";
 import { Button, ButtonLink } from "../../../components/button.tsx";
-import { CheckField, ChoiceField, FormError, TextField } from "../../../components/field.tsx";
+import { CheckField, FormError, SelectField, TextField } from "../../../components/field.tsx";
 import { refusalMessage } from "../../../components/form-dialog.tsx";
 import { Panel, ScreenHead } from "../../../components/panel.tsx";
 import { Empty, Loading } from "../../../components/states.tsx";
@@ -20,16 +20,21 @@ import { AccessSection, CapsSection } from "./access-sections.tsx";
 import { bindCheck, bindText, FIELD_GRID, itemsOf, partOf } from "./bind.ts";
 import { draftOf, NEW_PLAN } from "./draft.ts";
 import { FeatureSection } from "./feature-section.tsx";
+import { FeeRiseDialog, useCanCorrectFee } from "./fee-changes.tsx";
 import { previewOf } from "./preview.ts";
 import { readDraft } from "./read-draft.ts";
 
 const PLANS_PATH = "/ops/product";
 
 const EFFECTS = {
-  now: "What you change here applies at once. A new price also applies to the open cycle, and a higher fee is prorated. Closed cycles do not change.",
+  now: "A new price also applies to the open cycle, and a higher fee is prorated. Closed cycles do not change.",
   next_cycle:
     "Each customer keeps today's terms until its next cycle. A customer that joins gets the new ones at once.",
 } as const;
+
+const OWED_FEE = "Unless you correct it, customers still owe the higher fee for their open cycle.";
+const CORRECTION =
+  "Open cycles will owe no more than this fee. Cycles that have closed need an adjustment on each customer's page.";
 
 /** Edits the plan with this key, or else a new one. */
 export function PlanEditor({ planKey }: { planKey: string | undefined }): ReactNode {
@@ -73,11 +78,31 @@ function PlanForm(props: {
   const isNew = stored === NEW_PLAN;
   const { plan, errors } = readDraft(draft, stored, props.taken);
   const part = { value: draft, onChange: setDraft, errors: isRefused ? errors : {} };
+  const canCorrect = useCanCorrectFee(plan, isNew);
+  const [isMistake, setIsMistake] = useState(false);
+  const [rise, setRise] = useState<SavedPlan["preview"]>();
+  const change = { ...plan, correctFee: canCorrect && isMistake };
+
+  /** The empty message keeps the editor open behind the confirmation. */
+  async function previewAndSend(): Promise<string | null> {
+    const preview = isNew ? undefined : (await save({ ...change, dryRun: true })).preview;
+    if (Number(preview?.maxAdditionalFee ?? 0) === 0) return await send();
+    setRise(preview);
+    return "";
+  }
+
+  async function confirmRise(): Promise<null> {
+    await send();
+    sending.close();
+    return null;
+  }
 
   async function send(): Promise<null> {
-    const { warnings } = await save(plan);
+    const { warnings } = await save(change);
     toast.done(`${plan.name} saved`);
-    for (const { message } of warnings) toast.kept("Check this plan", `${message}.`);
+    // The editor has already offered the correction.
+    for (const { code, message } of warnings)
+      if (code !== "fee_still_owed") toast.kept("Check this plan", `${message}.`);
     return null;
   }
 
@@ -87,7 +112,7 @@ function PlanForm(props: {
     setIsRefused(hasErrors);
     if (hasErrors) setTimeout(() => document.querySelector<HTMLElement>("[aria-invalid]")?.focus());
     else
-      void sending.send(() => send().catch(refusalMessage), {
+      void sending.send(() => previewAndSend().catch(refusalMessage), {
         noAnswer: "The request failed. Try again.",
         onDone: sending.close,
         onLateFault: (message) => toast.failed("Not saved", message),
@@ -95,83 +120,91 @@ function PlanForm(props: {
   }
 
   return (
-    <form className="flex flex-col gap-6" autoComplete="off" onSubmit={onSubmit}>
-      <div className="flex flex-col gap-3">
-        <BackLink href={PLANS_PATH}>All plans</BackLink>
-        <ScreenHead title={isNew ? "Add plan" : `Edit ${stored.name}`} docs="price-lists">
-          Limits and prices are per monthly cycle.
-        </ScreenHead>
-      </div>
-      <Panel id="plan" title="Plan">
-        <div className={FIELD_GRID}>
-          <TextField label="Name" maxLength={200} {...bindText(part, "name")} />
-          <TextField
-            label="Key"
-            maxLength={64}
-            disabled={!isNew}
-            hint="Used in API requests. It cannot be changed."
-            {...bindText(part, "key")}
-          />
-          <TextField label="Currency" placeholder="e.g. USD" {...bindText(part, "currency")} />
-          <div className="flex min-w-0 flex-col gap-1.5">
-            <TextField
-              label="Monthly fee"
-              inputMode="decimal"
-              placeholder="None"
-              {...bindText(part, "fee")}
-            />
-            <CheckField label="Per seat" {...bindCheck(part, "isPerSeat")} />
-          </div>
+    <>
+      {" "}
+      <form className="flex flex-col gap-6" autoComplete="off" onSubmit={onSubmit}>
+        <div className="flex flex-col gap-3">
+          <BackLink href={PLANS_PATH}>All plans</BackLink>
+          <ScreenHead title={isNew ? "Add plan" : `Edit ${stored.name}`} docs="price-lists">
+            Limits and prices are per monthly cycle.
+          </ScreenHead>
         </div>
-      </Panel>
-      {itemsOf(partOf(part, "features")).map((each) => (
-        <FeatureSection key={each.value.feature.key} part={each} />
-      ))}
-      <CapsSection part={part} />
-      <AccessSection part={part} />
-      <Panel
-        id="stripe"
-        title="Stripe"
-        about="Syncing adds this plan's prices. List others to give their subscribers this plan."
-        docs="stripe#prices"
-      >
-        <TextField label="Stripe price IDs" placeholder="None" {...bindText(part, "stripePriceIds")} />
-        <CheckField
-          label="Customers return to this plan when their subscription ends"
-          {...bindCheck(part, "isDefault")}
-        />
-      </Panel>
-      {!isNew && (
+        <Panel id="plan" title="Plan">
+          <div className={FIELD_GRID}>
+            <TextField label="Name" maxLength={200} {...bindText(part, "name")} />
+            <TextField
+              label="Key"
+              maxLength={64}
+              disabled={!isNew}
+              hint="Used in API requests. It cannot be changed."
+              {...bindText(part, "key")}
+            />
+            <TextField label="Currency" placeholder="e.g. USD" {...bindText(part, "currency")} />
+            <div className="flex min-w-0 flex-col gap-1.5">
+              <TextField
+                label="Monthly fee"
+                inputMode="decimal"
+                placeholder="None"
+                {...bindText(part, "fee")}
+              />
+              <CheckField label="Per seat" {...bindCheck(part, "isPerSeat")} />
+              <CheckField
+                label={`Prorate included units ${plan.rollover ? "(always with rollover)" : "like the fee"}`}
+                disabled={Boolean(plan.rollover)}
+                checked={Boolean(plan.rollover ?? plan.prorateIncluded)}
+                onChange={({ target }) => setDraft({ ...draft, prorateIncluded: target.checked })}
+              />
+            </div>
+          </div>
+        </Panel>
+        {itemsOf(partOf(part, "features")).map((each) => (
+          <FeatureSection key={each.value.feature.key} part={each} />
+        ))}
+        <CapsSection part={part} />
+        <AccessSection part={part} />
         <Panel
-          id="effective"
-          title="Current customers"
-          about={EFFECTS[draft.effective]}
-          docs="billing-rules#when-prices-change"
+          id="stripe"
+          title="Stripe"
+          about="Syncing adds this plan's prices. List others to give their subscribers this plan."
+          docs="stripe#prices"
         >
-          <ChoiceField
-            label="Apply this edit"
-            name="effective"
-            options={[
-              { value: "now", label: "Now" },
-              { value: "next_cycle", label: "From the next cycle" },
-            ]}
-            value={draft.effective}
-            onChange={(effective) => setDraft({ ...draft, effective })}
+          <TextField label="Stripe price IDs" placeholder="None" {...bindText(part, "stripePriceIds")} />
+          <CheckField
+            label="Customers return to this plan when their subscription ends"
+            {...bindCheck(part, "isDefault")}
           />
         </Panel>
-      )}
-      <div className="flex flex-wrap items-center justify-end gap-x-4 gap-y-2 rounded-lg border border-line bg-card p-4 shadow-lg sm:sticky sm:bottom-4">
-        <div className="min-w-0 flex-1 basis-64">
-          <output aria-label="Preview" aria-live="off" className="text-sm font-medium">
-            {previewOf(plan, unitName)}
-          </output>
-          <FormError error={sending.fault} />
+        <div className="flex flex-wrap items-end justify-end gap-x-4 gap-y-2 rounded-lg border border-line bg-card p-4 shadow-lg sm:sticky sm:bottom-4">
+          <div className="min-w-0 flex-1 basis-64 self-center">
+            <output aria-label="Preview" aria-live="off" className="text-sm font-medium">
+              {previewOf(plan, unitName)}
+            </output>
+            {!isNew && <p className="text-xs text-muted">{EFFECTS[draft.effective]}</p>}
+            {canCorrect && (
+              <div className="mt-2">
+                <CheckField
+                  label="The higher fee was a mistake: correct it"
+                  checked={isMistake}
+                  onChange={({ target }) => setIsMistake(target.checked)}
+                />
+                <p className="text-xs text-muted">{isMistake ? CORRECTION : OWED_FEE}</p>
+              </div>
+            )}
+            <FormError error={sending.fault} />
+          </div>
+          {!isNew && (
+            <SelectField label="Apply this edit" className="max-sm:w-full" {...bindText(part, "effective")}>
+              <option value="now">Now</option>
+              <option value="next_cycle">From the next cycle</option>
+            </SelectField>
+          )}
+          <ButtonLink href={PLANS_PATH}>Cancel</ButtonLink>
+          <Button type="submit" look="primary" isBusy={sending.isBusy}>
+            Save
+          </Button>
         </div>
-        <ButtonLink href={PLANS_PATH}>Cancel</ButtonLink>
-        <Button type="submit" look="primary" isBusy={sending.isBusy}>
-          Save
-        </Button>
-      </div>
-    </form>
+      </form>
+      <FeeRiseDialog preview={rise} onClose={() => setRise(undefined)} save={confirmRise} />
+    </>
   );
 }

@@ -7,10 +7,11 @@ import { priceKey, type PriceRule } from "../../../../lib/billing/prices.ts";
 import type { PricePer } from "../../../../lib/business/price-per.ts";
 import { readTypedPrice } from "../../../../lib/business/typed-price.ts";
 import type { Cap } from "../../../../lib/gate/types.ts";
+import { type FieldName, ROLLOVER_CYCLES_MAX } from "../../../../lib/pricing/fields.ts";
 import { ownValue } from "../../../../lib/shared/own-value.ts";
 import { parseUnits } from "../../../components/parse-units.ts";
 import { type Errors, keyAndNameErrors } from "../key-errors.ts";
-import type { CapDraft, Draft, FeatureDraft } from "./draft.ts";
+import type { CapDraft, Draft, FeatureDraft, UnitsFieldName } from "./draft.ts";
 
 /** Reads a draft by the backend's rules. Each error is named after its field, such as `tokens limit` or `cap 0 units`. */
 
@@ -69,7 +70,7 @@ export function readDraft(
     read: (each: FeatureDraft, key: string) => Value | undefined,
   ): Record<string, Value> | null =>
     recordOf(draft.features.map((each) => [each.feature.key, read(each, each.feature.key)]));
-  const unitsIn = (name: "included" | "includedPerSeat" | "lowBalance"): Record<string, number> | null =>
+  const unitsIn = (name: UnitsFieldName): Record<string, number> | null =>
     byFeature((each, key) => fields.units(`${key} ${name}`, each[name]));
 
   const [included, includedPerSeat] = [unitsIn("included"), unitsIn("includedPerSeat")];
@@ -97,7 +98,12 @@ export function readDraft(
     return [readKey(errors, `flag ${index}`, key), isOn] as const;
   });
   const priceIds = listOf(draft.stripePriceIds);
-  const plan: PlanChange = {
+  const rollover = unitsIn("rollover");
+  for (const [key, cycles] of Object.entries(rollover ?? {}))
+    if (cycles < 1 || cycles > ROLLOVER_CYCLES_MAX)
+      errors[`${key} rollover`] = `Enter 1 to ${ROLLOVER_CYCLES_MAX} cycles, or leave it empty.`;
+  // A new plan field does not compile until it is read here.
+  const plan: PlanChange & Record<FieldName, unknown> = {
     ...named,
     currency,
     fee:
@@ -108,6 +114,10 @@ export function readDraft(
     prices: prices ?? undefined,
     included,
     includedPerSeat,
+    prorateIncluded:
+      (draft.prorateIncluded ?? Number(amount) > 0) || (stored.prorateIncluded === false ? false : null),
+    rollover,
+    maxOverage: unitsIn("maxOverage"),
     lowBalance: unitsIn("lowBalance"),
     caps: caps.length === 0 ? null : caps,
     flags: recordOf(flags),
