@@ -1,6 +1,7 @@
 import { v } from "convex/values";
 import { Stripe } from "stripe";
 import { cycleAt } from "../../lib/billing/cycle";
+import { owesHigherFee } from "../../lib/pricing/corrections";
 import { SEATS_MAX } from "../../lib/pricing/seats";
 import { checkUnits } from "../../lib/shared/units";
 import { readCustomerState } from "../../lib/stripe/reads";
@@ -20,6 +21,8 @@ import { isCycleOfStripe } from "../model/customers/stripeRules";
 import { recordAct } from "../model/records/auditLog";
 import { withStripe } from "../model/subscriptions/refresh";
 import { cancel, changePlan, loadBuyer } from "../model/subscriptions/selling";
+import { mayOweFees } from "../model/terms/fees";
+import { priceTimeline } from "../model/terms/history";
 import { AccountReader } from "../model/terms/reader";
 import { afterArgs } from "../tables/validators";
 
@@ -40,11 +43,13 @@ export const details = operatorQuery({
     canSell: v.boolean(),
     cycleEndMs: v.number(),
     isCycleOfStripe: v.boolean(),
+    owesHigherFee: v.boolean(),
   }),
   handler: async (ctx, args) => {
     const account = await findAccount(ctx, args.accountId);
     const nowMs = Date.now();
-    const plan = account && (await new AccountReader(ctx, account, nowMs).plan());
+    const reader = account && new AccountReader(ctx, account, nowMs);
+    const plan = reader && (await reader.plan());
     return {
       customer: account?.externalId === undefined ? null : await viewCustomer(ctx, account, nowMs),
       plan: plan && viewPlan(plan),
@@ -52,6 +57,10 @@ export const details = operatorQuery({
       canSell: followsStripe(process.env),
       cycleEndMs: cycleAt(account, nowMs).endMs,
       isCycleOfStripe: account !== null && isCycleOfStripe(account),
+      owesHigherFee:
+        reader !== null &&
+        (await mayOweFees(reader)) &&
+        owesHigherFee(await priceTimeline(reader, reader.cycle)),
     };
   },
 });

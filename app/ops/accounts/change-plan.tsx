@@ -1,6 +1,6 @@
 "use client";
 
-import { useMutation, useQuery } from "convex/react";
+import { useQuery } from "convex/react";
 import type { ReactNode } from "react";
 import { api } from "../../../convex/_generated/api";
 import { Badge } from "../../components/badge.tsx";
@@ -13,6 +13,7 @@ import { useKept } from "../../components/use-kept.ts";
 import { useSending } from "../../components/use-sending.ts";
 import { allowanceTexts, capText, includedTexts, limitTexts, priceTexts } from "../product/plan-terms.tsx";
 import { useUnitName } from "./customer-cells.tsx";
+import { usePlanChange } from "./use-plan-change.tsx";
 
 export interface PlanHolder {
   readonly id: string;
@@ -20,12 +21,12 @@ export interface PlanHolder {
   readonly planKey: string | null;
 }
 
-/** Open while there is a `customer`. Choosing a plan applies it. */
+/** Open while there is a `customer`. */
 export function ChangePlanDialog(props: {
   customer: PlanHolder | undefined;
   onClose: () => void;
 }): ReactNode {
-  const changePlan = useMutation(api.screensCustomers.changePlan);
+  const { request, confirmation } = usePlanChange();
   const plans = useQuery(api.catalog.plans, {})?.plans;
   const unitName = useUnitName();
   const sending = useSending<string>(props.onClose);
@@ -48,48 +49,57 @@ export function ChangePlanDialog(props: {
   ];
 
   const choose = (plan: string | null, name: string): Promise<void> =>
-    sending.send(() => changePlan({ accountId: customer.id, plan }).catch(refusalMessage), {
-      noAnswer: "The request failed. Try again.",
-      onDone: () => {
-        toast.done(`Plan changed to ${name}`);
-        props.onClose();
+    sending.send(
+      () =>
+        request({
+          change: { accountId: customer.id, plan },
+          question: `Switch to ${name}?`,
+          done: `Plan changed to ${name}`,
+        }).catch(refusalMessage),
+      {
+        noAnswer: "The request failed. Try again.",
+        onDone: props.onClose,
+        onLateFault: (message) => toast.failed("Plan not changed", message),
       },
-      onLateFault: (message) => toast.failed("Plan not changed", message),
-    });
+    );
 
   return (
-    <Dialog
-      isForReading
-      isOpen={props.customer !== undefined}
-      onClose={sending.close}
-      sending={sending}
-      title={`Change the plan of ${customer.name}`}
-      description="The new limits apply now. Earlier usage counts toward them and keeps its plan's price. Overrides stay."
-    >
-      <ul className="flex flex-col divide-y divide-line text-sm">
-        {choices.map(({ key, name, terms, otherCurrency }) => (
-          <li key={key} className="flex items-center justify-between gap-4 py-2.5">
-            <span className="min-w-0 wrap-anywhere">
-              <span className="block font-medium">{name}</span>
-              <span className="text-xs text-muted">{terms.join(" · ")}</span>
-              {otherCurrency !== undefined && (
-                <span className="block text-xs font-medium text-warn">
-                  Changes the currency from {currency} to {otherCurrency}. A cycle with charges in both has no
-                  total.
-                </span>
+    <>
+      {" "}
+      <Dialog
+        isForReading
+        isOpen={props.customer !== undefined}
+        onClose={sending.close}
+        sending={sending}
+        title={`Change the plan of ${customer.name}`}
+        description="The new limits apply now. Earlier usage counts toward them and keeps its plan's price. Overrides stay."
+      >
+        <ul className="flex flex-col divide-y divide-line text-sm">
+          {choices.map(({ key, name, terms, otherCurrency }) => (
+            <li key={key} className="flex items-center justify-between gap-4 py-2.5">
+              <span className="min-w-0 wrap-anywhere">
+                <span className="block font-medium">{name}</span>
+                <span className="text-xs text-muted">{terms.join(" · ")}</span>
+                {otherCurrency !== undefined && (
+                  <span className="block text-xs font-medium text-warn">
+                    Changes the currency from {currency} to {otherCurrency}. A cycle with charges in both has
+                    no total.
+                  </span>
+                )}
+              </span>
+              {key === customer.planKey ? (
+                <Badge>Current</Badge>
+              ) : (
+                <Button size="sm" disabled={sending.isBusy} onClick={() => void choose(key, name)}>
+                  Switch<span className="sr-only"> to {name}</span>
+                </Button>
               )}
-            </span>
-            {key === customer.planKey ? (
-              <Badge>Current</Badge>
-            ) : (
-              <Button size="sm" disabled={sending.isBusy} onClick={() => void choose(key, name)}>
-                Switch<span className="sr-only"> to {name}</span>
-              </Button>
-            )}
-          </li>
-        ))}
-      </ul>
-      <FormError error={sending.fault} />
-    </Dialog>
+            </li>
+          ))}
+        </ul>
+        <FormError error={sending.fault} />
+      </Dialog>
+      {confirmation}
+    </>
   );
 }

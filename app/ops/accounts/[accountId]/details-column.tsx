@@ -34,7 +34,7 @@ export function DetailsColumn(props: {
         <dl className={`${LIST} border-b border-line pb-4`}>
           {isLocal &&
             (customer.subscription === undefined ? (
-              <PlanDetails account={account} customer={customer} />
+              <PlanDetails owesHigherFee={details.owesHigherFee} account={account} customer={customer} />
             ) : (
               <SubscriptionDetails customer={customer} subscription={customer.subscription} plan={plan} />
             ))}

@@ -1,12 +1,13 @@
 "use client";
 
 import { useMutation, useQuery } from "convex/react";
+import { ConvexError } from "convex/values";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
 import { SEATS_MAX } from "../../../../lib/pricing/seats.ts";
 import { Button } from "../../../components/button.tsx";
 import { SelectField, TextField } from "../../../components/field.tsx";
-import { FormDialog, formText } from "../../../components/form-dialog.tsx";
+import { FormDialog, formText, refusalMessage } from "../../../components/form-dialog.tsx";
 import { countOf, formatInstant, formatUnits } from "../../../components/format.ts";
 import { unitsOf } from "../../../components/parse-units.ts";
 import { Instant } from "../../../components/time.tsx";
@@ -15,12 +16,22 @@ import { UnitsField } from "../../../components/units-field.tsx";
 import { readNow } from "../../../components/use-now.ts";
 import { ChangePlanDialog } from "../change-plan.tsx";
 import { usePlanName } from "../customer-cells.tsx";
+import { usePlanChange } from "../use-plan-change.tsx";
 import type { AccountView, Customer } from "./detail-screen.tsx";
 import { Detail, DialogButton } from "./detail.tsx";
 
 /** The plan, next plan and seats of a customer without a Stripe subscription. */
-export function PlanDetails({ account, customer }: { account: AccountView; customer: Customer }): ReactNode {
+export function PlanDetails({
+  account,
+  customer,
+  owesHigherFee,
+}: {
+  owesHigherFee: boolean;
+  account: AccountView;
+  customer: Customer;
+}): ReactNode {
   const update = useMutation(api.dashboard.customer.update);
+  const { request, confirmation } = usePlanChange();
   const planName = usePlanName();
   const [isChanging, setIsChanging] = useState(false);
   const { accountId, plan, nextPlan } = customer;
@@ -38,9 +49,24 @@ export function PlanDetails({ account, customer }: { account: AccountView; custo
   async function saveSeats(form: FormData): Promise<string | null> {
     const seats = seatsIn(form);
     if (seats === null) return SEATS_RULE;
-    await update({ accountId, seats });
-    toast.done("Seats saved");
-    return null;
+    return await request({
+      change: { accountId, seats },
+      question: `Change to ${countOf(seats, "seat")}?`,
+      done: "Seats saved",
+    });
+  }
+
+  function correctFee(): void {
+    request({
+      change: { accountId, correctFee: true },
+      question: "Correct this cycle's fee?",
+      done: "Fee corrected",
+    }).catch((error: unknown) =>
+      toast.failed(
+        "Fee not corrected",
+        error instanceof ConvexError ? refusalMessage(error) : "The request failed. Try again.",
+      ),
+    );
   }
 
   return (
@@ -52,6 +78,12 @@ export function PlanDetails({ account, customer }: { account: AccountView; custo
             <Button size="sm" onClick={() => setIsChanging(true)}>
               Change plan
             </Button>
+            {owesHigherFee && (
+              <Button size="sm" onClick={correctFee}>
+                Correct fee
+              </Button>
+            )}
+            {confirmation}
             <ChangePlanDialog
               customer={isChanging ? { ...account, planKey: plan } : undefined}
               onClose={() => setIsChanging(false)}

@@ -1,0 +1,83 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, test } from "@playwright/test";
+import { startTempStack } from "../../scripts/support/temp/stack.ts";
+import { bearer } from "../kinde-emulator/calls.ts";
+import { expectAccessible } from "./screen-checks.ts";
+import { openTab, rowsOf } from "./stack.ts";
+
+test("an operator sees what a change costs, and undoes each mistake", async ({ page }) => {
+  test.slow();
+  const folder = mkdtempSync(join(tmpdir(), "corrections-"));
+  const stack = await startTempStack(join(folder, "data"), { more: ["--standalone"] });
+  try {
+    const operator = bearer(`${stack.url}/api/v1`, stack.operatorKey);
+    const service = bearer(`${stack.url}/api/v1`, (await operator("/service-keys", {})).json.secret);
+    const paid = (name: string, amount: string) => ({
+      name,
+      limits: { tokens: 100 },
+      currency: "USD",
+      fee: { amount, perSeat: true },
+    });
+    await operator(
+      "/price-list",
+      { plans: { starter: paid("Starter", "20"), big: paid("Big", "40") } },
+      "PUT",
+    );
+    const { accountId } = (await service("/customers/acme", { plan: "starter" }, "PUT")).json.customer;
+    const total = async () => (await operator(`/accounts/${accountId}/statement`)).json.total;
+    const dialog = page.getByRole("dialog");
+    const press = (name: string) => page.getByRole("button", { name, exact: true }).last().click();
+    /** Submits the dialog that shows an amount, and checks the statement's total. */
+    const confirm = async (name: string, shown: string, expected: string) => {
+      await expect(dialog.filter({ hasText: shown }).getByRole("button", { name })).toBeVisible();
+      await press(name);
+      await expect(dialog).toHaveCount(0);
+      expect(await total()).toBe(expected);
+    };
+    const editor = `${stack.siteUrl}/ops/product/plan?key=starter`;
+
+    await page.goto(`${stack.siteUrl}/ops/accounts/${accountId}`);
+    await page.getByLabel("Operator key").fill(stack.operatorKey);
+    await press("Sign in");
+    await press("Adjust statement");
+    await dialog.getByLabel("Amount").fill("$17.40");
+    await dialog.getByLabel("Reason").fill("Outage");
+    await expectAccessible(page, "the adjustment dialog");
+    await confirm("Add adjustment", "$20.00", "2.60");
+    await openTab(page, "Statement");
+    await press("Reverse");
+    await confirm("Reverse", "$17.40", "20.00");
+    await expect(rowsOf(page, "Adjustments")).toHaveCount(2);
+
+    await press("Change plan");
+    await press("Switch to Big");
+    await confirm("Confirm", "$40.00", "40.00");
+    await press("Change plan");
+    await press("Switch to Starter");
+    await page.getByLabel("was a mistake").check();
+    await confirm("Confirm", "$20.00", "20.00");
+    for (const seats of ["2", "1"]) {
+      await press("Edit seats");
+      await dialog.getByLabel("Seats").fill(seats);
+      await press("Save");
+      await confirm("Confirm", "$40.00", "40.00");
+    }
+    await press("Correct fee");
+    await confirm("Confirm", "$20.00", "20.00");
+
+    await page.goto(editor);
+    await page.getByLabel("Monthly fee").fill("30");
+    await press("Save");
+    await confirm("Raise the fee now", "$10.00", "30.00");
+    await operator("/plans/starter", paid("Starter", "20"), "PUT");
+    await page.goto(editor);
+    await page.getByLabel("was a mistake").check();
+    await press("Save");
+    await expect.poll(total).toBe("20.00");
+  } finally {
+    await stack.stop();
+    rmSync(folder, { recursive: true, force: true });
+  }
+});
