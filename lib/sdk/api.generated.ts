@@ -2190,6 +2190,15 @@ export interface Operations {
              */
             [k: string]: number;
           };
+          maxOverage?: {
+            /**
+             * Billable units per cycle
+             */
+            [k: string]: number;
+          };
+          rollover?: {
+            [k: string]: number;
+          };
           caps?: {
             /**
              * Unique per feature. A customer's cap replaces the plan's cap with the same key
@@ -2232,6 +2241,12 @@ export interface Operations {
          * Buying it charges the saved payment method, without Checkout
          */
         isSubscriptionChange: boolean;
+        /**
+         * For a subscription change to a plan that prorates: the included units of the open cycle after it, including used ones and without rolled ones
+         */
+        proratedIncluded?: {
+          [k: string]: number;
+        };
         /**
          * For a subscription change: the prorated difference of the list prices, without taxes or discounts
          */

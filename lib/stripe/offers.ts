@@ -23,6 +23,8 @@ const offeredPlanValidator = v.object({
   limits: v.record(v.string(), v.union(v.number(), v.null())),
   included: v.optional(unitsByFeature),
   includedPerSeat: v.optional(unitsByFeature),
+  maxOverage: v.optional(unitsByFeature),
+  rollover: v.optional(unitsByFeature),
   caps: v.optional(v.array(capValidator)),
 });
 
@@ -41,6 +43,7 @@ export type Offer = PlanOffer | Infer<typeof packOfferValidator>;
 interface Allowance {
   readonly limits: Readonly<Record<string, number | null>>;
   readonly included?: Readonly<Record<string, number>>;
+  readonly maxOverage?: Readonly<Record<string, number>>;
   readonly caps?: readonly Cap[];
 }
 
@@ -51,6 +54,7 @@ interface Plan extends Allowance {
   readonly fee?: Fee;
   readonly prices?: Readonly<Record<string, PriceRule>>;
   readonly includedPerSeat?: Readonly<Record<string, number>>;
+  readonly rollover?: Readonly<Record<string, number>>;
   readonly stripePriceIds?: readonly string[];
 }
 
@@ -58,7 +62,7 @@ export interface Shopper {
   readonly currentPlan: Plan | null;
   /** Its unpaid or paused subscriptions. */
   readonly dormantIds: readonly string[];
-  /** `limits`, `included` and `caps` are its overrides. */
+  /** `limits`, `included`, `maxOverage` and `caps` are its overrides. */
   readonly customer: Allowance & {
     readonly seats: number;
     readonly nextPlan: object | null;
@@ -81,7 +85,9 @@ const hasCurrency = ({ currentPlan }: Shopper, currency: string): boolean =>
 
 export function offerPlan(shopper: Shopper, plan: Plan): PlanOffer | null {
   const { currentPlan, customer } = shopper;
-  const { key, name, currency, fee, prices, limits, included, includedPerSeat, caps } = plan;
+  const { key, name, currency, fee, prices, limits, included, includedPerSeat, rollover, caps } = plan;
+  // The customer's own spending cap stays after the change.
+  const maxOverage = customer.maxOverage ? { ...plan.maxOverage, ...customer.maxOverage } : plan.maxOverage;
   const { seats } = customer;
   const isSubscriptionChange = customer.subscription !== undefined;
   const isSold = !isFreePlan(plan) && (plan.stripePriceIds ?? []).length > 0;
@@ -92,7 +98,9 @@ export function offerPlan(shopper: Shopper, plan: Plan): PlanOffer | null {
   if (isSubscriptionChange && feeOf(plan, seats) <= feeOf(currentPlan, seats)) return null;
   if (
     Object.keys(currentPlan?.prices ?? {}).some(
-      (feature) => isPriced(currentPlan, feature) && hasFreeUsage(plan, feature, seats),
+      (feature) =>
+        isPriced(currentPlan, feature) &&
+        [plan, { ...plan, maxOverage }].some((terms) => hasFreeUsage(terms, feature, seats)),
     )
   )
     return null;
@@ -101,7 +109,19 @@ export function offerPlan(shopper: Shopper, plan: Plan): PlanOffer | null {
     .flatMap((feature) => effectiveCaps(feature, caps, customer.caps))
     .map(({ overrides: _overrides, ...cap }) => cap);
   return {
-    plan: { key, name, currency, fee, prices, limits, included, includedPerSeat, caps: shownCaps },
+    plan: {
+      key,
+      name,
+      currency,
+      fee,
+      prices,
+      limits,
+      included,
+      includedPerSeat,
+      maxOverage,
+      rollover,
+      caps: shownCaps,
+    },
     seats,
     monthlyAmount: fromScaled(feeOf(plan, seats)),
     isSubscriptionChange,
@@ -120,6 +140,7 @@ function mayChangePlan({ currentPlan, customer, dormantIds }: Shopper): boolean 
 
 /** Whether the plan allows more than its fee includes, without a price for the rest. */
 function hasFreeUsage(plan: Plan, feature: string, seats: number): boolean {
+  if (ownValue(plan.maxOverage, feature) === 0) return false;
   const includedUnits =
     (ownValue(plan.included, feature) ?? 0) + (ownValue(plan.includedPerSeat, feature) ?? 0) * seats;
   // Clicks pass no gate, and any other feature needs a limit.
@@ -129,7 +150,9 @@ function hasFreeUsage(plan: Plan, feature: string, seats: number): boolean {
 
 export function offerPack(shopper: Shopper, pack: Pack): Offer | null {
   const { currentPlan, customer } = shopper;
-  const isUnlimited = ownValue({ ...currentPlan?.limits, ...customer.limits }, pack.feature) === null;
+  const isUnlimited =
+    ownValue({ ...currentPlan?.limits, ...customer.limits }, pack.feature) === null &&
+    ownValue({ ...currentPlan?.maxOverage, ...customer.maxOverage }, pack.feature) === undefined;
   const isUseless = isUnlimited && !isPriced(currentPlan, pack.feature);
   return hasCurrency(shopper, pack.currency) && !isUseless ? { pack } : null;
 }

@@ -267,3 +267,15 @@ test("the dashboard knows when a cycle follows a subscription", async () => {
   await deliver();
   expect(await details()).toMatchObject({ isCycleOfStripe: true });
 });
+
+test("an upgrade gives the prorated included units that its offer states", async () => {
+  const { operator, days, link, client, acme } = await open("pro");
+  await operator("PATCH /plans/max", { rollover: { tokens: 2 } });
+  // A quarter of the 31 days is left, and Max includes 4,000 more than Pro's 1,000.
+  await days(23.25);
+  const page = client(new URL((await link({ allowPurchases: true })).url).hash.slice(1));
+  const [offer] = (await page("GET /portal/offers")).plans;
+  expect(offer).toMatchObject({ proratedIncluded: { tokens: 2000 }, plan: { rollover: { tokens: 2 } } });
+  await page("POST /portal/purchases", { offerId: offer.id, key: "k" });
+  expect(await acme.own("GET /usage")).toMatchObject({ included: { units: 2000 } });
+});

@@ -32,6 +32,9 @@ test.each<[string, ReturnType<typeof shopper>, object, string | undefined]>([
   ["a subscriber, for a higher fee", subscriber(), {}, "80"],
   ["three seats, for a fee per seat", subscriber({ seats: 3 }), { fee: { amount: "10", perSeat: true } }, "30"],
   ["a flat plan that includes its whole limit", subscriber(), { prices: undefined, limits: { tokens: 500 }, included: { tokens: 500 } }, "80"],
+  ["a flat plan without overage", subscriber(), { prices: undefined, maxOverage: { tokens: 0 } }, "80"],
+  ["free overage", subscriber(), { prices: undefined, maxOverage: { tokens: 1 } }, undefined],
+  ["own overage that becomes free", subscriber({ maxOverage: { tokens: 1 } }), { prices: undefined, maxOverage: { tokens: 0 } }, undefined],
   ["a free plan", shopper(null), { fee: { amount: "0" }, prices: { tokens: "0" } }, undefined],
   ["a plan without Stripe prices", shopper(FREE), { stripePriceIds: undefined }, undefined],
   ["another currency", subscriber(), { currency: "EUR" }, undefined],
@@ -83,4 +86,12 @@ test.each([
 ])("whether a pack is offered: %s", (_name, buyer, currency, isOffered) => {
   const pack = { key: "small", name: "Small", feature: "tokens", units: 5, amount: "10", currency };
   expect(offerPack(buyer, pack) !== null).toBe(isOffered);
+});
+
+test.each([
+  [{ maxOverage: { tokens: 0 } }, {}],
+  [{}, { maxOverage: { tokens: 0 } }],
+])("a pack is offered beyond the maxOverage of the plan %j or the customer %j", (plan, own) => {
+  const pack = { key: "small", name: "Small", feature: "tokens", units: 5, amount: "1", currency: "USD" };
+  expect(offerPack(shopper({ ...PRO, prices: undefined, ...plan }, own), pack)).toEqual({ pack });
 });

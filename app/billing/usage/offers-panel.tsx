@@ -23,8 +23,11 @@ const AT_CHECKOUT = "You pay on the next page, at Stripe. Nothing is charged bef
 function choicesOf({ plans, packs, featureNames }: Offers, features: readonly FeatureState[]): Choice[] {
   const unitOf = (feature: string): string => unitName(ownValue(featureNames, feature) ?? feature);
   return [
-    ...plans.map(({ id, plan, seats, monthlyAmount, estimatedCharge }): Choice => {
+    ...plans.map(({ id, plan, seats, monthlyAmount, estimatedCharge, proratedIncluded = {} }): Choice => {
       const money = (amount: string): string => formatMoney(amount, plan.currency);
+      const prorated = Object.entries(proratedIncluded)
+        .map(([feature, units]) => formatAmount(units, unitOf(feature)))
+        .join(" and ");
       return {
         id,
         verb: "Upgrade",
@@ -34,7 +37,10 @@ function choicesOf({ plans, packs, featureNames }: Offers, features: readonly Fe
           Number(monthlyAmount) === 0
             ? "Pay as you go"
             : `${money(monthlyAmount)} a month${plan.fee?.perSeat ? ` for ${countOf(seats, "seat")}` : ""}`,
-        terms: previewOf(plan, unitOf),
+        terms:
+          previewOf(plan, unitOf) +
+          (prorated &&
+            ` The current cycle is prorated: it will include about ${prorated}, counting those you have used.`),
         payment:
           estimatedCharge === null
             ? AT_CHECKOUT

@@ -10,6 +10,8 @@ import {
   RETURN_URL_LENGTH_MAX,
   SELLER_NAME_LENGTH_MAX,
 } from "../../../lib/business/hosted-page.ts";
+import { isProrated } from "../../../lib/pricing/allowance.ts";
+import type { PlanTerms } from "../../../lib/pricing/fields.ts";
 import { Button } from "../../components/button.tsx";
 import { CheckField, FormError, TextField } from "../../components/field.tsx";
 import { formText, refusalMessage } from "../../components/form-dialog.tsx";
@@ -24,6 +26,8 @@ import { readLogo } from "./read-logo.ts";
 interface Item {
   readonly key: string;
   readonly label: string;
+  /** Shown while the item is selected. */
+  readonly warning?: string;
 }
 
 /** How the seller appears on its customers' usage pages, and what they can buy there. */
@@ -45,9 +49,10 @@ export function HostedPagePanel(): ReactNode {
           page={page}
           plans={plans
             .filter((plan) => !isFreePlan(plan))
-            .map(({ key, name, stripePriceIds = [] }) => ({
+            .map(({ key, name, stripePriceIds = [], ...terms }) => ({
               key,
               label: stripePriceIds.length > 0 ? name : `${name} (not offered until it is synced to Stripe)`,
+              warning: prorationWarning(terms),
             }))}
           packs={packs.map(({ key, name, amount, currency }) => ({
             key,
@@ -57,6 +62,14 @@ export function HostedPagePanel(): ReactNode {
       )}
     </Panel>
   );
+}
+
+function prorationWarning(plan: PlanTerms): string | undefined {
+  const hasIncluded = [plan.included, plan.includedPerSeat].some((units = {}) =>
+    Object.values(units).some(Boolean),
+  );
+  if (!hasIncluded || plan.fee === undefined || isProrated(plan)) return undefined;
+  return "An upgrade on a cycle's last day buys all included units for one day's fee. Turn on “Prorate included units” in this plan.";
 }
 
 function Form({ page, plans, packs }: { page: HostedPage; plans: Item[]; packs: Item[] }): ReactNode {
@@ -164,14 +177,18 @@ function ForSale(props: {
     <fieldset className="flex min-w-0 flex-col gap-2 wrap-anywhere">
       <legend className="mb-2 text-sm font-medium">{props.legend}</legend>
       {props.items.length === 0 && <p className="text-sm text-muted">{props.none}</p>}
-      {props.items.map(({ key, label }) => (
-        <CheckField
-          key={key}
-          name={props.name}
-          value={key}
-          label={label}
-          defaultChecked={props.checked.includes(key)}
-        />
+      {props.items.map(({ key, label, warning }) => (
+        <div key={key} className="group">
+          <CheckField
+            name={props.name}
+            value={key}
+            label={label}
+            defaultChecked={props.checked.includes(key)}
+          />
+          {warning !== undefined && (
+            <p className="ml-6 hidden text-xs text-warn group-has-checked:block">{warning}</p>
+          )}
+        </div>
       ))}
     </fieldset>
   );

@@ -1,6 +1,7 @@
 import { type Infer, v } from "convex/values";
 import { periodOf } from "../../../lib/billing/cycle";
 import { isAtProvider } from "../../../lib/billing/provider";
+import { isProrated } from "../../../lib/pricing/allowance";
 import {
   estimateUpgrade,
   offerId,
@@ -17,17 +18,22 @@ import { findSurvivor } from "../../lib/lookups";
 import { listFeatures } from "../catalog/features";
 import { readHostedPage } from "../catalog/hostedPage";
 import { listPacks } from "../catalog/packs";
-import { listPlans } from "../catalog/plans";
+import { listPlans, type LocalPlan } from "../catalog/plans";
 import { viewCustomer } from "../customers/customers";
 import { isCycleOfStripe } from "../customers/stripeRules";
 import { GateState } from "../gate/state";
+import { allowanceAfterMove } from "../terms/allowance";
 import { dormantIdsOf } from "./requests";
 
 /** What the hosted page offers a customer. It calls nothing at Stripe. */
 
 export const offersValidator = v.object({
   plans: v.array(
-    planOfferValidator.extend({ id: v.string(), estimatedCharge: v.union(v.string(), v.null()) }),
+    planOfferValidator.extend({
+      id: v.string(),
+      estimatedCharge: v.union(v.string(), v.null()),
+      proratedIncluded: v.optional(v.record(v.string(), v.number())),
+    }),
   ),
   packs: v.array(packOfferValidator.extend({ id: v.string() })),
   featureNames: v.record(v.string(), v.string()),
@@ -60,7 +66,10 @@ export async function listOffers(ctx: QueryCtx, account: Doc<"accounts">, nowMs:
     const estimatedCharge = offer.isSubscriptionChange
       ? estimateUpgrade(shopper, offer, periodOf(account, state.cycle), nowMs)
       : null;
-    offers.plans.push({ ...offer, id: await offerId(shopper, offer), estimatedCharge });
+    // Checkout charges the whole fee, which buys all included units.
+    const proratedIncluded =
+      offer.isSubscriptionChange && isProrated(plan) ? await includedAfterMove(state, plan) : undefined;
+    offers.plans.push({ ...offer, id: await offerId(shopper, offer), estimatedCharge, proratedIncluded });
   }
   for (const pack of await listPacks(ctx)) {
     const offer = forSale.packs.includes(pack.key) ? offerPack(shopper, pack) : null;
@@ -78,4 +87,11 @@ export async function listOffers(ctx: QueryCtx, account: Doc<"accounts">, nowMs:
   ]);
   for (const { key, name } of await listFeatures(ctx)) if (named.has(key)) offers.featureNames[key] = name;
   return offers;
+}
+
+async function includedAfterMove(state: GateState, plan: LocalPlan): Promise<Record<string, number>> {
+  const units: Record<string, number> = {};
+  for (const feature of Object.keys({ ...plan.included, ...plan.includedPerSeat }))
+    units[feature] = (await allowanceAfterMove(state, feature, { planKey: plan.key, terms: plan })) ?? 0;
+  return units;
 }

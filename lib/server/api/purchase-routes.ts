@@ -24,6 +24,8 @@ const offers = z.object({
         limits: true,
         included: true,
         includedPerSeat: true,
+        maxOverage: true,
+        rollover: true,
         caps: true,
       }),
       seats: z.number(),
@@ -31,6 +33,12 @@ const offers = z.object({
       isSubscriptionChange: z
         .boolean()
         .describe("Buying it charges the saved payment method, without Checkout"),
+      proratedIncluded: z
+        .record(z.string(), z.number())
+        .optional()
+        .describe(
+          "For a subscription change to a plan that prorates: the included units of the open cycle after it, including used ones and without rolled ones",
+        ),
       estimatedCharge: z
         .string()
         .nullable()
