@@ -12,6 +12,7 @@ import { refuse } from "../../lib/functions";
 import { anchorFrom } from "../accounts/accounts";
 import { hasUsage } from "../accounts/merge";
 import { requirePlan } from "../catalog/plans";
+import { forgetRolledUnits } from "../gate/rollover";
 import { setAnchor } from "../ledger/cycleAnchor";
 import { watchFees } from "../statements/feeStatements";
 import { mayOweFees } from "../terms/fees";
@@ -96,6 +97,8 @@ export async function changeSubscription(
       nowMs,
     );
   }
+  if (correctsFee || (isChanged && !isNew && nowMs === cycle.startMs))
+    await forgetRolledUnits(new AccountReader(ctx, account, nowMs));
   if (account !== before) await moveFees(ctx, account, nowMs);
 
   if (nextPlan && !isDue)

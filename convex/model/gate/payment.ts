@@ -86,6 +86,8 @@ export async function releaseAndCharge(
 ): Promise<Charge | null> {
   const held = sumSlices(slicesOf(job));
   const budget = await state.budget(job.feature, job.cycle);
+  // What rolled is read before the release, so that the next cycle cannot claim the units that this job holds.
+  await rollForward(state, budget);
   state.addToBudget(budget, { units: 0 }, -held.budget.heldUnits);
   const holds = new Map<BalanceRow, number>();
   for (const [id, { heldUnits }] of held.balances) {

@@ -6,9 +6,13 @@ import { periodAt } from "../../../lib/pricing/timeline";
 import { must } from "../../../lib/shared/assert";
 import { ownValue } from "../../../lib/shared/own-value";
 import { UNITS_MAX } from "../../../lib/shared/units";
+import type { MutationCtx } from "../../_generated/server";
+import { findBudget } from "../../lib/lookups";
+import { gatedFeatures } from "../catalog/features";
 import { CYCLE_MS_MAX } from "../catalog/pendingEdits";
 import { allowanceIn } from "../terms/allowance";
 import { CLOCK_ERROR_MS, earlierOwnTerms, termsTimeline } from "../terms/history";
+import type { AccountReader } from "../terms/reader";
 import type { Terms } from "../terms/terms";
 import type { BudgetRow, GateState } from "./state";
 
@@ -44,11 +48,18 @@ export async function rollForward(state: GateState, { feature, cycle: name }: Bu
     const takenUnits = await takenByNext(state, feature, cycle);
     cycle = cycleAfter(state, cycle);
     const budget = await state.budget(feature, cycle.name);
-    if (budget.rolledUnits === undefined) continue;
     const rolledUnits = Math.max(takenUnits, await computeRolled(state, feature, cycle));
-    if (rolledUnits === budget.rolledUnits) return;
+    if (rolledUnits === budget.rolledUnits) continue;
     budget.rolledUnits = rolledUnits;
     if (budget._id !== null) state.changedBudgets.add(budget);
+  }
+}
+
+/** Call it when the plan that the open cycle started with has been replaced, because that plan sets a ceiling. */
+export async function forgetRolledUnits({ ctx, account, cycle }: AccountReader<MutationCtx>): Promise<void> {
+  for (const feature of await gatedFeatures(ctx)) {
+    const budget = await findBudget(ctx, account._id, feature, cycle.name);
+    if (budget?.rolledUnits !== undefined) await ctx.db.patch(budget._id, { rolledUnits: undefined });
   }
 }
 
@@ -78,10 +89,9 @@ async function computeRolled(
 
 /** How many of the units that a cycle left are needed for what later cycles have spent or hold beyond their own. */
 async function takenByNext(state: GateState, feature: string, cycle: Cycle): Promise<number> {
-  const ceiling = mayHaveEnded(state, cycle) ? await ceilingAfter(state, feature, cycle) : 0;
-  if (ceiling === 0) return 0;
+  if (!mayHaveEnded(state, cycle) || (await ceilingAfter(state, feature, cycle)) === 0) return 0;
   const next = cycleAfter(state, cycle);
-  const { rolledUnits = ceiling } = await state.budget(feature, next.name);
+  const rolledUnits = await rolledUnitsOf(state, feature, next);
   const neededUnits =
     (await takenByNext(state, feature, next)) - (await unusedAllowance(state, feature, next));
   return Math.max(0, Math.min(rolledUnits, neededUnits));

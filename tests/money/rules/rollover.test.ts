@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { openStripeShop } from "../../helpers/stripe-shop.ts";
 import {
   change,
+  CORRECT,
   day,
   edit,
   fee,
@@ -160,6 +161,28 @@ const STORIES: Story[] = [
       ...[0, 13, 1.5].map((cycles) => edit("starter", rolls(1, cycles), refused(/rollover/))),
       edit("free", { rollover: tokens(1) }, warns("rollover_without_included")),
     ],
+  ],
+  [
+    "a correction of the cycle's first plan changes the ceiling",
+    { plan: "big" },
+    [day(31), use(1), move("starter", CORRECT), included(200)],
+    small,
+  ],
+  [
+    "a job keeps its held units if the next cycle first runs on another plan",
+    starter,
+    [
+      use(50),
+      day(30, -10),
+      hold(50),
+      day(30, 1),
+      move("team"),
+      ({ own }) => own("POST /jobs", { key: "next", units: 9000 }),
+      move("metered"),
+      settle(50),
+      total("20.00", "2026-12"),
+    ],
+    small,
   ],
 ];
 
