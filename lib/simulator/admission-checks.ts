@@ -59,7 +59,9 @@ export function checkAdmission(mirror: Mirror, admission: Admission, later: Sums
     grant["revokedAtMs"] === null && isOpen(grant, grant["expiresAtMs"]);
 
   const budgetUnits = taken.of(budget._id);
-  const limitUnits = limitOf(mirror, accountId, feature);
+  const planUnits = limitOf(mirror, accountId, feature);
+  // The judge checks the rolled units themselves.
+  const limitUnits = planUnits && planUnits + ((budget["rolledUnits"] as number | undefined) ?? 0);
   if (isChecked && budgetUnits > 0) {
     check(limitUnits !== undefined, "a hold requires a known limit", () => id);
     fits(budget, limitUnits ?? null, "used + held is within the limit it was checked against");

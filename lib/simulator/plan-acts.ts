@@ -87,13 +87,25 @@ async function sendEdit(world: World, key: string, chance: Chance): Promise<void
     ...pickAllowances(chance, true),
     fee: chance.pick(FEES),
     includedPerSeat: byFeature([undefined, undefined, 300]),
+    maxOverage: byFeature([undefined, undefined, undefined, undefined, 0, 4_000]),
+    prorateIncluded: chance.strikes(0.2),
+    rollover: chance.strikes(0.5) ? byFeature([undefined, 1, 2, 2]) : {},
+    correctFee: stored !== undefined && !isDeferred && chance.strikes(0.2),
     ...(isDeferred && { effective: "next_cycle", limits: stored.limits, caps: stored.caps }),
   };
   const { plans } = world.checks.history;
   const name = `edit ${plans.size}`;
   plans.set(name, request);
-  await world.server.as(OPERATOR_KEY_HASH).mutation("catalog:putPlan", { ...request, name, currency: "USD" });
-  world.trace.note(`plan ${JSON.stringify(request)}`);
+  // An edit that cannot be separated from a deferred one is refused.
+  const refusals = stored === undefined || isDeferred ? [] : ["invalid"];
+  const answer = await mutate(
+    world,
+    OPERATOR_KEY_HASH,
+    "catalog:putPlan",
+    { ...request, name, currency: "USD" },
+    refusals,
+  );
+  world.trace.note(`${answer === "invalid" ? "refused " : ""}plan ${JSON.stringify(request)}`);
 }
 
 /** The arguments of a change to a customer. Its name tells the history which request a commit belongs to. */
@@ -117,6 +129,7 @@ export function changeLocalPlan(world: World, { externalId }: Actor, chance: Cha
     { plan },
     { plan, seats },
     { seats },
+    { plan, seats, correctFee: true },
     { nextPlan: { plan, at: chance.pick([soon, soon, "cycle_end"]) } },
     // Stripe's events could not be assigned to cycles of less than a minute.
     { plan, restartCycle: externalId !== STRIPE_CUSTOMER },
@@ -136,7 +149,10 @@ export function changePricing(scene: Scene, chance: Chance): Promise<void> {
     ? { [FEATURE_TOKENS]: chance.pick([0, 2_000, null]) }
     : {};
   const allowances = chance.strikes(0.4) ? { included: null, caps: null } : pickAllowances(chance, isLocal);
-  return changeCustomer(world, externalId, { ...allowances, ...(isLocal && { limits }) });
+  const maxOverage: Allowances["maxOverage"] = chance.strikes(0.2)
+    ? { [FEATURE_TOKENS]: chance.pick([0, 3_000]) }
+    : {};
+  return changeCustomer(world, externalId, { ...allowances, ...(isLocal && { limits, maxOverage }) });
 }
 
 async function changeCustomer(

@@ -32,7 +32,13 @@ const grant = (expiryMinute: number): Operation => ({
   kind: "grant",
   request: { key: "grant", feature: "tokens", units: 1000, expiresAtMs: at(expiryMinute) },
 });
-const start: Operation = { kind: "hold", atMs: at(0), jobId: "job", parts: [{ units: 200, grantKey: null }] };
+const start: Operation = {
+  kind: "hold",
+  atMs: at(0),
+  jobId: "job",
+  feature: "tokens",
+  parts: [{ units: 200, grantKey: null }],
+};
 const settle = (minute: number, units: number): Operation => ({
   kind: "settle",
   jobId: "job",

@@ -1,6 +1,7 @@
 /** One customer's bill, replayed from its operations by the rules in the docs. It uses none of the product's code. */
 import { Sums } from "../sums.ts";
 import { type Charge, Charges } from "./charges.ts";
+import type { Cycle } from "./cycles.ts";
 import type {
   CapSetting,
   EventRequest,
@@ -11,18 +12,25 @@ import type {
   Settlement,
 } from "./operations.ts";
 import { priceIn } from "./plans.ts";
-import { capsOf, includedOf, limitOf, type Line, type Terms, Timeline } from "./terms.ts";
+import { prorates } from "./purchases.ts";
+import { Rollover } from "./rollover.ts";
+import { capsOf, limitOf, type Line, type Terms, Timeline } from "./terms.ts";
 
-interface Usage {
+interface Room {
+  readonly included: number | undefined;
+  readonly limitUnits: number;
+}
+
+interface Usage extends Room {
   readonly line: Line;
   /** The line's terms, except that a job under a removed plan has the customer's own settings of now. */
   readonly terms: Terms;
-  readonly included: number | undefined;
   readonly units: number;
   readonly nowMs: number;
   /** The cycle whose limit and included units apply. */
   readonly budgetCycle: string;
-  readonly limitUnits: number;
+  /** The highest limit under which a job held its units. */
+  readonly heldLimitUnits: number;
   /** The windows of caps on the plan's units, with their sizes. */
   readonly planWindows: ReadonlyMap<string, number>;
   /** The most that it can take from a grant. */
@@ -39,6 +47,7 @@ type Draw = readonly [balance: string, units: number];
 interface HoldWithTerms extends Hold {
   readonly terms: Terms;
   readonly budgetCycle: string;
+  readonly limitUnits: number;
   readonly revoked: ReadonlySet<string>;
 }
 
@@ -51,7 +60,11 @@ export class Bill {
   private readonly revoked = new Set<string>();
   /** Of running jobs. */
   private holds: HoldWithTerms[] = [];
-  private readonly refundable = new Map<string, { charge: Charge; draws: Draw[] }>();
+  private readonly refundable = new Map<string, { charge: Charge; draws: Draw[]; budgetCycle: string }>();
+  private readonly rollover = new Rollover(this.timeline, (feature, cycle) => {
+    const holds = this.holds.filter((hold) => hold.feature === feature && hold.budgetCycle === cycle);
+    return this.spent.of(`included ${feature} ${cycle}`) + heldIn(holds, null);
+  });
 
   constructor(stripeFeatures: readonly string[]) {
     this.charges = new Charges(this.timeline, stripeFeatures);
@@ -76,6 +89,8 @@ export class Bill {
           ...operation,
           terms: timeline.current,
           budgetCycle: timeline.cycleAt(operation.atMs),
+          limitUnits: this.roomOf(operation.feature, timeline.cycles.at(operation.atMs), timeline.current)
+            .limitUnits,
           revoked: new Set(this.revoked),
         });
       case "event":
@@ -83,7 +98,8 @@ export class Bill {
       case "settle":
         return this.settle(operation);
       case "refund": {
-        const { charge, draws } = this.refundable.get(operation.entryId)!;
+        const { charge, draws, budgetCycle } = this.refundable.get(operation.entryId)!;
+        this.rollover.protectLater(charge.feature, this.cycleNamed(budgetCycle));
         for (const [name, units] of draws) this.spent.add(name, -units);
         return this.charges.refund(charge, operation.atMs);
       }
@@ -92,6 +108,56 @@ export class Bill {
       case "decide":
         return this.charges.decide(operation);
     }
+  }
+
+  /** The included units and the limit of a cycle under some terms, with rollover and `maxOverage`. */
+  roomOf(
+    feature: string,
+    cycle: Cycle,
+    terms: Terms,
+    { bought, rolls }: { bought: number | undefined; rolls?: boolean } = {
+      bought: this.timeline.included(feature, cycle, terms),
+    },
+  ): Room {
+    const { timeline, rollover, spent } = this;
+    const allRolled = rollover.into(feature, cycle);
+    const rolled = rolls || terms.plan?.rollover?.[feature] ? allRolled : 0;
+    const units = (bought ?? 0) + rolled;
+    const spareUnits = Math.max(0, (timeline.included(feature, cycle) ?? 0) + allRolled - units);
+    const included = Math.max(0, units - Math.max(0, rollover.protectLater(feature, cycle) - spareUnits));
+    const given = spent.of(`included ${feature} ${cycle.name}`);
+    const billable = spent.of(`used ${feature} ${cycle.name}`) - given;
+    const maxOverage = { ...terms.plan?.maxOverage, ...terms.own.maxOverage }[feature] ?? Infinity;
+    const hasRoom = given < included || billable < maxOverage;
+    const most = hasRoom ? Math.max(given, included) + Math.max(billable, maxOverage) : included + maxOverage;
+    const limit = limitOf(terms, feature);
+    return {
+      included: bought === undefined && rolled === 0 ? undefined : included,
+      limitUnits: Math.min(most, limit && limit + rolled),
+    };
+  }
+
+  private cycleNamed(name: string): Cycle {
+    return this.timeline.cycles.until(this.timeline.latestMs).find((cycle) => cycle.name === name)!;
+  }
+
+  /** A plan change does not make a running job free. */
+  private termsOfJob(admitted: Terms, feature: string, units: number, atMs: number): Terms {
+    const { timeline } = this;
+    const now = timeline.now(atMs);
+    const maxOverage = { ...now.plan?.maxOverage, ...now.own.maxOverage }[feature] ?? Infinity;
+    const most = Math.min(
+      limitOf(now, feature),
+      (timeline.included(feature, timeline.cycles.at(atMs), now) ?? 0) + maxOverage,
+    );
+    if (priceIn(now.plan, feature) !== undefined || (now.plan?.fee && units <= most)) return now;
+    const left = timeline
+      .since(admitted)
+      .filter(({ plan }, index, all) => plan !== null && plan.key !== all[index + 1]?.plan?.key);
+    return (
+      left.findLast(({ plan }) => priceIn(plan, feature) !== undefined) ??
+      (now.plan === null ? (left.at(-1) ?? now) : now)
+    );
   }
 
   private event(request: EventRequest, nowMs: number, recorded: Recorded): void {
@@ -108,11 +174,11 @@ export class Bill {
     this.pay({
       line,
       terms,
-      included: includedOf(terms, feature, line.span),
+      ...this.roomOf(feature, line.span, terms),
       units,
       nowMs,
       budgetCycle: line.cycle,
-      limitUnits: limitOf(terms, feature),
+      heldLimitUnits: 0,
       planWindows: new Map(
         caps.filter(({ counts }) => counts === "plan").map((cap) => [nameOf(cap), cap.units]),
       ),
@@ -126,19 +192,30 @@ export class Bill {
   private settle({ jobId, feature, member, startedAtMs, atMs, reportedUnits, recorded }: Settlement): void {
     const { timeline } = this;
     const holds = this.holds.filter((hold) => hold.jobId === jobId);
-    this.holds = this.holds.filter((hold) => hold.jobId !== jobId);
     const first = holds[0]!;
-    // A job whose plan was removed is billed under that plan.
-    const now = timeline.now(atMs);
-    const billed =
-      now.plan === null ? (timeline.since(first.terms).findLast(({ plan }) => plan !== null) ?? now) : now;
+    const units = Math.min(reportedUnits, heldIn(holds));
+    const billed = this.termsOfJob(first.terms, feature, units, atMs);
     const line = { ...timeline.lineOf(timeline.current, feature, atMs), terms: billed };
-    const terms = { ...billed, own: now.own, paidSeats: now.paidSeats };
+    const terms = { ...billed, own: timeline.now(atMs).own };
     const { budgetCycle } = first;
-    // A job that has outlasted its cycle has the seats that the cycle paid for.
-    const started = timeline.cycles.at(startedAtMs);
-    const seated = started.endMs <= atMs ? timeline.at(started.endMs - 1) : terms;
-    const seats = { own: { ...terms.own, seats: seated.own.seats }, paidSeats: seated.paidSeats };
+    const started = this.cycleNamed(budgetCycle);
+    const hasEnded = budgetCycle !== line.cycle;
+    const isLaterPlan =
+      hasEnded &&
+      (billed === timeline.now(atMs) ||
+        timeline.purchasesOf(timeline.cycles.at(started.endMs)).some((each) => each.terms === billed) ||
+        billed.fromMs >= started.endMs);
+    const amounts = [
+      isLaterPlan && prorates(billed.plan)
+        ? undefined
+        : timeline.included(feature, started, isLaterPlan ? terms : billed, terms.own),
+      hasEnded ? timeline.included(feature, started) : undefined,
+    ].filter((amount) => amount !== undefined);
+    const room = this.roomOf(feature, started, terms, {
+      bought: amounts.length === 0 ? undefined : Math.max(...amounts),
+      rolls: timeline.lastOf(started).plan?.rollover?.[feature] !== undefined,
+    });
+    this.holds = this.holds.filter((hold) => hold.jobId !== jobId);
     const nameOf = (cap: CapSetting, cycle = budgetCycle): string =>
       windowName(feature, cap.key, cycle, cap.by && member);
     // A cap on the plan's units counts in the window that the job held, or else in the current one.
@@ -170,14 +247,12 @@ export class Bill {
     const paidUnits = this.pay({
       line,
       terms,
-      included: includedOf({ ...terms, ...seats }, feature, started),
-      units: Math.min(reportedUnits, heldIn(holds)),
+      ...room,
+      units,
       nowMs: atMs,
       budgetCycle,
       // Lowering a limit does not make held usage free.
-      limitUnits: Math.max(
-        ...[terms, ...holds.map((hold) => hold.terms)].map((each) => limitOf(each, feature)),
-      ),
+      heldLimitUnits: Math.max(...holds.map((hold) => hold.limitUnits)),
       planWindows,
       reachOf: (grant) => (isOpen(grant, atMs, this.revoked) ? Infinity : heldIn(holds, grant.key)),
       lapsed: this.grantsOf(feature).filter(
@@ -191,9 +266,9 @@ export class Bill {
 
   /** Included units pay first, then grants, then the budget. Returns how many units found a payer. */
   private pay(usage: Usage): number {
-    const { line, terms, included, units, planWindows, recorded } = usage;
+    const { line, terms, included, limitUnits, units, planWindows, budgetCycle, recorded } = usage;
     const { feature } = line;
-    const budget = `${feature} ${usage.budgetCycle}`;
+    const budget = `${feature} ${budgetCycle}`;
     const draws: Draw[] = [];
     const draw = (name: string, drawn: number): void => {
       draws.push([name, drawn]);
@@ -207,12 +282,8 @@ export class Bill {
       );
     const includedLeft = left(`included ${budget}`, included ?? 0);
     const costsMoney = this.charges.isSentToStripe(line) || (priceIn(terms.plan, feature) ?? 0) !== 0;
-    const isLimitFree = included === undefined && !costsMoney && limitOf(terms, feature) < Infinity;
-    const firstUnits = Math.min(
-      units,
-      roomUnder(limitOf(terms, feature)),
-      isLimitFree ? Infinity : includedLeft,
-    );
+    const isLimitFree = included === undefined && !costsMoney && limitUnits < Infinity;
+    const firstUnits = Math.min(units, roomUnder(limitUnits), isLimitFree ? Infinity : includedLeft);
 
     let prepaidUnits = 0;
     for (const grant of this.grantsOf(feature)) {
@@ -224,7 +295,10 @@ export class Bill {
       draw(`grant ${grant.key}`, drawn);
       prepaidUnits += drawn;
     }
-    const shortUnits = this.fallShort(usage.lapsed, units - prepaidUnits - roomUnder(usage.limitUnits));
+    const shortUnits = this.fallShort(
+      usage.lapsed,
+      units - prepaidUnits - roomUnder(Math.max(limitUnits, usage.heldLimitUnits)),
+    );
     const budgetUnits = units - prepaidUnits - shortUnits;
     const includedUnits = Math.min(budgetUnits, includedLeft);
     for (const name of [`used ${budget}`, ...planWindows.keys()]) draw(name, budgetUnits);
@@ -234,7 +308,7 @@ export class Bill {
 
     const parts = { units: budgetUnits - includedUnits, includedUnits, prepaidUnits };
     const charge = this.charges.add(line, parts, recorded?.meterId ?? "", usage.nowMs);
-    if (recorded !== null) this.refundable.set(recorded.entryId, { charge, draws });
+    if (recorded !== null) this.refundable.set(recorded.entryId, { charge, draws, budgetCycle });
     return units - shortUnits;
   }
 

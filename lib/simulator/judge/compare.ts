@@ -35,7 +35,8 @@ interface FeatureUsage {
   readonly usedUnits: number;
   readonly prepaidUsedUnits: number;
   readonly overCapUnits: number;
-  readonly included: { readonly usedUnits: number } | null;
+  readonly included: { readonly units: number; readonly usedUnits: number } | null;
+  readonly limit: { readonly limitUnits: number | null } | null;
   readonly caps: readonly { key: string; per: string; value?: string | null; usedUnits: number }[];
 }
 
@@ -171,7 +172,12 @@ async function checkBalances(world: World, { name, externalId }: Actor, bill: Bi
   const { usage } = await read<{ usage: FeatureUsage[] }>(world, SERVICE_KEY_HASH, "customers:get", {
     externalId,
   });
-  for (const { feature, cycle, included, caps, ...used } of usage) {
+  for (const { feature, cycle, included, limit, caps, ...used } of usage) {
+    const room = bill.roomOf(feature, bill.timeline.cycles.at(world.clock.nowMs()), bill.timeline.current);
+    expected.add(`allowance of ${feature}`, room.included ?? 0);
+    actual.add(`allowance of ${feature}`, included?.units ?? 0);
+    expected.add(`limit of ${feature}`, room.limitUnits === Infinity ? 0 : room.limitUnits);
+    actual.add(`limit of ${feature}`, limit?.limitUnits ?? 0);
     compare(`used ${feature} ${cycle.name}`, used.usedUnits);
     compare(`prepaid ${feature} ${cycle.name}`, used.prepaidUsedUnits);
     compare(`overCap ${feature} ${cycle.name}`, used.overCapUnits);

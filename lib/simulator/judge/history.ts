@@ -147,7 +147,7 @@ function readJob(
       const grant = mirror.rows("grants").get(grantId ?? "");
       return { units: addedUnits, grantKey: (grant?.["key"] ?? null) as string | null };
     });
-    operations.push({ kind: "hold", atMs: startedAtMs, jobId, parts });
+    operations.push({ kind: "hold", atMs: startedAtMs, jobId, feature, parts });
   }
   if (job.status === "running" || (before !== null && before.status !== "running")) return operations;
   const chargedUnits = (reports?.stepUnits ?? [])

@@ -14,6 +14,7 @@ export interface CapSetting {
 export interface Allowances {
   readonly limits?: Readonly<Record<string, number | null>>;
   readonly included?: Readonly<Record<string, number>> | null;
+  readonly maxOverage?: Readonly<Record<string, number>>;
   readonly caps?: readonly CapSetting[] | null;
 }
 
@@ -28,6 +29,9 @@ export interface PlanRequest extends Allowances {
   readonly prices?: Readonly<Record<string, PriceSetting>>;
   readonly fee: { readonly amount: string; readonly perSeat: boolean } | null;
   readonly includedPerSeat: Readonly<Record<string, number>>;
+  readonly prorateIncluded?: boolean;
+  readonly rollover?: Readonly<Record<string, number>>;
+  readonly correctFee?: boolean;
   readonly effective?: "next_cycle";
 }
 
@@ -37,6 +41,7 @@ export interface CustomerRequest extends Allowances {
   readonly stripeCustomerId?: string | null;
   readonly seats?: number;
   readonly nextPlan?: { readonly plan: string | null; readonly at: string } | null;
+  readonly correctFee?: boolean;
   readonly restartCycle?: boolean;
   /** Only when the customer is created. */
   readonly cycleAnchor?: string;
@@ -70,6 +75,7 @@ export interface Hold {
   /** The start of the job. */
   readonly atMs: number;
   readonly jobId: string;
+  readonly feature: string;
   readonly parts: readonly { readonly units: number; readonly grantKey: string | null }[];
 }
 

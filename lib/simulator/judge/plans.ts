@@ -54,6 +54,9 @@ export function edited(plan: Plan, edit: Edit): Plan {
     prices: byFeature(({ prices }) => prices),
     included: byFeature(({ included }) => included),
     includedPerSeat: byFeature(({ includedPerSeat }) => includedPerSeat),
+    maxOverage: byFeature(({ maxOverage }) => maxOverage),
+    rollover: byFeature(({ rollover }) => rollover),
+    prorateIncluded: pick(plan.prorateIncluded, before.prorateIncluded, after.prorateIncluded),
     fee: pick(plan.fee, before.fee, after.fee),
     freeSoFar: [
       ...plan.freeSoFar,

@@ -1,23 +1,7 @@
 import { type Cycle, Cycles } from "./cycles.ts";
 import type { CapSetting, CustomerRequest, PlanRequest } from "./operations.ts";
-import {
-  centsIn,
-  changesPrices,
-  type Edit,
-  edited,
-  nextVersion,
-  type Plan,
-  type Price,
-  priceIn,
-} from "./plans.ts";
-
-/** The seats that a cycle has paid for on a plan, and the sum of their times. */
-interface PaidSeats {
-  readonly cycle: string;
-  readonly plan: string | undefined;
-  readonly count: number;
-  readonly ms: number;
-}
+import { changesPrices, type Edit, edited, nextVersion, type Plan, type Price, priceIn } from "./plans.ts";
+import { correctCustomer, correctPlan, includedAfter, type Purchase, risesOf } from "./purchases.ts";
 
 /** A customer's plan and own settings from `fromMs` on. */
 export interface Terms {
@@ -26,7 +10,6 @@ export interface Terms {
   readonly datedMs?: number;
   readonly plan: Plan | null;
   readonly own: CustomerRequest;
-  readonly paidSeats?: PaidSeats;
   /** Why this version began, if not by a change to the customer. */
   readonly cause?: Edit | "new cycle";
 }
@@ -51,25 +34,6 @@ export function limitOf({ plan, own }: Terms, feature: string): number {
   return limit === null ? Infinity : (limit ?? 0);
 }
 
-export function includedOf(terms: Terms, feature: string, cycle: Cycle): number | undefined {
-  const { plan, own } = terms;
-  const units = { ...plan?.included, ...own.included }[feature];
-  const perSeat = plan?.includedPerSeat[feature];
-  if (perSeat === undefined) return units;
-  return (units ?? 0) + Math.ceil((perSeat * paidSeatsOf(terms, cycle).ms) / cycle.periodMs);
-}
-
-function paidSeatsOf({ plan, own: { seats = 1 }, paidSeats }: Terms, { name, periodMs }: Cycle): PaidSeats {
-  const isOfCycle = paidSeats?.cycle === name;
-  if (isOfCycle && paidSeats.plan === plan?.key) return paidSeats;
-  return {
-    cycle: name,
-    plan: plan?.key,
-    count: seats,
-    ms: Math.min(seats * periodMs, isOfCycle ? paidSeats.ms : Infinity),
-  };
-}
-
 export function capsOf({ plan, own }: Terms, feature: string): CapSetting[] {
   const caps = [...(plan?.caps ?? []), ...(own.caps ?? [])].filter((cap) => cap.feature === feature);
   return [...new Map(caps.map((cap) => [cap.key, cap])).values()];
@@ -80,6 +44,10 @@ export class Timeline {
   private readonly versions: Terms[] = [{ fromMs: -Infinity, plan: null, own: {} }];
 
   private readonly plans = new Map<string, Plan>();
+  /** By cycle, each with the version that it began. */
+  private readonly purchases = new Map<string, (Purchase & { readonly terms: Terms })[]>();
+  /** The latest time that any operation has shown. */
+  latestMs: number = 0;
   private next: { readonly plan: string | null; readonly atMs: number } | null = null;
   /** When a deferred edit reaches the customer. */
   private renewsAtMs = Infinity;
@@ -96,6 +64,7 @@ export class Timeline {
 
   /** Applies what time alone has changed. */
   advance(nowMs: number): void {
+    this.latestMs = Math.max(this.latestMs, nowMs);
     const { next, renewsAtMs } = this;
     if (next !== null && next.atMs <= Math.min(nowMs, renewsAtMs)) {
       this.next = null;
@@ -111,13 +80,14 @@ export class Timeline {
     const before = this.plans.get(request.key);
     const after = nextVersion(before, request);
     this.plans.set(request.key, after);
+    if (request.correctFee) correctPlan(this.openPurchases(atMs), after);
     const { plan } = this.current;
     if (before === undefined || plan?.key !== request.key) return;
     if (request.effective === "next_cycle") this.renewsAtMs = this.cycles.at(atMs).endMs;
     else this.add(atMs, { plan: edited(plan, { before, after }), cause: { before, after } });
   }
 
-  changeCustomer(atMs: number, { nextPlan, restartCycle, ...request }: CustomerRequest): void {
+  changeCustomer(atMs: number, { nextPlan, restartCycle, correctFee, ...request }: CustomerRequest): void {
     const before = this.current;
     if (this.versions.length === 1) this.cycles = new Cycles(Date.parse(request.cycleAnchor!));
     const own = { ...before.own, ...request };
@@ -132,45 +102,67 @@ export class Timeline {
     if (nextPlan && !isDue) this.next = { plan: nextPlan.plan, atMs: dueMs ?? cycle.endMs };
     else if (isMove || nextPlan !== undefined) this.next = null;
 
-    const [seatsBefore, seats] = [before.own.seats ?? 1, own.seats ?? 1];
-    let { paidSeats } = before;
-    if (seats !== seatsBefore && atMs > cycle.startMs) {
-      const kept = paidSeatsOf(
-        {
-          ...before,
-          plan,
-          own: { seats: Math.min(seats, seatsBefore) },
-          paidSeats: paidSeatsOf(before, cycle),
-        },
-        cycle,
-      );
-      const added = Math.max(0, seats - kept.count);
-      paidSeats = { ...kept, count: kept.count + added, ms: kept.ms + added * (cycle.plannedEndMs - atMs) };
-    }
-    this.add(atMs, { own, plan, paidSeats });
+    if (correctFee) correctCustomer(this.openPurchases(atMs), { plan, seats: own.seats ?? 1 });
+    this.add(atMs, { own, plan });
   }
 
   /** A clock that was set back does not put a change before an earlier one. */
   private add(atMs: number, change: Partial<Terms>): void {
-    this.versions.push({
-      ...this.current,
-      cause: undefined,
-      ...change,
-      datedMs: atMs,
-      fromMs: Math.max(atMs, this.current.fromMs),
+    const fromMs = Math.max(atMs, this.current.fromMs);
+    const terms = { ...this.current, cause: undefined, ...change, datedMs: atMs, fromMs };
+    const purchases = this.openPurchases(atMs);
+    if (this.versions.length === 1 || atMs === this.cycles.at(fromMs).startMs) purchases.length = 0;
+    purchases.push({
+      terms,
+      plan: terms.plan,
+      seats: terms.own.seats ?? 1,
+      fromMs,
+      isEdit: typeof terms.cause === "object",
     });
+    this.versions.push(terms);
+  }
+
+  private openPurchases(atMs: number): ReturnType<Timeline["purchasesOf"]> {
+    const cycle = this.cycles.at(Math.max(atMs, this.current.fromMs));
+    this.purchases.set(cycle.name, this.purchasesOf(cycle));
+    return this.purchasesOf(cycle);
+  }
+
+  purchasesOf({ name, startMs }: Cycle): (Purchase & { readonly terms: Terms })[] {
+    const terms = this.at(startMs);
+    return (
+      this.purchases.get(name) ?? [{ terms, plan: terms.plan, seats: terms.own.seats ?? 1, fromMs: startMs }]
+    );
+  }
+
+  lastOf(cycle: Cycle): Terms {
+    return this.purchasesOf(cycle).at(-1)!.terms;
+  }
+
+  /** The included units of a cycle under one of its versions. A later version counts as a move at the month's end. */
+  included(
+    feature: string,
+    cycle: Cycle,
+    terms: Terms = this.lastOf(cycle),
+    own: CustomerRequest = terms.own,
+  ): number | undefined {
+    const all = this.purchasesOf(cycle);
+    const count = all.findIndex((each) => each.terms === terms) + 1;
+    const moved = { plan: terms.plan, seats: all.at(-1)!.seats, fromMs: Infinity };
+    return includedAfter(
+      count > 0 ? all.slice(0, count) : [...all, moved],
+      feature,
+      cycle,
+      own.included?.[feature],
+    );
   }
 
   /** The unrounded cents of a cycle's first fee and of each rise. */
-  feesOf({ startMs, endMs, plannedEndMs, periodMs }: Cycle): number[] {
-    const during = this.versions.filter(({ fromMs }) => fromMs > startMs && fromMs < endMs);
-    let highest = 0;
-    return (endMs > startMs ? [this.at(startMs), ...during] : []).flatMap(({ fromMs, plan, own }) => {
-      const rise = centsIn(plan?.fee?.amount ?? null) * (plan?.fee?.perSeat ? (own.seats ?? 1) : 1) - highest;
-      if (rise <= 0) return [];
-      highest += rise;
-      return (rise * (plannedEndMs - Math.max(startMs, fromMs))) / periodMs;
-    });
+  feesOf(cycle: Cycle): number[] {
+    const purchases = this.purchasesOf(cycle);
+    return risesOf(purchases).flatMap((rise, index) =>
+      rise === 0 ? [] : (rise * (cycle.plannedEndMs - purchases[index]!.fromMs)) / cycle.periodMs,
+    );
   }
 
   at(atMs: number): Terms {

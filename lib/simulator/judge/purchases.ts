@@ -1,0 +1,117 @@
+/** What one cycle's plans and seats cost, and the included units that they buy. */
+import type { Cycle } from "./cycles.ts";
+import { centsIn, type Plan } from "./plans.ts";
+
+/** A correction overwrites `plan` and `seats`. */
+export interface Purchase {
+  plan: Plan | null;
+  seats: number;
+  isCorrected?: boolean;
+  readonly fromMs: number;
+  readonly isEdit?: boolean;
+}
+
+export function monthlyCents({ plan, seats }: Pick<Purchase, "plan" | "seats">): number {
+  return centsIn(plan?.fee?.amount ?? null) * (plan?.fee?.perSeat ? seats : 1);
+}
+
+export function prorates(plan: Plan | null): boolean {
+  return plan?.prorateIncluded === true || Object.keys(plan?.rollover ?? {}).length > 0;
+}
+
+/** How far each purchase raises the cycle's highest monthly fee. */
+export function risesOf(purchases: readonly Purchase[]): number[] {
+  const cents = purchases.map(monthlyCents);
+  return cents.map((each, index) => Math.max(0, each - Math.max(0, ...cents.slice(0, index))));
+}
+
+export function correctPlan(purchases: readonly Purchase[], { key, fee }: Plan): void {
+  for (const purchase of purchases) {
+    const plan = purchase.plan && { ...purchase.plan, fee };
+    if (plan?.key === key && monthlyCents({ ...purchase, plan }) < monthlyCents(purchase))
+      purchase.plan = plan;
+  }
+}
+
+export function correctCustomer(
+  purchases: readonly Purchase[],
+  intended: Pick<Purchase, "plan" | "seats">,
+): void {
+  const rises = risesOf(purchases);
+  const first = purchases.findLastIndex(
+    ({ isCorrected, isEdit }, index) => index === 0 || isCorrected || (!isEdit && rises[index]! > 0),
+  );
+  purchases[first]!.isCorrected = true;
+  for (const purchase of purchases.slice(first))
+    if (monthlyCents(purchase) >= monthlyCents(intended)) Object.assign(purchase, intended);
+}
+
+/** The included units after the last purchase: its own, or those from before a fall of the fee. */
+export function includedAfter(
+  purchases: readonly Purchase[],
+  feature: string,
+  cycle: Cycle,
+  ownUnits: number | undefined,
+): number | undefined {
+  const unitsOf = (count: number): number =>
+    boughtUnits(purchases.slice(0, count), feature, cycle, ownUnits === undefined);
+  const kept = purchases.map((next, index) => {
+    const earlier = purchases.slice(0, index);
+    const key = earlier.at(-1)?.plan?.key;
+    if (key === next.plan?.key && !next.isEdit) return 0;
+    const paid = earlier.slice(
+      key === next.plan?.key ? -1 : earlier.findLastIndex(({ plan }) => plan?.key !== key) + 1,
+    );
+    return paid.some((each) => monthlyCents(each) > monthlyCents(next)) ? unitsOf(index) : 0;
+  });
+  const { plan } = purchases.at(-1)!;
+  const isSet = feature in { ...plan?.included, ...plan?.includedPerSeat } || Math.max(...kept) > 0;
+  return plan !== null && isSet ? (ownUnits ?? 0) + Math.max(unitsOf(purchases.length), ...kept) : ownUnits;
+}
+
+function boughtUnits(
+  purchases: readonly Purchase[],
+  feature: string,
+  { periodMs, plannedEndMs }: Cycle,
+  countsIncluded: boolean,
+): number {
+  const seatsByPlan = new Map<string | undefined, { count: number; ms: number }>();
+  let [highest, earned, units] = [0, 0, 0];
+  for (const [index, purchase] of purchases.entries()) {
+    const [{ seats }, key, previous] = [purchase, purchase.plan?.key, purchases[index - 1]];
+    // The plan counts as it was when the customer left it.
+    const { plan } = purchases.find(
+      (_, at) => at >= index && (at === purchases.length - 1 || purchases[at + 1]!.plan?.key !== key),
+    )!;
+    const leftMs = Math.max(0, plannedEndMs - purchase.fromMs);
+    const isMove = previous === undefined || previous.plan?.key !== key;
+    const carried =
+      previous === undefined ? seats : previous.plan?.fee?.perSeat ? Math.min(seats, previous.seats) : 1;
+    const moved = {
+      count: carried,
+      ms: Math.min(carried * periodMs, seatsByPlan.get(previous?.plan?.key)?.ms ?? Infinity),
+    };
+    const paid = [isMove ? moved : [], seatsByPlan.get(key) ?? []]
+      .flat()
+      .map(({ count, ms }) => ({
+        count: Math.max(count, seats),
+        ms: ms + Math.max(0, seats - count) * leftMs,
+      }))
+      .reduce((best, each) => (each.ms > best.ms ? each : best));
+    seatsByPlan.set(key, paid);
+
+    const [base, perSeat] = [
+      countsIncluded ? (plan?.included?.[feature] ?? 0) : 0,
+      plan?.includedPerSeat[feature] ?? 0,
+    ];
+    const cents = monthlyCents(purchase);
+    const paysAll = isMove && cents > 0 && Math.round((cents * leftMs) / periodMs) === cents;
+    if (prorates(plan)) {
+      earned += Math.max(0, base + perSeat * seats - highest) * (paysAll ? periodMs : leftMs);
+      units = Math.min(earned, (base + perSeat * paid.count) * periodMs);
+    } else units = base * periodMs + perSeat * paid.ms;
+    earned = Math.max(earned, units);
+    highest = Math.max(highest, base + perSeat * seats);
+  }
+  return Math.ceil(units / periodMs);
+}

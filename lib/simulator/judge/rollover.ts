@@ -1,0 +1,48 @@
+import type { Cycle } from "./cycles.ts";
+import type { Timeline } from "./terms.ts";
+
+/** Rolled units, computed from the first cycle each time. The product stores them, and must keep them equal to this. */
+export class Rollover {
+  /** By feature and cycle, the rolled units that it needed when an earlier cycle last changed. */
+  private readonly protectedUnits = new Map<string, number>();
+
+  constructor(
+    private readonly timeline: Timeline,
+    /** The included units that a cycle has given, plus what its jobs hold. */
+    private readonly claimedIn: (feature: string, cycle: string) => number,
+  ) {}
+
+  into(feature: string, cycle: Cycle): number {
+    const { timeline } = this;
+    const { plan, seats } = timeline.purchasesOf(cycle)[0]!;
+    const cycles = plan?.rollover?.[feature];
+    if (plan === null || cycles === undefined) return 0;
+    const previous = timeline.cycles.at(cycle.startMs - 1);
+    const base = { ...plan.included, ...timeline.at(cycle.startMs).own.included }[feature] ?? 0;
+    const ceiling = Math.min(
+      (timeline.lastOf(previous).plan?.rollover?.[feature] ?? 0) *
+        (timeline.included(feature, previous) ?? 0),
+      cycles * (base + seats * (plan.includedPerSeat[feature] ?? 0)),
+    );
+    if (ceiling === 0) return 0;
+    const leftUnits = this.unused(feature, previous) + this.into(feature, previous);
+    return Math.min(ceiling, Math.max(leftUnits, this.protectedUnits.get(`${feature} ${cycle.name}`) ?? 0));
+  }
+
+  /** Call it before a cycle's usage changes. Returns how many of its units the later cycles need. */
+  protectLater(feature: string, cycle: Cycle): number {
+    if (cycle.endMs > this.timeline.latestMs) return 0;
+    const next = this.timeline.cycles.at(cycle.endMs);
+    const rolledUnits = this.into(feature, next);
+    const neededUnits = Math.max(
+      0,
+      Math.min(rolledUnits, this.protectLater(feature, next) - this.unused(feature, next)),
+    );
+    this.protectedUnits.set(`${feature} ${next.name}`, neededUnits);
+    return neededUnits;
+  }
+
+  private unused(feature: string, cycle: Cycle): number {
+    return (this.timeline.included(feature, cycle) ?? 0) - this.claimedIn(feature, cycle.name);
+  }
+}
