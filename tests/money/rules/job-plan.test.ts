@@ -27,16 +27,14 @@ const acrossEnd = (units: number) => [day(30, -10), hold(units), day(30, 10), se
 const settleLate =
   (usedUnits: number): Step =>
   ({ shop, jobs }) =>
-    shop
-      .backend()
-      .mutation("gateway:settleLate", {
-        serverSecret: SERVER_SECRET,
-        keyHash: hashApiKey(shop.secret()),
-        onBehalfOf: "own",
-        jobId: jobs[0],
-        outcome: "completed",
-        usedUnits,
-      });
+    shop.backend().mutation("gateway:settleLate", {
+      serverSecret: SERVER_SECRET,
+      keyHash: hashApiKey(shop.secret()),
+      onBehalfOf: "own",
+      jobId: jobs[0],
+      outcome: "completed",
+      usedUnits,
+    });
 
 const STORIES: Story[] = [
   [
