@@ -5,7 +5,6 @@ import {
   day,
   fee,
   hold,
-  included,
   move,
   operator,
   runStory,

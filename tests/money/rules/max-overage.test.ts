@@ -7,7 +7,6 @@ import {
   LATER,
   move,
   openStory,
-  operator,
   refundFirst,
   refused,
   runStory,

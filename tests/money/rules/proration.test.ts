@@ -5,18 +5,15 @@ import {
   dateOfDay,
   day,
   edit,
-  fee,
   hold,
   included,
   move,
-  operator,
   runStory,
   settle,
   type Story,
   titled,
   tokens,
   total,
-  usage,
   use,
 } from "./story.ts";
 

@@ -9,7 +9,6 @@ import {
   hold,
   included,
   move,
-  operator,
   refundFirst,
   refused,
   runStory,

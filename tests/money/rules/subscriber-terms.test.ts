@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
 import { openStripeShop } from "../../helpers/stripe-shop.ts";
-import { change, operator, total, use } from "./story.ts";
 
 test.each([
   ["has no Stripe meter", undefined],
