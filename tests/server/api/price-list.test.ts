@@ -78,7 +78,10 @@ test("what a listed plan or model omits is cleared, and what is not listed is na
   });
   expect(result).toMatchObject({
     unlisted: { features: ["domains", "images", "seconds"], plans: ["old"], models: ["claude-sonnet-4-5"] },
-    warnings: [{ plan: "pro", code: "price_removed", feature: "seconds" }],
+    warnings: [
+      { plan: "pro", code: "price_removed", feature: "seconds" },
+      { plan: "pro", code: "fee_still_owed" },
+    ],
   });
   expect(fieldsOf(result)).toEqual(
     expect.arrayContaining([
