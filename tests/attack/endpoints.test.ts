@@ -65,6 +65,7 @@ const VALUES: Record<string, unknown> = {
   decision: "accept",
   overdueBlockDays: 7,
   note: "x",
+  reason: "x",
   limits: {},
   protocol: "openai",
   baseUrl: "http://127.0.0.1/v1",
