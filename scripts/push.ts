@@ -18,7 +18,8 @@ const OPTIONS = {
   "next-cycle": { type: "boolean", help: "apply plan edits at each customer's next cycle instead of now" },
   "correct-fee": {
     type: "string",
-    help: "plans, separated by commas, whose higher fee in the open cycle was a mistake",
+    multiple: true,
+    help: "a plan whose higher fee in the open cycle was a mistake; repeat it for more",
   },
   ...SERVER_OPTIONS,
   json: { type: "boolean", help: "print the result as JSON only" },
@@ -52,6 +53,7 @@ async function send(url: string, call: Call): Promise<PushResult> {
     if (answer.status === 200 && Array.isArray(answer.body?.changes)) return answer.body as PushResult;
     const errors = (answer.body?.errors ?? []) as FieldError[];
     if (errors.length === 0) throw new CliError(answerFault(call, answer));
+    if (errors[0]?.path.startsWith("correctFee")) throw usageError(`--correct-fee: ${errors[0].message}`);
     const lines = errors.map(({ path, message }) => `\n  ${path && `${path}: `}${message}`);
     throw new CliError(`the file is invalid, so nothing was saved${lines.join("")}`);
   } catch (cause) {

@@ -5,7 +5,8 @@ import { parseArgs } from "node:util";
 /**
  * @typedef {{type: "integer", minimum?: number, maximum?: number, default?: number, help: string}} IntegerOption
  * @typedef {{type: "number", minimum?: number, maximum?: number, default?: number, help: string}} NumberOption
- * @typedef {{type: "string", default?: string, positional?: true, help: string}} StringOption  a positional one is given without its name
+ * @typedef {{type: "string", default?: string, positional?: true, multiple?: true, help: string}} StringOption  a positional one is given
+ *   without its name, and the values of a multiple one are joined with commas
  * @typedef {{type: "url", default?: string, help: string}} UrlOption
  * @typedef {{type: "duration", default?: number, help: string}} DurationOption  the value is milliseconds
  * @typedef {{type: "boolean", help: string}} BooleanOption
@@ -61,7 +62,8 @@ export function parseOptions(specs, argv) {
   /** @type {Record<string, unknown>} */
   const values = { help: raw.help === true };
   for (const [name, spec] of Object.entries(specs)) {
-    const text = raw[name];
+    const given = raw[name];
+    const text = Array.isArray(given) ? given.join(",") : given;
     if (spec.type === "boolean") values[name] = text === true;
     else values[name] = typeof text === "string" ? parseValue(name, spec, text) : spec.default;
   }
@@ -72,13 +74,13 @@ export function parseOptions(specs, argv) {
 /**
  * @param {OptionSpecs} specs
  * @param {readonly string[]} argv
- * @returns {Record<string, string | boolean | undefined>}
+ * @returns {Record<string, string | boolean | (string | boolean)[] | undefined>}
  */
 function rawValues(specs, argv) {
-  /** @type {Record<string, {type: "string" | "boolean", short?: string}>} */
+  /** @type {Record<string, {type: "string" | "boolean", short?: string, multiple?: boolean}>} */
   const options = { help: { type: "boolean", short: "h" } };
   for (const [name, spec] of Object.entries(specs)) {
-    options[name] = { type: spec.type === "boolean" ? "boolean" : "string" };
+    options[name] = { type: spec.type === "boolean" ? "boolean" : "string", multiple: "multiple" in spec };
   }
   const [positional] = Object.entries(specs).find(([, spec]) => "positional" in spec) ?? [];
   if (positional !== undefined) delete options[positional];

@@ -97,3 +97,15 @@ test.each([
     message: expect.stringMatching(message),
   });
 });
+
+test("--correct-fee takes several plans, repeated or separated by commas", async () => {
+  const plans = Object.fromEntries(["a", "b", "c", "d"].map((name) => [name, { name, limits: {} }]));
+  const file = write("fees.json", JSON.stringify({ plans }));
+  const { stdout } = await push(file, "--correct-fee", "a, b", "--correct-fee", "d", "--dry-run", "--json");
+  expect(JSON.parse(stdout).changes.map(({ correctsFee }: { correctsFee?: true }) => correctsFee)).toEqual([
+    true,
+    true,
+    undefined,
+    true,
+  ]);
+});
