@@ -29,10 +29,11 @@ export async function storeAllowance(reader: AccountReader<MutationCtx>): Promis
   let allowance: Doc<"accounts">["allowance"];
   const timeline = plan !== null && dependsOnHistory(reader, plan) ? await termsTimeline(reader, cycle) : [];
   // Units that were kept from another plan end if that plan's fee is corrected, which no basis would show.
-  const mayKeepUnits = timeline.some(({ billed }, index) => {
-    const previous = timeline[index - 1]?.billed ?? null;
-    return billed !== null && previous?.planKey !== billed.planKey && hasHigherFee(previous, billed);
-  });
+  const mayKeepUnits = timeline.some(
+    (move, index) =>
+      move.planKey !== timeline[index - 1]?.planKey &&
+      timeline.slice(0, index).some((earlier) => earlier.billed !== null && hasHigherFee(earlier, move)),
+  );
   if (plan !== null && timeline.length > 0 && !mayKeepUnits) {
     allowance = { basis: basisOf(reader, plan), units: {} };
     for (const feature of new Set(
