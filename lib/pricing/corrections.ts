@@ -1,7 +1,29 @@
+import { HOUR_MS } from "../shared/durations.ts";
 import { hasHigherFee } from "./fees.ts";
-import type { Period, PlanEdit, Purchase } from "./timeline.ts";
+import type { Change, Period, PlanEdit, Purchase } from "./timeline.ts";
 
 /* `correctFee` restates what earlier periods of the cycle are billed as. It never raises a fee, and no usage is repriced. */
+
+/** How long a mistyped correction can be replaced. Without a limit, a real rise that is sent with `correctFee` would be backdated. */
+const REPLACEABLE_MS = HOUR_MS;
+
+/** The corrections among a cycle's changes, without those that the next correction of the same plan or mistake replaced. */
+export function correctionsIn(changes: readonly Change[]): Set<Change> {
+  const corrections = new Set<Change>();
+  /** By plan, or null for the customer, whose plain change begins another mistake. */
+  const replaceable = new Map<string | null, Change>();
+  for (const change of changes) {
+    const subject = change.kind === "edit" ? change.planKey : null;
+    const earlier = replaceable.get(subject);
+    if (change.correctsFee) {
+      if (earlier !== undefined && change.fromMs - earlier.fromMs <= REPLACEABLE_MS)
+        corrections.delete(earlier);
+      corrections.add(change);
+      replaceable.set(subject, change);
+    } else if (subject === null) replaceable.delete(subject);
+  }
+  return corrections;
+}
 
 /** No period on the edited plan owes a higher fee than the edit leaves. */
 export function correctPlanFee(

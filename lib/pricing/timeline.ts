@@ -1,5 +1,5 @@
 import type { Cycle } from "../billing/cycle.ts";
-import { correctCustomerFee, correctPlanFee } from "./corrections.ts";
+import { correctCustomerFee, correctionsIn, correctPlanFee } from "./corrections.ts";
 import { applyEdit } from "./edit.ts";
 import type { PlanTerms } from "./fields.ts";
 
@@ -102,6 +102,7 @@ export function timelineOf(
 
   let periods = [periodFrom(null)];
   if ((deletedAtMs ?? Infinity) <= cycle.startMs) periods = unbilled(periods);
+  const corrections = correctionsIn(during);
   const firstOfCustomer = during.find(({ kind }) => kind === "customer");
   for (const change of during) {
     fromMs = Math.max(fromMs, change.fromMs);
@@ -111,9 +112,9 @@ export function timelineOf(
       if (change === firstOfCustomer && isAtStart) periods = unbilled(periods);
       if (change.planKey !== choice.planKey) pending = undefined;
       choice = change;
-      if (change.correctsFee) periods = correctCustomerFee(periods, currentPurchase());
+      if (corrections.has(change)) periods = correctCustomerFee(periods, currentPurchase());
     } else {
-      if (change.correctsFee) periods = correctPlanFee(periods, change);
+      if (corrections.has(change)) periods = correctPlanFee(periods, change);
       const replaced = newest.get(change.planKey) ?? { limits: {} };
       newest.set(change.planKey, change.terms);
       if (change.planKey !== choice.planKey || afterDeletion.has(change)) continue;

@@ -145,6 +145,11 @@ export async function saveCustomer(
   const { externalId, limits } = change;
   await checkPricing(ctx, change);
   const existing = await findCustomerAccount(ctx, externalId);
+  if (existing === null && change.correctFee)
+    refuse(
+      "not_found",
+      `correctFee needs an existing customer, and there is no ${JSON.stringify(externalId)}. Credit a deleted customer with an adjustment`,
+    );
   const known = existing && (await applyDuePlan(ctx, existing, nowMs));
   const before = known && (await viewCustomer(ctx, known, nowMs));
   const accountId =

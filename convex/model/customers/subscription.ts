@@ -85,7 +85,6 @@ export async function changeSubscription(
   }
   const correctsFee =
     change.correctFee === true &&
-    !isNew &&
     (isChanged || (await isCorrectable(new AccountReader(ctx, account, nowMs))));
   if (isChanged || correctsFee || fromStripe !== undefined) {
     const restart = isRestart ? { ended: cycleAt(before, nowMs).name, began: cycle.name } : undefined;

@@ -25,7 +25,38 @@ export function risesOf(purchases: readonly Purchase[]): number[] {
   return cents.map((each, index) => Math.max(0, each - Math.max(0, ...cents.slice(0, index))));
 }
 
-export function correctPlan(purchases: readonly Purchase[], { key, fee }: Plan): void {
+/** `count` purchases preceded it. `of` is the corrected plan, or what the customer should have had. */
+export interface Correction {
+  readonly atMs: number;
+  readonly count: number;
+  readonly of: Plan | Pick<Purchase, "plan" | "seats">;
+}
+
+/** A correction is void if another of the same plan or mistake follows within an hour. */
+export function corrected<Each extends Purchase>(
+  made: readonly Each[],
+  corrections: readonly Correction[],
+): Each[] {
+  const purchases = made.map((each) => ({ ...each }));
+  for (const [index, { atMs, count, of }] of corrections.entries()) {
+    const isVoid = corrections.slice(index + 1).some((next) => {
+      if (next.atMs > atMs + 3_600_000) return false;
+      if ("key" in of) return "key" in next.of && next.of.key === of.key;
+      return (
+        !("key" in next.of) &&
+        made
+          .slice(count, next.count)
+          .every(({ plan, seats }) => plan?.key === of.plan?.key && seats === of.seats)
+      );
+    });
+    if (isVoid) continue;
+    if ("key" in of) correctPlan(purchases.slice(0, count), of);
+    else correctCustomer(purchases.slice(0, count), of);
+  }
+  return purchases;
+}
+
+function correctPlan(purchases: readonly Purchase[], { key, fee }: Plan): void {
   for (const purchase of purchases) {
     const plan = purchase.plan && { ...purchase.plan, fee };
     if (plan?.key === key && monthlyCents({ ...purchase, plan }) < monthlyCents(purchase))
@@ -33,10 +64,7 @@ export function correctPlan(purchases: readonly Purchase[], { key, fee }: Plan):
   }
 }
 
-export function correctCustomer(
-  purchases: readonly Purchase[],
-  intended: Pick<Purchase, "plan" | "seats">,
-): void {
+function correctCustomer(purchases: readonly Purchase[], intended: Pick<Purchase, "plan" | "seats">): void {
   const rises = risesOf(purchases);
   const first = purchases.findLastIndex(
     ({ isCorrected, isEdit }, index) => index === 0 || isCorrected || (!isEdit && rises[index]! > 0),

@@ -1,7 +1,7 @@
 import { type Cycle, Cycles } from "./cycles.ts";
 import type { CapSetting, CustomerRequest, PlanRequest } from "./operations.ts";
 import { changesPrices, type Edit, edited, nextVersion, type Plan, type Price, priceIn } from "./plans.ts";
-import { correctCustomer, correctPlan, includedAfter, type Purchase, risesOf } from "./purchases.ts";
+import { corrected, type Correction, includedAfter, type Purchase, risesOf } from "./purchases.ts";
 
 /** A customer's plan and own settings from `fromMs` on. */
 export interface Terms {
@@ -39,13 +39,18 @@ export function capsOf({ plan, own }: Terms, feature: string): CapSetting[] {
   return [...new Map(caps.map((cap) => [cap.key, cap])).values()];
 }
 
+interface CycleLog {
+  /** Each with the version that it began. */
+  readonly purchases: (Purchase & { readonly terms: Terms })[];
+  readonly corrections: Correction[];
+}
+
 /** Every version of one customer's terms. */
 export class Timeline {
   private readonly versions: Terms[] = [{ fromMs: -Infinity, plan: null, own: {} }];
 
   private readonly plans = new Map<string, Plan>();
-  /** By cycle, each with the version that it began. */
-  private readonly purchases = new Map<string, (Purchase & { readonly terms: Terms })[]>();
+  private readonly logs = new Map<string, CycleLog>();
   /** The latest time that any operation has shown. */
   latestMs: number = 0;
   private next: { readonly plan: string | null; readonly atMs: number } | null = null;
@@ -80,7 +85,7 @@ export class Timeline {
     const before = this.plans.get(request.key);
     const after = nextVersion(before, request);
     this.plans.set(request.key, after);
-    if (request.correctFee) correctPlan(this.openPurchases(atMs), after);
+    if (request.correctFee) this.correct(atMs, after);
     const { plan } = this.current;
     if (before === undefined || plan?.key !== request.key) return;
     if (request.effective === "next_cycle") this.renewsAtMs = this.cycles.at(atMs).endMs;
@@ -102,7 +107,7 @@ export class Timeline {
     if (nextPlan && !isDue) this.next = { plan: nextPlan.plan, atMs: dueMs ?? cycle.endMs };
     else if (isMove || nextPlan !== undefined) this.next = null;
 
-    if (correctFee) correctCustomer(this.openPurchases(atMs), { plan, seats: own.seats ?? 1 });
+    if (correctFee) this.correct(atMs, { plan, seats: own.seats ?? 1 });
     this.add(atMs, { own, plan });
   }
 
@@ -110,7 +115,7 @@ export class Timeline {
   private add(atMs: number, change: Partial<Terms>): void {
     const fromMs = Math.max(atMs, this.current.fromMs);
     const terms = { ...this.current, cause: undefined, ...change, datedMs: atMs, fromMs };
-    const purchases = this.openPurchases(atMs);
+    const { purchases } = this.openLog(atMs);
     if (this.versions.length === 1 || atMs === this.cycles.at(fromMs).startMs) purchases.length = 0;
     purchases.push({
       terms,
@@ -122,17 +127,23 @@ export class Timeline {
     this.versions.push(terms);
   }
 
-  private openPurchases(atMs: number): ReturnType<Timeline["purchasesOf"]> {
-    const cycle = this.cycles.at(Math.max(atMs, this.current.fromMs));
-    this.purchases.set(cycle.name, this.purchasesOf(cycle));
-    return this.purchasesOf(cycle);
+  private correct(atMs: number, of: Correction["of"]): void {
+    const { purchases, corrections } = this.openLog(atMs);
+    corrections.push({ atMs, count: purchases.length, of });
   }
 
-  purchasesOf({ name, startMs }: Cycle): (Purchase & { readonly terms: Terms })[] {
+  private openLog(atMs: number): CycleLog {
+    const cycle = this.cycles.at(Math.max(atMs, this.current.fromMs));
+    const log = this.logs.get(cycle.name) ?? { purchases: this.purchasesOf(cycle), corrections: [] };
+    this.logs.set(cycle.name, log);
+    return log;
+  }
+
+  purchasesOf({ name, startMs }: Cycle): CycleLog["purchases"] {
+    const log = this.logs.get(name);
+    if (log !== undefined) return corrected(log.purchases, log.corrections);
     const terms = this.at(startMs);
-    return (
-      this.purchases.get(name) ?? [{ terms, plan: terms.plan, seats: terms.own.seats ?? 1, fromMs: startMs }]
-    );
+    return [{ terms, plan: terms.plan, seats: terms.own.seats ?? 1, fromMs: startMs }];
   }
 
   lastOf(cycle: Cycle): Terms {

@@ -200,6 +200,50 @@ const STORIES: Story[] = [
     { plan: "big" },
     [change({ plan: "starter", restartCycle: true, ...CORRECT }, refused(/correctFee/)), total("200.00")],
   ],
+  [
+    "a plan's mistyped correction is replaced by the next",
+    { plan: "starter" },
+    [...typo, day(15), edit("starter", { ...fee("2"), ...CORRECT }), day(15, 3600), fix, total("20.00")],
+  ],
+  [
+    "after an hour, a correction is final",
+    { plan: "starter" },
+    [...typo, fix, day(15), edit("starter", { ...fee("40"), ...CORRECT }), total("30.00")],
+  ],
+  [
+    "a customer's mistyped correction is replaced by the next",
+    { plan: "starter" },
+    [day(15), move(null, CORRECT), move("starter", CORRECT), total("20.00")],
+  ],
+  [
+    "the correction of another mistake replaces none",
+    { plan: "starter" },
+    [
+      day(1),
+      move("team", { seats: 9 }),
+      move("starter", CORRECT),
+      move("big"),
+      move("starter", CORRECT),
+      total("20.00"),
+    ],
+  ],
+  [
+    "a correction does not create a deleted customer again",
+    { plan: "big" },
+    [deleteCustomer, change({ plan: null, ...CORRECT }, refused(/adjustment/, 404))],
+  ],
+  [
+    "kept units end with a correction although seats were removed first",
+    { plan: "team", seats: 9 },
+    [
+      day(1),
+      change({ seats: 1 }),
+      move("starter"),
+      included(9000),
+      edit("team", { ...fee("1", true), ...CORRECT }),
+      included(1000),
+    ],
+  ],
 ];
 
 test.each(titled(STORIES))("%s", (_, story) => runStory(story));
