@@ -32,10 +32,12 @@ beforeAll(async () => {
 });
 afterAll(() => world.close());
 
+const VALUES: Readonly<Record<string, string>> = { groupBy: "day", amount: "1", currency: "USD" };
+
 /** Only the shape of arguments counts: nobody here should get as far as having them read. */
 const argumentsOf = (fn: PublicFunction) =>
   argumentsFor(fn, (name, isOptional) =>
-    isOptional || name === "cursor" ? undefined : (customer.ids[name] ?? (name === "groupBy" ? "day" : "x")),
+    isOptional || name === "cursor" ? undefined : (customer.ids[name] ?? VALUES[name] ?? "x"),
   );
 
 const through = (...doors: Door[]) =>
@@ -108,8 +110,14 @@ test.each(through("operatorOrService"))("%s accepts only an operator or a servic
     "forbidden",
   ]);
   expect(await refusalOf(fn, { ...serviceKeys, serverSecret: "wrong" })).toBe("server_refused");
+  // The statements of `customer` cannot be adjusted, because Kinde bills it.
+  const { account } = await world.inside.mutation<{ account: { id: string } }>("accounts:create", {
+    ...OPERATOR_KEYS,
+    name: "local",
+  });
+  const target = fn.path === "statements:adjust" ? { accountId: account.id } : {};
   for (const keys of [serviceKeys, OPERATOR_KEYS])
-    expect(await refusalOf(fn, keys)).toMatch(/^let in|^not_found$/);
+    expect(await refusalOf(fn, { ...keys, ...target })).toMatch(/^let in|^not_found$/);
 });
 
 describe("functions of operators", () => {
