@@ -3,8 +3,9 @@
 // the first copy is uploaded, and it outlives the deletion of its generation's data.
 import { existsSync, mkdtempSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { z } from "zod";
+import { syncFolder } from "../../lib/shared/durable-commits.ts";
 import { parseJson } from "../../lib/shared/json.ts";
 import { PRIVATE_FILE_MODE } from "../../lib/shared/private-files.ts";
 import { CliError } from "../support/cli.mjs";
@@ -36,6 +37,7 @@ export function writeRole(dataDir: string, role: Role): void {
   const file = roleFile(dataDir);
   writeFileSync(`${file}.new`, JSON.stringify(role), { mode: PRIVATE_FILE_MODE, flush: true });
   renameSync(`${file}.new`, file);
+  syncFolder(dirname(file));
 }
 
 const below = (url: string, path: string): string => url.replace(/\/*(?=[?#]|$)/, `/${path}`);
