@@ -48,22 +48,30 @@ export function checkReplicaUrl(text: string): string {
 }
 
 /**
- * Writes Litestream's configuration. Litestream makes any database the replica's latest state, so a data directory may
+ * Changes nothing. Litestream makes any database the replica's latest state, so a data directory may
  * begin to use a replica only if that is empty, or if the directory was restored from it. Throws CliError otherwise.
  */
+export async function checkReplica(
+  dataDir: string,
+  url: string,
+  isNewDatabase: boolean,
+): Promise<"own" | "empty"> {
+  await requireLitestream();
+  const idFile = join(dataDir, REPLICA_FOLDER, "replica-id");
+  if (!isNewDatabase && existsSync(idFile) && readFileSync(idFile, "utf8") === idOf(url)) return "own";
+  await requireEmpty(url, isNewDatabase);
+  return "empty";
+}
+
+/** Writes Litestream's configuration. Throws CliError if this directory may not write to the replica. */
 export async function prepareReplica(
   dataDir: string,
   url: string,
   isNewDatabase: boolean,
   takesOver = false,
 ): Promise<Replica> {
-  await requireLitestream();
+  if ((await checkReplica(dataDir, url, isNewDatabase)) === "empty") recordReplica(dataDir, url);
   const folder = join(dataDir, REPLICA_FOLDER);
-  const idFile = join(folder, "replica-id");
-  if (isNewDatabase || !existsSync(idFile) || readFileSync(idFile, "utf8") !== idOf(url)) {
-    await requireEmpty(url, isNewDatabase);
-    recordReplica(dataDir, url);
-  }
   const generation = await ownGeneration(dataDir, url, takesOver);
   const replica = { url, generation, configFile: join(folder, "config.yml"), socket: socketOf(folder) };
   const database = {

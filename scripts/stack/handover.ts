@@ -33,12 +33,22 @@ export async function requestHandover(
     throw new CliError(`${running} does not support --handover; stop it first`);
   if (owner.note["engineUrl"] !== engineUrl)
     throw new CliError(`--handover needs the same --convex-port as ${running}`);
-  process.kill(owner.pid, HANDOVER_SIGNAL);
   const untilMs = performance.now() + WAIT_MS;
   while (lockOwner(lockPath)?.pid === owner.pid && !signal.aborted) {
     if (performance.now() > untilMs)
       throw new CliError(`${running} did not hand over within a minute; see its log`);
+    // Repeated, because a server ignores it until its own start has ended.
+    sendRequest(owner.pid);
     await sleep(CHECK_EVERY_MS, signal);
+  }
+}
+
+function sendRequest(pid: number): void {
+  try {
+    process.kill(pid, HANDOVER_SIGNAL);
+  } catch (error) {
+    // A server that has just exited needs no request.
+    if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
   }
 }
 

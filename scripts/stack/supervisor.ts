@@ -41,8 +41,8 @@ import { waitHealthy } from "./wait-healthy.ts";
 import { warmUp } from "./warm-up.ts";
 import { ENGINE_FILE, REPLICA_FOLDER } from "../backup/files.ts";
 import { supersededMessage, writeRole } from "../backup/generations.ts";
-import { describeReplica, requireLitestream } from "../backup/litestream.ts";
-import { prepareReplica, type Replica } from "../backup/replica.ts";
+import { describeReplica } from "../backup/litestream.ts";
+import { checkReplica, prepareReplica, type Replica } from "../backup/replica.ts";
 import { restoredAtEnv } from "../backup/restored-at.ts";
 
 export interface SupervisorOptions {
@@ -104,8 +104,10 @@ export async function supervise(options: SupervisorOptions, stop: AbortControlle
   );
   const retired = new AbortController();
   const signal = AbortSignal.any([stop.signal, retired.signal]);
-  // A request that arrives during the start waits for its end.
-  const handoverRequested = new Promise((resolve) => process.on(HANDOVER_SIGNAL, resolve));
+  // A request during the start is ignored, because its sender may give up before the start ends.
+  const handoverRequested = new Promise<void>((resolve) =>
+    process.on(HANDOVER_SIGNAL, () => hasStarted && resolve()),
+  );
   const fail = (reason: string | null): void => {
     if (children.stopping) return;
     failure = reason;
@@ -278,7 +280,7 @@ async function prepareHandover(options: SupervisorOptions, children: Children): 
   await requireAppPort(options, 0);
   requireSqlite();
   requireOwnSettings(process.env);
-  if (options.replicaUrl !== null) await requireLitestream();
+  if (options.replicaUrl !== null) await checkReplica(options.dataDir, options.replicaUrl, false);
   if (existsSync(join(options.dataDir, "server-secret")))
     planKinde({ ...options, env: process.env, secrets: openSecretsFor(null, options.dataDir, process.env) });
   await build(options, children);

@@ -1,6 +1,6 @@
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { writeFileSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
@@ -8,6 +8,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import OpenAI from "openai";
 import { expect, onTestFinished, test } from "vitest";
 import { Holdfast } from "../../lib/sdk/index.ts";
+import { lockOwner } from "../../lib/shared/file-lock.ts";
+import { HANDOVER_SIGNAL } from "../../scripts/stack/handover.ts";
 import { freePort } from "../../scripts/stack/ports.ts";
 import { startTempStack } from "../../scripts/support/temp/stack.ts";
 import { hasReplicaTools } from "../helpers/replica.ts";
@@ -128,5 +130,30 @@ test.skipIf(!hasNginx)(
       usedUnits: 42 * outcomes.length,
       heldUnits: 0,
     });
+  },
+);
+
+test(
+  "a server keeps its database after a request that was abandoned during its start",
+  { timeout: 120_000 },
+  async () => {
+    const dataDir = tempFolder();
+    const starting = runStack(dataDir, ["--api-only"]);
+    await expect.poll(() => existsSync(join(dataDir, "server-secret")), { timeout: 60_000 }).toBe(true);
+    process.kill(lockOwner(join(dataDir, "supervisor.lock"))!.pid, HANDOVER_SIGNAL);
+    expect((await fetch(`${(await starting).url}/api/health`)).status).toBe(200);
+  },
+);
+
+test.skipIf(!hasReplicaTools)(
+  "a server keeps its database if the new one cannot use its replica",
+  { timeout: 120_000 },
+  async () => {
+    const dataDir = tempFolder();
+    const old = await runStack(dataDir, ["--api-only"]);
+    const more = ["--api-only", "--handover", `--replica-url=file://${tempFolder()}/unmounted`];
+    const ports = { ...old.ports, port: await freePort() };
+    await expect(startTempStack(dataDir, { more, ports })).rejects.toThrow("unmounted");
+    expect((await fetch(`${old.url}/api/health`)).status).toBe(200);
   },
 );
