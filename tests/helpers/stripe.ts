@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, inject, onTestFinished } from "vitest";
 import { systemHost } from "../../lib/local-convex/host.ts";
+import { screensOf } from "./business.ts";
 import { openProduct } from "./product.ts";
 import { STRIPE_KEY, StripeDouble } from "./stripe-double.ts";
 
@@ -76,4 +77,20 @@ export async function openStripe() {
       product = await openProduct({ ...options, startMs, env: { ...STRIPE_ENV, ...env } });
     },
   };
+}
+
+/** One customer, `acme`, with $1 of tokens and a model call of images, whose price only Stripe knows. */
+export async function openStripePriced() {
+  const { stripe, operator, backend, link, use, as } = await openStripe();
+  stripe.addMeter("api_images");
+  await operator("PUT /features/images", { name: "Images", stripeEventName: "api_images" });
+  const { accountId } = (await link("acme")).customer;
+  await use("acme", 100);
+  await use("acme", 5, {
+    feature: "images",
+    model: { name: "gpt", tokens: { input: 3, output: 2 }, cost: "4" },
+  });
+  const screens = screensOf(backend());
+  await screens.refresh();
+  return { ...screens, accountId, acme: as("acme") };
 }

@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { DAY_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { screensOf } from "../../helpers/business.ts";
 import { openProduct } from "../../helpers/product.ts";
+import { openStripePriced } from "../../helpers/stripe.ts";
 
 const tokens = { input: 10, cacheRead: 0, cacheWrite: 0, output: 5, reasoning: 0 };
 const use = (cost?: string) => ({ name: "gpt", tokens, cost });
@@ -61,6 +62,13 @@ test("the margin leaves out customers with an unknown cost or another currency",
     margin: { charges: "42", amount: "41.5" },
     excluded: cases.map(([reason]) => ({ reason, count: 1 })),
   });
+});
+
+test("the margin leaves out a customer with a price that only Stripe knows", async () => {
+  const { query, accountId } = await openStripePriced();
+  const expected = { cost: "4", margin: null, excluded: [{ reason: "unpriced", count: 1 }] };
+  expect(await query("calls/costs:ofCustomer", { accountId })).toMatchObject(expected);
+  expect(await query("calls/costs:ofAll")).toMatchObject(expected);
 });
 
 test("an expired call has an unknown cost until it is reported, and a refund keeps the cost", async () => {

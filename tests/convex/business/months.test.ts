@@ -4,6 +4,7 @@ import { DAY_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { screensOf } from "../../helpers/business.ts";
 import { openPriced } from "../../helpers/pricing.ts";
 import { sized } from "../../helpers/size.ts";
+import { openStripePriced } from "../../helpers/stripe.ts";
 
 const PRO = { limits: { tokens: null }, currency: "USD", prices: { tokens: "0.01" } };
 
@@ -195,6 +196,13 @@ test("usage without a price adds nothing to the total", async () => {
   await event(5, { feature: "images" });
   expect(await months()).toMatchObject([{ charges: { USD: "1" }, unpriced: 0 }]);
   expect(await listed("2026-10")).toMatchObject([{ isUnpriced: false }]);
+});
+
+test("usage with a price that only Stripe knows is counted apart from the total", async () => {
+  const { query } = await openStripePriced();
+  expect(await query("dashboard/statements:months")).toMatchObject([{ charges: { USD: "1" }, unpriced: 1 }]);
+  const { statements } = await query("dashboard/statements:ofMonth", { month: "2026-10", cursor: null });
+  expect(statements).toMatchObject([{ isUnpriced: true }]);
 });
 
 test("the API lists every cycle of a month once, within the page's limit", async () => {

@@ -7,6 +7,7 @@ import { openPriced } from "../../helpers/pricing.ts";
 import { OPERATOR } from "../../helpers/product.ts";
 import { hashApiKey } from "../../../lib/server/auth/api-keys.ts";
 import { sized } from "../../helpers/size.ts";
+import { openStripePriced } from "../../helpers/stripe.ts";
 
 const PRO = { limits: { tokens: 1_000 }, currency: "USD", prices: { tokens: "0.01" } };
 const TODAY_MS = Date.UTC(2026, 9, 10);
@@ -189,6 +190,11 @@ test("a plan's new limit and a pause reach the overview", async () => {
   expect(await query("screensOverview:refusals")).toMatchObject([
     { account: { name: "acme" }, requestedUnits: 2 },
   ]);
+});
+
+test("the overview marks a customer with a price that only Stripe knows", async () => {
+  const { overview } = await openStripePriced();
+  expect(await overview()).toMatchObject({ counts: { unpriced: "1" }, top: [{ isUnpriced: true }] });
 });
 
 test("lab runs are not customers", async () => {

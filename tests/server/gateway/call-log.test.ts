@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { screensOf } from "../../helpers/business.ts";
+import { openStripePriced } from "../../helpers/stripe.ts";
 import { HI, json, openGateway } from "./harness.ts";
 
 const ANSWER = {
@@ -62,6 +63,14 @@ test.each([
   const { call, list } = await openLog(plan);
   await call();
   expect((await list()).calls[0].charge).toEqual(charge);
+});
+
+test("a call with a price that only Stripe knows has an unknown charge", async () => {
+  const { acme, query } = await openStripePriced();
+  const { job } = await acme("POST /jobs", { key: "call", kind: "model", feature: "images", units: 5 });
+  await acme(`POST /jobs/${job.id}/settle`, { outcome: "completed", usedUnits: 5 });
+  const { calls } = await query("calls/log:list", { cursor: null });
+  expect(calls).toContainEqual(expect.objectContaining({ id: job.id, charge: { kind: "unpriced" } }));
 });
 
 test("prepaid and refunded calls have no amount, and keep their cost", async () => {
