@@ -1,10 +1,9 @@
 import { type Infer, v } from "convex/values";
 import { storedFields } from "../../../lib/pricing/fields";
-import { DAY_MS } from "../../../lib/shared/durations";
 import type { QueryCtx } from "../../_generated/server";
 import { planSubject } from "../catalog/history";
+import { CYCLE_MS_MAX } from "../catalog/pendingEdits";
 
-const CYCLE_MS_MAX = 31 * DAY_MS;
 /** A mistake that more price edits have followed can still be corrected through the API. */
 const EDITS_READ_MAX = 100;
 
