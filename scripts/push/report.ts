@@ -36,6 +36,10 @@ function linesOf({ type, key, action, fields, correctsFee, preview }: Change): s
     lines.push(
       `    Customers on this plan: ${count}. Each would owe up to ${formatMoney(maxAdditionalFee, currency)} more for its open cycle.`,
     );
+    if (hasMoreCustomers)
+      lines.push(
+        `    Only ${customers} were checked. If the fee is per seat, others with more seats can owe more.`,
+      );
   }
   if (correctsFee) lines.push("    The fee is corrected in open cycles. Closed cycles need adjustments.");
   return [`${action === "create" ? "+" : "~"} ${type} ${key}`, ...lines];

@@ -8,7 +8,7 @@ import { formatMoney } from "../../../../lib/billing/money.ts";
 import { hasHigherFee } from "../../../../lib/pricing/fees.ts";
 import { SEATS_MAX } from "../../../../lib/pricing/seats.ts";
 import { FormDialog } from "../../../components/form-dialog.tsx";
-import { countOf } from "../../../components/format.ts";
+import { countOf, formatUnits } from "../../../components/format.ts";
 import { useKept } from "../../../components/use-kept.ts";
 import type { PlanChange } from "./read-draft.ts";
 
@@ -47,6 +47,8 @@ export function FeeRiseDialog(props: {
         This plan has {hasMoreCustomers && "more than "}
         {countOf(customers, "customer")}. Each will owe up to{" "}
         <strong>{formatMoney(maxAdditionalFee, currency)}</strong> more for its open cycle.
+        {hasMoreCustomers &&
+          ` Only ${formatUnits(customers)} were checked. If the fee is per seat, others with more seats can owe more.`}
       </p>
       <p className="text-sm text-muted">
         To leave open cycles as they are, cancel and apply this edit from the next cycle.
