@@ -85,6 +85,24 @@ test.each([
   expect(await shop.backend().readAll("reviews")).toMatchObject([{ status: "decided", decision }]);
 });
 
+test.each(["capped", null])(
+  "an overage removed on the plan %s does not return on a later free plan",
+  async (plan) => {
+    const shop = await openShop({ plan: "metered", limits, maxOverage: { tokens: 9000 } });
+    await shop.put("capped", { limits: { tokens: 100 } });
+    await shop.put("trial", {
+      limits: { tokens: null },
+      included: { tokens: 100 },
+      maxOverage: { tokens: 0 },
+    });
+    await shop.move(plan);
+    const [{ id }] = await shop.reviews();
+    await shop.operator(`POST /ops/reviews/${id}/decide`, { decision: "remove_overrides" });
+    const { customer } = await shop.change({ plan: "trial" });
+    expect(customer.maxOverage).toBeUndefined();
+  },
+);
+
 test("a canceled Stripe subscription opens the review when it ends", async () => {
   const shop = await openStripeShop();
   const buyer = await shop.signUp();

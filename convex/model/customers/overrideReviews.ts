@@ -76,14 +76,19 @@ export async function excessOverrides(
   const plan = await findPlanOf(ctx, account);
   if (closedStatusOf(account) !== null || isAtProvider(account) || isPaid(plan)) return [];
   const own = { ...account, limits: await ownLimitUnits(ctx, accountId) };
-  const excessOf = (field: Excess["field"], unitsIfOmitted: number): Excess[] =>
+  const planUnitsOf = (field: Excess["field"], feature: string): number => {
+    const listed = ownValue(plan?.[field], feature);
+    if (listed !== undefined) return listed ?? Infinity;
+    // The plan's limit bounds its overage. A higher one of the customer would take effect on a later free plan.
+    return field === "maxOverage" ? planUnitsOf("limits", feature) : 0;
+  };
+  const excessOf = (field: Excess["field"]): Excess[] =>
     Object.entries(own[field] ?? {}).flatMap(([feature, units]) => {
-      const listed = ownValue(plan?.[field], feature);
-      const planUnits = listed === undefined ? unitsIfOmitted : (listed ?? Infinity);
+      const planUnits = planUnitsOf(field, feature);
       const ownUnits = units ?? Infinity;
       return ownUnits > planUnits ? { field, feature, ownUnits, planUnits } : [];
     });
-  return [...excessOf("limits", 0), ...excessOf("included", 0), ...excessOf("maxOverage", Infinity)];
+  return [...excessOf("limits"), ...excessOf("included"), ...excessOf("maxOverage")];
 }
 
 const isPaid = (plan: Doc<"plans"> | null): boolean => plan !== null && !isFreePlan(plan);
