@@ -1204,7 +1204,7 @@ export interface Operations {
         correctedFromMs?: number;
       };
       /**
-       * Effects that may be unintended. `fee_still_owed`: the open cycle still owes a higher fee. `next_plan_removed`: a scheduled change was removed
+       * Effects that may be unintended. `fee_still_owed`: the open cycle still owes a higher fee. `next_plan_removed`: a scheduled change was removed. `total_unknown`: the open cycle has adjustments in a currency other than the new plan's
        */
       warnings: {
         code: string;

@@ -188,3 +188,17 @@ test("only the cycles that a Stripe subscription bills are refused", async () =>
     201, 409, 409, 201,
   ]);
 });
+
+test.each([
+  ["yen", ["-5"], ["total_unknown"]],
+  ["yen", ["-5", "2"], ["total_unknown"]],
+  ["yen", ["-5", "5"], []],
+  ["metered", ["-5"], []],
+  [null, ["-5"], []],
+])("a move to the plan %s after adjustments of %j USD warns with %j", async (plan, amounts, codes) => {
+  const shop = await openShop({ plan: "free" });
+  await shop.put("yen", { ...priced("1"), currency: "JPY" });
+  for (const amount of amounts) await adjust(shop, `a${amount}`, { amount });
+  for (const dryRun of [true, false])
+    expect((await shop.change({ plan, dryRun })).warnings).toMatchObject(codes.map((code) => ({ code })));
+});

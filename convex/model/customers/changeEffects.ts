@@ -1,5 +1,6 @@
 import { literals } from "convex-helpers/validators";
 import { type Infer, v } from "convex/values";
+import { netAdjustments } from "../../../lib/billing/adjustments";
 import { owesHigherFee } from "../../../lib/pricing/corrections";
 import { hasHigherFee } from "../../../lib/pricing/fees";
 import { periodAt } from "../../../lib/pricing/timeline";
@@ -8,6 +9,7 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
 import { rollBack, rolledBack } from "../../lib/dryRun";
 import { findCustomerAccount } from "../../lib/lookups";
+import { adjustmentsOf } from "../statements/adjustments";
 import { readStatement } from "../statements/statement";
 import { priceTimeline } from "../terms/history";
 import { accountAt } from "../terms/nextPlan";
@@ -17,7 +19,7 @@ import { customerArgs, type CustomerChange, saveCustomer, savedCustomerValidator
 /** Saves or previews a change to a customer, and describes its effects to the seller. */
 
 const warningValidator = v.object({
-  code: literals("fee_still_owed", "next_plan_removed"),
+  code: literals("fee_still_owed", "next_plan_removed", "total_unknown"),
   message: v.string(),
 });
 type Warning = Infer<typeof warningValidator>;
@@ -90,6 +92,7 @@ async function warningsOf(
     const message = `This removes the ${what} that was scheduled for ${new Date(before.nextPlanAtMs).toISOString()}`;
     warnings.push({ code: "next_plan_removed", message });
   }
+  if (before.localPlanKey !== account.localPlanKey) warnings.push(...(await currencyWarnings(reader)));
   const isChanged = before.localPlanKey !== account.localPlanKey || before.seats !== account.seats;
   if (!account.hadFee || !(isChanged || correctFee)) return warnings;
   const timeline = await priceTimeline(reader, reader.cycle);
@@ -105,4 +108,15 @@ async function warningsOf(
     });
   }
   return warnings;
+}
+
+async function currencyWarnings(reader: AccountReader): Promise<Warning[]> {
+  const planCurrency = (await reader.plan())?.currency;
+  if (planCurrency === undefined) return [];
+  const others = netAdjustments(await adjustmentsOf(reader.ctx, reader.account, reader.cycle.name))
+    .filter(({ amount, currency }) => currency !== planCurrency && Number(amount) !== 0)
+    .map(({ currency }) => currency);
+  if (others.length === 0) return [];
+  const message = `The open cycle has adjustments in ${others.join(" and ")}, so its statement has no total once this plan charges in ${planCurrency}. Reverse them, and add them again in ${planCurrency}`;
+  return [{ code: "total_unknown", message }];
 }

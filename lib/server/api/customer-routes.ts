@@ -120,7 +120,7 @@ const changedCustomer = savedCustomer.extend({
   warnings: z
     .array(z.object({ code: z.string(), message: z.string() }))
     .describe(
-      "Effects that may be unintended. `fee_still_owed`: the open cycle still owes a higher fee. `next_plan_removed`: a scheduled change was removed",
+      "Effects that may be unintended. `fee_still_owed`: the open cycle still owes a higher fee. `next_plan_removed`: a scheduled change was removed. `total_unknown`: the open cycle has adjustments in a currency other than the new plan's",
     ),
 });
 export const customerParams = z.object({ externalId: externalIdSchema });
