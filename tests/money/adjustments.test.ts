@@ -202,3 +202,13 @@ test.each([
   for (const dryRun of [true, false])
     expect((await shop.change({ plan, dryRun })).warnings).toMatchObject(codes.map((code) => ({ code })));
 });
+
+test("an external id in the path is refused with the name of the parameter", async () => {
+  const shop = await openShop({ plan: "free" });
+  const response = await shop.service("PUT /accounts/acme/adjustments/z", CREDIT);
+  expect(response).toMatchObject({
+    status: 404,
+    code: "not_found",
+    detail: expect.stringContaining("accountId"),
+  });
+});

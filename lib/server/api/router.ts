@@ -151,13 +151,21 @@ function findRoute(request: PlainRequest): Found | PlainResponse {
   const simple = SIMPLE_URL.exec(request.url)?.[1];
   const { pathname, searchParams } =
     simple === undefined ? new URL(request.url) : { pathname: simple, searchParams: null };
-  const matches = matchPath(pathname.slice(API_PREFIX.length));
-  if (matches.length === 0) return problemResponse("not_found", "No route matches this path.");
+  const path = pathname.slice(API_PREFIX.length);
+  const matches = matchPath(path);
+  if (matches.length === 0) return problemResponse("not_found", noRouteDetail(path));
   const method = request.method === "HEAD" ? "GET" : request.method;
   const match = matches.find((candidate) => candidate.route.method === method);
   return match
     ? { route: match.route, params: match.params, searchParams }
     : otherMethod(request.method, matches);
+}
+
+function noRouteDetail(path: string): string {
+  const [, collection, id] = path.split("/");
+  return collection === "accounts" && id && !DOCUMENT_ID.test(id)
+    ? "This path needs an accountId after /accounts/. To find a customer's accountId, use GET /customers/{externalId}."
+    : "No route matches this path.";
 }
 
 async function dispatch(
