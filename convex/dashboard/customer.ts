@@ -29,7 +29,7 @@ import { afterArgs } from "../tables/validators";
 /** The details column of the operators' customer page. It changes a customer through the API's own model functions. */
 
 const accountId = v.string();
-const { seats, nextPlan, caps, stripeCustomerId } = customerArgs;
+const { seats, nextPlan, caps, maxOverage, stripeCustomerId } = customerArgs;
 
 export const details = operatorQuery({
   allowReadOnly: true,
@@ -93,7 +93,7 @@ export const checkStripeCustomer = operatorAction({
 });
 
 export const update = operatorMutation({
-  args: { accountId, seats, nextPlan, caps, stripeCustomerId },
+  args: { accountId, seats, nextPlan, caps, maxOverage, stripeCustomerId },
   returns: v.null(),
   handler: async (ctx, { accountId: id, ...change }) => {
     if (typeof change.stripeCustomerId === "string") requireStripeId(change.stripeCustomerId);

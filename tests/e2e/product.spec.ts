@@ -93,6 +93,20 @@ test("an operator sets up a product, and a team sees its usage by model", async 
   await limit.press("Enter");
   await openTab(page, "Usage");
   await expect(rowsOf(page, "Usage by feature")).toContainText([/Images.*Override 250/, /Tokens.*40,000/]);
+  await service(
+    "/customers/local",
+    { included: { tokens: 10 }, maxOverage: { tokens: 5, images: 7 } },
+    "PUT",
+  );
+  await page.goto(`${stack.siteUrl}/ops/accounts/${local.accountId}?tab=limits`);
+  const overage = page.getByRole("textbox", { name: "Maximum overage" });
+  await expect(overage).toHaveValue("5");
+  await expect(limit).toHaveValue("40000");
+  await overage.fill("900");
+  await overage.press("Enter");
+  await openTab(page, "Usage");
+  await expect(rowsOf(page, "Usage by feature").last()).toContainText("910");
+  expect((await service("/customers/local")).json.customer.maxOverage).toEqual({ tokens: 900, images: 7 });
 
   const member = async (email: string, managesBilling: boolean) => {
     const { user } = (await kinde("/control/users", { givenName: "Test", familyName: "Member", email })).json;

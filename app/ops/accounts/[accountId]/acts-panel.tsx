@@ -7,25 +7,27 @@ import { FEATURE_CLICKS, FEATURE_TOKENS } from "../../../../lib/billing/features
 import { PROVIDERS } from "../../../../lib/billing/provider.ts";
 import { SETTLE_NOTE_LENGTH_MAX } from "../../../../lib/gate/overdue.ts";
 import { JOBS_PER_MINUTE_MAX } from "../../../../lib/gate/rate.ts";
+import { ownValue } from "../../../../lib/shared/own-value.ts";
+import { UNITS_MAX } from "../../../../lib/shared/units.ts";
 import { Button } from "../../../components/button.tsx";
 import { SelectField, TextField } from "../../../components/field.tsx";
 import { formatUnits } from "../../../components/format.ts";
 import { Panel } from "../../../components/panel.tsx";
 import { toast } from "../../../components/toast.tsx";
-import type { AccountView } from "./detail-screen.tsx";
+import type { AccountView, Details } from "./detail-screen.tsx";
 import { unitsOf } from "../../../components/parse-units.ts";
 import { UnitsField } from "../../../components/units-field.tsx";
 import { useFeatures } from "../../../components/use-features.ts";
 
 /** A customer's limit and job rate. Changes are written to the audit log. */
-export function ActsPanel({ account }: { account: AccountView }) {
+export function ActsPanel({ account, details }: { account: AccountView; details: Details }) {
   const isAtProvider = PROVIDERS[account.provider].isExternal;
   return (
     <Panel id="acts" title="Limit and rate">
       <ul className="flex flex-col divide-y divide-line">
         {(isAtProvider || account.externalId === null) && <ReadLimit account={account} />}
         {isAtProvider && <CheckPlan account={account} />}
-        {!isAtProvider && <SetLimit account={account} />}
+        {!isAtProvider && <SetLimit account={account} details={details} />}
         <SetRate account={account} />
       </ul>
     </Panel>
@@ -168,7 +170,14 @@ function CheckPlan({ account: { id } }: { account: AccountView }) {
   );
 }
 
-function SetLimit({ account: { id, limit: tokenLimit } }: { account: AccountView }) {
+function SetLimit({
+  account: { id, limit: tokenLimit },
+  details: { customer, plan },
+}: {
+  account: AccountView;
+  details: Details;
+}) {
+  const update = useMutation(api.dashboard.customer.update);
   const setLimit = useMutation(api.accounts.setLimit);
   const readLimit = useAction(api.screensAccounts.readLimit);
   const [feature, setFeature] = useState<string>(FEATURE_TOKENS);
@@ -176,39 +185,61 @@ function SetLimit({ account: { id, limit: tokenLimit } }: { account: AccountView
   const options = useFeatures().filter(({ key }) => key !== FEATURE_CLICKS);
   const limit =
     feature === FEATURE_TOKENS ? tokenLimit : usage?.find((row) => row.feature === feature)?.limit;
+  // The limit in force also depends on rollover and overage, so the field shows the setting where there is one.
+  const setting = ownValue({ ...plan?.limits, ...customer?.limits }, feature);
+  const overageUnits = ownValue({ ...plan?.maxOverage, ...customer?.maxOverage }, feature);
+  const name = options.find(({ key }) => key === feature)?.name ?? feature;
+  const overageNote =
+    overageUnits === undefined ? undefined : "A higher limit adds no room beyond the maximum overage.";
   return (
-    <NumberAct
-      title="Set limit"
-      about="Overrides the plan for this customer. Applies to new jobs and does not change existing usage or holds."
-      label="Units per cycle"
-      now={limit?.limitUnits ?? null}
-      maximum={Number.MAX_SAFE_INTEGER}
-      act={async (limitUnits) => {
-        const { kind } = await setLimit({ accountId: id, feature, limitUnits });
-        if (kind !== "set") {
-          toast.failed("Not saved", GONE);
-          return;
-        }
-        toast.done(`Limit set to ${formatUnits(limitUnits)}`);
-        // The token limit is cached, and the cache is empty until the account's first job.
-        if (feature === FEATURE_TOKENS && tokenLimit === null)
-          await readLimit({ accountId: id }).catch(() => toast.failed("Could not refresh the limit"));
-      }}
-    >
-      <SelectField
-        hideLabel
-        label="Feature to limit"
-        className="w-36"
-        value={feature}
-        onChange={(event) => setFeature(event.target.value)}
+    <>
+      <NumberAct
+        title="Set limit"
+        about={`Overrides the plan for this customer. ${overageNote ?? "Applies to new jobs and does not change existing usage or holds."}`}
+        label="Units per cycle"
+        now={setting === undefined ? (limit?.limitUnits ?? null) : setting}
+        maximum={Number.MAX_SAFE_INTEGER}
+        act={async (limitUnits) => {
+          const { kind } = await setLimit({ accountId: id, feature, limitUnits });
+          if (kind !== "set") {
+            toast.failed("Not saved", GONE);
+            return;
+          }
+          toast.done(`Limit set to ${formatUnits(limitUnits)}`, overageNote);
+          // The token limit is cached, and the cache is empty until the account's first job.
+          if (feature === FEATURE_TOKENS && tokenLimit === null)
+            await readLimit({ accountId: id }).catch(() => toast.failed("Could not refresh the limit"));
+        }}
       >
-        {options.map(({ key, name }) => (
-          <option key={key} value={key}>
-            {name}
-          </option>
-        ))}
-      </SelectField>
-    </NumberAct>
+        <SelectField
+          hideLabel
+          label="Feature to limit"
+          className="w-36"
+          value={feature}
+          onChange={(event) => setFeature(event.target.value)}
+        >
+          {options.map(({ key, name }) => (
+            <option key={key} value={key}>
+              {name}
+            </option>
+          ))}
+        </SelectField>
+      </NumberAct>
+      {overageUnits !== undefined && (
+        <NumberAct
+          key={feature}
+          title="Set maximum overage"
+          about={`Usage of ${name} stops this many units past the included ones, or at the limit if that is lower.`}
+          label="Maximum overage"
+          now={overageUnits}
+          maximum={UNITS_MAX}
+          act={async (units) => {
+            await update({ accountId: id, maxOverage: { ...customer?.maxOverage, [feature]: units } });
+            toast.done(`Maximum overage set to ${formatUnits(units)}`);
+          }}
+        />
+      )}
+    </>
   );
 }
 

@@ -84,7 +84,7 @@ export function DetailScreen({ accountId }: { accountId: string }): ReactNode {
   );
   const limits = (
     <>
-      {!isReadOnly && <ActsPanel account={account} />}
+      {!isReadOnly && <ActsPanel account={account} details={details} />}
       {isOpen && (
         <OverridesPanel accountId={accountId} standing={standing} isAtProvider={isAtProvider(account)} />
       )}
