@@ -75,7 +75,7 @@ test("an operator sees what a change costs, and undoes each mistake", async ({ p
     await page.goto(editor);
     await page.getByLabel("was a mistake").check();
     await press("Save");
-    await expect.poll(total).toBe("20.00");
+    await confirm("Correct the fee", "$20.00", "20.00");
   } finally {
     await stack.stop();
     rmSync(folder, { recursive: true, force: true });

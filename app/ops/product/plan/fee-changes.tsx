@@ -56,3 +56,34 @@ export function FeeRiseDialog(props: {
     </FormDialog>
   );
 }
+
+/** Open while there is a `plan`. */
+export function FeeCorrectionDialog(props: {
+  plan: PlanChange | undefined;
+  onClose: () => void;
+  save: () => Promise<null>;
+}): ReactNode {
+  const plan = useKept(props.plan);
+  if (plan === undefined) return null;
+  const { fee, currency } = plan;
+  const owed =
+    fee && currency
+      ? `at most ${formatMoney(fee.amount, currency)}${fee.perSeat ? " per seat" : ""} per month`
+      : "no fee";
+  return (
+    <FormDialog
+      title="Correct the fee of the open cycle?"
+      submitLabel="Correct the fee"
+      isOpen={props.plan !== undefined}
+      onClose={props.onClose}
+      submit={props.save}
+    >
+      <p className="text-sm">
+        Customers will owe <strong>{owed}</strong> for their time on this plan in the open cycle.
+      </p>
+      <p className="text-sm text-muted">
+        Raising the fee later does not undo this. Closed cycles do not change.
+      </p>
+    </FormDialog>
+  );
+}

@@ -20,9 +20,9 @@ import { AccessSection, CapsSection } from "./access-sections.tsx";
 import { bindCheck, bindText, FIELD_GRID, itemsOf, partOf } from "./bind.ts";
 import { draftOf, NEW_PLAN } from "./draft.ts";
 import { FeatureSection } from "./feature-section.tsx";
-import { FeeRiseDialog, useCanCorrectFee } from "./fee-changes.tsx";
+import { FeeCorrectionDialog, FeeRiseDialog, useCanCorrectFee } from "./fee-changes.tsx";
 import { previewOf } from "./preview.ts";
-import { readDraft } from "./read-draft.ts";
+import { type PlanChange, readDraft } from "./read-draft.ts";
 
 const PLANS_PATH = "/ops/product";
 
@@ -81,6 +81,7 @@ function PlanForm(props: {
   const canCorrect = useCanCorrectFee(plan, isNew);
   const [isMistake, setIsMistake] = useState(false);
   const [rise, setRise] = useState<SavedPlan["preview"]>();
+  const [correction, setCorrection] = useState<PlanChange>();
   const change = { ...plan, correctFee: canCorrect && isMistake };
 
   /** The empty message keeps the editor open behind the confirmation. */
@@ -89,6 +90,12 @@ function PlanForm(props: {
     if (Number(preview?.maxAdditionalFee ?? 0) === 0) return await send();
     setRise(preview);
     return "";
+  }
+
+  /** A correction can also raise the fee, which has its own confirmation. */
+  async function confirmCorrection(): Promise<null> {
+    if ((await previewAndSend()) === null) sending.close();
+    return null;
   }
 
   async function confirmRise(): Promise<null> {
@@ -111,6 +118,7 @@ function PlanForm(props: {
     const hasErrors = Object.keys(errors).length > 0;
     setIsRefused(hasErrors);
     if (hasErrors) setTimeout(() => document.querySelector<HTMLElement>("[aria-invalid]")?.focus());
+    else if (change.correctFee) setCorrection(plan);
     else
       void sending.send(() => previewAndSend().catch(refusalMessage), {
         noAnswer: "The request failed. Try again.",
@@ -204,6 +212,11 @@ function PlanForm(props: {
           </Button>
         </div>
       </form>
+      <FeeCorrectionDialog
+        plan={correction}
+        onClose={() => setCorrection(undefined)}
+        save={confirmCorrection}
+      />
       <FeeRiseDialog preview={rise} onClose={() => setRise(undefined)} save={confirmRise} />
     </>
   );
