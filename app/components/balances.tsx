@@ -40,7 +40,7 @@ export function Balances({ usage, isPlain = false }: { usage: BalancesData; isPl
           amounts={withoutHolds(included)}
           note={
             included.rolledUnits
-              ? `${formatUnits(included.rolledUnits)} rolled over from earlier cycles`
+              ? `rollover added ${formatUnits(included.rolledUnits)} included units`
               : undefined
           }
         >

@@ -196,12 +196,22 @@ function columnsOf({
   ];
 }
 
+/** A narrow table does not label its first column, and a plan's name or a reason does not say what the row is. */
+function withLabel(label: string, value: string): ReactNode {
+  return (
+    <>
+      <span className="block text-xs text-muted @3xl:hidden">{label}</span>
+      <span className="wrap-anywhere">{value}</span>
+    </>
+  );
+}
+
 function feeColumns({ nameOfPlan = planName }: Props): Column<FeeLine>[] {
   return [
     {
       name: "Fee",
       cell: ({ plan, seats }) =>
-        withNote(`${nameOfPlan(plan)} plan`, seats !== null && countOf(seats, "seat")),
+        withNote(withLabel("Fee", `${nameOfPlan(plan)} plan`), seats !== null && countOf(seats, "seat")),
     },
     { name: "From", cell: ({ fromMs }) => formatInstant(fromMs) },
     { name: "Added per month", isNumber: true, cell: (fee) => moneyText(fee.monthlyAmount, fee.currency) },
@@ -218,7 +228,7 @@ function adjustmentColumns({ renderAction }: Props): Column<Adjustment>[] {
     {
       name: "Adjustment",
       isWide: true,
-      cell: ({ reason }) => <span className="wrap-anywhere">{reason}</span>,
+      cell: ({ reason }) => withLabel("Adjustment", reason),
     },
     { name: "Added", cell: ({ createdAtMs }) => formatInstant(createdAtMs) },
     {
