@@ -12,6 +12,7 @@ test("details of the audit are told in words, and what is no word of the program
 });
 
 test.each([
+  [{ correctFee: true, correctFeeBefore: null, planBefore: null }, "correct fee: yes, plan before: none"],
   [{ limits: '{"tokens":1000,"apiCalls":null}' }, "limits: (tokens 1,000, apiCalls unlimited)"],
   [{ name: "my_model", keyBefore: "pro_plus" }, "name: my_model, key before: pro_plus"],
   [{ limitsBefore: "{}", models: '["a_b","c"]' }, "limits before: none, models: (a_b, c)"],
