@@ -65,6 +65,9 @@ export interface Period extends Purchase {
   readonly isCorrected?: boolean;
 }
 
+/** A plan as the customer has it while an edit is deferred. Its `priceRevision` is that from before the edit. */
+type Pending = PlanTerms | undefined;
+
 export type Timeline = readonly [Period, ...Period[]];
 
 /** `changes` include the last one before the cycle, of the customer and of each of its plans, in any order. */
@@ -88,8 +91,9 @@ export function timelineOf(
     else choice = change;
   }
 
-  /** The plan as the customer has it while an edit is deferred. Its `priceRevision` is that from before the edit. */
-  let pending: PlanTerms | undefined;
+  let pending: Pending;
+  /** Each plan as the customer would have it if it had never left, which a correction returns it to. */
+  const unleft = new Map<string | null, Pending>([[choice.planKey, undefined]]);
   let fromMs = cycle.startMs;
   const currentPurchase = (): Purchase => {
     const { planKey, seats, isTrial, subscribedMeters } = choice;
@@ -110,16 +114,19 @@ export function timelineOf(
       const isAtStart =
         change.fromMs === Math.max(cycle.startMs, createdAtMs) || change.restart?.began === cycle.name;
       if (change === firstOfCustomer && isAtStart) periods = unbilled(periods);
-      if (change.planKey !== choice.planKey) pending = undefined;
+      if (!unleft.has(change.planKey)) unleft.set(change.planKey, undefined);
+      if (change.correctsFee) pending = unleft.get(change.planKey);
+      else if (change.planKey !== choice.planKey) pending = undefined;
       choice = change;
       if (corrections.has(change)) periods = correctCustomerFee(periods, currentPurchase());
     } else {
       if (corrections.has(change)) periods = correctPlanFee(periods, change);
       const replaced = newest.get(change.planKey) ?? { limits: {} };
       newest.set(change.planKey, change.terms);
+      if (unleft.has(change.planKey))
+        unleft.set(change.planKey, pendingAfter(unleft.get(change.planKey), replaced, change));
       if (change.planKey !== choice.planKey || afterDeletion.has(change)) continue;
-      if (change.isDeferred) pending ??= replaced;
-      else pending &&= { ...pending, ...applyEdit(pending, { before: replaced, after: change.terms }) };
+      pending = pendingAfter(pending, replaced, change);
     }
     periods.push(periodFrom(change));
   }
@@ -152,10 +159,12 @@ function splitAtCycle(
   return { before: changes.slice(0, start), during: changes.slice(start, indexOf("ended", endMs)) };
 }
 
-function effectiveTerms(
-  newest: PlanTerms | undefined,
-  pending: PlanTerms | undefined,
-): EffectiveTerms | null {
+function pendingAfter(pending: Pending, before: PlanTerms, { terms: after, isDeferred }: PlanEdit): Pending {
+  if (isDeferred) return pending ?? before;
+  return pending && { ...pending, ...applyEdit(pending, { before, after }) };
+}
+
+function effectiveTerms(newest: PlanTerms | undefined, pending: Pending): EffectiveTerms | null {
   if (newest === undefined || pending === undefined) return newest ?? null;
   const [{ priceRevision }, { priceRevision: baseRevision = 0 }] = [newest, pending];
   return { ...pending, priceRevision, ...(baseRevision !== (priceRevision ?? 0) && { baseRevision }) };

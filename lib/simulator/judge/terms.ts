@@ -43,6 +43,8 @@ interface CycleLog {
   /** Each with the version that it began. */
   readonly purchases: (Purchase & { readonly terms: Terms })[];
   readonly corrections: Correction[];
+  /** Each plan as the customer would have it if it had never left. */
+  readonly unleft: Map<string | undefined, Plan | undefined>;
 }
 
 /** Every version of one customer's terms. */
@@ -84,6 +86,9 @@ export class Timeline {
   editPlan(atMs: number, request: PlanRequest): void {
     const before = this.plans.get(request.key);
     const after = nextVersion(before, request);
+    const unleft = this.versions.length > 1 ? this.openLog(atMs).unleft : undefined;
+    const held = unleft?.get(request.key);
+    if (held && before && !request.effective) unleft?.set(request.key, edited(held, { before, after }));
     this.plans.set(request.key, after);
     if (request.correctFee) this.correct(atMs, after);
     const { plan } = this.current;
@@ -100,13 +105,16 @@ export class Timeline {
     const isDue = typeof dueMs === "number" && dueMs <= atMs;
     if (isDue) own.plan = nextPlan!.plan;
     const isMove = (own.plan ?? null) !== (before.plan?.key ?? null);
-    const plan = isMove ? (this.plans.get(own.plan ?? "") ?? null) : before.plan;
+    let plan = isMove ? (this.plans.get(own.plan ?? "") ?? null) : before.plan;
     if (isMove && restartCycle) this.cycles.restart(atMs);
     if (isMove) this.renewsAtMs = Infinity;
     const cycle = this.cycles.at(atMs);
     if (nextPlan && !isDue) this.next = { plan: nextPlan.plan, atMs: dueMs ?? cycle.endMs };
     else if (isMove || nextPlan !== undefined) this.next = null;
 
+    const { unleft } = this.openLog(atMs);
+    if (plan !== null && !unleft.has(plan.key)) unleft.set(plan.key, plan);
+    if (plan !== null && correctFee) [plan, this.renewsAtMs] = [unleft.get(plan.key)!, cycle.endMs];
     if (correctFee) this.correct(atMs, { plan, seats: own.seats ?? 1 });
     this.add(atMs, { own, plan });
   }
@@ -134,7 +142,12 @@ export class Timeline {
 
   private openLog(atMs: number): CycleLog {
     const cycle = this.cycles.at(Math.max(atMs, this.current.fromMs));
-    const log = this.logs.get(cycle.name) ?? { purchases: this.purchasesOf(cycle), corrections: [] };
+    const key = this.current.plan?.key;
+    const log = this.logs.get(cycle.name) ?? {
+      purchases: this.purchasesOf(cycle),
+      corrections: [],
+      unleft: new Map([[key, this.plans.get(key ?? "")]]),
+    };
     this.logs.set(cycle.name, log);
     return log;
   }

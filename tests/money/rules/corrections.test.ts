@@ -244,6 +244,21 @@ const STORIES: Story[] = [
       included(1000),
     ],
   ],
+  [
+    "a mistake and its correction leave a deferred edit waiting",
+    { plan: "starter" },
+    [
+      day(1),
+      edit("starter", { ...fee("50"), included: tokens(500), prices: tokens("0.1"), ...LATER }),
+      day(2),
+      move("big"),
+      move("starter", CORRECT),
+      use(1100),
+      total("25.00"),
+      day(31),
+      total("50.00", "2026-12"),
+    ],
+  ],
 ];
 
 test.each(titled(STORIES))("%s", (_, story) => runStory(story));
