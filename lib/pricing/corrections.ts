@@ -40,7 +40,7 @@ export function correctPlanFee(
 
 /** The mistaken periods are billed as `intended`, unless they were cheaper. */
 export function correctCustomerFee(periods: readonly Period[], intended: Purchase): Period[] {
-  const first = firstMistaken(periods);
+  const first = firstMistaken(periods, intended);
   return periods.map((period, index) => {
     const { billed } = period;
     if (index < first || billed === null) return period;
@@ -59,15 +59,14 @@ export function owesHigherFee(periods: readonly Period[]): boolean {
   return last !== undefined && periods.some(({ billed }) => hasHigherFee(billed, last));
 }
 
-/** The customer's last rise, or else the cycle's start. A corrected rise still counts, so a repeat reaches no earlier one. */
-function firstMistaken(periods: readonly Period[]): number {
-  let first = 0;
-  let highest: Purchase | undefined;
-  for (const [index, { billed, cause, isCorrected }] of periods.entries()) {
-    if (billed === null) continue;
-    const isRise = highest === undefined || hasHigherFee(billed, highest);
-    if (isCorrected || (isRise && cause?.kind !== "edit")) first = index;
-    if (isRise) highest = billed;
-  }
-  return first;
+/**
+ * The customer's last rise to more than the intended fee, or else the cycle's start. A corrected rise still counts, so a repeat
+ * reaches no earlier one.
+ */
+function firstMistaken(periods: readonly Period[], intended: Purchase): number {
+  return periods.findLastIndex(({ billed, cause, isCorrected }, index) => {
+    const previous = periods[index - 1]?.billed;
+    if (!previous || isCorrected) return true;
+    return cause?.kind === "customer" && hasHigherFee(billed, previous) && hasHigherFee(billed, intended);
+  });
 }

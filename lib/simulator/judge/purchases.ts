@@ -65,9 +65,12 @@ function correctPlan(purchases: readonly Purchase[], { key, fee }: Plan): void {
 }
 
 function correctCustomer(purchases: readonly Purchase[], intended: Pick<Purchase, "plan" | "seats">): void {
-  const rises = risesOf(purchases);
+  const cents = purchases.map(monthlyCents);
   const first = purchases.findLastIndex(
-    ({ isCorrected, isEdit }, index) => index === 0 || isCorrected || (!isEdit && rises[index]! > 0),
+    ({ isCorrected, isEdit }, index) =>
+      index === 0 ||
+      isCorrected ||
+      (!isEdit && cents[index]! > Math.max(cents[index - 1]!, monthlyCents(intended))),
   );
   purchases[first]!.isCorrected = true;
   for (const purchase of purchases.slice(first))

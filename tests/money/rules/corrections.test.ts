@@ -259,6 +259,23 @@ const STORIES: Story[] = [
       total("50.00", "2026-12"),
     ],
   ],
+  [
+    "a typo below the cycle's highest fee does not erase that fee",
+    { plan: "team", seats: 10 },
+    [
+      day(20),
+      change({ seats: 2 }),
+      day(21),
+      change({ seats: 8 }),
+      change({ seats: 3, ...CORRECT }),
+      total("190.00"),
+    ],
+  ],
+  [
+    "a real rise after a revert does not hide the mistake",
+    { plan: "team", seats: 4 },
+    [day(1), ...[500, 4, 5].map((seats) => change({ seats })), change(CORRECT), total("94.37")],
+  ],
 ];
 
 test.each(titled(STORIES))("%s", (_, story) => runStory(story));
