@@ -108,7 +108,8 @@ function buy(stay: Stay, before: Bought | undefined, scope: Scope): Bought {
     seatsAtMove(stay[0], before, month),
   );
   const seatsByPlan = new Map(before?.seatsByPlan).set(last.planKey, paid);
-  const prorates = isProrated(last.terms) && !last.isTrial;
+  // An edit that turns proration on takes back nothing that was bought without it.
+  const prorates = isProrated(stay[0].terms) && isProrated(last.terms) && !last.isTrial;
   let { highestUnits = 0n, mostUnitMs = 0n } = before ?? {};
   for (const step of stay) {
     const addedUnits = baseUnits + unitsPerSeat * BigInt(step.seats) - highestUnits;

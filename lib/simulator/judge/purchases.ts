@@ -107,6 +107,7 @@ function boughtUnits(
   countsIncluded: boolean,
 ): number {
   const seatsByPlan = new Map<string | undefined, { count: number; ms: number }>();
+  let joined: Plan | null = null;
   let [highest, earned, units] = [0, 0, 0];
   for (const [index, purchase] of purchases.entries()) {
     const [{ seats }, key, previous] = [purchase, purchase.plan?.key, purchases[index - 1]];
@@ -137,7 +138,8 @@ function boughtUnits(
     ];
     const cents = monthlyCents(purchase);
     const paysAll = isMove && cents > 0 && Math.round((cents * leftMs) / periodMs) === cents;
-    if (prorates(plan)) {
+    if (isMove) joined = purchase.plan;
+    if (prorates(joined) && prorates(plan)) {
       earned += Math.max(0, base + perSeat * seats - highest) * (paysAll ? periodMs : leftMs);
       units = Math.min(earned, (base + perSeat * paid.count) * periodMs);
     } else units = base * periodMs + perSeat * paid.ms;

@@ -97,6 +97,11 @@ const STORIES: Story[] = [
     [day(30, -10), hold(1800), move(null), day(30, 10), settle(1800), total("0.00", "2026-12")],
     plans,
   ],
+  [
+    "turning proration on takes back no units",
+    { plan: "starter" },
+    [day(15), move("big"), day(16), edit("big", on), included(20_000)],
+  ],
 ];
 
 test.each(titled(STORIES))("%s", (_, story) => runStory(story));
