@@ -19,6 +19,8 @@ export interface Scope {
   readonly isAnchorPast: boolean;
   /** The customer's own `included`, which replaces that of every plan. */
   readonly ownUnits?: number;
+  /** Counts every plan as if it had `prorateIncluded`. */
+  readonly proratesAll?: boolean;
 }
 
 type Step = Purchase & Pick<Period, "fromMs" | "cause">;
@@ -109,7 +111,8 @@ function buy(stay: Stay, before: Bought | undefined, scope: Scope): Bought {
   );
   const seatsByPlan = new Map(before?.seatsByPlan).set(last.planKey, paid);
   // An edit that turns proration on takes back nothing that was bought without it.
-  const prorates = isProrated(stay[0].terms) && isProrated(last.terms) && !last.isTrial;
+  const prorates =
+    (scope.proratesAll === true || (isProrated(stay[0].terms) && isProrated(last.terms))) && !last.isTrial;
   let { highestUnits = 0n, mostUnitMs = 0n } = before ?? {};
   for (const step of stay) {
     const addedUnits = baseUnits + unitsPerSeat * BigInt(step.seats) - highestUnits;

@@ -1,8 +1,8 @@
-import { type Cycle, cycleByName } from "../../../lib/billing/cycle";
+import { type Cycle, cycleByName, periodOf } from "../../../lib/billing/cycle";
 import { cyclesBetween } from "../../../lib/business/months";
 import { monthlyAllowance, rolloverCycles } from "../../../lib/pricing/allowance";
 import { ROLLOVER_CYCLES_MAX } from "../../../lib/pricing/fields";
-import { periodAt } from "../../../lib/pricing/timeline";
+import { periodAt, type Purchase } from "../../../lib/pricing/timeline";
 import { must } from "../../../lib/shared/assert";
 import { ownValue } from "../../../lib/shared/own-value";
 import { UNITS_MAX } from "../../../lib/shared/units";
@@ -10,7 +10,7 @@ import type { MutationCtx } from "../../_generated/server";
 import { findBudget } from "../../lib/lookups";
 import { gatedFeatures } from "../catalog/features";
 import { CYCLE_MS_MAX } from "../catalog/pendingEdits";
-import { allowanceIn } from "../terms/allowance";
+import { allowanceIn, rollableAllowance } from "../terms/allowance";
 import { CLOCK_ERROR_MS, earlierOwnTerms, termsTimeline } from "../terms/history";
 import type { AccountReader } from "../terms/reader";
 import type { Terms } from "../terms/terms";
@@ -100,20 +100,25 @@ async function takenByNext(state: GateState, feature: string, cycle: Cycle): Pro
 /** Negative if the cycle has given or holds more than its own included units. */
 async function unusedAllowance(state: GateState, feature: string, cycle: Cycle): Promise<number> {
   const { includedUnits: givenUnits = 0, heldUnits } = await state.budget(feature, cycle.name);
-  return ((await allowanceIn(state, cycle, feature)) ?? 0) - givenUnits - heldUnits;
+  const claimedUnits = givenUnits + heldUnits;
+  const rollableUnits = Math.max(claimedUnits, await rollableAllowance(state, cycle, feature));
+  return Math.min(rollableUnits, (await allowanceIn(state, cycle, feature)) ?? 0) - claimedUnits;
 }
 
 /** The most that can roll over a cycle's end: the lower ceiling of the plans on its two sides. */
 async function ceilingAfter(state: GateState, feature: string, cycle: Cycle): Promise<number> {
-  const cycles = rolloverCycles(periodAt(await termsTimeline(state, cycle)), feature);
+  const last = periodAt(await termsTimeline(state, cycle));
+  const cycles = rolloverCycles(last, feature);
   if (cycles === 0) return 0;
   const next = (await termsTimeline(state, cycleAfter(state, cycle))).find(({ billed }) => billed)?.billed;
   if (!next) return 0;
   const { included } = (await earlierOwnTerms(state, cycle.endMs)) ?? state.account;
-  return Math.min(
-    cycles * ((await allowanceIn(state, cycle, feature)) ?? 0),
-    rolloverCycles(next, feature) * (monthlyAllowance(next, feature, ownValue(included, feature)) ?? 0),
-  );
+  const monthlyOf = (purchase: Purchase): number =>
+    monthlyAllowance(purchase, feature, ownValue(included, feature)) ?? 0;
+  // Moving the billing date makes a cycle of a few days, whose share of a month is no measure for what has rolled.
+  const isShort = cycle.startMs > periodOf(state.account, cycle).startMs;
+  const units = isShort ? monthlyOf(last) : ((await allowanceIn(state, cycle, feature)) ?? 0);
+  return Math.min(cycles * units, rolloverCycles(next, feature) * monthlyOf(next));
 }
 
 /** These two go by name, because a cycle that was restarted at its first instant contains no instant. */

@@ -60,6 +60,14 @@ export async function allowanceIn(
   );
 }
 
+/** The part of a cycle's included units that can roll over. A day on a plan without proration must not bank its whole month. */
+export function rollableAllowance(reader: AccountReader, cycle: Cycle, feature: string): Promise<number> {
+  return reader.once(`rollable ${feature} ${cycle.name}`, async () => {
+    const scope = await scopeOf(reader, cycle, feature, cycle.endMs - 1);
+    return allowanceOf(await termsTimeline(reader, cycle), { ...scope, proratesAll: true }) ?? 0;
+  });
+}
+
 /** The included units that a cycle would have if the customer moved to a plan, with the seats that it has. */
 export async function allowanceAfterMove(
   reader: AccountReader,

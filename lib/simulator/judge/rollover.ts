@@ -1,4 +1,5 @@
 import type { Cycle } from "./cycles.ts";
+import { includedAfter } from "./purchases.ts";
 import type { Timeline } from "./terms.ts";
 
 /** Rolled units, computed from the first cycle each time. The product stores them, and must keep them equal to this. */
@@ -43,6 +44,13 @@ export class Rollover {
   }
 
   private unused(feature: string, cycle: Cycle): number {
-    return (this.timeline.included(feature, cycle) ?? 0) - this.claimedIn(feature, cycle.name);
+    const { timeline } = this;
+    const prorated = timeline
+      .purchasesOf(cycle)
+      .map((each) => ({ ...each, plan: each.plan && { ...each.plan, prorateIncluded: true } }));
+    const rollable =
+      includedAfter(prorated, feature, cycle, timeline.lastOf(cycle).own.included?.[feature]) ?? 0;
+    const claimed = this.claimedIn(feature, cycle.name);
+    return Math.min((timeline.included(feature, cycle) ?? 0) - claimed, Math.max(0, rollable - claimed));
   }
 }

@@ -3,6 +3,7 @@ import { openStripeShop } from "../../helpers/stripe-shop.ts";
 import {
   change,
   CORRECT,
+  dateOfDay,
   day,
   edit,
   fee,
@@ -182,6 +183,18 @@ const STORIES: Story[] = [
       total("20.00", "2026-12"),
     ],
     small,
+  ],
+  [
+    "a short cycle keeps what has rolled",
+    { plan: "big" },
+    [day(62), change({ restartCycle: true, cycleAnchor: dateOfDay(63) }), day(64), included(9300)],
+    small,
+  ],
+  [
+    "a day on a plan without proration banks one day's units",
+    starter,
+    [use(1000), day(29), move("big"), move("starter"), included(20_000), day(31), included(1634)],
+    { starter: rolls(1000, 12) },
   ],
 ];
 
