@@ -41,10 +41,8 @@ export async function recordUnbilledUse(
   use: StoredUse,
 ): Promise<void> {
   if (!hasUse(use)) return;
-  const [terms, budget] = [
-    await termsOfJob(unit, job, job.usedUnits),
-    await unit.budget(job.feature, job.cycle),
-  ];
+  const budget = await unit.budget(job.feature, job.cycle);
+  const terms = await termsOfJob(unit, job, budget.usedUnits);
   await unit.spend(
     { terms, budget, windows: [], budgetUnits: 0, grants: [] },
     { key, atMs: unit.nowMs, sinceMs: job.startedAtMs, origin: { kind: "job", jobId: job._id }, use },

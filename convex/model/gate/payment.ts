@@ -99,7 +99,7 @@ export async function releaseAndCharge(
     return null;
   }
 
-  const terms = await termsOfJob(state, job, units);
+  const terms = await termsOfJob(state, job, budget.usedUnits + units);
   // Of units that have lapsed or were taken back, a job takes at most what it held.
   const candidates = new Set([...[...holds.keys()].filter(isGrant), ...(await state.grants(job.feature))]);
   const grants = inOrderOfPayment(candidates).map((grant) => ({

@@ -26,7 +26,7 @@ export function endedPlanOf({ account, nowMs }: AccountReader, job: Job): string
   return job.planSource === "subscription" || ended.atMs > job.startedAtMs ? ended.planKey : null;
 }
 
-/** The terms of now, unless a plan change while the job ran would make its `units` free. */
+/** The terms of now, unless a plan change while the job ran would make it free. `units` is its cycle's usage, with the job's. */
 export async function termsOfJob(reader: AccountReader, job: Job, units: number): Promise<Terms> {
   const { account, nowMs } = reader;
   const earlier = await earlierPeriodOf(reader, job, units);

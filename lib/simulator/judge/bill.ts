@@ -194,7 +194,8 @@ export class Bill {
     const holds = this.holds.filter((hold) => hold.jobId === jobId);
     const first = holds[0]!;
     const units = Math.min(reportedUnits, heldIn(holds));
-    const billed = this.termsOfJob(first.terms, feature, units, atMs);
+    const cycleUnits = this.spent.of(`used ${feature} ${first.budgetCycle}`) + units;
+    const billed = this.termsOfJob(first.terms, feature, cycleUnits, atMs);
     const line = { ...timeline.lineOf(timeline.current, feature, atMs), terms: billed };
     const terms = { ...billed, own: timeline.now(atMs).own };
     const { budgetCycle } = first;

@@ -122,6 +122,21 @@ const STORIES: Story[] = [
     endsOn(null),
     [use(20_000), day(30, -10), hold(800), day(30, 900), settleLate(800), total("40.00", "2026-12")],
   ],
+  [
+    "a fee covers several jobs only up to its plan's limit",
+    { plan: "metered" },
+    [
+      day(15),
+      hold(10_000),
+      hold(10_000),
+      move("flat"),
+      settle(10_000),
+      async ({ jobs }) => jobs.pop(),
+      settle(10_000),
+      total("515.00"),
+    ],
+    flat(10_000),
+  ],
 ];
 
 test.each(titled(STORIES))("%s", (_, story) => runStory(story));
