@@ -97,7 +97,7 @@ async function sendEdit(world: World, key: string, chance: Chance): Promise<void
   const name = `edit ${plans.size}`;
   plans.set(name, request);
   // An edit that cannot be separated from a deferred one is refused.
-  const refusals = stored === undefined || isDeferred ? [] : ["invalid"];
+  const refusals = stored !== undefined && "deferredAtMs" in stored && !isDeferred ? ["invalid"] : [];
   const answer = await mutate(
     world,
     OPERATOR_KEY_HASH,

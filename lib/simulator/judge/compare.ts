@@ -131,7 +131,10 @@ function checkFees(
   check(isRight, "a statement's fees match the bill", describe);
   const usageCents = lines.reduce((sum, line) => sum + centsIn(line.amount), 0);
   const sumCents = shown.reduce((sum, cents) => sum + cents, usageCents);
-  const isTotal = total === null ? amount === null : centsIn(total) === sumCents;
+  const isAtStripe = bill.charges.all.some(
+    (each) => each.cycle === cycle.name && bill.charges.isSentToStripe(each),
+  );
+  const isTotal = total === null ? amount === null && isAtStripe : centsIn(total) === sumCents;
   check(isTotal, "a statement's total is its fees and its usage", describe);
 }
 
