@@ -65,7 +65,6 @@ export function ChangePlanDialog(props: {
 
   return (
     <>
-      {" "}
       <Dialog
         isForReading
         isOpen={props.customer !== undefined}

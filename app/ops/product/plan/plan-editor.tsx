@@ -129,7 +129,6 @@ function PlanForm(props: {
 
   return (
     <>
-      {" "}
       <form className="flex flex-col gap-6" autoComplete="off" onSubmit={onSubmit}>
         <div className="flex flex-col gap-3">
           <BackLink href={PLANS_PATH}>All plans</BackLink>
