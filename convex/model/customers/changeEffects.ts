@@ -72,7 +72,8 @@ export const changeAndRollBack = internalMutation({
     const preview = {
       cycle: cycle.name,
       currency: currency ?? before.currency,
-      totalBefore: before.total,
+      // The preview has one currency, which a cycle restart can change.
+      totalBefore: currency && before.currency && currency !== before.currency ? null : before.total,
       totalAfter: total,
       correctedFromMs: periods.findLast(({ isCorrected }) => isCorrected)?.fromMs,
     };

@@ -95,6 +95,18 @@ const STORIES: Story[] = [
       total("20.00"),
     ],
   ],
+  [
+    "a total in the earlier currency is not shown in the new one",
+    { plan: "starter" },
+    [
+      day(1),
+      change(
+        { plan: "big", restartCycle: true, ...DRY },
+        { preview: { currency: "EUR", totalBefore: null, totalAfter: "200.00" } },
+      ),
+    ],
+    { big: { currency: "EUR" } },
+  ],
 ];
 
 test.each(titled(STORIES))("%s", (_, story) => runStory(story));
