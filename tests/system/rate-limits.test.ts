@@ -1,7 +1,8 @@
 import { once } from "node:events";
 import { connect } from "node:net";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 
+import type * as Convex from "../../lib/server/backend/convex.ts";
 import {
   FAILED_KEYS,
   FAILED_SESSIONS,
@@ -21,6 +22,20 @@ import { type Door, openDoor } from "../attack/door.ts";
 import { createCustomer, type Customer, openWorld, OPERATOR_KEY, type World } from "../attack/world.ts";
 
 /** What a client without a sign-in may ask for without end, and what not: on the routes of the front door as they are. */
+
+// A thousand clients, the server and the engine share this thread. On a slow machine, the backend's usual deadlines would
+// turn the counted responses into 503.
+vi.mock("../../lib/server/backend/convex.ts", async (importOriginal) => {
+  const original = await importOriginal<typeof Convex>();
+  const deadlineMs = 120_000;
+  return {
+    ...original,
+    QUEUE_WAIT_MS_MAX: deadlineMs,
+    createConvexGateway: (options: Convex.ConvexGatewayOptions) =>
+      original.createConvexGateway({ ...options, callTimeoutMs: deadlineMs }),
+  };
+});
+vi.setConfig({ testTimeout: 120_000 });
 
 let world: World;
 let door: Door;
@@ -167,7 +182,7 @@ describe("who does nothing wrong is never held back", () => {
     };
     expect((await amongGuesses(client, () => start(starting.secret))).status).toBe(201);
     expect((await amongGuesses(client, () => start(createApiKey().secret))).status).toBe(429);
-  }, 60_000);
+  });
 
   test("a good key is answered beside workers that go on with a revoked one", async () => {
     const client = newClient();
