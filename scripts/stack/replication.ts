@@ -46,6 +46,7 @@ export async function keepReplicating(replication: Replication): Promise<void> {
 
 async function poll({ socket, kill, onSynced, log }: Replication, signal: AbortSignal): Promise<void> {
   const call = (path: string): Promise<string | null> => callLitestream(socket, path, { timeoutMs: POLL_MS });
+  let previous: string | undefined;
   for (let missed = 0; await pause(POLL_MS, signal);) {
     // Unlike /list before 0.5.13, this does not wait for a sync in progress.
     missed = (await call("/info")) === null ? missed + 1 : 0;
@@ -55,7 +56,10 @@ async function poll({ socket, kill, onSynced, log }: Replication, signal: AbortS
     }
     const list = missed === 0 ? await call("/list") : null;
     const syncedAt = list && listShape.safeParse(parseJson(list)).data?.databases[0]?.last_sync_at;
-    if (syncedAt) onSynced(Date.parse(syncedAt));
+    if (!syncedAt || syncedAt === previous) continue;
+    // Litestream gives the end of an upload, which has only the commits from before its start. It started after the previous one.
+    if (previous !== undefined) onSynced(Date.parse(previous));
+    previous = syncedAt;
   }
 }
 
