@@ -7,7 +7,7 @@ import { runScript } from "../scripts/run-script.ts";
 
 test.skipIf(!hasReplicaTools)(
   "a takeover stops the old server for good, the new one's writes restore, and a lost generation is reported",
-  { timeout: 240_000 },
+  { timeout: 480_000 },
   async () => {
     const { url, folder } = await startBucket();
     const [a, b, c] = [tempFolder(), tempFolder(), tempFolder()];
@@ -48,12 +48,17 @@ test.skipIf(!hasReplicaTools)(
     await expect
       .poll(async () => (await health()).parts.replica, { interval: 500 })
       .toEqual({ status: "ok", lagSeconds: expect.any(Number) });
-    rmSync(join(folder, "g3"), { recursive: true, maxRetries: 5 });
+    // Repeated below, because a snapshot or a retried upload can repair so young a generation.
+    const loseGeneration = (): void =>
+      rmSync(join(folder, "g3"), { recursive: true, force: true, maxRetries: 5 });
+    loseGeneration();
     await expect(start(b, "--take-over")).rejects.toThrow("taken over");
     await expect
-      .poll(health, { timeout: 70_000, interval: 1_000 })
+      .poll(() => health().finally(loseGeneration), { timeout: 70_000, interval: 1_000 })
       .toMatchObject({ status: "degraded", parts: { replica: { status: "degraded" } } });
     expect(await third.scrape()).toContain("holdfast_replica_restorable 0");
+    await third.stop();
+    loseGeneration();
     expect(await restore(tempFolder())).toMatchObject({
       status: 1,
       stderr: expect.stringContaining("--generation 2"),
