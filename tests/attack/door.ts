@@ -1,3 +1,4 @@
+import type { Server } from "node:http";
 import type { AddressInfo } from "node:net";
 
 import { createFrontDoor, fastRoutes } from "../../lib/server/http/fast-path.ts";
@@ -7,10 +8,14 @@ import { openRedirects } from "../../lib/server/redirect/deps.ts";
 import { SERVER_SECRET } from "../helpers/backend.ts";
 import type { World } from "./world.ts";
 
+/** Tests open a thousand connections at once, and the default queue holds 511. */
+const BACKLOG = 2_048;
+
 /** The front door of `npm start` in this process, on the functions of a world; what is Next's is answered with 299. */
 export interface Door {
   readonly url: string;
   readonly port: number;
+  readonly server: Server;
   /** Requests that went on to what stands in for Next, as "GET /path". */
   readonly passedOn: string[];
   /** The time by which clients are held back; it stands still unless a test moves it. */
@@ -46,12 +51,13 @@ export async function openDoor(world: World): Promise<Door> {
       elapsedMs: () => elapsedMs,
     }),
   );
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", BACKLOG, resolve));
   const { port } = server.address() as AddressInfo;
   const url = `http://127.0.0.1:${port}`;
   return {
     url,
     port,
+    server,
     passedOn,
     advanceMs(ms) {
       elapsedMs += ms;

@@ -44,6 +44,8 @@ beforeAll(async () => {
   world = await openWorld();
   customer = await createCustomer(world);
   door = await openDoor(world);
+  // These would close the connections of clients that are only waiting for the thread.
+  Object.assign(door.server, { headersTimeout: 0, requestTimeout: 0, timeout: 0 });
 });
 afterAll(async () => {
   await door.close();
