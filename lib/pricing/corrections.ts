@@ -38,13 +38,14 @@ export function correctPlanFee(
   });
 }
 
-/** The mistaken periods are billed as `intended`, unless they were cheaper. */
+/** The mistaken periods are billed as `intended`, unless they were cheaper or had no plan. */
 export function correctCustomerFee(periods: readonly Period[], intended: Purchase): Period[] {
   const first = firstMistaken(periods, intended);
   return periods.map((period, index) => {
     const { billed } = period;
     if (index < first || billed === null) return period;
-    const isCheaper = hasHigherFee(intended, billed) && !hasHigherFee(billed, intended);
+    const isCheaper =
+      billed.planKey === null || (hasHigherFee(intended, billed) && !hasHigherFee(billed, intended));
     return {
       ...period,
       billed: isCheaper ? billed : intended,

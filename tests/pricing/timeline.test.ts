@@ -49,6 +49,16 @@ test.each<[string, Change[], number, number | null, number?]>([
   ],
   ["an edit after a deletion", [edit(9, "small", plan(600))], 30, 100, 9],
   ["a deletion at the cycle's start", [], 0, null, 0],
+  [
+    "a correction gives no units for time without a plan",
+    [
+      edit(-1, "free", plan(0, 300, { prorateIncluded: true })),
+      move(-1, null),
+      move(20, "free", { correctsFee: true }),
+    ],
+    0,
+    100,
+  ],
   ["seats are rounded together", threeSeats({}), 8, 60],
   ["seats from version 0.3 are rounded one by one", threeSeats(released), 7.99, 60],
   ["a downgrade from version 0.3 keeps no units", [move(-1, "large"), move(1, "small", released)], 90, 100],

@@ -74,7 +74,8 @@ function correctCustomer(purchases: readonly Purchase[], intended: Pick<Purchase
   );
   purchases[first]!.isCorrected = true;
   for (const purchase of purchases.slice(first))
-    if (monthlyCents(purchase) >= monthlyCents(intended)) Object.assign(purchase, intended);
+    if (purchase.plan !== null && monthlyCents(purchase) >= monthlyCents(intended))
+      Object.assign(purchase, intended);
 }
 
 /** The included units after the last purchase: its own, or those from before a fall of the fee. */
