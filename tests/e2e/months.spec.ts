@@ -40,7 +40,7 @@ test("an operator reads and exports a closed month, finds a meter and resolves l
   await check("a month");
   const downloaded = page.waitForEvent("download");
   await page.getByRole("button", { name: "Export CSV" }).click();
-  expect((await readFile(await (await downloaded).path(), "utf8")).match(/,1\.44\r\n/g)).toHaveLength(25);
+  expect((await readFile(await (await downloaded).path(), "utf8")).match(/,1\.44,\r\n/g)).toHaveLength(25);
 
   // The middle of a name is in no index, and the oldest customer is beyond the first query's rows.
   await open(page, "Reconciliation");
