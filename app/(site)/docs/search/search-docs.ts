@@ -73,7 +73,7 @@ export function searchDocs(query: string): Section[] {
     index.search([...words].slice(0, WORDS_MAX).join(" "), {
       combineWith,
       prefix: (word) => word.length >= PREFIX_LENGTH_MIN,
-      fuzzy: (word) => word.length > PREFIX_LENGTH_MIN && 0.2,
+      fuzzy: (word) => word.length >= PREFIX_LENGTH_MIN && 0.2,
       boost: { heading: 3 },
     });
   const withAllWords = search("AND");
