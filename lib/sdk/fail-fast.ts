@@ -1,4 +1,4 @@
-import { type ApiOptions, apiUrlOf, type Call, type RequestOptions } from "./api.ts";
+import { type ApiOptions, apiUrlOf, type Call, type RequestOptions, RETRY_FOR_MS } from "./api.ts";
 import { HoldfastConnectionError, isApiError, isOutage, requireInteger } from "./errors.ts";
 import { backoffMs, fetchTransport, sleep } from "./transport.ts";
 
@@ -24,12 +24,16 @@ export function failingFast(call: Call, options: ApiOptions): Call {
   };
   return async (id, input) => {
     input.signal?.throwIfAborted();
-    const { timeoutMs = options.timeoutMs, retryForMs = options.retryForMs ?? DEADLINE_MS, signal } = input;
-    requireInteger("retryForMs", retryForMs);
+    const { timeoutMs = options.timeoutMs, retryForMs = options.retryForMs, signal } = input;
+    requireInteger("retryForMs", retryForMs ?? 0);
     try {
       if (performance.now() < outageUntilMs) throw new HoldfastConnectionError("failed health check");
-      if (timeoutMs !== undefined || retryForMs > DEADLINE_MS) return await call(id, input);
-      return await untilDeadline((limits) => call(id, { ...input, ...limits }), retryForMs, signal);
+      if (timeoutMs !== undefined || (retryForMs ?? 0) > DEADLINE_MS) return await call(id, input);
+      return await untilDeadline(
+        (limits) => call(id, { ...input, ...limits }),
+        retryForMs ?? RETRY_FOR_MS,
+        signal,
+      );
     } catch (error) {
       if (isOutage(error)) void probe();
       throw error;
@@ -44,16 +48,18 @@ async function untilDeadline<Result>(
 ): Promise<Result> {
   const startMs = performance.now();
   const elapsedMs = (): number => Math.floor(performance.now() - startMs);
-  // A retry that runs into the deadline must not turn a refusal into an outage.
+  // After a refusal there is no fallback, so the usual timeouts apply, and a failed retry does not make it an outage.
   let refusal: unknown;
   for (let attempt = 0; ; attempt++) {
     try {
-      return await send({ timeoutMs: Math.max(1, DEADLINE_MS - elapsedMs()), retryForMs: 0 });
+      const timeoutMs = refusal === undefined ? Math.max(1, DEADLINE_MS - elapsedMs()) : undefined;
+      return await send({ timeoutMs, retryForMs: 0 });
     } catch (error) {
       if (isApiError(error) && error.status === 429) refusal = error;
       else if (!isOutage(error)) throw error;
       const waitMs = backoffMs(attempt, isApiError(error) ? error.retryAfterMs : null);
-      if (elapsedMs() + waitMs >= retryForMs) throw refusal ?? error;
+      const untilMs = refusal === undefined ? Math.min(retryForMs, DEADLINE_MS) : retryForMs;
+      if (elapsedMs() + waitMs >= untilMs) throw refusal ?? error;
       await sleep(waitMs, signal);
     }
   }

@@ -52,6 +52,14 @@ test("a refusal stays one when its retry gets no response", async () => {
   expect(await scripted(() => responses.pop() ?? null)()).toBe("rate_limited");
 });
 
+test("a rate limit is retried past the deadline, as without failOpen", async () => {
+  const responses = [
+    Response.json({ code: "rate_limited", detail: "" }, { status: 429, headers: { "retry-after": "4" } }),
+    Response.json({ code: "limit_reached", detail: "" }, { status: 402 }),
+  ];
+  expect(await scripted(() => responses.shift() ?? null)()).toBe("limit_reached");
+});
+
 test("fail-open events are recorded after the outage, and a rejected one goes to onError", async () => {
   const { client, customer, balance, errors } = await holdfast.createCustomer(100, { retryForMs: 0 });
   const events = [
