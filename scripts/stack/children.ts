@@ -17,6 +17,8 @@ export interface ChildSpec {
   readonly takesMessages?: boolean;
   /** Added to the time between SIGTERM and SIGKILL. */
   readonly extraStopMs?: number;
+  /** Runs when it is this child's turn to stop. It must not reject. */
+  readonly beforeStop?: () => Promise<void>;
 }
 
 export interface ChildExit {
@@ -39,6 +41,7 @@ interface Running {
   readonly process: ChildProcess;
   readonly exit: Promise<ChildExit>;
   readonly graceMs: number;
+  readonly beforeStop: ChildSpec["beforeStop"];
 }
 
 export class Children {
@@ -92,6 +95,7 @@ export class Children {
       process: child,
       exit,
       graceMs,
+      beforeStop: spec.beforeStop,
     };
     this.#running.add(running);
     void exit.then(() => this.#running.delete(running));
@@ -147,7 +151,8 @@ export class Children {
   }
 }
 
-async function endOne({ process, exit, graceMs }: Running): Promise<void> {
+async function endOne({ process, exit, graceMs, beforeStop }: Running): Promise<void> {
+  if (beforeStop) await beforeStop();
   signalGroup(process, "SIGTERM");
   const timer = new AbortController();
   const late = await Promise.race([exit.then(() => false), sleepUnless(graceMs, timer.signal)]);

@@ -15,6 +15,7 @@ import { devSetupError } from "./convex-dev.ts";
 import { watchReplica } from "./replica-watch.ts";
 import { keepReplicating } from "./replication.ts";
 import { handOver, HANDOVER_SIGNAL, requestHandover } from "./handover.ts";
+import { LastUploads } from "./last-uploads.ts";
 import { keepRunning } from "./restart.ts";
 import { logFormat } from "./log-format.ts";
 import { requirePort } from "./ports.ts";
@@ -85,12 +86,14 @@ const ORPHAN_GRACE_MS = 7000;
 
 /**
  * Runs the stack until `stop` is aborted, restarting parts that crash. Returns the exit code: 0 when asked to stop,
- * 1 after a crash loop. Throws CliError for whatever keeps it from starting; nothing is left running then.
+ * 1 after a crash loop, a failed handover or unfinished uploads.
+ * Throws CliError for whatever keeps it from starting; nothing is left running then.
  */
 export async function supervise(options: SupervisorOptions, stop: AbortController): Promise<number> {
   openDataDir(options.dataDir);
   const lockPath = join(options.dataDir, "supervisor.lock");
   const children = new Children(options.root, logFormat);
+  const uploads = new LastUploads(stop.signal, options.drainSeconds);
   stop.signal.addEventListener("abort", () => void children.stopAll(), { once: true });
   const engineUrl = `http://${LOOPBACK}:${options.convexPort}`;
   if (options.handover)
@@ -133,6 +136,7 @@ export async function supervise(options: SupervisorOptions, stop: AbortControlle
     await startStack(options, {
       children,
       status,
+      uploads,
       watch,
       fail,
       signal,
@@ -153,7 +157,7 @@ export async function supervise(options: SupervisorOptions, stop: AbortControlle
     await children.stopAll();
     lock.release();
   }
-  return report(failure);
+  return report(failure ?? (retired.signal.aborted ? null : uploads.failure));
 }
 
 function lockDataDir(lockPath: string, options: SupervisorOptions): Lock {
@@ -212,6 +216,7 @@ function noteOf({
 interface Starting {
   readonly children: Children;
   readonly status: StatusFeed;
+  readonly uploads: LastUploads;
   /** Starts a part and keeps it running. Settles when it has ended, so nobody waits for it. */
   readonly watch: (spec: ChildSpec, readyUrl: string) => Promise<void>;
   /** Stops the stack with exit code 1. */
@@ -374,9 +379,10 @@ async function startEmulator(
 function startReplication(
   dataDir: string,
   replica: Replica,
-  { children, status, signal, fail }: Starting,
+  { children, status, uploads, signal, fail }: Starting,
 ): void {
   let hasSynced = false;
+  uploads.track(replica.socket, join(dataDir, ENGINE_FILE));
   status.publish({ replicatedAtMs: Date.now(), isReplicaCopying: true });
   void keepReplicating({
     start: () => status.run(litestreamSpec(replica.configFile)),
@@ -417,19 +423,17 @@ function startEngine(
   requireSqlite();
   const dataFile = join(options.dataDir, ENGINE_FILE);
   const url = `http://${LOOPBACK}:${options.convexPort}`;
-  void starting.watch(
-    engineSpec({
-      dataFile,
-      port: options.convexPort,
-      clockFile,
-      secrets,
-      kindeEnv: { ...kinde.functionsEnv, ...restoredAtEnv(options.dataDir, process.env) },
-      shortUrl: kinde.shortUrl,
-      watch: options.dev,
-      replica,
-    }),
-    `${url}/version`,
-  );
+  const spec = engineSpec({
+    dataFile,
+    port: options.convexPort,
+    clockFile,
+    secrets,
+    kindeEnv: { ...kinde.functionsEnv, ...restoredAtEnv(options.dataDir, process.env) },
+    shortUrl: kinde.shortUrl,
+    watch: options.dev,
+    replica,
+  });
+  void starting.watch({ ...spec, beforeStop: () => starting.uploads.wait() }, `${url}/version`);
   return url;
 }
 

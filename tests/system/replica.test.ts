@@ -3,6 +3,7 @@ import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
 import { prepareReplica } from "../../scripts/backup/replica.ts";
@@ -247,4 +248,31 @@ test.skipIf(!hasReplicaTools)(
     const streams = (["stdout", "stderr"] as const).map((name) => once(child[name], "data").then(() => name));
     expect(await Promise.race(streams)).toBe("stderr");
   },
+);
+
+test.skipIf(!hasReplicaTools)(
+  "a stop waits for the last uploads, and fails if they do not finish",
+  async () => {
+    const { url, server } = await startBucket();
+    const [dataDir, copy] = [tempFolder(), tempFolder()];
+    const writeAndStop = async (drainSeconds: number, outageMs: number): Promise<number | null> => {
+      const stack = await runStack(
+        dataDir,
+        ["--api-only", "--replica-url", url, `--drain-seconds=${drainSeconds}`],
+        S3_ENV,
+      );
+      server.kill("SIGSTOP");
+      await stack.operator("/accounts", { name: "last", limitUnits: 1 });
+      await Promise.race([stack.stop(), sleep(outageMs, undefined, { ref: false })]);
+      server.kill("SIGCONT");
+      return await stack.ended;
+    };
+    expect(await writeAndStop(0, TIMEOUT_MS)).toBe(1);
+    // This outage outlasts the time that Litestream has after SIGTERM.
+    expect(await writeAndStop(120, 8_000)).toBe(0);
+    expect(await restore(copy, url)).toMatchObject({ status: 0 });
+    const { json } = await (await runStack(copy, ["--api-only"])).operator("/accounts");
+    expect(json.accounts).toMatchObject([{ name: "last" }, { name: "last" }]);
+  },
+  TIMEOUT_MS,
 );

@@ -1,0 +1,46 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { callLitestream } from "../../lib/local-convex/litestream-control.ts";
+import { SECOND_MS } from "../../lib/shared/durations.ts";
+
+/** The uploads also get the time that the drain did not use. */
+const AFTER_DRAIN_SECONDS = 10;
+const RETRY_MS = 250;
+
+/** Confirms at a stop that the replica has every acknowledged write. Litestream itself exits with 0 even if it does not. */
+export class LastUploads {
+  #unconfirmed: { socket: string; path: string } | null = null;
+  #untilMs = 0;
+
+  constructor(stop: AbortSignal, drainSeconds: number) {
+    stop.addEventListener("abort", () => {
+      this.#untilMs = performance.now() + (drainSeconds + AFTER_DRAIN_SECONDS) * SECOND_MS;
+    });
+  }
+
+  /** Call when Litestream starts to replicate the database at `path`. */
+  track(socket: string, path: string): void {
+    this.#unconfirmed = { socket, path };
+  }
+
+  /**
+   * Call after the web process has stopped, but while the engine still protects the log from Litestream's checkpoints.
+   * Returns at once in a handover, where the new server continues the uploads.
+   */
+  async wait(): Promise<void> {
+    while (this.#unconfirmed !== null) {
+      const timeoutMs = Math.ceil(this.#untilMs - performance.now());
+      if (timeoutMs <= 0) return;
+      const { socket, path } = this.#unconfirmed;
+      const body = { path, wait: true, timeout: Math.ceil(timeoutMs / SECOND_MS) };
+      if ((await callLitestream(socket, "/sync", { body, timeoutMs })) === null) await sleep(RETRY_MS);
+      else this.#unconfirmed = null;
+    }
+  }
+
+  get failure(): string | null {
+    return (
+      this.#unconfirmed &&
+      "the last writes may be missing from the replica; keep this data directory, and start again to upload them"
+    );
+  }
+}
