@@ -11,8 +11,7 @@ test("no reader returns a deleted customer's labels, and its amounts stay", asyn
     caps,
   });
   const metadata = { member: "ann@example.com" };
-  await listen("job.expired");
-  await listen("usage.limit_reached");
+  const listeners = [await listen("job.expired"), await listen("usage.limit_reached")];
   await use(60, { kind: "model", metadata });
   await event(30, { metadata });
   await hold(50, { metadata });
@@ -41,4 +40,14 @@ test("no reader returns a deleted customer's labels, and its amounts stay", asyn
   expect(await service("DELETE /customers/acme")).toMatchObject({ status: 200 });
   expect((await read()).filter((text) => text.includes(metadata.member))).toEqual([]);
   expect(await summary()).toMatchObject({ totalUnits: 90 });
+
+  for (const { _id } of await backend.readAll("alerts"))
+    expect(JSON.stringify(await operator(`POST /webhook-deliveries/${_id}/replay`))).not.toContain(
+      metadata.member,
+    );
+  for (const received of listeners)
+    expect((await received()).map((data) => JSON.stringify(data).includes(metadata.member))).toEqual([
+      true,
+      false,
+    ]);
 });

@@ -6,7 +6,7 @@ import { internal } from "../../../_generated/api";
 import type { Doc, Id } from "../../../_generated/dataModel";
 import type { MutationCtx } from "../../../_generated/server";
 import { recordAct } from "../auditLog";
-import { wakeSender } from "./queue";
+import { payloadOf, wakeSender } from "./queue";
 
 /** The sender's transaction: it records results, holds the sender's lease and starts the attempts that are due. */
 
@@ -140,7 +140,8 @@ async function startAttempts(
   const endpoint = row && { id: row._id, url: row.url, secret: row.secret };
   const attempts: Attempt[] = [];
   for (const delivery of due) {
-    const { _id: id, kind, subject, detail, createdAtMs } = delivery;
+    const { _id: id, kind, subject, createdAtMs } = delivery;
+    const detail = await payloadOf(ctx, delivery);
     const change = startAttempt(delivery, policyOf(delivery), nowMs);
     await ctx.db.patch(id, change);
     if (change.attempts !== undefined)

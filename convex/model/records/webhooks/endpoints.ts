@@ -12,11 +12,10 @@ import {
 import { parseWebhookSecret, webhookUrlError } from "../../../../lib/webhooks/request";
 import type { Doc } from "../../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../../_generated/server";
-import { hidesLabels } from "../../../lib/lookups";
 import { refuse } from "../../../lib/functions";
 import { endpointDisabledValidator, webhookEventValidator } from "../../../tables/validators";
 import { recordAct } from "../auditLog";
-import { allEndpoints, ENDPOINTS_MAX, queueWebhook, wakeSender } from "./queue";
+import { allEndpoints, ENDPOINTS_MAX, payloadOf, queueWebhook, wakeSender } from "./queue";
 
 export const endpointValidator = v.object({
   id: v.string(),
@@ -209,23 +208,15 @@ export function viewEndpoint({
 
 const STATUSES = { waiting: "pending", sent: "delivered", given_up: "failed" } as const;
 
-function withoutLabels(payload: string): string {
-  return JSON.stringify(JSON.parse(payload), (name, value) => {
-    if (name === "metadata") return {};
-    return name === "cap" && value?.value ? { ...value, value: null } : value;
-  });
-}
-
 export async function viewDelivery(
   ctx: Pick<QueryCtx, "db">,
   row: Doc<"alerts">,
 ): Promise<Infer<typeof deliveryValidator>> {
-  const isHidden = await hidesLabels(ctx, ctx.db.normalizeId("accounts", row.subject));
-  const { _id: id, kind: type, detail: payload, attempts, nextAttemptAtMs, error, createdAtMs } = row;
+  const { _id: id, kind: type, attempts, nextAttemptAtMs, error, createdAtMs } = row;
   return {
     id,
     type,
-    payload: isHidden ? withoutLabels(payload) : payload,
+    payload: await payloadOf(ctx, row),
     status: STATUSES[row.status],
     attempts,
     nextAttemptAtMs,

@@ -3,6 +3,7 @@ import type { TEST_EVENT, WebhookEvent } from "../../../../lib/webhooks/events";
 import { internal } from "../../../_generated/api";
 import type { Doc, Id } from "../../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../../_generated/server";
+import { hidesLabels } from "../../../lib/lookups";
 
 /** Runs in the transaction that opens the review. Without a destination, no alert is sent or stored. */
 export async function raiseAlert(
@@ -79,4 +80,18 @@ export async function queueWebhook(
   // One scheduled function per event: Convex allows a transaction 1,000.
   if (alertIds.length > 0) await wakeSender(ctx);
   return alertIds;
+}
+
+/** What a delivery sends and shows: its stored body, without the labels of a customer that has been deleted. */
+export async function payloadOf(
+  ctx: Pick<QueryCtx, "db">,
+  { endpointId, subject, detail }: Doc<"alerts">,
+): Promise<string> {
+  // The sender reads an account only if it must, because the read can conflict with writes.
+  if (endpointId === undefined || !/"(?:metadata|cap)":\{"/.test(detail)) return detail;
+  if (!(await hidesLabels(ctx, ctx.db.normalizeId("accounts", subject)))) return detail;
+  return JSON.stringify(JSON.parse(detail), (name, value) => {
+    if (name === "metadata") return {};
+    return name === "cap" && value?.value ? { ...value, value: null } : value;
+  });
 }
