@@ -219,6 +219,7 @@ export const operationTables = {
       v.literal("cycle_differs"),
       v.literal("default_organization"),
       v.literal("own_limits"),
+      v.literal("import_not_scheduled"),
       v.literal("stripe_paused"),
       v.literal("stripe_mismatch"),
       v.literal("stripe_customer_missing"),

@@ -112,6 +112,11 @@ export const KINDS: Record<Known, { name: string; about: string }> = {
     name: "Job cannot be settled",
     about: "The job's record is inconsistent, so the sweeper skips it. Inspect it in the database.",
   },
+  import_not_scheduled: {
+    name: "Imported work cannot be scheduled",
+    about:
+      "Deploy the version that made the snapshot, or delete this function's rows from the importedSchedule table.",
+  },
   audit_too_large: {
     name: "Too many entries to reconcile",
     about:

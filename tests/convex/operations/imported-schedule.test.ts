@@ -8,6 +8,8 @@ import { openPriced } from "../../helpers/pricing.ts";
 import { tempFolder } from "../../helpers/running-stack.ts";
 import { readSnapshot } from "../../helpers/snapshot-reader.ts";
 
+const UNKNOWN_ROWS = 201;
+
 test.each([false, true])(
   "after an import, scheduled work happens on time (plan change cancelled: %s)",
   async (isCancelled) => {
@@ -36,6 +38,9 @@ test.each([false, true])(
     await executor.mutation(async (tx) => {
       for (const { _id } of scheduled)
         setJobState(tx, catalog, readJob(tx, catalog, _id)!, { kind: "canceled" }, backend.nowMs());
+      // More than one batch of an unknown function is due first.
+      for (let row = 0; row < UNKNOWN_ROWS; row++)
+        tx.insert(catalog.find("importedSchedule")!, { name: "gone:run", args: {}, dueAtMs: dueAtMs - 1 });
       for (const { name, args, dueAtMs: atMs } of snapshot.get("importedSchedule")!)
         tx.insert(catalog.find("importedSchedule")!, { name, args, dueAtMs: atMs } as JsonObject);
     });
@@ -46,6 +51,9 @@ test.each([false, true])(
     await backend.advanceMs(1);
     expect(await delivered()).toEqual([isCancelled ? 0 : 1, 1]);
     expect(await acme("GET /entitlements")).toMatchObject({ plan: isCancelled ? "pro" : "free" });
-    expect(await backend.readAll("importedSchedule")).toEqual([]);
+    expect(await backend.readAll("importedSchedule")).toHaveLength(UNKNOWN_ROWS);
+    expect(await backend.readAll("reviews")).toMatchObject([
+      { kind: "import_not_scheduled", subject: "gone:run" },
+    ]);
   },
 );
