@@ -147,6 +147,11 @@ async function post(what: string, url: string, key: string, file: string): Promi
     [response] = (await once(asked, "response")) as [IncomingMessage];
     text = await textOf(response);
   } catch (cause) {
+    if (stalled.signal.aborted)
+      throw new CliError(
+        `${what} wrote nothing to the backup for ${PROGRESS_EVERY_MS / 60_000} minutes; check the disk and the server's log`,
+        { cause },
+      );
     throw new CliError(`${what} did not respond; if Holdfast is still starting, try again`, { cause });
   } finally {
     clearInterval(watch);
