@@ -4,6 +4,7 @@
 import { existsSync, mkdtempSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import Database from "better-sqlite3";
 import { z } from "zod";
 import { syncFolder } from "../../lib/shared/durable-commits.ts";
 import { parseJson } from "../../lib/shared/json.ts";
@@ -13,10 +14,19 @@ import { removedAfter } from "../support/interrupts.ts";
 import { REPLICA_FOLDER } from "./files.ts";
 import { describeReplica, type Limits, LIST_TIMEOUT_MS, listFiles, litestream } from "./litestream.ts";
 
+/** In the header of an SQLite file. */
+const USER_VERSION_OFFSET = 60;
+
 const generationShape = z.number().int().min(1);
 const roleShape = z.discriminatedUnion("kind", [
   /** Not started since a restore, at which the replica ended at this position. */
-  z.object({ kind: z.literal("restored"), generation: generationShape, txid: z.number() }),
+  z.object({
+    kind: z.literal("restored"),
+    generation: generationShape,
+    txid: z.number(),
+    /** Saved before the claim that contains it, so that a start after a crash recognizes that claim. */
+    claimId: z.number().int().optional(),
+  }),
   z.object({ kind: z.literal("writer"), generation: generationShape }),
   z.object({ kind: z.literal("superseded") }),
 ]);
@@ -56,33 +66,54 @@ export async function isClaimed(
   return (await listFiles(claimUrl(url, generation), "0", failure, limits)).length > 0;
 }
 
+export async function lastTxid(url: string, generation: number, failure: string): Promise<number> {
+  const files = await listFiles(generationUrl(url, generation), "all", failure);
+  return files.reduce((txid, { maxTxid }) => Math.max(txid, maxTxid), 0);
+}
+
 /** The newest generation and its last transaction. Data without a claim counts too, in case the claims were deleted. */
 export async function newestGeneration(
   url: string,
   failure: string,
 ): Promise<{ generation: number; txid: number }> {
-  const lastTxid = async (generation: number): Promise<number> => {
-    const files = await listFiles(generationUrl(url, generation), "all", failure);
-    return files.reduce((txid, { maxTxid }) => Math.max(txid, maxTxid), 0);
-  };
   let generation = 1;
-  while ((await isClaimed(url, generation + 1, failure)) || (await lastTxid(generation + 1)) > 0)
+  while (
+    (await isClaimed(url, generation + 1, failure)) ||
+    (await lastTxid(url, generation + 1, failure)) > 0
+  )
     generation += 1;
-  return { generation, txid: await lastTxid(generation) };
+  return { generation, txid: await lastTxid(url, generation, failure) };
 }
 
-/** Litestream is the only client of the storage, so a claim is the replica of an empty database. */
-export async function claimGeneration(url: string, generation: number, failure: string): Promise<void> {
-  const folder = mkdtempSync(join(tmpdir(), "holdfast-claim-"));
-  await removedAfter(folder, async () => {
-    const file = join(folder, "claim.sqlite");
-    writeFileSync(file, "");
+/** Litestream is the only client of the storage, so a claim is the replica of an empty database, whose user version is `id`. */
+export async function claimGeneration(
+  url: string,
+  generation: number,
+  id: number,
+  failure: string,
+): Promise<void> {
+  await withClaimFile(async (file) => {
+    new Database(file).exec(`PRAGMA user_version = ${id}`).close();
     await litestream(["replicate", "-once", file, claimUrl(url, generation)], failure, {
       timeoutMs: LIST_TIMEOUT_MS,
     });
   });
   if (!(await isClaimed(url, generation, failure)))
     throw new CliError(`${failure}: the claim was not stored`);
+}
+
+export function readClaimId(url: string, generation: number, failure: string): Promise<number> {
+  return withClaimFile(async (file) => {
+    await litestream(["restore", "-o", file, claimUrl(url, generation)], failure, {
+      timeoutMs: LIST_TIMEOUT_MS,
+    });
+    return readFileSync(file).readInt32BE(USER_VERSION_OFFSET);
+  });
+}
+
+function withClaimFile<T>(work: (file: string) => Promise<T>): Promise<T> {
+  const folder = mkdtempSync(join(tmpdir(), "holdfast-claim-"));
+  return removedAfter(folder, () => work(join(folder, "claim.sqlite")));
 }
 
 export function supersededMessage(url: string): string {

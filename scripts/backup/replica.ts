@@ -1,5 +1,5 @@
 // A replica of the embedded database, kept by Litestream: its settings, and the commands that read it.
-import { randomUUID } from "node:crypto";
+import { randomInt, randomUUID } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -13,7 +13,9 @@ import {
   claimGeneration,
   generationUrl,
   isClaimed,
+  lastTxid,
   newestGeneration,
+  readClaimId,
   readRole,
   supersededMessage,
   writeRole,
@@ -69,10 +71,11 @@ export async function prepareReplica(
   url: string,
   isNewDatabase: boolean,
   takesOver = false,
+  checkMs: number = START_CHECK_MS,
 ): Promise<Replica> {
   if ((await checkReplica(dataDir, url, isNewDatabase)) === "empty") recordReplica(dataDir, url);
   const folder = join(dataDir, REPLICA_FOLDER);
-  const generation = await ownGeneration(dataDir, url, takesOver);
+  const generation = await ownGeneration(dataDir, url, takesOver, checkMs);
   const replica = { url, generation, configFile: join(folder, "config.yml"), socket: socketOf(folder) };
   const database = {
     path: join(dataDir, ENGINE_FILE),
@@ -98,13 +101,18 @@ export async function prepareReplica(
 }
 
 /** The generation that this directory writes to. Throws CliError if another server has newer data. */
-async function ownGeneration(dataDir: string, url: string, takesOver: boolean): Promise<number> {
+async function ownGeneration(
+  dataDir: string,
+  url: string,
+  takesOver: boolean,
+  checkMs: number,
+): Promise<number> {
   const role = readRole(dataDir);
   const name = describeReplica(url);
   if (role.kind === "superseded") throw new CliError(supersededMessage(url));
   if (role.kind === "writer") {
     const isSuperseded = await isClaimed(url, role.generation + 1, `cannot list the replica ${name}`, {
-      timeoutMs: START_CHECK_MS,
+      timeoutMs: checkMs,
     }).catch((error: Error) => {
       console.error(
         `holdfast: ${error.message}; starting without knowing whether another server has taken over`,
@@ -118,13 +126,23 @@ async function ownGeneration(dataDir: string, url: string, takesOver: boolean): 
   const failure = `cannot take over the replica ${name}`;
   requireMounted(url, failure);
   const newest = await newestGeneration(url, failure);
-  if (!takesOver && (newest.generation > role.generation || newest.txid > role.txid)) {
+  const hasClaimed =
+    role.claimId !== undefined &&
+    newest.generation > role.generation &&
+    newest.txid === 0 &&
+    (await readClaimId(url, newest.generation, failure)) === role.claimId;
+  const generation = hasClaimed ? newest.generation : newest.generation + 1;
+  const previousTxid = hasClaimed ? await lastTxid(url, generation - 1, failure) : newest.txid;
+  if (!takesOver && (generation - 1 > role.generation || previousTxid > role.txid)) {
     throw new CliError(
       `the replica ${name} has newer writes than this restore, so another server may be running; stop it and restore again with --replace, or give up those writes with --take-over`,
     );
   }
-  const generation = newest.generation + 1;
-  await claimGeneration(url, generation, failure);
+  if (!hasClaimed) {
+    const claimId = randomInt(1, 2 ** 31);
+    writeRole(dataDir, { ...role, claimId });
+    await claimGeneration(url, generation, claimId, failure);
+  }
   writeRole(dataDir, { kind: "writer", generation });
   return generation;
 }
@@ -136,10 +154,14 @@ export async function downloadReplica(url: string, dataDir: string, wanted?: num
   // Before the download, so that no later write goes unnoticed.
   const newest = await newestGeneration(url, failure);
   const generation = wanted ?? newest.generation;
+  if (newest.generation === 1 && newest.txid === 0)
+    throw new CliError(`${failure}: there is no replica at this URL; check its path`);
+  if (generation > newest.generation)
+    throw new CliError(`${failure}: the newest generation is ${newest.generation}; check --generation`);
   const args = ["restore", "-o", join(dataDir, ENGINE_FILE), generationUrl(url, generation)];
   await litestream(args, `${failure}, generation ${generation} of ${newest.generation}`).catch(
     (error: Error) => {
-      if (generation === 1 || generation > newest.generation) throw error;
+      if (generation === 1) throw error;
       throw new CliError(
         `${error.message}; to give up its writes, restore with --generation ${generation - 1}`,
       );
