@@ -9,7 +9,7 @@ test.skipIf(!hasReplicaTools)(
   "a takeover stops the old server for good, the new one's writes restore, and a lost generation is reported",
   { timeout: 480_000 },
   async () => {
-    const { url, folder } = await startBucket();
+    const { url, folder, server } = await startBucket();
     const [a, b, c] = [tempFolder(), tempFolder(), tempFolder()];
     const start = (dataDir: string, ...more: string[]) =>
       runStack(dataDir, ["--api-only", "--replica-url", url, ...more], S3_ENV);
@@ -52,13 +52,18 @@ test.skipIf(!hasReplicaTools)(
     const loseGeneration = (): void =>
       rmSync(join(folder, "g3"), { recursive: true, force: true, maxRetries: 5 });
     loseGeneration();
-    await expect(start(b, "--take-over")).rejects.toThrow("taken over");
     await expect
       .poll(() => health().finally(loseGeneration), { timeout: 70_000, interval: 1_000 })
       .toMatchObject({ status: "degraded", parts: { replica: { status: "degraded" } } });
     expect(await third.scrape()).toContain("holdfast_replica_restorable 0");
     await third.stop();
     loseGeneration();
+    // An old server that starts while the replica is silent stops once it responds.
+    server.kill("SIGSTOP");
+    const rebooted = await start(b, "--take-over");
+    server.kill("SIGCONT");
+    expect(await rebooted.ended).toBe(1);
+    expect(rebooted.output()).toContain("out of date");
     expect(await restore(tempFolder())).toMatchObject({
       status: 1,
       stderr: expect.stringContaining("--generation 2"),
