@@ -116,6 +116,7 @@ function supervisorOptions(options: Parsed<typeof OPTIONS>): SupervisorOptions {
   if (options.offline && convexUrl !== null) {
     throw usageError("--offline cannot stop a Convex deployment from sending; unset CONVEX_URL");
   }
+  if (options.offline && options.handover) throw usageError("--offline cannot be combined with --handover");
   if (options.handover && convexUrl !== null)
     throw usageError(
       "--handover requires the embedded engine; with CONVEX_URL, restart one web server at a time",

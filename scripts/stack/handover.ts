@@ -5,23 +5,25 @@
 // 4. Once the new engine responds, the old web process uses it, until the operator has moved the proxy and stops it.
 // The two have different ports. Sharing one would need the proxy to retry, and Caddy up to 2.11.1 loses a POST's body then.
 import { sleep } from "../../lib/sdk/transport.ts";
-import { MINUTE_MS } from "../../lib/shared/durations.ts";
-import { type Lock, lockOwner } from "../../lib/shared/file-lock.ts";
+import { MINUTE_MS, SECOND_MS } from "../../lib/shared/durations.ts";
+import { type Lock, type LockOwner, lockOwner } from "../../lib/shared/file-lock.ts";
 import { CliError } from "../support/cli.mjs";
 import type { Children } from "./children.ts";
 import { isStack } from "./data-dir.ts";
 import { WEB } from "./processes.ts";
-import { waitHealthy } from "./wait-healthy.ts";
+import { ask, ASK_EVERY_MS } from "./wait-healthy.ts";
 
 export const HANDOVER_SIGNAL = "SIGUSR2";
 /** How long each server waits for the other. */
 const WAIT_MS = MINUTE_MS;
 const CHECK_EVERY_MS = 20;
+/** A new server that has not taken the free lock by then has exited. */
+const LOCK_WAIT_MS = 5 * SECOND_MS;
 
 /** The new server's part. Returns when the lock is free. `prepare` runs while the old server is still undisturbed. */
 export async function requestHandover(
   lockPath: string,
-  engineUrl: string,
+  { engineUrl, replicates }: LockOwner["note"],
   prepare: () => Promise<void>,
   signal: AbortSignal,
 ): Promise<void> {
@@ -33,6 +35,8 @@ export async function requestHandover(
     throw new CliError(`${running} does not support --handover; stop it first`);
   if (owner.note["engineUrl"] !== engineUrl)
     throw new CliError(`--handover needs the same --convex-port as ${running}`);
+  if (owner.note["replicates"] === true && !replicates)
+    throw new CliError(`--handover needs --replica-url, because ${running} has a replica`);
   const untilMs = performance.now() + WAIT_MS;
   while (lockOwner(lockPath)?.pid === owner.pid && !signal.aborted) {
     if (performance.now() > untilMs)
@@ -52,20 +56,43 @@ function sendRequest(pid: number): void {
   }
 }
 
-/** The old server's part. */
+/** The old server's part. Returns when the new server is healthy, and throws CliError if it exits before that. */
 export async function handOver(
   children: Children,
   lock: Lock,
-  engineUrl: string,
+  lockPath: string,
   signal: AbortSignal,
 ): Promise<void> {
+  const resume = (): void => children.send(WEB, "resume");
+  const pauseLimit = setTimeout(resume, WAIT_MS);
   try {
     await children.request(WEB, "pause");
     await children.stopExcept(WEB);
     lock.release();
-    if (await waitHealthy("the new server's engine", `${engineUrl}/version`, { timeoutMs: WAIT_MS, signal }))
-      console.log("handed over the database; move the traffic to the new server, then stop this one");
+    const untilMs = performance.now() + LOCK_WAIT_MS;
+    while (lockOwner(lockPath) === null && performance.now() < untilMs && !signal.aborted)
+      await sleep(CHECK_EVERY_MS, signal);
+    await waitForSuccessor(lockPath, "engineUrl", "/version", signal);
   } finally {
-    children.send(WEB, "resume");
+    clearTimeout(pauseLimit);
+    resume();
+  }
+  await waitForSuccessor(lockPath, "webUrl", "/api/health", signal);
+  if (!signal.aborted)
+    console.log("handed over the database; move the traffic to the new server, then stop this one");
+}
+
+async function waitForSuccessor(
+  lockPath: string,
+  part: "engineUrl" | "webUrl",
+  path: string,
+  signal: AbortSignal,
+): Promise<void> {
+  while (!signal.aborted) {
+    const owner = lockOwner(lockPath);
+    if (owner === null)
+      throw new CliError("the new server exited during the handover; see its log, and start either version");
+    if ((await ask(`${String(owner.note[part])}${path}`, signal)) === "healthy") return;
+    await sleep(ASK_EVERY_MS, signal);
   }
 }

@@ -95,9 +95,8 @@ export async function supervise(options: SupervisorOptions, stop: AbortControlle
   const children = new Children(options.root, logFormat);
   const uploads = new LastUploads(stop.signal, options.drainSeconds);
   stop.signal.addEventListener("abort", () => void children.stopAll(), { once: true });
-  const engineUrl = `http://${LOOPBACK}:${options.convexPort}`;
   if (options.handover)
-    await requestHandover(lockPath, engineUrl, () => prepareHandover(options, children), stop.signal);
+    await requestHandover(lockPath, noteOf(options), () => prepareHandover(options, children), stop.signal);
   const lock = lockDataDir(lockPath, options);
   let failure: string | null = null;
   let hasStarted = false;
@@ -146,8 +145,8 @@ export async function supervise(options: SupervisorOptions, stop: AbortControlle
     await Promise.race([aborted(stop.signal), handoverRequested]);
     if (!stop.signal.aborted) {
       retired.abort();
-      await handOver(children, lock, engineUrl, stop.signal).catch((error: Error) => log(error.message));
       status.publish({ replicatedAtMs: null });
+      await handOver(children, lock, lockPath, stop.signal).catch((error: Error) => fail(error.message));
     }
     await aborted(stop.signal);
   } catch (error) {
@@ -199,6 +198,9 @@ function peerUrls(options: SupervisorOptions): string[] {
 
 /** For `npm run clock`, `npm run backup` and a build, which find the running stack by its lock. */
 function noteOf({
+  host,
+  port,
+  replicaUrl,
   testClock,
   convexUrl,
   convexPort,
@@ -210,7 +212,15 @@ function noteOf({
   const engineUrl = convexUrl === null ? `http://${LOOPBACK}:${convexPort}` : "";
   const emulatorUrl =
     apiOnly || standalone || hasTenant(process.env) ? "" : `http://${LOOPBACK}:${kindePort}`;
-  return { testClock, engineUrl, emulatorUrl, servesBuild: !dev, handsOver: !dev };
+  return {
+    testClock,
+    engineUrl,
+    emulatorUrl,
+    servesBuild: !dev,
+    handsOver: !dev,
+    webUrl: localUrl(host, port),
+    replicates: replicaUrl !== null,
+  };
 }
 
 interface Starting {
@@ -389,6 +399,7 @@ function startReplication(
     kill: () => children.kill(LITESTREAM),
     socket: replica.socket,
     onSynced(replicatedAtMs) {
+      if (signal.aborted) return;
       hasSynced = true;
       status.publish({ replicatedAtMs, isReplicaCopying: false });
     },

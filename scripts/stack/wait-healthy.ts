@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { CliError } from "../support/cli.mjs";
 
-const ASK_EVERY_MS = 100;
+export const ASK_EVERY_MS = 100;
 const ANSWER_TIMEOUT_MS = 5000;
 
 /**
@@ -27,7 +27,8 @@ export async function waitHealthy(
   return false;
 }
 
-async function ask(url: string, signal: AbortSignal): Promise<string> {
+/** Returns "healthy" for a 200, and otherwise what went wrong. */
+export async function ask(url: string, signal: AbortSignal): Promise<string> {
   try {
     const response = await fetch(url, {
       signal: AbortSignal.any([signal, AbortSignal.timeout(ANSWER_TIMEOUT_MS)]),

@@ -113,7 +113,8 @@ test.skipIf(!hasNginx)(
     });
 
     await expect(startTempStack(dataDir, { more })).rejects.toThrow("--convex-port");
-    const next = await startTempStack(dataDir, { more, ports: { ...old.ports, port: await freePort() } });
+    const ports = { ...old.ports, port: await freePort() };
+    const next = await startTempStack(dataDir, { more, ports });
     onTestFinished(async () => void (await next.stop()));
     await moveTo(next.ports.port);
     const count = outcomes.length;
@@ -146,14 +147,34 @@ test(
 );
 
 test.skipIf(!hasReplicaTools)(
-  "a server keeps its database if the new one cannot use its replica",
+  "a server keeps its database if the new one would not replicate, or would be offline",
   { timeout: 120_000 },
   async () => {
     const dataDir = tempFolder();
-    const old = await runStack(dataDir, ["--api-only"]);
-    const more = ["--api-only", "--handover", `--replica-url=file://${tempFolder()}/unmounted`];
+    const old = await runStack(dataDir, ["--api-only", `--replica-url=file://${tempFolder()}`]);
     const ports = { ...old.ports, port: await freePort() };
-    await expect(startTempStack(dataDir, { more, ports })).rejects.toThrow("unmounted");
+    const start = (...flags: string[]) =>
+      startTempStack(dataDir, { more: ["--api-only", "--handover", ...flags], ports });
+    await expect(start(`--replica-url=file://${tempFolder()}/unmounted`)).rejects.toThrow("unmounted");
+    await expect(start()).rejects.toThrow("needs --replica-url");
+    await expect(start("--offline")).rejects.toThrow("--offline");
     expect((await fetch(`${old.url}/api/health`)).status).toBe(200);
+  },
+);
+
+test(
+  "a server exits with 1 if the new one fails after taking the database",
+  { timeout: 120_000 },
+  async () => {
+    const [dataDir, more] = [tempFolder(), ["--api-only", "--handover"]];
+    const old = await runStack(dataDir, more);
+    const { account } = (await old.operator("/accounts", { name: "kept", limitUnits: 1 })).json;
+    const fault = join(tempFolder(), "fault.cjs");
+    writeFileSync(fault, 'if (process.argv.includes("--hostname")) process.exit(7);');
+    const ports = { ...old.ports, port: await freePort() };
+    const env = { NODE_OPTIONS: `--require "${fault}"` };
+    await expect(startTempStack(dataDir, { more, ports, env })).rejects.toThrow("exit code 7");
+    expect(await old.ended).toBe(1);
+    expect((await (await runStack(dataDir, more)).operator(`/accounts/${account.id}`)).status).toBe(200);
   },
 );
