@@ -9,6 +9,7 @@ import { RESULT_OPTIONS } from "../support/results.ts";
 import { ROOT } from "../support/root.ts";
 import { rounded } from "../support/statistics.mjs";
 import { engineEnvironment, openEngine, withTempFolder } from "../support/temp/engine.ts";
+import { benchAudit } from "./audit.ts";
 import { call, withEngineProcess } from "./engine-process.ts";
 import { reportBench } from "./results.ts";
 import { memoryMb } from "./peak-memory.ts";
@@ -22,6 +23,10 @@ const OPTIONS = {
     help: "ledger rows (default: 10,000, 100,000 and 1,000,000)",
   },
   export: { type: "boolean", help: "measure holdfast export instead; ignores --save" },
+  audit: {
+    type: "boolean",
+    help: "measure the CPU time of repeated audits instead; ignores --rows and --save",
+  },
   ...RESULT_OPTIONS,
 } as const;
 
@@ -34,6 +39,10 @@ const AGE_MS = HOUR_MS;
 const USAGE = "npm run bench:reconcile -- [options]: measures reconciliation speed and memory";
 
 await runCommand("bench:reconcile", USAGE, OPTIONS, async (options) => {
+  if (options.audit) {
+    reportBench("audit", await benchAudit(), { ...options, save: false });
+    return 0;
+  }
   const figures: Record<string, object> = {};
   for (const rows of options.rows === undefined ? SIZES : [options.rows]) {
     figures[`${rows.toLocaleString("en")} rows`] = await withTempFolder((folder) =>
