@@ -190,8 +190,23 @@ export class GateChecks {
     if (job !== undefined) this.settlement(job, entry, granted);
     // The judge checks the included units of local customers, whose terms are dated.
     if (this.mirror.rows("accounts").get(accountId)!["provider"] === "fixed") return;
-    const leftUnits = Math.max(0, pricingOf(this.mirror, accountId, feature).includedUnits - includedBefore);
+    const allowance = Math.max(
+      pricingOf(this.mirror, accountId, feature).includedUnits,
+      this.endedWith(entry),
+    );
+    const leftUnits = Math.max(0, allowance - includedBefore);
     check(includedUnits === Math.min(units + includedUnits, leftUnits), INCLUDED_RULE, describe);
+  }
+
+  /** A job that outlasts its cycle keeps the included units that the cycle ended with. 0 if they have not been edited since. */
+  private endedWith({ accountId, feature, cycle, budgetCycle, meterId }: EntryRow): number {
+    if (cycle === budgetCycle) return 0;
+    const endMs = this.mirror.rows("meters").get(meterId)!["cycleStartMs"] as number;
+    const terms = [...this.mirror.rows("earlierTerms").values()].find(
+      ({ subject, fromMs, untilMs }) =>
+        subject === `account ${accountId}` && (fromMs as number) < endMs && (untilMs as number) >= endMs,
+    );
+    return (terms?.["included"] as Record<string, number> | undefined)?.[feature] ?? 0;
   }
 
   private settlement(job: JobRow, entry: EntryRow, granted: readonly DrawRow[]): void {
