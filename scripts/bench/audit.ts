@@ -9,20 +9,21 @@ import { type LocalEngine, openEngine, withTempFolder } from "../support/temp/en
 import { type EngineAuth, makeEngineAccount } from "./gate-calls.ts";
 
 const CUSTOMERS = 50;
-const ROUNDS = 9;
+const ROUNDS = 15;
+const WARM_UP_ROUNDS = 75;
 /** Months, and entries per customer and month. The base runs last, when the code is fastest. */
 const HISTORIES = { "10x entries": [2, 250], "10x months": [20, 25], base: [2, 25] } as const;
 
 export async function benchAudit(): Promise<Record<string, object>> {
   // Otherwise the first history would pay for compiling the code.
-  await withTempFolder((folder) => measure(folder, ...HISTORIES.base));
+  await withTempFolder((folder) => measure(folder, ...HISTORIES.base, WARM_UP_ROUNDS));
   const figures: Record<string, object> = {};
   for (const [name, [months, entries]] of Object.entries(HISTORIES))
-    figures[name] = await withTempFolder((folder) => measure(folder, months, entries));
+    figures[name] = await withTempFolder((folder) => measure(folder, months, entries, ROUNDS));
   return figures;
 }
 
-async function measure(folder: string, months: number, entries: number): Promise<object> {
+async function measure(folder: string, months: number, entries: number, rounds: number): Promise<object> {
   let nowMs = Date.UTC(2026, 0, 1);
   const clock = { nowMs: () => nowMs, realDelayMs: () => Infinity, onJump: () => () => undefined };
   const local = await openEngine(join(folder, ENGINE_FILE), "convex", { clock });
@@ -45,7 +46,7 @@ async function measure(folder: string, months: number, entries: number): Promise
   };
   const repeated = async (scope: "open" | "all"): Promise<number> => {
     const samples: number[] = [];
-    while (samples.length < ROUNDS) samples.push(await audit(scope));
+    while (samples.length < rounds) samples.push(await audit(scope));
     return median(samples);
   };
   try {
