@@ -10,6 +10,7 @@ import { survivorOf } from "./lib/lookups";
 import { refused, findLink, headOf, countClicks } from "./model/links/clicks";
 import { randomShard } from "./model/links/counters";
 import { addStats } from "./model/links/stats";
+import { mayBeArchived } from "./model/records/archiveCut";
 
 /** Clicks on their way into the ledger. */
 
@@ -50,6 +51,8 @@ export const record = serverMutation({
     for (const sent of args.clicks) {
       const click = sent.linkId === args.linkId ? checkClick(sent) : null;
       if (click === null) return refused("the batch contains an invalid click or a click on another link");
+      if (await mayBeArchived(ctx, click.atMs, Date.now()))
+        return refused("the batch contains a click from an archived day, which may already be counted");
       clicks.push(click);
     }
     const reader = new AccountReader(ctx, account, Date.now());

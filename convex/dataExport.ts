@@ -13,6 +13,7 @@ import { linkValidator, view as viewLink } from "./model/links/links";
 import { nextCursor } from "./lib/lookups";
 import { refusalValidator } from "../lib/gate/validators";
 import { limitStateValidator, limitUnitsValidator, unbilledFields } from "./tables/validators";
+import { archivedBeforeMs, cutFields } from "./model/records/archiveCut";
 
 /**
  * What the data export of a customer reads beside the lists of the API (jobs, reminders, keys): everything the account
@@ -129,7 +130,7 @@ export const capWindows = accountQuery({
 export const entries = accountQuery({
   scope: null,
   args: { ...cursorArgs, feature: v.string() },
-  returns: v.object({ rows: v.array(entryViewValidator), cursor: cursorValidator }),
+  returns: v.object({ rows: v.array(entryViewValidator), cursor: cursorValidator, ...cutFields }),
   handler: async (ctx, { cursor, feature }) => {
     const page = await ctx.db
       .query("entries")
@@ -141,7 +142,11 @@ export const entries = accountQuery({
     const view = entryReader(ctx);
     const rows = [];
     for (const row of page.page) rows.push(await view(row));
-    return { rows, cursor: nextCursor(page) };
+    return {
+      rows,
+      cursor: nextCursor(page),
+      archivedBeforeMs: await archivedBeforeMs(ctx, ctx.principal.account.createdAtMs),
+    };
   },
 });
 

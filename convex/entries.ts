@@ -5,6 +5,7 @@ import { accountQuery, operatorQuery } from "./lib/functions";
 import { findLinkByCode } from "./model/links/counters";
 import { findEntry, explain, readPage } from "./model/statements/entryPages";
 import { afterArgs } from "./tables/validators";
+import { cutFields } from "./model/records/archiveCut";
 
 /** The ledger as its account sees it: the rows of a cycle in time order, and why one of them was billed. */
 
@@ -25,6 +26,7 @@ const listArgs = {
 const pageValidator = v.object({
   cycle: v.object({ name: v.string(), startMs: v.number(), endMs: v.number() }),
   entries: v.array(entryViewValidator),
+  ...cutFields,
   /** Null after the last page. A page may be short, or even empty, and have a next one. */
   cursor: v.union(v.string(), v.null()),
 });

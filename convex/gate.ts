@@ -17,6 +17,7 @@ import * as calls from "./model/gate/calls";
 import { findJobsThatTellCost, findOwnJob, runningJobs } from "./lib/lookups";
 import { jobStatusValidator, jobViewValidator, requestArgs } from "../lib/gate/validators";
 import { afterArgs } from "./tables/validators";
+import { archivedBeforeMs, cutFields } from "./model/records/archiveCut";
 
 /** The gate as an account sees it: arguments and identity here, rules in lib/gate, writes beside this file. */
 
@@ -94,7 +95,7 @@ export const listJobs = accountQuery({
     cursor: v.union(v.string(), v.null()),
     limit: v.number(),
   },
-  returns: v.object({ jobs: v.array(jobViewValidator), cursor: v.union(v.string(), v.null()) }),
+  returns: v.object({ jobs: v.array(jobViewValidator), cursor: v.union(v.string(), v.null()), ...cutFields }),
   handler: async (ctx, { status, kind, cursor, limit }) => {
     checkPageSize(limit);
     const { accountId } = ctx.principal;
@@ -109,7 +110,11 @@ export const listJobs = accountQuery({
       kind === undefined ? ordered : ordered.filterWith((job) => Promise.resolve(job.kind === kind));
     const size = { numItems: limit, maximumRowsRead: LIST_ROWS_READ_MAX };
     const { rows, cursor: next } = await livePage(wanted, { cursor, ...size });
-    return { jobs: rows.map((job) => viewJob(job._id, job, ctx.principal)), cursor: next };
+    return {
+      jobs: rows.map((job) => viewJob(job._id, job, ctx.principal)),
+      cursor: next,
+      archivedBeforeMs: await archivedBeforeMs(ctx, ctx.principal.account.createdAtMs),
+    };
   },
 });
 

@@ -31,6 +31,7 @@ import { inUnitOfWork } from "./model/gate/unitOfWork";
 import { refundResultValidator, reverseEntry } from "./model/usage/refunds";
 import schema from "./schema";
 import { afterArgs } from "./tables/validators";
+import { withRefundWindow } from "./model/records/archiveCut";
 
 /** The operators' customer list and customer page. Repeating any of the mutations changes nothing further. */
 
@@ -163,7 +164,7 @@ export const refund = operatorMutation({
     const id = ctx.db.normalizeId("entries", entryId);
     const entry = id === null ? null : await ctx.db.get(id);
     if (entry?.accountId !== account._id || !isRefundable(entry))
-      return refuse("not_found", "This customer has no such job or event");
+      return refuse("not_found", await withRefundWindow(ctx, "This customer has no such job or event"));
     return await inUnitOfWork(ctx, account, Date.now(), (unit) => reverseEntry(unit, entry, ctx.actor));
   },
 });

@@ -3,6 +3,7 @@ import { entryViewValidator } from "./model/statements/entryViews";
 import { accountQuery, operatorQuery } from "./lib/functions";
 import { findAccount } from "./lib/lookups";
 import { firstCycleOf, filterArgs, readPage } from "./model/statements/entrySearch";
+import { cutFields } from "./model/records/archiveCut";
 
 /** The ledger as its screen shows it: the newest row first, which `entries.list` of the API does not have. */
 
@@ -27,6 +28,7 @@ export const firstCycleOfAccount = operatorQuery({
 const pageReturns = v.object({
   cycle: v.object({ name: v.string(), startMs: v.number(), endMs: v.number() }),
   entries: v.array(entryViewValidator),
+  ...cutFields,
   cursor: v.union(v.string(), v.null()),
 });
 

@@ -7,6 +7,7 @@ import { findLinkByCode, shortLinks } from "./model/links/counters";
 import { linkValidator, type LinkView, view as viewLink } from "./model/links/links";
 import { hasPart } from "./lib/lookups";
 import { jobViewValidator } from "../lib/gate/validators";
+import { archivedBeforeMs, cutFields } from "./model/records/archiveCut";
 
 /** Searches of the screens. The lists without a search are those of the API. */
 
@@ -18,7 +19,7 @@ const LINKS_READ_MAX = 1_000;
 export const jobs = accountQuery({
   scope: "jobs:read",
   args: { keyStart: v.string() },
-  returns: v.object({ jobs: v.array(jobViewValidator), hasMore: v.boolean() }),
+  returns: v.object({ jobs: v.array(jobViewValidator), hasMore: v.boolean(), ...cutFields }),
   handler: async (ctx, { keyStart }) => {
     const found = await ctx.db
       .query("jobs")
@@ -29,6 +30,7 @@ export const jobs = accountQuery({
     return {
       jobs: found.slice(0, FOUND_MAX).map((job) => viewJob(job._id, job)),
       hasMore: found.length > FOUND_MAX,
+      archivedBeforeMs: await archivedBeforeMs(ctx, ctx.principal.account.createdAtMs),
     };
   },
 });

@@ -12,6 +12,8 @@ import { findAccount } from "./lib/lookups";
 import { meteredFeatures } from "./model/catalog/features";
 import { findAgreement, ledgerSumOf, reportStateOf } from "./model/ledger/meterState";
 import { lastSentValidator, meterProofValidator, proofOf } from "./model/metering/meterStatus";
+import { archivedDays } from "./model/ledger/summaries";
+import { archivedBeforeMs } from "./model/records/archiveCut";
 
 /** Usage over a cycle, for its chart, and the meters that it is billed by. */
 
@@ -63,6 +65,19 @@ async function readDays(
   accountId: Id<"accounts">,
   { cycle: { name, startMs }, fromMs, untilMs, feature = FEATURE_TOKENS }: ObjectType<typeof spanArgs>,
 ): Promise<Infer<typeof daysValidator>> {
+  const cutMs = await archivedBeforeMs(ctx, fromMs);
+  const archived = cutMs === undefined ? null : await archivedDays(ctx, { accountId, feature, cycle: name });
+  if (cutMs !== undefined && archived !== null) {
+    // Only sums by UTC day are left. Each counts at the start of its day.
+    const endMs = untilMs ?? Infinity;
+    const sums = archived
+      .map(({ key, units }) => ({ atMs: Math.max(startMs, Date.parse(key)), units }))
+      .filter(({ atMs }) => atMs >= fromMs && atMs < Math.min(cutMs, endMs));
+    return {
+      days: [...unitsByDay(sums, startMs, sums.length).days],
+      nextFromMs: cutMs < endMs ? cutMs : null,
+    };
+  }
   const rows = await ctx.db
     .query("entries")
     .withIndex("by_account_feature_cycle", (q) =>

@@ -11,6 +11,7 @@ const COMMANDS = [
   { name: "stripe-sync", script: "./stripe-sync.ts", help: "create the plans' prices in Stripe" },
   { name: "backup", script: "./backup.ts", help: "back up the data, even while Holdfast is running" },
   { name: "restore", script: "./restore.ts", help: "restore a backup or a replica" },
+  { name: "archive", script: "./archive.ts", help: "move old entries and jobs from the database to files" },
   { name: "export", script: "./export.ts", help: "write a snapshot for npx convex import" },
   {
     name: "load",

@@ -24,6 +24,7 @@ import type * as agreements from "../agreements.js";
 import type * as alerts from "../alerts.js";
 import type * as apiKeys from "../apiKeys.js";
 import type * as audit from "../audit.js";
+import type * as billing_archives from "../billing/archives.js";
 import type * as billing_checkout from "../billing/checkout.js";
 import type * as billing_packs from "../billing/packs.js";
 import type * as billing_status from "../billing/status.js";
@@ -80,6 +81,10 @@ import type * as model_accounts_organizations from "../model/accounts/organizati
 import type * as model_accounts_reminders from "../model/accounts/reminders.js";
 import type * as model_accounts_softDelete from "../model/accounts/softDelete.js";
 import type * as model_accounts_summaries from "../model/accounts/summaries.js";
+import type * as model_archive_checkpoints from "../model/archive/checkpoints.js";
+import type * as model_archive_days from "../model/archive/days.js";
+import type * as model_archive_lines from "../model/archive/lines.js";
+import type * as model_archive_removal from "../model/archive/removal.js";
 import type * as model_catalog_features from "../model/catalog/features.js";
 import type * as model_catalog_history from "../model/catalog/history.js";
 import type * as model_catalog_hostedPage from "../model/catalog/hostedPage.js";
@@ -222,6 +227,7 @@ import type * as model_providers_stripe_links from "../model/providers/stripe/li
 import type * as model_providers_stripe_outbox from "../model/providers/stripe/outbox.js";
 import type * as model_providers_stripe_reconcile from "../model/providers/stripe/reconcile.js";
 import type * as model_providers_throttle from "../model/providers/throttle.js";
+import type * as model_records_archiveCut from "../model/records/archiveCut.js";
 import type * as model_records_auditLog from "../model/records/auditLog.js";
 import type * as model_records_customerIndex from "../model/records/customerIndex.js";
 import type * as model_records_displayNames from "../model/records/displayNames.js";
@@ -342,6 +348,7 @@ declare const fullApi: ApiFromModules<{
   alerts: typeof alerts;
   apiKeys: typeof apiKeys;
   audit: typeof audit;
+  "billing/archives": typeof billing_archives;
   "billing/checkout": typeof billing_checkout;
   "billing/packs": typeof billing_packs;
   "billing/status": typeof billing_status;
@@ -398,6 +405,10 @@ declare const fullApi: ApiFromModules<{
   "model/accounts/reminders": typeof model_accounts_reminders;
   "model/accounts/softDelete": typeof model_accounts_softDelete;
   "model/accounts/summaries": typeof model_accounts_summaries;
+  "model/archive/checkpoints": typeof model_archive_checkpoints;
+  "model/archive/days": typeof model_archive_days;
+  "model/archive/lines": typeof model_archive_lines;
+  "model/archive/removal": typeof model_archive_removal;
   "model/catalog/features": typeof model_catalog_features;
   "model/catalog/history": typeof model_catalog_history;
   "model/catalog/hostedPage": typeof model_catalog_hostedPage;
@@ -540,6 +551,7 @@ declare const fullApi: ApiFromModules<{
   "model/providers/stripe/outbox": typeof model_providers_stripe_outbox;
   "model/providers/stripe/reconcile": typeof model_providers_stripe_reconcile;
   "model/providers/throttle": typeof model_providers_throttle;
+  "model/records/archiveCut": typeof model_records_archiveCut;
   "model/records/auditLog": typeof model_records_auditLog;
   "model/records/customerIndex": typeof model_records_customerIndex;
   "model/records/displayNames": typeof model_records_displayNames;

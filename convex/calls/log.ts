@@ -5,6 +5,7 @@ import { findAccount, findJobByKey } from "../lib/lookups";
 import { matchingAccounts } from "../model/dashboard/customerList";
 import { accountName, ownerValidator } from "../model/records/displayNames";
 import { callValidator, isModelJob, pageOfCalls, viewCalls } from "../model/statements/callLog";
+import { archivedBeforeMs, cutFields } from "../model/records/archiveCut";
 
 /** A search merges the calls of this many customers. */
 const CUSTOMERS_MAX = 20;
@@ -28,6 +29,7 @@ export const list = operatorQuery({
     account: ownerValidator,
     /** The search may match further customers, whose calls are not listed. */
     hasMoreCustomers: v.boolean(),
+    ...cutFields,
   }),
   handler: async (ctx, { accountId, text: typed = "", cursor }) => {
     const text = typed.trim();
@@ -35,6 +37,7 @@ export const list = operatorQuery({
     const answer = {
       account: account && { id: account._id, name: accountName(account) },
       hasMoreCustomers: false,
+      archivedBeforeMs: await archivedBeforeMs(ctx, account?.createdAtMs),
     };
     const isListed = (id: string): boolean => accountId === undefined || id === accountId;
     const jobId = ctx.db.normalizeId("jobs", text);

@@ -1,6 +1,7 @@
 import { defineTable } from "convex/server";
 import { v } from "convex/values";
 
+import { archiveFields } from "../../lib/archive/rules";
 import { outboxValidator } from "../../lib/stripe/validators";
 import { storedUseFields } from "../../lib/usage/model-use";
 import {
@@ -56,8 +57,8 @@ export const ledgerTables = {
     .index("by_cycle_end", ["cycleEndMs"]),
 
   /**
-   * The ledger: append only. Inserted in one place, ledger.ts; never changed, and deleted with a throw-away lab account
-   * only (model/labs/removal.ts).
+   * The ledger: append only. Inserted in one place, ledger.ts; never changed. Deleted only by the archive
+   * (model/archive/removal.ts) and with a lab account (model/labs/removal.ts).
    */
   entries: defineTable({
     accountId: v.id("accounts"),
@@ -110,7 +111,7 @@ export const ledgerTables = {
     .index("by_part", ["part"])
     .index("by_account", ["accountId"]),
 
-  /** A budget's older entries, grouped by one dimension. A cache, written by model/ledger/summaries.ts. */
+  /** A budget's older entries, grouped by one dimension. Written by model/ledger/summaries.ts. */
   usageSummaries: defineTable({
     accountId: v.id("accounts"),
     feature: v.string(),
@@ -122,7 +123,12 @@ export const ledgerTables = {
     groups: v.array(groupValidator),
     otherUnits: v.number(),
     unlistedUnitsMax: v.optional(v.number()),
+    /** On a budget's first row: entries that it covers may be archived, so the rows cannot be rebuilt. */
+    isPinned: v.optional(v.literal(true)),
   }).index("by_account_feature_cycle", ["accountId", "feature", "cycle"]),
+
+  /** A day whose rows are in a file, and how far their deletion is. Written by model/archive. */
+  archives: defineTable(archiveFields).index("by_day", ["dayMs"]),
 
   /** "This meter may be behind": at most one a meter. Written by ledger.ts, taken by the reporter when it is due. */
   marks: defineTable({ meterId: v.id("meters"), dueAtMs: v.number() })

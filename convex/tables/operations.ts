@@ -207,6 +207,8 @@ export const operationTables = {
     kind: v.union(
       v.literal("broken_job"),
       v.literal("audit_too_large"),
+      v.literal("archive_mismatch"),
+      v.literal("archived_usage_not_moved"),
       v.literal("late_usage"),
       v.literal("closed_cycle_drift"),
       v.literal("repeated_failure"),

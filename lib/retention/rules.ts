@@ -3,7 +3,7 @@ import { DAY_MS } from "../shared/durations.ts";
 /**
  * How long the rows of each table are kept. Nothing that counts is ever removed: entries, and all that says why one is
  * there, facts of events, credits, and the keys under which something was counted. What is removed was looked at or
- * not, and is no part of any sum.
+ * not, and is no part of any sum. Only `holdfast archive`, which is opt-in, moves entries, jobs, draws and cap windows to files.
  */
 export type RetentionRule =
   /** Kept, and grows with what customers do. */
@@ -45,7 +45,8 @@ export const RETENTION = {
   entries: forEver("the ledger"),
   shards: bounded("64 per meter"),
   entrySums: bounded("one per counter, budget, grant and cap window"),
-  usageSummaries: bounded("32 per budget with thousands of entries"),
+  usageSummaries: bounded("32 per budget with thousands of entries, or with archived ones"),
+  archives: forEver("one per archived day, with the checksum of its file"),
   marks: bounded("one per meter"),
   reports: bounded("one per meter"),
   reportSnapshots: bounded("two per meter"),

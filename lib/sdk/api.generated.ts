@@ -167,6 +167,10 @@ export interface Operations {
     output: {
       jobs: Job[];
       cursor: string | null;
+      /**
+       * Set if the list may be incomplete, because records from before this time are archived
+       */
+      archivedBeforeMs?: number;
     };
   };
   previewJob: {
@@ -4194,6 +4198,141 @@ export interface Operations {
       }[];
     };
   };
+  listArchives: {
+    input: {};
+    output: {
+      /**
+       * The database's clock
+       */
+      nowMs: number;
+      days: {
+        /**
+         * The start of the UTC day, in Unix milliseconds
+         */
+        dayMs: number;
+        /**
+         * Of the day's file
+         */
+        sha256: string;
+        /**
+         * The number of lines in the file
+         */
+        lines: number;
+        /**
+         * Lines whose rows have been deleted or kept
+         */
+        doneLines: number;
+        /**
+         * Lines whose rows also stay in the database
+         */
+        keptLines: number;
+      }[];
+    };
+  };
+  recordArchive: {
+    input: {
+      /**
+       * The start of the UTC day, in Unix milliseconds
+       */
+      dayMs: number;
+      /**
+       * Of the day's file
+       */
+      sha256: string;
+      /**
+       * The number of lines in the file
+       */
+      lines: number;
+    };
+    output: {
+      /**
+       * The start of the UTC day, in Unix milliseconds
+       */
+      dayMs: number;
+      /**
+       * Of the day's file
+       */
+      sha256: string;
+      /**
+       * The number of lines in the file
+       */
+      lines: number;
+      /**
+       * Lines whose rows have been deleted or kept
+       */
+      doneLines: number;
+      /**
+       * Lines whose rows also stay in the database
+       */
+      keptLines: number;
+    };
+  };
+  readArchiveLines: {
+    input: {
+      /**
+       * The end of the last archived day. Defaults to 0
+       */
+      fromMs?: string;
+      /**
+       * The day must have ended by this time. Defaults to now
+       */
+      beforeMs?: string;
+      cursor?: string;
+    };
+    output: {
+      /**
+       * The start of the UTC day; null if none is left
+       */
+      dayMs: number | null;
+      lines: string[];
+      cursor: string | null;
+    };
+  };
+  deleteArchivedRows: {
+    input: {
+      /**
+       * The start of the UTC day, in Unix milliseconds
+       */
+      dayMs: number;
+      /**
+       * Of the day's file
+       */
+      sha256: string;
+      /**
+       * The number of lines in the file before these
+       */
+      offset: number;
+      /**
+       * As read back from the file
+       *
+       * @minItems 1
+       * @maxItems 200
+       */
+      lines: string[];
+    };
+    output: {
+      /**
+       * The start of the UTC day, in Unix milliseconds
+       */
+      dayMs: number;
+      /**
+       * Of the day's file
+       */
+      sha256: string;
+      /**
+       * The number of lines in the file
+       */
+      lines: number;
+      /**
+       * Lines whose rows have been deleted or kept
+       */
+      doneLines: number;
+      /**
+       * Lines whose rows also stay in the database
+       */
+      keptLines: number;
+    };
+  };
   createWebhookEndpoint: {
     input: {
       /**
@@ -4735,6 +4874,10 @@ export interface Operations {
        */
       bom?: "true" | "false";
       /**
+       * CSV and NDJSON only: export the remaining entries of a cycle that is partly archived
+       */
+      partial?: "true" | "false";
+      /**
        * Defaults to the Accept header, else JSON
        */
       format?: "json" | "csv" | "ndjson";
@@ -4753,6 +4896,10 @@ export interface Operations {
        * The cursor for the next page; null on the last page
        */
       cursor: string | null;
+      /**
+       * Set if the list may be incomplete, because records from before this time are archived
+       */
+      archivedBeforeMs?: number;
     };
   };
   getEntry: {
@@ -7383,6 +7530,10 @@ export const ROUTES = {
   putPack: ["PUT", "/packs/{key}"],
   deletePack: ["DELETE", "/packs/{key}"],
   listPacks: ["GET", "/packs"],
+  listArchives: ["GET", "/ops/archives"],
+  recordArchive: ["POST", "/ops/archives"],
+  readArchiveLines: ["GET", "/ops/archives/lines", {"items":"lines"}],
+  deleteArchivedRows: ["POST", "/ops/archives/deletions"],
   createWebhookEndpoint: ["POST", "/webhook-endpoints"],
   listWebhookEndpoints: ["GET", "/webhook-endpoints"],
   updateWebhookEndpoint: ["PATCH", "/webhook-endpoints/{endpointId}"],

@@ -9,6 +9,7 @@ export const AUDIT_ACTIONS = [
   "budget_repaired",
   "counter_rebuilt",
   "cycle_anchor_set",
+  "day_archived",
   "drift_checked",
   "event_replayed",
   "leases_swept",

@@ -1,11 +1,13 @@
-// The doctor's checks of Stripe and of model prices. The deployment has the key, the features and the models.
+// The doctor's checks of Stripe, model prices and growth. The deployment has the key, the features and the models.
 import { join } from "node:path";
 import type { SecretPlaces } from "../../lib/doctor/convex-commands.ts";
+import { growthSteps } from "../../lib/doctor/growth.ts";
 import { priceSteps } from "../../lib/doctor/prices.ts";
 import { skipped, type Step } from "../../lib/doctor/report.ts";
 import type { Model } from "../../lib/gateway/model.ts";
 import { lockOwner } from "../../lib/shared/file-lock.ts";
 import { stripeSettings } from "../../lib/stripe/settings.ts";
+import { ENGINE_FILE } from "../backup/files.ts";
 import { CliError } from "./cli.mjs";
 import { callAsOperator } from "./convex-call.ts";
 
@@ -32,6 +34,11 @@ export async function deploymentSteps(installation: Installation): Promise<Step[
       steps.push(...((await call("action", "stripe:check")) as Step[]));
       name = "model prices";
       steps.push(...(await priceSteps((await call("query", "gateway:models")) as Model[], Date.now())));
+      name = "database growth";
+      if (!env["CONVEX_URL"]) {
+        const sinceMs = (await call("query", "billing/archives:historyStart")) as number | null;
+        steps.push(...(await growthSteps(join(dataDir, ENGINE_FILE), sinceMs, Date.now())));
+      }
     } catch (error) {
       if (!(error instanceof CliError)) throw error;
       steps.push({ name, ...skipped(error.message) });

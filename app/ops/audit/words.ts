@@ -11,6 +11,7 @@ export const ACTIONS: Readonly<Record<AuditAction, string>> = {
   budget_repaired: "Budget repaired",
   counter_rebuilt: "Counter rebuilt",
   cycle_anchor_set: "Cycle start set",
+  day_archived: "Day archived",
   drift_checked: "Manual drift check",
   event_replayed: "Event replayed",
   leases_swept: "Expired holds released",

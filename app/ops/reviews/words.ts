@@ -117,6 +117,16 @@ export const KINDS: Record<Known, { name: string; about: string }> = {
     about:
       "Deploy the version that made the snapshot, or delete this function's rows from the importedSchedule table.",
   },
+  archive_mismatch: {
+    name: "Archive stopped at a wrong total",
+    about:
+      "The entries were not deleted. Run the audit and reconciliation, which repair recent totals. If you resolve this review, the next run archives the entries even if the total still differs.",
+  },
+  archived_usage_not_moved: {
+    name: "Archived usage was not moved",
+    about:
+      "The customer's agreements changed for a time that is archived. That usage stays on its original meter. Check it in the archive files, and correct the invoice at the provider if needed.",
+  },
   audit_too_large: {
     name: "Too many entries to reconcile",
     about:

@@ -1,4 +1,5 @@
 import { type Infer, v } from "convex/values";
+import { dayName } from "../../../lib/archive/rules";
 import { JOB_MS_MAX } from "../../../lib/gate/lease";
 import { FACT_FRESH_MS } from "../../../lib/inbox/drift";
 import { msOfNs } from "../../../lib/inbox/event-time";
@@ -12,6 +13,8 @@ import { metersOfAccount } from "./meterState";
 import { nextCursor } from "../../lib/lookups";
 import { providerValidator } from "../../../lib/gate/validators";
 import { planHistory } from "../terms/planHistory";
+import { archivedBeforeMs } from "../records/archiveCut";
+import { openReview } from "../records/reviews";
 
 /** Families in one batch. Each may have corrections to read and two rows to write. */
 const MOVE_BATCH = 200;
@@ -86,9 +89,25 @@ export async function moveBatch(ctx: MutationCtx, account: Doc<"accounts">, plac
     .paginate({ numItems: MOVE_BATCH, cursor });
   await moveFamilies(ctx, account, current.feature, page.page);
   const at = page.isDone ? ranges.find((range) => comesAfter(range, current)) : current;
-  if (at === undefined) return;
+  if (at === undefined) return await reviewArchived(ctx, account._id, fromMs);
   const next = { accountId: account._id, fromMs, at, cursor: nextCursor(page) };
   await ctx.scheduler.runAfter(0, internal.agreements.move, next);
+}
+
+/** Archived entries cannot be moved. This follows the last page, since the archive may have run in the meantime. */
+async function reviewArchived(ctx: MutationCtx, accountId: Id<"accounts">, fromMs: number): Promise<void> {
+  const cutMs = await archivedBeforeMs(ctx, fromMs);
+  if (cutMs === undefined) return;
+  const meters = await metersOfAccount(ctx, accountId);
+  if (!meters.some((meter) => meter._creationTime < cutMs && meter.cycleEndMs > fromMs - JOB_MS_MAX)) return;
+  const detail = `Usage recorded before ${dayName(cutMs)} may belong to another agreement.`;
+  await openReview(ctx, {
+    kind: "archived_usage_not_moved",
+    subject: accountId,
+    accountId,
+    detail,
+    nowMs: Date.now(),
+  });
 }
 
 interface Range {

@@ -10,7 +10,8 @@ import { type ActionCtx, internalMutation, type MutationCtx, type QueryCtx } fro
 /**
  * Sums the entries of a counter or budget, or the draws of a grant or cap window without rereading their history.
  * Those rows never change, so the sum of the older ones is stored as a checkpoint. The rest is then short enough
- * to be read in the same snapshot as the total that it is compared with.
+ * to be read in the same snapshot as the total that it is compared with. Once rows are archived, the checkpoint is
+ * the only record of their sum, so it must never be dropped.
  */
 
 /** Every transaction that began this long ago has ended, so no older row can still appear. */
@@ -131,7 +132,7 @@ export async function hasCounterCheckpoint(ctx: Reader, meterId: Id<"meters">): 
   return (await counters.first()) !== null;
 }
 
-function findCheckpoint(ctx: Reader, target: SumTarget): Promise<Doc<"entrySums"> | null> {
+export function findCheckpoint(ctx: Reader, target: SumTarget): Promise<Doc<"entrySums"> | null> {
   return ctx.db
     .query("entrySums")
     .withIndex("by_part", (q) => q.eq("part", storedName(target)))
@@ -139,7 +140,7 @@ function findCheckpoint(ctx: Reader, target: SumTarget): Promise<Doc<"entrySums"
 }
 
 /** Stored names of the default feature's budgets do not include the feature. */
-function storedName(target: SumTarget): string {
+export function storedName(target: SumTarget): string {
   if (target.kind === "balance") return target.balanceId;
   if (target.kind === "counter") return `${target.meterId}/${target.shard}`;
   return `${target.accountId}/${target.cycle}${target.feature === FEATURE_TOKENS ? "" : `/${target.feature}`}`;

@@ -103,6 +103,12 @@ function startOf(
   groupBy: string,
 ): { position?: Doc<"usageSummaries">; start: Breakdown } {
   const own = checkpointOf(stored, groupBy);
+  const [first] = stored;
+  // Some entries are archived, so nothing can be recounted.
+  if (first?.isPinned) {
+    const unlistedUnitsMax = stored.length < DIMENSIONS_MAX ? undefined : first.totalUnits;
+    return { position: first, start: own ?? { ...EMPTY_BREAKDOWN, unlistedUnitsMax } };
+  }
   // While there is room for more dimensions, a missing one means that no earlier entry had it.
   if (own === undefined)
     return { position: stored.length < DIMENSIONS_MAX ? stored[0] : undefined, start: EMPTY_BREAKDOWN };
@@ -142,41 +148,71 @@ export async function scheduleSummary(
   await ctx.scheduler.runAfter(SETTLED_AGE_MS + SECOND_MS, internal.usage.checkpoint, id);
 }
 
-/** Adds one page of entries to the checkpoint. It reads only old entries, so it never conflicts with new usage. */
 export async function advanceCheckpoint(ctx: MutationCtx, id: BudgetId, nowMs: number): Promise<void> {
+  if (await addPage(ctx, id, nowMs)) await ctx.scheduler.runAfter(0, internal.usage.checkpoint, id);
+}
+
+/** Adds a page, and makes the checkpoint stand in for its entries. Returns whether there are more pages. */
+export async function pinSummaryPage(ctx: MutationCtx, id: BudgetId, nowMs: number): Promise<boolean> {
+  // This drops an outdated checkpoint, so a pinned one is never outdated.
+  const hasMore = await addPage(ctx, id, nowMs);
+  const [first] = await checkpointsOf(ctx, id, 1);
+  if (first !== undefined) await ctx.db.patch(first._id, { isPinned: true });
+  return hasMore;
+}
+
+export async function isSummaryPinnedPast(ctx: Reader, id: BudgetId, creationTime: number): Promise<boolean> {
+  const [first] = await checkpointsOf(ctx, id, 1);
+  return first?.isPinned === true && first.untilCreationTime > creationTime;
+}
+
+/** A budget's usage by UTC day, from its checkpoint and the page after it. Null unless some of its entries are archived. */
+export async function archivedDays(ctx: Reader, id: BudgetId): Promise<Group[] | null> {
+  const stored = await checkpointsOf(ctx, id);
+  if (!stored[0]?.isPinned) return null;
+  const { rows } = await readEntries(ctx, id, stored[0].untilCreationTime, Infinity);
+  return [...daysOf(stored), ...groupsOf(rows, "day")];
+}
+
+/** Reads only old entries, so it never conflicts with new usage. Returns whether there are more pages. */
+async function addPage(ctx: MutationCtx, id: BudgetId, nowMs: number): Promise<boolean> {
   const stored = await checkpointsOf(ctx, id);
   if (stored.some(isOutdated)) {
     for (const { _id } of stored) await ctx.db.delete(_id);
-    await ctx.scheduler.runAfter(0, internal.usage.checkpoint, id);
-    return;
+    return true;
   }
   const settledMs = nowMs - SETTLED_AGE_MS;
   const { rows, next } = await readEntries(ctx, id, stored[0]?.untilCreationTime ?? 0, settledMs);
-  if (rows.length === 0) return;
+  if (rows.length === 0) return false;
+  const isDeleted = (await ctx.db.get(id.accountId))?.deletedAtMs !== null;
   const position = {
     untilCreationTime: next ?? settledMs,
     totalUnits: (stored[0]?.totalUnits ?? 0) + sumUnits(rows),
   };
   for (const dimension of dimensionsOf(stored, rows)) {
     const row = checkpointOf(stored, dimension);
-    const breakdown = keepLargest(addGroups(row ?? EMPTY_BREAKDOWN, groupsOf(rows, dimension)));
+    const breakdown =
+      isDeleted && dimension.startsWith("metadata.")
+        ? EMPTY_BREAKDOWN
+        : keepLargest(addGroups(row ?? EMPTY_BREAKDOWN, groupsOf(rows, dimension)));
     const fields = { ...position, ...breakdown };
     if (row?.dimension !== dimension) await ctx.db.insert("usageSummaries", { ...id, dimension, ...fields });
     else await ctx.db.patch(row._id, fields);
   }
-  if (next !== null) await ctx.scheduler.runAfter(0, internal.usage.checkpoint, id);
+  return next !== null;
 }
 
 function checkpointsOf(
   ctx: Reader,
   { accountId, feature, cycle }: BudgetId,
+  count: number = DIMENSIONS_MAX,
 ): Promise<Doc<"usageSummaries">[]> {
   return ctx.db
     .query("usageSummaries")
     .withIndex("by_account_feature_cycle", (q) =>
       q.eq("accountId", accountId).eq("feature", feature).eq("cycle", cycle),
     )
-    .take(DIMENSIONS_MAX);
+    .take(count);
 }
 
 /** A page of entries by creation time, `from` included. Entries with the same creation time stay on one page. */

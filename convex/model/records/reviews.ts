@@ -17,12 +17,7 @@ export async function openReview(
   },
 ): Promise<void> {
   const { nowMs, late = null, ...review } = finding;
-  const open = await ctx.db
-    .query("reviews")
-    .withIndex("by_kind_subject_status", (q) =>
-      q.eq("kind", review.kind).eq("subject", review.subject).eq("status", "open"),
-    )
-    .first();
+  const open = await findOpenReview(ctx, review.kind, review.subject);
   if (open !== null) {
     const { detail, accountId } = review;
     if (open.detail !== detail || open.accountId !== accountId)
@@ -40,6 +35,19 @@ export async function openReview(
   await raiseAlert(ctx, { ...review, nowMs });
   const account = review.accountId === null ? null : await ctx.db.get(review.accountId);
   await queueWebhook(ctx, { type: "review.opened", account, data: { reviewId, ...review }, nowMs });
+}
+
+export function findOpenReview(
+  ctx: Pick<QueryCtx, "db">,
+  kind: Doc<"reviews">["kind"],
+  subject: string,
+): Promise<Doc<"reviews"> | null> {
+  return ctx.db
+    .query("reviews")
+    .withIndex("by_kind_subject_status", (q) =>
+      q.eq("kind", kind).eq("subject", subject).eq("status", "open"),
+    )
+    .first();
 }
 
 /** For a finding that every later check would repeat. Resolving its review ends it. */

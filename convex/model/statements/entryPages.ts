@@ -13,6 +13,7 @@ import { requireCycle } from "../ledger/cycles";
 import { meteredFeatures } from "../catalog/features";
 import { entryReader, whyFactsOf } from "./entryViews";
 import { type Principal, refuse } from "../../lib/functions";
+import { archivedBeforeMs } from "../records/archiveCut";
 
 /** A page looks through this many rows at most: a cycle may hold long runs of rows that count for nothing. */
 const ROWS_READ_MAX = 1_000;
@@ -63,7 +64,12 @@ export async function readPage(ctx: QueryCtx, principal: Principal, args: PageAr
       break;
     }
   }
-  return { cycle: { name: cycle.name, startMs: cycle.startMs, endMs: cycle.endMs }, entries, cursor };
+  return {
+    cycle: { name: cycle.name, startMs: cycle.startMs, endMs: cycle.endMs },
+    entries,
+    cursor,
+    archivedBeforeMs: await archivedBeforeMs(ctx, cycle.startMs),
+  };
 }
 
 /** Undefined for an entry that is not of the account. */

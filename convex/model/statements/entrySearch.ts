@@ -11,6 +11,7 @@ import { entryReader, type EntryView } from "./entryViews";
 import { livePage } from "../../lib/pagination";
 import { hasPart } from "../../lib/lookups";
 import schema from "../../schema";
+import { archivedBeforeMs } from "../records/archiveCut";
 
 const PAGE = 25;
 /** A page looks through this many rows at most; one with a filter may be short and still have a next one. */
@@ -72,7 +73,12 @@ export async function readPage(
   const entries = [];
   for (const row of page.rows) entries.push(await view(row));
   const { name, startMs, endMs } = cycle;
-  return { cycle: { name, startMs, endMs }, entries, cursor: page.cursor };
+  return {
+    cycle: { name, startMs, endMs },
+    entries,
+    cursor: page.cursor,
+    archivedBeforeMs: await archivedBeforeMs(ctx, startMs),
+  };
 }
 
 function isOfLink({ origin }: Doc<"entries">, linkId: string | undefined): boolean {

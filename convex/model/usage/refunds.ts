@@ -9,6 +9,7 @@ import type { UnitOfWork } from "../gate/unitOfWork";
 import { recordRefund } from "../ledger/reversals";
 import { findEntryByKey } from "../ledger/entries";
 import { recordAct } from "../records/auditLog";
+import { withRefundWindow } from "../records/archiveCut";
 
 export const refundArgs = { jobId: v.optional(v.string()), eventKey: v.optional(v.string()) };
 
@@ -40,7 +41,7 @@ export async function refundUsage(
   if (jobId === undefined) return await reverseEntry(unit, await requireEvent(unit, eventKey ?? ""), actor);
   const job =
     (await findOwnJob(unit.ctx, unit.account._id, jobId)) ??
-    refuse("not_found", "Job not found in this account");
+    refuse("not_found", await withRefundWindow(unit.ctx, "Job not found in this account"));
   if (job.status === "running")
     refuse("job_running", "The job has not been settled yet. Settle it, then refund it");
   // A job that used nothing has no entry, and one that outlived its lease can have a second.
@@ -85,7 +86,7 @@ async function requireEvent({ ctx, account }: UnitOfWork, key: string): Promise<
   return (
     (await findEntryByKey(ctx, eventEntryKey(account._id, true, key))) ??
     (await findEntryByKey(ctx, eventEntryKey(account._id, false, key))) ??
-    refuse("not_found", `No such usage event: ${JSON.stringify(key)}`)
+    refuse("not_found", await withRefundWindow(ctx, `No such usage event: ${JSON.stringify(key)}`))
   );
 }
 

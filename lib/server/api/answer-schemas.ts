@@ -227,7 +227,10 @@ export const previewAnswer = z.discriminatedUnion("kind", [
   }),
   z.object({ kind: z.literal("would_refuse"), refusal }),
 ]);
-export const jobPage = z.object({ jobs: z.array(job), cursor: z.string().nullable() });
+export const archivedBeforeMs = ms(
+  "Set if the list may be incomplete, because records from before this time are archived",
+).optional();
+export const jobPage = z.object({ jobs: z.array(job), cursor: z.string().nullable(), archivedBeforeMs });
 export const usage = z.object({
   accountId: z.string(),
   feature: z.string(),

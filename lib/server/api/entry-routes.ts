@@ -1,3 +1,4 @@
+import { dayName } from "../../archive/rules.ts";
 import { whyText, type WhyFacts } from "../../ledger/why.ts";
 import type { Answered } from "../backend/convex-functions.ts";
 import { convexApi } from "../backend/convex-functions.ts";
@@ -38,7 +39,7 @@ export const entryRoutes: readonly Route[] = [
       },
     },
     async handle({ query, headers, backend, deps }) {
-      const { format: asked, bom, limit, cursor = null, ...filter } = query;
+      const { format: asked, bom, partial, limit, cursor = null, ...filter } = query;
       const format = asked ?? wantedFormat(headers.get("accept"));
       if (format === "json") {
         const { cycle, ...page } = await backend.query(entries.list, {
@@ -63,6 +64,10 @@ export const entryRoutes: readonly Route[] = [
           cursor: after,
           afterMs: deps.nowMs(),
         });
+        if (page.archivedBeforeMs !== undefined && partial !== true) {
+          const message = `Entries recorded before ${dayName(page.archivedBeforeMs)} (UTC) are archived. Send partial=true to export the rest of this cycle.`;
+          throw new ApiProblem("invalid", message, { errors: [{ path: "partial", message }] });
+        }
         cycle = page.cycle.name;
         return page;
       };

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { STANDINGS } from "../../ledger/standing.ts";
-import { cycleSpan, evidenceStatus, jobStatus, ms } from "./answer-schemas.ts";
+import { archivedBeforeMs, cycleSpan, evidenceStatus, jobStatus, ms } from "./answer-schemas.ts";
 import { modelUse } from "./model-use-schemas.ts";
 
 /** Ledger entries in responses. */
@@ -62,6 +62,7 @@ export const entryPage = z.object({
     .array(entry)
     .describe("In chronological order. A page may be short or empty and still have a cursor"),
   cursor: z.string().nullable().describe("The cursor for the next page; null on the last page"),
+  archivedBeforeMs,
 });
 export const entryAnswer = z.object({
   entry,

@@ -204,6 +204,11 @@ export const entriesQuery = z.strictObject({
     .transform((value) => value === "true")
     .optional()
     .describe("CSV only: start with a byte order mark, so that spreadsheets read the file as UTF-8"),
+  partial: z
+    .enum(["true", "false"])
+    .transform((value) => value === "true")
+    .optional()
+    .describe("CSV and NDJSON only: export the remaining entries of a cycle that is partly archived"),
   format: z.enum(["json", "csv", "ndjson"]).optional().describe("Defaults to the Accept header, else JSON"),
 });
 export const findLinkQuery = z.strictObject({ code: text(64) });

@@ -32,6 +32,7 @@ import { noQuery } from "./request-schemas.ts";
 import { route, type CallerBackend, type Route } from "./route.ts";
 import { runRoutes } from "./run-routes.ts";
 import { signUpRoute } from "./sign-up-route.ts";
+import { archiveRoutes } from "./archive-routes.ts";
 import { stripeCatalogRoutes } from "./stripe-catalog-routes.ts";
 import { usageRoutes } from "./usage-routes.ts";
 import { percentDecoded, validate } from "./validate.ts";
@@ -73,6 +74,7 @@ export const routes: readonly Route[] = [
   ...priceListRoutes,
   ...checkoutRoutes,
   ...stripeCatalogRoutes,
+  ...archiveRoutes,
   ...webhookRoutes,
   ...linkRoutes,
   ...linkDataRoutes,

@@ -24,7 +24,14 @@ const SAMPLES_FILE = "app/(site)/docs/api/sample-responses.json";
 
 /** Other examples need what these create. Deletions run last. */
 const FIRST = ["putFeature", "putPlan", "putCustomer", "createWebhookEndpoint", "createAccount"];
-const LAST = ["deleteCustomer", "deletePlan"];
+const LAST = [
+  "deleteCustomer",
+  "deletePlan",
+  "readArchiveLines",
+  "recordArchive",
+  "deleteArchivedRows",
+  "listArchives",
+];
 /** Needs the Kinde emulator's process. tests/system covers it. */
 const NOT_RUN = new Set(["createEmulatorUser"]);
 
@@ -48,7 +55,8 @@ function asSample(text: string) {
   const masked = text
     .replaceAll(/(hf_[a-z]+_|whsec_)[\w+/=-]{20,}/g, "$1SECRET")
     .replaceAll(/http:\/\/127\.0\.0\.1:\d+/g, "https://example.com");
-  const isListOfObjects = (value: unknown) => Array.isArray(value) && typeof value[0] === "object";
+  const isListOfObjects = (value: unknown) =>
+    Array.isArray(value) && (typeof value[0] === "object" || String(value[0]).startsWith("{"));
   return JSON.parse(masked, (_name, value) => (isListOfObjects(value) ? value.slice(0, 1) : value));
 }
 
@@ -154,6 +162,12 @@ test("every example of the API reference succeeds, and its sample has the fields
     decideReview: () => ({ REVIEW_ID: responses["listReviews"].reviews[0].id }),
     deleteCustomer: () =>
       acme(`POST /jobs/${variables["JOB_ID"]}/settle`, { outcome: "cancelled" }).then(() => ({})),
+    async readArchiveLines() {
+      backend.clock.setMs(backend.nowMs() + 41 * DAY_MS);
+      await backend.engine.settled();
+      return { FILE_HASH: "5e".repeat(32) };
+    },
+    deleteArchivedRows: () => ({ LINE: JSON.stringify(responses["readArchiveLines"].lines[0]).slice(1, -1) }),
     settleOverdue: () => ({ ACCOUNT_ID: signedInId }),
   };
 

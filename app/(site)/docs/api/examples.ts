@@ -88,6 +88,10 @@ const examplesAt = (nowMs: number): Readonly<Record<string, Example>> => ({
   decideReview: { body: { decision: "write_off", note: "Goodwill" } },
   listEvidence: { query: "accountId=$ACCOUNT_ID" },
   setSettings: { body: { overdueBlockDays: 7 } },
+  recordArchive: { body: { dayMs: Date.UTC(2026, 9, 10), sha256: "$FILE_HASH", lines: 1 } },
+  deleteArchivedRows: {
+    body: { dayMs: Date.UTC(2026, 9, 10), sha256: "$FILE_HASH", offset: 0, lines: ["$LINE"] },
+  },
   settleOverdue: { body: { note: "Paid by bank transfer" } },
 });
 

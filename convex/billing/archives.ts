@@ -1,0 +1,51 @@
+import { v } from "convex/values";
+import {
+  type ArchivedDay,
+  archivedDayValidator,
+  batchValidator,
+  dayFileValidator,
+  linePageValidator,
+  pageRequestValidator,
+} from "../../lib/archive/rules";
+import { operatorAction, operatorMutation, operatorQuery } from "../lib/functions";
+import { listDays, recordDay } from "../model/archive/days";
+import { firstRowTime, readLines } from "../model/archive/lines";
+import { removeBatch } from "../model/archive/removal";
+import { archivedBeforeMs } from "../model/records/archiveCut";
+import { afterArgs } from "../tables/validators";
+
+/** The server's side of `holdfast archive` (lib/archive/run.ts). */
+
+export const list = operatorQuery({
+  allowReadOnly: true,
+  args: afterArgs,
+  returns: v.object({ nowMs: v.number(), days: v.array(archivedDayValidator) }),
+  handler: async (ctx) => ({ nowMs: Date.now(), days: await listDays(ctx) }),
+});
+
+/** For the doctor: when the oldest entry or job that is not archived was created. */
+export const historyStart = operatorQuery({
+  allowReadOnly: true,
+  args: {},
+  returns: v.union(v.number(), v.null()),
+  handler: async (ctx) => await firstRowTime(ctx, (await archivedBeforeMs(ctx)) ?? 0),
+});
+
+export const page = operatorQuery({
+  allowReadOnly: true,
+  args: pageRequestValidator.fields,
+  returns: linePageValidator,
+  handler: (ctx, request) => readLines(ctx, request),
+});
+
+export const record = operatorMutation({
+  args: dayFileValidator.fields,
+  returns: archivedDayValidator,
+  handler: (ctx, file) => recordDay(ctx, file, ctx.actor, Date.now()),
+});
+
+export const remove = operatorAction({
+  args: batchValidator.fields,
+  returns: archivedDayValidator,
+  handler: (ctx, batch): Promise<ArchivedDay> => removeBatch(ctx, batch),
+});

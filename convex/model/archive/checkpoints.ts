@@ -1,0 +1,167 @@
+import { type Infer, v } from "convex/values";
+import { budgetDiffers, recomputeBudget } from "../../../lib/gate/audit";
+import type { Parts } from "../../../lib/ledger/parts";
+import { SECOND_MS } from "../../../lib/shared/durations";
+import { internal } from "../../_generated/api";
+import type { Doc } from "../../_generated/dataModel";
+import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "../../_generated/server";
+import { refuse } from "../../lib/functions";
+import { findBudget } from "../../lib/lookups";
+import {
+  catchUpSum,
+  ENTRIES_MAX,
+  findCheckpoint,
+  saveCheckpoints,
+  storedName,
+  sumEntries,
+  type SumTarget,
+  sumTargetValidator,
+  TAIL_MAX,
+} from "../ledger/entrySums";
+import { isSummaryPinnedPast, pinSummaryPage } from "../ledger/summaries";
+import { findOpenReview, openReviewOnce } from "../records/reviews";
+import type { Line } from "./lines";
+
+/**
+ * Moves sums and summaries past the rows that are about to be deleted. Otherwise the audit would lower budgets and counters
+ * to the remaining rows, and refill spent grants. Totals are read only in a query, so this never conflicts with an admission.
+ */
+
+type Reader = Pick<QueryCtx, "db">;
+
+/** Leaves the request time to finish. The next one continues from the checkpoints. */
+const WORK_MS = 3 * SECOND_MS;
+/** Per query. Each takes four of a function's 4,096 reads. */
+const TARGETS_MAX = 500;
+
+/** A total, and the creation time of its newest row that is to be deleted. */
+export const needValidator = v.object({
+  target: sumTargetValidator,
+  accountId: v.id("accounts"),
+  time: v.number(),
+});
+export type Need = Infer<typeof needValidator>;
+
+export function needsOf(lines: readonly Line[]): Need[] {
+  const needs = new Map<string, Need>();
+  const add = (target: SumTarget, { accountId, _creationTime }: Doc<"entries" | "draws">): void => {
+    const name = storedName(target);
+    needs.set(name, { target, accountId, time: Math.max(_creationTime, needs.get(name)?.time ?? 0) });
+  };
+  for (const { entry, draws = [] } of lines) {
+    if (entry === undefined) continue;
+    const { accountId, feature, budgetCycle: cycle, meterId, shard } = entry;
+    add({ kind: "counter", meterId, shard }, entry);
+    if (cycle !== null) add({ kind: "budget", accountId, feature, cycle }, entry);
+    for (const draw of draws) add({ kind: "balance", balanceId: draw.balanceId }, draw);
+  }
+  return [...needs.values()];
+}
+
+export async function isCovered(ctx: Reader, need: Need): Promise<boolean> {
+  const checkpoint = await findCheckpoint(ctx, need.target);
+  return checkpoint !== null && checkpoint.untilCreationTime >= need.time && (await isSummarized(ctx, need));
+}
+
+async function isSummarized(ctx: Reader, { target, time }: Need): Promise<boolean> {
+  return target.kind !== "budget" || (await isSummaryPinnedPast(ctx, target, time));
+}
+
+const comparedValidator = v.object({
+  /** How many of the needs were compared. 0 if the first has too many rows after its checkpoint. */
+  count: v.number(),
+  differing: v.array(needValidator),
+  toSum: v.array(sumTargetValidator),
+  toSummarize: v.array(needValidator),
+});
+type Compared = Infer<typeof comparedValidator>;
+
+/** Returns false if the time ran out, which it does only after some progress. */
+export async function advanceCheckpoints(ctx: ActionCtx, all: readonly Need[]): Promise<boolean> {
+  const { compare, report, summarize } = internal.model.archive.checkpoints;
+  let untilMs: number | undefined;
+  const isTimeUp = (): boolean => Date.now() > (untilMs ??= Date.now() + WORK_MS);
+  const left = [...all];
+  for (let [first] = left; first !== undefined; [first] = left) {
+    let page: Compared = await ctx.runQuery(compare, {
+      needs: left.slice(0, TARGETS_MAX),
+      rowsMax: ENTRIES_MAX,
+    });
+    if (page.count === 0) {
+      if (!(await catchUpSum(ctx, first.target, { isTimeUp }))) return false;
+      page = await ctx.runQuery(compare, { needs: [first], rowsMax: TAIL_MAX });
+      if (page.count === 0)
+        refuse("invalid", `Account ${first.accountId} has too much new usage to compare. Try again later`);
+    }
+    if (page.differing.length > 0 && (await ctx.runMutation(report, { needs: page.differing })))
+      refuse("invalid", "A total differs from its entries. Resolve the archive_mismatch review to continue");
+    await saveCheckpoints(ctx, page.toSum);
+    if (page.toSum.length > 0 && isTimeUp()) return false;
+    for (const need of page.toSummarize) {
+      for (let hasMore = true; hasMore;) {
+        hasMore = await ctx.runMutation(summarize, need);
+        if (isTimeUp()) return false;
+      }
+    }
+    left.splice(0, page.count);
+  }
+  return true;
+}
+
+export const compare = internalQuery({
+  args: { needs: v.array(needValidator), rowsMax: v.number() },
+  returns: comparedValidator,
+  handler: async (ctx, { needs, rowsMax }): Promise<Compared> => {
+    const page: Compared = { count: 0, differing: [], toSum: [], toSummarize: [] };
+    let rowsLeft = rowsMax;
+    for (const need of needs) {
+      const summed = await sumEntries(ctx, need.target, rowsLeft);
+      if (summed === null) break;
+      rowsLeft -= summed.rows.length;
+      page.count += 1;
+      if (await differs(ctx, need.target, summed)) page.differing.push(need);
+      if (summed.rows.some((row) => row._creationTime <= need.time)) page.toSum.push(need.target);
+      if (!(await isSummarized(ctx, need))) page.toSummarize.push(need);
+    }
+    return page;
+  },
+});
+
+async function differs(ctx: Reader, target: SumTarget, summed: Parts): Promise<boolean> {
+  if (target.kind === "balance") return (await ctx.db.get(target.balanceId))?.usedUnits !== summed.units;
+  if (target.kind === "budget") {
+    const stored = await findBudget(ctx, target.accountId, target.feature, target.cycle);
+    return budgetDiffers(stored && { ...stored, heldUnits: 0 }, recomputeBudget(summed, [], target.cycle));
+  }
+  const counter = await ctx.db
+    .query("shards")
+    .withIndex("by_meter_shard", (q) => q.eq("meterId", target.meterId).eq("shard", target.shard))
+    .unique();
+  return (counter?.units ?? 0) !== summed.units;
+}
+
+/** Returns whether a review is open. One that an operator has resolved no longer stops the archive. */
+export const report = internalMutation({
+  args: { needs: v.array(needValidator) },
+  returns: v.boolean(),
+  handler: async (ctx, { needs }): Promise<boolean> => {
+    for (const { target, accountId } of needs) {
+      const [kind, subject] = ["archive_mismatch" as const, storedName(target)];
+      const detail = `The ${target.kind} ${subject} differs from the sum of its entries.`;
+      await openReviewOnce(ctx, { kind, subject, accountId, detail, nowMs: Date.now() });
+      if ((await findOpenReview(ctx, kind, subject)) !== null) return true;
+    }
+    return false;
+  },
+});
+
+/** Returns whether the summary needs another page. */
+export const summarize = internalMutation({
+  args: needValidator.fields,
+  returns: v.boolean(),
+  handler: async (ctx, need): Promise<boolean> => {
+    if (need.target.kind !== "budget") return false;
+    const { kind: _, ...budget } = need.target;
+    return (await pinSummaryPage(ctx, budget, Date.now())) && !(await isSummarized(ctx, need));
+  },
+});

@@ -1,0 +1,69 @@
+import {
+  type ArchivedDay,
+  type Batch,
+  type DayFile,
+  dayName,
+  endOf,
+  KEEP_DAYS_MIN,
+} from "../../../lib/archive/rules";
+import { DAY_MS } from "../../../lib/shared/durations";
+import { checkUnits } from "../../../lib/shared/units";
+import type { Doc } from "../../_generated/dataModel";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { refuse } from "../../lib/functions";
+import { lastArchivedDay } from "../records/archiveCut";
+import { recordAct } from "../records/auditLog";
+import { nextDayMs } from "./lines";
+
+/** The record of archived days. They are added in order, and only the last can be unfinished. */
+
+type Reader = Pick<QueryCtx, "db">;
+
+/** Over twenty years, and within Convex's limit on an array. */
+const DAYS_LISTED_MAX = 8_000;
+
+export function viewDay({ dayMs, sha256, lines, doneLines, keptLines }: ArchivedDay): ArchivedDay {
+  return { dayMs, sha256, lines, doneLines, keptLines };
+}
+
+export async function listDays(ctx: Reader): Promise<ArchivedDay[]> {
+  const newest = await ctx.db.query("archives").withIndex("by_day").order("desc").take(DAYS_LISTED_MAX);
+  return newest.toReversed().map(viewDay);
+}
+
+export async function recordDay(
+  ctx: MutationCtx,
+  file: DayFile,
+  actor: string,
+  nowMs: number,
+): Promise<ArchivedDay> {
+  const { dayMs, sha256, lines } = file;
+  const last = await lastArchivedDay(ctx);
+  if (last?.dayMs === dayMs && last.sha256 === sha256) return viewDay(last);
+  const outOfRange = checkUnits("lines", lines);
+  if (outOfRange !== null) refuse("invalid", outOfRange.message);
+  if (endOf(file) > nowMs - KEEP_DAYS_MIN * DAY_MS)
+    refuse("invalid", `A day can be archived ${KEEP_DAYS_MIN} days after its end`);
+  if (last !== null && last.doneLines < last.lines)
+    refuse("invalid", `The archive of ${dayName(last.dayMs)} must be finished first`);
+  if (dayMs !== (await nextDayMs(ctx, endOf(last))))
+    refuse("invalid", "This is not the next day to archive. Another run may have archived it");
+  const day = { dayMs, sha256, lines, doneLines: 0, keptLines: 0 };
+  await ctx.db.insert("archives", day);
+  const details = { day: dayName(dayMs), lines };
+  await recordAct(ctx, { actor, action: "day_archived", accountId: null, details, nowMs });
+  return day;
+}
+
+/** The day that a batch continues, or repeats a part of. */
+export async function requireDay(
+  ctx: Reader,
+  { dayMs, sha256, offset, lines }: Batch,
+): Promise<Doc<"archives">> {
+  const day = await lastArchivedDay(ctx);
+  if (day?.dayMs !== dayMs || day.sha256 !== sha256)
+    refuse("invalid", "This is not the file that was recorded last");
+  if (offset > day.doneLines || offset + lines.length > day.lines)
+    refuse("invalid", `The file has ${day.lines} lines, and the next offset is ${day.doneLines}`);
+  return day;
+}

@@ -1,0 +1,66 @@
+import { v } from "convex/values";
+import {
+  type ArchivedDay,
+  archivedDayValidator,
+  type Batch,
+  batchValidator,
+  endOf,
+} from "../../../lib/archive/rules";
+import { internal } from "../../_generated/api";
+import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "../../_generated/server";
+import { refuse } from "../../lib/functions";
+import { findCheckpoint } from "../ledger/entrySums";
+import { findRollupState } from "../records/customerIndex";
+import { advanceCheckpoints, isCovered, type Need, needsOf, needValidator } from "./checkpoints";
+import { requireDay, viewDay } from "./days";
+import { deletableRows, type Line } from "./lines";
+
+/**
+ * The only code that deletes a customer's entries, jobs and draws. A row is deleted only if it equals a line of the recorded
+ * file, and every checkpoint that it feeds is past it. `commit` checks both itself, whatever ran before it.
+ */
+
+/** Returns the day unchanged if the checkpoints need another call. */
+export async function removeBatch(ctx: ActionCtx, batch: Batch): Promise<ArchivedDay> {
+  const { plan, commit } = internal.model.archive.removal;
+  const { day, needs }: { day: ArchivedDay; needs: Need[] } = await ctx.runQuery(plan, batch);
+  return (await advanceCheckpoints(ctx, needs)) ? await ctx.runMutation(commit, batch) : day;
+}
+
+export const plan = internalQuery({
+  args: batchValidator.fields,
+  returns: v.object({ day: archivedDayValidator, needs: v.array(needValidator) }),
+  handler: async (ctx, batch) => ({
+    day: viewDay(await requireDay(ctx, batch)),
+    needs: needsOf(await deletableLines(ctx, batch)),
+  }),
+});
+
+export const commit = internalMutation({
+  args: batchValidator.fields,
+  returns: archivedDayValidator,
+  handler: async (ctx, batch): Promise<ArchivedDay> => {
+    const day = await requireDay(ctx, batch);
+    if (batch.offset !== day.doneLines) return viewDay(day);
+    const lines = await deletableLines(ctx, batch);
+    for (const need of needsOf(lines)) if (!(await isCovered(ctx, need))) return viewDay(day);
+    // A rollup that has not started will read only recent entries.
+    const rolledUpTime = (await findRollupState(ctx))?.cursors.entries ?? Infinity;
+    if (lines.some(({ entry }) => entry !== undefined && entry._creationTime > rolledUpTime))
+      refuse("invalid", "The rollup worker has not read these entries yet. Try again when it has caught up");
+
+    for (const { entry, job, draws = [], capWindow } of lines) {
+      const sum = capWindow && (await findCheckpoint(ctx, { kind: "balance", balanceId: capWindow._id }));
+      for (const row of [entry, job, ...draws, capWindow, sum]) if (row) await ctx.db.delete(row._id);
+    }
+    const doneLines = day.doneLines + batch.lines.length;
+    const keptLines = day.keptLines + batch.lines.length - lines.length;
+    await ctx.db.patch(day._id, { doneLines, keptLines });
+    return viewDay({ ...day, doneLines, keptLines });
+  },
+});
+
+async function deletableLines(ctx: Pick<QueryCtx, "db">, batch: Batch): Promise<Line[]> {
+  const lines = await Promise.all(batch.lines.map((text) => deletableRows(ctx, text, endOf(batch))));
+  return lines.filter((line) => line !== null);
+}
