@@ -130,14 +130,15 @@ function Outcome({ state }: { state: State }) {
           title={`Saved, without the oldest rows: ${state.fileName}`}
           next={
             <div className="flex flex-col items-start gap-2">
-              <span>You can export complete cycles from Entries.</span>
+              <span>You can export complete cycles from Entries, unless they are archived.</span>
               <ButtonLink href="/app/entries" size="sm">
                 Entries
               </ButtonLink>
             </div>
           }
         >
-          Only the newest {formatUnits(ROWS_MAX)} rows are included for: {state.cut.join(", ")}.
+          Only the newest {formatUnits(ROWS_MAX)} rows that are not archived are included for:{" "}
+          {state.cut.join(", ")}.
         </Notice>
       );
   }

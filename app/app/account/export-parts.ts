@@ -24,7 +24,7 @@ export function exportParts(client: ConvexReactClient, features: readonly Featur
       name: "jobs",
       read: async (cursor) => {
         const page = await client.query(api.gate.listJobs, list(cursor));
-        return { rows: page.jobs, cursor: page.cursor };
+        return { rows: page.jobs, cursor: page.cursor, archivedBeforeMs: page.archivedBeforeMs };
       },
     },
     { name: "refusals", read: (cursor) => client.query(dataExport.refusals, { cursor }) },

@@ -3,6 +3,7 @@
 export interface ExportPage {
   readonly rows: readonly unknown[];
   readonly cursor: string | null;
+  readonly archivedBeforeMs?: number;
 }
 
 export interface ExportPart {
@@ -35,6 +36,7 @@ export async function gatherExport(
   for (const part of parts) {
     const rows: unknown[] = [];
     let cursor: string | null = null;
+    let isArchived = false;
     do {
       options.signal.throwIfAborted();
       const { length: partsDone } = gathered;
@@ -43,8 +45,9 @@ export async function gatherExport(
       const page = await part.read(cursor);
       rows.push(...page.rows);
       ({ cursor } = page);
+      isArchived ||= page.archivedBeforeMs !== undefined;
     } while (cursor !== null && rows.length < options.rowsMax);
-    const isCut = cursor !== null || rows.length > options.rowsMax;
+    const isCut = isArchived || cursor !== null || rows.length > options.rowsMax;
     gathered.push({ name: part.name, rows: rows.slice(0, options.rowsMax), isCut });
     rowsDone += Math.min(rows.length, options.rowsMax);
   }

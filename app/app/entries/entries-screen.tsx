@@ -17,6 +17,8 @@ export function EntriesScreen() {
   const { all, cycle, feature } = chosen.filter;
   const exported = new URLSearchParams({ all: String(all) });
   if (cycle !== undefined) exported.set("cycle", cycle);
+  // The list says when an earlier cycle is archived.
+  if (cycle !== undefined) exported.set("partial", "true");
   if (feature !== undefined) exported.set("feature", feature);
   return (
     <>
@@ -34,7 +36,7 @@ export function EntriesScreen() {
                 download
                 href={`/api/v1/usage/entries?${exported.toString()}&format=${format}${format === "csv" ? "&bom=true" : ""}`}
                 className={buttonClass("secondary", "sm")}
-                title="Export the full cycle for the selected features, in time order"
+                title="Export the cycle for the selected features, in time order"
               >
                 <Download aria-hidden className="size-4" />
                 <span className="sr-only">Export </span>

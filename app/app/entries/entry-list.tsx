@@ -18,6 +18,7 @@ import { type List, useList } from "../../components/use-list.ts";
 import { CLICK_CLASSES } from "../links/click-classes.ts";
 import { useUsage } from "../use-usage.ts";
 import { WhyDialog, type WhyQuery } from "./why-dialog.tsx";
+import { ArchiveNote } from "../../components/archive-note.tsx";
 
 export type EntryFilter = Omit<FunctionArgs<typeof api.screensEntries.recent>, "cursor">;
 
@@ -54,7 +55,11 @@ export function EntryList({ filter }: { filter: EntryFilter }) {
 
 /** The same list whoever looks at it. */
 export function EntryTable(props: {
-  list: List<{ readonly entries: readonly EntryView[]; readonly cursor: string | null }>;
+  list: List<{
+    readonly entries: readonly EntryView[];
+    readonly cursor: string | null;
+    readonly archivedBeforeMs?: number;
+  }>;
   /** Answers for the entries that the reader may see. */
   whyQuery: WhyQuery;
   /** The screen on which this reader sees the account's meters and has them read. */
@@ -72,6 +77,7 @@ export function EntryTable(props: {
 
   return (
     <>
+      <ArchiveNote what="Entries" beforeMs={list.page?.archivedBeforeMs} />
       <ListBody
         list={list}
         rows={list.page?.entries}

@@ -14,6 +14,7 @@ import { useList, useSearch } from "../../components/use-list.ts";
 import { endReason } from "./end-words.ts";
 import { JOB_STATUSES, JOB_TONES, JobStatus } from "./job-status.tsx";
 import { searchWords } from "./search-words.ts";
+import { ArchiveNote } from "../../components/archive-note.tsx";
 
 const PAGE = 20;
 /** What the list asks for first, before it is narrowed. */
@@ -67,6 +68,7 @@ export function JobTable() {
   const words = searchWords(isSearch ? (searched.page ?? null) : null, status);
   return (
     <Panel id="jobs" title="All jobs">
+      <ArchiveNote what="Jobs" beforeMs={list.page?.archivedBeforeMs} />
       <FilteredList
         search={{
           label: "Search by key",

@@ -23,6 +23,7 @@ import { useList } from "../../components/use-list.ts";
 import { useUnitName } from "../accounts/customer-cells.tsx";
 import { OwnerLink } from "../owner-link.tsx";
 import { chargeText } from "./charge-text.tsx";
+import { ArchiveNote } from "../../components/archive-note.tsx";
 
 const muted = (text: string): ReactNode => <span className="text-muted">{text}</span>;
 
@@ -110,6 +111,7 @@ export function CallsScreen(): ReactNode {
         Model calls through the gateway and the SDK, newest first. Prompts and answers are not stored.
       </ScreenHead>
       <Panel id="calls" title="Call log">
+        <ArchiveNote what="Calls" beforeMs={list.page?.archivedBeforeMs} />
         <FilteredList
           search={{
             label: "Search calls",

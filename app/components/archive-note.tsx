@@ -1,0 +1,13 @@
+import type { ReactNode } from "react";
+import { dayName } from "../../lib/archive/rules.ts";
+
+/** Says why a list lacks its older rows. */
+export function ArchiveNote({ what, beforeMs }: { what: string; beforeMs: number | undefined }): ReactNode {
+  if (beforeMs === undefined) return null;
+  return (
+    <p className="text-sm text-muted">
+      {what} from before {dayName(beforeMs)} (UTC) are archived. Statements and totals include them, but lists
+      and exports may not.
+    </p>
+  );
+}
