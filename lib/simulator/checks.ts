@@ -4,7 +4,7 @@ import { GateChecks } from "./gate-checks.ts";
 import { InboxChecks } from "./inbox-checks.ts";
 import { History } from "./judge/history.ts";
 import { LedgerChecks, type OutsideMeters } from "./ledger-checks.ts";
-import { Mirror, type Change } from "./mirror.ts";
+import { Mirror, type Change, type Filed } from "./mirror.ts";
 import { check, Violation } from "./violation.ts";
 
 interface Promised {
@@ -15,7 +15,8 @@ interface Promised {
 
 /** All that is checked at every commit, and what was promised to somebody and has to outlive a crash. */
 export class Checks {
-  mirror = new Mirror();
+  readonly filed: Filed = new Map();
+  mirror = new Mirror(this.filed);
   readonly history: History = new History();
   /** Commits that were checked. */
   commits = 0;
@@ -39,7 +40,7 @@ export class Checks {
   /** After an engine was opened: what it has is looked at as a whole. */
   opened(engine: Engine): void {
     this.guarded(() => {
-      this.mirror = new Mirror();
+      this.mirror = new Mirror(this.filed);
       this.all = this.checksOf(this.mirror);
       this.apply(this.mirror.readAll(engine), false);
       this.keepPromises();

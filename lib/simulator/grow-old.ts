@@ -2,8 +2,9 @@
 import { QUARANTINE_AFTER_MS } from "../inbox/event.ts";
 import { RETENTION } from "../retention/rules.ts";
 import { DAY_MS, SECOND_MS } from "../shared/durations.ts";
+import { archiveAtRandom } from "./archive.ts";
 import { checkUnbilled } from "./final-checks.ts";
-import type { World } from "./world.ts";
+import type { Scene } from "./perform.ts";
 import { check } from "./violation.ts";
 
 const BOOKS = [
@@ -23,7 +24,8 @@ const LOOKED_BACK_AT = ["refusals", "receipts", "inboxEvents", "inboxPayloads"];
 /** Copies that come at once at most. */
 const COPIES_MAX = 20;
 
-export async function growOld(world: World): Promise<void> {
+export async function growOld(scene: Scene): Promise<void> {
+  const { world } = scene;
   const { checks, clock, courier, server } = world;
   const rows = (table: string) => [...checks.mirror.rows(table).values()];
   const books = (): string => JSON.stringify(BOOKS.map((table) => [table, rows(table)]));
@@ -34,6 +36,12 @@ export async function growOld(world: World): Promise<void> {
   const left = rows("marks").filter(({ _id }) => waiting.has(_id));
   check(left.length === 0, "a closed Stripe meter is reviewed", () => JSON.stringify(left));
   checkUnbilled(world);
+  // Reconciliation still covers the run's cycles then, and would rebuild a counter that lacks its checkpoint.
+  if (world.chance.fork("archives").strikes(0.5)) {
+    clock.step(10 * DAY_MS);
+    await server.machine.sleep(30 * SECOND_MS);
+    await archiveAtRandom(scene);
+  }
   const before = books();
   clock.step(RETENTION.inboxEvents.keptMs + QUARANTINE_AFTER_MS);
   await server.machine.sleep(30 * SECOND_MS);

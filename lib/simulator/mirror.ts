@@ -1,4 +1,5 @@
 /** A copy of the committed rows, kept outside of the engine: what each commit changed is read off it. */
+import { isDeepStrictEqual } from "node:util";
 import type { Engine } from "../local-convex/engine.ts";
 import type { WrittenKeys } from "../local-convex/read-set.ts";
 
@@ -12,10 +13,16 @@ export interface Change {
   readonly after: Row | null;
 }
 
+/** The rows in archive files, by id. */
+export type Filed = Map<string, { readonly table: string; readonly row: Row }>;
+
 const PAGE_ROWS = 1_000;
 
 export class Mirror {
   private readonly tables = new Map<string, Map<string, Row>>();
+
+  /** A deleted row stays in the copy if it is in a file, so every check holds for files and live rows together. */
+  constructor(private readonly filed: Filed = new Map()) {}
 
   rows(table: string): ReadonlyMap<string, Row> {
     return this.table(table);
@@ -54,6 +61,8 @@ export class Mirror {
       }
       for (const id of gone) this.note(changes, name, id, null, null);
     }
+    for (const [id, { table, row }] of this.filed)
+      if (!this.table(table).has(id)) this.note(changes, table, id, row, null);
     return changes;
   }
 
@@ -66,6 +75,7 @@ export class Mirror {
   private note(changes: Change[], table: string, id: string, after: Row | null, key: string | null): void {
     const rows = this.table(table);
     const before = rows.get(id) ?? null;
+    if (after === null && isDeepStrictEqual(before, this.filed.get(id)?.row)) return;
     if (after === null) rows.delete(id);
     else {
       rows.set(id, after);

@@ -44,7 +44,7 @@ export async function simulate(seed: number, steps: readonly Step[], functions: 
       await settleDown(scene);
       checkRest(scene);
       await checkBills(scene);
-      await growOld(world);
+      await growOld(scene);
       await checkBills(scene);
     });
     return {
