@@ -33,6 +33,7 @@ const ORDER = [
   "deployment",
   "operations",
   "backups",
+  "archive",
   "security",
   "benchmarks",
   "testing",
