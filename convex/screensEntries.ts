@@ -43,11 +43,11 @@ export const recent = accountQuery({
 export const ofAccount = operatorQuery({
   allowReadOnly: true,
   args: { accountId: v.string(), ...filterArgs },
-  returns: v.object({ entries: v.array(entryViewValidator), cursor: v.union(v.string(), v.null()) }),
+  returns: pageReturns.omit("cycle"),
   handler: async (ctx, { accountId, ...filter }) => {
     const account = await findAccount(ctx, accountId);
     if (account === null) return { entries: [], cursor: null };
-    const { entries, cursor } = await readPage(ctx, account, filter);
-    return { entries, cursor };
+    const { entries, cursor, archivedBeforeMs } = await readPage(ctx, account, filter);
+    return { entries, cursor, archivedBeforeMs };
   },
 });

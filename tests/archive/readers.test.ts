@@ -1,7 +1,9 @@
 import { expect, test } from "vitest";
 import type { Doc } from "../../convex/_generated/dataModel";
+import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
 import { MINUTE_MS } from "../../lib/shared/durations.ts";
 import { SERVER_SECRET, START_MS } from "../helpers/backend.ts";
+import { OPERATOR } from "../helpers/product.ts";
 import { openArchive } from "./archive-world.ts";
 
 const CUT_MS = Date.UTC(2026, 9, 11);
@@ -43,6 +45,19 @@ test("a cycle that crosses the cut keeps its statement, summaries and grants, an
     { status: 404 },
     { status: 404 },
   ]);
+  const asOperator = {
+    serverSecret: SERVER_SECRET,
+    keyHash: hashApiKey(OPERATOR),
+    accountId: acme.accountId,
+  };
+  const filter = { cycle: "2026-10", all: true, cursor: null };
+  for (const [path, args] of Object.entries({
+    "screensEntries:recent": { ...asAcme, ...filter },
+    "screensEntries:ofAccount": { ...asOperator, ...filter },
+    "screensLists:jobs": { ...asAcme, keyStart: "job" },
+    "calls/log:list": { ...asOperator, cursor: null },
+  }))
+    expect([path, await backend.query(path, args)]).toMatchObject([path, { archivedBeforeMs: CUT_MS }]);
   const span = { cycle: { name: "2026-10", startMs: START_MS }, fromMs: START_MS, untilMs: null };
   expect(await backend.query("screensUsage:byDay", { ...asAcme, ...span })).toEqual({
     days: [{ day: 0, units: 430 }],
