@@ -12,7 +12,8 @@ import { refuse } from "../../lib/functions";
 import { anchorFrom } from "../accounts/accounts";
 import { hasUsage } from "../accounts/merge";
 import { requirePlan } from "../catalog/plans";
-import { forgetRolledUnits } from "../gate/rollover";
+import { applyNewCeiling } from "../gate/rollover";
+import { GateState } from "../gate/state";
 import { setAnchor } from "../ledger/cycleAnchor";
 import { watchFees } from "../statements/feeStatements";
 import { mayOweFees } from "../terms/fees";
@@ -97,7 +98,7 @@ export async function changeSubscription(
     );
   }
   if (correctsFee || (isChanged && !isNew && nowMs === cycle.startMs))
-    await forgetRolledUnits(new AccountReader(ctx, account, nowMs));
+    await applyNewCeiling(ctx, new GateState(ctx, account, nowMs));
   if (account !== before) await moveFees(ctx, account, nowMs);
 
   if (nextPlan && !isDue)

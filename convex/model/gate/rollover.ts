@@ -12,7 +12,6 @@ import { gatedFeatures } from "../catalog/features";
 import { CYCLE_MS_MAX } from "../catalog/pendingEdits";
 import { allowanceIn, rollableAllowance } from "../terms/allowance";
 import { CLOCK_ERROR_MS, earlierOwnTerms, termsTimeline } from "../terms/history";
-import type { AccountReader } from "../terms/reader";
 import type { Terms } from "../terms/terms";
 import type { BudgetRow, GateState } from "./state";
 
@@ -56,10 +55,19 @@ export async function rollForward(state: GateState, { feature, cycle: name }: Bu
 }
 
 /** Call it when the plan that the open cycle started with has been replaced, because that plan sets a ceiling. */
-export async function forgetRolledUnits({ ctx, account, cycle }: AccountReader<MutationCtx>): Promise<void> {
+export async function applyNewCeiling(ctx: MutationCtx, state: GateState): Promise<void> {
+  const { account, cycle } = state;
   for (const feature of await gatedFeatures(ctx)) {
     const budget = await findBudget(ctx, account._id, feature, cycle.name);
-    if (budget?.rolledUnits !== undefined) await ctx.db.patch(budget._id, { rolledUnits: undefined });
+    if (budget?.rolledUnits === undefined) continue;
+    // The stored number includes units that were spent here before backdated usage claimed them.
+    const keptUnits = Math.min(
+      budget.rolledUnits,
+      await ceilingAfter(state, feature, cycleBefore(state, cycle)),
+    );
+    await ctx.db.patch(budget._id, {
+      rolledUnits: Math.max(keptUnits, await computeRolled(state, feature, cycle)),
+    });
   }
 }
 

@@ -42,6 +42,22 @@ const STORIES: Story[] = [
     ],
     credits,
   ],
+  [
+    "a correction does not give spent rolled units to backdated usage",
+    { plan: "free" },
+    [
+      day(15),
+      move("starter"),
+      edit("starter", { rollover: tokens(1) }),
+      day(31),
+      use(150),
+      use(50, 29),
+      change({ seats: 2, ...CORRECT }),
+      use(50, 29),
+      total("60.00"),
+    ],
+    { starter: { included: tokens(100), prices: tokens("1") } },
+  ],
   ["idle cycles fill the ceiling", starter, [day(155), included(300_000)], credits],
   ["the oldest units are spent first", starter, [use(40), day(31), use(100), day(62), included(160)], small],
   [
