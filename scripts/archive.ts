@@ -1,8 +1,14 @@
 // `npm run archive -- --to DIR --keep-days N`: moves a running server's old entries and jobs to files.
+import { accessSync, constants, existsSync, readdirSync, realpathSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
 import { apiServer } from "../lib/archive/api-server.ts";
 import { ArchiveFolder } from "../lib/archive/folder.ts";
 import { ArchiveError, dayName, KEEP_DAYS_MIN } from "../lib/archive/rules.ts";
-import { type ArchiveServer, runArchive } from "../lib/archive/run.ts";
+import { type ArchiveServer, runArchive, type RunOptions } from "../lib/archive/run.ts";
+import { type Clock, fileClock } from "../lib/shared/clock.ts";
+import { lockOwner } from "../lib/shared/file-lock.ts";
+import { ENGINE_FILE } from "./backup/files.ts";
+import { clockFile } from "./stack/test-clock.ts";
 import { createApiClient, mustCall } from "./support/api-client.mjs";
 import { CliError, runCommand, usageError } from "./support/cli.mjs";
 import { barLine } from "./support/progress.mjs";
@@ -16,12 +22,17 @@ const OPTIONS = {
     help: `days that stay in the database; at least ${KEEP_DAYS_MIN}`,
   },
   "dry-run": { type: "boolean", help: "count the records, but write and delete nothing" },
+  "skip-last-file": {
+    type: "boolean",
+    help: "continue if the last finished day's file is missing or changed",
+  },
   verify: { type: "boolean", help: "only compare every archived day's file with its recorded SHA-256" },
   ...SERVER_OPTIONS,
 } as const;
 
 const USAGE = `npm run archive -- --to DIR --keep-days N [options]: moves older entries and jobs from the database to files.
 Statements and totals stay. Archived usage cannot be refunded, and its idempotency keys can be used again.
+Archived records cannot be put back, so try --dry-run first.
 It is safe to stop and repeat. Without --data-dir, the operator key is read from HOLDFAST_OPERATOR_KEY if that is set.`;
 
 await runCommand("archive", USAGE, OPTIONS, async (options) => {
@@ -35,9 +46,11 @@ await runCommand("archive", USAGE, OPTIONS, async (options) => {
   const server = apiServer((method, path, body) => mustCall(client, { method, path, token, body }));
   const folder = new ArchiveFolder(to);
   try {
-    return await (keepDays === undefined
-      ? verifyAll(server, folder)
-      : archive(server, folder, keepDays, dryRun));
+    if (keepDays === undefined) return await verifyAll(server, folder, to);
+    checkDestination(to);
+    if (!options["skip-last-file"]) await checkLastFile(server, folder);
+    const clock = clockOf(options["data-dir"] ?? ".holdfast");
+    return await archive(server, folder, { keepDays, dryRun, nowMs: () => clock.nowMs() });
   } catch (cause) {
     const isFileError = cause instanceof Error && "syscall" in cause;
     if (!isFileError && !(cause instanceof ArchiveError)) throw cause;
@@ -49,18 +62,41 @@ await runCommand("archive", USAGE, OPTIONS, async (options) => {
   }
 });
 
-async function archive(
-  server: ArchiveServer,
-  folder: ArchiveFolder,
-  keepDays: number,
-  dryRun: boolean,
-): Promise<number> {
+/** Creates nothing, so that a dry run can make the same checks. */
+function checkDestination(to: string): void {
+  let existing = resolve(to);
+  while (!existsSync(existing)) existing = dirname(existing);
+  accessSync(`${existing}/`, constants.W_OK);
+  for (let each = realpathSync(existing); each !== dirname(each); each = dirname(each)) {
+    if (existsSync(join(each, ENGINE_FILE)))
+      throw usageError(
+        `--to must be outside the data directory ${each}, because a restore replaces its contents`,
+      );
+  }
+}
+
+/** Detects a mistyped --to, a disk that is not mounted, and another installation's folder. */
+async function checkLastFile(server: ArchiveServer, folder: ArchiveFolder): Promise<void> {
+  const last = (await server.status()).days.findLast((day) => day.doneLines === day.lines);
+  const fault = last === undefined ? null : await folder.faultOf(last);
+  if (fault === null) return;
+  throw new CliError(
+    `${fault}. Nothing was archived. Check --to, or put the original back. ` +
+      "To continue without that file, add --skip-last-file",
+  );
+}
+
+function clockOf(dataDir: string): Clock {
+  const hasTestClock = lockOwner(join(dataDir, "supervisor.lock"))?.note["testClock"] === true;
+  return hasTestClock ? fileClock(clockFile(dataDir)) : { nowMs: Date.now };
+}
+
+async function archive(server: ArchiveServer, folder: ArchiveFolder, options: RunOptions): Promise<number> {
+  const { keepDays, dryRun } = options;
   const lock = dryRun ? null : await folder.lock();
   try {
     const days = await runArchive(server, folder, {
-      keepDays,
-      dryRun,
-      nowMs: Date.now,
+      ...options,
       onProgress: (dayMs, done, total) =>
         showProgress(
           `${dayName(dayMs)}  ${total === null ? `reading ${done}` : `deleting ${barLine(done, total)}`}`,
@@ -79,8 +115,11 @@ async function archive(
   }
 }
 
-async function verifyAll(server: ArchiveServer, folder: ArchiveFolder): Promise<number> {
+async function verifyAll(server: ArchiveServer, folder: ArchiveFolder, to: string): Promise<number> {
   const { days } = await server.status();
+  const recorded = new Set(days.map(({ dayMs }) => `${dayName(dayMs)}.ndjson.gz`));
+  const unknown = readdirSync(to).filter((name) => name.endsWith(".ndjson.gz") && !recorded.has(name));
+  for (const name of unknown) console.log(`${join(to, name)} is not recorded on this server`);
   let intact = 0;
   for (const day of days) {
     const fault = await folder.faultOf(day);
@@ -88,7 +127,7 @@ async function verifyAll(server: ArchiveServer, folder: ArchiveFolder): Promise<
     if (fault === null) intact += 1;
   }
   console.log(`Intact files: ${intact} of ${days.length}.`);
-  return intact === days.length ? 0 : 1;
+  return intact === days.length && unknown.length === 0 ? 0 : 1;
 }
 
 function showProgress(text: string): void {
