@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 
 const LIB_LAYERS = `
-  shared sdk local-convex retention archive lab
+  shared stripe-emulator sdk local-convex retention archive lab
   billing links usage ledger gate pricing statements business gateway
   kinde webhooks inbox stripe kinde-emulator
   server doctor testing simulator`

@@ -1,14 +1,14 @@
 import { text } from "node:stream/consumers";
 import { Stripe } from "stripe";
 import { standIn } from "../doctor/stand-in-server.ts";
-import { StripeBillingDouble } from "./stripe-billing-double.ts";
-import { STRIPE_KEY } from "./stripe-double.ts";
+import { StripeEmulator } from "../../lib/stripe-emulator/emulator.ts";
+import { STRIPE_KEY } from "../../lib/stripe-emulator/api.ts";
 
 const SECRET = "whsec_served";
 
-/** The double on loopback, for a Holdfast in other processes. Start that with `env`. */
+/** The emulator on loopback, for a Holdfast in other processes. Start that with `env`. */
 export async function serveStripe() {
-  const stripe = new StripeBillingDouble(Date.now);
+  const stripe = new StripeEmulator(Date.now);
   const server = await standIn((request, response) => {
     const { method, url, headers } = request;
     void text(request).then(async (body) => {

@@ -5,7 +5,8 @@ import { toResponse } from "../../lib/server/http/messages.ts";
 import { handleStripeWebhook } from "../../lib/server/webhooks/stripe.ts";
 import { DAY_MS, SECOND_MS } from "../../lib/shared/durations.ts";
 import { openProduct } from "./product.ts";
-import { type Event, StripeBillingDouble } from "./stripe-billing-double.ts";
+import type { Event } from "../../lib/stripe-emulator/objects.ts";
+import { StripeEmulator } from "../../lib/stripe-emulator/emulator.ts";
 import { STRIPE_ENV } from "./stripe.ts";
 
 export const WEBHOOK_SECRET = "whsec_double";
@@ -30,9 +31,9 @@ export const PLANS = {
   },
 };
 
-/** The product, selling `PLANS` and the pack `small` through the double. The clock starts on 2026-10-10 at noon UTC. */
+/** The product, selling `PLANS` and the pack `small` through the emulator. The clock starts on 2026-10-10 at noon UTC. */
 export async function openStripeShop(moreEnv: Record<string, string> = {}) {
-  const stripe = new StripeBillingDouble(() => product.backend.nowMs());
+  const stripe = new StripeEmulator(() => product.backend.nowMs());
   const env = { ...STRIPE_ENV, HOLDFAST_STRIPE_WEBHOOK_SECRET: `whsec_old, ${WEBHOOK_SECRET}`, ...moreEnv };
   const logged: string[] = [];
   const onReport = (_source: string, text: string) => void logged.push(text);

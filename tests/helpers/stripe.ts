@@ -4,15 +4,16 @@ import { expect, inject, onTestFinished } from "vitest";
 import { systemHost } from "../../lib/local-convex/host.ts";
 import { screensOf } from "./business.ts";
 import { openProduct } from "./product.ts";
-import { STRIPE_KEY, StripeDouble } from "./stripe-double.ts";
+import { STRIPE_KEY } from "../../lib/stripe-emulator/api.ts";
+import { StripeEmulator } from "../../lib/stripe-emulator/emulator.ts";
 
 export const STRIPE_ENV = { HOLDFAST_STRIPE_KEY: STRIPE_KEY, HOLDFAST_STRIPE_URL: "http://127.0.0.1:9" };
 
-/** The product, with `tokens` sent to a Stripe double. The clock starts on 2026-10-10 at noon UTC. */
+/** The product, with `tokens` sent to a Stripe emulator. The clock starts on 2026-10-10 at noon UTC. */
 export async function openStripe() {
   const folder = mkdtempSync(join(inject("runFolder"), "stripe-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  const stripe = new StripeDouble(() => product.backend.nowMs());
+  const stripe = new StripeEmulator(() => product.backend.nowMs(), { summarizesUnknownCustomers: true });
   stripe.addMeter("api_tokens");
   const dataFile = join(folder, "data.sqlite");
   const logged: string[] = [];

@@ -6,7 +6,8 @@ import { expect, test } from "vitest";
 import { systemHost } from "../../lib/local-convex/host.ts";
 import { DAY_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
 import { openProduct } from "../helpers/product.ts";
-import { StripeBillingDouble } from "../helpers/stripe-billing-double.ts";
+import { StripeEmulator } from "../../lib/stripe-emulator/emulator.ts";
+import { addMonths } from "../../lib/stripe-emulator/periods.ts";
 import { STRIPE_ENV } from "../helpers/stripe.ts";
 import { unpack } from "./releases.ts";
 
@@ -28,9 +29,19 @@ async function upgrade(commit: string, afterMs = 0) {
   const recorded = JSON.parse(readFileSync(join(folder, "recorded.json"), "utf8"));
   const startMs = recorded.stoppedAtMs + afterMs;
   let nowMs = (): number => startMs;
-  const stripe = new StripeBillingDouble(() => nowMs());
+  const stripe = new StripeEmulator(() => nowMs());
   stripe.addMeter("api_tokens");
   Object.assign(stripe, recorded.billing?.stripeObjects);
+  // The recording has only the fields that its release read.
+  for (const subscription of stripe.subscriptions) {
+    Object.assign(subscription, {
+      automatic_tax: { enabled: false },
+      billing_mode: { type: "flexible" },
+      trial_start: null,
+    });
+    for (const item of subscription.items.data)
+      item.current_period_start = addMonths(item.current_period_end, -1);
+  }
   stripe.events = recorded.billing?.stripeEvents ?? [];
   const webhooks: Fields[] = [];
   const respond: typeof fetch = async (input, init) => {

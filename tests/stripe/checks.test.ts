@@ -11,8 +11,7 @@ import { stripeFaults } from "../../lib/stripe/settings.ts";
 import { SERVER_SECRET } from "../helpers/backend.ts";
 import { OPERATOR } from "../helpers/product.ts";
 import { checkSubscriptions } from "../../lib/doctor/sandbox-subscriptions.ts";
-import { StripeBillingDouble } from "../helpers/stripe-billing-double.ts";
-import { StripeDouble } from "../helpers/stripe-double.ts";
+import { StripeEmulator } from "../../lib/stripe-emulator/emulator.ts";
 import { openStripe, STRIPE_ENV } from "../helpers/stripe.ts";
 
 afterEach(() => void vi.restoreAllMocks());
@@ -25,7 +24,7 @@ test.each<[Partial<Stripe.Billing.Meter>, string | undefined]>([
   [{ value_settings: { event_payload_key: "tokens" } }, "stripe_meter_unsuitable"],
   [{ customer_mapping: { type: "by_id", event_payload_key: "user" } }, "stripe_meter_unsuitable"],
 ])("the doctor judges the meter %j as %s", async (fields, fault) => {
-  const stripe = new StripeDouble(Date.now);
+  const stripe = new StripeEmulator(Date.now);
   stripe.addMeter("api_tokens", fields);
   vi.spyOn(globalThis, "fetch").mockImplementation(stripe.fetch);
   const steps = await checkStripe(STRIPE_ENV, {
@@ -97,14 +96,14 @@ test.each([
   { lines: [[111, 222]], failures: ["price change"] },
 ])("the sandbox checks of an invoice with $lines fail $failures", async ({ lines, failures }) => {
   let nowMs = Date.UTC(2026, 9, 10, 12, 0, 30);
-  const stripe = new StripeDouble(() => nowMs);
+  const stripe = new StripeEmulator(() => nowMs, { summarizesUnknownCustomers: true });
   stripe.addMeter("check");
   stripe.lagMs = 12_000;
   const item = { id: "si_1", current_period_end: (nowMs - 2 * DAY_MS) / 1000 };
   const invoice = { lines: { data: lines.map(([quantity, amount]) => ({ quantity, amount })) } };
   const deleted: string[] = [];
   let count = 0;
-  // The double has meter events and summaries. One canned object stands in for every other resource.
+  // The emulator has meter events and summaries. One canned object stands in for every other resource.
   vi.spyOn(globalThis, "fetch").mockImplementation(async (input, init) => {
     const { pathname } = new URL(new Request(input).url);
     if (/meter_events|event_summaries/.test(pathname)) return await stripe.fetch(input, init);
@@ -134,8 +133,8 @@ test.each([
   async ({ units, failures }) => {
     const todayMs = Date.UTC(2026, 9, 10, 12, 0, 30);
     let nowMs = todayMs;
-    const stripe = new StripeBillingDouble(() => nowMs);
-    // The double has no test clocks or invoices, and subscribes only through Checkout.
+    const stripe = new StripeEmulator(() => nowMs);
+    // The emulator has no test clocks.
     vi.spyOn(globalThis, "fetch").mockImplementation(async (input, init) => {
       const { pathname } = new URL(new Request(input).url);
       const form = new URLSearchParams(typeof init?.body === "string" ? init.body : "");
@@ -146,9 +145,7 @@ test.each([
       }
       if (pathname === "/v1/invoices")
         return Response.json({ data: [{ lines: { data: [{ quantity: units }] } }] });
-      if (pathname !== "/v1/subscriptions" || init?.method !== "POST") return await stripe.fetch(input, init);
-      const items = [...form].flatMap(([name, price]) => (name.endsWith("[price]") ? { price } : []));
-      return Response.json(stripe.subscribe(form.get("customer")!, items));
+      return await stripe.fetch(input, init);
     });
     const steps: Step[] = [];
     const run = {

@@ -2,7 +2,7 @@ import { expect, test, vi } from "vitest";
 import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../../lib/shared/durations.ts";
 import { createMeterEvent, connectStripe } from "../../lib/stripe/client.ts";
 import type { MeterEvent } from "../../lib/stripe/validators.ts";
-import type { StripeFault } from "../helpers/stripe-double.ts";
+import type { StripeFault } from "../../lib/stripe-emulator/api.ts";
 import { openStripe, STRIPE_ENV } from "../helpers/stripe.ts";
 import { sized } from "../helpers/size.ts";
 

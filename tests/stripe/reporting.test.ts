@@ -1,7 +1,7 @@
 import { describe, expect, test, vi } from "vitest";
 import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../../lib/shared/durations.ts";
 import { openProduct } from "../helpers/product.ts";
-import type { StripeFault } from "../helpers/stripe-double.ts";
+import type { StripeFault } from "../../lib/stripe-emulator/api.ts";
 import { openStripe } from "../helpers/stripe.ts";
 
 const CYCLE_MS = 31 * DAY_MS;

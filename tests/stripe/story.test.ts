@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { DAY_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
 import { seededRandom } from "../helpers/random-values.ts";
-import type { Event, Subscription } from "../helpers/stripe-billing-double.ts";
+import type { Event, Subscription } from "../../lib/stripe-emulator/objects.ts";
 import { type Buyer, openStripeShop, type StripeShop } from "../helpers/stripe-shop.ts";
 import { sized } from "../helpers/size.ts";
 

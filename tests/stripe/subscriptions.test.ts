@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { DAY_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
-import type { Subscription } from "../helpers/stripe-billing-double.ts";
+import type { Subscription } from "../../lib/stripe-emulator/objects.ts";
 import { type Buyer, openStripeShop, type StripeShop } from "../helpers/stripe-shop.ts";
 
 /* Each case starts with `acme`, which subscribed to Pro a day after signing up. Its first paid cycle is 2026-10.2. */
@@ -199,6 +199,7 @@ const CASES: [string, (scene: Scene) => Promise<unknown>, object][] = [
       await s.ok(s.operator("PUT /ops/settings", { overdueBlockDays: 0 }));
       s.stripe.declining.add(s.subscription.customer);
       await renew(s);
+      await s.days(1 / 24);
       expect(await s.acme.own("POST /jobs", { key: "blocked", units: 1 })).toMatchObject({
         code: "payment_overdue",
       });
@@ -237,7 +238,7 @@ const CASES: [string, (scene: Scene) => Promise<unknown>, object][] = [
     "a subscription that stays active after its first debit has failed loses the plan",
     async (s) => {
       await s.deliver();
-      s.subscription.latest_invoice = { billing_reason: "subscription_create", status: "void" };
+      s.subscription.latest_invoice!.status = "void";
       await s.deliver([s.stripe.emit("invoice.voided", { customer: s.subscription.customer })]);
     },
     { plan: "free" },

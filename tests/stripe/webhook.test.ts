@@ -79,7 +79,7 @@ test("a burst of events shares one read", async () => {
   // Its subscriptions, and the meters of their items.
   expect(stripe.counts.reads - reads).toBe(2);
   expect(await events()).toMatchObject(
-    Array.from({ length: 3 }, () => ({ status: "applied", accountId: acme.accountId })),
+    Array.from({ length: 4 }, () => ({ status: "applied", accountId: acme.accountId })),
   );
 });
 

@@ -17,7 +17,7 @@ import { SERVER_SECRET } from "../../helpers/backend.ts";
 import { screensOf } from "../../helpers/business.ts";
 import { customerEvent, deliver } from "../../helpers/inbox.ts";
 import { OPERATOR, openProduct, openReceiver } from "../../helpers/product.ts";
-import { StripeBillingDouble } from "../../helpers/stripe-billing-double.ts";
+import { StripeEmulator } from "../../../lib/stripe-emulator/emulator.ts";
 import { STRIPE_ENV } from "../../helpers/stripe.ts";
 
 const SAMPLES_FILE = "app/(site)/docs/api/sample-responses.json";
@@ -61,7 +61,7 @@ function asSample(text: string) {
 }
 
 test("every example of the API reference succeeds, and its sample has the fields of the response", async () => {
-  const stripe = new StripeBillingDouble(() => backend.nowMs());
+  const stripe = new StripeEmulator(() => backend.nowMs());
   const { backend, deps, client, operator, service, secret } = await openProduct({
     env: { ...STRIPE_ENV, HOLDFAST_STRIPE_WEBHOOK_SECRET: "whsec_examples" },
     host: { ...systemHost, fetch: stripe.fetch },

@@ -1,0 +1,117 @@
+import type { Stripe } from "stripe";
+import type {
+  CreditNote,
+  Dispute,
+  Event,
+  Invoice,
+  InvoiceItem,
+  InvoicePayment,
+  Price,
+  RecordedEvent,
+  Session,
+  Subscription,
+} from "./objects.ts";
+import type { SessionParams } from "./params.ts";
+import { DEFAULT_READINGS, type Readings } from "./readings.ts";
+import { found, toWire } from "./wire.ts";
+
+/** The data of one Stripe account, in memory. Lists are oldest first, except `subscriptions`. */
+export class Account {
+  /** Meter events. */
+  events: RecordedEvent[] = [];
+  readonly meters: Stripe.Billing.Meter[] = [];
+  readonly customers: { id: string; deleted?: true }[] = [];
+  readonly prices: Price[] = [];
+  readonly subscriptions: Subscription[] = [];
+  readonly invoices: Invoice[] = [];
+  invoiceItems: InvoiceItem[] = [];
+  readonly invoicePayments: InvoicePayment[] = [];
+  readonly creditNotes: CreditNote[] = [];
+  readonly discounts: { id: string; percentOff: number }[] = [];
+  readonly disputes: Dispute[] = [];
+  readonly sessions: Session[] = [];
+  readonly sessionParams = new Map<string, SessionParams>();
+  readonly portalSessions: { id: string; customer: string; return_url?: string }[] = [];
+  /** The events for webhooks. */
+  readonly emitted: Event[] = [];
+  /** What each customer's next invoice adds. A credit is negative. */
+  readonly balances = new Map<string, number>();
+  /** Customers whose payments fail. */
+  readonly declining = new Set<string>();
+  /** Customers whose payments are bank debits, which stay in progress. */
+  readonly debiting = new Set<string>();
+  readonly counts = { writes: 0, reads: 0, duplicates: 0 };
+  readonly readings: Readings;
+  /** How long a meter event stays out of summaries and invoices. */
+  lagMs = 0;
+  /** What automatic tax adds. */
+  taxPercent = 10;
+  pageUrl = (kind: "checkout" | "billing" | "invoice", id: string): string =>
+    `https://${kind}.stripe.test/${id}`;
+  /** While overdue work runs, the time at which it was due. */
+  dueAt: number | null = null;
+  private count = 0;
+
+  constructor(
+    readonly nowMs: () => number,
+    readings: Partial<Readings> = {},
+  ) {
+    this.readings = { ...DEFAULT_READINGS, ...readings };
+  }
+
+  id(prefix: string): string {
+    return `${prefix}_${String((this.count += 1)).padStart(5, "0")}`;
+  }
+
+  now(): number {
+    return this.dueAt ?? Math.floor(this.nowMs() / 1000);
+  }
+
+  emit(type: Stripe.Event.Type, object: object): Event {
+    const created = Math.floor(this.nowMs() / 1000);
+    const event: Event = {
+      id: this.id("evt"),
+      object: "event",
+      type,
+      created,
+      livemode: false,
+      data: { object: toWire(object) },
+    };
+    this.emitted.push(event);
+    return event;
+  }
+
+  addCustomer(): string {
+    const id = this.id("cus");
+    this.customers.push({ id });
+    return id;
+  }
+
+  requireCustomer(id: string): void {
+    found(
+      this.customers.filter(({ deleted }) => !deleted),
+      "customer",
+      id,
+    );
+  }
+
+  addToBalance(customer: string, amount: number): void {
+    this.balances.set(customer, (this.balances.get(customer) ?? 0) + amount);
+  }
+
+  /** Returns the id of a new discount that never ends. */
+  addDiscount(percentOff: number): string {
+    const id = this.id("di");
+    this.discounts.push({ id, percentOff });
+    return id;
+  }
+
+  /** Sets fields as given, without prorations or invoices. */
+  update(subscription: Subscription, fields: Partial<Subscription>): Event {
+    return this.emit("customer.subscription.updated", Object.assign(subscription, fields));
+  }
+
+  invoicesOf(customer: string): Invoice[] {
+    return this.invoices.filter((invoice) => invoice.customer === customer);
+  }
+}

@@ -1,0 +1,62 @@
+import { Account } from "./account.ts";
+import { answer } from "./routes.ts";
+import { catchUp } from "./time.ts";
+import { failure } from "./wire.ts";
+
+export const STRIPE_KEY = "sk_test_emulator";
+
+/** `lost` and `recorded_503` carry out the request first. The others do not. */
+export type StripeFault =
+  | "lost"
+  | "recorded_503"
+  | "unreachable"
+  | "503"
+  | "bare_503"
+  | "429"
+  | "403"
+  | "400";
+
+/** An account behind a `fetch` handler, so that the real SDK builds every request and parses every response. */
+export class StripeApi extends Account {
+  /** Chooses the fault of a request. `customer` is empty unless a parameter names one. */
+  fault: (customer: string, method: string, path: string) => StripeFault | null = () => null;
+  /** Holds back a response that has already been computed. */
+  delay: (method: string, path: string, form: URLSearchParams) => Promise<void> | undefined = () => undefined;
+  private readonly firstResponses = new Map<string, Response>();
+
+  /** Renews, finalizes, expires and cancels, up to now. Every request does this first. */
+  catchUp(): void {
+    catchUp(this);
+  }
+
+  readonly fetch = async (input: Parameters<typeof fetch>[0], init?: RequestInit): Promise<Response> => {
+    const request = new Request(input, { ...init, signal: null });
+    const { pathname, searchParams } = new URL(request.url);
+    const form = request.method === "POST" ? new URLSearchParams(await request.text()) : searchParams;
+    this.counts[request.method === "GET" ? "reads" : "writes"] += 1;
+    const key = request.headers.get("authorization")?.slice("Bearer ".length);
+    if (key !== STRIPE_KEY) return failure(401, `Invalid API Key provided: ${key}`);
+
+    const idempotencyKey = request.headers.get("idempotency-key");
+    const replay = this.firstResponses.get(idempotencyKey ?? "");
+    if (replay !== undefined) return replay.clone();
+    const response = this.respond(request.method, pathname, form);
+    if (idempotencyKey !== null) this.firstResponses.set(idempotencyKey, response.clone());
+    await this.delay(request.method, pathname, form);
+    return response;
+  };
+
+  private respond(method: string, path: string, form: URLSearchParams): Response {
+    this.catchUp();
+    const fault = this.fault(
+      form.get("payload[stripe_customer_id]") ?? form.get("customer") ?? "",
+      method,
+      path,
+    );
+    if (fault === null) return answer(this, method, path, form);
+    if (fault === "lost" || fault === "recorded_503") answer(this, method, path, form);
+    if (fault === "lost" || fault === "unreachable") throw new TypeError("fetch failed");
+    if (fault === "bare_503") return Response.json({ message: "Service unavailable" }, { status: 503 });
+    return failure(fault === "recorded_503" ? 503 : Number(fault), "Injected failure");
+  }
+}

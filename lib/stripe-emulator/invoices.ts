@@ -1,0 +1,233 @@
+import type { Account } from "./account.ts";
+import { applyItems } from "./items.ts";
+import { discountsOn } from "./lines.ts";
+import type { Invoice, InvoiceItem, InvoicePayment, Line, PaymentIntent, Subscription } from "./objects.ts";
+import { DAY, HOUR } from "./periods.ts";
+import { PAYMENT_MIN, percentOf, sumOf } from "./prices.ts";
+import { Refusal } from "./wire.ts";
+
+/* An invoice from draft to payment, and what each step does to its subscription. */
+
+type Payer = Pick<Invoice, "customer" | "currency"> & Partial<Pick<Invoice, "automatic_tax" | "discounts">>;
+export type Outcome = "paid" | "declined" | "processing";
+
+export const subscriptionOf = ({ parent }: Invoice): Subscription | undefined =>
+  parent?.subscription_details.subscription;
+export const paymentOf = (account: Account, invoice: Invoice): InvoicePayment | undefined =>
+  account.invoicePayments.find((each) => each.invoice === invoice);
+
+export function withTax(
+  account: Account,
+  { automatic_tax: tax }: Pick<Payer, "automatic_tax">,
+  amount: number,
+): number {
+  return amount + (tax?.enabled ? percentOf(amount, account.taxPercent) : 0);
+}
+
+/** `lines` is called now, and again when the draft is finalized. */
+export function draftInvoice(
+  account: Account,
+  payer: Subscription | Payer,
+  reason: Invoice["billing_reason"],
+  lines: () => Line[],
+  items: readonly InvoiceItem[] = [],
+): Invoice {
+  const subscription = "id" in payer ? payer : undefined;
+  const invoice: Invoice = {
+    id: account.id("in"),
+    object: "invoice",
+    amount_due: 0,
+    amount_paid: 0,
+    amount_remaining: 0,
+    attempt_count: 0,
+    automatic_tax: payer.automatic_tax ?? { enabled: false },
+    automatically_finalizes_at: account.now() + HOUR,
+    billing_reason: reason,
+    collection_method: subscription?.collection_method ?? "charge_automatically",
+    created: account.now(),
+    currency: payer.currency,
+    customer: payer.customer,
+    discounts: [...(payer.discounts ?? [])],
+    due_date: null,
+    hosted_invoice_url: null,
+    lines: { data: [] },
+    number: null,
+    parent: subscription
+      ? {
+          type: "subscription_details",
+          subscription_details: { subscription, metadata: { ...subscription.metadata } },
+        }
+      : null,
+    post_payment_credit_notes_amount: 0,
+    pre_payment_credit_notes_amount: 0,
+    starting_balance: 0,
+    status: "draft",
+    status_transitions: { finalized_at: null, marked_uncollectible_at: null, paid_at: null, voided_at: null },
+    subtotal: 0,
+    total: 0,
+    internal: { recount: () => [...items.map(({ internal }) => internal.line), ...lines()] },
+  };
+  for (const item of items) item.invoice = invoice;
+  if (subscription) subscription.latest_invoice = invoice;
+  addUp(account, invoice);
+  account.invoices.push(invoice);
+  return invoice;
+}
+
+function addUp(account: Account, invoice: Invoice): void {
+  const lines = (invoice.lines.data = invoice.internal.recount());
+  for (const line of lines)
+    line.discount_amounts = discountsOn(account, invoice.discounts, line.discountable ? line.amount : 0);
+  invoice.subtotal = sumOf(lines);
+  invoice.total = withTax(
+    account,
+    invoice,
+    invoice.subtotal - sumOf(lines.flatMap((line) => line.discount_amounts)),
+  );
+  invoice.starting_balance = account.balances.get(invoice.customer) ?? 0;
+  const owed = invoice.total + invoice.starting_balance;
+  invoice.amount_remaining = invoice.amount_due = owed < PAYMENT_MIN ? 0 : owed;
+}
+
+/** Finalizes a draft and collects it. A credit, or an amount below the minimum, moves to the customer's balance. */
+export function finalize(account: Account, invoice: Invoice, outcome?: Outcome): void {
+  if (invoice.status !== "draft") throw new Refusal(`The invoice ${invoice.id} is not a draft`);
+  const { days_until_due: days = null, pause_collection: pause } = subscriptionOf(invoice) ?? {};
+  addUp(account, invoice);
+  account.addToBalance(invoice.customer, invoice.total - invoice.amount_due);
+  invoice.status = "open";
+  invoice.automatically_finalizes_at = null;
+  invoice.status_transitions.finalized_at = account.now();
+  invoice.number = `TEST-${String(account.invoices.filter(({ number }) => number).length + 1).padStart(4, "0")}`;
+  invoice.hosted_invoice_url = account.pageUrl("invoice", invoice.id);
+  invoice.due_date = days === null ? null : account.now() + days * DAY;
+  if (pause?.behavior === "void") close(account, invoice, "void");
+  else if (pause?.behavior === "mark_uncollectible") close(account, invoice, "uncollectible");
+  else if (invoice.amount_due === 0) close(account, invoice, "paid");
+  else if (days === null) collect(account, invoice, outcome ?? outcomeFor(account, invoice.customer));
+}
+
+function outcomeFor({ declining, debiting }: Account, customer: string): Outcome {
+  if (declining.has(customer)) return "declined";
+  return debiting.has(customer) ? "processing" : "paid";
+}
+
+export function createPaymentIntent(
+  account: Account,
+  { customer, currency }: Payer,
+  amount: number,
+): PaymentIntent {
+  return {
+    id: account.id("pi"),
+    object: "payment_intent",
+    amount,
+    customer,
+    status: "processing",
+    latest_charge: {
+      id: account.id("ch"),
+      object: "charge",
+      amount,
+      amount_refunded: 0,
+      currency,
+      disputed: false,
+    },
+  };
+}
+
+export function addPayment(account: Account, invoice: Invoice, intent: PaymentIntent): InvoicePayment {
+  const payment: InvoicePayment = {
+    id: account.id("inpay"),
+    object: "invoice_payment",
+    amount_paid: null,
+    amount_requested: intent.amount,
+    currency: invoice.currency,
+    invoice,
+    is_default: true,
+    payment: { type: "payment_intent", payment_intent: intent },
+    status: "open",
+  };
+  account.invoicePayments.push(payment);
+  return payment;
+}
+
+function requireUnsettled({ id, status }: Invoice): void {
+  if (status !== "open" && status !== "uncollectible") throw new Refusal(`The invoice ${id} is ${status}`);
+}
+
+export const INTENT_STATUSES = {
+  paid: "succeeded",
+  declined: "requires_payment_method",
+  processing: "processing",
+} as const;
+
+/** One attempt to pay. The emulator never retries by itself. */
+export function collect(account: Account, invoice: Invoice, outcome: Outcome): void {
+  requireUnsettled(invoice);
+  const amount = invoice.amount_remaining;
+  const payment =
+    paymentOf(account, invoice) ??
+    addPayment(account, invoice, createPaymentIntent(account, invoice, amount));
+  const intent = payment.payment.payment_intent;
+  intent.status = INTENT_STATUSES[outcome];
+  intent.amount = intent.latest_charge.amount = amount;
+  // After the first attempt, Stripe counts only its automatic retries.
+  invoice.attempt_count = 1;
+  if (outcome === "paid") {
+    payment.status = "paid";
+    payment.amount_paid = invoice.amount_paid = amount;
+    invoice.amount_remaining = 0;
+    close(account, invoice, "paid");
+  } else if (outcome === "declined") {
+    account.emit("invoice.payment_failed", invoice);
+    const subscription = subscriptionOf(invoice);
+    if (
+      subscription?.status === "active" &&
+      subscription.pending_update?.internal.invoice !== invoice &&
+      isLatest(account, invoice)
+    )
+      account.update(subscription, { status: "past_due" });
+  }
+}
+
+/** Whether no later invoice of its subscription counts for the status. Drafts and void invoices do not. */
+function isLatest({ invoices }: Account, invoice: Invoice): boolean {
+  return !invoices
+    .slice(invoices.indexOf(invoice) + 1)
+    .some(
+      (each) =>
+        subscriptionOf(each) === subscriptionOf(invoice) && each.status !== "draft" && each.status !== "void",
+    );
+}
+
+const TRANSITIONS = { paid: "paid", void: "voided", uncollectible: "marked_uncollectible" } as const;
+
+export function close(account: Account, invoice: Invoice, status: keyof typeof TRANSITIONS): void {
+  requireUnsettled(invoice);
+  invoice.status = status;
+  invoice.status_transitions[`${TRANSITIONS[status]}_at`] = account.now();
+  const payment = paymentOf(account, invoice);
+  if (payment?.status === "open" && status !== "uncollectible")
+    payment.status = payment.payment.payment_intent.status = "canceled";
+  if (status === "void")
+    account.addToBalance(
+      invoice.customer,
+      invoice.amount_due + invoice.pre_payment_credit_notes_amount - invoice.total,
+    );
+  account.emit(`invoice.${TRANSITIONS[status]}`, invoice);
+  const subscription = subscriptionOf(invoice);
+  if (subscription) followInvoice(account, subscription, invoice);
+}
+
+function followInvoice(account: Account, subscription: Subscription, invoice: Invoice): void {
+  const { pending_update: pending, status } = subscription;
+  if (pending?.internal.invoice === invoice) {
+    if (invoice.status === "paid") applyItems(subscription, pending.subscription_items, pending.metadata);
+    account.update(subscription, { pending_update: null });
+    if (invoice.status !== "paid") return;
+    account.emit("customer.subscription.pending_update_applied", subscription);
+  }
+  if (status === "incomplete" && invoice.status === "void")
+    account.update(subscription, { status: "incomplete_expired", ended_at: account.now() });
+  else if (["incomplete", "past_due", "unpaid"].includes(status) && isLatest(account, invoice))
+    account.update(subscription, { status: "active" });
+}

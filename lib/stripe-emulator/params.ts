@@ -1,0 +1,91 @@
+import { z } from "zod";
+import { arrayOf, flag, integer, metadata, optional, text, toggle } from "./wire.ts";
+
+/* The parameters of the larger requests. Any other parameter is refused, even if Stripe has it. */
+
+const decimal = z.string().regex(/^\d+(?:\.\d{1,12})?$/, "must be a number with at most 12 decimal places");
+const currency = z.string().regex(/^[a-z]{3}$/);
+const positive = integer.pipe(z.number().min(1));
+const interval = optional({ interval_count: positive }).extend({ interval: z.enum(["month", "year"]) });
+const product = z.strictObject({ name: text });
+const item = optional({ quantity: integer }).extend({ price: text });
+const discounts = arrayOf(z.strictObject({ discount: text }));
+const deferredProration = z.enum(["none", "create_prorations"]);
+const billingMode = z.strictObject({ type: z.enum(["flexible", "classic"]) });
+
+export const priceParams = optional({
+  billing_scheme: z.enum(["per_unit", "tiered"]),
+  lookup_key: text,
+  product: text,
+  product_data: product,
+  recurring: optional({ ...interval.shape, usage_type: z.enum(["licensed", "metered"]), meter: text }),
+  tax_behavior: z.literal("exclusive"),
+  tiers: arrayOf(
+    optional({ unit_amount_decimal: decimal, flat_amount_decimal: decimal }).extend({
+      up_to: z.literal("inf").or(positive),
+    }),
+  ),
+  tiers_mode: z.enum(["graduated", "volume"]),
+  transfer_lookup_key: flag,
+  transform_quantity: z.strictObject({ divide_by: positive, round: z.enum(["up", "down"]) }),
+  unit_amount: integer,
+  unit_amount_decimal: decimal,
+}).extend({ currency });
+export type PriceParams = z.output<typeof priceParams>;
+
+export const sessionParams = optional({
+  allow_promotion_codes: flag,
+  automatic_tax: toggle,
+  cancel_url: z.url(),
+  customer_update: optional({ address: z.enum(["auto", "never"]), name: z.enum(["auto", "never"]) }),
+  invoice_creation: toggle,
+  metadata,
+  subscription_data: optional({ billing_mode: billingMode, trial_period_days: positive, metadata }),
+  tax_id_collection: toggle,
+}).extend({
+  customer: text,
+  line_items: arrayOf(
+    optional({
+      ...item.shape,
+      price_data: z.strictObject({ currency, unit_amount: integer, product_data: product }),
+    }),
+  ),
+  mode: z.enum(["payment", "subscription"]),
+  success_url: z.url(),
+});
+export type SessionParams = z.output<typeof sessionParams>;
+
+export const subscribeParams = optional({
+  automatic_tax: toggle,
+  billing_mode: billingMode,
+  collection_method: z.literal("send_invoice"),
+  days_until_due: integer,
+}).extend({ customer: text, items: arrayOf(item) });
+
+export const updateParams = optional({
+  cancel_at: z.enum(["", "max_period_end", "min_period_end"]).or(integer),
+  cancel_at_period_end: flag,
+  items: arrayOf(optional({ ...item.shape, id: text, deleted: flag })),
+  metadata,
+  payment_behavior: z.enum(["allow_incomplete", "pending_if_incomplete"]),
+  proration_behavior: z.enum([...deferredProration.options, "always_invoice"]),
+});
+export type UpdateParams = z.output<typeof updateParams>;
+
+export const scheduleParams = optional({
+  end_behavior: z.enum(["release", "cancel"]),
+  metadata,
+  phases: arrayOf(
+    optional({
+      automatic_tax: toggle,
+      discounts,
+      duration: interval,
+      end_date: integer,
+      metadata,
+      proration_behavior: deferredProration,
+      start_date: integer,
+    }).extend({ items: arrayOf(item.extend({ discounts: discounts.optional() })) }),
+  ),
+  proration_behavior: deferredProration,
+});
+export type ScheduleParams = z.output<typeof scheduleParams>;

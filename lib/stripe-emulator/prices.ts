@@ -1,0 +1,90 @@
+import type { Account } from "./account.ts";
+import type { Price } from "./objects.ts";
+import type { PriceParams } from "./params.ts";
+import { found, Refusal } from "./wire.ts";
+
+/* Prices and their arithmetic. Holdfast's own pricing is tested against this, so the two must share no code. */
+
+const DECIMALS = 12;
+/** Stripe's minimum depends on the account's settlement currency. The emulator uses $0.50, and 50 of any other minor unit. */
+export const PAYMENT_MIN = 50;
+
+export const isMetered = ({ recurring }: Price): boolean => recurring.usage_type === "metered";
+export const nameOf = (price: Price): string => price.internal?.name ?? price.product;
+export const sumOf = (rows: readonly { amount: number }[]): number =>
+  rows.reduce((sum, { amount }) => sum + amount, 0);
+export const percentOf = (amount: number, percent: number): number => Math.round((amount * percent) / 100);
+
+export function createPrice(account: Account, params: PriceParams): Price {
+  const { recurring, tiers, lookup_key: lookupKey = null } = params;
+  const amount = params.unit_amount_decimal ?? params.unit_amount?.toString() ?? null;
+  if ((amount === null) === (tiers === undefined))
+    throw new Refusal("A price needs either a unit amount or tiers");
+  if (tiers && (tiers.at(-1)?.up_to !== "inf" || !params.tiers_mode || params.transform_quantity))
+    throw new Refusal("Tiers need tiers_mode and a last tier up to inf, and exclude transform_quantity");
+  if (recurring?.usage_type === "metered") found(account.meters, "meter", recurring.meter);
+  const holder = account.prices.find((other) => lookupKey !== null && other.lookup_key === lookupKey);
+  if (holder && !params.transfer_lookup_key)
+    throw new Refusal(`The price ${holder.id} already uses that lookup key`);
+  if (holder) holder.lookup_key = null;
+  const price: Price = {
+    id: account.id("price"),
+    object: "price",
+    active: true,
+    billing_scheme: tiers ? "tiered" : "per_unit",
+    currency: params.currency,
+    product: params.product ?? account.id("prod"),
+    lookup_key: lookupKey,
+    recurring: { interval: "month", interval_count: 1, usage_type: "licensed", meter: null, ...recurring },
+    unit_amount: /^\d+$/.test(amount ?? "") ? Number(amount) : null,
+    unit_amount_decimal: amount,
+    transform_quantity: params.transform_quantity ?? null,
+    tiers_mode: params.tiers_mode ?? null,
+    tiers: tiers?.map((tier) => ({
+      unit_amount_decimal: null,
+      flat_amount_decimal: null,
+      ...tier,
+      up_to: tier.up_to === "inf" ? null : tier.up_to,
+    })),
+    internal:
+      params.product_data ?? account.prices.find(({ product }) => product === params.product)?.internal,
+  };
+  account.prices.push(price);
+  return price;
+}
+
+function scaled(decimal: string | null): bigint {
+  const [whole = "", fraction = ""] = (decimal ?? "0").split(".");
+  return BigInt(whole + fraction.padEnd(DECIMALS, "0"));
+}
+
+export function packagesOf({ transform_quantity: packages }: Price, units: number): number {
+  return packages === null
+    ? units
+    : Math[packages.round === "up" ? "ceil" : "floor"](units / packages.divide_by);
+}
+
+/** One part, or one for each graduated tier that is reached. Each is multiplied by `share / of`, and then rounded. */
+export function rate(price: Price, units: number, share = 1, of = 1): { units: number; amount: number }[] {
+  const divisor = scaled("1") * BigInt(of);
+  const part = (
+    count: number,
+    each: string | null,
+    flat: string | null = null,
+  ): { units: number; amount: number } => {
+    const exact = (BigInt(packagesOf(price, count)) * scaled(each) + scaled(flat)) * BigInt(share);
+    return { units: count, amount: Number((2n * exact + divisor) / (2n * divisor)) };
+  };
+  if (price.tiers === undefined) return [part(units, price.unit_amount_decimal)];
+  const reached = price.tiers.slice(
+    0,
+    price.tiers.findIndex(({ up_to: upTo }) => units <= (upTo ?? Infinity)) + 1,
+  );
+  return (price.tiers_mode === "volume" ? reached.slice(-1) : reached).map((tier, index, tiers) =>
+    part(
+      Math.min(units, tier.up_to ?? Infinity) - (tiers[index - 1]?.up_to ?? 0),
+      tier.unit_amount_decimal,
+      tier.flat_amount_decimal,
+    ),
+  );
+}

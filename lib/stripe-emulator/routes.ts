@@ -1,0 +1,325 @@
+import { z } from "zod";
+import type { Account } from "./account.ts";
+import { createSession, requireOpen } from "./checkout.ts";
+import { subscriptionOf } from "./invoices.ts";
+import { aggregated, createMeter, recordEvent, unitsOf } from "./meters.ts";
+import type { Schedule } from "./objects.ts";
+import { priceParams, scheduleParams, sessionParams, subscribeParams, updateParams } from "./params.ts";
+import { createPrice } from "./prices.ts";
+import { createSchedule, releaseSchedule, updateSchedule } from "./schedules.ts";
+import {
+  createSubscription,
+  deleteCustomer,
+  endSubscription,
+  hasEnded,
+  updateSubscription,
+} from "./subscriptions.ts";
+import {
+  arrayOf,
+  checkExpansion,
+  decodeForm,
+  failure,
+  flag,
+  found,
+  integer,
+  metadata,
+  optional,
+  page,
+  paging,
+  parse,
+  Refusal,
+  text,
+  toWire,
+} from "./wire.ts";
+
+/* The endpoints that Holdfast calls. */
+
+type Handler<Params> = (account: Account, params: Params, id: string) => object;
+
+const route =
+  <Params>(schema: z.ZodType<Params>, handle: Handler<Params>): Handler<unknown> =>
+  (account, params, id) =>
+    handle(account, parse(schema, params), id);
+
+const none = optional({});
+const created = optional({ gte: integer });
+const minute = integer.refine((time) => time % 60 === 0, "must be aligned with minute boundaries");
+/** An absent filter matches everything. */
+const matches = <Value>(value: Value, filter: Value | undefined): boolean =>
+  filter === undefined || value === filter;
+const scheduleOf = ({ subscriptions }: Account, id: string): Schedule =>
+  found(
+    subscriptions.flatMap(({ schedule }) => schedule ?? []),
+    "subscription schedule",
+    id,
+  );
+
+const SUMMARIES = "GET billing/meters/:id/event_summaries";
+
+const ROUTES: Readonly<Record<string, Handler<unknown>>> = {
+  "POST billing/meters": route(
+    z.strictObject({
+      display_name: text,
+      event_name: text,
+      default_aggregation: z.strictObject({ formula: z.literal("sum") }),
+    }),
+    (account, params) => createMeter(account, params.event_name, params),
+  ),
+  "GET billing/meters": route(optional({ ...paging, status: text }), ({ meters }, params) =>
+    page(
+      meters.filter(({ status }) => matches(status, params.status)),
+      params,
+    ),
+  ),
+  "GET billing/meters/:id": route(none, ({ meters }, _, id) => found(meters, "meter", id)),
+  "POST billing/meters/:id/deactivate": route(none, ({ meters }, _, id) =>
+    Object.assign(found(meters, "meter", id), { status: "inactive" }),
+  ),
+  [SUMMARIES]: route(
+    z.strictObject({ customer: text, start_time: minute, end_time: minute }),
+    (account, { customer, start_time: start, end_time: end }, meter) => {
+      if (start >= end) throw new Refusal("start_time must be before end_time");
+      const units = unitsOf(aggregated(account, meter, customer, { start, end }));
+      const summary = {
+        id: `mtrusg_${start}`,
+        object: "billing.meter_event_summary",
+        meter,
+        aggregated_value: units,
+      };
+      return page([summary]);
+    },
+  ),
+  "POST billing/meter_events": route(
+    z.strictObject({
+      event_name: text,
+      identifier: text,
+      timestamp: integer,
+      payload: z.strictObject({ stripe_customer_id: text, value: z.string().regex(/^\d+$/) }),
+    }),
+    (account, params) => {
+      const { identifier, event_name: eventName, payload, timestamp } = params;
+      recordEvent(account, {
+        identifier,
+        eventName,
+        customer: payload.stripe_customer_id,
+        units: Number(payload.value),
+        timestampMs: timestamp * 1000,
+      });
+      return { object: "billing.meter_event", ...params };
+    },
+  ),
+
+  "POST customers": route(
+    optional({
+      name: z.string(),
+      email: z.string(),
+      metadata,
+      test_clock: text,
+      payment_method: text,
+      invoice_settings: optional({ default_payment_method: text }),
+    }),
+    (account) => ({ id: account.addCustomer(), object: "customer" }),
+  ),
+  "GET customers/:id": route(none, ({ customers }, _, id) => ({
+    ...found(customers, "customer", id),
+    object: "customer",
+  })),
+  "DELETE customers/:id": route(none, (account, _, id) => deleteCustomer(account, id)),
+  "POST billing_portal/sessions": route(
+    optional({ return_url: z.url() }).extend({ customer: text }),
+    (account, params) => {
+      const id = account.id("bps");
+      account.portalSessions.push({ id, ...params });
+      return { id, object: "billing_portal.session", ...params, url: account.pageUrl("billing", id) };
+    },
+  ),
+  "GET events": route(
+    optional({
+      ...paging,
+      created,
+      types: arrayOf(text).refine(({ length }) => length <= 20, "at most 20 types"),
+    }),
+    ({ emitted }, params) =>
+      page(
+        emitted
+          .filter(
+            (event) =>
+              (params.types?.includes(event.type) ?? true) && event.created >= (params.created?.gte ?? 0),
+          )
+          .toReversed(),
+        params,
+      ),
+  ),
+
+  "POST prices": route(priceParams, createPrice),
+  "GET prices": route(optional({ ...paging, lookup_keys: arrayOf(text) }), ({ prices }, params) =>
+    page(
+      prices.filter((price) => params.lookup_keys?.includes(price.lookup_key ?? "") ?? true).toReversed(),
+      params,
+    ),
+  ),
+  "GET prices/:id": route(none, ({ prices }, _, id) => found(prices, "price", id)),
+
+  "POST checkout/sessions": route(sessionParams, createSession),
+  "GET checkout/sessions": route(
+    optional({ ...paging, customer: text, status: text, payment_intent: text }),
+    ({ sessions }, params) =>
+      page(
+        sessions
+          .filter(
+            (each) =>
+              matches(each.customer, params.customer) &&
+              matches(each.status, params.status) &&
+              matches(each.payment_intent?.id, params.payment_intent),
+          )
+          .toReversed(),
+        params,
+      ),
+  ),
+  "GET checkout/sessions/:id": route(none, ({ sessions }, _, id) => found(sessions, "checkout.session", id)),
+  "POST checkout/sessions/:id/expire": route(none, ({ sessions }, _, id) => {
+    const session = found(sessions, "checkout.session", id);
+    requireOpen(session);
+    return Object.assign(session, { status: "expired" });
+  }),
+
+  "POST subscriptions": route(subscribeParams, (account, params) =>
+    createSubscription(account, params.customer, params.items, {
+      automaticTax: params.automatic_tax?.enabled,
+      billingMode: params.billing_mode?.type,
+      daysUntilDue: params.days_until_due,
+    }),
+  ),
+  "GET subscriptions": route(
+    optional({ ...paging, customer: text, price: text, status: text }),
+    ({ subscriptions }, params) =>
+      page(
+        subscriptions.filter(
+          ({ customer, status, items }) =>
+            matches(customer, params.customer) &&
+            (params.status ? ["all", status].includes(params.status) : status !== "canceled") &&
+            items.data.some(({ price }) => matches(price.id, params.price)),
+        ),
+        params,
+      ),
+  ),
+  "GET subscriptions/:id": route(none, ({ subscriptions }, _, id) =>
+    found(subscriptions, "subscription", id),
+  ),
+  "POST subscriptions/:id": route(updateParams, (account, params, id) =>
+    updateSubscription(account, found(account.subscriptions, "subscription", id), params),
+  ),
+  "DELETE subscriptions/:id": route(optional({ invoice_now: flag }), (account, params, id) => {
+    const subscription = found(
+      account.subscriptions.filter((each) => !hasEnded(each)),
+      "subscription",
+      id,
+    );
+    endSubscription(account, subscription, params.invoice_now ?? false);
+    return subscription;
+  }),
+  "POST subscription_schedules": route(z.strictObject({ from_subscription: text }), (account, params) =>
+    createSchedule(account, found(account.subscriptions, "subscription", params.from_subscription)),
+  ),
+  "POST subscription_schedules/:id": route(scheduleParams, (account, params, id) =>
+    updateSchedule(account, scheduleOf(account, id), params),
+  ),
+  "POST subscription_schedules/:id/release": route(none, (account, _, id) =>
+    releaseSchedule(account, scheduleOf(account, id)),
+  ),
+
+  "GET invoices": route(
+    optional({ ...paging, created, customer: text, status: text, subscription: text }),
+    ({ invoices }, params) =>
+      page(
+        invoices
+          .filter(
+            (each) =>
+              matches(each.customer, params.customer) &&
+              matches(each.status, params.status) &&
+              matches(subscriptionOf(each)?.id, params.subscription) &&
+              each.created >= (params.created?.gte ?? 0),
+          )
+          .toReversed(),
+        params,
+      ),
+  ),
+  "GET invoices/:id": route(none, ({ invoices }, _, id) => found(invoices, "invoice", id)),
+  "GET invoices/:id/lines": route(optional(paging), ({ invoices }, params, id) =>
+    page(found(invoices, "invoice", id).lines.data, params),
+  ),
+  "GET invoiceitems": route(
+    optional({ ...paging, customer: text, pending: flag }),
+    ({ invoiceItems }, params) =>
+      page(
+        invoiceItems
+          .filter(
+            ({ customer, invoice }) =>
+              matches(customer, params.customer) && matches(invoice === null, params.pending),
+          )
+          .toReversed(),
+        params,
+      ),
+  ),
+  "GET invoice_payments": route(
+    optional({
+      ...paging,
+      invoice: text,
+      payment: z.strictObject({ type: z.literal("payment_intent"), payment_intent: text }),
+    }),
+    ({ invoicePayments }, params) =>
+      page(
+        invoicePayments
+          .filter(
+            ({ invoice, payment }) =>
+              matches(invoice.id, params.invoice) &&
+              matches(payment.payment_intent.id, params.payment?.payment_intent),
+          )
+          .toReversed(),
+        params,
+      ),
+  ),
+  "GET credit_notes": route(optional({ ...paging, invoice: text }), ({ creditNotes }, params) =>
+    page(creditNotes.filter(({ invoice }) => matches(invoice.id, params.invoice)).toReversed(), params),
+  ),
+  "GET credit_notes/:id/lines": route(optional(paging), ({ creditNotes }, params, id) =>
+    page(found(creditNotes, "credit note", id).lines.data, params),
+  ),
+  "GET disputes": route(optional({ ...paging, charge: text, payment_intent: text }), ({ disputes }, params) =>
+    page(
+      disputes
+        .filter(
+          (each) =>
+            matches(each.charge.id, params.charge) && matches(each.payment_intent.id, params.payment_intent),
+        )
+        .toReversed(),
+      params,
+    ),
+  ),
+};
+
+export function answer(account: Account, method: string, path: string, form: URLSearchParams): Response {
+  const [, resource, id = "", verb = ""] =
+    /^\/v1\/((?:checkout\/|billing\/|billing_portal\/)?\w+)(?:\/([^/]+))?(\/\w+)?$/.exec(path) ?? [];
+  const name = `${method} ${resource}${id && "/:id"}${verb}`;
+  const handle = ROUTES[name];
+  if (handle === undefined) return failure(404, `The Stripe emulator does not have ${method} ${path}`);
+  try {
+    const { expand = "", ...params } = decodeForm(form);
+    const paths = parse(arrayOf(text), expand);
+    paths.forEach(checkExpansion);
+    if (
+      typeof params["customer"] === "string" &&
+      !(name === SUMMARIES && account.readings.summarizesUnknownCustomers)
+    )
+      account.requireCustomer(params["customer"]);
+    return Response.json(toWire(handle(account, params, id), paths));
+  } catch (error) {
+    if (!(error instanceof Refusal)) throw error;
+    return failure(
+      error.code === "resource_missing" && error.message.endsWith(`'${id}'`) ? 404 : 400,
+      error.message,
+      error.code,
+    );
+  }
+}

@@ -1,0 +1,194 @@
+import type { Account } from "./account.ts";
+import { close, draftInvoice, finalize, type Outcome } from "./invoices.ts";
+import { applyItems, exchangeLines, itemsAfter, without } from "./items.ts";
+import { addPendingItem, cutUsage, feeLines, pendingItemsOf, usageLines } from "./lines.ts";
+import type { Event, Item, ItemChange, Line, Metadata, Subscription } from "./objects.ts";
+import type { UpdateParams } from "./params.ts";
+import { DAY, PAYMENT_WAIT, periodEnd } from "./periods.ts";
+import { isMetered } from "./prices.ts";
+import { found, Refusal } from "./wire.ts";
+
+export interface SubscribeOptions {
+  readonly trialDays?: number;
+  readonly billingMode?: "flexible" | "classic";
+  readonly automaticTax?: boolean;
+  /** Invoices are then sent, instead of charged. */
+  readonly daysUntilDue?: number;
+  readonly discounts?: string[];
+  readonly metadata?: Metadata;
+  /** Of the first payment. */
+  readonly outcome?: Outcome;
+}
+
+export const hasEnded = ({ status }: Subscription): boolean =>
+  status === "canceled" || status === "incomplete_expired";
+
+export function createSubscription(
+  account: Account,
+  customer: string,
+  items: readonly ItemChange[],
+  options: SubscribeOptions = {},
+): Subscription {
+  const { trialDays = 0, daysUntilDue = null } = options;
+  const now = account.now();
+  const trialEnd = trialDays > 0 ? now + trialDays * DAY : null;
+  const statusWithoutTrial = daysUntilDue === null ? "incomplete" : "active";
+  const subscription: Subscription = {
+    id: account.id("sub"),
+    object: "subscription",
+    automatic_tax: { enabled: options.automaticTax ?? false },
+    billing_cycle_anchor: trialEnd ?? now,
+    billing_mode: { type: options.billingMode ?? "flexible" },
+    cancel_at: null,
+    cancel_at_period_end: false,
+    collection_method: daysUntilDue === null ? "charge_automatically" : "send_invoice",
+    created: now,
+    currency: found(account.prices, "price", items[0]?.price).currency,
+    customer,
+    days_until_due: daysUntilDue,
+    discounts: options.discounts ?? [],
+    ended_at: null,
+    items: { data: [] },
+    latest_invoice: null,
+    metadata: options.metadata ?? {},
+    pause_collection: null,
+    pending_update: null,
+    schedule: null,
+    status: trialEnd === null ? statusWithoutTrial : "trialing",
+    trial_end: trialEnd,
+    trial_start: trialEnd === null ? null : now,
+  };
+  applyItems(subscription, itemsAfter(account, subscription, items));
+  account.subscriptions.unshift(subscription);
+  const fees = feeLines(account, subscription);
+  const invoice = draftInvoice(
+    account,
+    subscription,
+    "subscription_create",
+    () => fees,
+    pendingItemsOf(account, subscription),
+  );
+  account.emit("customer.subscription.created", subscription);
+  finalize(account, invoice, options.outcome);
+  return subscription;
+}
+
+export function discardPendingUpdate(account: Account, { pending_update: pending }: Subscription): void {
+  if (pending !== null) close(account, pending.internal.invoice, "void");
+}
+
+/** The fields that the request's cancellation parameters set, if it has any. */
+function cancellationOf(
+  account: Account,
+  subscription: Subscription,
+  params: UpdateParams,
+): Partial<Subscription> {
+  const { cancel_at: at, cancel_at_period_end: isAtEnd } = params;
+  if (at === undefined && isAtEnd === undefined) return {};
+  if (at !== undefined && isAtEnd !== undefined)
+    throw new Refusal("Pass only one of cancel_at and cancel_at_period_end");
+  if (subscription.schedule !== null) throw new Refusal("The subscription is managed by a schedule");
+  if (params.payment_behavior === "pending_if_incomplete")
+    throw new Refusal("A pending update cannot change the cancellation");
+  if (at === "" || isAtEnd === false) return { cancel_at: null, cancel_at_period_end: false };
+  if (typeof at === "number" && at < account.now()) throw new Refusal("cancel_at must be in the future");
+  const time = typeof at === "number" ? at : periodEnd(subscription, at === "max_period_end" ? "max" : "min");
+  return { cancel_at: time, cancel_at_period_end: isAtEnd ?? false };
+}
+
+const billedByUsage = ({ status }: Subscription, items: readonly Item[]): Item[] =>
+  items.filter(({ price }) => isMetered(price) && status !== "trialing");
+
+export function updateSubscription(
+  account: Account,
+  subscription: Subscription,
+  params: UpdateParams,
+): Subscription {
+  const { metadata = {}, proration_behavior: proration = "create_prorations" } = params;
+  const isPending = params.payment_behavior === "pending_if_incomplete";
+  if (hasEnded(subscription) && Object.keys(params).some((name) => name !== "metadata"))
+    throw new Refusal("A canceled subscription can only update its metadata");
+  if (isPending && subscription.collection_method === "send_invoice")
+    throw new Refusal("A pending update needs automatic collection");
+  const cancellation = cancellationOf(account, subscription, params);
+  const [before, after] = [subscription.items.data, itemsAfter(account, subscription, params.items ?? [])];
+  if (params.items !== undefined) discardPendingUpdate(account, subscription);
+  const added = without(after, before);
+  const lines = exchangeLines(account, subscription, without(before, after), added);
+  const isInvoiced = proration === "always_invoice" && lines.length > 0;
+  if (isInvoiced && account.readings.feeUpdateBillsUsage)
+    for (const item of billedByUsage(subscription, without(after, added)))
+      lines.push(...cutUsage(account, subscription, item));
+  if (proration === "create_prorations")
+    for (const line of lines) addPendingItem(account, subscription.customer, line);
+
+  const invoice = isInvoiced
+    ? draftInvoice(
+        account,
+        subscription,
+        "subscription_update",
+        () => lines,
+        isPending ? [] : pendingItemsOf(account, subscription),
+      )
+    : null;
+  if (invoice && isPending) {
+    const expiresAt = Math.min(account.now() + PAYMENT_WAIT, periodEnd(subscription, "min"));
+    subscription.pending_update = {
+      expires_at: expiresAt,
+      metadata,
+      subscription_items: after,
+      internal: { invoice },
+    };
+  } else applyItems(subscription, after, metadata);
+  account.update(subscription, cancellation);
+  if (invoice) finalize(account, invoice);
+  return subscription;
+}
+
+/** The usage lines of items that end now, as a function that a draft calls again for late meter events. */
+export function closingUsage(
+  account: Account,
+  subscription: Subscription,
+  items: readonly Item[],
+  seesLateUsage = true,
+): () => Line[] {
+  const end = account.now();
+  const counters = billedByUsage(subscription, items).map((item) => {
+    const count = (): Line[] => usageLines(account, subscription, item, end);
+    if (seesLateUsage && (!item.internal?.isRepriced || account.readings.repricedDraftSeesLateUsage))
+      return count;
+    const lines = count();
+    return () => lines;
+  });
+  return () => counters.flatMap((count) => count());
+}
+
+/** Without a last invoice, the unbilled usage and the pending prorations are lost. Open invoices stay open. */
+export function endSubscription(account: Account, subscription: Subscription, isInvoiced: boolean): Event {
+  discardPendingUpdate(account, subscription);
+  const pending = pendingItemsOf(account, subscription);
+  const usage = closingUsage(
+    account,
+    subscription,
+    subscription.items.data,
+    account.readings.finalInvoiceSeesLateUsage,
+  );
+  if (!isInvoiced)
+    account.invoiceItems = account.invoiceItems.filter(
+      (item) => item.invoice !== null || item.internal.subscription !== subscription.id,
+    );
+  else if (pending.length + usage().length > 0)
+    draftInvoice(account, subscription, "subscription_cycle", usage, pending);
+  return account.emit(
+    "customer.subscription.deleted",
+    Object.assign(subscription, { status: "canceled", ended_at: account.now(), schedule: null }),
+  );
+}
+
+export function deleteCustomer(account: Account, id: string): object {
+  account.requireCustomer(id);
+  for (const each of account.subscriptions)
+    if (each.customer === id && !hasEnded(each)) endSubscription(account, each, false);
+  found(account.customers, "customer", id).deleted = true;
+  return account.emit("customer.deleted", { id, object: "customer", deleted: true }).data.object;
+}

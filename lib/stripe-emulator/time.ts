@@ -1,0 +1,103 @@
+import type { Account } from "./account.ts";
+import { close, draftInvoice, finalize, paymentOf, subscriptionOf } from "./invoices.ts";
+import { feeLines, pendingItemsOf } from "./lines.ts";
+import type { Invoice, Subscription } from "./objects.ts";
+import { PAYMENT_WAIT, periodAt, periodEnd } from "./periods.ts";
+import { enterPhase, releaseSchedule } from "./schedules.ts";
+import { closingUsage, discardPendingUpdate, endSubscription, hasEnded } from "./subscriptions.ts";
+
+/* What Stripe does by itself as time passes. */
+
+type Task = readonly [dueAt: number, run: () => unknown];
+
+/** Runs everything that is due, in order, each as of its own time. Each task removes itself or moves to a later time. */
+export function catchUp(account: Account): void {
+  const now = account.now();
+  try {
+    for (;;) {
+      let next: Task | undefined;
+      for (const task of tasksOf(account)) if (task[0] < (next?.[0] ?? now + 1)) next = task;
+      if (next === undefined) return;
+      account.dueAt = next[0];
+      next[1]();
+    }
+  } finally {
+    account.dueAt = null;
+  }
+}
+
+/** Of two tasks with the same time, the first one here runs first. */
+function* tasksOf(account: Account): Generator<Task> {
+  for (const session of account.sessions)
+    if (session.status === "open") yield [session.expires_at, () => (session.status = "expired")];
+  for (const invoice of account.invoices)
+    if (invoice.automatically_finalizes_at !== null)
+      yield [invoice.automatically_finalizes_at, () => endDraft(account, invoice)];
+  for (const subscription of account.subscriptions) {
+    if (hasEnded(subscription)) continue;
+    const {
+      status,
+      pending_update: pending,
+      latest_invoice: invoice,
+      cancel_at: cancelAt,
+      schedule,
+    } = subscription;
+    if (pending !== null) yield [pending.expires_at, () => discardPendingUpdate(account, subscription)];
+    if (
+      invoice?.status === "open" &&
+      paymentOf(account, invoice)?.payment.payment_intent.status !== "processing"
+    ) {
+      if (status === "incomplete")
+        yield [invoice.created + PAYMENT_WAIT, () => close(account, invoice, "void")];
+      if (status === "active" && invoice.due_date !== null)
+        yield [invoice.due_date, () => account.update(subscription, { status: "past_due" })];
+    }
+    if (cancelAt !== null) yield [cancelAt, () => endSubscription(account, subscription, true)];
+    yield [
+      Math.min(periodEnd(subscription, "min"), schedule?.current_phase.end_date ?? Infinity),
+      () => advance(account, subscription),
+    ];
+  }
+}
+
+function endDraft(account: Account, invoice: Invoice): void {
+  const { status, pause_collection: pause } = subscriptionOf(invoice) ?? {};
+  if (status === "unpaid" || pause?.behavior === "keep_as_draft") invoice.automatically_finalizes_at = null;
+  else finalize(account, invoice);
+}
+
+/** Ends a period, a phase or both. A renewal bills the last period's usage and the next period's fees. */
+function advance(account: Account, subscription: Subscription): void {
+  const now = account.now();
+  const { billing_cycle_anchor: anchor, items, schedule } = subscription;
+  const ended = items.data.filter((item) => item.current_period_end === now);
+  const isRenewal = ended.length > 0;
+  const usage = closingUsage(account, subscription, ended);
+  items.data = items.data.map((item) =>
+    ended.includes(item)
+      ? {
+          ...item,
+          current_period_start: now,
+          current_period_end: periodAt(anchor, item.price.recurring, now).end,
+          internal: undefined,
+        }
+      : item,
+  );
+  if (isRenewal && subscription.status === "trialing") subscription.status = "active";
+  if (schedule?.current_phase.end_date === now) {
+    const phase = schedule.phases.find(({ start_date: start }) => start === now);
+    if (phase) enterPhase(account, schedule, phase, isRenewal);
+    else releaseSchedule(account, schedule);
+  }
+  if (isRenewal && subscription.status !== "paused") {
+    const fees = feeLines(account, subscription);
+    draftInvoice(
+      account,
+      subscription,
+      "subscription_cycle",
+      () => [...fees, ...usage()],
+      pendingItemsOf(account, subscription),
+    );
+  }
+  account.update(subscription, {});
+}

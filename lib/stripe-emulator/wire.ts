@@ -1,0 +1,136 @@
+import { z } from "zod";
+
+/* Stripe's wire format: form-encoded parameters, errors, lists and expansion. */
+
+/** A request that Stripe would answer with an error. */
+export class Refusal extends Error {
+  constructor(
+    message: string,
+    readonly code?: string,
+  ) {
+    super(message);
+  }
+}
+
+export const failure = (status: number, message: string, code?: string): Response =>
+  Response.json(
+    { error: { type: status < 500 ? "invalid_request_error" : "api_error", message, code } },
+    { status },
+  );
+
+export function found<Row extends { id: string }>(
+  rows: readonly Row[],
+  name: string,
+  id: string | undefined,
+): Row {
+  const row = rows.find((each) => each.id === id);
+  if (row === undefined) throw new Refusal(`No such ${name}: '${id}'`, "resource_missing");
+  return row;
+}
+
+type Tree = { [key: string]: Tree | string };
+
+/** Decodes names such as `items[0][price]`. An array stays an object with numbers as keys. */
+export function decodeForm(form: URLSearchParams): Tree {
+  const root: Tree = Object.create(null);
+  for (const [name, value] of form) {
+    const path = name.replaceAll("]", "").split("[");
+    const last = path.pop();
+    let node = root;
+    for (const key of path) {
+      const child: Tree | string = (node[key] ??= Object.create(null));
+      if (typeof child === "string") throw new Refusal(`Invalid object: ${name}`);
+      node = child;
+    }
+    node[last || Object.keys(node).length] = value;
+  }
+  return root;
+}
+
+export const text = z.string().min(1);
+export const integer = z
+  .string()
+  .regex(/^\d{1,15}$/, "must be a whole number")
+  .transform(Number);
+export const flag = z.enum(["true", "false"]).transform((value) => value === "true");
+export const toggle = z.strictObject({ enabled: flag });
+export const metadata = z.record(z.string().max(40), z.string().max(500));
+export const paging = { limit: integer.pipe(z.number().min(1).max(100)), starting_after: text };
+
+/** An empty string is an empty array. */
+export const arrayOf = <Value>(item: z.ZodType<Value>): z.ZodType<Value[]> =>
+  z.preprocess(
+    (value) => (value === "" || (typeof value === "object" && value !== null) ? Object.values(value) : value),
+    z.array(item),
+  );
+
+/** An object whose fields are all optional. `extend` adds the required ones. */
+export const optional = <Shape extends z.ZodRawShape>(
+  shape: Shape,
+): ReturnType<typeof z.strictObject<{ -readonly [Key in keyof Shape]: z.ZodOptional<Shape[Key]> }>> =>
+  z.strictObject(shape).partial();
+
+export function parse<Value>(schema: z.ZodType<Value>, params: unknown): Value {
+  const { success, data, error } = schema.safeParse(params);
+  if (success) return data;
+  const unknown = error.issues.find((issue) => issue.code === "unrecognized_keys");
+  if (unknown !== undefined)
+    throw new Refusal(
+      `Received unknown parameter: ${[...unknown.path, unknown.keys[0]].join(".")}`,
+      "parameter_unknown",
+    );
+  throw new Refusal(
+    error.issues.map(({ path, message }) => `Invalid ${path.join(".")}: ${message}`).join("; "),
+  );
+}
+
+const PAGE_DEFAULT = 10;
+
+export function page(
+  all: readonly { id: string }[],
+  { limit = PAGE_DEFAULT, starting_after: after }: { limit?: number; starting_after?: string } = {},
+): object {
+  const rest = after === undefined ? all : all.slice(all.indexOf(found(all, "object", after)) + 1);
+  return { object: "list", data: rest.slice(0, limit), has_more: rest.length > limit };
+}
+
+const REFERENCES = new Set([
+  "charge",
+  "invoice",
+  "latest_charge",
+  "latest_invoice",
+  "payment_intent",
+  "schedule",
+  "subscription",
+]);
+/** Stripe's limit. `data` counts as a level. */
+const EXPAND_LEVELS_MAX = 4;
+
+export function checkExpansion(path: string): void {
+  const keys = path.split(".");
+  const last = keys.at(-1) ?? "";
+  if (keys.length > EXPAND_LEVELS_MAX)
+    throw new Refusal(`You cannot expand more than ${EXPAND_LEVELS_MAX} levels: ${path}`);
+  if (last !== "tiers" && !REFERENCES.has(last))
+    throw new Refusal(`This property cannot be expanded: ${path}`);
+}
+
+/** A copy as Stripe sends it: references are ids and `tiers` is absent, unless `expand` names them. */
+export function toWire(object: object, expand: readonly string[] = []): object {
+  if (Array.isArray(object))
+    return object.map((each) => (typeof each === "object" ? toWire(each, expand) : each));
+  const copy: Record<string, unknown> = {};
+  for (const [key, value] of Object.entries(object)) {
+    const below = expand
+      .filter((path) => `${path}.`.startsWith(`${key}.`))
+      .map((path) => path.slice(key.length + 1));
+    if (typeof value !== "object" || value === null) copy[key] = value;
+    else if (key === "internal" || (key === "tiers" && below.length === 0)) continue;
+    else if (REFERENCES.has(key) && below.length === 0) copy[key] = value.id;
+    else if (key === "lines") copy[key] = toWire(page(value.data), below);
+    else if (key === "items" && "data" in value)
+      copy[key] = toWire(page(value.data, { limit: Infinity }), below);
+    else copy[key] = toWire(value, below);
+  }
+  return copy;
+}
