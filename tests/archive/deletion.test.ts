@@ -175,6 +175,36 @@ test.each([
   await expectWhole();
 });
 
+test("one run reports every wrong total, and a resolved review covers only the difference that it showed", async () => {
+  const { backend, archive, live, operator, use, grant, passDays } = await openArchive();
+  await grant("pack", 500);
+  await use(200);
+  await passDays(41);
+  const damage = async (table: string) => {
+    const { _id, usedUnits } = (await backend.readAll<Doc<"grants">>(table))[0]!;
+    await backend.patchRow(_id, { usedUnits: usedUnits + 7 });
+  };
+  const resolveAll = async () => {
+    await expect(archive()).rejects.toThrow("archive_mismatch");
+    const reviews = await backend.readAll<Doc<"reviews">>("reviews");
+    const open = reviews.filter(({ kind, status }) => kind === "archive_mismatch" && status === "open");
+    for (const { _id } of open)
+      await operator(`POST /ops/reviews/${_id}/decide`, { decision: "accept", note: "Checked" });
+    return open.map(({ detail }) => /usedUnits \S\d+/.exec(detail)?.[0]);
+  };
+  await damage("grants");
+  await damage("budgets");
+  expect.soft(await resolveAll()).toEqual(["usedUnits +7", "usedUnits +7"]);
+  await damage("grants");
+  expect(await resolveAll()).toEqual(["usedUnits +14"]);
+  await use(150);
+  await archive();
+  expect(await live()).toMatchObject([{ prepaidUnits: 50 }]);
+  // The checkpoints still hold the right sums.
+  expect(await operator("POST /ops/audit")).toMatchObject({ repaired: 2 });
+  expect(await backend.readAll("grants")).toMatchObject([{ usedUnits: 150 }]);
+});
+
 test("over a year, the database keeps only the window's detail", async () => {
   const { use, events, passDays, archive, backend, expectWhole, filed } = await openArchive();
   const counts: number[][] = [];

@@ -1,5 +1,5 @@
 import { type Infer, v } from "convex/values";
-import { budgetDiffers, recomputeBudget } from "../../../lib/gate/audit";
+import { recomputeBudget } from "../../../lib/gate/audit";
 import type { Parts } from "../../../lib/ledger/parts";
 import { SECOND_MS } from "../../../lib/shared/durations";
 import { internal } from "../../_generated/api";
@@ -33,6 +33,8 @@ type Reader = Pick<QueryCtx, "db">;
 const WORK_MS = 3 * SECOND_MS;
 /** Per query. Each takes four of a function's 4,096 reads. */
 const TARGETS_MAX = 500;
+/** Per run. Each review also queues alerts and webhooks. */
+const REVIEWS_MAX = 20;
 
 /** A total, and the creation time of its newest row that is to be deleted. */
 export const needValidator = v.object({
@@ -67,10 +69,12 @@ async function isSummarized(ctx: Reader, { target, time }: Need): Promise<boolea
   return target.kind !== "budget" || (await isSummaryPinnedPast(ctx, target, time));
 }
 
+const mismatchValidator = v.object({ ...needValidator.fields, difference: v.string() });
+
 const comparedValidator = v.object({
   /** How many of the needs were compared. 0 if the first has too many rows after its checkpoint. */
   count: v.number(),
-  differing: v.array(needValidator),
+  differing: v.array(mismatchValidator),
   toSum: v.array(sumTargetValidator),
   toSummarize: v.array(needValidator),
 });
@@ -93,7 +97,7 @@ export async function advanceCheckpoints(ctx: ActionCtx, all: readonly Need[]): 
       if (page.count === 0)
         refuse("invalid", `Account ${first.accountId} has too much new usage to compare. Try again later`);
     }
-    if (page.differing.length > 0 && (await ctx.runMutation(report, { needs: page.differing })))
+    if (page.differing.length > 0 && (await ctx.runMutation(report, { mismatches: page.differing })))
       refuse("invalid", "A total differs from its entries. Resolve the archive_mismatch review to continue");
     await saveCheckpoints(ctx, page.toSum);
     if (page.toSum.length > 0 && isTimeUp()) return false;
@@ -119,7 +123,8 @@ export const compare = internalQuery({
       if (summed === null) break;
       rowsLeft -= summed.rows.length;
       page.count += 1;
-      if (await differs(ctx, need.target, summed)) page.differing.push(need);
+      const difference = await differenceOf(ctx, need.target, summed);
+      if (difference !== "") page.differing.push({ ...need, difference });
       if (summed.rows.some((row) => row._creationTime <= need.time)) page.toSum.push(need.target);
       if (!(await isSummarized(ctx, need))) page.toSummarize.push(need);
     }
@@ -127,31 +132,55 @@ export const compare = internalQuery({
   },
 });
 
-async function differs(ctx: Reader, target: SumTarget, summed: Parts): Promise<boolean> {
-  if (target.kind === "balance") return (await ctx.db.get(target.balanceId))?.usedUnits !== summed.units;
+/** How far a total is from its rows, such as "usedUnits +7". Empty if they agree. New usage does not change it. */
+async function differenceOf(ctx: Reader, target: SumTarget, summed: Parts): Promise<string> {
+  if (target.kind === "balance")
+    return describe(["usedUnits"], await ctx.db.get(target.balanceId), { usedUnits: summed.units });
   if (target.kind === "budget") {
     const stored = await findBudget(ctx, target.accountId, target.feature, target.cycle);
-    return budgetDiffers(stored && { ...stored, heldUnits: 0 }, recomputeBudget(summed, [], target.cycle));
+    return describe(
+      ["usedUnits", "includedUnits", "prepaidUnits"],
+      stored,
+      recomputeBudget(summed, [], target.cycle),
+    );
   }
   const counter = await ctx.db
     .query("shards")
     .withIndex("by_meter_shard", (q) => q.eq("meterId", target.meterId).eq("shard", target.shard))
     .unique();
-  return (counter?.units ?? 0) !== summed.units;
+  return describe(["units"], counter, summed);
 }
 
-/** Returns whether a review is open. One that an operator has resolved no longer stops the archive. */
+function describe<Field extends string>(
+  fields: readonly Field[],
+  stored: Partial<Record<NoInfer<Field>, number>> | null,
+  expected: Partial<Record<NoInfer<Field>, number>>,
+): string {
+  return fields
+    .flatMap((field) => {
+      const excess = (stored?.[field] ?? 0) - (expected[field] ?? 0);
+      return excess === 0 ? [] : `${field} ${excess > 0 ? "+" : ""}${excess}`;
+    })
+    .join(", ");
+}
+
+/**
+ * Returns whether a review is open. A resolved review accepts only the difference that it showed. Archiving does not hide
+ * that difference from later checks, because a checkpoint is the sum of the rows and not a copy of the total.
+ */
 export const report = internalMutation({
-  args: { needs: v.array(needValidator) },
+  args: { mismatches: v.array(mismatchValidator) },
   returns: v.boolean(),
-  handler: async (ctx, { needs }): Promise<boolean> => {
-    for (const { target, accountId } of needs) {
-      const [kind, subject] = ["archive_mismatch" as const, storedName(target)];
-      const detail = `The ${target.kind} ${subject} differs from the sum of its entries.`;
+  handler: async (ctx, { mismatches }): Promise<boolean> => {
+    let open = 0;
+    for (const { target, accountId, difference } of mismatches) {
+      const [kind, subject] = ["archive_mismatch" as const, `${storedName(target)} ${difference}`];
+      const detail = `The ${target.kind} ${storedName(target)} differs from the sum of its entries: ${difference}.`;
       await openReviewOnce(ctx, { kind, subject, accountId, detail, nowMs: Date.now() });
-      if ((await findOpenReview(ctx, kind, subject)) !== null) return true;
+      if ((await findOpenReview(ctx, kind, subject)) !== null) open += 1;
+      if (open === REVIEWS_MAX) break;
     }
-    return false;
+    return open > 0;
   },
 });
 
