@@ -9,8 +9,11 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
+import { type FunctionReference, getFunctionName } from "convex/server";
 import { expect, test } from "vitest";
 import type { Doc } from "../../convex/_generated/dataModel";
+import type { ActionCtx } from "../../convex/_generated/server";
+import { advanceCheckpoints } from "../../convex/model/archive/checkpoints";
 import type { Batch } from "../../lib/archive/rules.ts";
 import { DAY_MS } from "../../lib/shared/durations.ts";
 import { openArchive } from "./archive-world.ts";
@@ -204,6 +207,27 @@ test("one run reports every wrong total, and a resolved review covers only the d
   expect(await operator("POST /ops/audit")).toMatchObject({ repaired: 2 });
   expect(await backend.readAll("grants")).toMatchObject([{ usedUnits: 150 }]);
 });
+
+test("the checkpoint of a grant that gains over 2,000 draws a minute is ready in one attempt", async () => {
+  const { backend, grant, use, events, passDays } = await openArchive();
+  await grant("pack", 1_000_000);
+  await use(200);
+  await passDays(41);
+  const traffic = () => events(100).then(() => backend.advanceMs(2_500));
+  for (let count = 0; count < 25; count += 1) await traffic();
+  const {
+    _id: balanceId,
+    accountId,
+    _creationTime: time,
+  } = (await backend.readAll<Doc<"grants">>("grants"))[0]!;
+  const ctx = {
+    runQuery: (query: FunctionReference<"query">, args: never) => backend.query(getFunctionName(query), args),
+    runMutation: (mutation: FunctionReference<"mutation">, args: never) =>
+      traffic().then(() => backend.mutation(getFunctionName(mutation), args)),
+  } as unknown as ActionCtx;
+  const need = { target: { kind: "balance" as const, balanceId }, accountId, time };
+  expect(await advanceCheckpoints(ctx, [need])).toBe(true);
+}, 120_000);
 
 test("over a year, the database keeps only the window's detail", async () => {
   const { use, events, passDays, archive, backend, expectWhole, filed } = await openArchive();

@@ -59,8 +59,9 @@ export async function sumEntries(
 export async function catchUpSum(ctx: ActionCtx, target: SumTarget, progress: Progress): Promise<boolean> {
   while (!progress.isTimeUp()) {
     const rows: number = await ctx.runMutation(internal.model.ledger.entrySums.advance, { target });
-    if (rows === 0) return true;
-    await progress.onRows?.(rows);
+    if (rows > 0) await progress.onRows?.(rows);
+    // A short page has reached the recent rows. Under steady traffic, a few more settle before every call.
+    if (rows < ENTRIES_MAX / 2) return true;
   }
   return false;
 }
