@@ -1,5 +1,6 @@
 import { v } from "convex/values";
 import { must } from "../lib/shared/assert";
+import { EMPTY_BREAKDOWN } from "../lib/usage/summary";
 import { internal } from "./_generated/api";
 import { internalMutation } from "./_generated/server";
 import { accountSubject } from "./model/catalog/history";
@@ -12,6 +13,8 @@ import { findLiveKeys } from "./lib/lookups";
  */
 
 const BATCH = 200;
+/** A summary has up to 500 labels. */
+const SUMMARY_BATCH = 10;
 
 export const revokeKeys = internalMutation({
   args: { accountId: v.id("accounts") },
@@ -94,6 +97,27 @@ export const eraseQuantities = internalMutation({
   handler: async (ctx, { accountId }): Promise<null> => {
     if (await eraseItems(ctx, accountId, BATCH))
       await ctx.scheduler.runAfter(0, internal.tombstone.eraseQuantities, { accountId });
+    return null;
+  },
+});
+
+/** Summaries outlast archived entries. A model's name is not personal, and older summaries have it only as a label. */
+export const eraseSummaryLabels = internalMutation({
+  args: { accountId: v.id("accounts"), cursor: v.union(v.string(), v.null()) },
+  returns: v.null(),
+  handler: async (ctx, { accountId, cursor }): Promise<null> => {
+    const page = await ctx.db
+      .query("usageSummaries")
+      .withIndex("by_account_feature_cycle", (q) => q.eq("accountId", accountId))
+      .paginate({ numItems: SUMMARY_BATCH, cursor });
+    for (const { _id, dimension } of page.page) {
+      if (dimension.startsWith("metadata.") && dimension !== "metadata.model")
+        await ctx.db.patch(_id, EMPTY_BREAKDOWN);
+    }
+    if (!page.isDone) {
+      const next = { accountId, cursor: page.continueCursor };
+      await ctx.scheduler.runAfter(0, internal.tombstone.eraseSummaryLabels, next);
+    }
     return null;
   },
 });

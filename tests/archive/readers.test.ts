@@ -137,6 +137,17 @@ test("a deleted customer's labels reach no new file or summary", async () => {
   expect(JSON.stringify([filed(), await backend.readAll("usageSummaries")])).not.toContain("ann@");
 });
 
+test("deleting a customer erases the labels in the summaries of its archived usage", async () => {
+  const { service, events, passDays, archive, backend } = await openArchive();
+  await events(25, (index) => ({ metadata: { [`key${index}`]: "ann@example.com" } }));
+  await passDays(41);
+  await archive();
+  await service("DELETE /customers/acme");
+  await backend.advanceMs(MINUTE_MS);
+  const summaries = await backend.readAll<Doc<"usageSummaries">>("usageSummaries");
+  expect(summaries.flatMap(({ groups }) => groups)).toEqual([{ key: "2026-10-10", units: 75, count: 25 }]);
+});
+
 test("a spooled click from an archived day is not counted again", async () => {
   const { acme, backend, passDays, archive, live, expectWhole } = await openArchive();
   const { link } = await acme("POST /links", { target: "https://example.com/" });

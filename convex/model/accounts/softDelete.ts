@@ -43,6 +43,14 @@ export async function buryAccount(
     await ctx.scheduler.runAfter(0, internal.tombstone.eraseEarlierTerms, { accountId: account._id });
   if ((await quantitiesOf(ctx, account._id)).length > 0)
     await ctx.scheduler.runAfter(0, internal.tombstone.eraseQuantities, { accountId: account._id });
+  const summaries = ctx.db
+    .query("usageSummaries")
+    .withIndex("by_account_feature_cycle", (q) => q.eq("accountId", account._id));
+  if ((await summaries.first()) !== null)
+    await ctx.scheduler.runAfter(0, internal.tombstone.eraseSummaryLabels, {
+      accountId: account._id,
+      cursor: null,
+    });
   return { ...account, ...fields };
 }
 
