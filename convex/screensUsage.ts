@@ -12,8 +12,7 @@ import { findAccount } from "./lib/lookups";
 import { meteredFeatures } from "./model/catalog/features";
 import { findAgreement, ledgerSumOf, reportStateOf } from "./model/ledger/meterState";
 import { lastSentValidator, meterProofValidator, proofOf } from "./model/metering/meterStatus";
-import { archivedDays } from "./model/ledger/summaries";
-import { archivedBeforeMs } from "./model/records/archiveCut";
+import { archivedBeforeMs, cutFields } from "./model/records/archiveCut";
 
 /** Usage over a cycle, for its chart, and the meters that it is billed by. */
 
@@ -35,6 +34,7 @@ const daysValidator = v.object({
   /** Units that were settled; days without any are left out. */
   days: v.array(v.object({ day: v.number(), units: v.number() })),
   nextFromMs: v.union(v.number(), v.null()),
+  ...cutFields,
 });
 
 /**
@@ -65,19 +65,6 @@ async function readDays(
   accountId: Id<"accounts">,
   { cycle: { name, startMs }, fromMs, untilMs, feature = FEATURE_TOKENS }: ObjectType<typeof spanArgs>,
 ): Promise<Infer<typeof daysValidator>> {
-  const cutMs = await archivedBeforeMs(ctx, fromMs);
-  const archived = cutMs === undefined ? null : await archivedDays(ctx, { accountId, feature, cycle: name });
-  if (cutMs !== undefined && archived !== null) {
-    // Only sums by UTC day are left. Each counts at the start of its day.
-    const endMs = untilMs ?? Infinity;
-    const sums = archived
-      .map(({ key, units }) => ({ atMs: Math.max(startMs, Date.parse(key)), units }))
-      .filter(({ atMs }) => atMs >= fromMs && atMs < Math.min(cutMs, endMs));
-    return {
-      days: [...unitsByDay(sums, startMs, sums.length).days],
-      nextFromMs: cutMs < endMs ? cutMs : null,
-    };
-  }
   const rows = await ctx.db
     .query("entries")
     .withIndex("by_account_feature_cycle", (q) =>
@@ -94,7 +81,7 @@ async function readDays(
     startMs,
     ROWS_MAX,
   );
-  return { days: [...days], nextFromMs };
+  return { days: [...days], nextFromMs, archivedBeforeMs: await archivedBeforeMs(ctx, fromMs) };
 }
 
 /**

@@ -60,8 +60,9 @@ test("a cycle that crosses the cut keeps its statement, summaries and grants, an
     expect([path, await backend.query(path, args)]).toMatchObject([path, { archivedBeforeMs: CUT_MS }]);
   const span = { cycle: { name: "2026-10", startMs: START_MS }, fromMs: START_MS, untilMs: null };
   expect(await backend.query("screensUsage:byDay", { ...asAcme, ...span })).toEqual({
-    days: [{ day: 0, units: 430 }],
-    nextFromMs: CUT_MS,
+    days: [{ day: 5, units: 70 }],
+    nextFromMs: null,
+    archivedBeforeMs: CUT_MS,
   });
 });
 

@@ -166,14 +166,6 @@ export async function isSummaryPinnedPast(ctx: Reader, id: BudgetId, creationTim
   return first?.isPinned === true && first.untilCreationTime > creationTime;
 }
 
-/** A budget's usage by UTC day, from its checkpoint and the page after it. Null unless some of its entries are archived. */
-export async function archivedDays(ctx: Reader, id: BudgetId): Promise<Group[] | null> {
-  const stored = await checkpointsOf(ctx, id);
-  if (!stored[0]?.isPinned) return null;
-  const { rows } = await readEntries(ctx, id, stored[0].untilCreationTime, Infinity);
-  return [...daysOf(stored), ...groupsOf(rows, "day")];
-}
-
 /** Reads only old entries, so it never conflicts with new usage. Returns whether there are more pages. */
 async function addPage(ctx: MutationCtx, id: BudgetId, nowMs: number): Promise<boolean> {
   const stored = await checkpointsOf(ctx, id);
