@@ -26,6 +26,7 @@ const OPTIONS = {
     type: "boolean",
     help: "continue if the last finished day's file is missing or changed",
   },
+  "rewrite-unfinished": { type: "boolean", help: "replace the lost file of an unfinished day" },
   verify: { type: "boolean", help: "only compare every archived day's file with its recorded SHA-256" },
   ...SERVER_OPTIONS,
 } as const;
@@ -36,7 +37,13 @@ Archived records cannot be put back, so try --dry-run first.
 It is safe to stop and repeat. Without --data-dir, the operator key is read from HOLDFAST_OPERATOR_KEY if that is set.`;
 
 await runCommand("archive", USAGE, OPTIONS, async (options) => {
-  const { to, verify, "keep-days": keepDays, "dry-run": dryRun } = options;
+  const {
+    to,
+    verify,
+    "keep-days": keepDays,
+    "dry-run": dryRun,
+    "rewrite-unfinished": rewriteUnfinished,
+  } = options;
   if (!to) throw usageError("--to is required (see --help)");
   if (keepDays === undefined && !verify) throw usageError("--keep-days is required (see --help)");
   if (keepDays !== undefined && verify) throw usageError("--verify archives nothing, so omit --keep-days");
@@ -50,7 +57,7 @@ await runCommand("archive", USAGE, OPTIONS, async (options) => {
     checkDestination(to);
     if (!options["skip-last-file"]) await checkLastFile(server, folder);
     const clock = clockOf(options["data-dir"] ?? ".holdfast");
-    return await archive(server, folder, { keepDays, dryRun, nowMs: () => clock.nowMs() });
+    return await archive(server, folder, { keepDays, dryRun, rewriteUnfinished, nowMs: () => clock.nowMs() });
   } catch (cause) {
     const isFileError = cause instanceof Error && "syscall" in cause;
     if (!isFileError && !(cause instanceof ArchiveError)) throw cause;

@@ -3,9 +3,9 @@ import {
   type ArchivedDay,
   archivedDayValidator,
   batchValidator,
-  dayFileValidator,
   linePageValidator,
   pageRequestValidator,
+  recordingValidator,
 } from "../../lib/archive/rules";
 import { operatorAction, operatorMutation, operatorQuery } from "../lib/functions";
 import { listDays, recordDay } from "../model/archive/days";
@@ -39,7 +39,7 @@ export const page = operatorQuery({
 });
 
 export const record = operatorMutation({
-  args: dayFileValidator.fields,
+  args: recordingValidator.fields,
   returns: archivedDayValidator,
   handler: (ctx, file) => recordDay(ctx, file, ctx.actor, Date.now()),
 });

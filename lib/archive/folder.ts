@@ -44,7 +44,9 @@ export class ArchiveFolder implements ArchiveStore {
       const copy = existsSync(file) ? file : partial;
       await flush(copy);
       if ((await sha256Of(textOf(copy))) !== written.digest("hex"))
-        throw new ArchiveError(`${copy} differs from that day's rows in the database; move it elsewhere`);
+        throw new ArchiveError(
+          `${copy} differs from that day's rows in the database; move it to another folder and keep it, because it may be the only copy of some rows`,
+        );
       if (copy === partial) await rename(partial, file);
       await flush(this.path);
     } finally {
@@ -57,7 +59,8 @@ export class ArchiveFolder implements ArchiveStore {
     const file = this.fileOf(recorded.dayMs);
     const version = versionOf(file);
     const fault = await this.faultOf(recorded);
-    if (fault !== null) throw new ArchiveError(`${fault}; put the original back`);
+    if (fault !== null)
+      throw new ArchiveError(`${fault}; put the original back, or use --rewrite-unfinished if it is lost`);
     let rest = "";
     for await (const text of textOf(file)) {
       const lines = (rest + text).split("\n");

@@ -37,8 +37,15 @@ export const pageRequestValidator = v.object({
 });
 export type PageRequest = Infer<typeof pageRequestValidator>;
 
-export const dayFileValidator = archivedDayValidator.pick("dayMs", "sha256", "lines");
+const dayFileValidator = archivedDayValidator.pick("dayMs", "sha256", "lines");
 export type DayFile = Infer<typeof dayFileValidator>;
+
+export const recordingValidator = v.object({
+  ...dayFileValidator.fields,
+  /** The SHA-256 of an unfinished day's lost file. */
+  replaces: v.optional(v.string()),
+});
+export type Recording = Infer<typeof recordingValidator>;
 
 export const batchValidator = v.object({
   dayMs: v.number(),

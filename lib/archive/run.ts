@@ -10,6 +10,7 @@ import {
   endOf,
   type LinePage,
   type PageRequest,
+  type Recording,
 } from "./rules.ts";
 
 /**
@@ -26,7 +27,7 @@ const ATTEMPTS_MAX = 1_000;
 export interface ArchiveServer {
   readonly status: () => Promise<{ nowMs: number; days: ArchivedDay[] }>;
   readonly page: (request: PageRequest) => Promise<LinePage>;
-  readonly record: (file: DayFile) => Promise<ArchivedDay>;
+  readonly record: (file: Recording) => Promise<ArchivedDay>;
   readonly remove: (batch: Batch) => Promise<ArchivedDay>;
 }
 
@@ -40,6 +41,8 @@ export interface ArchiveStore {
 export interface RunOptions {
   readonly keepDays: number;
   readonly dryRun?: boolean;
+  /** Gives up the file of an unfinished day, and writes its remaining rows to a new one. */
+  readonly rewriteUnfinished?: boolean;
   nowMs(): number;
   /** `total` is null while the day is being read from the server. */
   onProgress?(dayMs: number, done: number, total: number | null): void;
@@ -65,6 +68,10 @@ export async function runArchive(
   const finished: ArchivedDay[] = [];
   const last = status.days.at(-1);
   let day = last !== undefined && last.doneLines < last.lines ? last : await next(endOf(last));
+  if (day === last && options.rewriteUnfinished && endOf(last) <= beforeMs) {
+    const request = { fromMs: endOf(status.days.at(-2)), beforeMs: endOf(last) };
+    day = await copyNextDay(server, store, request, options, last);
+  }
   while (day !== null && endOf(day) <= beforeMs) {
     if (!options.dryRun) day = await removeDay(server, store, day, options);
     finished.push(day);
@@ -79,9 +86,11 @@ async function copyNextDay(
   store: ArchiveStore,
   request: PageRequest,
   options: RunOptions,
+  lost?: DayFile,
 ): Promise<ArchivedDay | null> {
   let page = await server.page(request);
-  const { dayMs } = page;
+  // A day that has no entry or job left gets an empty file.
+  const { dayMs } = lost ?? page;
   if (dayMs === null) return null;
   let lines = 0;
   const pages = (async function* (): AsyncGenerator<string[]> {
@@ -94,7 +103,8 @@ async function copyNextDay(
       if (page.dayMs !== dayMs) throw new ArchiveError(`${dayName(dayMs)} changed while it was read`);
     }
   })();
-  if (!options.dryRun) return await server.record(await store.write(dayMs, pages));
+  if (!options.dryRun)
+    return await server.record({ ...(await store.write(dayMs, pages)), replaces: lost?.sha256 });
   for await (const _ of pages);
   return { dayMs, sha256: "", lines, doneLines: 0, keptLines: 0 };
 }

@@ -4243,6 +4243,10 @@ export interface Operations {
        * The number of lines in the file
        */
       lines: number;
+      /**
+       * The SHA-256 of the lost file of an unfinished day
+       */
+      replaces?: string;
     };
     output: {
       /**

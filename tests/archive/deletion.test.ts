@@ -105,6 +105,38 @@ test("a file that is removed during the deletion stops it", async () => {
   expect((await live()).length).toBeGreaterThan(50);
 });
 
+test("the remaining rows of an unfinished day whose file is lost get a new file, but only on request", async () => {
+  const { archive, server, live, file, filed, firstBatch, operator } = await openOld();
+  const batch = await firstBatch();
+  await server.remove({ ...batch, lines: batch.lines.slice(0, 1) });
+  const left = await live();
+  await expect(archive({ rewriteUnfinished: true })).rejects.toThrow("differs");
+  rmSync(file);
+  await expect(archive()).rejects.toThrow("is missing");
+  const other = { dayMs: batch.dayMs, sha256: "0".repeat(64), lines: 2 };
+  await expect(server.record(other)).rejects.toThrow("finished first");
+  const [day] = await archive({ rewriteUnfinished: true });
+  expect([day?.doneLines, await live(), filed().map(({ entry }) => entry)]).toEqual([2, [], left]);
+  await expect(server.record({ ...other, replaces: day!.sha256 })).rejects.toThrow("not the next day");
+  expect(await operator("POST /ops/audit")).toMatchObject({ repaired: 0 });
+});
+
+test("a day with only a cap window left gets an empty new file, and later days follow", async () => {
+  const { archive, server, use, passDays, path, live } = await openArchive();
+  await use(1);
+  await passDays(71);
+  await archive();
+  await use(2);
+  await passDays(1);
+  await use(3);
+  await passDays(41);
+  const remove = (batch: Batch) => server.remove({ ...batch, lines: batch.lines.slice(0, 1) }).then(kill);
+  await expect(archive({}, { remove })).rejects.toThrow("killed");
+  rmSync(join(path, "2026-12-20.ndjson.gz"));
+  expect(await archive({ rewriteUnfinished: true })).toMatchObject([{ lines: 0 }, { lines: 1 }]);
+  expect(await live()).toEqual([]);
+});
+
 test.skipIf(!existsSync("/dev/full"))("a full disk stops the run and leaves no file", async () => {
   const { archive, live, file, path } = await openOld();
   symlinkSync("/dev/full", `${file}.partial`);

@@ -1,10 +1,10 @@
 import {
   type ArchivedDay,
   type Batch,
-  type DayFile,
   dayName,
   endOf,
   KEEP_DAYS_MIN,
+  type Recording,
 } from "../../../lib/archive/rules";
 import { DAY_MS } from "../../../lib/shared/durations";
 import { checkUnits } from "../../../lib/shared/units";
@@ -33,7 +33,7 @@ export async function listDays(ctx: Reader): Promise<ArchivedDay[]> {
 
 export async function recordDay(
   ctx: MutationCtx,
-  file: DayFile,
+  file: Recording,
   actor: string,
   nowMs: number,
 ): Promise<ArchivedDay> {
@@ -44,13 +44,19 @@ export async function recordDay(
   if (outOfRange !== null) refuse("invalid", outOfRange.message);
   if (endOf(file) > nowMs - KEEP_DAYS_MIN * DAY_MS)
     refuse("invalid", `A day can be archived ${KEEP_DAYS_MIN} days after its end`);
-  if (last !== null && last.doneLines < last.lines)
-    refuse("invalid", `The archive of ${dayName(last.dayMs)} must be finished first`);
-  if (dayMs !== (await nextDayMs(ctx, endOf(last))))
+  const unfinished = last !== null && last.doneLines < last.lines ? last : null;
+  if (unfinished !== null && (unfinished.dayMs !== dayMs || unfinished.sha256 !== file.replaces))
+    refuse("invalid", `The archive of ${dayName(unfinished.dayMs)} must be finished first`);
+  if (unfinished === null && dayMs !== (await nextDayMs(ctx, endOf(last))))
     refuse("invalid", "This is not the next day to archive. Another run may have archived it");
   const day = { dayMs, sha256, lines, doneLines: 0, keptLines: 0 };
-  await ctx.db.insert("archives", day);
-  const details = { day: dayName(dayMs), lines };
+  if (unfinished === null) await ctx.db.insert("archives", day);
+  else await ctx.db.replace(unfinished._id, day);
+  const lost = unfinished && {
+    lostFile: unfinished.sha256,
+    lostLines: unfinished.doneLines - unfinished.keptLines,
+  };
+  const details = { day: dayName(dayMs), lines, ...lost };
   await recordAct(ctx, { actor, action: "day_archived", accountId: null, details, nowMs });
   return day;
 }

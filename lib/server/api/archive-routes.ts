@@ -76,7 +76,9 @@ export const archiveRoutes: readonly Route[] = [
     path: "/ops/archives",
     operationId: "recordArchive",
     summary: "Record a day's archive file",
-    body: dayFile,
+    body: dayFile.extend({
+      replaces: file.sha256.optional().describe("The SHA-256 of the lost file of an unfinished day"),
+    }),
     answers: {
       200: { description: "The day. Call this only through holdfast archive", schema: z.object(dayFields) },
     },
