@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { Doc } from "../../convex/_generated/dataModel";
 import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
-import { MINUTE_MS } from "../../lib/shared/durations.ts";
+import { DAY_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
 import { SERVER_SECRET, START_MS } from "../helpers/backend.ts";
 import { OPERATOR } from "../helpers/product.ts";
 import { openArchive } from "./archive-world.ts";
@@ -184,3 +184,53 @@ test.each([
   const reviews = await backend.readAll<Doc<"reviews">>("reviews");
   expect(reviews.filter(({ kind }) => kind === "archived_usage_not_moved")).toHaveLength(count);
 });
+
+/** Five months of usage with rollover, grants, a cap, backdated events, refunds and price changes. Returns each step's amounts. */
+async function amountsOverMonths(archives: boolean): Promise<unknown[]> {
+  const { acme, operator, backend, use, event, grant, usage, passDays, archive, live, expectWhole } =
+    await openArchive();
+  const amounts: unknown[] = [];
+  const cycles = new Set<string>();
+  const outcomes = new Set<unknown>();
+  const jobIds: string[] = [];
+  for (let step = 0; step < 30; step += 1) {
+    if (step % 11 === 0) {
+      const plan = {
+        name: "Pro",
+        limits: { tokens: null },
+        included: { tokens: 600 },
+        rollover: { tokens: 3 },
+        currency: "USD",
+        prices: { tokens: String(step + 1) },
+        caps: [{ key: "monthly", units: 100_000, per: "cycle" }],
+      };
+      outcomes.add((await operator("PUT /plans/pro", plan)).status);
+      await grant(`pack${step}`, 700);
+    }
+    const metadata = { member: `m${step % 3}` };
+    jobIds.push((await use(step % 12 === 1 ? 1_500 + 20 * step : 20 + step, { metadata })).job.id);
+    if (step >= 7) {
+      const atMs = backend.nowMs() - 34 * DAY_MS;
+      outcomes.add((await event(step, { atMs, metadata })).status);
+      if (step % 4 === 1)
+        outcomes.add((await acme("POST /usage/refunds", { jobId: jobIds[step - 7] })).status);
+    }
+    cycles.add((await usage()).cycle.name);
+    await passDays(5);
+    if (archives) await archive();
+    await expectWhole();
+    amounts.push(await usage());
+    for (const cycle of cycles) {
+      const { amount } = await acme(`GET /usage/statement?cycle=${cycle}`);
+      expect(amount).toMatch(/^\d/);
+      amounts.push(amount, await acme(`GET /usage/summary?cycle=${cycle}&groupBy=metadata.member`));
+    }
+  }
+  expect([...outcomes]).toEqual([200, "recorded"]);
+  expect((await live()).length < 30).toBe(archives);
+  return amounts;
+}
+
+test("a customer that is archived between its requests has the amounts of one that never is", async () => {
+  expect(await amountsOverMonths(true)).toEqual(await amountsOverMonths(false));
+}, 120_000);
