@@ -1,6 +1,7 @@
 import type { Answer } from "./answers.ts";
 import type { Feature, Plan } from "./catalogue.ts";
-import { html, page, type Html } from "./html.ts";
+import { html, type Html } from "../shared/html.ts";
+import { page } from "./html.ts";
 import type { Organization } from "./organizations.ts";
 import type { User } from "./users.ts";
 

@@ -1,5 +1,6 @@
 import type { Answer } from "./answers.ts";
-import { html, NOTHING, page, type Html } from "./html.ts";
+import { html, NOTHING, type Html } from "../shared/html.ts";
+import { page } from "./html.ts";
 import type { User } from "./users.ts";
 import { OPERATOR_PERMISSION } from "../kinde/permissions.ts";
 
