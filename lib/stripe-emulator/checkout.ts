@@ -19,7 +19,7 @@ import { createSubscription } from "./subscriptions.ts";
 import { Refusal } from "./wire.ts";
 
 /** What a session sells, with the amounts that are due at once. */
-function goodsOf(
+export function goodsOf(
   account: Account,
   params: SessionParams,
 ): { description: string; amount: number; currency: string }[] {

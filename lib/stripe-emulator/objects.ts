@@ -158,7 +158,6 @@ export interface Invoice extends Pick<
   | "post_payment_credit_notes_amount"
   | "pre_payment_credit_notes_amount"
   | "starting_balance"
-  | "status"
   | "status_transitions"
   | "subtotal"
   | "total"
@@ -167,6 +166,7 @@ export interface Invoice extends Pick<
   automatic_tax: { enabled: boolean };
   discounts: string[];
   lines: { data: Line[] };
+  status: Stripe.Invoice.Status;
   parent: {
     type: "subscription_details";
     subscription_details: { subscription: Subscription; metadata: Metadata };

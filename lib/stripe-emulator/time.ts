@@ -15,15 +15,20 @@ export function catchUp(account: Account): void {
   const now = account.now();
   try {
     for (;;) {
-      let next: Task | undefined;
-      for (const task of tasksOf(account)) if (task[0] < (next?.[0] ?? now + 1)) next = task;
-      if (next === undefined) return;
+      const next = nextTask(account);
+      if (next === undefined || next[0] > now) return;
       account.dueAt = next[0];
       next[1]();
     }
   } finally {
     account.dueAt = null;
   }
+}
+
+export function nextTask(account: Account): Task | undefined {
+  let next: Task | undefined;
+  for (const task of tasksOf(account)) if (task[0] < (next?.[0] ?? Infinity)) next = task;
+  return next;
 }
 
 /** Of two tasks with the same time, the first one here runs first. */

@@ -1,5 +1,6 @@
 import type { Stripe } from "stripe";
 import { isRecord, type ParsedBody, parseBody } from "../inbox/event.ts";
+import { SECOND_MS } from "../shared/durations.ts";
 import { parseJson } from "../shared/json.ts";
 
 /*
@@ -37,6 +38,9 @@ const SUBJECT_FIELDS = {
 } as const satisfies Partial<Record<Stripe.Event.Type, string>>;
 
 export const EVENT_TYPES: string[] = Object.keys(SUBJECT_FIELDS);
+
+/** How long a stored event waits, so that the events of one change share a read. */
+export const GATHER_MS = 2 * SECOND_MS;
 
 /** Holdfast's own event. It gives a read that no delivery asked for the inbox's retries. */
 const CHECK_TYPE = "holdfast.stripe_customer_check";

@@ -6,16 +6,29 @@ import type { Drain } from "../server/drain.ts";
 import { handleGateway } from "../server/gateway/handler.ts";
 import { gatewayContext, gatewayRoute } from "../server/gateway/route.ts";
 import type { GatewaySettings } from "../server/gateway/settings.ts";
-import { apiRoute, createFrontDoor, type FastRoute, openApiRoute } from "../server/http/fast-path.ts";
+import {
+  apiRoute,
+  createFrontDoor,
+  type FastRoute,
+  openApiRoute,
+  stripeWebhookRoute,
+} from "../server/http/fast-path.ts";
 import { keyGuard } from "../server/rate-limit/guards.ts";
+import { handleStripeWebhook } from "../server/webhooks/stripe.ts";
 
 /** The production routes of the API and the gateway, bound to one instance instead of the process's environment. */
-export function testFrontDoor(deps: ServerDeps, settings: GatewaySettings, drain: Drain): RequestListener {
+export function testFrontDoor(
+  deps: ServerDeps,
+  settings: GatewaySettings,
+  drain: Drain,
+  env: Readonly<Record<string, string>>,
+): RequestListener {
   const keys = keyGuard(createKeyOwners(() => deps));
   const handle: FastRoute["handle"] = (request) => handleApi(request, deps);
   const routes: FastRoute[] = [
     { ...openApiRoute, handle },
     { ...apiRoute, handle, guard: keys },
+    { matches: stripeWebhookRoute.matches, handle: (request) => handleStripeWebhook(request, deps, env) },
     {
       ...gatewayRoute(keys, () => settings),
       handle: (request, visit) => handleGateway(request, deps, gatewayContext(visit, settings, drain)),

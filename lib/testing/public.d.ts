@@ -5,6 +5,30 @@ export interface TestHoldfastOptions {
   readonly startMs?: number;
   /** Settings such as `HOLDFAST_GATEWAY_DEFAULT_PLAN`. They are not taken from `process.env`. */
   readonly env?: Readonly<Record<string, string>>;
+  /** Connects Holdfast to a Stripe emulator on the same clock. Refused if `HOLDFAST_STRIPE_KEY` is set. */
+  readonly stripe?: boolean;
+}
+
+/** Amounts are in Stripe's minor units, such as cents. */
+export interface TestInvoice {
+  readonly id: string;
+  /** `draft`, `open`, `paid`, `uncollectible` or `void`. */
+  readonly status: string;
+  readonly currency: string;
+  readonly total: number;
+  readonly lines: readonly { readonly description: string | null; readonly amount: number }[];
+}
+
+/** Acts as the buyer and its bank. `customer` is your own id of a customer. */
+export interface TestStripe {
+  /** Pays a Checkout Session, given its id or URL. Moves the clock two seconds, in which Holdfast applies the purchase. */
+  readonly completeCheckout: (session: string) => Promise<void>;
+  /** Declines the customer's saved payment method from now on, for renewals and upgrades. */
+  readonly failPayments: (customer: string) => Promise<void>;
+  /** Ends `failPayments` and pays the customer's open invoices. Moves the clock two seconds. */
+  readonly payInvoices: (customer: string) => Promise<void>;
+  /** The customer's invoices in the emulator, oldest first. */
+  readonly listInvoices: (customer: string) => Promise<TestInvoice[]>;
 }
 
 export interface TestHoldfast {
@@ -24,4 +48,7 @@ export interface TestHoldfast {
 }
 
 /** Starts the API and the gateway in this process, on an empty database. */
+export function startHoldfast(
+  options: TestHoldfastOptions & { readonly stripe: true },
+): Promise<TestHoldfast & { readonly stripe: TestStripe }>;
 export function startHoldfast(options?: TestHoldfastOptions): Promise<TestHoldfast>;

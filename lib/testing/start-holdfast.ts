@@ -18,8 +18,10 @@ import { gatewaySettingsOf } from "../server/gateway/settings.ts";
 import { createWebServer } from "../server/http/node-http.ts";
 import { logLine, processDeps } from "../server/process-deps.ts";
 import { MINUTE_MS } from "../shared/durations.ts";
-import type { TestHoldfast, TestHoldfastOptions } from "./public.d.ts";
+import { serveStripe } from "../stripe-emulator/server.ts";
+import type { TestHoldfast, TestHoldfastOptions, TestStripe } from "./public.d.ts";
 import { testFrontDoor } from "./front-door.ts";
+import { advanceWithStripe, connectTestStripe, refuseRealStripe } from "./stripe.ts";
 
 /** This file and its bundle are both two folders below the package's root. */
 const FUNCTIONS_DIR = join(import.meta.dirname, "../../convex");
@@ -33,9 +35,16 @@ const EXACT_MS = 5 * MINUTE_MS;
 
 let build: Promise<FunctionsBuild> | undefined;
 
+export function startHoldfast(
+  options: TestHoldfastOptions & { stripe: true },
+): Promise<TestHoldfast & { stripe: TestStripe }>;
+export function startHoldfast(options?: TestHoldfastOptions): Promise<TestHoldfast>;
 export async function startHoldfast(options: TestHoldfastOptions = {}): Promise<TestHoldfast> {
-  const { startMs = Date.now(), env = {} } = options;
+  const { startMs = Date.now(), stripe: hasStripe = false } = options;
+  const env = { ...options.env };
   requireInteger("startMs", startMs);
+  if (typeof hasStripe !== "boolean") throw new TypeError("stripe must be true or false");
+  if (hasStripe) refuseRealStripe(env);
   const settings = gatewaySettingsOf(env);
   const [problem] = Object.entries(settings.problems);
   if (problem !== undefined) throw new TypeError(`env.${problem.join(" ")}`);
@@ -48,6 +57,9 @@ export async function startHoldfast(options: TestHoldfastOptions = {}): Promise<
     const folder = mkdtempSync(join(tmpdir(), "holdfast-testing-"));
     cleanups.push(() => rmSync(folder, { recursive: true, force: true }));
     const clock = new ManualClock(startMs);
+    const stripe = hasStripe ? await serveStripe(() => clock.nowMs()) : undefined;
+    cleanups.push(() => stripe?.close());
+    Object.assign(env, stripe?.env);
     const serverSecret = randomBytes(32).toString("base64url");
     const operator = createOperatorKey();
     const engine = await createEngine({
@@ -74,7 +86,7 @@ export async function startHoldfast(options: TestHoldfastOptions = {}): Promise<
       HOLDFAST_SERVER_SECRET: serverSecret,
     });
     const drain = new Drain();
-    const server = createWebServer(testFrontDoor(deps, settings, drain));
+    const server = createWebServer(testFrontDoor(deps, settings, drain, env));
     await once(server.listen(0, HOST), "listening");
     cleanups.push(
       () => server.close().closeAllConnections(),
@@ -85,18 +97,22 @@ export async function startHoldfast(options: TestHoldfastOptions = {}): Promise<
     const call = createCall({ baseUrl, apiKey: operator.secret });
     const { secret: apiKey } = await call("createServiceKey", { name: "Tests" });
     let advanced: Promise<unknown> = Promise.resolve();
+    const move = (ms: number): Promise<void> => advance(engine, clock, ms);
+    const advanceMs = async (ms: number): Promise<void> => {
+      requireInteger("ms", ms);
+      // One at a time: concurrent tests would otherwise move the clock past each other's target.
+      const done = advanced.then(() => (stripe ? advanceWithStripe(stripe, baseUrl, move, ms) : move(ms)));
+      advanced = Promise.allSettled([done]);
+      await done;
+    };
     return {
       baseUrl,
       gatewayUrl: baseUrl + GATEWAY_PREFIX,
       apiKey,
       operatorKey: operator.secret,
       nowMs: () => clock.nowMs(),
-      advanceMs(ms) {
-        // One at a time: concurrent tests would otherwise move the clock past each other's target.
-        const done = advanced.then(() => advance(engine, clock, ms));
-        advanced = Promise.allSettled([done]);
-        return done;
-      },
+      advanceMs,
+      ...(stripe && { stripe: connectTestStripe(stripe, createCall({ baseUrl, apiKey }), advanceMs) }),
       close,
     };
   } catch (error) {
@@ -106,7 +122,6 @@ export async function startHoldfast(options: TestHoldfastOptions = {}): Promise<
 }
 
 async function advance(engine: Engine, clock: ManualClock, ms: number): Promise<void> {
-  requireInteger("ms", ms);
   const targetMs = clock.nowMs() + ms;
   const exactFromMs = targetMs - EXACT_MS;
   const jumpMs = Math.max(EXACT_MS, Math.ceil(ms / JUMPS_MAX));

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "@playwright/test";
 import { startTempStack } from "../../scripts/support/temp/stack.ts";
-import { serveStripe } from "../helpers/stripe-server.ts";
+import { serveStripe } from "../../lib/stripe-emulator/server.ts";
 import { bearer } from "../kinde-emulator/calls.ts";
 import { expectAccessible, scrollWidth } from "./screen-checks.ts";
 import { open, openTab, rowsOf } from "./stack.ts";
@@ -115,9 +115,6 @@ test("an operator manages a customer, which upgrades on the hosted page", async 
       dialog.getByRole("link", { name: "Open page" }).click(),
     ]);
     await submit("Done");
-    await hosted.route("https://checkout.stripe.test/*", (route) =>
-      route.fulfill({ contentType: "text/html", body: "Checkout" }),
-    );
     await hosted.setViewportSize({ width: 390, height: 844 });
     await expect(hosted.getByRole("link", { name: "Return to Rocket <AI>" })).toBeVisible();
     await expect(hosted.getByRole("img", { name: "Logo" })).toHaveJSProperty("naturalHeight", 96);
@@ -125,10 +122,9 @@ test("an operator manages a customer, which upgrades on the hosted page", async 
     await hosted.getByRole("button", { name: "Upgrade to Pro" }).click();
     await expect(hosted.getByRole("dialog")).toContainText("$20.00 a month");
     await hosted.getByRole("button", { name: "Continue to payment" }).dblclick();
-    await hosted.waitForURL("https://checkout.stripe.test/*");
-    expect(stripe.sessions).toHaveLength(1);
-    stripe.complete(stripe.sessions[0]!.id);
-    await hosted.goto(stripe.sessionParams.get(stripe.sessions[0]!.id)!["success_url"]);
+    await hosted.getByRole("button", { name: "Pay $20.00" }).click();
+    await hosted.waitForURL(`${stack.url}/**`);
+    expect(stripe.sessions).toMatchObject([{ status: "complete" }]);
     await deliver(stack.url);
     const summary = hosted.getByRole("region", { name: "Summary" });
     await expect(summary).toContainText(/Active.*\$20\.00.*Pro/, { timeout: 30_000 });

@@ -12,6 +12,7 @@ import { startModel, WORD } from "../sdk/model-server.ts";
 const exec = promisify(execFile);
 const EXAMPLE = readFileSync(join(ROOT, "examples/quickstart.mjs"), "utf8");
 const BILLING_TEST = readFileSync(join(ROOT, "examples/billing.test.mjs"), "utf8");
+const UPGRADE_TEST = readFileSync(join(ROOT, "examples/upgrade.test.mjs"), "utf8");
 const folder = mkdtempSync(join(tmpdir(), "holdfast-sdk-"));
 const installed = join(folder, "installed");
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
@@ -108,17 +109,19 @@ test("a user's Vitest test type-checks and passes with both tarballs", { timeout
     // @ts-expect-error The types must not degrade to any.
     holdfast.unknownField;`,
   );
-  await typeCheck(cwd, "billing.test.ts");
+  writeFileSync(join(cwd, "upgrade.test.ts"), UPGRADE_TEST);
+  for (const file of ["billing.test.ts", "upgrade.test.ts"]) await typeCheck(cwd, file);
   const vitest = ["node_modules/vitest/vitest.mjs", "run", "--reporter=json"];
   const { stdout, stderr } = await exec(process.execPath, vitest, {
     cwd,
     env: { PATH: process.env.PATH, NODE_ENV: "test" },
   });
-  expect(JSON.parse(stdout)).toMatchObject({ numPassedTests: 1, numFailedTests: 0 });
+  expect(JSON.parse(stdout)).toMatchObject({ numPassedTests: 2, numFailedTests: 0 });
   expect(stderr).toBe("");
 });
 
 test("the guides show the examples that are tested", () => {
-  expect(readFileSync(join(ROOT, "docs/testing-your-app.md"), "utf8")).toContain(BILLING_TEST);
+  for (const example of [BILLING_TEST, UPGRADE_TEST])
+    expect(readFileSync(join(ROOT, "docs/testing-your-app.md"), "utf8")).toContain(example);
   expect(readFileSync(join(ROOT, "docs/quickstart.md"), "utf8")).toContain(EXAMPLE);
 });

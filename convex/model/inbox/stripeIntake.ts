@@ -1,5 +1,4 @@
-import { SECOND_MS } from "../../../lib/shared/durations";
-import { checkEvent, parseStripeEvent, type StripeEvent } from "../../../lib/stripe/events";
+import { checkEvent, GATHER_MS, parseStripeEvent, type StripeEvent } from "../../../lib/stripe/events";
 import { isSandboxKey, stripeSettings } from "../../../lib/stripe/settings";
 import { internal } from "../../_generated/api";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
@@ -8,7 +7,6 @@ import { store, type StoredDelivery } from "./intake";
 
 /** Stores Stripe's events. One change sends several, so they wait a moment and then share a read. */
 
-const GATHER_MS = 2 * SECOND_MS;
 const RECEIPTS_READ_MAX = 500;
 
 const isLiveMode = (): boolean => !isSandboxKey(stripeSettings(process.env)?.key ?? "");

@@ -115,7 +115,7 @@ const webhookRoute: FastRoute = {
   guard: webhookGuard(WEBHOOK_BYTES_MAX),
 };
 
-const stripeWebhookRoute: FastRoute = {
+export const stripeWebhookRoute: FastRoute = {
   matches: (pathname, method) => pathname === "/api/webhooks/stripe" && method === "POST",
   handle: guarded(handleStripeWebhook),
   guard: webhookRoute.guard,

@@ -1,0 +1,81 @@
+import type { createCall } from "../sdk/api.ts";
+import { SECOND_MS } from "../shared/durations.ts";
+import type { StripeServer } from "../stripe-emulator/server.ts";
+import { nextTask } from "../stripe-emulator/time.ts";
+import { GATHER_MS } from "../stripe/events.ts";
+import type { TestStripe } from "./public.d.ts";
+
+type Advance = (ms: number) => Promise<void>;
+
+export function refuseRealStripe(env: Readonly<Record<string, string>>): void {
+  const names = Object.keys(env).flatMap((name) =>
+    name.startsWith("HOLDFAST_STRIPE_") && env[name] ? `env.${name}` : [],
+  );
+  if (process.env["HOLDFAST_STRIPE_KEY"]) names.push("process.env.HOLDFAST_STRIPE_KEY");
+  if (names.length > 0)
+    throw new TypeError(
+      `The Stripe emulator does not start beside real Stripe settings. Unset ${names.join(" and ")}`,
+    );
+}
+
+/** Stops wherever Stripe acts, so that usage is reported before its invoice and events arrive on time. */
+export async function advanceWithStripe(
+  { stripe, deliver }: StripeServer,
+  baseUrl: string,
+  move: Advance,
+  ms: number,
+): Promise<void> {
+  const targetMs = stripe.nowMs() + ms;
+  const send = async (): Promise<boolean> => {
+    const statuses = await deliver(baseUrl);
+    const refused = statuses.find((status) => status !== 200);
+    if (refused !== undefined) throw new Error(`Holdfast answered a Stripe event with status ${refused}`);
+    return statuses.length > 0;
+  };
+  do {
+    const appliedMs = (await send()) ? stripe.nowMs() + GATHER_MS : Infinity;
+    const dueMs = (nextTask(stripe)?.[0] ?? Infinity) * SECOND_MS;
+    await move(Math.min(appliedMs, dueMs, targetMs) - stripe.nowMs());
+  } while (stripe.nowMs() < targetMs);
+  await send();
+}
+
+export function connectTestStripe(
+  server: StripeServer,
+  call: ReturnType<typeof createCall>,
+  advanceMs: Advance,
+): TestStripe {
+  const { stripe } = server;
+  const apply = (): Promise<void> => advanceMs(GATHER_MS);
+  server.afterPageAction(apply);
+  const stripeIdOf = async (externalId: string): Promise<string> => {
+    const { stripeCustomerId } = (await call("getCustomer", { externalId })).customer;
+    if (!stripeCustomerId)
+      throw new Error(`The customer "${externalId}" is not in Stripe yet. Start a Checkout for it first`);
+    return stripeCustomerId;
+  };
+  return {
+    async completeCheckout(session) {
+      stripe.complete(stripe.sessions.find(({ url }) => url === session)?.id ?? session);
+      await apply();
+    },
+    async failPayments(customer) {
+      stripe.declining.add(await stripeIdOf(customer));
+    },
+    async payInvoices(customer) {
+      const id = await stripeIdOf(customer);
+      stripe.declining.delete(id);
+      for (const invoice of stripe.invoicesOf(id)) if (invoice.status === "open") stripe.pay(invoice);
+      await apply();
+    },
+    async listInvoices(customer) {
+      return stripe.invoicesOf(await stripeIdOf(customer)).map(({ id, status, currency, total, lines }) => ({
+        id,
+        status,
+        currency,
+        total,
+        lines: lines.data.map(({ description, amount }) => ({ description, amount })),
+      }));
+    },
+  };
+}
