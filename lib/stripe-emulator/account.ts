@@ -22,6 +22,8 @@ export class Account {
   readonly meters: Stripe.Billing.Meter[] = [];
   readonly customers: { id: string; deleted?: true }[] = [];
   readonly prices: Price[] = [];
+  /** Stripe creates one for each invoice item that has only an amount. */
+  readonly oneTimePrices: (Omit<Price, "recurring"> & { recurring: null })[] = [];
   readonly subscriptions: Subscription[] = [];
   readonly invoices: Invoice[] = [];
   invoiceItems: InvoiceItem[] = [];

@@ -3,7 +3,7 @@ import type { Account } from "./account.ts";
 import { aggregated, unitsOf } from "./meters.ts";
 import type { InvoiceItem, Item, Line, Period, RecordedEvent, Subscription } from "./objects.ts";
 import { periodAt } from "./periods.ts";
-import { isMetered, nameOf, packagesOf, percentOf, rate, sumOf } from "./prices.ts";
+import { createOneTimePrice, isMetered, nameOf, packagesOf, percentOf, rate, sumOf } from "./prices.ts";
 import { found } from "./wire.ts";
 
 /* The lines that a subscription's items put on invoices. */
@@ -126,17 +126,17 @@ export function cutUsage(account: Account, subscription: Subscription, item: Ite
 export type OneOff = Pick<Line, "amount"> &
   Partial<Pick<Line, "currency" | "description" | "metadata" | "period">>;
 
-export function oneOffLine(account: Account, fields: OneOff): Line {
+export function oneOffLine(account: Account, { currency = "usd", ...fields }: OneOff): Line {
   return {
     id: account.id("il"),
     object: "line_item",
-    currency: "usd",
+    currency,
     description: null,
     discountable: fields.amount > 0,
     discount_amounts: [],
     metadata: {},
     period: { start: account.now(), end: account.now() },
-    pricing: null,
+    pricing: { type: "price_details", price_details: createOneTimePrice(account, fields.amount, currency) },
     quantity: 1,
     parent: {
       type: "invoice_item_details",

@@ -53,6 +53,17 @@ export function createPrice(account: Account, params: PriceParams): Price {
   return price;
 }
 
+export function createOneTimePrice(
+  account: Account,
+  amount: number,
+  currency: string,
+): { price: string; product: string } {
+  const price = createPrice(account, { currency, unit_amount: amount });
+  account.prices.pop();
+  account.oneTimePrices.push({ ...price, active: false, recurring: null });
+  return { price: price.id, product: price.product };
+}
+
 function scaled(decimal: string | null): bigint {
   const [whole = "", fraction = ""] = (decimal ?? "0").split(".");
   return BigInt(whole + fraction.padEnd(DECIMALS, "0"));

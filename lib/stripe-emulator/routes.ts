@@ -158,7 +158,9 @@ const ROUTES: Readonly<Record<string, Handler<unknown>>> = {
       params,
     ),
   ),
-  "GET prices/:id": route(none, ({ prices }, _, id) => found(prices, "price", id)),
+  "GET prices/:id": route(none, ({ prices, oneTimePrices }, _, id) =>
+    found([...prices, ...oneTimePrices], "price", id),
+  ),
 
   "POST checkout/sessions": route(sessionParams, createSession),
   "GET checkout/sessions": route(

@@ -150,3 +150,14 @@ test.each([
     await scene.sdk.checkout.sessions.retrieve(id, { expand: ["payment_intent", "invoice"] }),
   ).toMatchObject(expected);
 });
+
+test("a pending invoice item has a price that does not recur", async () => {
+  const { stripe, sdk, customer } = openScene();
+  for (const invoiceNow of [false, true]) stripe.addInvoiceItem(customer, { amount: 70, invoiceNow });
+  const { data } = await sdk.invoiceItems.list({ customer, pending: true });
+  expect(data).toMatchObject([{ invoice: null }]);
+  expect(await sdk.prices.retrieve(data[0]!.pricing!.price_details!.price as string)).toMatchObject({
+    unit_amount: 70,
+    recurring: null,
+  });
+});
