@@ -1,4 +1,8 @@
-/** Stripe's meters, and what must be true of them. The product calls them through the real SDK. */
+/** The Stripe emulator's meters, and what must be true of them. The product calls them through the real SDK. */
+import { Account } from "../stripe-emulator/account.ts";
+import { createMeter, unitsOf } from "../stripe-emulator/meters.ts";
+import type { RecordedEvent } from "../stripe-emulator/objects.ts";
+import { answer } from "../stripe-emulator/routes.ts";
 import type { Outbox } from "../stripe/validators.ts";
 import { FEATURE_TOKENS } from "../billing/features.ts";
 import type { Row } from "./mirror.ts";
@@ -9,70 +13,43 @@ import type { World } from "./world.ts";
 /** Each is its own event name. The other features of a linked customer stay local. */
 export const STRIPE_FEATURES: readonly string[] = [FEATURE_TOKENS, "gpu_seconds"];
 
-interface StoredEvent {
-  /** The whole request, to compare a retry with. */
-  readonly body: string;
-  readonly eventName: string | null;
-  readonly customer: string | null;
-  readonly units: number;
-  readonly seconds: number;
-}
-
-const list = (data: object[]): ApiAnswer => ({ status: 200, json: { data, has_more: false } });
-
 export class StripeMeters {
-  private readonly events = new Map<string, StoredEvent>();
+  private readonly account: Account;
+  /** The first request with each identifier, to compare a retry with. */
+  private readonly bodies = new Map<string | null, string>();
 
-  constructor(private readonly fail: (violation: unknown) => void) {}
-
-  /** In the order of arrival. */
-  eventsOf(customer: string | null, eventName: string): StoredEvent[] {
-    return [...this.events.values()].filter(
-      (event) => event.customer === customer && event.eventName === eventName,
-    );
+  constructor(
+    nowMs: () => number,
+    private readonly fail: (violation: unknown) => void,
+  ) {
+    this.account = new Account(nowMs, { summarizesUnknownCustomers: true });
+    for (const id of STRIPE_FEATURES) createMeter(this.account, id, { id });
   }
 
-  total(customer: string | null, eventName: string, startMs: number, endMs: number): number {
-    return this.eventsOf(customer, eventName)
-      .filter(({ seconds }) => seconds * 1000 >= startMs && seconds * 1000 < endMs)
-      .reduce((sum, { units }) => sum + units, 0);
+  /** In the order of arrival. */
+  eventsOf(customer: string, eventName: string, startMs = 0, endMs = Infinity): RecordedEvent[] {
+    return this.account.events
+      .filter((event) => event.customer === customer && event.eventName === eventName)
+      .filter(({ timestampMs }) => timestampMs >= startMs && timestampMs < endMs);
+  }
+
+  total(customer: string, eventName: string, startMs: number, endMs: number): number {
+    return unitsOf(this.eventsOf(customer, eventName, startMs, endMs));
   }
 
   answer({ method, path, query, body }: ApiRequest): ApiAnswer {
-    if (method === "POST") return this.record(body);
-    const eventName = /^\/v1\/billing\/meters\/(\w+)\/event_summaries$/.exec(path)?.[1];
-    if (eventName === undefined) return list(STRIPE_FEATURES.map((id) => ({ id, event_name: id })));
-    const ms = (name: string): number => Number(query.get(name)) * 1000;
-    return list([
-      { aggregated_value: this.total(query.get("customer"), eventName, ms("start_time"), ms("end_time")) },
-    ]);
-  }
-
-  private record(body: string): ApiAnswer {
+    if (method !== "POST") return answer(this.account, method, path, query);
     const form = new URLSearchParams(body);
-    const identifier = form.get("identifier") ?? "";
-    const units = Number(form.get("payload[value]"));
-    const known = this.events.get(identifier);
+    const first = this.bodies.get(form.get("identifier")) ?? body;
+    this.bodies.set(form.get("identifier"), first);
     try {
-      check(units > 0, "a Stripe event is positive", () => body);
-      check(
-        (known?.body ?? body) === body,
-        "a Stripe identifier is never reused",
-        () => `${known?.body}, then ${body}`,
-      );
+      check(Number(form.get("payload[value]")) > 0, "a Stripe event is positive", () => body);
+      check(first === body, "a Stripe identifier is never reused", () => `${first}, then ${body}`);
     } catch (violation) {
       // Thrown here, it would look like a network error to the product.
       this.fail(violation);
     }
-    if (known !== undefined)
-      return {
-        status: 400,
-        json: { error: { message: `An event already exists with identifier ${identifier}.` } },
-      };
-    const customer = form.get("payload[stripe_customer_id]");
-    const seconds = Number(form.get("timestamp"));
-    this.events.set(identifier, { body, eventName: form.get("event_name"), customer, units, seconds });
-    return { status: 200, json: { identifier } };
+    return answer(this.account, method, path, form);
   }
 }
 

@@ -41,7 +41,10 @@ export class World {
   readonly deployment: Deployment;
   readonly server: Server;
   readonly provider: Provider;
-  readonly stripe: StripeMeters = new StripeMeters((violation) => this.fail(violation));
+  readonly stripe: StripeMeters = new StripeMeters(
+    () => this.provider.nowMs(),
+    (violation) => this.fail(violation),
+  );
   readonly courier: Courier;
   /** The first thing that was never to be. */
   violation: Error | null = null;

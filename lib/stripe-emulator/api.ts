@@ -1,7 +1,7 @@
 import { Account } from "./account.ts";
 import { answer } from "./routes.ts";
 import { catchUp } from "./time.ts";
-import { failure } from "./wire.ts";
+import { type Answer, failure } from "./wire.ts";
 
 export const STRIPE_KEY = "sk_test_emulator";
 
@@ -16,13 +16,15 @@ export type StripeFault =
   | "403"
   | "400";
 
+const toResponse = ({ status, json }: Answer): Response => Response.json(json, { status });
+
 /** An account behind a `fetch` handler, so that the real SDK builds every request and parses every response. */
 export class StripeApi extends Account {
   /** Chooses the fault of a request. `customer` is empty unless a parameter names one. */
   fault: (customer: string, method: string, path: string) => StripeFault | null = () => null;
   /** Holds back a response that has already been computed. */
   delay: (method: string, path: string, form: URLSearchParams) => Promise<void> | undefined = () => undefined;
-  private readonly firstResponses = new Map<string, Response>();
+  private readonly firstResponses = new Map<string, Answer>();
 
   /** Renews, finalizes, expires and cancels, up to now. Every request does this first. */
   catchUp(): void {
@@ -35,18 +37,18 @@ export class StripeApi extends Account {
     const form = request.method === "POST" ? new URLSearchParams(await request.text()) : searchParams;
     this.counts[request.method === "GET" ? "reads" : "writes"] += 1;
     const key = request.headers.get("authorization")?.slice("Bearer ".length);
-    if (key !== STRIPE_KEY) return failure(401, `Invalid API Key provided: ${key}`);
+    if (key !== STRIPE_KEY) return toResponse(failure(401, `Invalid API Key provided: ${key}`));
 
     const idempotencyKey = request.headers.get("idempotency-key");
     const replay = this.firstResponses.get(idempotencyKey ?? "");
-    if (replay !== undefined) return replay.clone();
+    if (replay !== undefined) return toResponse(replay);
     const response = this.respond(request.method, pathname, form);
-    if (idempotencyKey !== null) this.firstResponses.set(idempotencyKey, response.clone());
+    if (idempotencyKey !== null) this.firstResponses.set(idempotencyKey, response);
     await this.delay(request.method, pathname, form);
-    return response;
+    return toResponse(response);
   };
 
-  private respond(method: string, path: string, form: URLSearchParams): Response {
+  private respond(method: string, path: string, form: URLSearchParams): Answer {
     this.catchUp();
     const fault = this.fault(
       form.get("payload[stripe_customer_id]") ?? form.get("customer") ?? "",
@@ -56,7 +58,7 @@ export class StripeApi extends Account {
     if (fault === null) return answer(this, method, path, form);
     if (fault === "lost" || fault === "recorded_503") answer(this, method, path, form);
     if (fault === "lost" || fault === "unreachable") throw new TypeError("fetch failed");
-    if (fault === "bare_503") return Response.json({ message: "Service unavailable" }, { status: 503 });
+    if (fault === "bare_503") return { status: 503, json: { message: "Service unavailable" } };
     return failure(fault === "recorded_503" ? 503 : Number(fault), "Injected failure");
   }
 }

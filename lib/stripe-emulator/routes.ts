@@ -15,6 +15,7 @@ import {
   updateSubscription,
 } from "./subscriptions.ts";
 import {
+  type Answer,
   arrayOf,
   checkExpansion,
   decodeForm,
@@ -300,7 +301,7 @@ const ROUTES: Readonly<Record<string, Handler<unknown>>> = {
   ),
 };
 
-export function answer(account: Account, method: string, path: string, form: URLSearchParams): Response {
+export function answer(account: Account, method: string, path: string, form: URLSearchParams): Answer {
   const [, resource, id = "", verb = ""] =
     /^\/v1\/((?:checkout\/|billing\/|billing_portal\/)?\w+)(?:\/([^/]+))?(\/\w+)?$/.exec(path) ?? [];
   const name = `${method} ${resource}${id && "/:id"}${verb}`;
@@ -315,7 +316,7 @@ export function answer(account: Account, method: string, path: string, form: URL
       !(name === SUMMARIES && account.readings.summarizesUnknownCustomers)
     )
       account.requireCustomer(params["customer"]);
-    return Response.json(toWire(handle(account, params, id), paths));
+    return { status: 200, json: toWire(handle(account, params, id), paths) };
   } catch (error) {
     if (!(error instanceof Refusal)) throw error;
     return failure(

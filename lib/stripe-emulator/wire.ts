@@ -12,11 +12,15 @@ export class Refusal extends Error {
   }
 }
 
-export const failure = (status: number, message: string, code?: string): Response =>
-  Response.json(
-    { error: { type: status < 500 ? "invalid_request_error" : "api_error", message, code } },
-    { status },
-  );
+export interface Answer {
+  readonly status: number;
+  readonly json: object;
+}
+
+export const failure = (status: number, message: string, code?: string): Answer => ({
+  status,
+  json: { error: { type: status < 500 ? "invalid_request_error" : "api_error", message, code } },
+});
 
 export function found<Row extends { id: string }>(
   rows: readonly Row[],

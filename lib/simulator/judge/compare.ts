@@ -149,7 +149,7 @@ function stripeMetersOf({ stripe }: World, operations: readonly Operation[]): St
       CYCLES.map((cycle) => {
         const events = stripe
           .eventsOf(stripeCustomerId, feature)
-          .filter(({ seconds }) => cycles.at(seconds * 1000).name === cycle);
+          .filter(({ timestampMs }) => cycles.at(timestampMs).name === cycle);
         return { stripeCustomerId, feature, cycle, eventUnits: events.map(({ units }) => units) };
       }),
     ),
