@@ -7,6 +7,7 @@ import { inboxTables } from "./tables/inbox";
 import { ledgerTables } from "./tables/ledger";
 import { operationTables } from "./tables/operations";
 import { sessionTables } from "./tables/sessions";
+import { stripeTables } from "./tables/stripe";
 
 export default defineSchema({
   ...catalogTables,
@@ -16,4 +17,5 @@ export default defineSchema({
   ...operationTables,
   ...sessionTables,
   ...businessTables,
+  ...stripeTables,
 });

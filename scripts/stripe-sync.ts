@@ -1,5 +1,5 @@
 // `npm run stripe-sync`: has a running server create its plans' products, meters and prices in Stripe.
-import type { SyncResult } from "../lib/server/api/stripe-catalog-routes.ts";
+import type { MovedPage, SyncResult } from "../lib/server/api/stripe-catalog-routes.ts";
 import { SUBSCRIBERS_COUNTED_MAX } from "../lib/stripe/subscriptions.ts";
 import { createApiClient, mustCall } from "./support/api-client.mjs";
 import { runCommand } from "./support/cli.mjs";
@@ -7,11 +7,15 @@ import { operatorKey, SERVER_OPTIONS, serverUrl } from "./support/server-options
 
 const OPTIONS = {
   "dry-run": { type: "boolean", help: "show the differences, but change nothing" },
+  "move-subscribers": {
+    type: "boolean",
+    help: "also move subscribers to these prices, at the end of their periods",
+  },
   ...SERVER_OPTIONS,
 } as const;
 
 const USAGE = `npm run stripe-sync -- [options]: creates the products, meters and prices of every plan in Stripe.
-It deletes nothing and moves no subscriber, and is safe to repeat. The server needs HOLDFAST_STRIPE_KEY.
+It deletes nothing, and is safe to repeat. The server needs HOLDFAST_STRIPE_KEY.
 Without --data-dir, the operator key is read from HOLDFAST_OPERATOR_KEY if that is set.`;
 
 await runCommand("stripe-sync", USAGE, OPTIONS, async (options) => {
@@ -25,7 +29,25 @@ await runCommand("stripe-sync", USAGE, OPTIONS, async (options) => {
     });
     for (const { key } of plans) {
       const call = { method: "POST", path: `/plans/${key}/stripe-sync`, token, body: { dryRun } } as const;
-      console.log(reportOf(key, await mustCall(client, call)));
+      const synced: SyncResult = await mustCall(client, call);
+      console.log(reportOf(key, synced));
+      if (!options["move-subscribers"] || synced.prices.length === 0) continue;
+      const counts = { scheduled: 0, current: 0, skipped: 0 };
+      for (let cursor: string | null | undefined; cursor !== null;) {
+        const page: MovedPage = await mustCall(client, {
+          ...call,
+          path: `/plans/${key}/move-subscribers`,
+          body: { dryRun, cursor },
+        });
+        for (const { externalId, status, reason = "moves at the end of its period" } of page.subscribers) {
+          counts[status] += 1;
+          if (status !== "current") console.log(`  ${status} ${JSON.stringify(externalId)}: ${reason}`);
+        }
+        ({ cursor } = page);
+      }
+      console.log(
+        `  subscribers: ${counts.scheduled} scheduled, ${counts.current} current, ${counts.skipped} skipped`,
+      );
     }
     if (plans.length === 0) console.log("There are no plans. Create them with holdfast push.");
     if (dryRun) console.log("Dry run: nothing was changed.");

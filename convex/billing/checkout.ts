@@ -3,9 +3,11 @@ import type { Session } from "../../lib/stripe/checkout";
 import { checked } from "../../lib/stripe/client";
 import { refuse, serviceAction } from "../lib/functions";
 import { customerValidator } from "../model/customers/customers";
+import { cancel, changePlan, changeWarningValidator } from "../model/subscriptions/changes";
+import { moveSubscriber } from "../model/subscriptions/priceMoves";
 import { withStripe } from "../model/subscriptions/refresh";
 import type { Buyer } from "../model/subscriptions/requests";
-import { cancel, changePlan, checkOut, loadBuyer } from "../model/subscriptions/selling";
+import { checkOut, loadBuyer } from "../model/subscriptions/selling";
 
 /** Sells plans and packs through Stripe. Only our server calls these, after it has validated the fields. */
 
@@ -30,11 +32,16 @@ export const createSession = serviceAction({
 });
 
 export const changeSubscription = serviceAction({
-  args: { externalId, plan: v.string(), seats },
-  returns: v.object({ customer: customerValidator, paymentUrl: v.union(v.string(), v.null()) }),
+  args: { externalId, plan: v.string(), seats, prices: v.optional(v.literal("current")) },
+  returns: v.object({
+    customer: customerValidator,
+    paymentUrl: v.union(v.string(), v.null()),
+    warnings: v.array(changeWarningValidator),
+  }),
   handler: async (ctx, request): ReturnType<typeof changePlan> => {
     const buyer = await loadBuyer(ctx, request);
-    return await withStripe((stripe) => changePlan(ctx, stripe, buyer, request));
+    const change = request.prices === undefined ? changePlan : moveSubscriber;
+    return await withStripe((stripe) => change(ctx, stripe, buyer, request));
   },
 });
 

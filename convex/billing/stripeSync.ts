@@ -1,5 +1,6 @@
 import { v } from "convex/values";
 import { operatorAction } from "../lib/functions";
+import { type MovedPage, movedPageValidator, moveSubscribers } from "../model/subscriptions/priceMoves";
 import { withStripe } from "../model/subscriptions/refresh";
 import { type Synced, syncedValidator, syncPlan } from "../model/subscriptions/sync";
 
@@ -8,4 +9,11 @@ export const run = operatorAction({
   returns: syncedValidator,
   handler: (ctx, { key, dryRun }): Promise<Synced> =>
     withStripe((stripe) => syncPlan(ctx, stripe, key, dryRun)),
+});
+
+export const movePage = operatorAction({
+  args: { key: v.string(), cursor: v.union(v.string(), v.null()), dryRun: v.boolean() },
+  returns: movedPageValidator,
+  handler: (ctx, { key, cursor, dryRun }): Promise<MovedPage> =>
+    withStripe((stripe) => moveSubscribers(ctx, stripe, { key, cursor, dryRun })),
 });

@@ -19,8 +19,9 @@ import { requireExternalId, requireOpenAccount } from "../model/customers/openAc
 import { setPaused } from "../model/customers/pause";
 import { isCycleOfStripe } from "../model/customers/stripeRules";
 import { recordAct } from "../model/records/auditLog";
+import { cancel, changePlan } from "../model/subscriptions/changes";
 import { withStripe } from "../model/subscriptions/refresh";
-import { cancel, changePlan, loadBuyer } from "../model/subscriptions/selling";
+import { loadBuyer } from "../model/subscriptions/selling";
 import { mayOweFees } from "../model/terms/fees";
 import { priceTimeline } from "../model/terms/history";
 import { AccountReader } from "../model/terms/reader";

@@ -3,6 +3,7 @@ import { v } from "convex/values";
 import { adjustmentValidator } from "../../lib/billing/adjustments";
 import { hostedPageValidator } from "../../lib/business/hosted-page";
 import { planTermsFields, storedFields } from "../../lib/pricing/fields";
+import { subscriberPricesValidator } from "../../lib/pricing/subscriber";
 import { packValidator } from "../../lib/stripe/purchases";
 
 import { feeLineValidator } from "../../lib/pricing/fees";
@@ -98,6 +99,8 @@ export const catalogTables = {
     correctsFee,
     /** Present if a Stripe subscription sets the plan: the event names of the meters that it bills. */
     subscribedMeters: v.optional(v.array(v.string())),
+    /** On the rows of a subscriber, which model/customers/subscriberPrices.ts writes. */
+    subscriber: v.optional(subscriberPricesValidator),
     /** A `nextPlan`, which can be written after its instant. */
     isScheduled: v.optional(v.literal(true)),
     /** The cycles that a restart ended and began. The row divides the changes of that millisecond between them. */

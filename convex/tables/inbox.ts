@@ -1,7 +1,7 @@
 import { defineTable } from "convex/server";
 import { v } from "convex/values";
 
-import { subscriptionValidator } from "../../lib/stripe/subscriptions";
+import { displacedMoveValidator, subscriptionValidator } from "../../lib/stripe/subscriptions";
 import {
   creditReasonValidator,
   deliveryFlagValidator,
@@ -77,6 +77,7 @@ export const inboxTables = {
     /** Of a customer: the account that it was last linked to, and the subscriptions that had not ended at the last read. */
     accountId: v.optional(v.id("accounts")),
     subscriptions: v.optional(v.array(subscriptionValidator)),
+    displacedMove: v.optional(displacedMoveValidator),
     /** Of the list of events: the time up to which it has been read. */
     listedUntilMs: v.optional(v.number()),
   }).index("by_subject", ["subject"]),

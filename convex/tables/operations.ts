@@ -56,8 +56,12 @@ export const operationTables = {
         cancelAtMs: v.union(v.number(), v.null()),
         /** Of the meters that its items bill. */
         eventNames: v.array(v.string()),
+        /** An upgrade is paid, but the metered items are still those of the previous plan. */
+        isBeforeSwap: v.optional(v.literal(true)),
       }),
     ),
+    /** The time of the first row in `priceTerms` with the prices of a subscription. */
+    subscribedSinceMs: v.optional(v.number()),
     /** The last subscription that stopped setting the plan, and the plan that it had. */
     endedSubscription: v.optional(
       v.object({
@@ -230,6 +234,7 @@ export const operationTables = {
       v.literal("stripe_second_subscription"),
       v.literal("stripe_usage_discarded"),
       v.literal("stripe_purchase_unsettled"),
+      v.literal("stripe_upgrade_unfinished"),
     ),
     /** What it is about, by id or by name; with the kind it is unique among the open ones. */
     subject: v.string(),

@@ -1,7 +1,7 @@
 import type { Stripe } from "stripe";
 import { ok } from "./report.ts";
 import { HOUR_MS, MINUTE_MS, SECOND_MS } from "../shared/durations.ts";
-import { cancelAtPeriodEnd, changeAtPeriodEnd, changeNow } from "../stripe/changes.ts";
+import { cancelAtPeriodEnd, changeAtPeriodEnd, partOf, raiseFee, swapItems } from "../stripe/changes.ts";
 import { failureOf, isMissing, readSummary } from "../stripe/client.ts";
 import { readCustomer } from "../stripe/reads.ts";
 import {
@@ -60,11 +60,9 @@ async function checkChanges(run: SandboxRun, meterId: string, clock: TestClock):
   const read = async (): Promise<Subscription | undefined> =>
     (await readCustomer(stripe, customer)).subscriptions[0];
 
-  await changeNow(stripe, {
-    subscription,
-    own: subscription.items.data,
-    items: [{ price: high, quantity: 1 }],
-  });
+  const upgrade = { subscription, own: subscription.items.data, items: [{ price: high, quantity: 1 }] };
+  await raiseFee(stripe, upgrade, "check");
+  await swapItems(stripe, partOf(upgrade, "usage"));
   const upgraded = await read();
   const isUpgraded = pricesOf(upgraded?.items) === high;
   onStep({

@@ -13,6 +13,7 @@ export const feeLineValidator = v.object({
   /** What the line adds to the fee of a full month. */
   monthlyAmount: v.string(),
   amount: v.string(),
+  interval: v.optional(v.literal("year")),
 });
 export type FeeLine = Infer<typeof feeLineValidator>;
 
@@ -55,7 +56,16 @@ export function feeLines(periods: readonly Period[], month: Omit<Cycle, "name">)
     totals.set(currency, { highest, timesMs, total });
     const amount = rounded(sum([total, times(before.total, -1)]), currency);
     const seats = billed.terms?.fee?.perSeat ? billed.seats : null;
-    return { plan, seats, fromMs, untilMs, currency, monthlyAmount, amount };
+    return {
+      plan,
+      seats,
+      fromMs,
+      untilMs,
+      currency,
+      monthlyAmount,
+      amount,
+      ...(billed.interval && { interval: billed.interval }),
+    };
   });
 }
 

@@ -52,6 +52,8 @@ export type EffectiveTerms = PlanTerms & { readonly baseRevision?: number };
 export interface Purchase extends Choice {
   /** Null without a plan. */
   readonly terms: EffectiveTerms | null;
+  /** The fee is a twelfth of a yearly one. */
+  readonly interval?: "year";
 }
 
 /** A span in which nothing changed. It lasts until the next period, which can start in the same millisecond. */

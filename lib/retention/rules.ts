@@ -54,6 +54,7 @@ export const RETENTION = {
   stripeReads: forEver(
     "one per Stripe customer and Checkout Session; a slow read must not replace a newer one",
   ),
+  stripePrices: forEver("one per price on a subscription or an invoice"),
   packs: bounded("200"),
   fixedTotals: bounded("one per meter"),
   evidence: removed(

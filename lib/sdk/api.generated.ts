@@ -862,6 +862,10 @@ export interface Operations {
          * Prorated, and rounded to the currency's minor unit
          */
         amount: string;
+        /**
+         * Set if the line is a twelfth of a yearly fee in Stripe
+         */
+        interval?: "year";
       }[];
       /**
        * Credits and charges that you added, oldest first
@@ -2018,6 +2022,10 @@ export interface Operations {
          * Prorated, and rounded to the currency's minor unit
          */
         amount: string;
+        /**
+         * Set if the line is a twelfth of a yearly fee in Stripe
+         */
+        interval?: "year";
       }[];
       /**
        * Credits and charges that you added, oldest first
@@ -4043,6 +4051,10 @@ export interface Operations {
        * Defaults to the current seats on a plan with a fee per seat
        */
       seats?: number;
+      /**
+       * Moves the subscriber to the prices that its plan has today, at the end of its period
+       */
+      prices?: "current";
     };
     output: {
       customer: Customer;
@@ -4050,6 +4062,13 @@ export interface Operations {
        * If the payment failed: the invoice that the customer must pay
        */
       paymentUrl: string | null;
+      /**
+       * `trial_enlarged`: the customer gets more at no charge until its trial ends
+       */
+      warnings: {
+        code: string;
+        message: string;
+      }[];
     };
   };
   cancelSubscription: {
@@ -4109,6 +4128,36 @@ export interface Operations {
           subscribers: number;
         };
       }[];
+    };
+  };
+  moveSubscribers: {
+    input: {
+      key: string;
+      /**
+       * Return the result, but change nothing
+       */
+      dryRun?: boolean;
+      /**
+       * The cursor from the previous page
+       */
+      cursor?: string;
+    };
+    output: {
+      subscribers: {
+        externalId: string;
+        /**
+         * current: it already has the plan's prices
+         */
+        status: "scheduled" | "current" | "skipped";
+        /**
+         * Why it was skipped
+         */
+        reason?: string;
+      }[];
+      /**
+       * Send it to continue. null after the last page
+       */
+      cursor: string | null;
     };
   };
   putPack: {
@@ -6656,6 +6705,10 @@ export interface CustomerStatement {
      * Prorated, and rounded to the currency's minor unit
      */
     amount: string;
+    /**
+     * Set if the line is a twelfth of a yearly fee in Stripe
+     */
+    interval?: "year";
   }[];
   /**
    * Credits and charges that you added, oldest first
@@ -7531,6 +7584,7 @@ export const ROUTES = {
   cancelSubscription: ["DELETE", "/customers/{externalId}/subscription"],
   createBillingPortalSession: ["POST", "/customers/{externalId}/billing-portal-sessions"],
   syncPlanToStripe: ["POST", "/plans/{key}/stripe-sync"],
+  moveSubscribers: ["POST", "/plans/{key}/move-subscribers"],
   putPack: ["PUT", "/packs/{key}"],
   deletePack: ["DELETE", "/packs/{key}"],
   listPacks: ["GET", "/packs"],

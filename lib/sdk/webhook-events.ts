@@ -54,6 +54,7 @@ interface AnnouncedStatement extends Bill {
     untilMs: number;
     currency: string;
     monthlyAmount: string;
+    interval?: "year";
     amount: string;
   }[];
 }

@@ -20,6 +20,12 @@ export function fromMinor(minor: number, currency: string): string {
   return fromScaled((BigInt(minor) * SCALE) / BigInt(minorUnitsOf(currency)));
 }
 
+/** For a price, which can have a fraction of the minor unit. Null if that has more digits than an amount can. */
+export function fromMinorDecimal(minor: string, currency: string): string | null {
+  const [scaled, divisor] = [toScaled(minor), BigInt(minorUnitsOf(currency))];
+  return scaled % divisor === 0n ? fromScaled(scaled / divisor) : null;
+}
+
 export function isWholeMinor(amount: string, currency: string): boolean {
   return toScaled(toMinor(amount, currency)) % SCALE === 0n;
 }

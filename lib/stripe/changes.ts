@@ -1,16 +1,14 @@
+import type { Infer } from "convex/values";
 import type { Stripe } from "stripe";
 import { must } from "../shared/assert.ts";
 import { checked } from "./client.ts";
+import { monthsOf } from "./price-reads.ts";
 import { idOf } from "./reads.ts";
+import { type itemValidator, UPGRADE_MARK } from "./subscriptions.ts";
 
 /* Changes a subscription at Stripe. Holdfast's own state follows from reading it afterwards. */
 
-export interface Item {
-  readonly price: string;
-  readonly quantity?: number;
-  /** Absent for the fee. */
-  readonly meterId?: string;
-}
+export type Item = Infer<typeof itemValidator>;
 
 /** `own` are the items of the current plan, which `items` replace. The others are add-ons, and stay. */
 export interface Change {
@@ -25,8 +23,8 @@ export function itemOf({ price, quantity }: Stripe.SubscriptionItem): Item {
 
 export const withoutMeter = ({ price, quantity }: Item): Omit<Item, "meterId"> => ({ price, quantity });
 
-function replacedBy({ meterId }: Item, own: Change["own"]): Stripe.SubscriptionItem | undefined {
-  return own.find((each) => itemOf(each).meterId === meterId);
+function replacedBy({ price, meterId }: Item, own: Change["own"]): Stripe.SubscriptionItem | undefined {
+  return own.find((each) => each.price.id === price) ?? own.find((each) => itemOf(each).meterId === meterId);
 }
 
 /** Removes a scheduled change and a scheduled cancellation. */
@@ -37,34 +35,83 @@ export async function resume(stripe: Stripe, subscription: Stripe.Subscription):
   else if (cancelAt !== null) await checked(stripe.subscriptions.update(id, { cancel_at: "" }));
 }
 
+/** A yearly fee with monthly usage has two periods, and the subscription lasts until the later end. */
 export async function cancelAtPeriodEnd(
   stripe: Stripe,
-  { id, schedule }: Stripe.Subscription,
+  { id, schedule, items }: Stripe.Subscription,
 ): Promise<void> {
   // Stripe refuses to cancel a subscription that a schedule manages.
   if (schedule !== null) await checked(stripe.subscriptionSchedules.release(idOf(schedule)));
-  await checked(stripe.subscriptions.update(id, { cancel_at_period_end: true }));
+  const isMixed = new Set(items.data.map((item) => item.current_period_end)).size > 1;
+  await checked(
+    stripe.subscriptions.update(
+      id,
+      isMixed ? { cancel_at: "max_period_end" } : { cancel_at_period_end: true },
+    ),
+  );
 }
 
-/** Invoices the difference at once, and applies the change only if that is paid. Returns the page of an unpaid invoice. */
-export async function changeNow(
-  stripe: Stripe,
-  { subscription, own, items }: Change,
-): Promise<string | null> {
-  const changed = items.map((item) => ({
-    ...withoutMeter(item),
-    id: replacedBy(item, own)?.id,
-  }));
-  const removed = own.filter(({ id }) => !changed.some((item) => item.id === id));
+/** Replaces the items with these prices, and any other item on a meter of the new ones, which would bill its usage twice. */
+export function changeTo(
+  subscription: Stripe.Subscription,
+  items: readonly Item[],
+  replacedIds: readonly string[] = [],
+): Change {
+  const own = subscription.items.data.filter(
+    ({ price }) =>
+      replacedIds.includes(price.id) ||
+      items.some(({ meterId }) => meterId && meterId === price.recurring?.meter),
+  );
+  return { subscription, own, items };
+}
+
+export function partOf({ subscription, own, items }: Change, part: "fee" | "usage"): Change {
+  const isIn = ({ meterId }: Item): boolean => (meterId === undefined) === (part === "fee");
+  return { subscription, own: own.filter((each) => isIn(itemOf(each))), items: items.filter(isIn) };
+}
+
+/** The items that differ, as Stripe takes them. */
+export function updatesOf({ own, items }: Change): Stripe.SubscriptionUpdateParams.Item[] {
+  const pairs = items.map((item) => ({ item, old: replacedBy(item, own) }));
+  return [
+    ...pairs
+      .filter(({ item, old }) => item.price !== old?.price.id || item.quantity !== old.quantity)
+      .map(({ item, old }) => ({ ...withoutMeter(item), id: old?.id })),
+    ...own.filter((each) => !pairs.some(({ old }) => old === each)).map(({ id }) => ({ id, deleted: true })),
+  ];
+}
+
+/** When the fee that has been paid runs out, in seconds. */
+export function paidUntil({ own }: Pick<Change, "own">): number {
+  return Math.max(...own.map((item) => item.current_period_end));
+}
+
+/**
+ * The first step of an upgrade: invoices the fee's difference, and applies it once that is paid. Returns the page of an unpaid
+ * invoice. The metered items wait for `swapItems`, because Stripe discards the usage on an update's invoice if that stays unpaid.
+ */
+export async function raiseFee(stripe: Stripe, change: Change, planKey: string): Promise<string | null> {
   const { pending_update: pending, latest_invoice: invoice } = await checked(
-    stripe.subscriptions.update(subscription.id, {
-      items: [...changed, ...removed.map(({ id }) => ({ id, deleted: true }))],
+    stripe.subscriptions.update(change.subscription.id, {
+      items: updatesOf(partOf(change, "fee")),
+      ...(updatesOf(partOf(change, "usage")).length > 0 && { metadata: { [UPGRADE_MARK]: planKey } }),
       proration_behavior: "always_invoice",
       payment_behavior: "pending_if_incomplete",
       expand: ["latest_invoice"],
     }),
   );
   return pending !== null && typeof invoice === "object" ? (invoice?.hosted_invoice_url ?? null) : null;
+}
+
+/** Replaces items without a payment. The usage so far keeps its price and waits for the renewal, but only with prorations. */
+export async function swapItems(stripe: Stripe, change: Change): Promise<void> {
+  await checked(
+    stripe.subscriptions.update(change.subscription.id, {
+      items: updatesOf(change),
+      metadata: { [UPGRADE_MARK]: "" },
+      proration_behavior: "create_prorations",
+    }),
+  );
 }
 
 export async function changeAtPeriodEnd(stripe: Stripe, { subscription, own, items }: Change): Promise<void> {
@@ -89,6 +136,7 @@ export async function changeAtPeriodEnd(stripe: Stripe, { subscription, own, ite
   const kept = {
     discounts: discountsOf(subscription.discounts),
     default_tax_rates: subscription.default_tax_rates?.map(idOf),
+    automatic_tax: { enabled: subscription.automatic_tax.enabled },
     proration_behavior: "none",
   } as const;
   await checked(
@@ -96,14 +144,17 @@ export async function changeAtPeriodEnd(stripe: Stripe, { subscription, own, ite
       end_behavior: "release",
       proration_behavior: "none",
       phases: [
-        { ...kept, items: all.map(unchanged), start_date: current.start_date, end_date: current.end_date },
+        { ...kept, items: all.map(unchanged), start_date: current.start_date, end_date: paidUntil({ own }) },
         {
           ...kept,
           items: [
             ...items.map((item) => phaseItem(item, replacedBy(item, own))),
             ...all.filter((each) => !own.includes(each)).map(unchanged),
           ],
-          duration: { interval: "month" },
+          duration: {
+            interval: "month",
+            interval_count: Math.max(1, ...own.map(({ price }) => monthsOf(price))),
+          },
         },
       ],
     }),

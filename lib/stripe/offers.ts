@@ -6,6 +6,7 @@ import { effectiveCaps } from "../gate/caps.ts";
 import type { Cap } from "../gate/types.ts";
 import { capValidator } from "../gate/validators.ts";
 import { type Fee, feeValidator } from "../pricing/fields.ts";
+import type { SubscriberPrices } from "../pricing/subscriber.ts";
 import { ownValue } from "../shared/own-value.ts";
 import { type Pack, packValidator } from "./purchases.ts";
 
@@ -60,6 +61,7 @@ interface Plan extends Allowance {
 
 export interface Shopper {
   readonly currentPlan: Plan | null;
+  readonly subscriber?: SubscriberPrices;
   /** Its unpaid or paused subscriptions. */
   readonly dormantIds: readonly string[];
   /** `limits`, `included`, `maxOverage` and `caps` are its overrides. */
@@ -74,14 +76,19 @@ export interface Shopper {
   };
 }
 
-const feeOf = (plan: Plan | null, seats: number): bigint =>
+const feeOf = (plan: Pick<Plan, "fee"> | null, seats: number): bigint =>
   toScaled(times(plan?.fee?.amount ?? "0", plan?.fee?.perSeat ? seats : 1));
+
+/** The customer's monthly fee, after `toScaled`. A subscriber can pay another fee than its plan lists today. */
+export function paidFee({ currentPlan, subscriber, customer }: Shopper): bigint {
+  return feeOf({ fee: subscriber?.fee ?? currentPlan?.fee }, customer.seats);
+}
 
 const isPriced = (plan: Plan | null, feature: string): boolean =>
   !isZeroPrice(ownValue(plan?.prices, feature) ?? "0");
 
-const hasCurrency = ({ currentPlan }: Shopper, currency: string): boolean =>
-  (currentPlan?.currency ?? currency) === currency;
+const hasCurrency = ({ currentPlan, subscriber }: Shopper, currency: string): boolean =>
+  (subscriber?.currency ?? currentPlan?.currency ?? currency) === currency;
 
 export function offerPlan(shopper: Shopper, plan: Plan): PlanOffer | null {
   const { currentPlan, customer } = shopper;
@@ -95,7 +102,8 @@ export function offerPlan(shopper: Shopper, plan: Plan): PlanOffer | null {
     return null;
   // Stripe counts seats as the quantity of the fee, so any other plan would drop them.
   if (seats > 1 && feeOf(plan, seats) === feeOf(plan, 1)) return null;
-  if (isSubscriptionChange && feeOf(plan, seats) <= feeOf(currentPlan, seats)) return null;
+  if (isSubscriptionChange && key === currentPlan?.key) return null;
+  if (isSubscriptionChange && feeOf(plan, seats) <= paidFee(shopper)) return null;
   if (
     Object.keys(currentPlan?.prices ?? {}).some(
       (feature) =>
@@ -128,12 +136,14 @@ export function offerPlan(shopper: Shopper, plan: Plan): PlanOffer | null {
   };
 }
 
-function mayChangePlan({ currentPlan, customer, dormantIds }: Shopper): boolean {
+function mayChangePlan({ currentPlan, customer, dormantIds, subscriber }: Shopper): boolean {
   const { subscription, nextPlan, limits, included } = customer;
   // Overrides outlast a plan change, so the plan's terms would not be the customer's.
   if (dormantIds.length > 0 || Object.keys({ ...limits, ...included }).length > 0) return false;
   // A paid plan without a subscription is invoiced elsewhere, and would be paid twice.
   if (subscription === undefined) return currentPlan === null || isFreePlan(currentPlan);
+  // The estimate needs a known monthly fee.
+  if (subscriber !== undefined && (subscriber.fee === null || subscriber.feeMonths !== 1)) return false;
   // A change during a trial costs nothing, and any change undoes a scheduled one, even if its payment fails.
   return subscription.status === "active" && subscription.cancelAtMs === null && nextPlan === null;
 }
@@ -157,23 +167,23 @@ export function offerPack(shopper: Shopper, pack: Pack): Offer | null {
   return hasCurrency(shopper, pack.currency) && !isUseless ? { pack } : null;
 }
 
-/** What Stripe will about charge for an upgrade now, by list prices and without taxes or discounts. */
+/** What Stripe will about charge for an upgrade now, without taxes or discounts. */
 export function estimateUpgrade(
-  { currentPlan }: Shopper,
-  { plan, seats, monthlyAmount }: PlanOffer,
+  shopper: Shopper,
+  { plan, monthlyAmount }: PlanOffer,
   { startMs, endMs }: { readonly startMs: number; readonly endMs: number },
   nowMs: number,
 ): string {
-  const difference = fromScaled(toScaled(monthlyAmount) - feeOf(currentPlan, seats));
+  const difference = fromScaled(toScaled(monthlyAmount) - paidFee(shopper));
   return rounded(difference, plan.currency, endMs - nowMs, endMs - startMs);
 }
 
 /** A digest of the terms, so that a purchase names exactly what its buyer saw. */
-export async function offerId({ currentPlan, customer }: Shopper, offer: Offer): Promise<string> {
+export async function offerId(shopper: Shopper, offer: Offer): Promise<string> {
   // Within a period the prorated charge only falls. A renewal, or another current plan or fee, can raise it.
   const isProrated = "plan" in offer && offer.isSubscriptionChange;
   const basis = isProrated
-    ? [currentPlan?.key, currentPlan?.fee, customer.subscription?.periodEndMs]
+    ? [shopper.currentPlan?.key, String(paidFee(shopper)), shopper.customer.subscription?.periodEndMs]
     : undefined;
   const sorted = JSON.stringify({ ...offer, basis }, (_name, value: unknown) =>
     typeof value === "object" && value !== null && !Array.isArray(value)

@@ -3,7 +3,7 @@ import { SECOND_MS } from "../shared/durations.ts";
 import { checked, dataOf, isMissing, listActiveMeters } from "./client.ts";
 import { EVENT_TYPES } from "./events.ts";
 import { type Purchase, termsIn } from "./purchases.ts";
-import { type CustomerRead, hasEnded, type Subscription } from "./subscriptions.ts";
+import { type CustomerRead, hasEnded, type Subscription, UPGRADE_MARK } from "./subscriptions.ts";
 
 /* Reads the current state of a customer or a purchase. Each function throws if Stripe cannot be read. */
 
@@ -16,7 +16,7 @@ const msOf = (seconds: number): number => seconds * SECOND_MS;
 export const idOf = (object: string | { id: string }): string =>
   typeof object === "string" ? object : object.id;
 
-function expanded<Value extends object>(field: string | Value | null | undefined): Value | undefined {
+export function expanded<Value extends object>(field: string | Value | null | undefined): Value | undefined {
   return typeof field === "object" && field !== null ? field : undefined;
 }
 
@@ -65,6 +65,13 @@ function factsOf(subscription: Stripe.Subscription, meters: readonly Stripe.Bill
       ({ price }) => meters.find((meter) => meter.id === price.recurring?.meter)?.event_name ?? [],
     ),
     next: phase === undefined ? null : { atMs: msOf(phase.start_date), items: phase.items.map(itemOf) },
+    currency: subscription.currency.toUpperCase(),
+    upgradeKey: subscription.metadata[UPGRADE_MARK],
+    hasPendingUpdate: subscription.pending_update !== null || undefined,
+    hasFinalInvoice:
+      (invoice?.billing_reason !== "subscription_create" &&
+        (invoice?.created ?? 0) >= (endedAt ?? Infinity)) ||
+      undefined,
   };
 }
 

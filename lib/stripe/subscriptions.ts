@@ -25,8 +25,35 @@ export const subscriptionValidator = v.object({
   eventNames: v.array(v.string()),
   /** The next phase of its schedule. */
   next: v.union(v.object({ atMs: v.number(), items: itemsValidator }), v.null()),
+  /** Absent on reads by version 0.3 and earlier. */
+  currency: v.optional(v.string()),
+  /** The plan of an upgrade whose metered items have not been replaced yet. Its fee may still be unpaid. */
+  upgradeKey: v.optional(v.string()),
+  hasPendingUpdate: v.optional(v.literal(true)),
+  /** It was invoiced once more when it ended. */
+  hasFinalInvoice: v.optional(v.literal(true)),
 });
 export type Subscription = Infer<typeof subscriptionValidator>;
+
+/** The key in a subscription's metadata that has its `upgradeKey`. */
+export const UPGRADE_MARK = "holdfast_plan";
+
+export const itemValidator = v.object({
+  price: v.string(),
+  quantity: v.optional(v.number()),
+  /** Absent for the fee. */
+  meterId: v.optional(v.string()),
+});
+
+/** A scheduled move to other prices of the same plan, which Holdfast had to remove in order to change the subscription. */
+export const displacedMoveValidator = v.object({
+  subscriptionId: v.string(),
+  planKey: v.string(),
+  items: v.array(itemValidator),
+  /** Until then, the change can still be in progress. */
+  notBeforeMs: v.number(),
+});
+export type DisplacedMove = Infer<typeof displacedMoveValidator>;
 
 export const customerReadValidator = v.object({
   customer: v.union(v.literal("exists"), v.literal("deleted"), v.literal("missing")),
@@ -59,6 +86,11 @@ export function hasEnded({ status }: Subscription): boolean {
   return status === "canceled" || status === "incomplete_expired";
 }
 
+/** Stripe can still show the old items just after a scheduled change. */
+export function itemsAt({ items, next }: Subscription, nowMs: number): Items {
+  return next !== null && next.atMs <= nowMs ? next.items : items;
+}
+
 /** The plan of the first known price. One with a quantity comes first, because it has the seats. */
 export function seatingOf(items: Items, plans: readonly SoldPlan[]): Seating | null {
   const licensedFirst = items.toSorted((a, b) => Number(a.quantity === null) - Number(b.quantity === null));
@@ -79,8 +111,8 @@ export function subscribedPlans(
     .filter((subscription) => isLive(subscription, nowMs))
     .toSorted((a, b) => b.createdMs - a.createdMs || (a.id < b.id ? 1 : -1))
     .flatMap((subscription) => {
-      const { items, next: phase, cancelAtMs } = subscription;
-      const seating = seatingOf(phase !== null && phase.atMs <= nowMs ? phase.items : items, plans);
+      const { next: phase, cancelAtMs } = subscription;
+      const seating = seatingOf(itemsAt(subscription, nowMs), plans);
       if (seating === null) return [];
       const to = phase && phase.atMs < (cancelAtMs ?? Infinity) ? seatingOf(phase.items, plans) : null;
       const isChange = to !== null && (to.planKey !== seating.planKey || to.seats !== seating.seats);
@@ -108,7 +140,13 @@ export function isSameRhythm(oneMs: number, otherMs: number): boolean {
 }
 
 /** By default, Stripe does not invoice the metered usage of a period that a cancellation cuts short. */
-export function discardsUsage({ status, endedAtMs, periodEndMs, items }: Subscription): boolean {
+export function discardsUsage({
+  status,
+  endedAtMs,
+  periodEndMs,
+  items,
+  hasFinalInvoice,
+}: Subscription): boolean {
   const isCutShort = status === "canceled" && (endedAtMs ?? Infinity) < periodEndMs;
-  return isCutShort && items.some(({ quantity }) => quantity === null);
+  return isCutShort && !hasFinalInvoice && items.some(({ quantity }) => quantity === null);
 }

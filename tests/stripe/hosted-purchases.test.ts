@@ -151,20 +151,27 @@ test.each(["before", "after"])("a retry %s Stripe's event reports an unconfirmed
   expect([await buy(ids["max"]), upgrades()]).toMatchObject([{ outcome: "changed" }, 1]);
 });
 
-test("a subscriber who pays less than its plan's list price is not charged more than the estimate", async () => {
-  const { offers, buy, upgrades, operator, page } = await open("pro");
+test("the estimate holds after an edit of the fee, and with outstanding usage", async () => {
+  const { acme, buy, operator, page, subscription, report } = await open("pro");
+  await acme.use(51_000);
+  await report();
   expect(await operator("PATCH /plans/pro", { fee: { amount: "70" } })).toMatchObject({ status: 200 });
-  expect((await page("GET /portal/offers")).plans).toMatchObject([{ estimatedCharge: "10.00" }]);
-  expect([await buy((await offers())["max"]), upgrades()]).toMatchObject([{ code: "customer_conflict" }, 0]);
+  const [shown] = (await page("GET /portal/offers")).plans;
+  expect([shown.estimatedCharge, await buy(shown.id), subscription.latest_invoice!.total]).toMatchObject([
+    "60.00",
+    { outcome: "changed" },
+    6000,
+  ]);
 });
 
-test("an upgrade is refused if the current plan's fee was lowered after its estimate", async () => {
-  const { buy, upgrades, operator, page } = await open("pro");
-  await operator("PATCH /plans/pro", { fee: { amount: "70" } });
+test("an upgrade is refused if the subscription's fee was lowered after its estimate", async () => {
+  const { buy, upgrades, operator, page, stripe, subscription, priceIds } = await open("pro");
   const [shown] = (await page("GET /portal/offers")).plans;
-  await operator("PATCH /plans/pro", { fee: { amount: "20" } });
-  const result = await buy(shown.id);
-  expect([shown.estimatedCharge, result, upgrades()]).toMatchObject(["10.00", { status: 409 }, 0]);
+  await operator("PATCH /plans/pro", { fee: { amount: "5" } });
+  await operator("POST /plans/pro/stripe-sync");
+  const ids = await priceIds("pro");
+  stripe.swapPrice(subscription, ids[0]!, ids.at(-1)!);
+  expect([await buy(shown.id), upgrades()]).toMatchObject([{ status: 409 }, 0]);
 });
 
 test("no upgrade is estimated from a cycle that is not the subscription's period", async () => {

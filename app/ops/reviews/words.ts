@@ -69,6 +69,11 @@ export const KINDS: Record<Known, { name: string; about: string }> = {
     about:
       "What the customer pays no longer matches what it has. Settle the difference in Stripe, or accept it.",
   },
+  stripe_upgrade_unfinished: {
+    name: "Upgrade not finished",
+    about:
+      "The customer has paid for its new plan, but Stripe still bills its usage at the old prices. The inbox shows the error. Correct it, then replay the event.",
+  },
   own_limits: {
     name: "Overrides without a paid plan",
     about:

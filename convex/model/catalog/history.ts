@@ -19,6 +19,7 @@ const COMPARED = ["planKey", "currency", "prices", "fee", "seats", "isTrial", "s
 type Prices = Pick<PriceRow, (typeof COMPARED)[number]>;
 
 export const accountSubject = (accountId: Id<"accounts">): string => `account ${accountId}`;
+export const subscriberSubject = (accountId: Id<"accounts">): string => `subscriber ${accountId}`;
 export const planSubject = (planKey: string): string => `plan ${planKey}`;
 
 /** Appends a row unless the newest one has the same plan and prices. Returns the revision that is now current. A plan

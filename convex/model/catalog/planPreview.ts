@@ -35,7 +35,8 @@ export async function previewEdit(
     (!isSameValue(before.fee, after.fee) || before.currency !== after.currency)
   ) {
     const versions = await pendingVersions(ctx, before, nowMs);
-    for (const account of customers) {
+    // A subscriber keeps the fee of its subscription.
+    for (const account of customers.filter(({ stripeSubscription }) => !stripeSubscription?.planKey)) {
       const { seats = 1, isTrial } = account;
       const feeOf = (terms: PlanTerms): bigint => toScaled(monthlyFee({ terms, seats, isTrial }));
       const terms = versionOf(account, versions, nowMs)?.terms ?? before;

@@ -4,6 +4,7 @@ import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { defaultPlanKey } from "../catalog/plans";
+import { endSubscriberPrices } from "./subscriberPrices";
 import type { SubscriptionChange } from "./subscription";
 
 /** What the backend can change while a subscription at Stripe decides the customer's plan. */
@@ -45,6 +46,7 @@ export async function underStripeRules(
   const isFollowed = followsStripe(process.env);
   // Without the webhook secret, nothing else would end a trial or a debt.
   if (isUnlinked || (!isFollowed && change.plan !== undefined)) {
+    await endSubscriberPrices(ctx, account, nowMs);
     await ctx.db.patch(account._id, {
       stripeSubscription: undefined,
       endedSubscription: endOf(account, nowMs),

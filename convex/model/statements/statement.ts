@@ -17,7 +17,7 @@ import { cycleDifferenceFields, cycleDifferenceOf, requireCycle } from "../ledge
 import { chargeOfGroup, groupsOf, type PricedLine, pricedLinesOf } from "../ledger/lines";
 import { metersOfCycle } from "../ledger/meterState";
 import { proofOf, standingValidator } from "../metering/meterStatus";
-import { feesOf } from "../terms/fees";
+import { feesOf, hasUnknownFee } from "../terms/fees";
 import { lastKnownUnits } from "../terms/limits";
 import { priceOfLine } from "../terms/prices";
 import { termsAt } from "../terms/terms";
@@ -123,7 +123,7 @@ export async function readBilledStatement(
     ...usage,
     ...(isForeign && { amount, projectedAmount: summed.length === 0 ? "0" : null }),
     currency: currency ?? usage.currency,
-    total,
+    total: (await hasUnknownFee(state, cycle)) ? null : total,
     fees,
     adjustments,
     lines: lines.flatMap(({ isFree: _isFree, isUncharged: _isUncharged, isHidden, ...line }) =>

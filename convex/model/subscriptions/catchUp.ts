@@ -16,7 +16,7 @@ import { queueStripeCheck, readStripeEvent, storeStripeEvent } from "../inbox/st
 import { wasTold } from "../records/reviews";
 import { listSentFeatures } from "../stripe/eventNames";
 import { ACTOR } from "./customer";
-import { findReads, saveReads } from "./reads";
+import { findReads, saveReads } from "./readState";
 import { reviewDiscardedUsage, unbilledFeatures } from "./reviews";
 
 /** The transactions of the daily search for lost deliveries. Whatever it finds goes through the inbox. */
@@ -74,6 +74,8 @@ export const compareSubscriptions = internalMutation({
       const lacksItem =
         deciding !== undefined && unbilledFeatures(deciding.subscription, plan, sent).length > 0;
       const isApplied =
+        !account.stripeSubscription?.isBeforeSwap &&
+        (deciding === undefined || account.subscribedSinceMs !== undefined) &&
         deciding?.planKey === (account.stripeSubscription?.planKey ?? undefined) &&
         (!lacksItem || (await wasTold(ctx, "stripe_item_missing", deciding.subscription.id)));
       if (!isApplied || !known.some((each) => isSameValue(each, subscription)))

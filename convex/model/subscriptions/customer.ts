@@ -1,6 +1,6 @@
 import { cycleAt, CYCLES_PER_MONTH_MAX, cyclesOfMonth } from "../../../lib/billing/cycle";
 import { must } from "../../../lib/shared/assert";
-import { DAY_MS, SECOND_MS } from "../../../lib/shared/durations";
+import { DAY_MS, MINUTE_MS, SECOND_MS } from "../../../lib/shared/durations";
 import { isSameValue } from "../../../lib/shared/same-value";
 import {
   type CustomerRead,
@@ -20,6 +20,7 @@ import { listPlans, type LocalPlan } from "../catalog/plans";
 import { type CustomerChange, saveCustomer } from "../customers/customers";
 import { applyDuePlan } from "../customers/planChanges";
 import { endOf, endOfSubscription } from "../customers/stripeRules";
+import { endSubscriberPrices, recordSubscriberPrices } from "../customers/subscriberPrices";
 import { NEXT_PLAN_DAYS_MAX, type SubscriptionChange } from "../customers/subscription";
 import { reviewMissingCustomer, setIdle } from "../providers/stripe/links";
 import { markChanged } from "../records/customerIndex";
@@ -33,6 +34,8 @@ type Account = Doc<"accounts">;
 export const ACTOR = "Stripe";
 /** Stripe needs a moment to end a trial. */
 const TRIAL_CHECK_MS = 5 * SECOND_MS;
+/** An upgrade that takes longer gets a review. */
+const UPGRADE_MS = 10 * MINUTE_MS;
 
 /** `known` has the subscriptions that had not ended at the previous read, if there was one. Returns a note for the event. */
 export async function applyCustomerRead(
@@ -86,6 +89,8 @@ export async function applyCustomerRead(
   );
   const externalId = must(account.externalId, `account ${account._id} has no external id`);
   const saved = await saveCustomer(ctx, { ...change, externalId }, null, ACTOR, nowMs);
+  if (deciding && plan) await recordSubscriberPrices(ctx, account, deciding.subscription, plan, nowMs);
+  else await endSubscriberPrices(ctx, account, nowMs);
   const state =
     current === undefined ? "no subscription sets the plan" : `${current.id} is ${current.status}`;
   return `${customer === "deleted" ? "the Stripe customer is deleted" : state}; the plan is ${saved.customer.plan ?? "none"}`;
@@ -127,6 +132,7 @@ async function noteSubscription(
       periodEndMs,
       cancelAtMs,
       eventNames,
+      ...(plan !== undefined && subscription.upgradeKey === plan.key && { isBeforeSwap: true as const }),
     };
   }
   if (isSameValue(stripeSubscription ?? null, before ?? null)) return;
@@ -138,6 +144,10 @@ async function noteSubscription(
   });
   if (subscription === undefined)
     await ctx.db.patch(account._id, { endedSubscription: endOf(account, nowMs) });
+  if (stripeSubscription?.isBeforeSwap && !before?.isBeforeSwap)
+    await ctx.scheduler.runAfter(UPGRADE_MS, internal.model.subscriptions.unfinished.reviewUpgrade, {
+      accountId: account._id,
+    });
   // Until a trial's end is read, a paying customer is limited and its usage is free. So that does not wait for an event.
   if (subscription?.status === "trialing" && subscription.periodEndMs !== before?.periodEndMs) {
     const stripeCustomerId = must(account.stripeCustomerId, "the link is missing");

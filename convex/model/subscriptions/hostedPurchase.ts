@@ -10,10 +10,11 @@ import { refuse } from "../../lib/functions";
 import { findHostedPurchase } from "../../lib/lookups";
 import { type PurchaseResult, purchaseResultValidator } from "../../tables/validators";
 import { recordAct } from "../records/auditLog";
+import { changePlan } from "./changes";
 import { listOffers, requireShopper } from "./offers";
 import { withStripe } from "./refresh";
 import type { Buyer } from "./requests";
-import { changePlan, checkOut, loadBuyer } from "./selling";
+import { checkOut, loadBuyer } from "./selling";
 
 /** A purchase by the holder of a link. A customer's row in `hostedPurchases` lets one run at a time, and limits their rate. */
 
@@ -22,9 +23,6 @@ const ATTEMPTS_PER_MINUTE = 5;
 const LEASE_MS = 10 * MINUTE_MS;
 const OFFER_CHANGED =
   "This offer has changed or is no longer available. Nothing was charged for this request";
-/** The estimate that the customer confirmed assumes the list price. */
-const OTHER_FEE =
-  "Your subscription has its own price, so contact the seller to change it. Nothing was charged";
 const CHANGED: PurchaseResult = { outcome: "changed", url: null };
 
 const attemptValidator = v.object({
@@ -116,7 +114,6 @@ export async function buyOffer(ctx: Ctx, request: Request): Promise<PurchaseResu
   } catch (error) {
     if (!(error instanceof ConvexError)) throw error;
     const { message } = error.data as ContractError;
-    if (message === OTHER_FEE) throw error;
     if (message === OFFER_CHANGED) {
       // The fresh read can have found this very upgrade, from an attempt whose response was lost.
       if ((await loadBuyer(ctx, { externalId: attempt.externalId })).customer.plan !== attempt.plan)
@@ -145,7 +142,7 @@ async function sell(
     if (offer === null || (await offerId(buyer, offer)) !== wanted)
       refuse("customer_conflict", OFFER_CHANGED);
   };
-  const sale = { ...attempt, successUrl, cancelUrl, verify, otherFeeError: OTHER_FEE };
+  const sale = { ...attempt, successUrl, cancelUrl, verify };
   const buyer = await loadBuyer(ctx, sale);
   return await withStripe(async (stripe): Promise<PurchaseResult> => {
     if (!attempt.isSubscriptionChange)

@@ -23,6 +23,7 @@ import { viewCustomer } from "../customers/customers";
 import { isCycleOfStripe } from "../customers/stripeRules";
 import { GateState } from "../gate/state";
 import { allowanceAfterMove } from "../terms/allowance";
+import { currentSubscriberPrices } from "../terms/history";
 import { dormantIdsOf } from "./requests";
 
 /** What the hosted page offers a customer. It calls nothing at Stripe. */
@@ -58,7 +59,12 @@ export async function listOffers(ctx: QueryCtx, account: Doc<"accounts">, nowMs:
     await viewCustomer(ctx, account, nowMs),
   ];
   const currentPlan = plans.find(({ key }) => key === customer.plan) ?? null;
-  const shopper = { customer, currentPlan, dormantIds: await dormantIdsOf(ctx, account, plans) };
+  const shopper = {
+    customer,
+    currentPlan,
+    subscriber: await currentSubscriberPrices(state),
+    dormantIds: await dormantIdsOf(ctx, account, plans),
+  };
   for (const plan of plans) {
     const offer = forSale.plans.includes(plan.key) ? offerPlan(shopper, plan) : null;
     // An upgrade is estimated from the cycle, and Stripe prorates it by the subscription's period.

@@ -6,35 +6,20 @@ import { kindOfSubject } from "../../../lib/stripe/events";
 import { purchaseValidator } from "../../../lib/stripe/purchases";
 import { customerReadValidator, hasEnded } from "../../../lib/stripe/subscriptions";
 import type { Doc, Id } from "../../_generated/dataModel";
-import { internalMutation, type MutationCtx, type QueryCtx } from "../../_generated/server";
+import { internalMutation, type MutationCtx } from "../../_generated/server";
 import { findStripeAccount } from "../../lib/lookups";
 import { progressOf } from "../inbox/storedEvents";
 import { type Claimed, claimedValidator } from "../inbox/worker";
 import { applyCustomerRead } from "./customer";
 import { applyPurchase } from "./purchase";
+import { findReads, saveReads } from "./readState";
 import { reviewOrphans } from "./reviews";
+import { findUnfinished, type Unfinished, unfinishedValidator } from "./unfinished";
 
 /** The transactions around a read of one Stripe object. Reads can finish in any order, and the one started last wins. */
 
 const UNLINKED = "no customer is linked to this Stripe customer";
 const readArgs = { subject: v.string(), number: v.number(), claimed: v.array(claimedValidator) };
-
-export function findReads(ctx: Pick<QueryCtx, "db">, subject: string): Promise<Doc<"stripeReads"> | null> {
-  return ctx.db
-    .query("stripeReads")
-    .withIndex("by_subject", (q) => q.eq("subject", subject))
-    .unique();
-}
-
-export async function saveReads(
-  ctx: MutationCtx,
-  subject: string,
-  fields: Partial<Omit<Doc<"stripeReads">, "_id" | "_creationTime">>,
-): Promise<void> {
-  const row = await findReads(ctx, subject);
-  if (row === null) await ctx.db.insert("stripeReads", { subject, started: 0, applied: 0, ...fields });
-  else await ctx.db.patch(row._id, fields);
-}
 
 /** The linked account, or the deleted one that was last linked. */
 async function ownerOf(ctx: MutationCtx, stripeCustomerId: string): Promise<Doc<"accounts"> | null> {
@@ -59,13 +44,14 @@ export const start = internalMutation({
   },
 });
 
+/** If it returns work to do at Stripe, the events stay claimed, so that the inbox retries a failure. */
 export const finishCustomer = internalMutation({
   args: { ...readArgs, read: customerReadValidator },
-  returns: v.null(),
-  handler: async (ctx, { read, ...args }) => {
+  returns: v.union(unfinishedValidator, v.null()),
+  handler: async (ctx, { read, ...args }): Promise<Unfinished | null> => {
     const account = await ownerOf(ctx, args.subject);
     if (account === null) return await ignore(ctx, args.claimed, UNLINKED);
-    return await applyIfNewest(ctx, args, account._id, async ({ _id, subscriptions: known }) => {
+    const outcome = await applyIfNewest(ctx, args, async ({ _id, subscriptions: known }) => {
       if (account.deletedAtMs !== null) {
         await reviewOrphans(ctx, account._id, read.subscriptions, Date.now());
         return "the customer is deleted";
@@ -77,6 +63,10 @@ export const finishCustomer = internalMutation({
         });
       return await applyCustomerRead(ctx, account, read, known, Date.now());
     });
+    const reads =
+      account.deletedAtMs === null && read.customer === "exists" ? await findReads(ctx, args.subject) : null;
+    const unfinished = reads?.applied === args.number ? await findUnfinished(ctx, reads, Date.now()) : null;
+    return unfinished ?? (await finishEvents(ctx, args.claimed, outcome, account._id));
   },
 });
 
@@ -92,25 +82,25 @@ export const finishPurchase = internalMutation({
         args.claimed,
         "the Checkout Session does not sell a pack of this installation",
       );
-    return await applyIfNewest(ctx, args, account._id, () =>
+    const outcome = await applyIfNewest(ctx, args, () =>
       applyPurchase(ctx, account, args.subject, purchase, Date.now()),
     );
+    return await finishEvents(ctx, args.claimed, outcome, account._id);
   },
 });
 
 async function applyIfNewest(
   ctx: MutationCtx,
-  { subject, number, claimed }: { subject: string; number: number; claimed: readonly Claimed[] },
-  accountId: Id<"accounts">,
+  { subject, number }: { subject: string; number: number },
   apply: (reads: Doc<"stripeReads">) => Promise<string>,
-): Promise<null> {
+): Promise<Outcome> {
   const reads = must(await findReads(ctx, subject), `no read of ${subject} was started`);
   let note = "a later read had already been applied";
   if (number > reads.applied) {
     await ctx.db.patch(reads._id, { applied: number });
     note = await apply(reads);
   }
-  return await finishEvents(ctx, claimed, { kind: "applied", note }, accountId);
+  return { kind: "applied", note };
 }
 
 function ignore(ctx: MutationCtx, claimed: readonly Claimed[], reason: string): Promise<null> {

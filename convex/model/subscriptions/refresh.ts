@@ -1,11 +1,16 @@
 import { Stripe } from "stripe";
 import { connectStripe, failureOf, StripeSetupError } from "../../../lib/stripe/client";
 import { kindOfSubject } from "../../../lib/stripe/events";
+import { readPrice } from "../../../lib/stripe/price-reads";
 import { findSessionId, readCustomer, readPurchase } from "../../../lib/stripe/reads";
+import { hasEnded } from "../../../lib/stripe/subscriptions";
 import { internal } from "../../_generated/api";
 import type { ActionCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import type { Claimed } from "../inbox/worker";
+import { storeNewPrices } from "../stripe/prices";
+import { finishChange } from "./finish";
+import type { Unfinished } from "./unfinished";
 
 /** Reads an object from Stripe, applies it, and finishes the events that asked for it. Throws if it cannot be read. */
 export async function refresh(
@@ -14,14 +19,52 @@ export async function refresh(
   id: string,
   claimed: Claimed[] = [],
 ): Promise<void> {
-  const { start, finishCustomer, finishPurchase } = internal.model.subscriptions.reads;
+  if (kindOfSubject(id) === "customer") return await refreshCustomer(ctx, stripe, id, claimed);
+  const { start, finishPurchase } = internal.model.subscriptions.reads;
   const subject = kindOfSubject(id) === "payment" ? ((await findSessionId(stripe, id)) ?? id) : id;
   const number: number | null = await ctx.runMutation(start, { subject, claimed });
   if (number === null) return;
-  const args = { subject, number, claimed };
-  if (kindOfSubject(subject) === "customer")
-    await ctx.runMutation(finishCustomer, { ...args, read: await readCustomer(stripe, subject) });
-  else await ctx.runMutation(finishPurchase, { ...args, purchase: await readPurchase(stripe, subject) });
+  await ctx.runMutation(finishPurchase, {
+    subject,
+    number,
+    claimed,
+    purchase: await readPurchase(stripe, subject),
+  });
+}
+
+/** The plan follows the subscription even if its prices cannot be read, or a change cannot be finished. */
+async function refreshCustomer(
+  ctx: ActionCtx,
+  stripe: Stripe,
+  subject: string,
+  claimed: Claimed[],
+  isRepeat: boolean = false,
+): Promise<void> {
+  const { start, finishCustomer } = internal.model.subscriptions.reads;
+  const number: number | null = await ctx.runMutation(start, { subject, claimed });
+  if (number === null) return;
+  const read = await readCustomer(stripe, subject);
+  const priceIds = read.subscriptions
+    .filter((each) => !hasEnded(each))
+    .flatMap(({ items, next }) => [...items, ...(next?.items ?? [])].map(({ priceId }) => priceId));
+  const [prices] = await Promise.allSettled([storeNewPrices(ctx, priceIds, (id) => readPrice(stripe, id))]);
+  const unfinished: Unfinished | null = await ctx.runMutation(finishCustomer, {
+    subject,
+    number,
+    read,
+    claimed: prices.status === "rejected" ? [] : claimed,
+  });
+  try {
+    if (prices.status === "rejected") throw prices.reason;
+    if (unfinished === null) return;
+    if (isRepeat) throw new Error(`Stripe does not show the change of ${unfinished.subscriptionId} yet`);
+    await finishChange(ctx, stripe, unfinished);
+    await refreshCustomer(ctx, stripe, subject, claimed, true);
+  } catch (thrown) {
+    if (claimed.length > 0) throw thrown;
+    // An API request must not fail after its payment. The inbox tries again, and shows the error.
+    await ctx.runMutation(internal.billing.stripeEvents.check, { stripeCustomerId: subject });
+  }
 }
 
 /** For API requests: turns Stripe's errors into ours. Only a request that Stripe finds invalid is not worth a retry. */

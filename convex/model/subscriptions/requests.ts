@@ -1,12 +1,14 @@
 import { type Infer, v } from "convex/values";
 import { isAtProvider } from "../../../lib/billing/provider";
+import { subscriberPricesValidator } from "../../../lib/pricing/subscriber";
 import { must } from "../../../lib/shared/assert";
 import { packValidator } from "../../../lib/stripe/purchases";
 import { followsStripe } from "../../../lib/stripe/settings";
-import { dormantIn } from "../../../lib/stripe/subscriptions";
+import { displacedMoveValidator, dormantIn } from "../../../lib/stripe/subscriptions";
 import type { Doc } from "../../_generated/dataModel";
 import { internalMutation, internalQuery, type QueryCtx } from "../../_generated/server";
 import { refuse, requireCustomer } from "../../lib/functions";
+import { nextCursor } from "../../lib/lookups";
 import { requirePack } from "../catalog/packs";
 import { patchPlan } from "../catalog/planPatch";
 import {
@@ -18,12 +20,14 @@ import {
   viewPlan,
 } from "../catalog/plans";
 import { customerValidator, viewCustomer } from "../customers/customers";
+import { decidingSubscription } from "../customers/stripeRules";
 import { requireRoomForGrant } from "../gate/grants";
 import { GateState } from "../gate/state";
 import { linkStripeCustomer } from "../providers/stripe/links";
 import { recordAct } from "../records/auditLog";
 import { configuredFeatures, configuredValidator, configureFeature } from "../stripe/features";
-import { findReads, saveReads } from "./reads";
+import { currentSubscriberPrices } from "../terms/history";
+import { findReads, saveReads } from "./readState";
 
 /** The transactions of the actions that call Stripe for the API. */
 
@@ -41,6 +45,8 @@ const buyerValidator = v.object({
   /** How many Stripe customers Holdfast has created for it. */
   linkCount: v.number(),
   dormantIds: v.array(v.string()),
+  subscriber: v.optional(subscriberPricesValidator),
+  displacedMove: v.optional(displacedMoveValidator),
   features: featuresValidator,
   currentPlan: v.union(planValidator, v.null()),
   plan: v.union(planValidator, v.null()),
@@ -89,11 +95,31 @@ export const buyer = internalQuery({
       accountId: account._id,
       linkCount: account.stripeCustomersCreated ?? 0,
       dormantIds: await dormantIdsOf(ctx, account, await listPlans(ctx)),
+      subscriber: await currentSubscriberPrices(new GateState(ctx, account, nowMs)),
+      displacedMove: (await findReads(ctx, account.stripeCustomerId ?? ""))?.displacedMove,
       features: await configuredFeatures(ctx),
       currentPlan: await planOf(customer.plan),
       plan: await planOf(plan),
       pack: sold,
     };
+  },
+});
+
+/** A move makes about eight requests to Stripe, and a page must finish within one HTTP request. */
+const MOVED_PER_PAGE = 5;
+
+/** The external ids of the subscribers among one page of a plan's customers. */
+export const subscribers = internalQuery({
+  args: { key: v.string(), cursor: v.union(v.string(), v.null()) },
+  returns: v.object({ externalIds: v.array(v.string()), cursor: v.union(v.string(), v.null()) }),
+  handler: async (ctx, { key, cursor }) => {
+    if ((await findLocalPlan(ctx, key)) === null) refuse("not_found", `No such plan: ${JSON.stringify(key)}`);
+    const page = await ctx.db
+      .query("accounts")
+      .withIndex("by_local_plan", (q) => q.eq("localPlanKey", key).eq("deletedAtMs", null))
+      .paginate({ numItems: MOVED_PER_PAGE, cursor });
+    const externalIds = page.page.filter(decidingSubscription).flatMap(({ externalId }) => externalId ?? []);
+    return { externalIds, cursor: nextCursor(page) };
   },
 });
 

@@ -44,7 +44,9 @@ export async function reviewSubscriptions(
 ): Promise<void> {
   const subscription = deciding?.subscription ?? unknown;
   if (subscription === undefined) return;
-  const { id: subject, items } = subscription;
+  const { id: subject, items, upgradeKey } = subscription;
+  // Between the two steps of an upgrade, the items belong to two plans.
+  if (plan !== undefined && upgradeKey === plan.key) return;
   const names = others.map((other) => `${other.subscription.id} (${other.planKey})`).join(", ");
   const sent = await listSentFeatures(ctx);
   const unbilled = unbilledFeatures(subscription, plan, sent);
@@ -54,6 +56,7 @@ export async function reviewSubscriptions(
   const hasIdleItem =
     plan !== undefined && items.filter(({ quantity }) => quantity === null).length > billedCount;
   const findings = [
+    { kind: "stripe_upgrade_unfinished", isFound: false, detail: "" },
     {
       kind: "stripe_price_unknown",
       isFound: plan === undefined,

@@ -1,6 +1,7 @@
 import { type Cycle, periodOf } from "../../../lib/billing/cycle";
 import { type FeeLine, feeLines } from "../../../lib/pricing/fees";
-import { priceTimeline } from "./history";
+import { withSubscriberFees } from "../../../lib/pricing/subscriber";
+import { priceTimeline, subscriberChanges } from "./history";
 import { isNextPlanDue } from "./nextPlan";
 import type { AccountReader } from "./reader";
 
@@ -16,5 +17,14 @@ export async function feesOf(reader: AccountReader, cycle: Cycle): Promise<FeeLi
   const { account, nowMs } = reader;
   if (cycle.startMs > Math.min(nowMs, account.deletedAtMs ?? Infinity) || !(await mayOweFees(reader)))
     return [];
-  return feeLines(await priceTimeline(reader, cycle), periodOf(account, cycle));
+  const periods = withSubscriberFees(
+    await priceTimeline(reader, cycle),
+    await subscriberChanges(reader, cycle),
+  );
+  return feeLines(periods, periodOf(account, cycle));
+}
+
+/** Whether a subscription charged a fee that Holdfast cannot express, such as a weekly one. */
+export async function hasUnknownFee(reader: AccountReader, cycle: Cycle): Promise<boolean> {
+  return (await subscriberChanges(reader, cycle)).some(({ subscriber }) => subscriber?.fee === null);
 }

@@ -2,6 +2,7 @@ import type { Cycle } from "../../../lib/billing/cycle";
 import { isAtProvider } from "../../../lib/billing/provider";
 import { JOB_MS_MAX } from "../../../lib/gate/lease";
 import { planTermsOf } from "../../../lib/pricing/fields";
+import { inForce, type SubscriberChange, type SubscriberPrices } from "../../../lib/pricing/subscriber";
 import {
   type Choice,
   type CustomerChange,
@@ -12,7 +13,14 @@ import {
 } from "../../../lib/pricing/timeline";
 import { MINUTE_MS } from "../../../lib/shared/durations";
 import type { Doc } from "../../_generated/dataModel";
-import { accountSubject, type OwnTerms, planSubject, type PriceRow, replacedTerms } from "../catalog/history";
+import {
+  accountSubject,
+  type OwnTerms,
+  planSubject,
+  type PriceRow,
+  replacedTerms,
+  subscriberSubject,
+} from "../catalog/history";
 import { isNextPlanDue } from "./nextPlan";
 import type { AccountReader } from "./reader";
 
@@ -43,6 +51,22 @@ export function termsTimeline(reader: AccountReader, cycle: Cycle): Promise<Time
 /** The revisions that the lines of a cycle can have, oldest first. A job can keep a plan from before its cycle. */
 export function priceRows(reader: AccountReader, planKey: string, cycle: Cycle): Promise<PriceRow[]> {
   return rowsBetween(reader, planSubject(planKey), cycle.startMs - JOB_MS_MAX, cycle.endMs);
+}
+
+/** The prices of the customer's Stripe subscriptions during a cycle, oldest first. */
+export async function subscriberChanges(
+  reader: AccountReader,
+  { startMs, endMs }: Cycle,
+): Promise<SubscriberChange[]> {
+  const { _id, subscribedSinceMs = Infinity } = reader.account;
+  if (subscribedSinceMs >= endMs) return [];
+  return inForce(await rowsBetween(reader, subscriberSubject(_id), startMs, endMs), startMs, endMs);
+}
+
+/** What the customer's subscription charges now. Undefined if none sets its plan, or its prices have not been read. */
+export async function currentSubscriberPrices(reader: AccountReader): Promise<SubscriberPrices | undefined> {
+  const last = (await subscriberChanges(reader, reader.cycle)).at(-1);
+  return last?.planKey === reader.account.localPlanKey ? last?.subscriber : undefined;
 }
 
 /** The customer's own terms at an instant, if they have been edited since. */

@@ -2,9 +2,10 @@ import type { Price } from "../../../lib/billing/prices";
 import { isAtProvider } from "../../../lib/billing/provider";
 import type { LineKey } from "../../../lib/ledger/lines";
 import { linePrice, priceIn } from "../../../lib/pricing/line-price";
+import { inForce, subscriberPrice } from "../../../lib/pricing/subscriber";
 import type { Doc } from "../../_generated/dataModel";
 import { lastUnnumberedRow, planSubject, type PriceRow } from "../catalog/history";
-import { priceRows, priceTimeline } from "./history";
+import { priceRows, priceTimeline, subscriberChanges } from "./history";
 import { providerSubject } from "./providerPrices";
 import type { AccountReader } from "./reader";
 
@@ -35,6 +36,11 @@ export async function priceOfLine(
   if (planKey === null) return { plan: null, price: null, isFree: true };
 
   const cycle = { name: meter.cycle, startMs: meter.cycleStartMs, endMs: cycleEndMs };
+  if (agreement?.provider === "stripe" && !line.isWaived) {
+    const changes = inForce(await subscriberChanges(reader, cycle), agreement.fromMs, endMs);
+    const price = subscriberPrice(changes, line, feature);
+    if (price !== undefined) return { plan: planKey, price, isFree: false };
+  }
   const revisions = await priceRows(reader, planKey, cycle);
   const base =
     revisions.findLast(({ revision = 0 }) => revision === baseRevision) ??

@@ -104,6 +104,7 @@ export async function readTerms(
     priceRevision,
     baseRevision: plan?.baseRevision,
     isWaived,
+    isBeforeSwap: planKey === account.localPlanKey ? account.stripeSubscription?.isBeforeSwap : undefined,
     isCurrent:
       isTrial === account.isTrial &&
       planKey === (current?.key ?? null) &&

@@ -78,6 +78,10 @@ export const checkoutRoutes: readonly Route[] = [
     body: z.strictObject({
       plan: catalogKey.describe("The current plan and seats undo a scheduled change or cancellation"),
       seats: seats.describe("Defaults to the current seats on a plan with a fee per seat"),
+      prices: z
+        .literal("current")
+        .optional()
+        .describe("Moves the subscriber to the prices that its plan has today, at the end of its period"),
     }),
     answers: {
       200: {
@@ -88,6 +92,9 @@ export const checkoutRoutes: readonly Route[] = [
             .string()
             .nullable()
             .describe("If the payment failed: the invoice that the customer must pay"),
+          warnings: z
+            .array(z.object({ code: z.string(), message: z.string() }))
+            .describe("`trial_enlarged`: the customer gets more at no charge until its trial ends"),
         }),
       },
     },

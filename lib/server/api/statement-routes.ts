@@ -58,6 +58,7 @@ const fee = z.object({
   currency: z.string(),
   monthlyAmount: z.string().describe("What the line adds to the fee of a full month"),
   amount: z.string().describe("Prorated, and rounded to the currency's minor unit"),
+  interval: z.literal("year").optional().describe("Set if the line is a twelfth of a yearly fee in Stripe"),
 });
 
 const adjustment = z.object({

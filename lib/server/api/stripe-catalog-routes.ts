@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { convexApi } from "../backend/convex-functions.ts";
 import { jsonResponse } from "./answers.ts";
-import { featureField, NAME_LENGTH_MAX, text, units } from "./request-schemas.ts";
+import { featureField, NAME_LENGTH_MAX, pageQuery, text, units } from "./request-schemas.ts";
 import { type Route, route } from "./route.ts";
 
 const { packs, stripeSync } = convexApi.billing;
@@ -35,6 +35,20 @@ const syncResult = z.object({
 });
 export type SyncResult = z.output<typeof syncResult>;
 
+const movedPage = z.object({
+  subscribers: z.array(
+    z.object({
+      externalId: z.string(),
+      status: z
+        .enum(["scheduled", "current", "skipped"])
+        .describe("current: it already has the plan's prices"),
+      reason: z.string().optional().describe("Why it was skipped"),
+    }),
+  ),
+  cursor: z.string().nullable().describe("Send it to continue. null after the last page"),
+});
+export type MovedPage = z.output<typeof movedPage>;
+
 /** What is sold through Stripe. */
 export const stripeCatalogRoutes: readonly Route[] = [
   route({
@@ -54,6 +68,25 @@ export const stripeCatalogRoutes: readonly Route[] = [
     repeatAdvice: "It is safe to retry.",
     handle: async ({ params: { key = "" }, body, backend }) =>
       jsonResponse(await backend.action(stripeSync.run, { ...body, key })),
+  }),
+  route({
+    method: "POST",
+    path: "/plans/{key}/move-subscribers",
+    operationId: "moveSubscribers",
+    summary: "Move a page of a plan's subscribers to its current prices",
+    tag: TAG,
+    auth: "operator",
+    body: z.strictObject({
+      dryRun: z.boolean().default(false).describe("Return the result, but change nothing"),
+      cursor: pageQuery.shape.cursor,
+    }),
+    answers: {
+      200: { description: "Up to five subscribers. Each moves at the end of its period", schema: movedPage },
+    },
+    problems: ["not_found"],
+    repeatAdvice: "It is safe to retry.",
+    handle: async ({ params: { key = "" }, body: { dryRun, cursor = null }, backend }) =>
+      jsonResponse(await backend.action(stripeSync.movePage, { key, dryRun, cursor })),
   }),
   route({
     method: "PUT",

@@ -1,0 +1,71 @@
+import { cycleAt } from "../../../lib/billing/cycle";
+import { must } from "../../../lib/shared/assert";
+import { SECOND_MS } from "../../../lib/shared/durations";
+import { isSameValue } from "../../../lib/shared/same-value";
+import { type PricedItem, subscriberPricesOf } from "../../../lib/stripe/price-facts";
+import { isSameRhythm, itemsAt, type Subscription } from "../../../lib/stripe/subscriptions";
+import type { Doc } from "../../_generated/dataModel";
+import type { MutationCtx } from "../../_generated/server";
+import { lastRowBefore, subscriberSubject } from "../catalog/history";
+import type { LocalPlan } from "../catalog/plans";
+import { markChanged } from "../records/customerIndex";
+import { watchFees } from "../statements/feeStatements";
+import { listSentFeatures } from "../stripe/eventNames";
+import { findStripePrice } from "../stripe/prices";
+
+/** Records what a customer's subscription charges. No row is dated before the open cycle, so closed statements never change. */
+
+/** Call it after the read has set the plan. `before` is the account as it was before the read. */
+export async function recordSubscriberPrices(
+  ctx: MutationCtx,
+  before: Doc<"accounts">,
+  subscription: Subscription,
+  plan: LocalPlan,
+  nowMs: number,
+): Promise<void> {
+  const items: PricedItem[] = [];
+  for (const { priceId, quantity } of itemsAt(subscription, nowMs)) {
+    const price = await findStripePrice(ctx, priceId);
+    // The plan follows without its prices, and the inbox repeats the read.
+    if (price === null) return;
+    items.push({ ...price, quantity });
+  }
+  const account = must(await ctx.db.get(before._id), `account ${before._id} is missing`);
+  const subscriber = {
+    ...subscriberPricesOf(items, subscription.currency ?? "", plan, await listSentFeatures(ctx)),
+    ...(account.stripeSubscription?.isBeforeSwap && { isBeforeSwap: true as const }),
+    ...(!isSameRhythm(subscription.anchorMs, account.cycleAnchorMs) && { isOffCycle: true as const }),
+  };
+  const subject = subscriberSubject(account._id);
+  const newest = await lastRowBefore(ctx, subject, Infinity);
+  const isSamePlan = newest?.planKey === plan.key;
+  if (isSamePlan && isSameValue(newest.subscriber, subscriber)) return;
+
+  // A fee never falls within a cycle, so a change that came with a renewal must count from the cycle's start.
+  const isRenewed = (before.stripeSubscription?.periodEndMs ?? Infinity) <= nowMs;
+  // Stripe's periods start on a whole second, and the cycle can start later in that second.
+  const { startMs } = cycleAt(account, isRenewed ? nowMs + SECOND_MS : nowMs);
+  const sinceMs = isRenewed || !isSamePlan ? Math.min(nowMs, subscription.createdMs) : nowMs;
+  const fromMs = Math.max(sinceMs, startMs, account.planChangedAtMs ?? 0, newest?.fromMs ?? 0);
+  await ctx.db.insert("priceTerms", { subject, fromMs, planKey: plan.key, subscriber });
+  if (newest === null) await ctx.db.patch(account._id, { subscribedSinceMs: fromMs });
+  if (Number(subscriber.fee?.amount ?? 0) > 0) {
+    if (!account.hadFee) await ctx.db.patch(account._id, { hadFee: true });
+    await watchFees(ctx, account._id, nowMs);
+  }
+  await markChanged(ctx, account._id);
+}
+
+/** Returns the customer to its plan's prices. `account` still has the subscription. */
+export async function endSubscriberPrices(
+  ctx: MutationCtx,
+  account: Doc<"accounts">,
+  nowMs: number,
+): Promise<void> {
+  const subject = subscriberSubject(account._id);
+  const newest = await lastRowBefore(ctx, subject, Infinity);
+  if (newest?.subscriber === undefined) return;
+  const endedAtMs = Math.min(nowMs, account.stripeSubscription?.cancelAtMs ?? Infinity);
+  const fromMs = Math.max(endedAtMs, cycleAt(account, nowMs).startMs, newest.fromMs);
+  await ctx.db.insert("priceTerms", { subject, fromMs, planKey: null });
+}

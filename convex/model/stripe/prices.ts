@@ -1,0 +1,42 @@
+import { v } from "convex/values";
+import { type PriceFacts, priceFactsValidator } from "../../../lib/stripe/price-facts";
+import { internal } from "../../_generated/api";
+import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "../../_generated/server";
+
+/** The prices that have been read from Stripe. */
+
+export function findStripePrice(ctx: Pick<QueryCtx, "db">, priceId: string): Promise<PriceFacts | null> {
+  return ctx.db
+    .query("stripePrices")
+    .withIndex("by_price", (q) => q.eq("priceId", priceId))
+    .unique();
+}
+
+export async function storeNewPrices(
+  ctx: ActionCtx,
+  ids: readonly string[],
+  read: (id: string) => Promise<PriceFacts>,
+): Promise<void> {
+  if (ids.length === 0) return;
+  const { prices } = internal.model.stripe;
+  for (const id of await ctx.runQuery(prices.unread, { ids: [...new Set(ids)] }))
+    await ctx.runMutation(prices.store, await read(id));
+}
+
+export const unread = internalQuery({
+  args: { ids: v.array(v.string()) },
+  returns: v.array(v.string()),
+  handler: async (ctx, { ids }): Promise<string[]> => {
+    const stored = await Promise.all(ids.map((id) => findStripePrice(ctx, id)));
+    return ids.filter((_, index) => stored[index] === null);
+  },
+});
+
+export const store = internalMutation({
+  args: priceFactsValidator.fields,
+  returns: v.null(),
+  handler: async (ctx, price): Promise<null> => {
+    if ((await findStripePrice(ctx, price.priceId)) === null) await ctx.db.insert("stripePrices", price);
+    return null;
+  },
+});

@@ -1,0 +1,37 @@
+import type { Stripe } from "stripe";
+import { toScaled } from "../../../lib/billing/money";
+import type { Item } from "../../../lib/stripe/changes";
+import { listActiveMeters } from "../../../lib/stripe/client";
+import { itemsOf, matchPrices, type MeteredFeature } from "../../../lib/stripe/prices";
+import { refuse } from "../../lib/functions";
+import type { LocalPlan } from "../catalog/plans";
+
+/** The items that charge what a plan lists today. */
+export async function itemsFor(
+  stripe: Stripe,
+  { features }: { readonly features: readonly MeteredFeature[] },
+  plan: LocalPlan,
+  seats: number,
+  isDryRun: boolean = false,
+): Promise<Item[]> {
+  const meters = plan.prices === undefined ? [] : await listActiveMeters(stripe);
+  const prices = await matchPrices(stripe, plan, features, meters);
+  if (prices.length === 0)
+    refuse(
+      "invalid",
+      `The plan "${plan.key}" has no fee or price to subscribe to. To leave a paid plan, use DELETE /customers/{externalId}/subscription`,
+    );
+  checkSeats(plan, seats);
+  // A dry run of the sync has not created the new prices.
+  return itemsOf(
+    plan,
+    isDryRun ? prices.map((each) => ({ ...each, priceId: each.priceId ?? "new" })) : prices,
+    seats,
+  );
+}
+
+/** Seats are the quantity of the fee at Stripe. */
+export function checkSeats({ key, fee }: LocalPlan, seats: number): void {
+  if (seats > 1 && !(fee?.perSeat && toScaled(fee.amount) > 0n))
+    refuse("invalid", `The plan "${key}" has no fee per seat, so seats must be 1`);
+}

@@ -1,0 +1,107 @@
+import { literals } from "convex-helpers/validators";
+import { ConvexError, type Infer, v } from "convex/values";
+import type { Stripe } from "stripe";
+import type { ContractError } from "../../../lib/shared/errors";
+import { changeAtPeriodEnd, type Item, resume, updatesOf } from "../../../lib/stripe/changes";
+import { withSeats } from "../../../lib/stripe/schedules";
+import { internal } from "../../_generated/api";
+import { refuse } from "../../lib/functions";
+import { type Changed, changeToPlan, checkChangeable, readCurrent } from "./changes";
+import { checkSeats, itemsFor } from "./items";
+import type { Buyer } from "./requests";
+import { type Ctx, loadBuyer, refreshed, type Wanted } from "./selling";
+
+/** Moves subscribers to the prices that their plan lists today, at the end of their periods. */
+
+export const movedPageValidator = v.object({
+  subscribers: v.array(
+    v.object({
+      externalId: v.string(),
+      status: literals("scheduled", "current", "skipped"),
+      reason: v.optional(v.string()),
+    }),
+  ),
+  cursor: v.union(v.string(), v.null()),
+});
+export type MovedPage = Infer<typeof movedPageValidator>;
+
+export async function moveSubscriber(
+  ctx: Ctx,
+  stripe: Stripe,
+  known: Buyer,
+  request: Wanted & { seats?: number },
+): Promise<Changed> {
+  const buyer = await refreshed(ctx, stripe, known, request);
+  const { plan, customer } = buyer;
+  if (plan?.key !== customer.plan || (request.seats ?? customer.seats) !== customer.seats)
+    refuse(
+      "invalid",
+      "prices needs the customer's current plan and seats. Change those in a separate request",
+    );
+  await move(stripe, buyer, await itemsFor(stripe, buyer, plan, 1), false);
+  return {
+    customer: (await refreshed(ctx, stripe, buyer, request)).customer,
+    paymentUrl: null,
+    warnings: [],
+  };
+}
+
+export async function moveSubscribers(
+  ctx: Ctx,
+  stripe: Stripe,
+  { dryRun, ...page }: { key: string; cursor: string | null; dryRun: boolean },
+): Promise<MovedPage> {
+  const { externalIds, cursor } = await ctx.runQuery(internal.model.subscriptions.requests.subscribers, page);
+  const subscribers: MovedPage["subscribers"] = [];
+  let items: Item[] | undefined;
+  for (const externalId of externalIds) {
+    const buyer = await refreshed(ctx, stripe, await loadBuyer(ctx, { externalId }), { externalId });
+    if (buyer.currentPlan?.key !== page.key) continue;
+    items ??= await itemsFor(stripe, buyer, buyer.currentPlan, 1, dryRun);
+    try {
+      subscribers.push({ externalId, status: await move(stripe, buyer, items, dryRun) });
+    } catch (thrown) {
+      if (!(thrown instanceof ConvexError)) throw thrown;
+      subscribers.push({ externalId, status: "skipped", reason: (thrown.data as ContractError).message });
+    }
+  }
+  return { subscribers, cursor };
+}
+
+/** Replaces an earlier move, so correcting the plan and moving again undoes a mistake. */
+async function move(
+  stripe: Stripe,
+  buyer: Buyer,
+  items: readonly Item[],
+  isDryRun: boolean,
+): Promise<"scheduled" | "current"> {
+  const current = await readCurrent(stripe, buyer);
+  const [{ subscription, plan }, { seats, nextPlan }] = [current, buyer.customer];
+  checkSeats(plan, seats);
+  const change = changeToPlan(current, plan, withSeats(items, seats));
+  const status = updatesOf(change).length === 0 ? "current" : "scheduled";
+  const idsOf = (list: readonly Item[]): string =>
+    list
+      .map(({ price }) => price)
+      .toSorted()
+      .join();
+  if (current.move === undefined ? status === "current" : idsOf(current.move) === idsOf(items)) return status;
+
+  checkChangeable(current);
+  const [obstacle] =
+    Object.entries({
+      "is on a trial": subscription.status === "trialing",
+      "is set to end": subscription.cancel_at !== null || subscription.cancel_at_period_end,
+      "has a scheduled change": nextPlan !== null,
+      "has a change that waits for its payment": subscription.pending_update !== null,
+    }).find(([, applies]) => applies) ?? [];
+  if (obstacle !== undefined)
+    refuse(
+      "customer_conflict",
+      `The subscription ${subscription.id} ${obstacle}, so its prices cannot be changed now`,
+    );
+  if (isDryRun) return status;
+  await resume(stripe, subscription);
+  if (status === "scheduled") await changeAtPeriodEnd(stripe, change);
+  return status;
+}

@@ -1,0 +1,100 @@
+import { type Infer, v } from "convex/values";
+import { MINUTE_MS } from "../../../lib/shared/durations";
+import {
+  displacedMoveValidator,
+  itemValidator,
+  subscribedPlans,
+  type Subscription,
+} from "../../../lib/stripe/subscriptions";
+import { internal } from "../../_generated/api";
+import type { Doc } from "../../_generated/dataModel";
+import { internalMutation, internalQuery, type MutationCtx } from "../../_generated/server";
+import { listPlans } from "../catalog/plans";
+import { metersOfAccount } from "../ledger/meterState";
+import { findOutbox } from "../providers/stripe/destination";
+import { openReview } from "../records/reviews";
+import { saveReads } from "./readState";
+
+/** What Holdfast still has to change at Stripe. A read finds it, because the payment that allows it can come hours later. */
+
+/** A change makes a few requests of at most ten seconds each. */
+const CHANGE_MS = 2 * MINUTE_MS;
+
+export const unfinishedValidator = v.object({
+  accountId: v.id("accounts"),
+  subscriptionId: v.string(),
+  planKey: v.string(),
+  seats: v.number(),
+  /** The move to schedule again. Without one, the metered items of an upgrade are to be replaced. */
+  move: v.optional(v.array(itemValidator)),
+});
+export type Unfinished = Infer<typeof unfinishedValidator>;
+
+export async function findUnfinished(
+  ctx: MutationCtx,
+  reads: Doc<"stripeReads">,
+  nowMs: number,
+): Promise<Unfinished | null> {
+  const { accountId, subscriptions = [], displacedMove: move } = reads;
+  const [deciding] = subscribedPlans(subscriptions, await listPlans(ctx), nowMs);
+  if (deciding === undefined || accountId === undefined) return null;
+  const { subscription, planKey, seats } = deciding;
+  const { id: subscriptionId, upgradeKey, items, next, cancelAtMs, hasPendingUpdate } = subscription;
+  const work = { accountId, subscriptionId, planKey, seats };
+  if (upgradeKey === planKey) return work;
+  if (move === undefined || nowMs < move.notBeforeMs) return null;
+  const isIn = (phase: Subscription["items"]): boolean =>
+    move.items.every(({ price }) => phase.some(({ priceId }) => priceId === price));
+  if (move.subscriptionId !== subscriptionId || move.planKey !== planKey || isIn(next?.items ?? items)) {
+    await ctx.db.patch(reads._id, { displacedMove: undefined });
+    return null;
+  }
+  return next === null && cancelAtMs === null && !hasPendingUpdate ? { ...work, move: move.items } : null;
+}
+
+export const displaceMove = internalMutation({
+  args: { subject: v.string(), move: displacedMoveValidator.omit("notBeforeMs"), isChanging: v.boolean() },
+  returns: v.null(),
+  handler: async (ctx, { subject, move, isChanging }): Promise<null> => {
+    const notBeforeMs = isChanging ? Date.now() + CHANGE_MS : 0;
+    await saveReads(ctx, subject, { displacedMove: { ...move, notBeforeMs } });
+    // This read restores the move if the change fails halfway.
+    if (isChanging)
+      await ctx.scheduler.runAt(notBeforeMs, internal.billing.stripeEvents.check, {
+        stripeCustomerId: subject,
+      });
+    return null;
+  },
+});
+
+/** Why the customer's usage is not reaching Stripe, or null. */
+export const reportError = internalQuery({
+  args: { accountId: v.id("accounts"), nowMs: v.number() },
+  returns: v.union(v.string(), v.null()),
+  handler: async (ctx, { accountId, nowMs }): Promise<string | null> => {
+    for (const { _id, cycleEndMs } of await metersOfAccount(ctx, accountId)) {
+      const error = cycleEndMs > nowMs ? (await findOutbox(ctx, _id))?.state.error : null;
+      if (error) return error;
+    }
+    return null;
+  },
+});
+
+export const reviewUpgrade = internalMutation({
+  args: { accountId: v.id("accounts") },
+  returns: v.null(),
+  handler: async (ctx, { accountId }): Promise<null> => {
+    const subscription = (await ctx.db.get(accountId))?.stripeSubscription;
+    if (!subscription?.isBeforeSwap) return null;
+    const { id: subject, planKey } = subscription;
+    const detail = `The subscription ${subject} has the fee of ${planKey}, but still the usage prices of its previous plan.`;
+    await openReview(ctx, {
+      kind: "stripe_upgrade_unfinished",
+      subject,
+      accountId,
+      detail,
+      nowMs: Date.now(),
+    });
+    return null;
+  },
+});

@@ -1,0 +1,76 @@
+import { type Infer, v } from "convex/values";
+import { type Price, priceRuleValidator } from "../billing/prices.ts";
+import type { LineKey } from "../ledger/lines.ts";
+import { ownValue } from "../shared/own-value.ts";
+import { feeValidator } from "./fields.ts";
+import { type Period, periodAt, type Timeline } from "./timeline.ts";
+
+/* A Stripe subscriber pays the prices of its subscription, whatever its plan lists today. They change amounts only. */
+
+/** A fee or price is null if Holdfast cannot express it. */
+export const subscriberPricesValidator = v.object({
+  currency: v.string(),
+  /** For one month. Stripe charges it every `feeMonths`. */
+  fee: v.union(feeValidator, v.null()),
+  feeMonths: v.number(),
+  prices: v.record(v.string(), v.union(priceRuleValidator, v.null())),
+  /** An upgrade is paid, but the metered items are still those of the previous plan. */
+  isBeforeSwap: v.optional(v.literal(true)),
+  /** Stripe bills the usage in other periods than the customer's cycles. */
+  isOffCycle: v.optional(v.literal(true)),
+});
+export type SubscriberPrices = Infer<typeof subscriberPricesValidator>;
+
+/** Without `subscriber`, no subscription sets the prices from then on. */
+export interface SubscriberChange {
+  readonly fromMs: number;
+  readonly planKey: string | null;
+  readonly subscriber?: SubscriberPrices;
+}
+
+/** Of changes that are ordered oldest first, those in force at some time in a span. */
+export function inForce(
+  changes: readonly SubscriberChange[],
+  startMs: number,
+  endMs: number,
+): SubscriberChange[] {
+  return changes.filter(
+    ({ fromMs }, index) =>
+      fromMs < endMs && (fromMs >= startMs || (changes[index + 1]?.fromMs ?? Infinity) > startMs),
+  );
+}
+
+/** The periods of a cycle, divided at each change and billed at the subscription's fee. */
+export function withSubscriberFees(timeline: Timeline, changes: readonly SubscriberChange[]): Period[] {
+  const added = changes
+    .filter(({ fromMs }) => fromMs > timeline[0].fromMs)
+    .map(({ fromMs }) => ({ ...periodAt(timeline, fromMs), fromMs }));
+  return [...timeline, ...added]
+    .toSorted((one, other) => one.fromMs - other.fromMs)
+    .map((period) => {
+      const { billed, fromMs } = period;
+      const { subscriber } =
+        inForce(changes, fromMs, fromMs + 1).findLast(({ planKey }) => planKey === billed?.planKey) ?? {};
+      if (billed === null || subscriber === undefined) return period;
+      const terms = { limits: {}, currency: subscriber.currency, fee: subscriber.fee ?? undefined };
+      return {
+        ...period,
+        billed: { ...billed, terms, ...(subscriber.feeMonths === 12 && { interval: "year" as const }) },
+      };
+    });
+}
+
+/** The last price that the subscription had for a line. Undefined if it had no item for the feature. */
+export function subscriberPrice(
+  changes: readonly SubscriberChange[],
+  line: LineKey,
+  feature: string,
+): Price | null | undefined {
+  for (const { planKey, subscriber } of changes.toReversed()) {
+    if (planKey !== line.planKey || subscriber === undefined || subscriber.isBeforeSwap !== line.isBeforeSwap)
+      continue;
+    const rule = ownValue(subscriber.prices, feature);
+    if (rule !== undefined) return rule === null ? null : { rule, currency: subscriber.currency };
+  }
+  return undefined;
+}

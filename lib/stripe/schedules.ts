@@ -1,0 +1,48 @@
+import type { Stripe } from "stripe";
+import { changeTo, type Item, paidUntil } from "./changes.ts";
+import { checked } from "./client.ts";
+import { expanded, idOf } from "./reads.ts";
+
+/* A change of a subscription releases its schedule. This finds what would be lost with it. */
+
+/** `move`: other prices of the same plan, from the end of the period. `other`: anything that Holdfast could not schedule again. */
+export type Scheduled =
+  | { readonly kind: "removable" | "other" }
+  | { readonly kind: "move"; readonly items: Item[] };
+
+/** The subscription has its schedule expanded. A scheduled change of plan or seats is the customer's to undo. */
+export async function readScheduled(
+  stripe: Stripe,
+  subscription: Stripe.Subscription,
+  { priceIds, isPlanChange }: { readonly priceIds: readonly string[]; readonly isPlanChange: boolean },
+): Promise<Scheduled> {
+  const schedule = expanded(subscription.schedule);
+  const [current, next, ...later] =
+    schedule?.phases.filter(({ end_date: end }) => end >= (schedule.current_phase?.end_date ?? 0)) ?? [];
+  if (current === undefined || next === undefined || (isPlanChange && later.length === 0))
+    return { kind: "removable" };
+  if (later.length > 0 || JSON.stringify(current.discounts) !== JSON.stringify(next.discounts))
+    return { kind: "other" };
+
+  const before = subscription.items.data.map(({ price }) => price.id);
+  const after = next.items.map(({ price }) => idOf(price));
+  if (before.toSorted().join() === after.toSorted().join()) return { kind: "removable" };
+  const items: Item[] = [];
+  for (const price of after.filter((id) => priceIds.includes(id)))
+    items.push({
+      price,
+      meterId: (await checked(stripe.prices.retrieve(price))).recurring?.meter ?? undefined,
+    });
+  const move = changeTo(subscription, items, priceIds);
+  const addOns = before.filter((id) => !move.own.some(({ price }) => price.id === id));
+  const isRepeatable =
+    schedule?.end_behavior === "release" &&
+    next.start_date === paidUntil(move) &&
+    after.length === items.length + addOns.length &&
+    addOns.every((id) => after.includes(id));
+  return isRepeatable ? { kind: "move", items } : { kind: "other" };
+}
+
+export function withSeats(items: readonly Item[], seats: number): Item[] {
+  return items.map((item) => (item.meterId === undefined ? { ...item, quantity: seats } : item));
+}
