@@ -2,6 +2,7 @@ import { v } from "convex/values";
 
 import { SETTLE_NOTE_LENGTH_MAX } from "../lib/gate/overdue";
 import { settledFact } from "../lib/inbox/facts";
+import { debtsOf, settleInvoices } from "./model/providers/stripe/debts";
 import { recordAct } from "./model/records/auditLog";
 import { customerState, settleFacts } from "./model/inbox/customerState";
 import { writeEffects } from "./model/inbox/effects";
@@ -34,7 +35,8 @@ export const settle = operatorMutation({
     const { _id: id, overdueSinceMs } = account;
     if (overdueSinceMs !== null) {
       const nowMs = Date.now();
-      if (account.stripeSubscription === undefined) {
+      await settleInvoices(ctx, await debtsOf(ctx, account));
+      if (account.stripeCustomerId === undefined) {
         const { paymentFacts } = await customerState(ctx, account);
         const fact = settledFact(paymentFacts, `settled:${id}:${nowMs}`, nowMs);
         await writeEffects(ctx, account, [{ kind: "payment_fact", fact }], nowMs);

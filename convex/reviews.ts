@@ -6,6 +6,7 @@ import { internalMutation, type QueryCtx } from "./_generated/server";
 import { externalIdOf } from "./model/accounts/accounts";
 import { recheckOverrideReviews } from "./model/customers/overrideReviews";
 import { removeExcessOverrides } from "./model/customers/overrides";
+import { applyInvoiceDecision } from "./model/providers/stripe/invoiceQueue";
 import { recordAct } from "./model/records/auditLog";
 import { operatorMutation, operatorQuery, refuse } from "./lib/functions";
 import { nextCursor } from "./lib/lookups";
@@ -79,6 +80,7 @@ export const decide = operatorMutation({
       const { decision } = args;
       const signed = { status: "decided" as const, decision, decidedBy: ctx.actor, decidedAtMs: nowMs, note };
       await ctx.db.patch(review._id, signed);
+      await applyInvoiceDecision(ctx, review, nowMs);
       if (decision === "remove_overrides" && review.accountId !== null)
         await removeExcessOverrides(ctx, review.accountId, ctx.actor, nowMs);
       await recordAct(ctx, {

@@ -39,6 +39,7 @@ export const catchUp = internalAction({
   returns: v.null(),
   handler: async (ctx, { page }): Promise<null> => {
     if (!followsStripe(process.env)) return null;
+    if (page === undefined) await ctx.scheduler.runAfter(0, internal.billing.invoiceReader.run, {});
     const { eventsFromMs, storeEvents } = internal.model.subscriptions.catchUp;
     const { catchUp: next, compareSubscriptions: afterwards } = internal.billing.stripeEvents;
     const startedAtMs = page?.startedAtMs ?? Date.now();

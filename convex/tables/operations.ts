@@ -235,6 +235,10 @@ export const operationTables = {
       v.literal("stripe_usage_discarded"),
       v.literal("stripe_purchase_unsettled"),
       v.literal("stripe_upgrade_unfinished"),
+      v.literal("stripe_invoice_differs"),
+      v.literal("stripe_invoice_uncollected"),
+      v.literal("stripe_invoices_unreadable"),
+      v.literal("stripe_payment_disputed"),
     ),
     /** What it is about, by id or by name; with the kind it is unique among the open ones. */
     subject: v.string(),

@@ -1,7 +1,52 @@
 import { defineTable } from "convex/server";
+import { v } from "convex/values";
+import { invoiceValidator, invoicingValidator } from "../../lib/stripe/invoices";
 import { priceFactsValidator } from "../../lib/stripe/price-facts";
 
 export const stripeTables = {
   /** Each price is read once, because Stripe rations reads. Written by model/stripe/prices.ts. */
   stripePrices: defineTable(priceFactsValidator).index("by_price", ["priceId"]),
+
+  /** The queue of invoice reads: one row per subscriber. Written by model/providers/stripe/invoiceQueue.ts and model/invoices/queue.ts. */
+  invoiceReads: defineTable({
+    accountId: v.id("accounts"),
+    /** Invoices that were finalized earlier add no debt and open no review. */
+    sinceMs: v.number(),
+    dueAtMs: v.optional(v.number()),
+    /** The number of the newest read. An older one that is still running writes nothing more. */
+    number: v.number(),
+    leasedUntilMs: v.optional(v.number()),
+    /** When the last complete read ended. */
+    readAtMs: v.optional(v.number()),
+    failures: v.number(),
+    failingSinceMs: v.optional(v.number()),
+  })
+    .index("by_account", ["accountId"])
+    .index("by_due", ["dueAtMs"])
+    .index("by_lease", ["leasedUntilMs"]),
+
+  /** The evidence of what Stripe charged. Written by model/invoices/store.ts and model/providers/stripe/debts.ts. */
+  stripeInvoices: defineTable({
+    ...invoiceValidator.fields,
+    accountId: v.id("accounts"),
+    stripeCustomerId: v.string(),
+    readAtMs: v.number(),
+    /** Set while it makes its customer overdue. */
+    debtSinceMs: v.optional(v.number()),
+    /** It can never be a debt again: an operator settled it, or an event said that it is paid or void. */
+    isSettled: v.optional(v.literal(true)),
+  })
+    .index("by_account", ["accountId", "createdAtMs"])
+    .index("by_invoice", ["accountId", "id"])
+    .index("by_status", ["accountId", "status"]),
+
+  /** The last comparison of an ended cycle with its invoices. Written by model/invoices/compare.ts and by decisions. */
+  invoiceChecks: defineTable({
+    accountId: v.id("accounts"),
+    cycle: v.string(),
+    invoicing: invoicingValidator,
+    /** The part of the difference that is not the subject of another review, and how much of that an operator has accepted. */
+    difference: v.string(),
+    acceptedDifference: v.optional(v.string()),
+  }).index("by_account", ["accountId", "cycle"]),
 };

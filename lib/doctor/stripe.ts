@@ -1,7 +1,7 @@
 import type { Stripe } from "stripe";
 import { isFreePlan } from "../billing/prices.ts";
 import { failed, type Finding, ok, skipped, type Step } from "./report.ts";
-import { connectStripe, failureOf, listActiveMeters } from "../stripe/client.ts";
+import { checked, connectStripe, failureOf, listActiveMeters } from "../stripe/client.ts";
 import {
   matchPrices,
   type MeteredFeature,
@@ -53,8 +53,25 @@ export async function checkStripe(
       ...(await judgePrices(matchPrices(connectStripe(env), plan, features, meters))),
     });
   if (followsStripe(env))
-    steps.push({ name: "default plan", ...judgeDefault(plans.find(({ isDefault }) => isDefault)) });
+    steps.push(
+      { name: "Stripe invoices", ...(await judgeInvoices(connectStripe(env))) },
+      { name: "default plan", ...judgeDefault(plans.find(({ isDefault }) => isDefault)) },
+    );
   return [key, ...steps];
+}
+
+async function judgeInvoices({ invoices, invoiceItems, creditNotes }: Stripe): Promise<Finding> {
+  try {
+    for (const resource of [invoices, invoiceItems, creditNotes])
+      await checked<unknown>(resource.list({ limit: 1 }));
+    return ok("the key can read them");
+  } catch (thrown) {
+    return failed(
+      "stripe_key_refused",
+      failureOf(thrown).error,
+      "give HOLDFAST_STRIPE_KEY read access to invoices and credit notes",
+    );
+  }
 }
 
 function judgeDefault(plan: PricedPlan | undefined): Finding {

@@ -52,9 +52,12 @@ export const RETENTION = {
   reportSnapshots: bounded("two per meter"),
   stripeOutboxes: bounded("one per meter"),
   stripeReads: forEver(
-    "one per Stripe customer and Checkout Session; a slow read must not replace a newer one",
+    "one per Stripe customer, Checkout Session and returned payment; a slow read must not replace a newer one",
   ),
   stripePrices: forEver("one per price on a subscription or an invoice"),
+  stripeInvoices: forEver("the evidence of what Stripe charged"),
+  invoiceReads: bounded("one per subscriber"),
+  invoiceChecks: forEver("one per subscriber and cycle, shown on its statement"),
   packs: bounded("200"),
   fixedTotals: bounded("one per meter"),
   evidence: removed(

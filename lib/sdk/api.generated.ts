@@ -963,6 +963,36 @@ export interface Operations {
         providerUnits: number | null;
       }[];
       /**
+       * How the usage compares with Stripe's invoices. Absent if no subscription bills the cycle
+       */
+      invoicing?: {
+        status: "pending" | "matches" | "differs" | "accepted" | "not_checked";
+        /**
+         * Why the status is not_checked
+         */
+        reason?:
+          | "unknown_price"
+          | "other_currency"
+          | "period_differs"
+          | "discounted_proration"
+          | "unknown_line"
+          | "credit_without_lines"
+          | "before_first_read";
+        /**
+         * The usage that Stripe should invoice, without fees
+         */
+        expectedAmount: string | null;
+        /**
+         * The usage on final invoices, before discounts and taxes, less creditedAmount
+         */
+        invoicedAmount: string | null;
+        /**
+         * The credit notes on that usage
+         */
+        creditedAmount: string | null;
+        checkedAtMs: number | null;
+      };
+      /**
        * Features whose usage here differs from the usage summary, because jobs ran across a cycle's end
        */
       cycleDifferences: {
@@ -2122,6 +2152,36 @@ export interface Operations {
          */
         providerUnits: number | null;
       }[];
+      /**
+       * How the usage compares with Stripe's invoices. Absent if no subscription bills the cycle
+       */
+      invoicing?: {
+        status: "pending" | "matches" | "differs" | "accepted" | "not_checked";
+        /**
+         * Why the status is not_checked
+         */
+        reason?:
+          | "unknown_price"
+          | "other_currency"
+          | "period_differs"
+          | "discounted_proration"
+          | "unknown_line"
+          | "credit_without_lines"
+          | "before_first_read";
+        /**
+         * The usage that Stripe should invoice, without fees
+         */
+        expectedAmount: string | null;
+        /**
+         * The usage on final invoices, before discounts and taxes, less creditedAmount
+         */
+        invoicedAmount: string | null;
+        /**
+         * The credit notes on that usage
+         */
+        creditedAmount: string | null;
+        checkedAtMs: number | null;
+      };
       /**
        * Features whose usage here differs from the usage summary, because jobs ran across a cycle's end
        */
@@ -4089,6 +4149,40 @@ export interface Operations {
     };
     output: {
       url: string;
+    };
+  };
+  listInvoices: {
+    input: {
+      externalId: string;
+    };
+    output: {
+      invoices: {
+        id: string;
+        number: string | null;
+        /**
+         * open, paid, uncollectible or void
+         */
+        status: string;
+        /**
+         * With discounts and taxes, in the main unit of the currency
+         */
+        total: string;
+        amountRemaining: string;
+        currency: string;
+        createdAtMs: number;
+        /**
+         * Stripe's page for viewing and paying it, which shows the customer's address
+         */
+        url: string | null;
+      }[];
+    };
+  };
+  checkInvoices: {
+    input: {
+      accountId: string;
+    };
+    output: {
+      checked: true;
     };
   };
   syncPlanToStripe: {
@@ -6806,6 +6900,36 @@ export interface CustomerStatement {
     providerUnits: number | null;
   }[];
   /**
+   * How the usage compares with Stripe's invoices. Absent if no subscription bills the cycle
+   */
+  invoicing?: {
+    status: "pending" | "matches" | "differs" | "accepted" | "not_checked";
+    /**
+     * Why the status is not_checked
+     */
+    reason?:
+      | "unknown_price"
+      | "other_currency"
+      | "period_differs"
+      | "discounted_proration"
+      | "unknown_line"
+      | "credit_without_lines"
+      | "before_first_read";
+    /**
+     * The usage that Stripe should invoice, without fees
+     */
+    expectedAmount: string | null;
+    /**
+     * The usage on final invoices, before discounts and taxes, less creditedAmount
+     */
+    invoicedAmount: string | null;
+    /**
+     * The credit notes on that usage
+     */
+    creditedAmount: string | null;
+    checkedAtMs: number | null;
+  };
+  /**
    * Features whose usage here differs from the usage summary, because jobs ran across a cycle's end
    */
   cycleDifferences: {
@@ -7583,6 +7707,8 @@ export const ROUTES = {
   updateSubscription: ["PUT", "/customers/{externalId}/subscription"],
   cancelSubscription: ["DELETE", "/customers/{externalId}/subscription"],
   createBillingPortalSession: ["POST", "/customers/{externalId}/billing-portal-sessions"],
+  listInvoices: ["GET", "/customers/{externalId}/invoices"],
+  checkInvoices: ["POST", "/accounts/{accountId}/invoices/check"],
   syncPlanToStripe: ["POST", "/plans/{key}/stripe-sync"],
   moveSubscribers: ["POST", "/plans/{key}/move-subscribers"],
   putPack: ["PUT", "/packs/{key}"],

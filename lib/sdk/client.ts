@@ -66,6 +66,9 @@ export class Holdfast {
     /** Takes effect at the end of the period. */
     cancel: (externalId: string, params?: RequestOptions) =>
       this.call("cancelSubscription", { ...params, externalId }),
+    /** The customer's newest invoices, as last read from Stripe. */
+    invoices: (externalId: string, params?: RequestOptions) =>
+      this.call("listInvoices", { ...params, externalId }),
     /** Returns the `url` of Stripe's page for payment methods and invoices. */
     portal: (externalId: string, params: Params<"createBillingPortalSession">) =>
       this.call("createBillingPortalSession", { ...params, externalId }),

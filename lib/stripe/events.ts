@@ -58,6 +58,8 @@ export interface StripeEvent {
   readonly body: ParsedBody;
   /** The id to read, or else why the event is ignored. */
   readonly subject: { readonly id: string } | { readonly id?: undefined; readonly reason: string };
+  /** The id of the event's own object. */
+  readonly objectId?: string;
 }
 
 /** Never throws, because everything that Stripe signed is stored. `isLive` is the mode of the API key. */
@@ -80,6 +82,6 @@ export function parseStripeEvent(payload: string, isLive: boolean): StripeEvent 
   const field = isPurchase ? "id" : (fields[body.type] ?? "");
   const subject = object[field];
   return typeof subject === "string" && kindOfSubject(subject) !== undefined
-    ? { body, subject: { id: subject } }
+    ? { body, subject: { id: subject }, objectId: String(object["id"]) }
     : ignored(`the event names no ${field}`);
 }

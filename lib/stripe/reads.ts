@@ -138,14 +138,18 @@ export async function readPurchase(stripe: Stripe, sessionId: string): Promise<P
   if (terms === null) return null;
   const charge = expanded(expanded(session.payment_intent)?.latest_charge);
   const disputes = charge?.disputed ? dataOf(await stripe.disputes.list({ charge: charge.id })) : [];
-  const withdrawnMinor = disputes
-    .filter(({ status }) => !NOT_WITHDRAWN.test(status))
-    .reduce((sum, { amount }) => sum + amount, 0);
   return {
     ...terms,
     isPaid: session.status === "complete" && session.payment_status !== "unpaid",
     currency: (charge?.currency ?? session.currency ?? "").toUpperCase(),
     paidMinor: charge?.amount ?? 0,
-    returnedMinor: (charge?.amount_refunded ?? 0) + withdrawnMinor,
+    returnedMinor: (charge?.amount_refunded ?? 0) + withdrawnBy(disputes),
   };
+}
+
+/** In minor units. */
+export function withdrawnBy(disputes: readonly Stripe.Dispute[]): number {
+  return disputes
+    .filter(({ status }) => !NOT_WITHDRAWN.test(status))
+    .reduce((sum, { amount }) => sum + amount, 0);
 }

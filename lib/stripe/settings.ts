@@ -31,6 +31,11 @@ export function followsStripe(env: Environment): boolean {
 
 export const isSandboxKey = (key: string): boolean => /^[sr]k_test_/.test(key);
 
+/** The page of an object in Stripe's Dashboard, such as `invoices/in_123`. */
+export function dashboardUrl(env: Environment, path: string): string {
+  return `https://dashboard.stripe.com/${isSandboxKey(stripeSettings(env)?.key ?? "") ? "test/" : ""}${path}`;
+}
+
 /** When the database was last restored, or 0 if it never was. Throws for an invalid value, so that nothing is sent. */
 export function restoredAtMs(env: Environment): number {
   const text = env["HOLDFAST_RESTORED_AT"] ?? "";

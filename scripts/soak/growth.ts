@@ -51,6 +51,7 @@ const BOUNDS: Readonly<Record<string, { readonly by: string; readonly each: numb
   providerTokens: 1,
   settings: 1,
   hostedPage: 1,
+  invoiceReads: { by: "accounts", each: 1 },
   hostedPurchases: { by: "accounts", each: 1 },
   rollupState: 1,
   customerRollups: { by: "accounts", each: 1 },

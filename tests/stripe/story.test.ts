@@ -26,9 +26,8 @@ const STORY: Step[] = [
   [
     async ({ buyer, usesApi, subscription }, { stripe, priceIds }) => {
       if (usesApi) return await buyer.change({ plan: "max" });
-      const prices = (await priceIds("max")).map((id) => stripe.prices.find((price) => price.id === id)!);
-      const data = subscription.items.data.map((item, index) => ({ ...item, price: prices[index]! }));
-      return stripe.update(subscription, { items: { data } });
+      const [from, to] = [await priceIds("pro"), await priceIds("max")];
+      return from.map((id, index) => stripe.swapPrice(subscription, id, to[index]!));
     },
     2,
   ],

@@ -67,7 +67,7 @@ test("events that change nothing are stored with the reason", async () => {
   expect((await events()).toReversed()).toMatchObject(
     cases.map(([, reason]) => ({ status: "ignored", result: expect.stringMatching(reason) })),
   );
-  expect(stripe.counts.reads - reads).toBe(1);
+  expect(stripe.counts.reads - reads).toBe(2);
 });
 
 test("a burst of events shares one read", async () => {
@@ -76,8 +76,8 @@ test("a burst of events shares one read", async () => {
   await acme.subscribe("pro");
   const { reads } = stripe.counts;
   await deliver();
-  // Its subscriptions, and the meters of their items.
-  expect(stripe.counts.reads - reads).toBe(2);
+  // Its subscriptions, the meters and its invoices. The first subscriber also causes a read of two prices and a meter.
+  expect(stripe.counts.reads - reads).toBe(3 + 3);
   expect(await events()).toMatchObject(
     Array.from({ length: 4 }, () => ({ status: "applied", accountId: acme.accountId })),
   );

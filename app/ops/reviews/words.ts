@@ -74,6 +74,26 @@ export const KINDS: Record<Known, { name: string; about: string }> = {
     about:
       "The customer has paid for its new plan, but Stripe still bills its usage at the old prices. The inbox shows the error. Correct it, then replay the event.",
   },
+  stripe_invoice_differs: {
+    name: "Invoice differs from statement",
+    about:
+      "Stripe invoiced another amount of usage than the statement has. Correct it in Stripe and check again, or accept the difference.",
+  },
+  stripe_invoice_uncollected: {
+    name: "Invoice not collected",
+    about:
+      "Stripe is not collecting a subscription's invoice. Resume collection or end the subscription, or accept it if that is intended.",
+  },
+  stripe_invoices_unreadable: {
+    name: "Invoices cannot be read",
+    about:
+      "Plans still follow Stripe, but invoices are not compared and add no debt. Run holdfast doctor to check the key. Retries continue.",
+  },
+  stripe_payment_disputed: {
+    name: "Payment disputed",
+    about:
+      "The customer's bank took back the payment of an invoice. The plan continues. Respond to the dispute in Stripe, or cancel the subscription.",
+  },
   own_limits: {
     name: "Overrides without a paid plan",
     about:

@@ -3,6 +3,7 @@ import { isEmptyStatement } from "../../../lib/billing/statement";
 import { must } from "../../../lib/shared/assert";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { reopenInvoiceCheck } from "../providers/stripe/invoiceQueue";
 import { endpointsOf, queueWebhook } from "../records/webhooks/queue";
 import { freezeAnchor } from "../ledger/cycleAnchor";
 import { SETTLED_AGE_MS } from "../ledger/entrySums";
@@ -54,6 +55,7 @@ export async function announceStatement(
   const revision = (stored?.revision ?? 0) + 1;
   const { startMs: cycleStartMs, endMs: cycleEndMs } = statement.cycle;
   const data = { cycle, cycleStartMs, cycleEndMs, revision, ...bill };
+  if (statement.invoicing?.status === "pending") await reopenInvoiceCheck(ctx, accountId, cycle, nowMs);
   if (stored !== null) {
     await ctx.db.patch(stored._id, { revision, ...bill });
     await queueWebhook(ctx, { type: "statement.corrected", account, data: { ...data, difference }, nowMs });

@@ -11,7 +11,7 @@ import { readStatement, statementValidator } from "./statement";
 
 /** A function has 4,096 reads. A statement needs a few, and more for each feature that was used. */
 const READS_MAX = 3_600;
-const READS_PER_STATEMENT = 5;
+const READS_PER_STATEMENT = 7;
 const READS_PER_FEATURE = 36;
 
 const nullableString = v.union(v.string(), v.null());

@@ -8,6 +8,7 @@ import { expectedUnits, invoiceTotal, totalOf } from "../../../lib/billing/state
 import { prepaidUnitsOf } from "../../../lib/gate/quota";
 import { agreementAt } from "../../../lib/ledger/meter";
 import { isEmpty, type Parts, sumParts, usageOf } from "../../../lib/ledger/parts";
+import { invoicingValidator } from "../../../lib/stripe/invoices";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { billedLineFields, cycleValidator } from "../../tables/validators";
@@ -22,6 +23,7 @@ import { lastKnownUnits } from "../terms/limits";
 import { priceOfLine } from "../terms/prices";
 import { termsAt } from "../terms/terms";
 import { adjustmentsOf } from "./adjustments";
+import { invoicingOf } from "./invoicing";
 
 type Reader = Pick<QueryCtx, "db">;
 
@@ -50,6 +52,7 @@ export const statementValidator = v.object({
       providerUnits: v.union(v.number(), v.null()),
     }),
   ),
+  invoicing: v.optional(invoicingValidator),
   cycleDifferences: v.array(v.object({ feature: v.string(), ...cycleDifferenceFields })),
 });
 export type Statement = Infer<typeof statementValidator>;
@@ -116,6 +119,7 @@ export async function readBilledStatement(
   // A statement has one currency, so usage that is too small to be invoiced in another has no amount in it.
   const isForeign = currency !== null && usage.currency !== currency && fees.length + adjustments.length > 0;
   const amount = summed.every((line) => line.amount !== null && Number(line.amount) === 0) ? "0" : null;
+  const billed = visible.filter(({ isUncharged }) => !isUncharged);
   const statement: Statement = {
     cycle,
     isOpen: nowMs < cycle.endMs,
@@ -129,11 +133,12 @@ export async function readBilledStatement(
     lines: lines.flatMap(({ isFree: _isFree, isUncharged: _isUncharged, isHidden, ...line }) =>
       isHidden ? [] : line,
     ),
+    invoicing: await invoicingOf(state, cycle, billed),
     cycleDifferences,
   };
   return {
     statement,
-    billed: visible.filter(({ isUncharged }) => !isUncharged),
+    billed,
     uncharged: lines.filter((line) => line.isUncharged || (line.isFree && line.units !== 0)),
   };
 }

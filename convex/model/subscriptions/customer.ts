@@ -22,6 +22,7 @@ import { applyDuePlan } from "../customers/planChanges";
 import { endOf, endOfSubscription } from "../customers/stripeRules";
 import { endSubscriberPrices, recordSubscriberPrices } from "../customers/subscriberPrices";
 import { NEXT_PLAN_DAYS_MAX, type SubscriptionChange } from "../customers/subscription";
+import { updateOverdue } from "../providers/stripe/debts";
 import { reviewMissingCustomer, setIdle } from "../providers/stripe/links";
 import { markChanged } from "../records/customerIndex";
 import { openReviewOnce } from "../records/reviews";
@@ -136,12 +137,12 @@ async function noteSubscription(
     };
   }
   if (isSameValue(stripeSubscription ?? null, before ?? null)) return;
-  // An operator can have cleared the debt of a subscription that is still past due.
-  const sinceMs = before?.status === "past_due" ? account.overdueSinceMs : nowMs;
+  const isNewlyPastDue = subscription?.status === "past_due" && before?.status !== "past_due";
   await ctx.db.patch(account._id, {
     stripeSubscription,
-    overdueSinceMs: subscription?.status === "past_due" ? sinceMs : null,
+    overdueSinceMs: account.overdueSinceMs ?? (isNewlyPastDue ? nowMs : null),
   });
+  await updateOverdue(ctx, account._id);
   if (subscription === undefined)
     await ctx.db.patch(account._id, { endedSubscription: endOf(account, nowMs) });
   if (stripeSubscription?.isBeforeSwap && !before?.isBeforeSwap)

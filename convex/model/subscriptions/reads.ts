@@ -2,18 +2,23 @@ import { v } from "convex/values";
 import type { Outcome } from "../../../lib/inbox/handlers";
 import { finish } from "../../../lib/inbox/worker";
 import { must } from "../../../lib/shared/assert";
+import { isSameValue } from "../../../lib/shared/same-value";
 import { kindOfSubject } from "../../../lib/stripe/events";
+import { chargebackValidator } from "../../../lib/stripe/invoices";
 import { purchaseValidator } from "../../../lib/stripe/purchases";
 import { customerReadValidator, hasEnded } from "../../../lib/stripe/subscriptions";
 import type { Doc, Id } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
 import { findStripeAccount } from "../../lib/lookups";
-import { progressOf } from "../inbox/storedEvents";
+import { loadPayload, progressOf } from "../inbox/storedEvents";
+import { readStripeEvent } from "../inbox/stripeIntake";
 import { type Claimed, claimedValidator } from "../inbox/worker";
+import { findInvoice, settleInvoices, updateOverdue } from "../providers/stripe/debts";
+import { requestInvoiceRead } from "../providers/stripe/invoiceQueue";
 import { applyCustomerRead } from "./customer";
 import { applyPurchase } from "./purchase";
 import { findReads, saveReads } from "./readState";
-import { reviewOrphans } from "./reviews";
+import { reviewChargeback, reviewOrphans } from "./reviews";
 import { findUnfinished, type Unfinished, unfinishedValidator } from "./unfinished";
 
 /** The transactions around a read of one Stripe object. Reads can finish in any order, and the one started last wins. */
@@ -34,15 +39,33 @@ export const start = internalMutation({
   args: { subject: v.string(), claimed: readArgs.claimed },
   returns: v.union(v.number(), v.null()),
   handler: async (ctx, { subject, claimed }) => {
-    const kind = kindOfSubject(subject);
-    if (kind === "payment") return await ignore(ctx, claimed, "the payment is not from a Checkout Session");
-    if (kind === "customer" && (await ownerOf(ctx, subject)) === null)
-      return await ignore(ctx, claimed, UNLINKED);
+    if (kindOfSubject(subject) === "customer") {
+      const account = await ownerOf(ctx, subject);
+      if (account === null) return await ignore(ctx, claimed, UNLINKED);
+      await applyInvoiceEvents(ctx, account._id, claimed);
+    }
     const started = ((await findReads(ctx, subject))?.started ?? 0) + 1;
     await saveReads(ctx, subject, { started });
     return started;
   },
 });
+
+/** Paid and void are final, so these events need no read. A payment then unblocks its customer even if invoices cannot be read. */
+async function applyInvoiceEvents(
+  ctx: MutationCtx,
+  accountId: Id<"accounts">,
+  claimed: readonly Claimed[],
+): Promise<void> {
+  for (const { inboxEventId } of claimed) {
+    const type = (await ctx.db.get(inboxEventId))?.type;
+    if (type !== "invoice.paid" && type !== "invoice.voided") continue;
+    const { objectId = "" } = readStripeEvent(await loadPayload(ctx, inboxEventId));
+    const invoice = await findInvoice(ctx, accountId, objectId);
+    if (invoice?.status !== "open") continue;
+    await settleInvoices(ctx, [invoice]);
+    await updateOverdue(ctx, accountId);
+  }
+}
 
 /** If it returns work to do at Stripe, the events stay claimed, so that the inbox retries a failure. */
 export const finishCustomer = internalMutation({
@@ -52,6 +75,9 @@ export const finishCustomer = internalMutation({
     const account = await ownerOf(ctx, args.subject);
     if (account === null) return await ignore(ctx, args.claimed, UNLINKED);
     const outcome = await applyIfNewest(ctx, args, async ({ _id, subscriptions: known }) => {
+      const subscriptions = read.subscriptions.filter((each) => !hasEnded(each));
+      if (args.claimed.length > 0 || !isSameValue(subscriptions, known ?? []))
+        await requestInvoiceRead(ctx, account._id, Date.now());
       if (account.deletedAtMs !== null) {
         await reviewOrphans(ctx, account._id, read.subscriptions, Date.now());
         return "the customer is deleted";
@@ -59,7 +85,7 @@ export const finishCustomer = internalMutation({
       if (read.customer !== "missing")
         await ctx.db.patch(_id, {
           accountId: account._id,
-          subscriptions: read.subscriptions.filter((each) => !hasEnded(each)),
+          subscriptions,
         });
       return await applyCustomerRead(ctx, account, read, known, Date.now());
     });
@@ -84,6 +110,25 @@ export const finishPurchase = internalMutation({
       );
     const outcome = await applyIfNewest(ctx, args, () =>
       applyPurchase(ctx, account, args.subject, purchase, Date.now()),
+    );
+    return await finishEvents(ctx, args.claimed, outcome, account._id);
+  },
+});
+
+export const finishPayment = internalMutation({
+  args: { ...readArgs, chargeback: v.union(chargebackValidator, v.null()) },
+  returns: v.null(),
+  handler: async (ctx, { chargeback, ...args }) => {
+    if (chargeback === null)
+      return await ignore(
+        ctx,
+        args.claimed,
+        "the payment is not from a Checkout Session, nor a disputed one of an invoice",
+      );
+    const account = await ownerOf(ctx, chargeback.customer);
+    if (account === null) return await ignore(ctx, args.claimed, UNLINKED);
+    const outcome = await applyIfNewest(ctx, args, () =>
+      reviewChargeback(ctx, account._id, chargeback, Date.now()),
     );
     return await finishEvents(ctx, args.claimed, outcome, account._id);
   },

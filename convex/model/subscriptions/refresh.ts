@@ -1,6 +1,7 @@
 import { Stripe } from "stripe";
 import { connectStripe, failureOf, StripeSetupError } from "../../../lib/stripe/client";
 import { kindOfSubject } from "../../../lib/stripe/events";
+import { readChargeback } from "../../../lib/stripe/invoice-reads";
 import { readPrice } from "../../../lib/stripe/price-reads";
 import { findSessionId, readCustomer, readPurchase } from "../../../lib/stripe/reads";
 import { hasEnded } from "../../../lib/stripe/subscriptions";
@@ -20,16 +21,14 @@ export async function refresh(
   claimed: Claimed[] = [],
 ): Promise<void> {
   if (kindOfSubject(id) === "customer") return await refreshCustomer(ctx, stripe, id, claimed);
-  const { start, finishPurchase } = internal.model.subscriptions.reads;
+  const { start, finishPayment, finishPurchase } = internal.model.subscriptions.reads;
   const subject = kindOfSubject(id) === "payment" ? ((await findSessionId(stripe, id)) ?? id) : id;
   const number: number | null = await ctx.runMutation(start, { subject, claimed });
   if (number === null) return;
-  await ctx.runMutation(finishPurchase, {
-    subject,
-    number,
-    claimed,
-    purchase: await readPurchase(stripe, subject),
-  });
+  const args = { subject, number, claimed };
+  if (kindOfSubject(subject) === "payment")
+    await ctx.runMutation(finishPayment, { ...args, chargeback: await readChargeback(stripe, subject) });
+  else await ctx.runMutation(finishPurchase, { ...args, purchase: await readPurchase(stripe, subject) });
 }
 
 /** The plan follows the subscription even if its prices cannot be read, or a change cannot be finished. */

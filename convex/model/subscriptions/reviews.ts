@@ -2,6 +2,8 @@ import { cycleAt } from "../../../lib/billing/cycle";
 import { formatMoney } from "../../../lib/billing/money";
 import { isZeroPrice } from "../../../lib/billing/prices";
 import { DAY_MS } from "../../../lib/shared/durations";
+import type { Chargeback } from "../../../lib/stripe/invoices";
+import { dashboardUrl } from "../../../lib/stripe/settings";
 import { type Subscribed, subscribedPlans, type Subscription } from "../../../lib/stripe/subscriptions";
 import { BACKDATE_DAYS_MAX } from "../../../lib/usage/event";
 import type { Doc, Id } from "../../_generated/dataModel";
@@ -116,7 +118,12 @@ export async function reviewDiscardedUsage(
   const links = (await agreementsOf(ctx, accountId)).filter(
     (each) => each.stripeCustomerId === stripeCustomerId && each.fromMs <= endedAtMs,
   );
-  const { cycle, lines } = await readStatement(ctx, account, cycleAt(account, endedAtMs).name, nowMs);
+  const { cycle, lines, invoicing } = await readStatement(
+    ctx,
+    account,
+    cycleAt(account, endedAtMs).name,
+    nowMs,
+  );
   const amounts = lines
     .filter((line) => line.units > 0 && links.some(({ agreementId }) => agreementId === line.agreementId))
     .map(({ feature, units, total, currency }) => {
@@ -124,7 +131,8 @@ export async function reviewDiscardedUsage(
         total === null || currency === null ? "no price in Holdfast" : formatMoney(total, currency);
       return `${formatAmount(units, feature)} (${amount})`;
     });
-  if (amounts.length === 0) return;
+  if (amounts.length === 0 || invoicing?.status === "matches") return;
+  // model/invoices/compare.ts finds the cycle in this text, because stored reviews have no field for it.
   const detail = `The subscription ${subject} was canceled within ${cycle.name}, with this usage not yet invoiced: ${amounts.join(", ")}.`;
   const kind = "stripe_usage_discarded";
   // A resolved review opens again only for another amount.
@@ -133,4 +141,26 @@ export async function reviewDiscardedUsage(
   const earlier =
     decided === null ? "" : " This includes the usage of the resolved review, so bill only the difference.";
   await openReview(ctx, { kind, subject, accountId, detail: detail + earlier, nowMs });
+}
+
+/** A dispute ends no subscription, and its invoice stays paid. Returns a note for the event. */
+export async function reviewChargeback(
+  ctx: MutationCtx,
+  accountId: Id<"accounts">,
+  { invoiceId: subject, amount, currency }: Chargeback,
+  nowMs: number,
+): Promise<string> {
+  const kind = "stripe_payment_disputed";
+  const note = `${formatMoney(amount, currency)} of the payment for the invoice ${subject} is withdrawn by a dispute`;
+  const detail = `${note}. ${dashboardUrl(process.env, `invoices/${subject}`)}`;
+  if (Number(amount) > 0) await openReviewOnce(ctx, { kind, subject, accountId, detail, nowMs });
+  else
+    await withdrawReview(
+      ctx,
+      { _id: subject, accountId },
+      kind,
+      { actor: "Stripe", note: "the dispute was won" },
+      nowMs,
+    );
+  return note;
 }

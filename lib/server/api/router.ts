@@ -13,6 +13,7 @@ import { catalogRoutes } from "./catalog-routes.ts";
 import { checkoutRoutes } from "./checkout-routes.ts";
 import { customerRoutes } from "./customer-routes.ts";
 import { grantRoutes } from "./grant-routes.ts";
+import { invoiceRoutes } from "./invoice-routes.ts";
 import { jobRoutes } from "./job-routes.ts";
 import { entitlementRoutes } from "./entitlement-routes.ts";
 import { entryRoutes } from "./entry-routes.ts";
@@ -73,6 +74,7 @@ export const routes: readonly Route[] = [
   ...modelRoutes,
   ...priceListRoutes,
   ...checkoutRoutes,
+  ...invoiceRoutes,
   ...stripeCatalogRoutes,
   ...archiveRoutes,
   ...webhookRoutes,

@@ -3,6 +3,7 @@ import { REASON_LENGTH_MAX } from "../../billing/adjustments.ts";
 import { CUSTOMER_HEADER, customerRows, ownCsv } from "../../statements/csv.ts";
 import { KEY_LENGTH_MAX } from "../../gate/request.ts";
 import { STANDINGS } from "../../ledger/standing.ts";
+import { INVOICING_STATUSES, UNCHECKED_REASONS } from "../../stripe/invoices.ts";
 import { askWithLimit } from "../backend/admission.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import type { PlainRequest } from "../http/messages.ts";
@@ -83,6 +84,19 @@ const statement = z.object({
   fees: z.array(fee).describe("The plan's fee, and each rise of it within the cycle"),
   adjustments: z.array(adjustment).describe("Credits and charges that you added, oldest first"),
   lines: z.array(line).describe("One per feature, agreement and plan"),
+  invoicing: z
+    .object({
+      status: z.enum(INVOICING_STATUSES),
+      reason: z.enum(UNCHECKED_REASONS).optional().describe("Why the status is not_checked"),
+      expectedAmount: money.describe("The usage that Stripe should invoice, without fees"),
+      invoicedAmount: money.describe(
+        "The usage on final invoices, before discounts and taxes, less creditedAmount",
+      ),
+      creditedAmount: money.describe("The credit notes on that usage"),
+      checkedAtMs: z.number().nullable(),
+    })
+    .optional()
+    .describe("How the usage compares with Stripe's invoices. Absent if no subscription bills the cycle"),
   cycleDifferences: z
     .array(z.object({ feature: z.string(), ...cycleDifference }))
     .describe(

@@ -35,7 +35,12 @@ export async function linkStripeCustomer(
     return stripeCustomerId;
   }
   if (stripeCustomerId !== undefined) await checkLink(ctx, account, stripeCustomerId);
-  await ctx.db.patch(account._id, { stripeCustomerId, isStripeIdle: isIdle, stripeSubscription: undefined });
+  await ctx.db.patch(account._id, {
+    stripeCustomerId,
+    isStripeIdle: isIdle,
+    stripeSubscription: undefined,
+    overdueSinceMs: null,
+  });
   await sendUsageTo(ctx, account._id, isIdle ? undefined : stripeCustomerId, nowMs);
   if (account.stripeCustomerId !== undefined)
     await withdrawReview(

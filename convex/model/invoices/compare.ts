@@ -1,0 +1,179 @@
+import { v } from "convex/values";
+import type { Cycle } from "../../../lib/billing/cycle";
+import { rounded, sum, times } from "../../../lib/billing/money";
+import { must } from "../../../lib/shared/assert";
+import {
+  compareInvoices,
+  describeDifference,
+  type Evidence,
+  invoicesOfCycle,
+} from "../../../lib/stripe/invoice-comparison";
+import { readLineValidator, type UsageLine } from "../../../lib/stripe/invoices";
+import { dashboardUrl } from "../../../lib/stripe/settings";
+import type { Doc } from "../../_generated/dataModel";
+import { internalMutation } from "../../_generated/server";
+import { meteredFeatures } from "../catalog/features";
+import { chargeOfGroup, groupsOf, type PricedLine } from "../ledger/lines";
+import { withdrawReview } from "../ledger/meterReviews";
+import { findMark, metersOfCycle } from "../ledger/meterState";
+import { unreportedLinesOf } from "../ledger/unreported";
+import { EXPLAINING_KINDS, findInvoiceCheck } from "../providers/stripe/invoiceQueue";
+import { findStripeMeter, type StripeMeter } from "../providers/stripe/outbox";
+import { openReview } from "../records/reviews";
+import { isLinked } from "../statements/invoicing";
+import { readBilledStatement } from "../statements/statement";
+import { listSentFeatures } from "../stripe/eventNames";
+import { subscriberChanges } from "../terms/history";
+import { type AccountReader, readAccount } from "../terms/reader";
+import { invoicesSince, rowOfTicket, ticketValidator } from "./queue";
+import { usageLinesOf } from "./store";
+
+/** Compares one ended cycle with the stored invoices. The rules are in lib/stripe/invoice-comparison.ts. */
+
+const kind = "stripe_invoice_differs";
+
+/** Returns false, and stores nothing, if the cycle needs a review and the pending items have not been read. */
+export const run = internalMutation({
+  args: { ticket: ticketValidator, cycle: v.string(), pendingItems: v.optional(v.array(readLineValidator)) },
+  returns: v.boolean(),
+  handler: async (ctx, { ticket, cycle: name, pendingItems }): Promise<boolean> => {
+    if ((await rowOfTicket(ctx, ticket)) === null) return true;
+    const [{ accountId }, nowMs] = [ticket, Date.now()];
+    const reader = await readAccount(ctx, accountId, nowMs);
+    const found = await gather(reader, name, await usageLinesOf(ctx, pendingItems ?? []));
+    if (found === null) return true;
+    const { reviews, isReporting, explained } = found;
+    const before = await findInvoiceCheck(ctx, accountId, name);
+    const isInReview = isReporting || reviews.some(({ status }) => status === "open");
+    const evidence = {
+      ...found.evidence,
+      accepted: [isInReview ? "0" : explained, before?.acceptedDifference ?? "0"],
+    };
+    const invoicing = compareInvoices(evidence, nowMs);
+    const { status, expectedAmount, invoicedAmount } = invoicing;
+    const needsReview = status === "differs" && !isInReview;
+    if (needsReview && pendingItems === undefined) return false;
+
+    const difference = sum([expectedAmount ?? "0", times(sum([invoicedAmount ?? "0", explained]), -1)]);
+    const row = { invoicing, difference, ...(status === "matches" && { acceptedDifference: undefined }) };
+    if (before !== null) await ctx.db.patch(before._id, row);
+    const subject = before?._id ?? (await ctx.db.insert("invoiceChecks", { accountId, cycle: name, ...row }));
+    if (needsReview) {
+      const invoice = invoicesOfCycle(evidence).at(-1) ?? evidence.invoices.at(-1);
+      const detail = `${describeDifference(evidence, invoicing)} ${dashboardUrl(process.env, `invoices/${invoice?.id ?? ""}`)}`;
+      await openReview(ctx, { kind, subject, accountId, detail, nowMs });
+    } else if (status !== "pending") {
+      const note =
+        status === "differs"
+          ? "another review of this cycle comes first"
+          : `the cycle's invoicing status is now ${status}`;
+      const withdrawn =
+        status === "matches" ? reviews.filter((each) => each.kind === "stripe_usage_discarded") : [];
+      for (const review of [{ kind, subject } as const, ...withdrawn])
+        await withdrawReview(
+          ctx,
+          { _id: review.subject, accountId },
+          review.kind,
+          { actor: "Stripe", note },
+          nowMs,
+        );
+    }
+    return true;
+  },
+});
+
+interface Gathered {
+  readonly evidence: Omit<Evidence, "accepted">;
+  /** The other reviews of the cycle's usage, and the amount that they are about. */
+  readonly reviews: readonly Doc<"reviews">[];
+  readonly explained: string;
+  /** The reporter has yet to send some usage, or to open its review. */
+  readonly isReporting: boolean;
+}
+
+/** Null if no subscription bills the cycle. */
+async function gather(
+  reader: AccountReader,
+  name: string,
+  pendingItems: readonly UsageLine[],
+): Promise<Gathered | null> {
+  const { ctx, stored: account, nowMs } = reader;
+  const {
+    statement: { cycle, invoicing },
+    billed,
+  } = await readBilledStatement(ctx, account, name, nowMs);
+  if (invoicing === undefined || invoicing.reason === "before_first_read") return null;
+  const prices = (await subscriberChanges(reader, cycle)).flatMap(({ subscriber }) => subscriber ?? []);
+  const { currency } = must(prices.at(-1), `no subscription bills ${name}`);
+  const meters = await stripeMetersOf(reader, cycle);
+  // The seller can bill other products through other meters.
+  const eventNames = new Set([
+    null,
+    ...meters.map(({ outbox }) => outbox.eventName),
+    ...(await listSentFeatures(ctx)).map((each) => each.stripeEventName),
+  ]);
+  const isOurs = ({ eventName }: UsageLine): boolean => eventNames.has(eventName);
+
+  const reviews = (
+    await ctx.db
+      .query("reviews")
+      .withIndex("by_account", (q) => q.eq("accountId", account._id).gte("_creationTime", cycle.startMs))
+      .collect()
+  )
+    .filter((review) => EXPLAINING_KINDS.has(review.kind) && review.status !== "withdrawn")
+    .filter(
+      ({ subject, detail }) =>
+        meters.some(({ meter }) => meter._id === subject) || detail.includes(`was canceled within ${name},`),
+    );
+  const unreported = await Promise.all(meters.map((meter) => unreportedAmount(reader, meter)));
+  const marks = await Promise.all(meters.map(({ meter }) => findMark(ctx, meter._id)));
+  const isDiscarded = reviews.some((review) => review.kind === "stripe_usage_discarded");
+  return {
+    reviews,
+    explained: isDiscarded ? (invoicing.expectedAmount ?? "0") : rounded(sum(unreported), currency),
+    isReporting: marks.some((mark) => mark !== null),
+    evidence: {
+      cycle,
+      currency,
+      expected: invoicing.expectedAmount,
+      expectedLines: billed.filter(isLinked).length,
+      isOffCycle: prices.some(({ isOffCycle }) => isOffCycle),
+      links: (await reader.agreements()).filter(isLinked),
+      invoices: (await invoicesSince(ctx, account._id, cycle.startMs)).map((each) => ({
+        ...each,
+        lines: each.lines.filter(isOurs),
+      })),
+      pendingItems: pendingItems.filter(isOurs),
+    },
+  };
+}
+
+async function stripeMetersOf({ ctx, account }: AccountReader, cycle: Cycle): Promise<StripeMeter[]> {
+  const meters: (StripeMeter | null)[] = [];
+  for (const feature of await meteredFeatures(ctx))
+    for (const meter of await metersOfCycle(ctx, account._id, feature, cycle.name))
+      meters.push(await findStripeMeter(ctx, meter));
+  return meters.filter((meter) => meter !== null);
+}
+
+/** What the units cost that Stripe's meter lacks. Negative for refunded units that it has. */
+async function unreportedAmount(reader: AccountReader, { meter, outbox }: StripeMeter): Promise<string> {
+  const lines = await unreportedLinesOf(reader, meter, outbox.acceptedUnits + outbox.toleratedUnits);
+  const unreported = new Map(lines.map(({ of, units }) => [of, units]));
+  const groups = groupsOf([...unreported.keys()]);
+  const amountOf = (unitsOf: (line: PricedLine) => number): string =>
+    sum(
+      groups.map(
+        (group) =>
+          chargeOfGroup(groups, group, (each) => each.reduce((units, line) => units + unitsOf(line), 0))
+            ?.amount ?? "0",
+      ),
+    );
+  return sum([
+    amountOf(({ parts }) => parts.units),
+    times(
+      amountOf((line) => line.parts.units - (unreported.get(line) ?? 0)),
+      -1,
+    ),
+  ]);
+}

@@ -1,0 +1,213 @@
+import { type Infer, v } from "convex/values";
+import { cycleAt, cycleByName } from "../../../lib/billing/cycle";
+import { cyclesBetween } from "../../../lib/business/months";
+import { must } from "../../../lib/shared/assert";
+import { backoffMs } from "../../../lib/shared/backoff";
+import { isDue } from "../../../lib/shared/due";
+import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../../lib/shared/durations";
+import { internal } from "../../_generated/api";
+import type { Doc, Id } from "../../_generated/dataModel";
+import { internalMutation, type MutationCtx, type QueryCtx } from "../../_generated/server";
+import { refuse } from "../../lib/functions";
+import { agreementsOf, findSurvivor } from "../../lib/lookups";
+import { withdrawReview } from "../ledger/meterReviews";
+import { invoicesWithStatus } from "../providers/stripe/debts";
+import { findInvoiceReads } from "../providers/stripe/invoiceQueue";
+import { openReview } from "../records/reviews";
+
+/** The transactions around one read of a customer's invoices. Reads that no event asks for start with the nightly run. */
+
+/** An outage at Stripe takes at most this many of the scheduler's slots. */
+const READERS_MAX = 2;
+/** Convex ends an action after ten minutes. */
+const LEASE_MS = 10 * MINUTE_MS;
+/** A credit note has no event here, so recent invoices are listed again. That costs no further request. */
+const RELISTED_MS = 100 * DAY_MS;
+/** An unpaid invoice or a difference is read every night at first, and less often as it ages. */
+const WAIT_MS = { least: 12 * HOUR_MS, most: 30 * DAY_MS };
+
+export const ticketValidator = v.object({ accountId: v.id("accounts"), number: v.number() });
+type Ticket = Infer<typeof ticketValidator>;
+
+const claimValidator = v.object({
+  ticket: ticketValidator,
+  customers: v.array(v.string()),
+  fromMs: v.number(),
+  stored: v.array(v.object({ id: v.string(), credited: v.string() })),
+  /** The ended cycles to compare. */
+  cycles: v.array(v.string()),
+});
+export type Claim = Infer<typeof claimValidator>;
+
+export function invoicesSince(
+  ctx: Pick<QueryCtx, "db">,
+  accountId: Id<"accounts">,
+  fromMs: number,
+): Promise<Doc<"stripeInvoices">[]> {
+  return ctx.db
+    .query("stripeInvoices")
+    .withIndex("by_account", (q) => q.eq("accountId", accountId).gte("createdAtMs", fromMs))
+    .collect();
+}
+
+/** Null if a later read has started. */
+export async function rowOfTicket(
+  ctx: MutationCtx,
+  { accountId, number }: Ticket,
+): Promise<Doc<"invoiceReads"> | null> {
+  const row = await findInvoiceReads(ctx, accountId);
+  return row?.number === number ? row : null;
+}
+
+/** Starts the read of one account, or else the one that has been due longest. */
+export const claim = internalMutation({
+  args: { accountId: v.optional(v.string()) },
+  returns: v.union(claimValidator, v.null()),
+  handler: async (ctx, args): Promise<Claim | null> => {
+    const nowMs = Date.now();
+    const row =
+      args.accountId === undefined ? await nextDue(ctx, nowMs) : await requireRow(ctx, args.accountId);
+    if (row === null) return null;
+    const [{ accountId }, number] = [row, row.number + 1];
+    await ctx.db.patch(row._id, { number, leasedUntilMs: nowMs + LEASE_MS, dueAtMs: nowMs + LEASE_MS });
+
+    const account = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
+    const unsettled = await unsettledOf(ctx, account);
+    const recentMs = (row.readAtMs ?? row.sinceMs) - RELISTED_MS;
+    const fromMs = Math.min(recentMs, ...unsettled.times);
+    const first = cycleAt(account, Math.max(recentMs, account.subscribedSinceMs ?? nowMs));
+    const recent = cyclesBetween(account, first.name, cycleAt(account, nowMs).name).slice(0, -1);
+    const links = (await agreementsOf(ctx, accountId)).filter(
+      ({ untilMs }) => (untilMs ?? Infinity) > fromMs - RELISTED_MS,
+    );
+    const final = (await invoicesSince(ctx, accountId, fromMs)).filter(({ status }) => status !== "draft");
+    return {
+      ticket: { accountId, number },
+      customers: [...new Set([account, ...links].flatMap(({ stripeCustomerId }) => stripeCustomerId ?? []))],
+      fromMs,
+      stored: final.map(({ id, credited }) => ({ id, credited })),
+      cycles: [...new Set([...unsettled.cycles, ...recent])],
+    };
+  },
+});
+
+async function requireRow(ctx: MutationCtx, id: string): Promise<Doc<"invoiceReads">> {
+  const account = (await findSurvivor(ctx, id)) ?? refuse("not_found", "No such account");
+  return (
+    (await findInvoiceReads(ctx, account._id)) ??
+    refuse("customer_conflict", "Holdfast has read no Stripe subscription or invoice of this customer")
+  );
+}
+
+async function nextDue(ctx: MutationCtx, nowMs: number): Promise<Doc<"invoiceReads"> | null> {
+  const isRunning = ({ leasedUntilMs = 0 }: Doc<"invoiceReads">): boolean => !isDue(leasedUntilMs, nowMs);
+  const leased = await ctx.db
+    .query("invoiceReads")
+    .withIndex("by_lease", (q) => q.gt("leasedUntilMs", nowMs))
+    .take(READERS_MAX);
+  if (leased.filter(isRunning).length === READERS_MAX) return null;
+  const due = await ctx.db
+    .query("invoiceReads")
+    .withIndex("by_due", (q) => q.gte("dueAtMs", 0).lte("dueAtMs", nowMs))
+    .take(READERS_MAX);
+  return due.find((row) => !isRunning(row)) ?? null;
+}
+
+/** The cycles that still need a comparison, and since when they and the unsettled invoices have waited. */
+async function unsettledOf(
+  ctx: MutationCtx,
+  account: Doc<"accounts">,
+): Promise<{ cycles: string[]; times: number[] }> {
+  const { _id: accountId } = account;
+  const checks = await ctx.db
+    .query("invoiceChecks")
+    .withIndex("by_account", (q) => q.eq("accountId", accountId))
+    .collect();
+  const cycles = checks.flatMap(({ cycle, invoicing: { status } }) =>
+    status === "pending" || status === "differs" ? cycle : [],
+  );
+  const invoices = [
+    ...(await invoicesWithStatus(ctx, accountId, "draft")),
+    ...(await invoicesWithStatus(ctx, accountId, "open")),
+  ];
+  const times = [
+    ...cycles.flatMap((name) => cycleByName(account, name) ?? []).map(({ endMs }) => endMs - MINUTE_MS),
+    ...invoices
+      .filter((each) => each.stripeCustomerId === account.stripeCustomerId)
+      .map(({ createdAtMs }) => createdAtMs),
+  ];
+  return { cycles, times };
+}
+
+export const finish = internalMutation({
+  args: { ticket: ticketValidator, error: v.optional(v.string()) },
+  returns: v.null(),
+  handler: async (ctx, { ticket, error }): Promise<null> => {
+    const [row, nowMs] = [await rowOfTicket(ctx, ticket), Date.now()];
+    if (row === null) return null;
+    const outcome =
+      error === undefined ? await afterSuccess(ctx, row, nowMs) : await afterFailure(ctx, row, error, nowMs);
+    // An event that arrived during the read has made the row due again.
+    const isRequested = row.dueAtMs !== row.leasedUntilMs;
+    await ctx.db.patch(row._id, {
+      ...outcome,
+      ...(isRequested && { dueAtMs: nowMs }),
+      leasedUntilMs: undefined,
+    });
+    if ((await nextDue(ctx, nowMs)) !== null)
+      await ctx.scheduler.runAfter(0, internal.billing.invoiceReader.run, {});
+    return null;
+  },
+});
+
+const UNREADABLE = { kind: "stripe_invoices_unreadable", subject: "invoices" } as const;
+
+async function afterSuccess(
+  ctx: MutationCtx,
+  { accountId, failures }: Doc<"invoiceReads">,
+  nowMs: number,
+): Promise<Partial<Doc<"invoiceReads">>> {
+  if (failures > 0)
+    await withdrawReview(
+      ctx,
+      { _id: UNREADABLE.subject, accountId },
+      UNREADABLE.kind,
+      { actor: "Stripe", note: "invoices can be read again" },
+      nowMs,
+    );
+  const account = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
+  const times = (await unsettledOf(ctx, account)).times.map(
+    (atMs) => nowMs + Math.min(WAIT_MS.most, Math.max(WAIT_MS.least, (nowMs - atMs) / 5)),
+  );
+  const { startMs, endMs } = cycleAt(account, nowMs);
+  const untilMs = account.stripeSubscription
+    ? Infinity
+    : Math.max(account.endedSubscription?.atMs ?? 0, account.deletedAtMs ?? 0);
+  if (untilMs > startMs) times.push(endMs + WAIT_MS.least);
+  return {
+    readAtMs: nowMs,
+    dueAtMs: times.length === 0 ? undefined : Math.min(...times),
+    failures: 0,
+    failingSinceMs: undefined,
+  };
+}
+
+async function afterFailure(
+  ctx: MutationCtx,
+  row: Doc<"invoiceReads">,
+  error: string,
+  nowMs: number,
+): Promise<Partial<Doc<"invoiceReads">>> {
+  const [failures, failingSinceMs] = [row.failures + 1, row.failingSinceMs ?? nowMs];
+  const waitMs = backoffMs(failures, MINUTE_MS, WAIT_MS.least);
+  if (waitMs < HOUR_MS) await ctx.scheduler.runAfter(waitMs, internal.billing.invoiceReader.run, {});
+  // One review for all customers, because the cause is usually the key.
+  if (nowMs - failingSinceMs > DAY_MS)
+    await openReview(ctx, {
+      ...UNREADABLE,
+      accountId: null,
+      detail: `Reading invoices has failed for over a day: ${error}`,
+      nowMs,
+    });
+  return { failures, failingSinceMs, dueAtMs: nowMs + waitMs };
+}

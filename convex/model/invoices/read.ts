@@ -1,0 +1,74 @@
+import type { Stripe } from "stripe";
+import { connectStripe, failureOf, isMissing } from "../../../lib/stripe/client";
+import { readInvoices, readPendingItems } from "../../../lib/stripe/invoice-reads";
+import type { ReadLine } from "../../../lib/stripe/invoices";
+import { readPrice } from "../../../lib/stripe/price-reads";
+import { internal } from "../../_generated/api";
+import type { ActionCtx } from "../../_generated/server";
+import { storeNewPrices } from "../stripe/prices";
+import type { Claim } from "./queue";
+
+/** An invoice takes a read for each of its prices, and a transaction has 4,096. */
+const INVOICES_PER_WRITE = 25;
+
+/** Reads and compares the invoices of one account, by default the next that is due. Returns the error, if that failed. */
+export async function checkInvoices(ctx: ActionCtx, accountId?: string): Promise<string | undefined> {
+  const { queue } = internal.model.invoices;
+  const claim: Claim | null = await ctx.runMutation(queue.claim, { accountId });
+  if (claim === null) return undefined;
+  let error: string | undefined;
+  try {
+    await readAndCompare(ctx, connectStripe(process.env), claim);
+  } catch (thrown) {
+    ({ error } = failureOf(thrown));
+    // oxlint-disable-next-line no-console -- The console is the function log on Convex.
+    console.error(`stripe_invoices_unreadable: account ${claim.ticket.accountId}: ${error}`);
+  }
+  await ctx.runMutation(queue.finish, { ticket: claim.ticket, error });
+  return error;
+}
+
+async function readAndCompare(
+  ctx: ActionCtx,
+  stripe: Stripe,
+  { ticket, customers, fromMs, stored, cycles }: Claim,
+): Promise<void> {
+  const { store, compare } = internal.model.invoices;
+  const storePrices = (lines: readonly ReadLine[]): Promise<void> =>
+    storeNewPrices(
+      ctx,
+      lines.flatMap(({ priceId }) => priceId ?? []),
+      (id) => readPrice(stripe, id),
+    );
+  const credits = new Map(stored.map(({ id, credited }) => [id, credited]));
+  for (const customer of customers) {
+    const oldestFirst = (
+      await readInvoices(stripe, customer, fromMs, credits, Date.now()).catch(noneIfDeleted)
+    ).toReversed();
+    await storePrices(oldestFirst.flatMap(({ details }) => details?.lines ?? []));
+    const draftIds = oldestFirst.flatMap(({ id, status }) => (status === "draft" ? id : []));
+    do
+      await ctx.runMutation(store.save, {
+        ticket,
+        customer,
+        draftIds,
+        invoices: oldestFirst.splice(0, INVOICES_PER_WRITE),
+      });
+    while (oldestFirst.length > 0);
+  }
+  let pendingItems: ReadLine[] | undefined;
+  for (const cycle of cycles) {
+    if (await ctx.runMutation(compare.run, { ticket, cycle, pendingItems })) continue;
+    pendingItems = (
+      await Promise.all(customers.map((customer) => readPendingItems(stripe, customer).catch(noneIfDeleted)))
+    ).flat();
+    await storePrices(pendingItems);
+    await ctx.runMutation(compare.run, { ticket, cycle, pendingItems });
+  }
+}
+
+/** The invoices that were stored before the deletion remain the evidence. */
+function noneIfDeleted(thrown: unknown): never[] {
+  if (isMissing(thrown, "customer")) return [];
+  throw thrown;
+}

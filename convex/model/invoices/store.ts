@@ -1,0 +1,133 @@
+import { v } from "convex/values";
+import { formatMoney } from "../../../lib/billing/money";
+import { must } from "../../../lib/shared/assert";
+import { FINAL_AFTER_MS } from "../../../lib/stripe/invoice-comparison";
+import {
+  type InvoiceView,
+  readInvoiceValidator,
+  type ReadLine,
+  type UsageLine,
+} from "../../../lib/stripe/invoices";
+import { dashboardUrl } from "../../../lib/stripe/settings";
+import type { Doc } from "../../_generated/dataModel";
+import { internalMutation, type MutationCtx, type QueryCtx } from "../../_generated/server";
+import { listPlans } from "../catalog/plans";
+import { withdrawReview } from "../ledger/meterReviews";
+import { findInvoice, invoicesWithStatus, updateOverdue } from "../providers/stripe/debts";
+import { openReviewOnce } from "../records/reviews";
+import { findStripePrice } from "../stripe/prices";
+import { rowOfTicket, ticketValidator } from "./queue";
+
+/** Stores the invoices that were read, and lists them. */
+
+const LISTED_MAX = 100;
+
+type Row = Omit<Doc<"stripeInvoices">, "_id" | "_creationTime">;
+
+/** The newest final invoices of the linked Stripe customer. */
+export async function listInvoices(
+  ctx: Pick<QueryCtx, "db">,
+  account: Doc<"accounts">,
+): Promise<InvoiceView[]> {
+  const rows = await ctx.db
+    .query("stripeInvoices")
+    .withIndex("by_account", (q) => q.eq("accountId", account._id))
+    .order("desc")
+    .take(LISTED_MAX);
+  return rows
+    .filter(
+      ({ stripeCustomerId, status }) => stripeCustomerId === account.stripeCustomerId && status !== "draft",
+    )
+    .map(({ id, number, status, total, amountRemaining, currency, createdAtMs, url }) => ({
+      id,
+      number,
+      status,
+      total,
+      amountRemaining,
+      currency,
+      createdAtMs,
+      url,
+    }));
+}
+
+export async function usageLinesOf(
+  ctx: Pick<QueryCtx, "db">,
+  lines: readonly ReadLine[],
+): Promise<UsageLine[]> {
+  const eventNames = new Map<string | null, string | null>();
+  for (const id of new Set(lines.flatMap(({ priceId }) => priceId ?? [])))
+    eventNames.set(id, must(await findStripePrice(ctx, id), `the price ${id} was not read`).eventName);
+  return lines
+    .map(({ priceId, ...line }) => ({ ...line, eventName: eventNames.get(priceId) ?? null }))
+    .filter(
+      ({ eventName, cycle, doubt }) => eventName !== null || cycle !== undefined || doubt === "unknown_line",
+    );
+}
+
+/** `draftIds` are all of the customer's drafts. Any other that is stored has been finalized or deleted. */
+export const save = internalMutation({
+  args: {
+    ticket: ticketValidator,
+    customer: v.string(),
+    invoices: v.array(readInvoiceValidator),
+    draftIds: v.array(v.string()),
+  },
+  returns: v.null(),
+  handler: async (ctx, { ticket, customer: stripeCustomerId, invoices, draftIds }): Promise<null> => {
+    const [reads, nowMs] = [await rowOfTicket(ctx, ticket), Date.now()];
+    if (reads === null) return null;
+    const { accountId, sinceMs } = reads;
+    const isLinked = (await ctx.db.get(accountId))?.stripeCustomerId === stripeCustomerId;
+    const listedIds = new Set((await listPlans(ctx)).flatMap(({ stripePriceIds = [] }) => stripePriceIds));
+    for (const { details, subscription, finalizedAtMs, isUnpaid, ...header } of invoices) {
+      const before = await findInvoice(ctx, accountId, header.id);
+      // A debt outlasts the deletion of its plan.
+      const isKnown =
+        before?.debtSinceMs !== undefined || subscription?.priceIds.some((id) => listedIds.has(id));
+      const counts = isLinked && isKnown && (finalizedAtMs ?? header.createdAtMs) >= sinceMs;
+      const row: Row = {
+        ...header,
+        accountId,
+        stripeCustomerId,
+        // The page shows the customer's name and address.
+        url: isLinked ? header.url : null,
+        lines: details ? await usageLinesOf(ctx, details.lines) : (before?.lines ?? []),
+        unassignedCredit: (details ?? before)?.unassignedCredit ?? "0",
+        readAtMs: nowMs,
+        debtSinceMs: counts && isUnpaid && !before?.isSettled ? (before?.debtSinceMs ?? nowMs) : undefined,
+      };
+      if (before === null) await ctx.db.insert("stripeInvoices", row);
+      else await ctx.db.patch(before._id, row);
+      if (counts && header.isRenewal)
+        await reviewUncollected(ctx, row, subscription?.status === "active", nowMs);
+    }
+    for (const draft of await invoicesWithStatus(ctx, accountId, "draft"))
+      if (draft.stripeCustomerId === stripeCustomerId && !draftIds.includes(draft.id))
+        await ctx.db.delete(draft._id);
+    await updateOverdue(ctx, accountId);
+    return null;
+  },
+});
+
+/** A subscription stays active while its collection is paused. The comparison reports a void or draft invoice that has usage. */
+async function reviewUncollected(
+  ctx: MutationCtx,
+  row: Row,
+  isActive: boolean,
+  nowMs: number,
+): Promise<void> {
+  const { id: subject, accountId, status, total, currency } = row;
+  const kind = "stripe_invoice_uncollected";
+  const isStuck = status === "void" || (status === "draft" && row.createdAtMs < nowMs - FINAL_AFTER_MS);
+  if (Number(total) > 0 && (status === "uncollectible" || (isActive && isStuck && row.lines.length === 0))) {
+    const detail = `The renewal ${row.number ?? subject} for ${formatMoney(total, currency)} has the status ${status}. ${dashboardUrl(process.env, `invoices/${subject}`)}`;
+    await openReviewOnce(ctx, { kind, subject, accountId, detail, nowMs });
+  } else if (status === "open" || status === "paid")
+    await withdrawReview(
+      ctx,
+      { _id: subject, accountId },
+      kind,
+      { actor: "Stripe", note: `the invoice is now ${status}` },
+      nowMs,
+    );
+}

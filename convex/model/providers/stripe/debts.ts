@@ -1,0 +1,51 @@
+import { must } from "../../../../lib/shared/assert";
+import type { Doc, Id } from "../../../_generated/dataModel";
+import type { MutationCtx, QueryCtx } from "../../../_generated/server";
+import { markChanged } from "../../records/customerIndex";
+
+/* A customer is overdue while its subscription is past due, or an invoice of any of its subscriptions is unpaid. */
+
+type Reader = Pick<QueryCtx, "db">;
+type Row = Doc<"stripeInvoices">;
+
+export function findInvoice(ctx: Reader, accountId: Id<"accounts">, id: string): Promise<Row | null> {
+  return ctx.db
+    .query("stripeInvoices")
+    .withIndex("by_invoice", (q) => q.eq("accountId", accountId).eq("id", id))
+    .unique();
+}
+
+export function invoicesWithStatus(
+  ctx: Reader,
+  accountId: Id<"accounts">,
+  status: "draft" | "open",
+): Promise<Row[]> {
+  return ctx.db
+    .query("stripeInvoices")
+    .withIndex("by_status", (q) => q.eq("accountId", accountId).eq("status", status))
+    .collect();
+}
+
+/** Only those of the linked Stripe customer, so that correcting a wrong link removes them. */
+export async function debtsOf(ctx: Reader, { _id, stripeCustomerId }: Doc<"accounts">): Promise<Row[]> {
+  const open = await invoicesWithStatus(ctx, _id, "open");
+  return open.filter((row) => row.debtSinceMs !== undefined && row.stripeCustomerId === stripeCustomerId);
+}
+
+/** Call it after a change of the account's invoices or subscription. */
+export async function updateOverdue(ctx: MutationCtx, accountId: Id<"accounts">): Promise<void> {
+  const account = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
+  const { stripeCustomerId, stripeSubscription, overdueSinceMs: before } = account;
+  // If an operator has settled a subscription that is still past due, only a further invoice makes it overdue again.
+  if (stripeCustomerId === undefined || (stripeSubscription?.status === "past_due" && before !== null))
+    return;
+  const times = (await debtsOf(ctx, account)).flatMap(({ debtSinceMs }) => debtSinceMs ?? []);
+  const overdueSinceMs = times.length === 0 ? null : Math.min(...times);
+  if (overdueSinceMs === before) return;
+  await ctx.db.patch(accountId, { overdueSinceMs });
+  await markChanged(ctx, accountId);
+}
+
+export async function settleInvoices(ctx: MutationCtx, rows: readonly Row[]): Promise<void> {
+  for (const { _id } of rows) await ctx.db.patch(_id, { isSettled: true, debtSinceMs: undefined });
+}

@@ -1,0 +1,39 @@
+import type { Cycle } from "../../../lib/billing/cycle";
+import { type Charged, invoiceTotal } from "../../../lib/billing/statement";
+import type { Invoicing } from "../../../lib/stripe/invoices";
+import { findInvoiceCheck } from "../providers/stripe/invoiceQueue";
+import { subscriberChanges } from "../terms/history";
+import type { AccountReader } from "../terms/reader";
+
+/** The `invoicing` of a statement. model/invoices/compare.ts makes the comparison. */
+
+type Line = Charged & { readonly agreementId: string | null };
+
+export const isLinked = ({ agreementId }: Pick<Line, "agreementId">): boolean =>
+  agreementId?.startsWith("stripe:") ?? false;
+
+/** Undefined if no subscription bills the cycle. `lines` are those that the statement's total consists of. */
+export async function invoicingOf(
+  reader: AccountReader,
+  cycle: Cycle,
+  lines: readonly Line[],
+): Promise<Invoicing | undefined> {
+  const { ctx, account, nowMs } = reader;
+  const { subscribedSinceMs } = account;
+  if (subscribedSinceMs === undefined || cycle.startMs > Math.min(nowMs, account.deletedAtMs ?? Infinity))
+    return undefined;
+  const linked = lines.filter(isLinked);
+  const { subscriber } = (await subscriberChanges(reader, cycle)).findLast((each) => each.subscriber) ?? {};
+  const { total: expectedAmount } = invoiceTotal(
+    subscriber ? [...linked, { currency: subscriber.currency, amount: "0" }] : linked,
+  );
+  const unread = { expectedAmount, invoicedAmount: null, creditedAmount: null, checkedAtMs: null };
+  if (subscriber === undefined)
+    return linked.length > 0 && cycle.endMs <= subscribedSinceMs
+      ? { ...unread, status: "not_checked", reason: "before_first_read" }
+      : undefined;
+  const last =
+    cycle.endMs > nowMs ? undefined : (await findInvoiceCheck(ctx, account._id, cycle.name))?.invoicing;
+  // A comparison no longer holds once late usage or a refund has changed the statement.
+  return last?.expectedAmount === expectedAmount ? last : { ...unread, status: "pending" };
+}

@@ -1,0 +1,148 @@
+import type { Cycle } from "../billing/cycle.ts";
+import { formatMoney, fromScaled, rounded, sum, toScaled } from "../billing/money.ts";
+import { DAY_MS, MINUTE_MS } from "../shared/durations.ts";
+import { fromMinor } from "./amounts.ts";
+import { CYCLE_MARK, type Invoice, type Invoicing, type UsageLine } from "./invoices.ts";
+
+/* Compares the usage of one ended cycle with the usage lines of invoices. Fees are not compared: Stripe is their record. */
+
+/** A renewal can stay a draft for up to three days. */
+export const FINAL_AFTER_MS = 4 * DAY_MS;
+/** A cycle and Stripe's period can start this far apart and still be the same. */
+const SKEW_MS = MINUTE_MS;
+
+export interface Evidence {
+  readonly cycle: Cycle;
+  readonly currency: string;
+  /** The statement's usage under a Stripe link. Null if a price is unknown. */
+  readonly expected: string | null;
+  readonly expectedLines: number;
+  readonly isOffCycle: boolean;
+  /** When the customer's usage was sent to Stripe. */
+  readonly links: readonly { readonly fromMs: number; readonly untilMs: number | null }[];
+  readonly invoices: readonly Invoice[];
+  readonly pendingItems: readonly UsageLine[];
+  /** Parts of the difference that an operator has accepted. Positive if they were not invoiced. */
+  readonly accepted: readonly string[];
+}
+
+/** By the end of its period: a first cycle starts after Stripe's period does, by a day if its webhook was lost. */
+function isOf({ name, startMs, endMs }: Cycle, line: UsageLine): boolean {
+  if (line.cycle !== undefined) return line.cycle === name;
+  const atMs = Math.max(line.endMs - SKEW_MS, (line.startMs + line.endMs) / 2);
+  return atMs >= startMs && atMs < endMs;
+}
+
+/** Whether a line bills usage of this cycle together with usage of another. */
+function crosses({ cycle, links }: Evidence, line: UsageLine): boolean {
+  const bills = (startMs: number, endMs: number): boolean =>
+    links.some(
+      ({ fromMs, untilMs }) =>
+        Math.min(endMs, line.endMs, untilMs ?? Infinity) - Math.max(startMs, line.startMs, fromMs) > SKEW_MS,
+    );
+  return (
+    line.cycle === undefined &&
+    bills(cycle.startMs, cycle.endMs) &&
+    (bills(0, cycle.startMs) || bills(cycle.endMs, Infinity))
+  );
+}
+
+/** The invoices that have usage of the cycle, with only those lines. */
+export function invoicesOfCycle({ cycle, invoices }: Pick<Evidence, "cycle" | "invoices">): Invoice[] {
+  return invoices
+    .map((invoice) => ({ ...invoice, lines: invoice.lines.filter((line) => isOf(cycle, line)) }))
+    .filter(({ lines }) => lines.length > 0);
+}
+
+function isFinal(evidence: Evidence, nowMs: number): boolean {
+  const { cycle, invoices } = evidence;
+  const renewals = invoices.filter(
+    ({ isRenewal, createdAtMs }) => isRenewal && createdAtMs >= cycle.endMs - SKEW_MS,
+  );
+  const hasDraft = [...renewals, ...invoicesOfCycle(evidence)].some(({ status }) => status === "draft");
+  return nowMs >= cycle.endMs + FINAL_AFTER_MS || (renewals.length > 0 && !hasDraft);
+}
+
+export function compareInvoices(evidence: Evidence, nowMs: number): Invoicing {
+  const { currency, expected } = evidence;
+  const unknown = {
+    expectedAmount: expected,
+    invoicedAmount: null,
+    creditedAmount: null,
+    checkedAtMs: nowMs,
+  };
+  if (!isFinal(evidence, nowMs)) return { ...unknown, status: "pending" };
+  const invoices = invoicesOfCycle(evidence).filter(({ status }) => status !== "draft" && status !== "void");
+  if (invoices.some((each) => each.currency !== currency))
+    return { ...unknown, status: "not_checked", reason: "other_currency" };
+  if (evidence.isOffCycle) return { ...unknown, status: "not_checked", reason: "period_differs" };
+
+  const lines = invoices.flatMap((invoice) => invoice.lines);
+  const credited = toScaled(sum(lines.map((line) => line.credited)));
+  const invoiced = toScaled(sum(lines.map(({ amount }) => amount))) - credited;
+  const amounts = {
+    ...unknown,
+    invoicedAmount: rounded(fromScaled(invoiced), currency),
+    creditedAmount: rounded(fromScaled(credited), currency),
+  };
+  const unchecked = (reason: Invoicing["reason"]): Invoicing => ({
+    ...amounts,
+    status: "not_checked",
+    reason,
+  });
+  if (expected === null) return unchecked("unknown_price");
+
+  // Stripe rounds each line, and has one for each tier.
+  const tolerance = toScaled(fromMinor(Math.max(lines.length, evidence.expectedLines), currency));
+  const missing = toScaled(expected) - invoiced;
+  const isExplainedBy = (parts: readonly bigint[]): boolean =>
+    missing >= parts.reduce((low, part) => (part < 0n ? low + part : low), -tolerance) &&
+    missing <= parts.reduce((high, part) => (part > 0n ? high + part : high), tolerance);
+  // A credit note is the seller's choice.
+  const explained = [credited, ...evidence.accepted.map(toScaled)];
+  const unassigned = toScaled(sum(invoices.map(({ unassignedCredit }) => unassignedCredit)));
+  if (unassigned > 0n && isExplainedBy([...explained, -unassigned])) return unchecked("credit_without_lines");
+  if (isExplainedBy([])) return { ...amounts, status: "matches" };
+  if (isExplainedBy(explained)) return { ...amounts, status: "accepted" };
+  if (evidence.invoices.some((invoice) => invoice.lines.some((line) => crosses(evidence, line))))
+    return unchecked("period_differs");
+  const doubt = lines.find((line) => line.doubt)?.doubt;
+  return doubt === undefined ? { ...amounts, status: "differs" } : unchecked(doubt);
+}
+
+/** The text of a review: the amounts, the likely cause and what to enter in Stripe. */
+export function describeDifference(
+  evidence: Evidence,
+  { expectedAmount, invoicedAmount, creditedAmount }: Invoicing,
+): string {
+  const { cycle, currency, pendingItems } = evidence;
+  const money = (scaled: bigint): string => formatMoney(fromScaled(scaled < 0n ? -scaled : scaled), currency);
+  const [expected, invoiced] = [toScaled(expectedAmount ?? "0"), toScaled(invoicedAmount ?? "0")];
+  const parts = [creditedAmount ?? "0", ...evidence.accepted].filter(
+    (part) => Number(part) > 0 === expected > invoiced,
+  );
+  const settled = toScaled(sum(parts));
+  const rest = money(expected - invoiced - settled);
+  const summary =
+    `The statement for ${cycle.name} has ${money(expected)} of usage, and Stripe invoiced ${formatMoney(fromScaled(invoiced), currency)}.` +
+    (settled === 0n ? "" : ` ${money(settled)} of the difference was credited or accepted earlier.`);
+
+  const invoices = invoicesOfCycle(evidence);
+  const [waiting] =
+    Object.entries({
+      "A draft invoice": invoices.some(({ status }) => status === "draft"),
+      "An unpaid change of the subscription": invoices.some(({ isPendingUpdate }) => isPendingUpdate),
+      "A pending invoice item": pendingItems.some((item) => isOf(cycle, item)),
+    }).find(([, applies]) => applies) ?? [];
+  if (waiting !== undefined)
+    return `${summary} ${waiting} still has usage of this cycle. Charge nothing until that is on a final invoice.`;
+
+  const repriced = "usage may have been sent to Stripe after a change of its price";
+  if (invoiced > expected)
+    return `${summary} Another sender may use the meter, two prices may bill it, or ${repriced}. To return the difference, issue a credit note of ${rest} on the usage line.`;
+  const voided = invoices.find(({ status }) => status === "void");
+  const cause = voided
+    ? `The invoice ${voided.number ?? voided.id} was voided with usage on it`
+    : `A metered price may have been missing or replaced, or ${repriced}`;
+  return `${summary} ${cause}. To collect the difference, invoice an item of ${rest} with the metadata ${CYCLE_MARK} = ${cycle.name}.`;
+}

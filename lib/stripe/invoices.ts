@@ -1,0 +1,95 @@
+import { literals } from "convex-helpers/validators";
+import { type Infer, v } from "convex/values";
+
+/* What Holdfast keeps of Stripe's invoices. Amounts are decimals in the main unit, before discounts and taxes on a line. */
+
+/** An invoice item with this key in its metadata counts as usage of the cycle that it names. */
+export const CYCLE_MARK = "holdfast_cycle";
+
+const nullableString = v.union(v.string(), v.null());
+
+/** A line or a pending item, as it is read. */
+export const readLineValidator = v.object({
+  id: v.string(),
+  priceId: nullableString,
+  cycle: v.optional(v.string()),
+  startMs: v.number(),
+  endMs: v.number(),
+  amount: v.string(),
+  credited: v.string(),
+  /** Why its amount may not be the price of the usage. */
+  doubt: v.optional(literals("discounted_proration", "unknown_line")),
+});
+export type ReadLine = Infer<typeof readLineValidator>;
+
+/** `eventName` is null for a line that names its cycle, or that has no price. */
+export const usageLineValidator = readLineValidator.omit("priceId").extend({ eventName: nullableString });
+export type UsageLine = Infer<typeof usageLineValidator>;
+
+export const invoiceViewValidator = v.object({
+  id: v.string(),
+  number: nullableString,
+  status: v.string(),
+  total: v.string(),
+  amountRemaining: v.string(),
+  currency: v.string(),
+  createdAtMs: v.number(),
+  url: nullableString,
+});
+export type InvoiceView = Infer<typeof invoiceViewValidator>;
+
+const headerValidator = invoiceViewValidator.extend({
+  /** The total of its credit notes. */
+  credited: v.string(),
+  isRenewal: v.boolean(),
+  isPendingUpdate: v.boolean(),
+});
+
+export const invoiceValidator = headerValidator.extend({
+  lines: v.array(usageLineValidator),
+  /** What its credit notes give without naming a line. */
+  unassignedCredit: v.string(),
+});
+export type Invoice = Infer<typeof invoiceValidator>;
+
+export const readInvoiceValidator = headerValidator.extend({
+  finalizedAtMs: v.union(v.number(), v.null()),
+  /** It is open after a failed payment or its due date, and no payment is in progress. */
+  isUnpaid: v.boolean(),
+  subscription: v.optional(v.object({ status: v.string(), priceIds: v.array(v.string()) })),
+  /** Absent if the stored ones are still right. */
+  details: v.optional(v.object({ lines: v.array(readLineValidator), unassignedCredit: v.string() })),
+});
+export type ReadInvoice = Infer<typeof readInvoiceValidator>;
+
+export const INVOICING_STATUSES = ["pending", "matches", "differs", "accepted", "not_checked"] as const;
+export const UNCHECKED_REASONS = [
+  "unknown_price",
+  "other_currency",
+  "period_differs",
+  "discounted_proration",
+  "unknown_line",
+  "credit_without_lines",
+  "before_first_read",
+] as const;
+
+/** How the usage on a statement compares with the usage on invoices. */
+export const invoicingValidator = v.object({
+  status: literals(...INVOICING_STATUSES),
+  reason: v.optional(literals(...UNCHECKED_REASONS)),
+  expectedAmount: nullableString,
+  invoicedAmount: nullableString,
+  /** Credit notes, which `invoicedAmount` already deducts. */
+  creditedAmount: nullableString,
+  checkedAtMs: v.union(v.number(), v.null()),
+});
+export type Invoicing = Infer<typeof invoicingValidator>;
+
+/** `amount` is 0 after the dispute is won. */
+export const chargebackValidator = v.object({
+  customer: v.string(),
+  invoiceId: v.string(),
+  currency: v.string(),
+  amount: v.string(),
+});
+export type Chargeback = Infer<typeof chargebackValidator>;
