@@ -3,7 +3,7 @@ import type { Session } from "../../lib/stripe/checkout";
 import { checked } from "../../lib/stripe/client";
 import { refuse, serviceAction } from "../lib/functions";
 import { customerValidator } from "../model/customers/customers";
-import { cancel, changePlan, changeWarningValidator } from "../model/subscriptions/changes";
+import { cancel, changedValidator, changePlan } from "../model/subscriptions/changes";
 import { moveSubscriber } from "../model/subscriptions/priceMoves";
 import { withStripe } from "../model/subscriptions/refresh";
 import type { Buyer } from "../model/subscriptions/requests";
@@ -21,6 +21,7 @@ export const createSession = serviceAction({
     pack: v.optional(v.string()),
     seats,
     trialDays: v.optional(v.number()),
+    firstTrialOnly: v.optional(v.boolean()),
     successUrl: v.string(),
     cancelUrl: v.optional(v.string()),
   },
@@ -33,11 +34,7 @@ export const createSession = serviceAction({
 
 export const changeSubscription = serviceAction({
   args: { externalId, plan: v.string(), seats, prices: v.optional(v.literal("current")) },
-  returns: v.object({
-    customer: customerValidator,
-    paymentUrl: v.union(v.string(), v.null()),
-    warnings: v.array(changeWarningValidator),
-  }),
+  returns: changedValidator,
   handler: async (ctx, request): ReturnType<typeof changePlan> => {
     const buyer = await loadBuyer(ctx, request);
     const change = request.prices === undefined ? changePlan : moveSubscriber;

@@ -1,12 +1,20 @@
 import { v } from "convex/values";
+import { packError } from "../../lib/stripe/limits";
 import { packValidator } from "../../lib/stripe/purchases";
 import { operatorMutation, operatorOrServiceQuery } from "../lib/functions";
 import { deletePack, listPacks, packArgs, savePack } from "../model/catalog/packs";
 
 export const put = operatorMutation({
   args: packArgs,
-  returns: v.object({ pack: packValidator }),
-  handler: async (ctx, change) => ({ pack: await savePack(ctx, change, ctx.actor, Date.now()) }),
+  returns: v.object({
+    pack: packValidator,
+    warnings: v.array(v.object({ code: v.string(), message: v.string() })),
+  }),
+  handler: async (ctx, change) => {
+    const pack = await savePack(ctx, change, ctx.actor, Date.now());
+    const message = packError(pack);
+    return { pack, warnings: message === null ? [] : [{ code: "stripe_amount_invalid", message }] };
+  },
 });
 
 export const list = operatorOrServiceQuery({

@@ -19,7 +19,7 @@ import { requireExternalId, requireOpenAccount } from "../model/customers/openAc
 import { setPaused } from "../model/customers/pause";
 import { isCycleOfStripe } from "../model/customers/stripeRules";
 import { recordAct } from "../model/records/auditLog";
-import { cancel, changePlan } from "../model/subscriptions/changes";
+import { cancel, changedValidator, changePlan } from "../model/subscriptions/changes";
 import { withStripe } from "../model/subscriptions/refresh";
 import { loadBuyer } from "../model/subscriptions/selling";
 import { mayOweFees } from "../model/terms/fees";
@@ -143,7 +143,7 @@ export const recordUsageLink = operatorMutation({
 
 export const changeSubscription = operatorAction({
   args: { externalId: v.string(), plan: v.string(), seats: v.number() },
-  returns: v.object({ customer: customerValidator, paymentUrl: v.union(v.string(), v.null()) }),
+  returns: changedValidator,
   handler: async (ctx, request): ReturnType<typeof changePlan> => {
     const error = checkUnits("seats", request.seats, { minimum: 1, maximum: SEATS_MAX });
     if (error !== null) refuse("invalid", error.message);

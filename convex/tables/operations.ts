@@ -2,6 +2,7 @@ import { defineTable } from "convex/server";
 import { v } from "convex/values";
 
 import { ACCOUNT_FIELDS, storedFields } from "../../lib/pricing/fields";
+import { checkoutSettingsValidator } from "../../lib/stripe/checkout-settings";
 import { accountSourceValidator, anchorSourceValidator } from "./inboxValidators";
 import { metadataValidator, providerValidator } from "../../lib/gate/validators";
 import {
@@ -73,6 +74,8 @@ export const operationTables = {
     ),
     /** The last subscription that was canceled within its period. Usage can still be backdated into that. */
     cutShort: v.optional(v.object({ id: v.string(), endedAtMs: v.number() })),
+    /** Stays when its Stripe customer is replaced. */
+    hadTrial: v.optional(v.literal(true)),
     /** How many Stripe customers Checkout has created for it. */
     stripeCustomersCreated: v.optional(v.number()),
     /** The key of a row of `plans`. */
@@ -295,6 +298,7 @@ export const operationTables = {
   settings: defineTable({
     /** New jobs are refused once an invoice is overdue for this long; null: only a banner is shown. */
     overdueBlockDays: v.union(v.number(), v.null()),
+    checkout: v.optional(checkoutSettingsValidator),
   }),
 
   /** Operator acts and automatic repairs: append only. */

@@ -110,7 +110,7 @@ export function priceRuleError(rule: PriceRule): string | null {
   return isAscending ? null : "needs tiers whose upTo values are whole numbers in ascending order";
 }
 
-function amountsOf(rule: PriceRule): string[] {
+export function amountsOf(rule: PriceRule): string[] {
   if (typeof rule === "string") return [rule];
   return "perUnits" in rule ? [rule.price] : rule.tiers.map(({ price }) => price);
 }

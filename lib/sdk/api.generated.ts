@@ -2714,7 +2714,7 @@ export interface Operations {
         maxAdditionalFee: string;
       };
       /**
-       * Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used. `limit_ignores_seats`: its included units grow with seats, and its limit does not. `price_missing`: it is unlimited and has no price. `rollover_without_included`: it has no included units to roll over. `fee_still_owed`, with an empty feature: the fee was lowered without correctFee
+       * Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used. `limit_ignores_seats`: its included units grow with seats, and its limit does not. `price_missing`: it is unlimited and has no price. `rollover_without_included`: it has no included units to roll over. `stripe_amount_invalid`: Stripe would refuse its price. `fee_still_owed`, with an empty feature: the fee was lowered without correctFee
        */
       warnings: {
         code: string;
@@ -3018,7 +3018,7 @@ export interface Operations {
         maxAdditionalFee: string;
       };
       /**
-       * Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used. `limit_ignores_seats`: its included units grow with seats, and its limit does not. `price_missing`: it is unlimited and has no price. `rollover_without_included`: it has no included units to roll over. `fee_still_owed`, with an empty feature: the fee was lowered without correctFee
+       * Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used. `limit_ignores_seats`: its included units grow with seats, and its limit does not. `price_missing`: it is unlimited and has no price. `rollover_without_included`: it has no included units to roll over. `stripe_amount_invalid`: Stripe would refuse its price. `fee_still_owed`, with an empty feature: the fee was lowered without correctFee
        */
       warnings: {
         code: string;
@@ -4080,6 +4080,10 @@ export interface Operations {
        */
       trialDays?: number;
       /**
+       * Ignore trialDays if the customer has had a trial
+       */
+      firstTrialOnly?: boolean;
+      /**
        * The pack to buy
        */
       pack?: string;
@@ -4304,6 +4308,13 @@ export interface Operations {
          */
         expiresAfterDays?: number;
       };
+      /**
+       * `stripe_amount_invalid`: it costs less than Stripe's minimum payment, so it cannot be sold
+       */
+      warnings: {
+        code: string;
+        message: string;
+      }[];
     };
   };
   deletePack: {
@@ -6566,6 +6577,24 @@ export interface Operations {
     input: {};
     output: {
       overdueBlockDays: number | null;
+      checkout: {
+        /**
+         * Calculate taxes with Stripe Tax
+         */
+        automaticTax: boolean;
+        /**
+         * Ask businesses for their tax id
+         */
+        collectTaxIds: boolean;
+        /**
+         * Show a field for a promotion code
+         */
+        allowPromotionCodes: boolean;
+        /**
+         * Create an invoice for each pack
+         */
+        invoicePacks: boolean;
+      };
     };
   };
   setSettings: {
@@ -6573,10 +6602,49 @@ export interface Operations {
       /**
        * Days an invoice can be overdue before new jobs are refused; null never refuses them
        */
-      overdueBlockDays: number | null;
+      overdueBlockDays?: number | null;
+      /**
+       * Options of Stripe Checkout. Omitted ones keep their values
+       */
+      checkout?: {
+        /**
+         * Calculate taxes with Stripe Tax
+         */
+        automaticTax?: boolean;
+        /**
+         * Ask businesses for their tax id
+         */
+        collectTaxIds?: boolean;
+        /**
+         * Show a field for a promotion code
+         */
+        allowPromotionCodes?: boolean;
+        /**
+         * Create an invoice for each pack
+         */
+        invoicePacks?: boolean;
+      };
     };
     output: {
       overdueBlockDays: number | null;
+      checkout: {
+        /**
+         * Calculate taxes with Stripe Tax
+         */
+        automaticTax: boolean;
+        /**
+         * Ask businesses for their tax id
+         */
+        collectTaxIds: boolean;
+        /**
+         * Show a field for a promotion code
+         */
+        allowPromotionCodes: boolean;
+        /**
+         * Create an invoice for each pack
+         */
+        invoicePacks: boolean;
+      };
     };
   };
   settleOverdue: {

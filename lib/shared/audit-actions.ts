@@ -20,6 +20,7 @@ export const AUDIT_ACTIONS = [
   "operator_key_revoked",
   "operator_signed_in",
   "overdue_block_set",
+  "checkout_settings_saved",
   "overdue_settled",
   "plan_repaired",
   "rate_set",

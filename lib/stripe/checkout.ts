@@ -2,6 +2,7 @@ import { Stripe } from "stripe";
 import { must } from "../shared/assert.ts";
 import { toMinor } from "./amounts.ts";
 import { type Item, withoutMeter } from "./changes.ts";
+import type { CheckoutSettings } from "./checkout-settings.ts";
 import { checked, dataOf } from "./client.ts";
 import { metadataOf, type Pack } from "./purchases.ts";
 
@@ -14,6 +15,7 @@ export interface Checkout {
   readonly customer: string;
   readonly successUrl: string;
   readonly cancelUrl?: string;
+  readonly settings: CheckoutSettings;
 }
 
 export interface Session {
@@ -82,16 +84,29 @@ export function sellPack(stripe: Stripe, checkout: Checkout, pack: Pack): Promis
     mode: "payment",
     line_items: [{ price_data: price, quantity: 1 }],
     metadata: metadataOf(checkout.accountId, pack),
+    ...(checkout.settings.invoicePacks && { invoice_creation: { enabled: true } }),
   });
 }
 
 async function createSession(
   stripe: Stripe,
-  { customer, successUrl, cancelUrl }: Checkout,
+  { customer, successUrl, cancelUrl, settings }: Checkout,
   params: Stripe.Checkout.SessionCreateParams,
 ): Promise<Session> {
   const { id, url } = await checked(
-    stripe.checkout.sessions.create({ ...params, customer, success_url: successUrl, cancel_url: cancelUrl }),
+    stripe.checkout.sessions.create({
+      ...params,
+      customer,
+      success_url: successUrl,
+      cancel_url: cancelUrl,
+      ...(settings.automaticTax && { automatic_tax: { enabled: true } }),
+      ...(settings.collectTaxIds && { tax_id_collection: { enabled: true } }),
+      // Stripe needs to store what the buyer enters, because the customer already exists.
+      ...((settings.automaticTax || settings.collectTaxIds) && {
+        customer_update: { address: "auto", name: "auto" },
+      }),
+      ...(settings.allowPromotionCodes && { allow_promotion_codes: true }),
+    }),
   );
   return { id, url: must(url, `the Checkout Session ${id} has no URL`) };
 }

@@ -8,6 +8,7 @@ import { capValidator } from "../gate/validators.ts";
 import { type Fee, feeValidator } from "../pricing/fields.ts";
 import type { SubscriberPrices } from "../pricing/subscriber.ts";
 import { ownValue } from "../shared/own-value.ts";
+import { packError } from "./limits.ts";
 import { type Pack, packValidator } from "./purchases.ts";
 
 /* Which of the seller's plans and packs one customer may buy on the hosted page. The list and the purchase share these rules. */
@@ -164,7 +165,7 @@ export function offerPack(shopper: Shopper, pack: Pack): Offer | null {
     ownValue({ ...currentPlan?.limits, ...customer.limits }, pack.feature) === null &&
     ownValue({ ...currentPlan?.maxOverage, ...customer.maxOverage }, pack.feature) === undefined;
   const isUseless = isUnlimited && !isPriced(currentPlan, pack.feature);
-  return hasCurrency(shopper, pack.currency) && !isUseless ? { pack } : null;
+  return hasCurrency(shopper, pack.currency) && !isUseless && packError(pack) === null ? { pack } : null;
 }
 
 /** What Stripe will about charge for an upgrade now, without taxes or discounts. */

@@ -4,6 +4,7 @@ import type { Fee } from "../pricing/fields.ts";
 import { ownValue } from "../shared/own-value.ts";
 import { toMinor } from "./amounts.ts";
 import { checked, dataOf, isMissing, StripeSetupError } from "./client.ts";
+import { priceErrors } from "./limits.ts";
 import { idOf } from "./reads.ts";
 import { type SoldPlan, SUBSCRIBERS_COUNTED_MAX } from "./subscriptions.ts";
 
@@ -91,6 +92,8 @@ export async function matchPrices(
   features: readonly MeteredFeature[],
   meters: readonly Stripe.Billing.Meter[],
 ): Promise<PlanPrice[]> {
+  const [error] = priceErrors(plan);
+  if (error !== undefined) throw new StripeSetupError(`${error.message}. Edit the plan "${plan.key}"`);
   const fee = { feature: null, rule: plan.fee?.amount ?? "0", meterId: undefined, priceId: undefined };
   const metered = features.map((feature) => ({
     feature,

@@ -67,6 +67,7 @@ function factsOf(subscription: Stripe.Subscription, meters: readonly Stripe.Bill
     next: phase === undefined ? null : { atMs: msOf(phase.start_date), items: phase.items.map(itemOf) },
     currency: subscription.currency.toUpperCase(),
     upgradeKey: subscription.metadata[UPGRADE_MARK],
+    hadTrial: subscription.trial_start !== null || undefined,
     hasPendingUpdate: subscription.pending_update !== null || undefined,
     hasFinalInvoice:
       (invoice?.billing_reason !== "subscription_create" &&

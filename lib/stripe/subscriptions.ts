@@ -29,6 +29,7 @@ export const subscriptionValidator = v.object({
   currency: v.optional(v.string()),
   /** The plan of an upgrade whose metered items have not been replaced yet. Its fee may still be unpaid. */
   upgradeKey: v.optional(v.string()),
+  hadTrial: v.optional(v.literal(true)),
   hasPendingUpdate: v.optional(v.literal(true)),
   /** It was invoiced once more when it ended. */
   hasFinalInvoice: v.optional(v.literal(true)),

@@ -21,6 +21,7 @@ export const ACTIONS: Readonly<Record<AuditAction, string>> = {
   operator_key_created: "Operator key created",
   operator_key_revoked: "Operator key revoked",
   operator_signed_in: "Operator signed in",
+  checkout_settings_saved: "Checkout settings updated",
   overdue_block_set: "Overdue policy updated",
   overdue_settled: "Overdue invoice settled manually",
   plan_repaired: "Plan repaired",

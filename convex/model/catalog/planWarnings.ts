@@ -7,6 +7,7 @@ import { hasHigherFee } from "../../../lib/pricing/fees";
 import type { PlanTerms } from "../../../lib/pricing/fields";
 import { SEATS_MAX } from "../../../lib/pricing/seats";
 import { ownValue } from "../../../lib/shared/own-value";
+import { priceErrors } from "../../../lib/stripe/limits";
 
 export const warningValidator = v.object({
   code: literals(
@@ -17,6 +18,7 @@ export const warningValidator = v.object({
     "limit_ignores_seats",
     "fee_still_owed",
     "rollover_without_included",
+    "stripe_amount_invalid",
   ),
   /** Empty in a warning about the fee. */
   feature: v.string(),
@@ -39,6 +41,7 @@ export function planWarnings(before: Plan | null, plan: Plan, quantities: readon
   for (const feature of [FEATURE_CLICKS, ...quantities]) features.delete(feature);
   return [
     ...removedPrices(before, plan),
+    ...priceErrors(plan).map((error) => ({ code: "stripe_amount_invalid" as const, ...error })),
     ...[...features].flatMap((key) => limitWarning(plan, key) ?? overageWarning(plan, key) ?? []),
   ];
 }

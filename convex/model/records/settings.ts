@@ -1,7 +1,12 @@
-import { overdueBlock } from "../../../lib/gate/overdue";
+import { type Infer, type ObjectType, v } from "convex/values";
+import { OVERDUE_BLOCK_DAYS_MAX, overdueBlock } from "../../../lib/gate/overdue";
 import type { PaymentOverdue } from "../../../lib/gate/types";
+import { checkUnits } from "../../../lib/shared/units";
+import { CHECKOUT_DEFAULTS, checkoutSettingsValidator } from "../../../lib/stripe/checkout-settings";
 import type { Doc } from "../../_generated/dataModel";
-import type { QueryCtx } from "../../_generated/server";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { refuse } from "../../lib/functions";
+import { recordAct } from "./auditLog";
 
 type Reader = Pick<QueryCtx, "db">;
 
@@ -20,4 +25,52 @@ export async function findBlock(
 
 export function findSettings(ctx: Reader): Promise<Doc<"settings"> | null> {
   return ctx.db.query("settings").first();
+}
+
+export const settingsValidator = v.object({
+  /** New jobs are refused once an invoice is overdue for this many days. Null never refuses them. */
+  overdueBlockDays: v.union(v.number(), v.null()),
+  checkout: checkoutSettingsValidator,
+});
+type Settings = Infer<typeof settingsValidator>;
+
+export const settingsArgs = {
+  overdueBlockDays: v.optional(settingsValidator.fields.overdueBlockDays),
+  checkout: v.optional(checkoutSettingsValidator.partial()),
+};
+
+export async function readSettings(ctx: Reader): Promise<Settings> {
+  const { overdueBlockDays = null, checkout = CHECKOUT_DEFAULTS } = (await findSettings(ctx)) ?? {};
+  return { overdueBlockDays, checkout };
+}
+
+/** Omitted settings keep their values. */
+export async function saveSettings(
+  ctx: MutationCtx,
+  change: ObjectType<typeof settingsArgs>,
+  actor: string,
+  nowMs: number,
+): Promise<Settings> {
+  const [row, before] = [await findSettings(ctx), await readSettings(ctx)];
+  const { overdueBlockDays = before.overdueBlockDays } = change;
+  const error = checkUnits("days", overdueBlockDays ?? 0, { maximum: OVERDUE_BLOCK_DAYS_MAX });
+  if (error !== null) refuse("invalid", error.message);
+  const settings = { overdueBlockDays, checkout: { ...before.checkout, ...change.checkout } };
+  if (row === null) await ctx.db.insert("settings", settings);
+  else await ctx.db.patch(row._id, settings);
+  const act = { actor, accountId: null, nowMs };
+  if (change.overdueBlockDays !== undefined)
+    await recordAct(ctx, {
+      ...act,
+      action: "overdue_block_set",
+      details: { before: before.overdueBlockDays, after: overdueBlockDays },
+    });
+  if (change.checkout !== undefined)
+    await recordAct(ctx, {
+      ...act,
+      action: "checkout_settings_saved",
+      details: settings.checkout,
+      before: before.checkout,
+    });
+  return settings;
 }

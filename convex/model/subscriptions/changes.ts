@@ -24,6 +24,7 @@ import { readScheduled, withSeats } from "../../../lib/stripe/schedules";
 import { internal } from "../../_generated/api";
 import { refuse } from "../../lib/functions";
 import type { LocalPlan } from "../catalog/plans";
+import { customerValidator } from "../customers/customers";
 import { reportOne } from "../metering/reportRun";
 import { checkSeats, itemsFor } from "./items";
 import type { Buyer } from "./requests";
@@ -31,20 +32,19 @@ import { type Ctx, refreshed, type Wanted } from "./selling";
 
 /** Changes of a subscription's plan and seats, and its cancellation. Every refusal comes before the first write to Stripe. */
 
-export const changeWarningValidator = v.object({ code: v.literal("trial_enlarged"), message: v.string() });
-
 const TRIAL_ENLARGED = {
   code: "trial_enlarged",
   message:
     "The customer is on a trial, so the larger plan or added seats are free until it ends, with all of their included units",
 } as const;
 
-export interface Changed {
-  readonly customer: Buyer["customer"];
+export const changedValidator = v.object({
+  customer: customerValidator,
   /** Set if an increase waits for its payment. */
-  readonly paymentUrl: string | null;
-  readonly warnings: Infer<typeof changeWarningValidator>[];
-}
+  paymentUrl: v.union(v.string(), v.null()),
+  warnings: v.array(v.object({ code: v.literal("trial_enlarged"), message: v.string() })),
+});
+export type Changed = Infer<typeof changedValidator>;
 
 interface Current {
   readonly buyer: Buyer;

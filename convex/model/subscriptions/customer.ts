@@ -52,6 +52,8 @@ export async function applyCustomerRead(
     return "Stripe has no such customer";
   }
   const account = await applyDuePlan(ctx, stored, nowMs);
+  if (!account.hadTrial && subscriptions.some(({ hadTrial }) => hadTrial))
+    await ctx.db.patch(account._id, { hadTrial: true });
   const unlisted = (known ?? []).filter(({ id }) => !subscriptions.some((each) => each.id === id));
   const ended = [
     ...subscriptions.filter((each) => hasEnded(each) && (known?.some(({ id }) => id === each.id) ?? true)),

@@ -2,6 +2,8 @@ import { type Infer, v } from "convex/values";
 import { isAtProvider } from "../../../lib/billing/provider";
 import { subscriberPricesValidator } from "../../../lib/pricing/subscriber";
 import { must } from "../../../lib/shared/assert";
+import { checkoutSettingsValidator } from "../../../lib/stripe/checkout-settings";
+import { packError } from "../../../lib/stripe/limits";
 import { packValidator } from "../../../lib/stripe/purchases";
 import { followsStripe } from "../../../lib/stripe/settings";
 import { displacedMoveValidator, dormantIn } from "../../../lib/stripe/subscriptions";
@@ -25,6 +27,7 @@ import { requireRoomForGrant } from "../gate/grants";
 import { GateState } from "../gate/state";
 import { linkStripeCustomer } from "../providers/stripe/links";
 import { recordAct } from "../records/auditLog";
+import { readSettings } from "../records/settings";
 import { configuredFeatures, configuredValidator, configureFeature } from "../stripe/features";
 import { currentSubscriberPrices } from "../terms/history";
 import { findReads, saveReads } from "./readState";
@@ -44,6 +47,8 @@ const buyerValidator = v.object({
   accountId: v.id("accounts"),
   /** How many Stripe customers Holdfast has created for it. */
   linkCount: v.number(),
+  hadTrial: v.boolean(),
+  settings: checkoutSettingsValidator,
   dormantIds: v.array(v.string()),
   subscriber: v.optional(subscriberPricesValidator),
   displacedMove: v.optional(displacedMoveValidator),
@@ -84,6 +89,8 @@ export const buyer = internalQuery({
       refuse("customer_conflict", "Kinde bills this customer, so it cannot buy through Stripe");
     if (plan !== undefined) await requirePlan(ctx, plan);
     const sold = pack === undefined ? null : await requirePack(ctx, pack);
+    const error = sold && packError(sold);
+    if (error !== null) refuse("invalid", error);
     if (sold !== null) await requireRoomForGrant(new GateState(ctx, account, nowMs), sold.feature);
     const customer = await viewCustomer(ctx, account, nowMs);
     const planOf = async (key: string | null = null): Promise<Buyer["plan"]> => {
@@ -94,6 +101,8 @@ export const buyer = internalQuery({
       customer,
       accountId: account._id,
       linkCount: account.stripeCustomersCreated ?? 0,
+      hadTrial: account.hadTrial ?? false,
+      settings: (await readSettings(ctx)).checkout,
       dormantIds: await dormantIdsOf(ctx, account, await listPlans(ctx)),
       subscriber: await currentSubscriberPrices(new GateState(ctx, account, nowMs)),
       displacedMove: (await findReads(ctx, account.stripeCustomerId ?? ""))?.displacedMove,

@@ -44,7 +44,13 @@ export async function checkOut(
   ctx: Ctx,
   stripe: Stripe,
   known: Buyer,
-  request: Wanted & { seats?: number; trialDays?: number; successUrl: string; cancelUrl?: string },
+  request: Wanted & {
+    seats?: number;
+    trialDays?: number;
+    firstTrialOnly?: boolean;
+    successUrl: string;
+    cancelUrl?: string;
+  },
 ): Promise<Session> {
   const buyer = await refreshed(ctx, stripe, known, request);
   await request.verify?.(buyer);
@@ -63,11 +69,17 @@ export async function checkOut(
   const checkout = {
     ...request,
     accountId,
+    settings: buyer.settings,
     customer: customer.stripeCustomerId ?? (await newCustomer(ctx, stripe, buyer)),
   };
   return items === null
     ? await sellPack(stripe, checkout, must(pack, "a Checkout Session needs a plan or a pack"))
-    : await sellPlan(stripe, checkout, items, request.trialDays);
+    : await sellPlan(
+        stripe,
+        checkout,
+        items,
+        request.firstTrialOnly && buyer.hadTrial ? undefined : request.trialDays,
+      );
 }
 
 async function newCustomer(

@@ -42,6 +42,7 @@ export const checkoutRoutes: readonly Route[] = [
           .max(TRIAL_DAYS_MAX)
           .optional()
           .describe("Days before the first charge"),
+        firstTrialOnly: z.boolean().optional().describe("Ignore trialDays if the customer has had a trial"),
         pack: catalogKey.optional().describe("The pack to buy"),
         successUrl: returnUrl.describe("Where the customer goes after paying"),
         cancelUrl: returnUrl.optional().describe("Where Checkout's back button leads"),

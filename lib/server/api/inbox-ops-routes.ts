@@ -49,15 +49,14 @@ export const inboxOpsRoutes: readonly Route[] = [
     method: "PUT",
     path: "/ops/settings",
     operationId: "setSettings",
-    summary: "Set the grace period for overdue invoices",
+    summary: "Update global settings",
     tag: "Operations",
     auth: "operator",
     body: schemas.settingsBody,
     answers: { 200: { description: "The updated settings", schema: schemas.settingsAnswer } },
     problems: ["out_of_range"],
     async handle({ body, backend }) {
-      const { overdueBlockDays: days } = body;
-      return jsonResponse(await backend.mutation(settings.setOverdueBlockDays, { days }));
+      return jsonResponse(await backend.mutation(settings.save, body));
     },
   }),
   route({

@@ -11,15 +11,32 @@ export const driftQuery = pageQuery.extend({ accountId: id.optional().describe("
 export const alertsQuery = pageQuery.extend({
   status: z.enum(["waiting", "sent", "given_up"]).optional().describe("Defaults to all statuses"),
 });
-export const settingsBody = z.strictObject({
-  overdueBlockDays: z
-    .number()
-    .int()
-    .min(0)
-    .max(OVERDUE_BLOCK_DAYS_MAX)
-    .nullable()
-    .describe("Days an invoice can be overdue before new jobs are refused; null never refuses them"),
-});
+const checkoutSettings = {
+  automaticTax: z.boolean().describe("Calculate taxes with Stripe Tax"),
+  collectTaxIds: z.boolean().describe("Ask businesses for their tax id"),
+  allowPromotionCodes: z.boolean().describe("Show a field for a promotion code"),
+  invoicePacks: z.boolean().describe("Create an invoice for each pack"),
+};
+export const settingsBody = z
+  .strictObject({
+    overdueBlockDays: z
+      .number()
+      .int()
+      .min(0)
+      .max(OVERDUE_BLOCK_DAYS_MAX)
+      .nullable()
+      .optional()
+      .describe("Days an invoice can be overdue before new jobs are refused; null never refuses them"),
+    checkout: z
+      .strictObject(checkoutSettings)
+      .partial()
+      .optional()
+      .describe("Options of Stripe Checkout. Omitted ones keep their values"),
+  })
+  .refine((body) => Object.keys(body).length > 0, {
+    path: ["overdueBlockDays"],
+    message: "Send overdueBlockDays or checkout",
+  });
 
 export const settleOverdueBody = z.strictObject({
   note: z.string().min(1).max(SETTLE_NOTE_LENGTH_MAX).describe("How the invoice was resolved"),
@@ -91,7 +108,10 @@ export const alertPage = z.object({
   cursor,
 });
 
-export const settingsAnswer = z.object({ overdueBlockDays: z.number().nullable() });
+export const settingsAnswer = z.object({
+  overdueBlockDays: z.number().nullable(),
+  checkout: z.object(checkoutSettings),
+});
 
 export const settleOverdueAnswer = z.object({
   accountId: z.string(),

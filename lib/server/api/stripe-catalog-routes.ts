@@ -99,7 +99,14 @@ export const stripeCatalogRoutes: readonly Route[] = [
     answers: {
       200: {
         description: "The pack. Checkout Sessions that already exist keep their terms",
-        schema: z.object({ pack }),
+        schema: z.object({
+          pack,
+          warnings: z
+            .array(z.object({ code: z.string(), message: z.string() }))
+            .describe(
+              "`stripe_amount_invalid`: it costs less than Stripe's minimum payment, so it cannot be sold",
+            ),
+        }),
       },
     },
     handle: async ({ params: { key = "" }, body, backend }) =>

@@ -29,7 +29,7 @@ const refusal = { code: "payment_overdue", feature: "tokens", overdueSinceMs, bl
 describe("an overdue invoice", () => {
   test("blocks nothing until an operator says so", async () => {
     await owe(overdueSinceMs);
-    expect(await get()).toEqual({ overdueBlockDays: null });
+    expect(await get()).toMatchObject({ overdueBlockDays: null });
     expect(await tenant.admit({ key: "a", units: 10 })).toMatchObject({ kind: "admitted" });
   });
 
@@ -153,10 +153,10 @@ describe("an operator says that nothing is owed any more", () => {
 });
 
 test("the setting is an operator's, bounded, and each change is in the audit", async () => {
-  expect(await set(DAYS)).toEqual({ overdueBlockDays: DAYS });
-  expect(await set(null)).toEqual({ overdueBlockDays: null });
+  expect(await set(DAYS)).toMatchObject({ overdueBlockDays: DAYS });
+  expect(await set(null)).toMatchObject({ overdueBlockDays: null });
   for (const days of [-1, 0.5, 366, Number.NaN]) await expect(set(days)).rejects.toEqual(invalid);
-  expect(await get()).toEqual({ overdueBlockDays: null });
+  expect(await get()).toMatchObject({ overdueBlockDays: null });
   expect(await backend.readAll("settings")).toHaveLength(1);
   const acts = await backend.readAll<StoredRow & { action: string; details: object }>("audit");
   expect(acts.filter(({ action }) => action === "overdue_block_set")).toMatchObject([

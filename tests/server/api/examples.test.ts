@@ -110,6 +110,8 @@ test("every example of the API reference succeeds, and its sample has the fields
     updateSubscription: () => ({
       SUBSCRIPTION_ID: stripe.complete(responses["createCheckoutSession"].id).id,
     }),
+    listInvoices: () =>
+      backend.advanceMs(0).then(() => ({ ACCOUNT_ID: responses["putCustomer"].customer.accountId })),
     rotateCustomerKey: keyOf("createCustomerKey"),
     revokeCustomerKey: keyOf("rotateCustomerKey"),
     getPortalUsage: () => ({ PORTAL_TOKEN: new URL(responses["createPortalSession"].url).hash.slice(1) }),
