@@ -1,0 +1,90 @@
+import { expect, test } from "vitest";
+import { openSubscriber } from "./subscriber.ts";
+
+/** Owes a renewal of $520. */
+async function openDebtor() {
+  const shop = await openSubscriber("team", { seats: 2 });
+  await shop.use(50_200);
+  shop.decline();
+  await shop.renew();
+  shop.stripe.declining.clear();
+  const debt = shop.subscription.latest_invoice!;
+  expect([debt.total, await shop.isBlocked()]).toEqual([52_000, true]);
+  return { ...shop, debt };
+}
+type Act = (shop: Awaited<ReturnType<typeof openDebtor>>) => unknown;
+
+const subscribeAgain: Act = ({ stripe, subscription, acme }) =>
+  stripe.cancel(subscription) && acme.subscribe("pro");
+const addSeat: Act = ({ acme, ok }) => ok(acme.change({ plan: "team", seats: 3 }));
+const end: Act = ({ stripe, subscription }) => stripe.cancel(subscription);
+const pay: Act = ({ stripe, debt }) => stripe.pay(debt);
+const settle: Act = ({ operator, acme, ok }) =>
+  ok(operator(`POST /accounts/${acme.accountId}/overdue/settle`, { note: "Paid by transfer" }));
+
+test.each<[string, Act, Act]>([
+  ["a new subscription, until it is paid", subscribeAgain, pay],
+  ["a new subscription, until it is settled", subscribeAgain, settle],
+  ["a paid seat, until it is voided", addSeat, ({ stripe, debt }) => stripe.voidInvoice(debt)],
+  ["the subscription, until it is settled", end, settle],
+  ["the subscription, until the link is removed", end, ({ acme }) => acme.put({ stripeCustomerId: null })],
+  [
+    "a forbidden read, until it is paid",
+    (shop) => {
+      shop.stripe.fault = (_, __, path) => (path.includes("invoice") ? "403" : null);
+      return addSeat(shop);
+    },
+    pay,
+  ],
+])("a debt outlasts %s", async (_, act, clear) => {
+  const shop = await openDebtor();
+  await act(shop);
+  await shop.days(1);
+  expect(await shop.isBlocked()).toBe(true);
+  await clear(shop);
+  await shop.deliver();
+  expect(await shop.isBlocked()).toBe(false);
+  await shop.checkAgain();
+  expect(await shop.isBlocked()).toBe(false);
+});
+
+test("a debit in progress is no debt, until it fails", async () => {
+  const shop = await openDebtor();
+  await subscribeAgain(shop);
+  shop.stripe.startDebit(shop.debt);
+  await shop.deliver();
+  expect(await shop.isBlocked()).toBe(false);
+  shop.stripe.decline(shop.debt);
+  await shop.deliver();
+  expect(await shop.isBlocked()).toBe(true);
+});
+
+test("an invoice from before the first read adds no debt", async () => {
+  const { isBlocked, service } = await openSubscriber(async ({ stripe, priceIds, days }, customer) => {
+    const subscription = stripe.subscribe(
+      customer,
+      (await priceIds("pro")).map((price) => ({ price })),
+    );
+    stripe.declining.add(customer);
+    await days(32);
+    stripe.declining.clear();
+    await days(31);
+    return subscription;
+  });
+  expect((await service("GET /customers/acme/invoices")).invoices).toMatchObject([
+    { status: "paid" },
+    { status: "open", total: "20.00", amountRemaining: "20.00", currency: "USD", url: expect.any(String) },
+    { status: "paid" },
+  ]);
+  expect(await isBlocked()).toBe(false);
+});
+
+test("a chargeback of a subscription's payment opens a review, and winning withdraws it", async () => {
+  const { stripe, subscription, deliver, kinds } = await openSubscriber();
+  stripe.disputeInvoice(subscription.latest_invoice!);
+  await deliver();
+  expect(await kinds()).toEqual(["stripe_payment_disputed"]);
+  stripe.disputeInvoice(subscription.latest_invoice!, "won");
+  await deliver();
+  expect(await kinds()).toEqual([]);
+});
