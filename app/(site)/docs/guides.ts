@@ -25,6 +25,7 @@ const ORDER = [
   "migrating",
   "statements",
   "stripe",
+  "invoices",
   "stripe-meters",
   "links",
   "reminders",
