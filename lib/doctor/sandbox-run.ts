@@ -89,6 +89,38 @@ export async function createPrice(
     ...(meter !== undefined && { usage_type: "metered", meter }),
   } as const;
   return (
-    await stripe.prices.create({ currency: "usd", unit_amount: cents, recurring, product_data: { name } })
+    await stripe.prices.create({
+      currency: "usd",
+      unit_amount: cents,
+      recurring,
+      tax_behavior: "exclusive",
+      product_data: { name },
+    })
   ).id;
+}
+
+export async function subscribe(
+  { stripe, name }: SandboxRun,
+  clock: TestClock,
+  prices: readonly string[],
+  more: Pick<Stripe.SubscriptionCreateParams, "automatic_tax"> = {},
+): Promise<{ customer: string; subscription: Stripe.Subscription }> {
+  const card = "pm_card_visa";
+  const { id: customer } = await stripe.customers.create({
+    name,
+    address: { country: "US", postal_code: "10001" },
+    test_clock: clock.id,
+    payment_method: card,
+    invoice_settings: { default_payment_method: card },
+  });
+  const items = prices.map((price) => ({ price }));
+  return {
+    customer,
+    subscription: await stripe.subscriptions.create({
+      customer,
+      items,
+      billing_mode: { type: "flexible" },
+      ...more,
+    }),
+  };
 }

@@ -1,4 +1,3 @@
-import type { Stripe } from "stripe";
 import { ok } from "./report.ts";
 import { HOUR_MS, MINUTE_MS, SECOND_MS } from "../shared/durations.ts";
 import { cancelAtPeriodEnd, changeAtPeriodEnd, partOf, raiseFee, swapItems } from "../stripe/changes.ts";
@@ -11,6 +10,7 @@ import {
   floorToMinute,
   type SandboxRun,
   send,
+  subscribe,
   type TestClock,
   waitFor,
   withTestClock,
@@ -22,25 +22,6 @@ import type { Subscription } from "../stripe/subscriptions.ts";
 export async function checkSubscriptions(run: SandboxRun, meterId: string): Promise<void> {
   await withTestClock(run, (clock) => checkChanges(run, meterId, clock));
   await checkLostCustomers(run, meterId);
-}
-
-async function subscribe(
-  { stripe, name }: SandboxRun,
-  clock: TestClock,
-  prices: readonly string[],
-): Promise<{ customer: string; subscription: Stripe.Subscription }> {
-  const card = "pm_card_visa";
-  const { id: customer } = await stripe.customers.create({
-    name,
-    test_clock: clock.id,
-    payment_method: card,
-    invoice_settings: { default_payment_method: card },
-  });
-  const items = prices.map((price) => ({ price }));
-  return {
-    customer,
-    subscription: await stripe.subscriptions.create({ customer, items, billing_mode: { type: "flexible" } }),
-  };
 }
 
 const pricesOf = (items: Subscription["items"] = []): string =>

@@ -23,7 +23,7 @@ import type { MeterEvent } from "../stripe/validators.ts";
 /** `more` runs further checks on the same meter. */
 export async function checkSandbox(
   run: SandboxRun,
-  more?: (run: SandboxRun, meterId: string) => Promise<void>,
+  ...more: ((run: SandboxRun, meterId: string) => Promise<void>)[]
 ): Promise<void> {
   const { stripe, name } = run;
   const meter = await stripe.billing.meters.create({
@@ -34,7 +34,7 @@ export async function checkSandbox(
   try {
     await checkEvents(run, meter.id);
     await withTestClock(run, (clock) => checkInvoices(run, meter.id, clock));
-    await more?.(run, meter.id);
+    for (const check of more) await check(run, meter.id);
   } finally {
     await stripe.billing.meters.deactivate(meter.id);
   }

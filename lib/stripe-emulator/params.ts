@@ -89,3 +89,25 @@ export const scheduleParams = optional({
   proration_behavior: deferredProration,
 });
 export type ScheduleParams = z.output<typeof scheduleParams>;
+
+export const testCard = z.enum(["pm_card_visa", "pm_card_chargeCustomerFail"]);
+
+export const customerParams = optional({
+  address: optional({ country: text, postal_code: text }),
+  email: z.string(),
+  invoice_settings: optional({ default_payment_method: testCard }),
+  metadata,
+  name: z.string(),
+  payment_method: testCard,
+  test_clock: text,
+});
+
+export const creditNoteParams = optional({
+  email_type: z.literal("none"),
+  out_of_band_amount: integer,
+}).extend({
+  invoice: text,
+  lines: z.strictObject({
+    0: z.strictObject({ type: z.literal("invoice_line_item"), invoice_line_item: text, amount: positive }),
+  }),
+});

@@ -1,10 +1,19 @@
 import { z } from "zod";
 import type { Account } from "./account.ts";
 import { createSession, requireOpen } from "./checkout.ts";
-import { subscriptionOf } from "./invoices.ts";
+import { created, type Handler, matches, none, route } from "./handler.ts";
+import { INVOICE_ROUTES } from "./invoice-routes.ts";
 import { aggregated, createMeter, recordEvent, unitsOf } from "./meters.ts";
 import type { Schedule } from "./objects.ts";
-import { priceParams, scheduleParams, sessionParams, subscribeParams, updateParams } from "./params.ts";
+import {
+  customerParams,
+  priceParams,
+  scheduleParams,
+  sessionParams,
+  subscribeParams,
+  testCard,
+  updateParams,
+} from "./params.ts";
 import { createPrice } from "./prices.ts";
 import { createSchedule, releaseSchedule, updateSchedule } from "./schedules.ts";
 import {
@@ -23,7 +32,6 @@ import {
   flag,
   found,
   integer,
-  metadata,
   optional,
   page,
   paging,
@@ -35,25 +43,21 @@ import {
 
 /* The endpoints that Holdfast calls. */
 
-type Handler<Params> = (account: Account, params: Params, id: string) => object;
-
-const route =
-  <Params>(schema: z.ZodType<Params>, handle: Handler<Params>): Handler<unknown> =>
-  (account, params, id) =>
-    handle(account, parse(schema, params), id);
-
-const none = optional({});
-const created = optional({ gte: integer });
 const minute = integer.refine((time) => time % 60 === 0, "must be aligned with minute boundaries");
-/** An absent filter matches everything. */
-const matches = <Value>(value: Value, filter: Value | undefined): boolean =>
-  filter === undefined || value === filter;
 const scheduleOf = ({ subscriptions }: Account, id: string): Schedule =>
   found(
     subscriptions.flatMap(({ schedule }) => schedule ?? []),
     "subscription schedule",
     id,
   );
+
+/** Of a customer's details, the emulator keeps only whether its card is declined. */
+function saveCustomer(account: Account, params: z.output<typeof customerParams>, id: string): object {
+  account.requireCustomer(id);
+  const card = params.invoice_settings?.default_payment_method;
+  if (card !== undefined) account.declining[card === "pm_card_visa" ? "delete" : "add"](id);
+  return { id, object: "customer" };
+}
 
 const SUMMARIES = "GET billing/meters/:id/event_summaries";
 
@@ -110,17 +114,15 @@ const ROUTES: Readonly<Record<string, Handler<unknown>>> = {
     },
   ),
 
-  "POST customers": route(
-    optional({
-      name: z.string(),
-      email: z.string(),
-      metadata,
-      test_clock: text,
-      payment_method: text,
-      invoice_settings: optional({ default_payment_method: text }),
-    }),
-    (account) => ({ id: account.addCustomer(), object: "customer" }),
+  "POST customers": route(customerParams, (account, params) =>
+    saveCustomer(account, params, account.addCustomer()),
   ),
+  "POST customers/:id": route(customerParams, saveCustomer),
+  "POST payment_methods/:id/attach": route(z.strictObject({ customer: text }), (_, { customer }, id) => ({
+    id: parse(testCard, id),
+    object: "payment_method",
+    customer,
+  })),
   "GET customers/:id": route(none, ({ customers }, _, id) => ({
     ...found(customers, "customer", id),
     object: "customer",
@@ -231,74 +233,7 @@ const ROUTES: Readonly<Record<string, Handler<unknown>>> = {
     releaseSchedule(account, scheduleOf(account, id)),
   ),
 
-  "GET invoices": route(
-    optional({ ...paging, created, customer: text, status: text, subscription: text }),
-    ({ invoices }, params) =>
-      page(
-        invoices
-          .filter(
-            (each) =>
-              matches(each.customer, params.customer) &&
-              matches(each.status, params.status) &&
-              matches(subscriptionOf(each)?.id, params.subscription) &&
-              each.created >= (params.created?.gte ?? 0),
-          )
-          .toReversed(),
-        params,
-      ),
-  ),
-  "GET invoices/:id": route(none, ({ invoices }, _, id) => found(invoices, "invoice", id)),
-  "GET invoices/:id/lines": route(optional(paging), ({ invoices }, params, id) =>
-    page(found(invoices, "invoice", id).lines.data, params),
-  ),
-  "GET invoiceitems": route(
-    optional({ ...paging, customer: text, pending: flag }),
-    ({ invoiceItems }, params) =>
-      page(
-        invoiceItems
-          .filter(
-            ({ customer, invoice }) =>
-              matches(customer, params.customer) && matches(invoice === null, params.pending),
-          )
-          .toReversed(),
-        params,
-      ),
-  ),
-  "GET invoice_payments": route(
-    optional({
-      ...paging,
-      invoice: text,
-      payment: z.strictObject({ type: z.literal("payment_intent"), payment_intent: text }),
-    }),
-    ({ invoicePayments }, params) =>
-      page(
-        invoicePayments
-          .filter(
-            ({ invoice, payment }) =>
-              matches(invoice.id, params.invoice) &&
-              matches(payment.payment_intent.id, params.payment?.payment_intent),
-          )
-          .toReversed(),
-        params,
-      ),
-  ),
-  "GET credit_notes": route(optional({ ...paging, invoice: text }), ({ creditNotes }, params) =>
-    page(creditNotes.filter(({ invoice }) => matches(invoice.id, params.invoice)).toReversed(), params),
-  ),
-  "GET credit_notes/:id/lines": route(optional(paging), ({ creditNotes }, params, id) =>
-    page(found(creditNotes, "credit note", id).lines.data, params),
-  ),
-  "GET disputes": route(optional({ ...paging, charge: text, payment_intent: text }), ({ disputes }, params) =>
-    page(
-      disputes
-        .filter(
-          (each) =>
-            matches(each.charge.id, params.charge) && matches(each.payment_intent.id, params.payment_intent),
-        )
-        .toReversed(),
-      params,
-    ),
-  ),
+  ...INVOICE_ROUTES,
 };
 
 export function answer(account: Account, method: string, path: string, form: URLSearchParams): Answer {

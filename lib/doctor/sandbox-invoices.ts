@@ -1,0 +1,141 @@
+import { Stripe } from "stripe";
+import { DAY_MS, HOUR_MS, SECOND_MS } from "../shared/durations.ts";
+import { type Change, changeAtPeriodEnd, paidUntil, raiseFee } from "../stripe/changes.ts";
+import { failureOf, readSummary } from "../stripe/client.ts";
+import { readInvoices } from "../stripe/invoice-reads.ts";
+import type { ReadLine } from "../stripe/invoices.ts";
+import { type Finding, skipped } from "./report.ts";
+import {
+  assumption,
+  createPrice,
+  eventOf,
+  floorToMinute,
+  type SandboxRun,
+  send,
+  subscribe,
+  type TestClock,
+  waitFor,
+  withTestClock,
+} from "./sandbox-run.ts";
+
+/* Checks what a sandbox invoices after Holdfast's own changes, and how Holdfast reads that. */
+
+interface Scene extends SandboxRun {
+  readonly clock: TestClock;
+  readonly meterId: string;
+  readonly prices: Readonly<Record<"low" | "high" | "metered", string>>;
+}
+
+/** At a cent each. */
+const UNITS = 500;
+
+export async function checkInvoicing(run: SandboxRun, meterId: string): Promise<void> {
+  const [low, high, metered, dearer] = [
+    await createPrice(run, 1000),
+    await createPrice(run, 2000),
+    await createPrice(run, 1, meterId),
+    await createPrice(run, 2, meterId),
+  ];
+  const checks: Record<string, (scene: Scene) => Promise<Finding>> = {
+    "declined upgrade": (scene) =>
+      checkDeclined(scene, [
+        { price: high, quantity: 1 },
+        { price: dearer, meterId },
+      ]),
+    "declined seat": (scene) =>
+      checkDeclined(scene, [
+        { price: low, quantity: 2 },
+        { price: metered, meterId },
+      ]),
+    "taxed downgrade": checkTaxedDowngrade,
+    "credit note": checkCreditNote,
+  };
+  for (const [name, check] of Object.entries(checks))
+    await withTestClock(run, async (clock) =>
+      run.onStep({ name, ...(await check({ ...run, clock, meterId, prices: { low, high, metered } })) }),
+    );
+}
+
+async function subscribeAndUse(scene: Scene): ReturnType<typeof subscribe> {
+  const { stripe, clock, meterId, prices } = scene;
+  const { customer, subscription } = await subscribe(scene, clock, [prices.low, prices.metered]);
+  await clock.advanceTo(clock.startMs + DAY_MS);
+  await send(scene, eventOf(scene, customer, UNITS, clock.startMs + HOUR_MS));
+  const range = { startMs: floorToMinute(clock.startMs), endMs: floorToMinute(clock.startMs + DAY_MS) };
+  if (
+    (await waitFor(scene, async () => (await readSummary(stripe, meterId, customer, range)) >= UNITS)) ===
+    null
+  )
+    throw new Error(`Stripe's summary did not reach ${UNITS} in time`);
+  return { customer, subscription };
+}
+
+/** Moves past the hour in which the renewal is a draft. */
+const renew = ({ clock }: Scene, { items }: Stripe.Subscription): Promise<void> =>
+  clock.advanceTo(paidUntil({ own: items.data }) * SECOND_MS + 3 * HOUR_MS);
+
+async function readUsageLines(
+  { stripe, prices, nowMs }: Scene,
+  customer: string,
+): Promise<(ReadLine & { invoice: string })[]> {
+  return (await readInvoices(stripe, customer, 0, new Map(), nowMs()))
+    .filter(({ status }) => status !== "draft" && status !== "void")
+    .flatMap(({ id, details }) => (details?.lines ?? []).map((line) => ({ ...line, invoice: id })))
+    .filter(({ priceId }) => priceId === prices.metered);
+}
+
+async function checkDeclined(scene: Scene, items: Change["items"]): Promise<Finding> {
+  const { stripe } = scene;
+  const { customer, subscription } = await subscribeAndUse(scene);
+  const card = await stripe.paymentMethods.attach("pm_card_chargeCustomerFail", { customer });
+  await stripe.customers.update(customer, { invoice_settings: { default_payment_method: card.id } });
+  if ((await raiseFee(stripe, { subscription, own: subscription.items.data, items }, "check")) === null)
+    return assumption(false, "the change did not wait for its payment");
+  await renew(scene, subscription);
+  const billed = (await readUsageLines(scene, customer)).map(({ amount }) => amount).join(" + ") || "0";
+  return assumption(
+    billed === "5.00",
+    `after the change expired, the earlier usage was invoiced at $${billed} (expected $5.00)`,
+  );
+}
+
+async function checkTaxedDowngrade(scene: Scene): Promise<Finding> {
+  const { stripe, clock, prices } = scene;
+  let subscription: Stripe.Subscription;
+  try {
+    ({ subscription } = await subscribe(scene, clock, [prices.high], { automatic_tax: { enabled: true } }));
+  } catch (thrown) {
+    if (!(thrown instanceof Stripe.errors.StripeInvalidRequestError)) throw thrown;
+    return skipped(failureOf(thrown).error, "if you use automatic tax, set up Stripe Tax in this sandbox");
+  }
+  await changeAtPeriodEnd(stripe, {
+    subscription,
+    own: subscription.items.data,
+    items: [{ price: prices.low, quantity: 1 }],
+  });
+  await renew(scene, subscription);
+  const [renewal] = (await stripe.invoices.list({ subscription: subscription.id })).data;
+  const isTaxed = renewal?.automatic_tax.enabled === true;
+  return assumption(
+    isTaxed && renewal.subtotal === 1000,
+    `the renewal is ${renewal?.subtotal} cents ${isTaxed ? "with" : "without"} automatic tax (expected 1000 with it)`,
+  );
+}
+
+async function checkCreditNote(scene: Scene): Promise<Finding> {
+  const { customer, subscription } = await subscribeAndUse(scene);
+  await renew(scene, subscription);
+  const [line] = await readUsageLines(scene, customer);
+  if (line === undefined) return assumption(false, "no final invoice has a usage line to credit");
+  await scene.stripe.creditNotes.create({
+    invoice: line.invoice,
+    lines: [{ type: "invoice_line_item", invoice_line_item: line.id, amount: 200 }],
+    out_of_band_amount: 200,
+    email_type: "none",
+  });
+  const [{ amount, credited } = line] = await readUsageLines(scene, customer);
+  return assumption(
+    amount === "5.00" && credited === "2.00",
+    `Holdfast reads $${credited} of the usage line's $${amount} as credited (expected $2.00 of $5.00)`,
+  );
+}

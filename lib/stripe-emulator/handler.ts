@@ -1,0 +1,16 @@
+import type { z } from "zod";
+import type { Account } from "./account.ts";
+import { integer, optional, parse } from "./wire.ts";
+
+export type Handler<Params> = (account: Account, params: Params, id: string) => object;
+
+export const route =
+  <Params>(schema: z.ZodType<Params>, handle: Handler<Params>): Handler<unknown> =>
+  (account, params, id) =>
+    handle(account, parse(schema, params), id);
+
+export const none = optional({});
+export const created = optional({ gte: integer });
+/** An absent filter matches everything. */
+export const matches = <Value>(value: Value, filter: Value | undefined): boolean =>
+  filter === undefined || value === filter;

@@ -1,0 +1,87 @@
+import { z } from "zod";
+import { createCreditNote } from "./corrections.ts";
+import { created, type Handler, matches, none, route } from "./handler.ts";
+import { subscriptionOf } from "./invoices.ts";
+import { creditNoteParams } from "./params.ts";
+import { flag, found, optional, page, paging, text } from "./wire.ts";
+
+export const INVOICE_ROUTES: Readonly<Record<string, Handler<unknown>>> = {
+  "GET invoices": route(
+    optional({ ...paging, created, customer: text, status: text, subscription: text }),
+    ({ invoices }, params) =>
+      page(
+        invoices
+          .filter(
+            (each) =>
+              matches(each.customer, params.customer) &&
+              matches(each.status, params.status) &&
+              matches(subscriptionOf(each)?.id, params.subscription) &&
+              each.created >= (params.created?.gte ?? 0),
+          )
+          .toReversed(),
+        params,
+      ),
+  ),
+  "GET invoices/:id": route(none, ({ invoices }, _, id) => found(invoices, "invoice", id)),
+  "GET invoices/:id/lines": route(optional(paging), ({ invoices }, params, id) =>
+    page(found(invoices, "invoice", id).lines.data, params),
+  ),
+  "GET invoiceitems": route(
+    optional({ ...paging, customer: text, pending: flag }),
+    ({ invoiceItems }, params) =>
+      page(
+        invoiceItems
+          .filter(
+            ({ customer, invoice }) =>
+              matches(customer, params.customer) && matches(invoice === null, params.pending),
+          )
+          .toReversed(),
+        params,
+      ),
+  ),
+  "GET invoice_payments": route(
+    optional({
+      ...paging,
+      invoice: text,
+      payment: z.strictObject({ type: z.literal("payment_intent"), payment_intent: text }),
+    }),
+    ({ invoicePayments }, params) =>
+      page(
+        invoicePayments
+          .filter(
+            ({ invoice, payment }) =>
+              matches(invoice.id, params.invoice) &&
+              matches(payment.payment_intent.id, params.payment?.payment_intent),
+          )
+          .toReversed(),
+        params,
+      ),
+  ),
+  "POST credit_notes": route(
+    creditNoteParams,
+    (account, { invoice, lines: { 0: line }, out_of_band_amount: outOfBand = 0 }) =>
+      createCreditNote(
+        account,
+        found(account.invoices, "invoice", invoice),
+        { amount: line.amount, line: line.invoice_line_item },
+        outOfBand,
+      ),
+  ),
+  "GET credit_notes": route(optional({ ...paging, invoice: text }), ({ creditNotes }, params) =>
+    page(creditNotes.filter(({ invoice }) => matches(invoice.id, params.invoice)).toReversed(), params),
+  ),
+  "GET credit_notes/:id/lines": route(optional(paging), ({ creditNotes }, params, id) =>
+    page(found(creditNotes, "credit note", id).lines.data, params),
+  ),
+  "GET disputes": route(optional({ ...paging, charge: text, payment_intent: text }), ({ disputes }, params) =>
+    page(
+      disputes
+        .filter(
+          (each) =>
+            matches(each.charge.id, params.charge) && matches(each.payment_intent.id, params.payment_intent),
+        )
+        .toReversed(),
+      params,
+    ),
+  ),
+};
