@@ -197,3 +197,19 @@ test("Checkout's settings are merged, tax survives a downgrade, and a free pack 
     [500],
   ]);
 });
+
+test("an upgrade's usage prices wait for a report that is in progress", async () => {
+  const { acme, stripe, report, ok, days, renew, prices } = await openSubscriber();
+  await acme.use(2000);
+  let release: (() => void) | undefined;
+  stripe.delay = (_, path) =>
+    path.endsWith("/meter_events") && !release ? new Promise((resolve) => (release = resolve)) : undefined;
+  const slow = report();
+  await expect.poll(() => release).toBeDefined();
+  await acme.use(4000);
+  await ok(acme.change({ plan: "max" }));
+  release!();
+  await slow;
+  await days(0);
+  expect([prices(), await renew()]).toMatchObject([["0.5", "20000"], matching("50.00")]);
+});

@@ -155,3 +155,46 @@ test("a seat change is refused if it would delete a schedule that cannot be rest
     writes,
   ]);
 });
+
+test("a move that only removes a price survives a cancellation that is undone", async () => {
+  const shop = await openSubscriber();
+  await shop.edit("pro", { fee: { amount: "0" } });
+  await move(shop);
+  await shop.acme.cancel();
+  await shop.acme.change({ plan: "pro" });
+  await shop.renew();
+  expect(shop.prices()).toEqual(["1"]);
+});
+
+test("a move that was corrected during a cancellation does not return with the subscriber", async () => {
+  const shop = await openSubscriber();
+  await shop.edit("pro", { fee: { amount: "3000" } });
+  await move(shop);
+  await shop.acme.cancel();
+  await shop.edit("pro", { fee: { amount: "30" } });
+  await move(shop);
+  await shop.acme.change({ plan: "pro" });
+  await shop.renew();
+  expect(shop.prices()).toEqual(["1", "3000"]);
+});
+
+test.each<[string, (shop: Subscriber) => unknown]>([
+  ["is canceled at once", ({ stripe, subscription }) => stripe.cancel(subscription)],
+  ["becomes unpaid", ({ stripe, subscription }) => stripe.update(subscription, { status: "unpaid" })],
+])("a subscription that %s owes no part of a later list fee", async (_, end) => {
+  const shop = await openSubscriber();
+  await shop.edit("pro", RISE);
+  await end(shop);
+  await shop.days(1);
+  expect((await shop.acme.statement()).total).toBe("20.00");
+});
+
+test("usage is free for a subscriber while its plan lists the price 0", async () => {
+  const { edit, use, renew, kinds } = await openSubscriber();
+  await use(2000);
+  await edit("pro", { prices: { tokens: "0" } });
+  await use(3000);
+  await edit("pro", { prices: { tokens: "0.02" } });
+  await use(500);
+  expect([await renew(), await kinds()]).toMatchObject([{ total: "35.00", ...matching("15.00") }, []]);
+});

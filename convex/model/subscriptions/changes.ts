@@ -213,15 +213,26 @@ export async function cancel(
 /** Stores a scheduled move before `change` releases it. Otherwise cancelling and resuming would avoid a price rise. */
 async function keepingMove<Result>(
   ctx: Ctx,
-  { buyer, plan, subscription, move: items }: Current,
+  current: Current,
   change: () => Promise<Result>,
 ): Promise<Result> {
-  if (items === undefined) return await change();
-  const { displaceMove } = internal.model.subscriptions.unfinished;
-  const subject = must(buyer.customer.stripeCustomerId, "the link is missing");
-  const move = { subscriptionId: subscription.id, planKey: plan.key, items };
-  await ctx.runMutation(displaceMove, { subject, move, isChanging: true });
+  if (current.move === undefined) return await change();
+  await storeMove(ctx, current, current.move, true);
   const result = await change();
-  await ctx.runMutation(displaceMove, { subject, move, isChanging: false });
+  await storeMove(ctx, current, current.move, false);
   return result;
+}
+
+/** A later read schedules it, once nothing else is scheduled or waits for a payment. */
+export async function storeMove(
+  ctx: Ctx,
+  { buyer, plan, subscription }: Current,
+  items: Item[],
+  isChanging: boolean,
+): Promise<void> {
+  await ctx.runMutation(internal.model.subscriptions.unfinished.displaceMove, {
+    subject: must(buyer.customer.stripeCustomerId, "the link is missing"),
+    move: { subscriptionId: subscription.id, planKey: plan.key, items },
+    isChanging,
+  });
 }

@@ -6,7 +6,7 @@ import { changeAtPeriodEnd, type Item, resume, updatesOf } from "../../../lib/st
 import { withSeats } from "../../../lib/stripe/schedules";
 import { internal } from "../../_generated/api";
 import { refuse } from "../../lib/functions";
-import { type Changed, changeToPlan, checkChangeable, readCurrent } from "./changes";
+import { type Changed, changeToPlan, checkChangeable, readCurrent, storeMove } from "./changes";
 import { checkSeats, itemsFor } from "./items";
 import type { Buyer } from "./requests";
 import { type Ctx, loadBuyer, refreshed, type Wanted } from "./selling";
@@ -38,7 +38,7 @@ export async function moveSubscriber(
       "invalid",
       "prices needs the customer's current plan and seats. Change those in a separate request",
     );
-  await move(stripe, buyer, await itemsFor(stripe, buyer, plan, 1), false);
+  await move(ctx, stripe, buyer, await itemsFor(stripe, buyer, plan, 1), false);
   return {
     customer: (await refreshed(ctx, stripe, buyer, request)).customer,
     paymentUrl: null,
@@ -59,7 +59,7 @@ export async function moveSubscribers(
     if (buyer.currentPlan?.key !== page.key) continue;
     items ??= await itemsFor(stripe, buyer, buyer.currentPlan, 1, dryRun);
     try {
-      subscribers.push({ externalId, status: await move(stripe, buyer, items, dryRun) });
+      subscribers.push({ externalId, status: await move(ctx, stripe, buyer, items, dryRun) });
     } catch (thrown) {
       if (!(thrown instanceof ConvexError)) throw thrown;
       subscribers.push({ externalId, status: "skipped", reason: (thrown.data as ContractError).message });
@@ -70,9 +70,10 @@ export async function moveSubscribers(
 
 /** Replaces an earlier move, so correcting the plan and moving again undoes a mistake. */
 async function move(
+  ctx: Ctx,
   stripe: Stripe,
   buyer: Buyer,
-  items: readonly Item[],
+  items: Item[],
   isDryRun: boolean,
 ): Promise<"scheduled" | "current"> {
   const current = await readCurrent(stripe, buyer);
@@ -87,6 +88,8 @@ async function move(
       .join();
   if (current.move === undefined ? status === "current" : idsOf(current.move) === idsOf(items)) return status;
 
+  // Otherwise the earlier prices would return when a cancellation or downgrade is undone.
+  if (buyer.displacedMove !== undefined && !isDryRun) await storeMove(ctx, current, items, false);
   checkChangeable(current);
   const [obstacle] =
     Object.entries({

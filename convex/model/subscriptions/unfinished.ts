@@ -36,14 +36,18 @@ export async function findUnfinished(
   nowMs: number,
 ): Promise<Unfinished | null> {
   const { accountId, subscriptions = [], displacedMove: move } = reads;
-  const [deciding] = subscribedPlans(subscriptions, await listPlans(ctx), nowMs);
+  const plans = await listPlans(ctx);
+  const [deciding] = subscribedPlans(subscriptions, plans, nowMs);
   if (deciding === undefined || accountId === undefined) return null;
   const { subscription, planKey, seats } = deciding;
   const { id: subscriptionId, upgradeKey, items, next, cancelAtMs, hasPendingUpdate } = subscription;
   const work = { accountId, subscriptionId, planKey, seats };
   if (upgradeKey === planKey) return work;
   if (move === undefined || nowMs < move.notBeforeMs) return null;
+  const listedIds = plans.find(({ key }) => key === planKey)?.stripePriceIds ?? [];
+  // A move can also just remove a price.
   const isIn = (phase: Subscription["items"]): boolean =>
+    phase.filter(({ priceId }) => listedIds.includes(priceId)).length <= move.items.length &&
     move.items.every(({ price }) => phase.some(({ priceId }) => priceId === price));
   if (move.subscriptionId !== subscriptionId || move.planKey !== planKey || isIn(next?.items ?? items)) {
     await ctx.db.patch(reads._id, { displacedMove: undefined });
@@ -73,8 +77,9 @@ export const reportError = internalQuery({
   returns: v.union(v.string(), v.null()),
   handler: async (ctx, { accountId, nowMs }): Promise<string | null> => {
     for (const { _id, cycleEndMs } of await metersOfAccount(ctx, accountId)) {
-      const error = cycleEndMs > nowMs ? (await findOutbox(ctx, _id))?.state.error : null;
-      if (error) return error;
+      const outbox = cycleEndMs > nowMs ? (await findOutbox(ctx, _id))?.state : undefined;
+      if (outbox?.error) return outbox.error;
+      if (outbox?.pending) return "Stripe has not confirmed an earlier report yet";
     }
     return null;
   },
