@@ -2,7 +2,7 @@ import { v } from "convex/values";
 
 import { SETTLE_NOTE_LENGTH_MAX } from "../lib/gate/overdue";
 import { settledFact } from "../lib/inbox/facts";
-import { debtsOf, settleInvoices } from "./model/providers/stripe/debts";
+import { settleDebts } from "./model/providers/stripe/debts";
 import { recordAct } from "./model/records/auditLog";
 import { customerState, settleFacts } from "./model/inbox/customerState";
 import { writeEffects } from "./model/inbox/effects";
@@ -35,7 +35,7 @@ export const settle = operatorMutation({
     const { _id: id, overdueSinceMs } = account;
     if (overdueSinceMs !== null) {
       const nowMs = Date.now();
-      await settleInvoices(ctx, await debtsOf(ctx, account));
+      await settleDebts(ctx, account, nowMs);
       if (account.stripeCustomerId === undefined) {
         const { paymentFacts } = await customerState(ctx, account);
         const fact = settledFact(paymentFacts, `settled:${id}:${nowMs}`, nowMs);

@@ -12,6 +12,8 @@ export const stripeTables = {
     accountId: v.id("accounts"),
     /** Invoices that were finalized earlier add no debt and open no review. */
     sinceMs: v.number(),
+    /** When an operator last settled the customer's debt. That includes unpaid invoices that had not been read yet. */
+    settledAtMs: v.optional(v.number()),
     dueAtMs: v.optional(v.number()),
     /** The number of the newest read. An older one that is still running writes nothing more. */
     number: v.number(),

@@ -64,7 +64,7 @@ function headerOf(invoice: Stripe.Invoice, nowMs: number): ReadInvoice {
     !!subscription?.pending_update &&
     subscription.latest_invoice === id;
   // Neither of these has given the customer anything yet.
-  const isOffer = isPendingUpdate || subscription?.status.startsWith("incomplete");
+  const isOffer = isPendingUpdate || (reason === "subscription_create" && dueDate === null);
   const isLate = dueDate === null ? invoice.attempt_count > 0 : dueDate * SECOND_MS <= nowMs;
   return {
     id,

@@ -88,3 +88,25 @@ test("a chargeback of a subscription's payment opens a review, and winning withd
   await deliver();
   expect(await kinds()).toEqual([]);
 });
+
+test("a declined first payment is no debt after its subscription is canceled", async () => {
+  const { acme, ok, days, isBlocked, stripe, priceIds, subscription } = await openSubscriber();
+  stripe.cancel(subscription);
+  stripe.subscribe(subscription.customer, [{ price: (await priceIds("pro"))[0]! }], { outcome: "declined" });
+  await ok(acme.cancel());
+  await days(0);
+  expect(await isBlocked()).toBe(false);
+});
+
+test("a debt that was settled before its invoice could be read stays settled, and the next one counts", async () => {
+  const shop = await openSubscriber();
+  shop.stripe.fault = (_, __, path) => (path.includes("invoice") ? "403" : null);
+  shop.decline();
+  await shop.renew();
+  await settle({ ...shop, debt: shop.subscription.latest_invoice! });
+  shop.stripe.fault = () => null;
+  await shop.checkAgain().then(shop.checkAgain);
+  expect(await shop.isBlocked()).toBe(false);
+  await shop.renew();
+  expect(await shop.isBlocked()).toBe(true);
+});

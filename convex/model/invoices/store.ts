@@ -21,6 +21,7 @@ import { rowOfTicket, ticketValidator } from "./queue";
 /** Stores the invoices that were read, and lists them. */
 
 const LISTED_MAX = 100;
+const kind = "stripe_invoice_uncollected";
 
 type Row = Omit<Doc<"stripeInvoices">, "_id" | "_creationTime">;
 
@@ -76,7 +77,7 @@ export const save = internalMutation({
   handler: async (ctx, { ticket, customer: stripeCustomerId, invoices, draftIds }): Promise<null> => {
     const [reads, nowMs] = [await rowOfTicket(ctx, ticket), Date.now()];
     if (reads === null) return null;
-    const { accountId, sinceMs } = reads;
+    const { accountId, sinceMs, settledAtMs = 0 } = reads;
     const isLinked = (await ctx.db.get(accountId))?.stripeCustomerId === stripeCustomerId;
     const listedIds = new Set((await listPlans(ctx)).flatMap(({ stripePriceIds = [] }) => stripePriceIds));
     for (const { details, subscription, finalizedAtMs, isUnpaid, ...header } of invoices) {
@@ -85,6 +86,9 @@ export const save = internalMutation({
       const isKnown =
         before?.debtSinceMs !== undefined || subscription?.priceIds.some((id) => listedIds.has(id));
       const counts = isLinked && isKnown && (finalizedAtMs ?? header.createdAtMs) >= sinceMs;
+      const wasUnread = before === null || before.status === "draft";
+      const isSettled =
+        before?.isSettled ?? (wasUnread && isUnpaid && (finalizedAtMs ?? Infinity) <= settledAtMs);
       const row: Row = {
         ...header,
         accountId,
@@ -94,7 +98,8 @@ export const save = internalMutation({
         lines: details ? await usageLinesOf(ctx, details.lines) : (before?.lines ?? []),
         unassignedCredit: (details ?? before)?.unassignedCredit ?? "0",
         readAtMs: nowMs,
-        debtSinceMs: counts && isUnpaid && !before?.isSettled ? (before?.debtSinceMs ?? nowMs) : undefined,
+        isSettled: isSettled || undefined,
+        debtSinceMs: counts && isUnpaid && !isSettled ? (before?.debtSinceMs ?? nowMs) : undefined,
       };
       if (before === null) await ctx.db.insert("stripeInvoices", row);
       else await ctx.db.patch(before._id, row);
@@ -109,6 +114,16 @@ export const save = internalMutation({
   },
 });
 
+export async function openUncollected(
+  ctx: MutationCtx,
+  accountId: Row["accountId"],
+  { id: subject, number, status, total, currency }: InvoiceView,
+  nowMs: number,
+): Promise<void> {
+  const detail = `The invoice ${number ?? subject} for ${formatMoney(total, currency)} has the status ${status}. ${dashboardUrl(process.env, `invoices/${subject}`)}`;
+  await openReviewOnce(ctx, { kind, subject, accountId, detail, nowMs });
+}
+
 /** A subscription stays active while its collection is paused. The comparison reports a void or draft invoice that has usage. */
 async function reviewUncollected(
   ctx: MutationCtx,
@@ -116,13 +131,11 @@ async function reviewUncollected(
   isActive: boolean,
   nowMs: number,
 ): Promise<void> {
-  const { id: subject, accountId, status, total, currency } = row;
-  const kind = "stripe_invoice_uncollected";
+  const { id: subject, accountId, status, total } = row;
   const isStuck = status === "void" || (status === "draft" && row.createdAtMs < nowMs - FINAL_AFTER_MS);
-  if (Number(total) > 0 && (status === "uncollectible" || (isActive && isStuck && row.lines.length === 0))) {
-    const detail = `The renewal ${row.number ?? subject} for ${formatMoney(total, currency)} has the status ${status}. ${dashboardUrl(process.env, `invoices/${subject}`)}`;
-    await openReviewOnce(ctx, { kind, subject, accountId, detail, nowMs });
-  } else if (status === "open" || status === "paid")
+  if (Number(total) > 0 && (status === "uncollectible" || (isActive && isStuck && row.lines.length === 0)))
+    await openUncollected(ctx, accountId, row, nowMs);
+  else if (status === "open" || status === "paid")
     await withdrawReview(
       ctx,
       { _id: subject, accountId },

@@ -2,6 +2,7 @@ import { must } from "../../../../lib/shared/assert";
 import type { Doc, Id } from "../../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../../_generated/server";
 import { markChanged } from "../../records/customerIndex";
+import { findInvoiceReads } from "./invoiceQueue";
 
 /* A customer is overdue while its subscription is past due, or an invoice of any of its subscriptions is unpaid. */
 
@@ -44,6 +45,12 @@ export async function updateOverdue(ctx: MutationCtx, accountId: Id<"accounts">)
   if (overdueSinceMs === before) return;
   await ctx.db.patch(accountId, { overdueSinceMs });
   await markChanged(ctx, accountId);
+}
+
+export async function settleDebts(ctx: MutationCtx, account: Doc<"accounts">, nowMs: number): Promise<void> {
+  await settleInvoices(ctx, await debtsOf(ctx, account));
+  const reads = await findInvoiceReads(ctx, account._id);
+  if (reads !== null) await ctx.db.patch(reads._id, { settledAtMs: nowMs });
 }
 
 export async function settleInvoices(ctx: MutationCtx, rows: readonly Row[]): Promise<void> {
