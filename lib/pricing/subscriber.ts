@@ -2,6 +2,7 @@ import { type Infer, v } from "convex/values";
 import { type Price, priceRuleValidator } from "../billing/prices.ts";
 import type { LineKey } from "../ledger/lines.ts";
 import { ownValue } from "../shared/own-value.ts";
+import { isSameValue } from "../shared/same-value.ts";
 import { feeValidator } from "./fields.ts";
 import { type Period, periodAt, type Timeline } from "./timeline.ts";
 
@@ -60,10 +61,20 @@ export function withSubscriberFees(timeline: Timeline, changes: readonly Subscri
     });
 }
 
+/** Whether `subscriberPrice` gives some usage a later price than it had at the time. */
+export function isRepriced(changes: readonly SubscriberChange[]): boolean {
+  return changes.some(({ planKey, subscriber }) => {
+    const line = { planKey, isBeforeSwap: subscriber?.isBeforeSwap };
+    return Object.entries(subscriber?.prices ?? {}).some(
+      ([feature, rule]) => !isSameValue(rule, subscriberPrice(changes, line, feature)?.rule ?? null),
+    );
+  });
+}
+
 /** The last price that the subscription had for a line. Undefined if it had no item for the feature. */
 export function subscriberPrice(
   changes: readonly SubscriberChange[],
-  line: LineKey,
+  line: Pick<LineKey, "planKey" | "isBeforeSwap">,
   feature: string,
 ): Price | null | undefined {
   for (const { planKey, subscriber } of changes.toReversed()) {

@@ -10,6 +10,8 @@ import { CYCLE_MARK, type Invoice, type Invoicing, type UsageLine } from "./invo
 export const FINAL_AFTER_MS = 4 * DAY_MS;
 /** A cycle and Stripe's period can start this far apart and still be the same. */
 const SKEW_MS = MINUTE_MS;
+/** The daily search finds a subscription whose webhook was lost within this time. */
+const UNNOTICED_MS = 2 * DAY_MS;
 
 export interface Evidence {
   readonly cycle: Cycle;
@@ -18,6 +20,8 @@ export interface Evidence {
   readonly expected: string | null;
   readonly expectedLines: number;
   readonly isOffCycle: boolean;
+  /** The subscription had two prices for one plan and feature. */
+  readonly isRepriced: boolean;
   /** When the customer's usage was sent to Stripe. */
   readonly links: readonly { readonly fromMs: number; readonly untilMs: number | null }[];
   readonly invoices: readonly Invoice[];
@@ -47,6 +51,18 @@ function crosses({ cycle, links }: Evidence, line: UsageLine): boolean {
   );
 }
 
+/** Whether a line also bills time before or after the link, when the usage came from another sender. */
+function exceedsLinks({ links }: Evidence, { cycle, startMs, endMs }: UsageLine): boolean {
+  return (
+    cycle === undefined &&
+    !links.some(
+      ({ fromMs, untilMs }) => fromMs <= startMs + UNNOTICED_MS && (untilMs ?? Infinity) >= endMs - SKEW_MS,
+    )
+  );
+}
+
+export const isCharged = ({ status }: Invoice): boolean => status !== "draft" && status !== "void";
+
 /** The invoices that have usage of the cycle, with only those lines. */
 export function invoicesOfCycle({ cycle, invoices }: Pick<Evidence, "cycle" | "invoices">): Invoice[] {
   return invoices
@@ -72,7 +88,7 @@ export function compareInvoices(evidence: Evidence, nowMs: number): Invoicing {
     checkedAtMs: nowMs,
   };
   if (!isFinal(evidence, nowMs)) return { ...unknown, status: "pending" };
-  const invoices = invoicesOfCycle(evidence).filter(({ status }) => status !== "draft" && status !== "void");
+  const invoices = invoicesOfCycle(evidence).filter(isCharged);
   if (invoices.some((each) => each.currency !== currency))
     return { ...unknown, status: "not_checked", reason: "other_currency" };
   if (evidence.isOffCycle) return { ...unknown, status: "not_checked", reason: "period_differs" };
@@ -106,6 +122,7 @@ export function compareInvoices(evidence: Evidence, nowMs: number): Invoicing {
   if (isExplainedBy(explained)) return { ...amounts, status: "accepted" };
   if (evidence.invoices.some((invoice) => invoice.lines.some((line) => crosses(evidence, line))))
     return unchecked("period_differs");
+  if (missing < 0n && lines.some((line) => exceedsLinks(evidence, line))) return unchecked("period_differs");
   const doubt = lines.find((line) => line.doubt)?.doubt;
   return doubt === undefined ? { ...amounts, status: "differs" } : unchecked(doubt);
 }
@@ -137,6 +154,8 @@ export function describeDifference(
   if (waiting !== undefined)
     return `${summary} ${waiting} still has usage of this cycle. Charge nothing until that is on a final invoice.`;
 
+  if (evidence.isRepriced)
+    return `${summary} A price of the subscription changed within the cycle, and the statement applies the last one to all of its plan's usage. Accept the difference if the invoices have all units. Otherwise invoice the missing units with the metadata ${CYCLE_MARK} = ${cycle.name}.`;
   const repriced = "usage may have been sent to Stripe after a change of its price";
   if (invoiced > expected)
     return `${summary} Another sender may use the meter, two prices may bill it, or ${repriced}. To return the difference, issue a credit note of ${rest} on the usage line.`;

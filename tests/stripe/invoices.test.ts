@@ -1,6 +1,9 @@
+import { Stripe } from "stripe";
 import { expect, test } from "vitest";
 import { DAY_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
-import { matching, metered, openSubscriber, type Subscriber } from "./subscriber.ts";
+import type { StripeShop } from "../helpers/stripe-shop.ts";
+import { STRIPE_ENV } from "../helpers/stripe.ts";
+import { listPrice, matching, metered, openSubscriber, type Subscriber } from "./subscriber.ts";
 
 const CYCLE = "2026-10";
 const DIFFERS = "stripe_invoice_differs";
@@ -189,4 +192,88 @@ test("a slow read of invoices delays no change, and cannot overwrite a newer rea
   release!();
   await slow;
   expect(await shop.isBlocked()).toBe(false);
+});
+
+/** A subscription to Pro that is ten days old, with $30 of usage from another sender. */
+async function subscribeElsewhere({ stripe, priceIds, days }: StripeShop, customer: string) {
+  const items = (await priceIds("pro")).map((price) => ({ price }));
+  const subscription = stripe.subscribe(customer, items);
+  await sendElsewhere(stripe, customer);
+  await days(10);
+  return subscription;
+}
+
+const sendElsewhere = (stripe: StripeShop["stripe"], customer: string) =>
+  new Stripe(STRIPE_ENV.HOLDFAST_STRIPE_KEY, {
+    httpClient: Stripe.createFetchHttpClient(stripe.fetch),
+  }).billing.meterEvents.create({
+    event_name: stripe.meters[0]!.event_name,
+    identifier: `other-${stripe.events.length}`,
+    timestamp: stripe.now(),
+    payload: { stripe_customer_id: customer, value: "3000" },
+  });
+
+test("usage from before a subscriber was brought in is not an overcharge", async () => {
+  const { use, renew, kinds } = await openSubscriber(subscribeElsewhere);
+  expect([(await use(6000).then(renew)).invoicing, await kinds()]).toMatchObject([
+    { status: "not_checked", reason: "period_differs", invoicedAmount: "80.00" },
+    [],
+  ]);
+});
+
+test("later usage of a Stripe customer that was linked earlier does not count", async () => {
+  const { acme, stripe, subscription, days, use, renew, kinds } = await openSubscriber();
+  await acme.put({ stripeCustomerId: null });
+  await acme.subscribe("pro");
+  await days(0).then(renew);
+  await sendElsewhere(stripe, subscription.customer);
+  expect([await use(6000).then(renew), await kinds()]).toMatchObject([matching("50.00"), []]);
+});
+
+test("a voided renewal opens a review even if its cycle cannot be compared", async () => {
+  const shop = await openSubscriber(async (own, customer) => {
+    const price = await listPrice(own, "pro", {
+      unit_amount_decimal: "1",
+      transform_quantity: { divide_by: 7, round: "down" },
+      ...metered(own),
+    });
+    return own.stripe.subscribe(customer, [{ price }]);
+  });
+  shop.stripe.pauseCollection(shop.subscription);
+  await shop.use(6000).then(shop.renew);
+  expect(await shop.kinds()).toEqual(["stripe_invoice_uncollected"]);
+});
+
+test("an acceptance does not count a credit note twice", async () => {
+  const shop = await openVoided();
+  shop.decline();
+  await shop.charge(20_000);
+  await shop.charge(5000);
+  const [credited, voided] = shop.stripe.invoices.slice(-2);
+  shop.stripe.addCreditNote(credited!, { amount: 10_000, line: credited!.lines.data[0]!.id });
+  await shop.checkAgain().then(shop.accept);
+  shop.stripe.voidInvoice(voided!);
+  await shop.checkAgain();
+  expect(await shop.reviews()).toMatchObject([{ detail: expect.stringContaining("an item of $50.00") }]);
+});
+
+test("the review of a cancellation names the usage that an upgrade has already invoiced", async () => {
+  const { stripe, subscription, acme, use, days, reviews } = await openSubscriber();
+  stripe.readings.feeUpdateBillsUsage = true;
+  await use(51_000);
+  await acme.change({ plan: "max" });
+  await days(1);
+  stripe.cancel(subscription);
+  await days(0);
+  expect(await reviews()).toMatchObject([{ detail: expect.stringContaining("already invoiced $500.00") }]);
+});
+
+test("a return to a plan at a higher price does not advise charging that for earlier usage", async () => {
+  const { acme, use, edit, renew, reviews } = await openSubscriber();
+  await use(6000);
+  await edit("pro", { prices: { tokens: "0.02" } });
+  await acme.change({ plan: "team", seats: 2 });
+  await acme.change({ plan: "pro" });
+  await renew();
+  expect(await reviews()).toMatchObject([{ detail: expect.not.stringContaining("an item of $50.00") }]);
 });

@@ -1,12 +1,14 @@
 import { v } from "convex/values";
 import type { Cycle } from "../../../lib/billing/cycle";
 import { rounded, sum, times } from "../../../lib/billing/money";
+import { isRepriced } from "../../../lib/pricing/subscriber";
 import { must } from "../../../lib/shared/assert";
 import {
   compareInvoices,
   describeDifference,
   type Evidence,
   invoicesOfCycle,
+  isCharged,
 } from "../../../lib/stripe/invoice-comparison";
 import { readLineValidator, type UsageLine } from "../../../lib/stripe/invoices";
 import { dashboardUrl } from "../../../lib/stripe/settings";
@@ -26,7 +28,7 @@ import { listSentFeatures } from "../stripe/eventNames";
 import { subscriberChanges } from "../terms/history";
 import { type AccountReader, readAccount } from "../terms/reader";
 import { invoicesSince, rowOfTicket, ticketValidator } from "./queue";
-import { usageLinesOf } from "./store";
+import { openUncollected, usageLinesOf } from "./store";
 
 /** Compares one ended cycle with the stored invoices. The rules are in lib/stripe/invoice-comparison.ts. */
 
@@ -50,11 +52,17 @@ export const run = internalMutation({
       accepted: [isInReview ? "0" : explained, before?.acceptedDifference ?? "0"],
     };
     const invoicing = compareInvoices(evidence, nowMs);
-    const { status, expectedAmount, invoicedAmount } = invoicing;
+    const { status, expectedAmount, invoicedAmount, creditedAmount } = invoicing;
     const needsReview = status === "differs" && !isInReview;
     if (needsReview && pendingItems === undefined) return false;
 
-    const difference = sum([expectedAmount ?? "0", times(sum([invoicedAmount ?? "0", explained]), -1)]);
+    // No comparison reports these invoices.
+    for (const invoice of status === "not_checked" ? invoicesOfCycle(evidence) : [])
+      if (!isCharged(invoice)) await openUncollected(ctx, accountId, invoice, nowMs);
+
+    const missing = sum([expectedAmount ?? "0", times(sum([invoicedAmount ?? "0", explained]), -1)]);
+    // Credit notes already explain their part of a shortfall.
+    const difference = Number(missing) > 0 ? sum([missing, times(creditedAmount ?? "0", -1)]) : missing;
     const row = { invoicing, difference, ...(status === "matches" && { acceptedDifference: undefined }) };
     if (before !== null) await ctx.db.patch(before._id, row);
     const subject = before?._id ?? (await ctx.db.insert("invoiceChecks", { accountId, cycle: name, ...row }));
@@ -103,7 +111,8 @@ async function gather(
     billed,
   } = await readBilledStatement(ctx, account, name, nowMs);
   if (invoicing === undefined || invoicing.reason === "before_first_read") return null;
-  const prices = (await subscriberChanges(reader, cycle)).flatMap(({ subscriber }) => subscriber ?? []);
+  const changes = await subscriberChanges(reader, cycle);
+  const prices = changes.flatMap(({ subscriber }) => subscriber ?? []);
   const { currency } = must(prices.at(-1), `no subscription bills ${name}`);
   const meters = await stripeMetersOf(reader, cycle);
   // The seller can bill other products through other meters.
@@ -113,6 +122,13 @@ async function gather(
     ...(await listSentFeatures(ctx)).map((each) => each.stripeEventName),
   ]);
   const isOurs = ({ eventName }: UsageLine): boolean => eventNames.has(eventName);
+  const links = (await reader.agreements()).filter(isLinked);
+  // A Stripe customer that was linked only before or after the cycle can have someone else's usage.
+  const payers = new Set(
+    links
+      .filter(({ fromMs, untilMs }) => fromMs < cycle.endMs && (untilMs ?? Infinity) > cycle.startMs)
+      .map(({ stripeCustomerId }) => stripeCustomerId),
+  );
 
   const reviews = (
     await ctx.db
@@ -138,10 +154,13 @@ async function gather(
       expected: invoicing.expectedAmount,
       expectedLines: billed.filter(isLinked).length,
       isOffCycle: prices.some(({ isOffCycle }) => isOffCycle),
-      links: (await reader.agreements()).filter(isLinked),
+      isRepriced: isRepriced(changes),
+      links,
       invoices: (await invoicesSince(ctx, account._id, cycle.startMs)).map((each) => ({
         ...each,
-        lines: each.lines.filter(isOurs),
+        lines: each.lines.filter(
+          (line) => line.cycle !== undefined || (isOurs(line) && payers.has(each.stripeCustomerId)),
+        ),
       })),
       pendingItems: pendingItems.filter(isOurs),
     },

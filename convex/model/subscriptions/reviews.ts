@@ -1,7 +1,8 @@
 import { cycleAt } from "../../../lib/billing/cycle";
-import { formatMoney } from "../../../lib/billing/money";
+import { formatMoney, sum } from "../../../lib/billing/money";
 import { isZeroPrice } from "../../../lib/billing/prices";
 import { DAY_MS } from "../../../lib/shared/durations";
+import { invoicesOfCycle, isCharged } from "../../../lib/stripe/invoice-comparison";
 import type { Chargeback } from "../../../lib/stripe/invoices";
 import { dashboardUrl } from "../../../lib/stripe/settings";
 import { type Subscribed, subscribedPlans, type Subscription } from "../../../lib/stripe/subscriptions";
@@ -11,6 +12,7 @@ import type { MutationCtx } from "../../_generated/server";
 import { agreementsOf } from "../../lib/lookups";
 import { formatAmount } from "../../../lib/shared/unit-text";
 import { listPlans, type LocalPlan } from "../catalog/plans";
+import { invoicesSince } from "../invoices/queue";
 import { newestReview, withdrawReview } from "../ledger/meterReviews";
 import { openReview, openReviewOnce } from "../records/reviews";
 import { readStatement } from "../statements/statement";
@@ -140,7 +142,18 @@ export async function reviewDiscardedUsage(
   if (decided?.detail.startsWith(detail)) return;
   const earlier =
     decided === null ? "" : " This includes the usage of the resolved review, so bill only the difference.";
-  await openReview(ctx, { kind, subject, accountId, detail: detail + earlier, nowMs });
+  // An upgrade can have invoiced some of it.
+  const invoices = invoicesOfCycle({
+    cycle,
+    invoices: await invoicesSince(ctx, accountId, cycle.startMs),
+  }).filter(
+    (each) => isCharged(each) && !each.isRenewal && each.lines.every((line) => line.cycle === undefined),
+  );
+  const invoiced = invoices.map(
+    ({ id, number, currency, lines: usage }) =>
+      ` ${number ?? id} has already invoiced ${formatMoney(sum(usage.map(({ amount }) => amount)), currency)} of this cycle's usage, so deduct that.`,
+  );
+  await openReview(ctx, { kind, subject, accountId, detail: detail + invoiced.join("") + earlier, nowMs });
 }
 
 /** A dispute ends no subscription, and its invoice stays paid. Returns a note for the event. */
