@@ -54,7 +54,6 @@ export const displacedMoveValidator = v.object({
   /** Until then, the change can still be in progress. */
   notBeforeMs: v.number(),
 });
-export type DisplacedMove = Infer<typeof displacedMoveValidator>;
 
 export const customerReadValidator = v.object({
   customer: v.union(v.literal("exists"), v.literal("deleted"), v.literal("missing")),
