@@ -123,7 +123,7 @@ test("an operator manages a customer, which upgrades on the hosted page", async 
     await expect(hosted.getByRole("dialog")).toContainText("$20.00 a month");
     await hosted.getByRole("button", { name: "Continue to payment" }).dblclick();
     await hosted.getByRole("button", { name: "Pay $20.00" }).click();
-    await hosted.waitForURL(`${stack.url}/**`);
+    await hosted.waitForURL(/\/billing\/usage/);
     expect(stripe.sessions).toMatchObject([{ status: "complete" }]);
     await deliver(stack.url);
     const summary = hosted.getByRole("region", { name: "Summary" });
