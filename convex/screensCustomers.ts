@@ -1,6 +1,7 @@
 import { stream } from "convex-helpers/server/stream";
 import { v } from "convex/values";
 import { gaugeValidator, statusValidator } from "../lib/business/limit-status";
+import { saleValidator } from "../lib/stripe/purchases";
 import { operatorMutation, operatorQuery, refuse } from "./lib/functions";
 import { findAccount, findCustomerAccount } from "./lib/lookups";
 import { livePage } from "./lib/pagination";
@@ -114,7 +115,10 @@ export const removeOverride = operatorMutation({
 export const grants = operatorQuery({
   allowReadOnly: true,
   args: { ...accountArg, cursor: nullableString, ...afterArgs },
-  returns: v.object({ grants: v.array(grantValidator), cursor: nullableString }),
+  returns: v.object({
+    grants: v.array(grantValidator.extend({ sale: v.optional(saleValidator) })),
+    cursor: nullableString,
+  }),
   handler: async (ctx, { accountId, cursor }) => {
     const { _id } = await requireAccount(ctx, accountId);
     const all = stream(ctx.db, schema)
@@ -122,7 +126,10 @@ export const grants = operatorQuery({
       .withIndex("by_account", (q) => q.eq("accountId", _id))
       .order("desc");
     const page = await livePage(all, { cursor, numItems: GRANTS_PAGE });
-    return { grants: page.rows.map((row) => viewGrant(row, Date.now())), cursor: page.cursor };
+    return {
+      grants: page.rows.map((row) => ({ ...viewGrant(row, Date.now()), sale: row.sale })),
+      cursor: page.cursor,
+    };
   },
 });
 

@@ -17,6 +17,7 @@ import { LimitsPanel, RefusalsPanel, TopCustomersPanel } from "./overview/custom
 import { DailyUsagePanel } from "./overview/daily-usage-panel.tsx";
 import { MonthsPanel } from "./overview/months-panel.tsx";
 import { RefreshRollup } from "./overview/refresh-rollup.tsx";
+import { RevenuePanels } from "./overview/revenue-panels.tsx";
 import { ChecklistPrompt } from "./start/checklist-prompt.tsx";
 
 type Overview = FunctionReturnType<typeof api.screensOverview.business>;
@@ -27,7 +28,7 @@ export function OverviewScreen(): ReactNode {
   return (
     <>
       <ScreenHead title="Overview" docs="usage-and-customers#read-the-overview" action={<RefreshRollup />}>
-        Charges, usage and limits of all customers.
+        Revenue, usage and limits of all customers.
       </ScreenHead>
       <AttentionLine counts={overview?.counts} asOfMs={asOfMs} />
       {overview === undefined || asOfMs === undefined ? (
@@ -36,6 +37,7 @@ export function OverviewScreen(): ReactNode {
         <>
           {overview.days.length === 0 && <ChecklistPrompt />}
           <Totals overview={overview} />
+          <RevenuePanels totals={overview} />
           <BusinessMargin />
           <MonthsPanel />
           <DailyUsagePanel days={overview.days} asOfMs={asOfMs} />

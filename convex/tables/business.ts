@@ -88,7 +88,7 @@ export const businessTables = {
     .index("by_plan_charges", ["planKey", "status", "amount", "usedUnits"])
     .index("by_plan_limit", ["planKey", "status", "share"]),
 
-  /** One row per statement with usage or fees. */
+  /** One row per statement whose cycle has usage, fees or packs. */
   statementRollups: defineTable({
     accountId: v.id("accounts"),
     cycle: v.string(),

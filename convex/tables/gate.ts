@@ -7,6 +7,7 @@ import {
   providerValidator,
   refusalValidator,
 } from "../../lib/gate/validators";
+import { saleValidator } from "../../lib/stripe/purchases";
 import { unbilledFields, labStepFields, limitUnitsValidator } from "./validators";
 
 /** Tables of the gate: limits, budgets, jobs and the labs that show them. */
@@ -79,6 +80,8 @@ export const gateTables = {
     expiresAtMs: v.union(v.number(), v.null()),
     revokedAtMs: v.union(v.number(), v.null()),
     createdAtMs: v.number(),
+    /** Set on a pack that was bought through Checkout. Version 0.3 and earlier did not store it. */
+    sale: v.optional(saleValidator),
     /** Its size at creation, once it has been resized. */
     originalUnits: v.optional(v.number()),
     /** After its end: unspent units that have been matched by jobs left without a payer. */

@@ -1,8 +1,9 @@
 import { type Infer, v } from "convex/values";
 import { sum, times } from "../billing/money.ts";
+import { revenueOf } from "./revenue.ts";
 import { type Amounts, sumByKey, type Totals } from "./totals.ts";
 
-/** The margin on model calls: a cycle's charges minus what its calls cost. Costs are in USD and are never converted. */
+/** The margin on model calls: a cycle's charges and packs minus what its calls cost. Costs are in USD and are never converted. */
 
 export const COST_CURRENCY = "USD";
 
@@ -33,12 +34,12 @@ export function withCalls(
   count: CallCount,
   { isCounting, isPricedElsewhere }: { isCounting: boolean; isPricedElsewhere: boolean },
 ): Totals {
-  const { charges, counts } = totals;
+  const charges = revenueOf(totals).total;
   const applies: Record<Exclusion, boolean> = {
     counting: isCounting,
     unknownCost: count.uncostedCalls > 0,
     otherCurrency: Object.keys(charges).some((currency) => currency !== COST_CURRENCY),
-    unpriced: isPricedElsewhere || "unpriced" in counts,
+    unpriced: isPricedElsewhere || "unpriced" in totals.counts,
   };
   const exclusion = EXCLUSIONS.find((each) => applies[each]);
   const amounts = {
@@ -65,10 +66,11 @@ export const marginValidator = callCountValidator.extend({
 export type Margin = Infer<typeof marginValidator>;
 
 /** Of one customer's totals, or of a sum of them. */
-export function marginOf({ charges: all, models = {} }: Totals): Margin {
+export function marginOf(totals: Totals): Margin {
+  const { models = {} } = totals;
   const minus = (amount = "0", other = "0"): string => sum([amount, times(other, -1)]);
   const { calls = "0", uncostedCalls = "0", cost = "0" } = models;
-  const charges = minus(all[COST_CURRENCY], models["excludedCharges"]);
+  const charges = minus(revenueOf(totals).total[COST_CURRENCY], models["excludedCharges"]);
   const amount = minus(charges, minus(cost, models["excludedCost"]));
   return {
     calls: Number(calls),

@@ -16,6 +16,13 @@ export const totalsValidator = v.object({
   counts: amountsValidator,
   /** Model calls and their cost. See `withCalls` in margin.ts. */
   models: v.optional(amountsValidator),
+  /** The parts of `charges` that are not usage, by currency. */
+  fees: v.optional(amountsValidator),
+  adjustments: v.optional(amountsValidator),
+  /** Sales of packs, by currency. They are on no statement, so they are not in `charges`. */
+  packs: v.optional(amountsValidator),
+  /** Customers and recurring fees per plan. See `planPart` in revenue.ts. */
+  plans: v.optional(amountsValidator),
 });
 export type Totals = Infer<typeof totalsValidator>;
 export const NO_TOTALS: Totals = { charges: {}, prepaid: {}, counts: {} };
@@ -25,6 +32,21 @@ export function sumByKey(pairs: readonly (readonly [key: string, amount: string]
   const sums = new Map<string, string>();
   for (const [key, amount] of pairs) sums.set(key, sum([sums.get(key) ?? "0", amount]));
   return Object.fromEntries([...sums].filter(([, amount]) => amount !== "0"));
+}
+
+/** Unknown amounts are left out. */
+export function sumByCurrency(
+  lines: readonly { readonly currency: string | null; readonly amount: string | null }[],
+): Amounts {
+  return sumByKey(
+    lines.flatMap(({ currency, amount }) =>
+      currency === null || amount === null ? [] : [[currency, amount]],
+    ),
+  );
+}
+
+export function withoutEmpty(parts: Partial<Totals>): Partial<Totals> {
+  return Object.fromEntries(Object.entries(parts).filter(([, amounts]) => Object.keys(amounts).length > 0));
 }
 
 export function largestFirst(amounts: Amounts): [key: string, amount: string][] {
@@ -38,12 +60,17 @@ export function replacePart(totals: Totals, before: Totals, after: Totals): Tota
       ...Object.entries(before[field] ?? {}).map(([key, amount]) => [key, times(amount, -1)] as const),
       ...Object.entries(after[field] ?? {}),
     ]);
-  const models = replaced("models");
   return {
     charges: replaced("charges"),
     prepaid: replaced("prepaid"),
     counts: replaced("counts"),
-    ...(Object.keys(models).length > 0 && { models }),
+    ...withoutEmpty({
+      models: replaced("models"),
+      fees: replaced("fees"),
+      adjustments: replaced("adjustments"),
+      packs: replaced("packs"),
+      plans: replaced("plans"),
+    }),
   };
 }
 

@@ -1,4 +1,5 @@
 import { type Infer, v } from "convex/values";
+import { fromMinor } from "./amounts.ts";
 
 /* A pack is sold through a Checkout Session that carries its terms, so a later edit of the pack changes no purchase. */
 
@@ -24,6 +25,8 @@ export const purchaseValidator = termsValidator.extend({
   /** In minor units: what was paid, and how much of it is refunded or withdrawn by a dispute. */
   paidMinor: v.number(),
   returnedMinor: v.number(),
+  /** The tax in `paidMinor`. */
+  taxMinor: v.optional(v.number()),
 });
 export type Purchase = Infer<typeof purchaseValidator>;
 
@@ -64,4 +67,18 @@ export function shareOf(count: number, part: number, whole: number): number {
 /** The units that are still paid for. It depends only on totals, so the order of refunds does not matter. */
 export function keptUnitsOf({ units, paidMinor, returnedMinor }: Purchase): number {
   return paidMinor === 0 ? units : units - shareOf(units, Math.min(returnedMinor, paidMinor), paidMinor);
+}
+
+/** What was paid for a pack after discounts and without tax, and what is left of that after refunds and disputes. */
+export const saleValidator = v.object({ currency: v.string(), amount: v.string(), netAmount: v.string() });
+
+export function saleOf({
+  currency,
+  paidMinor,
+  returnedMinor,
+  taxMinor = 0,
+}: Purchase): Infer<typeof saleValidator> {
+  const minor = Math.max(0, paidMinor - taxMinor);
+  const netMinor = returnedMinor >= paidMinor ? 0 : shareOf(minor, paidMinor - returnedMinor, paidMinor);
+  return { currency, amount: fromMinor(minor, currency), netAmount: fromMinor(netMinor, currency) };
 }

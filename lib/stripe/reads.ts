@@ -144,6 +144,7 @@ export async function readPurchase(stripe: Stripe, sessionId: string): Promise<P
     isPaid: session.status === "complete" && session.payment_status !== "unpaid",
     currency: (charge?.currency ?? session.currency ?? "").toUpperCase(),
     paidMinor: charge?.amount ?? 0,
+    taxMinor: session.total_details?.amount_tax,
     returnedMinor: (charge?.amount_refunded ?? 0) + withdrawnBy(disputes),
   };
 }

@@ -34,7 +34,7 @@ test("an operator reads and exports a closed month, finds a meter and resolves l
   };
 
   await signUp(page, stack, { isOperator: true, target: "/ops" });
-  await page.getByRole("region", { name: "Charges by month" }).getByRole("link", { name: "$36.00" }).click();
+  await page.getByRole("region", { name: "Revenue by month" }).getByRole("link", { name: "$36.00" }).click();
   await expect(page).toHaveURL(/\/ops\/statements\?cycle=\d{4}-\d\d$/);
   await expect(rowsOf(page, "Statements").last()).toContainText(/Closed.*\$1\.44/);
   await check("a month");

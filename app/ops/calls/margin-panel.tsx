@@ -15,7 +15,7 @@ import { Charges } from "../accounts/customer-cells.tsx";
 const REASONS: Readonly<Record<Exclusion, string>> = {
   counting: "calls that are still being counted",
   unknownCost: "calls of unknown cost",
-  otherCurrency: "charges that are not in USD",
+  otherCurrency: "revenue that is not in USD",
   unpriced: "usage without a price",
 };
 
@@ -61,7 +61,7 @@ function MarginPanel(props: {
     <Panel
       id="margin"
       title="Model cost and margin"
-      about={`Charges in ${props.period}, minus what providers charge for the calls. Prepaid purchases are not counted.`}
+      about={`Charges and packs in ${props.period}, minus what providers charge for the calls.`}
       docs="model-costs#cost-and-margin"
       aside={<ButtonLink href={props.href}>View calls</ButtonLink>}
     >
@@ -79,7 +79,7 @@ function MarginPanel(props: {
           name="Margin"
           note={
             margin && charges > 0
-              ? `${PERCENT.format(Number(margin.amount) / charges)} of charges`
+              ? `${PERCENT.format(Number(margin.amount) / charges)} of revenue`
               : undefined
           }
         >

@@ -7,6 +7,7 @@ import { api } from "../../../convex/_generated/api";
 import type { Month } from "../../../convex/model/dashboard/months.ts";
 import { formatMoney } from "../../../lib/billing/money.ts";
 import { monthName, monthsBetween } from "../../../lib/business/months.ts";
+import { type Revenue, revenueOf } from "../../../lib/business/revenue.ts";
 import { ButtonLink, linkClass } from "../../components/button.tsx";
 import { Chart, type ChartData } from "../../components/chart.tsx";
 import { FilterField } from "../../components/list-controls.tsx";
@@ -14,13 +15,19 @@ import { Figure, Figures, Panel } from "../../components/panel.tsx";
 
 const MONTHS_CHARTED = 12;
 const MONTHS_LINKED = 3;
+const PARTS = [
+  { part: "fees", name: "Fees", color: 1 },
+  { part: "usage", name: "Usage", color: 2 },
+  { part: "packs", name: "Packs", color: 3 },
+  { part: "adjustments", name: "Adjustments", color: 4 },
+] as const;
 
-/** The chart shows one currency at a time. It is absent until a statement has charges. */
+/** The chart shows one currency at a time. It is absent until there is revenue. */
 export function MonthsPanel(): ReactNode {
   const all = useQuery(api.dashboard.statements.months, {});
   const months = useMemo(() => latestMonths(all ?? []), [all]);
   const currencies = [
-    ...new Set(months.toReversed().flatMap(({ charges }) => Object.keys(charges).toSorted().toReversed())),
+    ...new Set(months.toReversed().flatMap(({ total }) => Object.keys(total).toSorted().toReversed())),
   ];
   const [chosen, choose] = useState("");
   const currency = currencies.includes(chosen) ? chosen : currencies[0];
@@ -28,8 +35,8 @@ export function MonthsPanel(): ReactNode {
   return (
     <Panel
       id="months"
-      title="Charges by month"
-      about="Statement totals, by the month in which each cycle starts."
+      title="Revenue by month"
+      about="Statement totals and packs, by the month in which each cycle starts."
       aside={
         <div className="flex items-center gap-2">
           {currencies.length > 1 && (
@@ -48,10 +55,10 @@ export function MonthsPanel(): ReactNode {
       }
     >
       <Figures>
-        {months.slice(-MONTHS_LINKED).map(({ month, charges, open }) => (
+        {months.slice(-MONTHS_LINKED).map(({ month, total, open }) => (
           <Figure key={month} name={`${monthName(month)}${open > 0 ? " so far" : ""}`}>
             <Link href={`/ops/statements?cycle=${month}`} prefetch={false} className={linkClass}>
-              {formatMoney(charges[currency] ?? "0", currency)}
+              {formatMoney(total[currency] ?? "0", currency)}
             </Link>
           </Figure>
         ))}
@@ -61,7 +68,7 @@ export function MonthsPanel(): ReactNode {
   );
 }
 
-type Charted = Pick<Month, "month" | "charges" | "open">;
+type Charted = Pick<Month, "month" | "open"> & Revenue;
 
 /** Oldest first, including months without statements. */
 function latestMonths(newestFirst: readonly Month[]): Charted[] {
@@ -69,7 +76,8 @@ function latestMonths(newestFirst: readonly Month[]): Charted[] {
   if (first === undefined || last === undefined) return [];
   return monthsBetween(first.month, last.month)
     .slice(-MONTHS_CHARTED)
-    .map((month) => newestFirst.find((each) => each.month === month) ?? { month, charges: {}, open: 0 });
+    .map((month) => newestFirst.find((each) => each.month === month) ?? { month, charges: {}, open: 0 })
+    .map((each) => ({ ...each, ...revenueOf(each) }));
 }
 
 function MonthsChart({ months, currency }: { months: readonly Charted[]; currency: string }): ReactNode {
@@ -77,16 +85,16 @@ function MonthsChart({ months, currency }: { months: readonly Charted[]; currenc
     (): ChartData => ({
       axis: "Month",
       labels: months.map(({ month }) => monthName(month, "short")),
-      series: [
-        {
-          name: `Charges in ${currency}`,
-          values: months.map(({ charges }) => Number(charges[currency] ?? 0)),
-          color: 1,
-        },
-      ],
+      series: PARTS.map(({ part, name, color }) => ({
+        name,
+        color,
+        values: months.map((month) => Number(month[part][currency] ?? 0)),
+      })).filter(({ values }) => values.some((value) => value !== 0)),
+      // A credit cannot be drawn as a part of a stack.
+      isStacked: months.every((month) => PARTS.every(({ part }) => Number(month[part][currency] ?? 0) >= 0)),
       currency,
     }),
     [months, currency],
   );
-  return <Chart label={`Charges per month in ${currency}`} data={data} />;
+  return <Chart label={`Revenue per month in ${currency}`} data={data} />;
 }

@@ -34,9 +34,14 @@ function columnsOf(
     {
       name: "Total",
       isNumber: true,
-      cell: ({ charges, isUnpriced }) => (
+      cell: ({ charges, packs, isUnpriced }) => (
         <>
           <Charges charges={charges} />
+          {packs && (
+            <span className="block text-xs text-muted">
+              Packs, paid separately: <Charges charges={packs} />
+            </span>
+          )}
           {isUnpriced && <span className="block text-xs text-muted">Some usage has no price</span>}
         </>
       ),

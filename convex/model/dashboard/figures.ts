@@ -9,7 +9,7 @@ import {
   nearestGauge,
   shareOf,
 } from "../../../lib/business/limit-status";
-import { largestFirst, sumByKey } from "../../../lib/business/totals";
+import { largestFirst, sumByCurrency, sumByKey, withoutEmpty } from "../../../lib/business/totals";
 import { sumUnits } from "../../../lib/gate/audit";
 import type { LimitRow } from "../../../lib/gate/limit-cache";
 import { usageOf } from "../../../lib/ledger/parts";
@@ -19,6 +19,7 @@ import { gatedFeatures } from "../catalog/features";
 import { type GateState, grantCountOf } from "../gate/state";
 import { featureUsage } from "../usage/featureUsage";
 import { closedStatusOf } from "../records/customerIndex";
+import { planPartOf, revenuePartsOf } from "./revenue";
 
 /** One customer's figures, read through the same code as its statement and the gate. */
 
@@ -73,22 +74,21 @@ export async function readFigures(
   { statement, billed }: BilledStatement,
 ): Promise<Figures & { dueAtMs: number | null }> {
   const { status, gauge, balances, endsMs } = await readStanding(state);
-  const charges = sumByKey(
-    [...billed, ...statement.fees, ...statement.adjustments].flatMap(({ currency, amount }) =>
-      currency === null || amount === null ? [] : [[currency, amount]],
-    ),
-  );
+  const charges = sumByCurrency([...billed, ...statement.fees, ...statement.adjustments]);
+  const parts = await revenuePartsOf(state, statement);
   const prepaid = sumByKey(balances.map((each) => [each.feature, String(each.prepaidLeftUnits)]));
   const counts = { [status]: "1", ...(billed.some(({ amount }) => amount === null) && { unpriced: "1" }) };
   const [largest] = largestFirst(charges);
   const hasUsage = balances.some((each) => each.usedUnits + each.prepaidUsedUnits > 0);
   const isEditPending = ((await state.plan())?.deferredAtMs ?? -Infinity) >= state.cycle.startMs;
   const changesMs =
-    hasUsage || !isEmptyStatement(statement) || isEditPending ? [...endsMs, state.cycle.endMs] : endsMs;
+    hasUsage || !isEmptyStatement(statement) || isEditPending || parts.packs
+      ? [...endsMs, state.cycle.endMs]
+      : endsMs;
   return {
     status,
     gauge,
-    totals: { charges, prepaid, counts },
+    totals: { charges, prepaid, counts, ...parts, ...withoutEmpty({ plans: await planPartOf(state) }) },
     currency: largest?.[0] ?? null,
     amount: Number(largest?.[1] ?? 0),
     usedUnits: statement.lines.reduce((total, line) => total + usageOf(line) - line.correctionUnits, 0),

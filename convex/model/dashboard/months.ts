@@ -1,7 +1,7 @@
 import { stream } from "convex-helpers/server/stream";
 import { type Infer, v } from "convex/values";
 import { MONTH_PATTERN } from "../../../lib/business/months";
-import { amountsValidator } from "../../../lib/business/totals";
+import { amountsValidator, totalsValidator } from "../../../lib/business/totals";
 import { must } from "../../../lib/shared/assert";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
@@ -24,8 +24,7 @@ const nullableString = v.union(v.string(), v.null());
 
 export const monthValidator = v.object({
   month: v.string(),
-  /** By currency. */
-  charges: amountsValidator,
+  ...totalsValidator.pick("charges", "fees", "adjustments", "packs").fields,
   statements: v.number(),
   open: v.number(),
   unpriced: v.number(),
@@ -35,11 +34,14 @@ export type Month = Infer<typeof monthValidator>;
 /** The months that have statements, newest first. */
 export async function listMonths(ctx: Reader): Promise<Month[]> {
   const rows = await ctx.db.query("monthRollups").withIndex("by_month").order("desc").take(MONTHS_MAX);
-  return rows.map(({ month, totals: { charges, counts } }) => {
+  return rows.map(({ month, totals: { charges, fees, adjustments, packs, counts } }) => {
     const count = (key: string): number => Number(counts[key] ?? 0);
     return {
       month,
       charges,
+      fees,
+      adjustments,
+      packs,
       statements: count("statements"),
       open: count("open"),
       unpriced: count("unpriced"),
@@ -52,6 +54,7 @@ const statementRowValidator = v.object({
   cycle: cycleValidator,
   planKeys: v.array(v.string()),
   charges: amountsValidator,
+  packs: v.optional(amountsValidator),
   isOpen: v.boolean(),
   isUnpriced: v.boolean(),
 });
@@ -97,7 +100,14 @@ export async function readMonthPage(
 function viewRows(ctx: Reader, rows: readonly Doc<"statementRollups">[]): Promise<StatementRow[]> {
   return Promise.all(
     rows.map(
-      async ({ accountId: id, cycle: name, startMs, endMs, planKeys, totals: { charges, counts } }) => {
+      async ({
+        accountId: id,
+        cycle: name,
+        startMs,
+        endMs,
+        planKeys,
+        totals: { charges, packs, counts },
+      }) => {
         const account = must(await ctx.db.get(id), `account ${id} is missing`);
         return {
           account: {
@@ -109,6 +119,7 @@ function viewRows(ctx: Reader, rows: readonly Doc<"statementRollups">[]): Promis
           cycle: { name, startMs, endMs },
           planKeys,
           charges,
+          packs,
           isOpen: "open" in counts,
           isUnpriced: "unpriced" in counts,
         };

@@ -2,12 +2,13 @@ import { type Infer, v } from "convex/values";
 import { cycleByName } from "../../../lib/billing/cycle";
 import { isEmptyStatement } from "../../../lib/billing/statement";
 import { cyclesBetween, monthOf } from "../../../lib/business/months";
-import { largestFirst, NO_TOTALS, replacePart, sumByKey } from "../../../lib/business/totals";
+import { largestFirst, NO_TOTALS, replacePart, sumByCurrency } from "../../../lib/business/totals";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { cycleProgressValidator, statementFigureFields } from "../../tables/business";
 import { type BilledStatement, readBilledStatement } from "../statements/statement";
 import type { AccountReader } from "../terms/reader";
+import { revenuePartsOf } from "./revenue";
 
 /**
  * Keeps a summary of each statement, and each month's sum of them. One transaction writes both, so they always agree.
@@ -15,13 +16,13 @@ import type { AccountReader } from "../terms/reader";
  */
 
 /** Raise it when a release changes what closed statements show. All of them are then summarized again. */
-export const RULES_VERSION = 1;
+export const RULES_VERSION = 2;
 
 type Progress = Infer<typeof cycleProgressValidator>;
 
 const summaryValidator = v.object({
   cycle: v.string(),
-  /** Null for an empty statement, which is not listed. */
+  /** Null for an empty statement in a cycle without packs, which is not listed. */
   figures: v.union(v.object(statementFigureFields), v.null()),
 });
 type Summary = Infer<typeof summaryValidator>;
@@ -47,12 +48,14 @@ export async function summarizeStatements(
       ? [...before.outdated, ...cyclesBetween(stored, before.open, open.name)]
       : await allCyclesOf(reader);
   const others = [...new Set(names)].filter((name) => name !== open.name).toSorted();
-  const summaries = [summaryOf(current)];
+  const summaries = [await summaryOf(reader, current)];
   // The newest are taken first, because an operator looks at those months.
   for (const cycle of others.splice(-othersMax)) {
     const exists = cycleByName(stored, cycle) !== null;
     summaries.push(
-      exists ? summaryOf(await readBilledStatement(ctx, stored, cycle, nowMs)) : { cycle, figures: null },
+      exists
+        ? await summaryOf(reader, await readBilledStatement(ctx, stored, cycle, nowMs))
+        : { cycle, figures: null },
     );
   }
   return { summaries, progress: { basis, open: open.name, outdated: others } };
@@ -75,19 +78,16 @@ async function allCyclesOf(reader: AccountReader): Promise<string[]> {
   ];
 }
 
-function summaryOf({ statement, billed }: BilledStatement): Summary {
+async function summaryOf(reader: AccountReader, { statement, billed }: BilledStatement): Promise<Summary> {
   const { cycle, isOpen, lines, fees, adjustments } = statement;
-  if (isEmptyStatement(statement)) return { cycle: cycle.name, figures: null };
+  const parts = await revenuePartsOf(reader, statement);
+  if (isEmptyStatement(statement) && parts.packs === undefined) return { cycle: cycle.name, figures: null };
   const owed = [
     ...billed.map(({ currency, total }) => ({ currency, amount: total })),
     ...fees,
     ...adjustments,
   ];
-  const charges = sumByKey(
-    owed.flatMap(({ currency, amount }) =>
-      currency === null || amount === null ? [] : [[currency, amount]],
-    ),
-  );
+  const charges = sumByCurrency(owed);
   const isUnpriced = billed.some(({ amount }) => amount === null);
   const counts = { statements: "1", ...(isOpen && { open: "1" }), ...(isUnpriced && { unpriced: "1" }) };
   const [largest] = largestFirst(charges);
@@ -97,7 +97,7 @@ function summaryOf({ statement, billed }: BilledStatement): Summary {
       startMs: cycle.startMs,
       endMs: cycle.endMs,
       planKeys: [...new Set([...fees, ...lines].flatMap(({ plan }) => plan ?? []))],
-      totals: { ...NO_TOTALS, charges, counts },
+      totals: { ...NO_TOTALS, charges, counts, ...parts },
       currency: largest?.[0] ?? null,
       amount: Number(largest?.[1] ?? 0),
     },

@@ -1,12 +1,15 @@
+import { cycleAt } from "../../../lib/billing/cycle";
 import { formatMoney } from "../../../lib/billing/money";
 import { DAY_MS } from "../../../lib/shared/durations";
+import { isSameValue } from "../../../lib/shared/same-value";
 import { fromMinor } from "../../../lib/stripe/amounts";
-import { keptUnitsOf, type Purchase, shareOf } from "../../../lib/stripe/purchases";
+import { keptUnitsOf, type Purchase, saleOf, shareOf } from "../../../lib/stripe/purchases";
 import { formatAmount } from "../../../lib/shared/unit-text";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { findGrant, requireGrant, resizeGrant, saveGrant } from "../gate/grants";
 import { withdrawReview } from "../ledger/meterReviews";
+import { markChanged } from "../records/customerIndex";
 import { openReview, openReviewOnce } from "../records/reviews";
 import { ACTOR } from "./customer";
 
@@ -37,6 +40,11 @@ export async function applyPurchase(
     const expiresAtMs = expiresAfterDays === undefined ? null : nowMs + expiresAfterDays * DAY_MS;
     await saveGrant(ctx, account, { key: sessionId, feature, units, expiresAtMs }, ACTOR, nowMs);
     grant = await requireGrant(ctx, account._id, sessionId);
+  }
+  const sale = saleOf(purchase);
+  if (!isSameValue(grant.sale, sale)) {
+    await ctx.db.patch(grant._id, { sale });
+    await markChanged(ctx, account._id, [cycleAt(account, grant.createdAtMs).name]);
   }
   if (keptUnits !== grant.units) {
     await resizeGrant(ctx, (await ctx.db.get(account._id)) ?? account, grant, keptUnits, ACTOR, nowMs);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { sumByKey } from "../../../lib/business/totals.ts";
+import { sumByKey, withoutEmpty } from "../../../lib/business/totals.ts";
 import { DAY_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { screensOf } from "../../helpers/business.ts";
 import { openPriced } from "../../helpers/pricing.ts";
@@ -135,6 +135,9 @@ test.each(sized([3], [3, 11]))(
               : [[currency, total] as const],
           ),
         );
+        const fees = sumByKey(
+          owed.flatMap((each) => each.fees).map(({ currency, amount }) => [currency, amount]),
+        );
         const counts = {
           statements: owed.length,
           open: owed.filter(({ isOpen }) => isOpen).length,
@@ -143,7 +146,7 @@ test.each(sized([3], [3, 11]))(
         expect(
           months.find((each: { month: string }) => each.month === month),
           `${month}, step ${step}`,
-        ).toEqual(owed.length === 0 ? undefined : { month, charges, ...counts });
+        ).toEqual(owed.length === 0 ? undefined : { month, charges, ...counts, ...withoutEmpty({ fees }) });
         const listed = await product.listed(month);
         expect(sumByKey(listed.flatMap((row) => Object.entries<string>(row.charges)))).toEqual(charges);
         for (const { cycle } of listed) cycles.add(cycle.name);

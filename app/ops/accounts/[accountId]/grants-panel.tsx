@@ -3,6 +3,7 @@
 import { useMutation } from "convex/react";
 import type { FunctionReturnType } from "convex/server";
 import { type ReactNode, useState } from "react";
+import { formatMoney } from "../../../../lib/billing/money.ts";
 import { formatAmount, unitAfter } from "../../../../lib/shared/unit-text.ts";
 import { api } from "../../../../convex/_generated/api";
 import { Badge } from "../../../components/badge.tsx";
@@ -19,13 +20,31 @@ import { useUnitName } from "../customer-cells.tsx";
 
 type Grant = FunctionReturnType<typeof api.screensCustomers.grants>["grants"][number];
 
+function Origin({ grant: { key, sale, createdAtMs } }: { grant: Grant }): ReactNode {
+  return (
+    <>
+      {sale && (
+        <span className="block font-medium">
+          Pack for {formatMoney(sale.amount, sale.currency)}
+          {sale.netAmount !== sale.amount &&
+            `, ${formatMoney(sale.netAmount, sale.currency)} after refunds and disputes`}
+        </span>
+      )}
+      <code className="font-mono text-xs wrap-anywhere">{key}</code>
+      <span className="block text-xs text-muted">
+        {sale ? "Bought" : "Granted"} <Instant ms={createdAtMs} />
+      </span>
+    </>
+  );
+}
+
 /** `onRevoke` is null for a deleted customer or a read-only key. */
 function columnsOf(
   unitName: (feature: string) => string,
   onRevoke: ((grant: Grant) => void) | null,
 ): Column<Grant>[] {
   return [
-    { name: "Grant", cell: ({ key }) => <code className="font-mono text-xs wrap-anywhere">{key}</code> },
+    { name: "Grant", cell: (grant) => <Origin grant={grant} /> },
     {
       name: "Amount",
       isNumber: true,

@@ -1,0 +1,88 @@
+"use client";
+
+import Link from "next/link";
+import type { ReactNode } from "react";
+import { rounded } from "../../../lib/billing/money.ts";
+import { addAmounts, revenueByPlan, revenueOf } from "../../../lib/business/revenue.ts";
+import type { Amounts, Totals } from "../../../lib/business/totals.ts";
+import { linkClass } from "../../components/button.tsx";
+import { countOf, formatUnits } from "../../components/format.ts";
+import { Panel } from "../../components/panel.tsx";
+import { Charges, usePlanName } from "../accounts/customer-cells.tsx";
+
+const LIST = "flex flex-col divide-y divide-line text-sm";
+
+/** A twelfth of a yearly fee can have many decimals. */
+const inCents = (amounts: Amounts): Amounts =>
+  Object.fromEntries(
+    Object.entries(amounts).map(([currency, amount]) => [currency, rounded(amount, currency)]),
+  );
+
+export function RevenuePanels({ totals }: { totals: Totals }): ReactNode {
+  const planName = usePlanName();
+  const { fees, usage, packs, adjustments, total } = revenueOf(totals);
+  const plans = revenueByPlan(totals);
+  if (plans.length === 0 && Object.keys(total).length === 0) return null;
+  return (
+    <div className="grid gap-6 xl:grid-cols-2">
+      <Panel
+        id="revenue"
+        title="Revenue"
+        about="In current billing cycles, without taxes."
+        docs="dashboard#revenue"
+      >
+        <dl className={LIST}>
+          <Row name="Fees" amounts={fees} />
+          <Row name="Usage" amounts={usage} />
+          <Row name="Packs" note="after refunds and disputes" amounts={packs} />
+          {totals.adjustments && <Row name="Adjustments" amounts={adjustments} />}
+          <Row name="Total" amounts={total} />
+        </dl>
+      </Panel>
+      <Panel
+        id="recurring"
+        title="Monthly recurring revenue"
+        about="Each customer's own fee, before discounts."
+      >
+        <dl className={LIST}>
+          {plans.map(({ planKey, customers, trials, unknown, monthly }) => (
+            <Row
+              key={planKey}
+              name={
+                <Link
+                  href={`/ops/accounts?plan=${encodeURIComponent(planKey)}`}
+                  prefetch={false}
+                  className={linkClass}
+                >
+                  {planName(planKey)}
+                </Link>
+              }
+              note={[
+                countOf(customers, "customer"),
+                trials > 0 && `${formatUnits(trials)} in a trial`,
+                unknown > 0 && `${formatUnits(unknown)} with an unknown fee`,
+              ]
+                .filter(Boolean)
+                .join(", ")}
+              amounts={inCents(monthly)}
+            />
+          ))}
+          <Row name="Total" amounts={addAmounts(...plans.map(({ monthly }) => inCents(monthly)))} />
+        </dl>
+      </Panel>
+    </div>
+  );
+}
+
+function Row({ name, note, amounts }: { name: ReactNode; note?: string; amounts: Amounts }): ReactNode {
+  return (
+    <div className="flex justify-between gap-4 py-2 first:pt-0 last:pb-0 last:font-semibold">
+      <dt className="flex min-w-0 flex-wrap items-baseline gap-x-2 wrap-anywhere">
+        {name} <span className="text-xs text-muted">{note}</span>
+      </dt>
+      <dd className="text-right tabular-nums">
+        <Charges charges={amounts} />
+      </dd>
+    </div>
+  );
+}

@@ -1,0 +1,62 @@
+import { isAtProvider } from "../../../lib/billing/provider";
+import { planPart, type Recurring } from "../../../lib/business/revenue";
+import { type Amounts, sumByCurrency, type Totals, withoutEmpty } from "../../../lib/business/totals";
+import { monthlyFee } from "../../../lib/pricing/fees";
+import type { Doc } from "../../_generated/dataModel";
+import { planOf } from "../customers/customers";
+import { decidingSubscription } from "../customers/stripeRules";
+import { closedStatusOf } from "../records/customerIndex";
+import type { Statement } from "../statements/statement";
+import { currentSubscriberPrices } from "../terms/history";
+import type { AccountReader } from "../terms/reader";
+
+/** One customer's part of the revenue figures. */
+
+/** A pack counts in the cycle of its purchase, and so does its refund. */
+export async function revenuePartsOf(
+  reader: AccountReader,
+  { cycle, fees, adjustments }: Statement,
+): Promise<Partial<Totals>> {
+  const sales = (await checkoutGrants(reader)).flatMap(({ sale, createdAtMs }) =>
+    sale && createdAtMs >= cycle.startMs && createdAtMs < cycle.endMs
+      ? { ...sale, amount: sale.netAmount }
+      : [],
+  );
+  return withoutEmpty({
+    fees: sumByCurrency(fees),
+    adjustments: sumByCurrency(adjustments),
+    packs: sumByCurrency(sales),
+  });
+}
+
+/** Their keys are ids of Checkout Sessions. An index by date would be rewritten by every job that spends a grant. */
+async function checkoutGrants(reader: AccountReader): Promise<Doc<"grants">[]> {
+  const { ctx, account } = reader;
+  if (account.grantCounts === undefined) return [];
+  return await reader.once("checkout grants", () =>
+    ctx.db
+      .query("grants")
+      .withIndex("by_account_key", (q) => q.eq("accountId", account._id).gt("key", "cs_").lt("key", "cs_~"))
+      .collect(),
+  );
+}
+
+export async function planPartOf(reader: AccountReader): Promise<Amounts> {
+  const { ctx, account } = reader;
+  const planKey = closedStatusOf(account) === null ? await planOf(ctx, account) : null;
+  return planKey === null ? {} : planPart(planKey, await recurringOf(reader));
+}
+
+async function recurringOf(reader: AccountReader): Promise<Recurring> {
+  const { account } = reader;
+  if (isAtProvider(account)) return "unknown";
+  if (account.isTrial) return "trials";
+  const subscriber = await currentSubscriberPrices(reader);
+  if (subscriber === undefined && decidingSubscription(account)?.planKey === account.localPlanKey)
+    return "unknown";
+  const { fee, currency } = subscriber ?? (await reader.plan()) ?? {};
+  if (fee === null) return "unknown";
+  return currency === undefined
+    ? {}
+    : { [currency]: monthlyFee({ terms: { limits: {}, fee }, seats: account.seats ?? 1 }) };
+}

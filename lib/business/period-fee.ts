@@ -1,0 +1,16 @@
+import { type Infer, v } from "convex/values";
+import { rounded, times } from "../billing/money.ts";
+import { monthlyFee } from "../pricing/fees.ts";
+import type { SubscriberPrices } from "../pricing/subscriber.ts";
+
+/** What a subscription charges for all seats, every `months`. */
+export const periodFeeValidator = v.object({ amount: v.string(), currency: v.string(), months: v.number() });
+export type PeriodFee = Infer<typeof periodFeeValidator>;
+
+/** Null if it is unknown. */
+export function periodFeeOf(subscriber: SubscriberPrices | undefined, seats: number): PeriodFee | null {
+  if (!subscriber?.fee) return null;
+  const { fee, currency, feeMonths: months } = subscriber;
+  const monthly = monthlyFee({ terms: { limits: {}, fee }, seats });
+  return { amount: rounded(times(monthly, months), currency), currency, months };
+}
