@@ -49,7 +49,7 @@ test("an operator sees what a change costs, and undoes each mistake", async ({ p
     await openTab(page, "Statement");
     await press("Reverse");
     await confirm("Reverse", "$17.40", "20.00");
-    await expect(rowsOf(page, "Adjustments")).toHaveCount(2);
+    await expect(rowsOf(page, "Charges").filter({ hasText: "Adjustment of" })).toHaveCount(2);
 
     await press("Change plan");
     await press("Switch to Big");

@@ -54,8 +54,8 @@ test("a click on an imported link is priced on the statement and matches the pro
 
   await open(page, "Statement");
   await page.getByRole("button", { name: "Check now" }).click();
-  const line = rowsOf(page, "Usage charges");
-  await expect(line).toContainText(/Amount\$0\.001Projected.*Verified1 at/);
+  const line = rowsOf(page, "Charges");
+  await expect(line).toContainText(/Projected.*Verified1 at.*\$0\.001$/);
   await page.setViewportSize({ width: 390, height: 800 });
   expect(await scrollWidth(page)).toBeLessThanOrEqual(390);
   await line.getByRole("link", { name: "Clicks" }).click();

@@ -13,8 +13,9 @@ import { formatAmount } from "../../../lib/shared/unit-text.ts";
 import { Badge, type Tone } from "../../components/badge.tsx";
 import { linkClass } from "../../components/button.tsx";
 import { countOf, formatInstant, formatUnits } from "../../components/format.ts";
-import { type Column, Table } from "../../components/table.tsx";
 import { planName } from "../plan/plans.ts";
+import { InvoicedUsage } from "./invoiced-usage.tsx";
+import { type Item, ItemTable } from "./item-table.tsx";
 
 type Line = Statement["lines"][number];
 
@@ -98,29 +99,13 @@ function pricesOf({ unitPrice, tiers, packages, currency }: Line): ReactNode {
   ));
 }
 
-const UNBILLED: readonly Column<Line>[] = [
-  { name: "Included", isNumber: true, cell: (line) => formatUnits(line.includedUnits) },
-  { name: "Prepaid", isNumber: true, cell: (line) => formatUnits(line.prepaidUnits) },
-];
-
-const METER: Column<Line> = {
-  name: "Provider's meter",
-  cell: ({ reconciliation, providerUnits }) => {
-    const [name, tone] = VERDICTS[reconciliation];
-    return withNote(
-      <Badge tone={tone}>{name}</Badge>,
-      providerUnits !== null && `${formatUnits(providerUnits)} at the last check`,
-    );
-  },
-};
-
 interface Props {
   readonly statement: Statement;
   /** Whether features link to the signed-in customer's entries. */
   readonly hasLinks?: boolean;
-  /** Whether to show how each line compares with the billing provider. */
+  /** Whether to show how the usage compares with the billing provider. */
   readonly hasMeters?: boolean;
-  /** Without their own column, corrections are part of the units. */
+  /** Whether to name the corrections that are part of the units. */
   readonly hasCorrections?: boolean;
   /** False for a paused customer, whose usage does not continue. */
   readonly hasProjection?: boolean;
@@ -128,146 +113,99 @@ interface Props {
   readonly renderAction?: (adjustment: Adjustment) => ReactNode;
 }
 
-function columnsOf({
-  statement,
-  hasLinks = true,
-  hasMeters = true,
-  hasCorrections = true,
-  hasProjection = true,
-  nameOfPlan = planName,
-}: Props): Column<Line>[] {
-  const { cycle, isOpen, lines, amount, total } = statement;
-  // If the statement has a total, a line without a price adds nothing to it.
-  const money = (value: string | null, { currency }: Line): string =>
-    value === null && (total ?? amount) !== null ? "No charge" : moneyText(value, currency);
-  const projected: Column<Line> = {
-    name: "Projected",
-    isNumber: true,
-    cell: (line) => withNote(money(line.projectedAmount, line), countOf(line.projectedUnits, "unit")),
+function usageItem(line: Line, props: Props): Item {
+  const {
+    hasLinks = true,
+    hasMeters = true,
+    hasCorrections = true,
+    hasProjection = true,
+    nameOfPlan = planName,
+  } = props;
+  const { cycle, isOpen, amount, total } = props.statement;
+  const { feature, name, plan, includedUnits, prepaidUnits, correctionUnits, providerUnits } = line;
+  const isLocal = line.reconciliation === "kept_here";
+  // A line without a price adds nothing if the statement has a total, or if no provider could have a price for it.
+  const money = (value: string | null): string =>
+    value === null && (isLocal || (total ?? amount) !== null) ? "No charge" : moneyText(value, line.currency);
+  const [verdict, tone] = VERDICTS[line.reconciliation];
+  return {
+    name: hasLinks ? (
+      <Link
+        href={`/app/entries?cycle=${cycle.name}&feature=${feature}`}
+        prefetch={false}
+        className={linkClass}
+      >
+        {name}
+      </Link>
+    ) : (
+      name
+    ),
+    notes: [
+      plan !== null && `${nameOfPlan(plan)} plan`,
+      includedUnits + prepaidUnits !== 0 &&
+        [
+          `${formatUnits(line.units + includedUnits + prepaidUnits)} in total`,
+          includedUnits !== 0 && `${formatUnits(includedUnits)} included`,
+          prepaidUnits !== 0 && `${formatUnits(prepaidUnits)} prepaid`,
+        ]
+          .filter(Boolean)
+          .join(", "),
+      hasCorrections &&
+        correctionUnits !== 0 &&
+        `With corrections of ${countOf(correctionUnits, "unit")} (${money(line.correctionAmount)})`,
+      isOpen &&
+        hasProjection &&
+        !(isLocal && line.amount === null) &&
+        `Projected: ${countOf(line.projectedUnits, "unit")} (${money(line.projectedAmount)})`,
+    ],
+    extra: hasMeters && !isLocal && (
+      <>
+        Meter <Badge tone={tone}>{verdict}</Badge>
+        {providerUnits !== null && <span>{formatUnits(providerUnits)} at the last check</span>}
+      </>
+    ),
+    quantity: formatUnits(line.units),
+    price: pricesOf(line),
+    amount: money(line.amount),
   };
-  const corrections: Column<Line> = {
-    name: "Corrections",
-    isNumber: true,
-    cell: (line) =>
-      line.correctionUnits === 0
-        ? "None"
-        : withNote(formatUnits(line.correctionUnits), money(line.correctionAmount, line)),
+}
+
+function feeItem(fee: FeeLine, { statement, nameOfPlan = planName }: Props): Item {
+  const { plan, seats, currency, monthlyAmount, amount } = fee;
+  const isRise = statement.fees.find((each) => each.currency === currency) !== fee;
+  const isProrated = Number(rounded(monthlyAmount, currency)) !== Number(amount);
+  return {
+    name: `${isRise ? "Fee increase: " : ""}${nameOfPlan(plan)} plan${seats === null ? "" : `, ${countOf(seats, "seat")}`}`,
+    notes: [
+      `${isProrated ? "Prorated from" : "From"} ${formatInstant(fee.fromMs)}`,
+      fee.interval === "year" && "Billed yearly. Each month shows a twelfth",
+    ],
+    price: `${moneyText(monthlyAmount, currency)} a month`,
+    amount: moneyText(amount, currency),
   };
-  const charges: Column<Line>[] = [
-    { name: "Unit price", isNumber: true, cell: (line) => pricesOf(line) ?? money(null, line) },
-    {
-      name: "Amount",
-      isNumber: true,
-      cell: (line) => <span className="font-semibold">{money(line.amount, line)}</span>,
-    },
-    ...(isOpen && hasProjection ? [projected] : []),
-  ];
-  // No provider has a price for these lines either, so their amounts are absent and not unknown.
-  const isFree = lines.every((line) => line.amount === null && line.reconciliation === "kept_here");
-  const hasUnbilled = lines.some((line) => line.includedUnits !== 0 || line.prepaidUnits !== 0);
-  return [
-    {
-      name: "Feature",
-      cell: ({ feature, name, plan }) =>
-        withNote(
-          hasLinks ? (
-            <Link
-              href={`/app/entries?cycle=${cycle.name}&feature=${feature}`}
-              prefetch={false}
-              className={linkClass}
-            >
-              {name}
-            </Link>
-          ) : (
-            name
-          ),
-          plan !== null && `${nameOfPlan(plan)} plan`,
-        ),
-    },
-    ...(hasUnbilled ? UNBILLED : []),
-    {
-      name: hasUnbilled ? "Billable" : "Units used",
-      isNumber: true,
-      cell: (line) => formatUnits(line.units - (hasCorrections ? line.correctionUnits : 0)),
-    },
-    ...(hasCorrections ? [corrections] : []),
-    ...(isFree ? [] : charges),
-    ...(hasMeters ? [METER] : []),
-  ];
-}
-
-/** A narrow table does not label its first column, and a plan's name or a reason does not say what the row is. */
-function withLabel(label: string, value: string): ReactNode {
-  return (
-    <>
-      <span className="block text-xs text-muted @3xl:hidden">{label}</span>
-      <span className="wrap-anywhere">{value}</span>
-    </>
-  );
-}
-
-function feeColumns({ nameOfPlan = planName }: Props): Column<FeeLine>[] {
-  return [
-    {
-      name: "Fee",
-      cell: ({ plan, seats }) =>
-        withNote(withLabel("Fee", `${nameOfPlan(plan)} plan`), seats !== null && countOf(seats, "seat")),
-    },
-    { name: "From", cell: ({ fromMs }) => formatInstant(fromMs) },
-    { name: "Added per month", isNumber: true, cell: (fee) => moneyText(fee.monthlyAmount, fee.currency) },
-    {
-      name: "Amount",
-      isNumber: true,
-      cell: (fee) => <span className="font-semibold">{moneyText(fee.amount, fee.currency)}</span>,
-    },
-  ];
-}
-
-function adjustmentColumns({ renderAction }: Props): Column<Adjustment>[] {
-  return [
-    {
-      name: "Adjustment",
-      isWide: true,
-      cell: ({ reason }) => withLabel("Adjustment", reason),
-    },
-    { name: "Added", cell: ({ createdAtMs }) => formatInstant(createdAtMs) },
-    {
-      name: "Amount",
-      isNumber: true,
-      cell: ({ amount, currency }) => <span className="font-semibold">{moneyText(amount, currency)}</span>,
-    },
-    ...(renderAction ? [{ name: "Actions", isActions: true, cell: renderAction }] : []),
-  ];
 }
 
 export function StatementLines(props: Props): ReactNode {
-  const { fees, lines, adjustments } = props.statement;
+  const { statement, renderAction, hasMeters = true } = props;
+  const { fees, lines, adjustments, isOpen } = statement;
+  const items: Item[] = [
+    ...fees.map((fee) => feeItem(fee, props)),
+    ...lines.map((line) => usageItem(line, props)),
+    ...adjustments.map((adjustment) => ({
+      name: adjustment.reason,
+      notes: [`Adjustment of ${formatInstant(adjustment.createdAtMs)}`],
+      extra: renderAction?.(adjustment),
+      amount: moneyText(adjustment.amount, adjustment.currency),
+    })),
+  ];
   return (
     <>
-      {fees.length > 0 && (
-        <Table
-          label="Fees"
-          columns={feeColumns(props)}
-          rows={fees}
-          keyOf={(fee) => String(fees.indexOf(fee))}
-        />
+      {items.length === 0 ? (
+        <p className="text-sm text-muted">No usage in this cycle.</p>
+      ) : (
+        <ItemTable items={items} totalName={isOpen ? "Total so far" : "Total"} total={totalText(statement)} />
       )}
-      {lines.length > 0 && (
-        <Table
-          label="Usage charges"
-          columns={columnsOf(props)}
-          rows={lines}
-          keyOf={(line) => String(lines.indexOf(line))}
-        />
-      )}
-      {adjustments.length > 0 && (
-        <Table
-          label="Adjustments"
-          columns={adjustmentColumns(props)}
-          rows={adjustments}
-          keyOf={({ key }) => key}
-        />
-      )}
+      <InvoicedUsage statement={statement} hasComparison={hasMeters} />
     </>
   );
 }

@@ -5,10 +5,10 @@ import { type ReactNode, useMemo } from "react";
 import type { Statement } from "../../../convex/model/statements/statement.ts";
 import { isEmptyStatement } from "../../../lib/billing/statement.ts";
 import { DAY_MS } from "../../../lib/shared/durations.ts";
-import { noChargesText, StatementLines, totalText } from "../../app/statement/statement-lines.tsx";
+import { noChargesText, StatementLines } from "../../app/statement/statement-lines.tsx";
 import { Chart, type ChartData } from "../../components/chart.tsx";
 import { formatInstant } from "../../components/format.ts";
-import { Figure, Figures, Panel } from "../../components/panel.tsx";
+import { Panel } from "../../components/panel.tsx";
 import { Empty } from "../../components/states.tsx";
 import { NotRead } from "./not-read.tsx";
 import { usePortal } from "./use-portal.ts";
@@ -35,9 +35,7 @@ export function CycleHistory({
   if (read.kind !== "read") return <NotRead kind={read.kind} what="the statement" />;
   const statement = read.value;
   const hasFees = statement.fees.length > 0;
-  const title = hasFees || statement.adjustments.length > 0 ? "Total" : "Usage charges";
   const noCharges = noChargesText(statement, nameOfPlan);
-  const total = totalText(statement);
   const features = new Map(statement.lines.map(({ feature, name }) => [feature, name]));
   return (
     <>
@@ -51,11 +49,6 @@ export function CycleHistory({
         ) : (
           <>
             {noCharges !== null && <p className="text-sm">{noCharges}.</p>}
-            {total !== null && (
-              <Figures>
-                <Figure name={statement.isOpen ? `${title} so far` : title}>{total}</Figure>
-              </Figures>
-            )}
             <StatementLines
               statement={statement}
               hasLinks={false}

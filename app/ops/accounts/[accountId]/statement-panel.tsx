@@ -14,7 +14,7 @@ import {
 } from "../../../app/statement/statement-lines.tsx";
 import { formatInstant } from "../../../components/format.ts";
 import { FilterField } from "../../../components/list-controls.tsx";
-import { Figure, Figures, Panel } from "../../../components/panel.tsx";
+import { Panel } from "../../../components/panel.tsx";
 import { Loading } from "../../../components/states.tsx";
 import { useIsReadOnly } from "../../read-only.tsx";
 import { usePlanName } from "../customer-cells.tsx";
@@ -61,11 +61,11 @@ export function StatementPanel({
     >
       {statement === undefined ? (
         <Loading what="the statement" rows={1} />
-      ) : isEmptyStatement(statement) ? (
-        <p className="text-sm text-muted">No usage in this cycle.</p>
       ) : (
         <>
-          <Total statement={statement} isPaused={isPaused} nameOfPlan={planName} />
+          {!isEmptyStatement(statement) && (
+            <Remark statement={statement} isPaused={isPaused} nameOfPlan={planName} />
+          )}
           <StatementLines
             statement={statement}
             hasLinks={false}
@@ -89,7 +89,8 @@ export function StatementPanel({
   );
 }
 
-function Total({
+/** Why there is no total, or else the projection. */
+function Remark({
   statement,
   isPaused,
   nameOfPlan,
@@ -99,19 +100,16 @@ function Total({
   nameOfPlan: (planKey: string) => string;
 }): ReactNode {
   const total = totalText(statement);
-  const { currency, isOpen, fees, adjustments, projectedAmount } = statement;
+  const { currency, isOpen, lines, projectedAmount } = statement;
   if (total === null) {
-    const unknown = "There is no total, because some usage has no price";
+    const unknown = "There is no total, because a fee or price is unknown";
     return <p className="text-sm text-muted">{noChargesText(statement, nameOfPlan) ?? unknown}.</p>;
   }
+  if (!isOpen || isPaused || lines.length === 0 || statement.total === null || projectedAmount === null)
+    return null;
   return (
-    <Figures>
-      <Figure name={isOpen ? "Total so far" : "Total"}>{total}</Figure>
-      {isOpen && !isPaused && statement.total !== null && projectedAmount !== null && (
-        <Figure name={fees.length + adjustments.length > 0 ? "Projected usage" : "Projected"}>
-          {moneyText(projectedAmount, currency)}
-        </Figure>
-      )}
-    </Figures>
+    <p className="text-sm text-muted">
+      Projected usage by the end of the cycle: {moneyText(projectedAmount, currency)}.
+    </p>
   );
 }
