@@ -4,10 +4,13 @@ import { cycleAt, extraCyclesOf } from "../lib/billing/cycle";
 import { FEATURE_CLICKS } from "../lib/billing/features";
 import { isAtProvider } from "../lib/billing/provider";
 import { sellerValidator } from "../lib/business/hosted-page";
+import { amountsValidator, sumByKey } from "../lib/business/totals";
 import { overdueBlock } from "../lib/gate/overdue";
 import type { Doc } from "./_generated/dataModel";
 import type { QueryCtx } from "./_generated/server";
 import { accountQuery, requireCustomer, serviceQuery } from "./lib/functions";
+import { debtsOf } from "./model/providers/stripe/debts";
+import { hostedSubscription, hostedSubscriptionValidator } from "./model/subscriptions/hostedBilling";
 import { accountAt } from "./model/terms/nextPlan";
 import { accountSubject } from "./model/catalog/history";
 import { readHostedPage } from "./model/catalog/hostedPage";
@@ -16,6 +19,7 @@ import { readRate } from "./model/terms/rate";
 import { findLocalPlan, findPlanOf } from "./model/catalog/plans";
 import { listFeatures } from "./model/catalog/features";
 import { firstCycleOf } from "./model/statements/entrySearch";
+import { AccountReader } from "./model/terms/reader";
 import { clickUsage } from "./model/usage/clickUsage";
 import { featureUsageValidator, usageOfAllFeatures } from "./model/usage/featureUsage";
 import { afterArgs } from "./tables/validators";
@@ -39,6 +43,8 @@ export const usage = accountQuery({
       v.object({ sinceMs: v.number(), blocksAtMs: v.union(v.number(), v.null()), isBlocked: v.boolean() }),
       v.null(),
     ),
+    debt: amountsValidator,
+    subscription: v.optional(hostedSubscriptionValidator),
     plan: v.union(v.string(), v.null()),
     plans: v.array(v.object({ key: v.string(), name: v.string() })),
     currentCycle: v.string(),
@@ -65,6 +71,8 @@ export const usage = accountQuery({
       seller: { name: sellerName, logo, returnUrl },
       isPaused: (await readRate(ctx, account)) === 0,
       overdue: await overdueOf(ctx, account, nowMs),
+      debt: sumByKey((await debtsOf(ctx, account)).map((each) => [each.currency, each.amountRemaining])),
+      subscription: await hostedSubscription(new AccountReader(ctx, account, nowMs)),
       plan: plan?.key ?? null,
       plans: [plan, ...(await earlierPlans(ctx, account))].flatMap((each) =>
         each === null ? [] : { key: each.key, name: each.name },

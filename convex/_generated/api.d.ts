@@ -55,6 +55,7 @@ import type * as gateBatch from "../gateBatch.js";
 import type * as gateway from "../gateway.js";
 import type * as grants from "../grants.js";
 import type * as health from "../health.js";
+import type * as hosted_billing from "../hosted/billing.js";
 import type * as hosted_purchases from "../hosted/purchases.js";
 import type * as hosted_settings from "../hosted/settings.js";
 import type * as inbox from "../inbox.js";
@@ -122,6 +123,7 @@ import type * as model_dashboard_months from "../model/dashboard/months.js";
 import type * as model_dashboard_overview from "../model/dashboard/overview.js";
 import type * as model_dashboard_recentFees from "../model/dashboard/recentFees.js";
 import type * as model_dashboard_recompute from "../model/dashboard/recompute.js";
+import type * as model_dashboard_revenue from "../model/dashboard/revenue.js";
 import type * as model_dashboard_statementRollups from "../model/dashboard/statementRollups.js";
 import type * as model_gate_admission from "../model/gate/admission.js";
 import type * as model_gate_balanceCheck from "../model/gate/balanceCheck.js";
@@ -266,6 +268,7 @@ import type * as model_subscriptions_catchUp from "../model/subscriptions/catchU
 import type * as model_subscriptions_changes from "../model/subscriptions/changes.js";
 import type * as model_subscriptions_customer from "../model/subscriptions/customer.js";
 import type * as model_subscriptions_finish from "../model/subscriptions/finish.js";
+import type * as model_subscriptions_hostedBilling from "../model/subscriptions/hostedBilling.js";
 import type * as model_subscriptions_hostedPurchase from "../model/subscriptions/hostedPurchase.js";
 import type * as model_subscriptions_items from "../model/subscriptions/items.js";
 import type * as model_subscriptions_offers from "../model/subscriptions/offers.js";
@@ -397,6 +400,7 @@ declare const fullApi: ApiFromModules<{
   gateway: typeof gateway;
   grants: typeof grants;
   health: typeof health;
+  "hosted/billing": typeof hosted_billing;
   "hosted/purchases": typeof hosted_purchases;
   "hosted/settings": typeof hosted_settings;
   inbox: typeof inbox;
@@ -464,6 +468,7 @@ declare const fullApi: ApiFromModules<{
   "model/dashboard/overview": typeof model_dashboard_overview;
   "model/dashboard/recentFees": typeof model_dashboard_recentFees;
   "model/dashboard/recompute": typeof model_dashboard_recompute;
+  "model/dashboard/revenue": typeof model_dashboard_revenue;
   "model/dashboard/statementRollups": typeof model_dashboard_statementRollups;
   "model/gate/admission": typeof model_gate_admission;
   "model/gate/balanceCheck": typeof model_gate_balanceCheck;
@@ -608,6 +613,7 @@ declare const fullApi: ApiFromModules<{
   "model/subscriptions/changes": typeof model_subscriptions_changes;
   "model/subscriptions/customer": typeof model_subscriptions_customer;
   "model/subscriptions/finish": typeof model_subscriptions_finish;
+  "model/subscriptions/hostedBilling": typeof model_subscriptions_hostedBilling;
   "model/subscriptions/hostedPurchase": typeof model_subscriptions_hostedPurchase;
   "model/subscriptions/items": typeof model_subscriptions_items;
   "model/subscriptions/offers": typeof model_subscriptions_offers;

@@ -3,9 +3,11 @@ import { Stripe } from "stripe";
 import { cycleAt } from "../../lib/billing/cycle";
 import { owesHigherFee } from "../../lib/pricing/corrections";
 import { SEATS_MAX } from "../../lib/pricing/seats";
+import { subscriberPricesValidator } from "../../lib/pricing/subscriber";
 import { checkUnits } from "../../lib/shared/units";
+import { invoiceViewValidator } from "../../lib/stripe/invoices";
 import { readCustomerState } from "../../lib/stripe/reads";
-import { followsStripe, STRIPE_CUSTOMER_ID, stripeSettings } from "../../lib/stripe/settings";
+import { dashboardUrl, followsStripe, STRIPE_CUSTOMER_ID, stripeSettings } from "../../lib/stripe/settings";
 import { operatorAction, operatorMutation, operatorQuery, refuse } from "../lib/functions";
 import { findAccount } from "../lib/lookups";
 import { planValidator, viewPlan } from "../model/catalog/plans";
@@ -15,15 +17,16 @@ import {
   changedCustomerValidator,
 } from "../model/customers/changeEffects";
 import { customerArgs, customerValidator, saveCustomer, viewCustomer } from "../model/customers/customers";
-import { requireExternalId, requireOpenAccount } from "../model/customers/openAccount";
+import { requireAccount, requireExternalId, requireOpenAccount } from "../model/customers/openAccount";
 import { setPaused } from "../model/customers/pause";
 import { isCycleOfStripe } from "../model/customers/stripeRules";
+import { listInvoices } from "../model/invoices/store";
 import { recordAct } from "../model/records/auditLog";
 import { cancel, changedValidator, changePlan } from "../model/subscriptions/changes";
 import { withStripe } from "../model/subscriptions/refresh";
 import { loadBuyer } from "../model/subscriptions/selling";
 import { mayOweFees } from "../model/terms/fees";
-import { priceTimeline } from "../model/terms/history";
+import { currentSubscriberPrices, priceTimeline } from "../model/terms/history";
 import { AccountReader } from "../model/terms/reader";
 import { afterArgs } from "../tables/validators";
 
@@ -40,6 +43,9 @@ export const details = operatorQuery({
     customer: v.union(customerValidator, v.null()),
     /** As it applies to this customer, without edits that wait for its next cycle. */
     plan: v.union(planValidator, v.null()),
+    subscriber: v.optional(subscriberPricesValidator),
+    /** The root of Stripe's Dashboard, in the mode of the key. */
+    stripeUrl: v.string(),
     canLinkStripe: v.boolean(),
     canSell: v.boolean(),
     cycleEndMs: v.number(),
@@ -54,6 +60,8 @@ export const details = operatorQuery({
     return {
       customer: account?.externalId === undefined ? null : await viewCustomer(ctx, account, nowMs),
       plan: plan && viewPlan(plan),
+      subscriber: reader === null ? undefined : await currentSubscriberPrices(reader),
+      stripeUrl: dashboardUrl(process.env, ""),
       canLinkStripe: stripeSettings(process.env) !== null,
       canSell: followsStripe(process.env),
       cycleEndMs: cycleAt(account, nowMs).endMs,
@@ -63,6 +71,17 @@ export const details = operatorQuery({
         (await mayOweFees(reader)) &&
         owesHigherFee(await priceTimeline(reader, reader.cycle)),
     };
+  },
+});
+
+/** Each `url` is the invoice's page in Stripe's Dashboard. */
+export const invoices = operatorQuery({
+  allowReadOnly: true,
+  args: { accountId },
+  returns: v.array(invoiceViewValidator),
+  handler: async (ctx, args) => {
+    const all = await listInvoices(ctx, await requireAccount(ctx, args.accountId));
+    return all.map((invoice) => ({ ...invoice, url: dashboardUrl(process.env, `invoices/${invoice.id}`) }));
   },
 });
 
@@ -131,11 +150,16 @@ export const pause = operatorMutation({
 
 /** Authorizes a link to the hosted page, which the web server then signs. */
 export const recordUsageLink = operatorMutation({
-  args: { accountId, allowPurchases: v.boolean() },
+  args: { accountId, allowPurchases: v.boolean(), allowBilling: v.optional(v.boolean()) },
   returns: v.id("accounts"),
-  handler: async (ctx, { accountId: id, allowPurchases }) => {
+  handler: async (ctx, { accountId: id, allowPurchases, allowBilling = false }) => {
     const { _id } = await requireOpenAccount(ctx, id);
-    const act = { actor: ctx.actor, accountId: _id, details: { allowPurchases }, nowMs: Date.now() };
+    const act = {
+      actor: ctx.actor,
+      accountId: _id,
+      details: { allowPurchases, allowBilling },
+      nowMs: Date.now(),
+    };
     await recordAct(ctx, { ...act, action: "usage_link_created" });
     return _id;
   },

@@ -1739,6 +1739,10 @@ export interface Operations {
        * Lets anyone who has the link buy the upgrades and top-ups that are for sale in the dashboard's settings. An upgrade charges a subscriber's saved payment method
        */
       allowPurchases?: boolean;
+      /**
+       * Lets anyone who has the link open the customer's invoices, which show its address, and Stripe's billing portal, where they can change the payment method or cancel
+       */
+      allowBilling?: boolean;
     };
     output: {
       url: string;
@@ -1774,6 +1778,37 @@ export interface Operations {
        * Whether the link may buy
        */
       allowPurchases: boolean;
+      /**
+       * Whether the link may list invoices and open Stripe's billing portal
+       */
+      allowBilling: boolean;
+      /**
+       * Set for a Stripe subscriber
+       */
+      subscription?: {
+        /**
+         * Set during a trial
+         */
+        trialEndMs: number | null;
+        /**
+         * When a canceled subscription ends
+         */
+        cancelAtMs: number | null;
+        /**
+         * What Stripe charges for all seats every `months`, before discounts and taxes. Null if it is unknown, or a change is scheduled
+         */
+        fee: {
+          amount: string;
+          currency: string;
+          months: number;
+        } | null;
+      };
+      /**
+       * What is left to pay on overdue Stripe invoices, by currency
+       */
+      debt: {
+        [k: string]: string;
+      };
       /**
        * The job rate is 0, so new requests are refused
        */
@@ -2320,7 +2355,7 @@ export interface Operations {
           [k: string]: number;
         };
         /**
-         * For a subscription change: the prorated difference of the list prices, without taxes or discounts
+         * For a subscription change: the prorated difference from the subscription's fee, without taxes or discounts
          */
         estimatedCharge: string | null;
       }[];
@@ -2361,6 +2396,44 @@ export interface Operations {
        */
       outcome: "checkout" | "payment_required" | "changed" | "pending";
       url: string | null;
+    };
+  };
+  listPortalInvoices: {
+    input: {};
+    output: {
+      invoices: {
+        id: string;
+        number: string | null;
+        /**
+         * open, paid, uncollectible or void
+         */
+        status: string;
+        /**
+         * With discounts and taxes, in the main unit of the currency
+         */
+        total: string;
+        amountRemaining: string;
+        currency: string;
+        createdAtMs: number;
+        /**
+         * Stripe's page for viewing and paying it, which shows the customer's address
+         */
+        url: string | null;
+      }[];
+      /**
+       * The page of the oldest overdue invoice
+       */
+      overdueUrl: string | null;
+      /**
+       * Whether the customer is linked to Stripe, and so has a billing portal
+       */
+      canManage: boolean;
+    };
+  };
+  createPortalBillingSession: {
+    input: {};
+    output: {
+      url: string;
     };
   };
   putFeature: {
@@ -7756,6 +7829,8 @@ export const ROUTES = {
   getPortalStatement: ["GET", "/portal/statement"],
   listPortalOffers: ["GET", "/portal/offers"],
   createPortalPurchase: ["POST", "/portal/purchases"],
+  listPortalInvoices: ["GET", "/portal/invoices"],
+  createPortalBillingSession: ["POST", "/portal/billing-portal-sessions"],
   putFeature: ["PUT", "/features/{key}"],
   listFeatures: ["GET", "/features"],
   putPlan: ["PUT", "/plans/{key}"],

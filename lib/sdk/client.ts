@@ -50,7 +50,7 @@ export class Holdfast {
     list: (params: Params<"listCustomers"> = {}) => this.call("listCustomers", params),
     delete: (externalId: string, params?: RequestOptions) =>
       this.call("deleteCustomer", { ...params, externalId }),
-    /** A short-lived link to the customer's usage page. It is read-only unless `allowPurchases` is true. */
+    /** A short-lived link to the customer's usage page. It is read-only unless `allowPurchases` or `allowBilling` is true. */
     createPortalSession: (externalId: string, params?: Params<"createPortalSession">) =>
       this.call("createPortalSession", { ...params, externalId }),
   };

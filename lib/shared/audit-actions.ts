@@ -41,6 +41,7 @@ export const AUDIT_ACTIONS = [
   "pack_deleted",
   "hosted_page_saved",
   "purchase_started",
+  "billing_portal_requested",
   "usage_link_created",
   "usage_refunded",
   "statement_adjusted",

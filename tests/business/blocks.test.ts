@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { shortFigure, statusOf } from "../../app/billing/usage/status.ts";
+import { shortFigure, statusOf, subscriptionNotice } from "../../app/billing/usage/status.ts";
 import { blockOf } from "../../lib/business/blocks.ts";
 
 const STATE = {
@@ -51,5 +51,24 @@ test.each([
   ["flags-only", "good"],
 ])("the status without metered features, on the plan %s", (plan, tone) => {
   const seller = { name: null, logo: null, returnUrl: null };
-  expect(statusOf({ plan, features: [], isPaused: false, overdue: null, seller }, String).tone).toBe(tone);
+  expect(
+    statusOf(
+      { plan, features: [], isPaused: false, overdue: null, debt: {}, allowBilling: false, seller },
+      String,
+    ).tone,
+  ).toBe(tone);
 });
+
+test.each([
+  ["a renewal", null, null, /^null$/],
+  ["a trial", 7, null, /trial ends on 7.*\$200\.00 a year/],
+  ["a canceled trial", 7, 7, /^[^$]*ends on 7[^$]*$/],
+  ["a trial that is charged before the cancellation", 7, 9, /\$200\.00.*ends on 9/],
+  ["a cancellation", null, 9, /^[^$]*ends on 9[^$]*$/],
+])(
+  "the hosted page announces a charge only if one is coming: %s",
+  (_name, trialEndMs, cancelAtMs, expected) => {
+    const subscription = { trialEndMs, cancelAtMs, fee: { amount: "200", currency: "USD", months: 12 } };
+    expect(JSON.stringify(subscriptionNotice({ subscription }, String))).toMatch(expected);
+  },
+);

@@ -44,7 +44,7 @@ function choicesOf({ plans, packs, featureNames }: Offers, features: readonly Fe
         payment:
           estimatedCharge === null
             ? AT_CHECKOUT
-            : `Your saved payment method is charged now: about ${money(estimatedCharge)} for the rest of this period, by today's prices. Taxes, discounts, an older price of your plan and usage so far can change that amount.`,
+            : `Your saved payment method is charged now: about ${money(estimatedCharge)} for the rest of this period. Taxes and discounts can change that amount. Usage is billed separately.`,
         confirm: estimatedCharge === null ? "Continue to payment" : "Pay and upgrade",
       };
     }),

@@ -12,6 +12,7 @@ import { Notice } from "../../components/notice.tsx";
 import { ScreenHead } from "../../components/panel.tsx";
 import { SellerLogo } from "../../components/seller-logo.tsx";
 import { Loading } from "../../components/states.tsx";
+import { BillingPanel } from "./billing-panel.tsx";
 import { CycleHistory } from "./cycle-history.tsx";
 import { FeaturePanel } from "./feature-panel.tsx";
 import { NotRead } from "./not-read.tsx";
@@ -62,6 +63,7 @@ function CustomerUsage({ token }: { token: string }): ReactNode {
         <FeaturePanel key={feature.feature} usage={feature} />
       ))}
       {allowPurchases && <OffersPanel token={token} features={features} />}
+      {usage.value.allowBilling && <BillingPanel token={token} />}
       {earlier.length > 0 && (
         <SelectField
           label="Billing cycle"

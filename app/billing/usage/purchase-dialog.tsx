@@ -6,7 +6,7 @@ import { Button, buttonClass } from "../../components/button.tsx";
 import { Dialog, DialogActions } from "../../components/dialog.tsx";
 import { FormError } from "../../components/field.tsx";
 import { Notice } from "../../components/notice.tsx";
-import { leaveForCheckout, portalRequest, reloadPortal } from "./use-portal.ts";
+import { leaveForStripe, postPortal, reloadPortal } from "./use-portal.ts";
 
 /** An offer in the words of the page. */
 export interface Choice {
@@ -26,21 +26,6 @@ const RESULTS = {
   payment_required: ["warn", "The payment did not go through. Your plan changes once the invoice is paid"],
 } as const;
 
-/** Returns the result, or why there is none. */
-async function purchase(token: string, offerId: string, key: string): Promise<PurchaseResult | string> {
-  try {
-    const response = await portalRequest(token, "purchases", {
-      method: "POST",
-      body: JSON.stringify({ offerId, key }),
-    });
-    if (response.status === 401) return "This link has expired. Ask for a new one.";
-    const body: unknown = await response.json();
-    return response.ok ? (body as PurchaseResult) : (body as { detail: string }).detail;
-  } catch {
-    return "There was no response. Try again: you will not be charged twice.";
-  }
-}
-
 /** Shows the price, and buys on confirmation. Every try in one dialog has the same `purchaseKey`. */
 export function PurchaseDialog(props: {
   token: string;
@@ -54,11 +39,14 @@ export function PurchaseDialog(props: {
 
   async function onConfirm(): Promise<void> {
     setIsBusy(true);
-    const next = await purchase(token, choice.id, props.purchaseKey);
+    const next = await postPortal<PurchaseResult>(token, "purchases", {
+      offerId: choice.id,
+      key: props.purchaseKey,
+    });
     setIsBusy(false);
     setResult(next);
     if (typeof next !== "string" && next.outcome === "checkout" && next.url !== null)
-      leaveForCheckout(token, next.url);
+      leaveForStripe(token, next.url);
     else reloadPortal();
   }
 

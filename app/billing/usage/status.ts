@@ -1,6 +1,8 @@
+import { formatMoney } from "../../../lib/billing/money.ts";
 import { blockOf, type FeatureBlock, isOfMember } from "../../../lib/business/blocks.ts";
 import { describeCap } from "../../../lib/gate/refusal-text.ts";
 import type { PortalUsage } from "../../../lib/server/api/portal-routes.ts";
+import { feeText } from "../../components/fee-text.ts";
 
 export interface Status {
   readonly name: string;
@@ -10,6 +12,7 @@ export interface Status {
     readonly tone: "warn" | "bad";
     readonly title: string;
     readonly text: string;
+    readonly isDebt?: true;
   }[];
 }
 
@@ -17,7 +20,7 @@ type FormatTime = (instantMs: number) => string;
 
 /** The customer's access status, as the hosted page shows it. */
 export function statusOf(
-  usage: Pick<PortalUsage, "plan" | "isPaused" | "overdue" | "features" | "seller">,
+  usage: Pick<PortalUsage, "plan" | "isPaused" | "overdue" | "features" | "seller" | "debt" | "allowBilling">,
   formatTime: FormatTime,
 ): Status {
   const { plan, isPaused, overdue, features, seller } = usage;
@@ -32,16 +35,22 @@ export function statusOf(
     });
   if (overdue !== null) {
     const { sinceMs, blocksAtMs, isBlocked } = overdue;
+    const owed = Object.entries(usage.debt)
+      .map(([currency, amount]) => formatMoney(amount, currency))
+      .join(" and ");
     const next = isBlocked
       ? "New requests are refused until it is paid."
       : blocksAtMs === null
-        ? `Contact ${sellerName} to pay it.`
+        ? usage.allowBilling && owed !== ""
+          ? ""
+          : `Contact ${sellerName} to pay it.`
         : `Unless it is paid, new requests are refused from ${formatTime(blocksAtMs)}.`;
     const text = `It has been overdue since ${formatTime(sinceMs)}. ${next}`;
     found.push({
       name: "Payment overdue",
       tone: isBlocked ? "bad" : "warn",
-      title: "An invoice is overdue",
+      title: owed === "" ? "An invoice is overdue" : `A payment of ${owed} is overdue`,
+      isDebt: true,
       text,
     });
   }
@@ -65,6 +74,31 @@ export function statusOf(
   }
   const notices = found.toSorted((a, b) => Number(a.tone === "warn") - Number(b.tone === "warn"));
   return { name: notices[0]?.name ?? "Active", tone: notices[0]?.tone ?? "good", notices };
+}
+
+/** A trial with its coming charge, or a cancellation. Null for a subscription that simply renews. */
+export function subscriptionNotice(
+  { subscription }: Pick<PortalUsage, "subscription">,
+  formatTime: FormatTime,
+): { title: string; text: string } | null {
+  const { trialEndMs = null, cancelAtMs = null, fee = null } = subscription ?? {};
+  const ending = cancelAtMs === null ? null : `Your subscription ends on ${formatTime(cancelAtMs)}`;
+  if (trialEndMs !== null && trialEndMs < (cancelAtMs ?? Infinity)) {
+    const charge =
+      fee === null || Number(fee.amount) === 0
+        ? "Billing starts then."
+        : `You will then be charged ${feeText(fee)}, before usage, discounts and taxes.`;
+    return {
+      title: `Your trial ends on ${formatTime(trialEndMs)}`,
+      text: ending === null ? charge : `${charge} ${ending}.`,
+    };
+  }
+  if (ending === null) return null;
+  const text =
+    trialEndMs === null
+      ? "You keep your plan until then, and usage is billed as usual."
+      : "It ends before your first payment, so no fee will be charged.";
+  return { title: ending, text };
 }
 
 function reasonOf(block: FeatureBlock): string {

@@ -8,7 +8,8 @@ import { formatInstant } from "../../components/format.ts";
 import { Notice } from "../../components/notice.tsx";
 import { Figure, Figures } from "../../components/panel.tsx";
 import { Placeholder } from "../../components/states.tsx";
-import { statusOf } from "./status.ts";
+import { PayOverdue } from "./billing-panel.tsx";
+import { statusOf, subscriptionNotice } from "./status.ts";
 import { usePortal } from "./use-portal.ts";
 
 const COLORS = { good: "text-good", warn: "text-warn", bad: "text-bad" } as const;
@@ -23,6 +24,7 @@ export function Summary(props: {
   const read = usePortal<Statement>(props.token, "statement");
   const statement = read.kind === "read" ? read.value : null;
   const { name, tone, notices } = statusOf(usage, formatInstant);
+  const coming = subscriptionNotice(usage, formatInstant);
   return (
     <section
       aria-label="Summary"
@@ -45,10 +47,20 @@ export function Summary(props: {
         )}
       </Figures>
       {notices.map((notice) => (
-        <Notice key={notice.title} tone={notice.tone} title={notice.title}>
+        <Notice
+          key={notice.title}
+          tone={notice.tone}
+          title={notice.title}
+          next={notice.isDebt && usage.allowBilling ? <PayOverdue token={props.token} /> : undefined}
+        >
           {notice.text}
         </Notice>
       ))}
+      {coming !== null && (
+        <Notice tone="info" title={coming.title}>
+          {coming.text}
+        </Notice>
+      )}
     </section>
   );
 }

@@ -17,6 +17,7 @@ const RELOADS_AFTER_MS = [2000, 4000, 7000, 12_000, 20_000, 40_000];
 
 const checkoutState = (): string | null => new URLSearchParams(window.location.search).get("checkout");
 export const isBackFromPayment = (): boolean => checkoutState() === "done";
+const isBackFromBilling = (): boolean => new URLSearchParams(window.location.search).has("billing");
 
 /** Reads every part of the page again. */
 export const reloadPortal = (): void => void window.dispatchEvent(new Event(RELOAD));
@@ -30,8 +31,8 @@ function tabStorage(): Storage | null {
   }
 }
 
-/** Checkout's return URLs have no token, so it waits in this tab. */
-export function leaveForCheckout(token: string, url: string): void {
+/** Stripe's return URLs have no token, so it waits in this tab. */
+export function leaveForStripe(token: string, url: string): void {
   tabStorage()?.setItem(STORED_TOKEN, token);
   window.location.assign(url);
 }
@@ -44,7 +45,7 @@ function onHashChange(notify: () => void): () => void {
 function readFragment(): string {
   return (
     window.location.hash.slice(1) ||
-    (checkoutState() === null ? "" : (tabStorage()?.getItem(STORED_TOKEN) ?? ""))
+    (checkoutState() === null && !isBackFromBilling() ? "" : (tabStorage()?.getItem(STORED_TOKEN) ?? ""))
   );
 }
 
@@ -55,15 +56,34 @@ export function usePortalToken(): string | null {
   if (fragment !== null && fragment !== token && (token === null || fragment.startsWith("hf_")))
     setToken(fragment);
   useEffect(() => {
-    const timers = isBackFromPayment() ? RELOADS_AFTER_MS.map((ms) => setTimeout(reloadPortal, ms)) : [];
+    const timers =
+      isBackFromPayment() || isBackFromBilling()
+        ? RELOADS_AFTER_MS.map((ms) => setTimeout(reloadPortal, ms))
+        : [];
     return () => timers.forEach(clearTimeout);
   }, []);
   return token;
 }
 
-export function portalRequest(token: string, path: string, init: RequestInit): Promise<Response> {
+function portalRequest(token: string, path: string, init: RequestInit): Promise<Response> {
   const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
   return fetch(`/api/v1/portal/${path}`, { ...init, headers, credentials: "omit" });
+}
+
+/** Returns the response's body, or why there is none. */
+export async function postPortal<Value>(
+  token: string,
+  path: string,
+  fields?: object,
+): Promise<Value | string> {
+  try {
+    const response = await portalRequest(token, path, { method: "POST", body: JSON.stringify(fields) });
+    if (response.status === 401) return "This link has expired. Ask for a new one.";
+    const body: unknown = await response.json();
+    return response.ok ? (body as Value) : (body as { detail: string }).detail;
+  } catch {
+    return `There was no response. Try again${path === "purchases" ? ": you will not be charged twice" : ""}.`;
+  }
 }
 
 async function read<Value>(token: string, path: string, signal: AbortSignal): Promise<PortalRead<Value>> {

@@ -42,6 +42,7 @@ export const ACTIONS: Readonly<Record<AuditAction, string>> = {
   pack_deleted: "Pack deleted",
   hosted_page_saved: "Hosted page saved",
   purchase_started: "Purchase started",
+  billing_portal_requested: "Billing portal requested",
   usage_link_created: "Usage link created",
   statement_adjusted: "Statement adjusted",
   usage_refunded: "Usage refunded",

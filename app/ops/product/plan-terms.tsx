@@ -53,7 +53,7 @@ export function priceTexts({ prices = {}, currency, fee }: LocalPlan, unitName: 
   ];
 }
 
-function priceText(rule: PriceRule, currency: string, units: string): string {
+export function priceText(rule: PriceRule, currency: string, units: string): string {
   if (typeof rule !== "string") {
     return "perUnits" in rule
       ? `${formatMoney(rule.price, currency)} per started ${formatAmount(rule.perUnits, units)}`

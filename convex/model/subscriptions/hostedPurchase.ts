@@ -5,6 +5,7 @@ import { MINUTE_MS, SECOND_MS } from "../../../lib/shared/durations";
 import type { ContractError } from "../../../lib/shared/errors";
 import { offerId, offerPack, offerPlan } from "../../../lib/stripe/offers";
 import { internal } from "../../_generated/api";
+import type { Doc } from "../../_generated/dataModel";
 import { type ActionCtx, internalMutation } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { findHostedPurchase } from "../../lib/lookups";
@@ -39,6 +40,19 @@ function refuseForNow(message: string, retryAfterMs: number): never {
   throw new ConvexError({ code: "too_many_requests", message, retryAfterMs });
 }
 
+type Attempts = Pick<Doc<"hostedPurchases">, "windowStartMs" | "count">;
+
+/** Everything that a customer's links can ask of Stripe shares one limit. */
+export function countAttempt(last: Attempts | null, nowMs: number): Attempts {
+  const rate = decideRate(
+    { windowStartMs: 0, count: 0, ...last, limitPerMinute: ATTEMPTS_PER_MINUTE },
+    nowMs,
+  );
+  if (rate.kind === "closed")
+    refuseForNow("Too many attempts. Try again in a minute", rate.refusal.retryAfterMs);
+  return { windowStartMs: rate.after.windowStartMs, count: rate.after.count };
+}
+
 /** Returns the attempt to make, or the result of the last one if this repeats it. */
 export const begin = internalMutation({
   args: { accountId: v.string(), offerId: v.string(), key: v.string(), actor: v.string() },
@@ -58,14 +72,7 @@ export const begin = internalMutation({
     const { plans, packs } = await listOffers(ctx, account, nowMs);
     const offer =
       [...plans, ...packs].find((each) => each.id === wanted) ?? refuse("customer_conflict", OFFER_CHANGED);
-    const rate = decideRate(
-      { windowStartMs: 0, count: 0, ...last, limitPerMinute: ATTEMPTS_PER_MINUTE },
-      nowMs,
-    );
-    if (rate.kind === "closed")
-      refuseForNow("Too many purchase attempts. Try again in a minute", rate.refusal.retryAfterMs);
-
-    const { windowStartMs, count } = rate.after;
+    const { windowStartMs, count } = countAttempt(last, nowMs);
     const [plan, runningUntilMs] = ["plan" in offer ? offer.plan.key : undefined, nowMs + LEASE_MS];
     const row = { accountId, key, offerId: wanted, plan, runningUntilMs, windowStartMs, count };
     if (last !== null) await ctx.db.replace(last._id, row);

@@ -7,7 +7,7 @@ import { validate } from "./validate.ts";
 
 const { invoices, invoiceReader } = convexApi.billing;
 
-const invoiceList = z.object({
+export const invoiceList = z.object({
   invoices: z.array(
     z.object({
       id: z.string(),

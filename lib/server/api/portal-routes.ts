@@ -7,6 +7,7 @@ import { convexApi } from "../backend/convex-functions.ts";
 import { usage } from "./answer-schemas.ts";
 import { jsonResponse, problemResponse } from "./answers.ts";
 import { readPortalSession } from "./caller.ts";
+import { portalBillingRoutes } from "./portal-billing-routes.ts";
 import { purchaseRoutes } from "./purchase-routes.ts";
 import { externalIdSchema } from "./request-schemas.ts";
 import { type Route, route } from "./route.ts";
@@ -27,6 +28,23 @@ const portalUsage = z.object({
     })
     .describe("From the dashboard's settings"),
   allowPurchases: z.boolean().describe("Whether the link may buy"),
+  allowBilling: z.boolean().describe("Whether the link may list invoices and open Stripe's billing portal"),
+  subscription: z
+    .object({
+      trialEndMs: z.number().nullable().describe("Set during a trial"),
+      cancelAtMs: z.number().nullable().describe("When a canceled subscription ends"),
+      fee: z
+        .object({ amount: z.string(), currency: z.string(), months: z.number() })
+        .nullable()
+        .describe(
+          "What Stripe charges for all seats every `months`, before discounts and taxes. Null if it is unknown, or a change is scheduled",
+        ),
+    })
+    .optional()
+    .describe("Set for a Stripe subscriber"),
+  debt: z
+    .record(z.string(), z.string())
+    .describe("What is left to pay on overdue Stripe invoices, by currency"),
   isPaused: z.boolean().describe("The job rate is 0, so new requests are refused"),
   overdue: z
     .object({
@@ -89,6 +107,12 @@ export const portalRoutes: readonly Route[] = [
         .describe(
           "Lets anyone who has the link buy the upgrades and top-ups that are for sale in the dashboard's settings. An upgrade charges a subscriber's saved payment method",
         ),
+      allowBilling: z
+        .boolean()
+        .default(false)
+        .describe(
+          "Lets anyone who has the link open the customer's invoices, which show its address, and Stripe's billing portal, where they can change the payment method or cancel",
+        ),
     }),
     answers: {
       201: {
@@ -114,8 +138,11 @@ export const portalRoutes: readonly Route[] = [
           "This server has no pages. Start it with --standalone instead of --api-only.",
         );
       const expiresAtMs = deps.nowMs() + body.expiresInSeconds * SECOND_MS;
-      const { allowPurchases } = body;
-      return jsonResponse(await createPortalLink(deps, { accountId, expiresAtMs, allowPurchases }), 201);
+      const { allowPurchases, allowBilling } = body;
+      return jsonResponse(
+        await createPortalLink(deps, { accountId, expiresAtMs, allowPurchases, allowBilling }),
+        201,
+      );
     },
   }),
   route({
@@ -127,14 +154,14 @@ export const portalRoutes: readonly Route[] = [
     auth: "portal",
     answers: { 200: { description: "The customer's current usage", schema: portalUsage } },
     async handle({ backend, headers, deps }) {
-      const { allowPurchases = false } = readPortalSession(headers, deps);
+      const { allowPurchases = false, allowBilling = false } = readPortalSession(headers, deps);
       const { needsRefresh: _needsRefresh, ...found } = await askWithLimit(
         () => backend.query(convexApi.portal.usage, { afterMs: deps.nowMs() }),
         ({ needsRefresh }) => needsRefresh,
         () => backend.action(convexApi.limits.refreshForUsage, {}),
         deps,
       );
-      return jsonResponse({ ...found, allowPurchases });
+      return jsonResponse({ ...found, allowPurchases, allowBilling });
     },
   }),
   {
@@ -145,4 +172,5 @@ export const portalRoutes: readonly Route[] = [
   },
   forPortal("getStatement", { path: "/portal/statement", operationId: "getPortalStatement" }),
   ...purchaseRoutes,
+  ...portalBillingRoutes,
 ];

@@ -43,7 +43,7 @@ const offers = z.object({
         .string()
         .nullable()
         .describe(
-          "For a subscription change: the prorated difference of the list prices, without taxes or discounts",
+          "For a subscription change: the prorated difference from the subscription's fee, without taxes or discounts",
         ),
     }),
   ),

@@ -15,14 +15,14 @@ export type KeyOwners = (
 /** A revoked key can upload for this long. Its requests are refused at once, because every function checks the key. */
 const REMEMBER_MS = MINUTE_MS;
 const KEYS_MAX = 10_000;
-const PURCHASES_PATH = "/api/v1/portal/purchases";
+const PORTAL_POSTS = ["/api/v1/portal/purchases", "/api/v1/portal/billing-portal-sessions"];
 
 /** Remembers valid keys, so that verifying one before each upload does not double the database calls. */
 export function createKeyOwners(depsOf: () => ServerDeps): KeyOwners {
   const owners = new LRUCache<string, Promise<string | null>>({ max: KEYS_MAX, ttl: REMEMBER_MS });
   return (hash, { url, headers }) => {
-    // Only this server knows the tokens of hosted pages, and only this route takes a body from them.
-    if (url.includes(PURCHASES_PATH) && new URL(url).pathname === PURCHASES_PATH)
+    // Only this server knows the tokens of hosted pages, and only these routes take a body from them.
+    if (PORTAL_POSTS.some((path) => url.includes(path) && new URL(url).pathname === path))
       return Promise.resolve(readPortalSession(headers, depsOf()).accountId);
     const known = owners.get(hash);
     if (known !== undefined) return known;

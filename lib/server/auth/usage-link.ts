@@ -12,15 +12,19 @@ export async function handleUsageLink(request: PlainRequest, id: string, deps: S
   const accessToken = deps.readSessionToken(request);
   if (accessToken === null || !isOwnAct(request))
     return problemResponse("forbidden", "Sign in to the dashboard to create a link.");
-  const allowPurchases = new URL(request.url).searchParams.get("allowPurchases") === "true";
+  const query = new URL(request.url).searchParams;
+  const permissions = {
+    allowPurchases: query.get("allowPurchases") === "true",
+    allowBilling: query.get("allowBilling") === "true",
+  };
   try {
     const accountId = await deps.convex.mutation(
       convexApi.dashboard.customer.recordUsageLink,
-      { accountId: id, allowPurchases },
+      { accountId: id, ...permissions },
       { kind: "session", accessToken },
     );
     const expiresAtMs = deps.nowMs() + DAY_MS;
-    return jsonResponse(await createPortalLink(deps, { accountId, expiresAtMs, allowPurchases }), 201);
+    return jsonResponse(await createPortalLink(deps, { accountId, expiresAtMs, ...permissions }), 201);
   } catch (error) {
     return errorResponse(error, deps, { method: "POST", body: undefined, repeatAdvice: "Try again." });
   }

@@ -39,6 +39,7 @@ function rank({ operationId, method, tag }: (typeof routes)[number]) {
   // A subscription restarts the customer's cycle.
   if (tag === "Stripe" && method !== "DELETE") return operationId === "syncPlanToStripe" ? 0.4 : 0.5;
   if (operationId === "listPortalOffers" || operationId === "createPortalPurchase") return 0.45;
+  if (operationId === "listPortalInvoices" || operationId === "createPortalBillingSession") return 0.6;
   if (FIRST.includes(operationId)) return FIRST.indexOf(operationId) - FIRST.length;
   return LAST.includes(operationId) ? 2 + LAST.indexOf(operationId) : Number(method === "DELETE");
 }
@@ -130,6 +131,10 @@ test("every example of the API reference succeeds, and its sample has the fields
       return { PORTAL_TOKEN: new URL(url).hash.slice(1) };
     },
     createPortalPurchase: () => ({ OFFER_ID: responses["listPortalOffers"].packs[0].id }),
+    async listPortalInvoices() {
+      const { url } = await service("POST /customers/acme/portal-sessions", { allowBilling: true });
+      return { PORTAL_TOKEN: new URL(url).hash.slice(1) };
+    },
     rotateServiceKey: keyOf("createServiceKey"),
     revokeServiceKey: keyOf("rotateServiceKey"),
     revokeOperatorKey: () => ({ KEY_ID: responses["createOperatorKey"].operatorKey.id }),

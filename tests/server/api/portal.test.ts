@@ -1,11 +1,12 @@
 import { expect, test, vi } from "vitest";
+import { portalBillingRoutes } from "../../../lib/server/api/portal-billing-routes.ts";
 import { purchaseRoutes } from "../../../lib/server/api/purchase-routes.ts";
 import { routes } from "../../../lib/server/api/router.ts";
 import { DAY_MS, HOUR_MS } from "../../../lib/shared/durations.ts";
 import { OPERATOR, openProduct } from "../../helpers/product.ts";
 
 const PORTAL_ROUTES = routes
-  .filter((route) => route.auth === "portal" && !purchaseRoutes.includes(route))
+  .filter((route) => route.auth === "portal" && ![...purchaseRoutes, ...portalBillingRoutes].includes(route))
   .map(({ method, path }) => `${method} ${path}`);
 
 async function openPortal() {

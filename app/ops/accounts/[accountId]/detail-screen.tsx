@@ -25,6 +25,7 @@ import { DetailsColumn } from "./details-column.tsx";
 import { FeatureUsagePanel, UsagePanels } from "./feature-usage-panel.tsx";
 import { GrantCredits } from "./grant-credits.tsx";
 import { GrantsPanel } from "./grants-panel.tsx";
+import { InvoicesPanel } from "./invoices-panel.tsx";
 import { CreateKey, KeysPanel } from "./keys-panel.tsx";
 import { OverridesPanel } from "./overrides-panel.tsx";
 import { Refund } from "./refund.tsx";
@@ -72,12 +73,17 @@ export function DetailScreen({ accountId }: { accountId: string }): ReactNode {
     </>
   );
   const statement = (
-    <StatementPanel
-      accountId={accountId}
-      cycle={cycle}
-      extraCycles={account.extraCycles}
-      isPaused={isPaused}
-    />
+    <>
+      <StatementPanel
+        accountId={accountId}
+        cycle={cycle}
+        extraCycles={account.extraCycles}
+        isPaused={isPaused}
+      />
+      {details.canSell && details.customer?.stripeCustomerId !== undefined && (
+        <InvoicesPanel accountId={accountId} />
+      )}
+    </>
   );
   const credits = (
     <GrantsPanel accountId={accountId} changesAtMs={standing.changesAtMs} canRevoke={isOpen && !isReadOnly} />

@@ -4,6 +4,7 @@ import { useAction, useMutation } from "convex/react";
 import type { ReactNode } from "react";
 import { api } from "../../../../convex/_generated/api";
 import { isAtProvider } from "../../../../lib/billing/provider.ts";
+import { ExternalLink } from "../../../components/external-link.tsx";
 import { TextField } from "../../../components/field.tsx";
 import { FormDialog, formText } from "../../../components/form-dialog.tsx";
 import { countOf } from "../../../components/format.ts";
@@ -36,13 +37,17 @@ export function DetailsColumn(props: {
             (customer.subscription === undefined ? (
               <PlanDetails owesHigherFee={details.owesHigherFee} account={account} customer={customer} />
             ) : (
-              <SubscriptionDetails customer={customer} subscription={customer.subscription} plan={plan} />
+              <SubscriptionDetails
+                customer={customer}
+                subscription={customer.subscription}
+                details={details}
+              />
             ))}
           {customer !== null && (
             <CapsDetail accountId={account.id} ofPlan={plan?.caps ?? []} own={standing.overrides.caps} />
           )}
           <PauseDetail account={account} />
-          {isLocal && <StripeDetail customer={customer} canLink={details.canLinkStripe} />}
+          {isLocal && <StripeDetail customer={customer} details={details} />}
         </dl>
       )}
       <dl className={LIST}>
@@ -81,11 +86,11 @@ function PauseDetail({ account: { id, name, jobsPerMinute } }: { account: Accoun
   );
 }
 
-function StripeDetail({ customer, canLink }: { customer: Customer; canLink: boolean }): ReactNode {
+function StripeDetail({ customer, details }: { customer: Customer; details: Details }): ReactNode {
   const update = useMutation(api.dashboard.customer.update);
   const check = useAction(api.dashboard.customer.checkStripeCustomer);
   const { accountId, stripeCustomerId: linked, subscription } = customer;
-  if (linked === undefined && !canLink)
+  if (linked === undefined && !details.canLinkStripe)
     return <Detail name="Stripe customer">Stripe is not connected</Detail>;
   async function submit(form: FormData): Promise<null> {
     const id = linked === undefined ? formText(form, "id") : null;
@@ -122,7 +127,13 @@ function StripeDetail({ customer, canLink }: { customer: Customer; canLink: bool
   );
   return (
     <Detail name="Stripe customer" actions={actions}>
-      <Id text={linked ?? null} />
+      {linked === undefined ? (
+        <Id text={null} />
+      ) : (
+        <ExternalLink href={`${details.stripeUrl}customers/${linked}`}>
+          <Id text={linked} />
+        </ExternalLink>
+      )}
     </Detail>
   );
 }

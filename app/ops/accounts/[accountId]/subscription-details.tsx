@@ -5,26 +5,48 @@ import { type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
 import type { LocalPlan } from "../../../../convex/model/catalog/plans.ts";
 import { toScaled } from "../../../../lib/billing/money.ts";
+import { periodFeeOf } from "../../../../lib/business/period-fee.ts";
+import { ExternalLink } from "../../../components/external-link.tsx";
+import { feeText } from "../../../components/fee-text.ts";
 import { SelectField } from "../../../components/field.tsx";
 import { FormDialog, formText } from "../../../components/form-dialog.tsx";
 import { formatInstant, formatUnits } from "../../../components/format.ts";
 import { toast } from "../../../components/toast.tsx";
-import { priceTexts } from "../../product/plan-terms.tsx";
+import { priceText, priceTexts } from "../../product/plan-terms.tsx";
 import { useUnitName } from "../customer-cells.tsx";
-import type { Customer } from "./detail-screen.tsx";
+import type { Customer, Details } from "./detail-screen.tsx";
 import { Detail, DialogButton } from "./detail.tsx";
 import { NextPlan, SEATS_RULE, SeatsField, seatsIn } from "./plan-details.tsx";
 
 const hasSeatFee = (plan: LocalPlan | null | undefined): boolean =>
   plan?.fee?.perSeat === true && toScaled(plan.fee.amount) > 0n;
 
+function ownPriceTexts(
+  subscriber: Details["subscriber"],
+  seats: number,
+  unitName: (feature: string) => string,
+): string[] {
+  if (subscriber === undefined) return ["Prices not read from Stripe yet"];
+  const fee = periodFeeOf(subscriber, seats);
+  return [
+    fee === null ? "See Stripe for the fee" : feeText(fee),
+    ...Object.entries(subscriber.prices).map(([feature, rule]) =>
+      rule === null
+        ? `See Stripe for the price of ${unitName(feature)}`
+        : priceText(rule, subscriber.currency, unitName(feature)),
+    ),
+  ];
+}
+
 /** A subscriber's plan and seats, which change through its subscription at Stripe. */
 export function SubscriptionDetails(props: {
   customer: Customer;
   subscription: NonNullable<Customer["subscription"]>;
-  plan: LocalPlan | null;
+  details: Details;
 }): ReactNode {
-  const { customer, subscription, plan } = props;
+  const { customer, subscription } = props;
+  const { plan, subscriber, stripeUrl } = props.details;
+  const ownPrices = ownPriceTexts(subscriber, customer.seats, useUnitName());
   const { externalId } = customer;
   const change = useAction(api.dashboard.customer.changeSubscription);
   const cancel = useAction(api.dashboard.customer.cancelSubscription);
@@ -34,6 +56,7 @@ export function SubscriptionDetails(props: {
     const seats = form.has("seats") ? seatsIn(form) : 1;
     if (seats === null) return SEATS_RULE;
     const changed = await change({ externalId, plan: formText(form, "plan"), seats });
+    for (const { message } of changed.warnings) toast.kept("Check this change", message);
     if (changed.paymentUrl !== null)
       return `The payment did not succeed. The change applies once the customer pays ${changed.paymentUrl}`;
     toast.done(changed.customer.nextPlan === null ? "Subscription changed" : "Change scheduled");
@@ -49,7 +72,12 @@ export function SubscriptionDetails(props: {
           submitLabel="Change subscription"
           submit={submit}
         >
-          <ChangeFields current={plan} seats={customer.seats} isTrial={subscription.status === "trialing"} />
+          <ChangeFields
+            current={plan}
+            ownPrices={ownPrices}
+            seats={customer.seats}
+            isTrial={subscription.status === "trialing"}
+          />
         </FormDialog>
       )}
     </DialogButton>
@@ -59,6 +87,14 @@ export function SubscriptionDetails(props: {
       <Detail name="Plan" actions={changeButton("Change plan")}>
         {plan.name}{" "}
         <span className="text-muted">(Stripe subscription, {subscription.status.replace("_", " ")})</span>
+      </Detail>
+      <Detail name="Subscription">
+        {ownPrices.map((text) => (
+          <span key={text} className="block">
+            {text}
+          </span>
+        ))}
+        <ExternalLink href={`${stripeUrl}subscriptions/${subscription.id}`}>View in Stripe</ExternalLink>
       </Detail>
       <NextPlan
         customer={customer}
@@ -74,8 +110,11 @@ export function SubscriptionDetails(props: {
                 submit={() => cancel({ externalId })}
               >
                 <p className="text-sm text-muted">
-                  It ends on {formatInstant(subscription.periodEndMs)}. The customer then returns to the
-                  default plan.
+                  It ends{" "}
+                  {(subscriber?.feeMonths ?? 1) > 1
+                    ? "after the period that the fee has paid for"
+                    : `on ${formatInstant(subscription.periodEndMs)}`}
+                  . The customer then returns to the default plan.
                 </p>
               </FormDialog>
             )}
@@ -91,10 +130,12 @@ export function SubscriptionDetails(props: {
 
 function ChangeFields({
   current,
+  ownPrices,
   seats,
   isTrial,
 }: {
   current: LocalPlan;
+  ownPrices: readonly string[];
   seats: number;
   isTrial: boolean;
 }): ReactNode {
@@ -113,7 +154,7 @@ function ChangeFields({
         name="plan"
         value={key}
         onChange={({ target }) => setKey(target.value)}
-        hint={chosen && priceTexts(chosen, unitName).join(" · ")}
+        hint={chosen && (key === current.key ? ownPrices : priceTexts(chosen, unitName)).join(" · ")}
       >
         {plans.map((plan) => (
           <option key={plan.key} value={plan.key}>
@@ -126,7 +167,7 @@ function ChangeFields({
         {isTrial
           ? "During the trial, a change applies at once."
           : "Stripe charges the customer for a higher fee now, prorated. A lower fee starts when the period ends."}{" "}
-        This replaces any scheduled change or cancellation.
+        This replaces a scheduled change of plan. It also undoes a cancellation, unless you only remove seats.
       </p>
     </>
   );

@@ -11,11 +11,19 @@ import { Notice } from "../../../components/notice.tsx";
 import { toast } from "../../../components/toast.tsx";
 import { useKept } from "../../../components/use-kept.ts";
 
-async function createLink(accountId: string, allowPurchases: boolean): Promise<PortalLink> {
-  const response = await fetch(`/ops/accounts/${accountId}/usage-link?allowPurchases=${allowPurchases}`, {
-    method: "POST",
-    redirect: "error",
-  });
+type Permissions = Readonly<Record<"allowPurchases" | "allowBilling", boolean>>;
+
+async function createLink(
+  accountId: string,
+  { allowPurchases, allowBilling }: Permissions,
+): Promise<PortalLink> {
+  const response = await fetch(
+    `/ops/accounts/${accountId}/usage-link?allowPurchases=${allowPurchases}&allowBilling=${allowBilling}`,
+    {
+      method: "POST",
+      redirect: "error",
+    },
+  );
   if (response.ok) return (await response.json()) as PortalLink;
   const isProblem = response.headers.get("content-type")?.includes("json") === true;
   throw new Error(
@@ -35,16 +43,17 @@ async function copy(text: string): Promise<boolean> {
 
 /** Creates a link to the customer's hosted page. */
 export function UsageLink({ accountId, canBuy }: { accountId: string; canBuy: boolean }): ReactNode {
-  const [link, setLink] = useState<PortalLink & { isCopied: boolean; allowPurchases: boolean }>();
+  const [link, setLink] = useState<PortalLink & Permissions & { isCopied: boolean }>();
   const [isBusy, setIsBusy] = useState(false);
   const [allowPurchases, setAllowPurchases] = useState(false);
+  const [allowBilling, setAllowBilling] = useState(false);
   const shown = useKept(link);
 
   async function onCopy(): Promise<void> {
     setIsBusy(true);
     try {
-      const created = await createLink(accountId, allowPurchases);
-      setLink({ ...created, allowPurchases, isCopied: await copy(created.url) });
+      const created = await createLink(accountId, { allowPurchases, allowBilling });
+      setLink({ ...created, allowPurchases, allowBilling, isCopied: await copy(created.url) });
     } catch (error) {
       toast.failed("Could not create the link", (error as Error).message);
     } finally {
@@ -54,12 +63,19 @@ export function UsageLink({ accountId, canBuy }: { accountId: string; canBuy: bo
 
   return (
     <>
-      <div className="flex items-center gap-3">
+      <div className="flex flex-wrap items-center gap-3">
         {canBuy && (
           <CheckField
             label="Allow purchases"
             checked={allowPurchases}
             onChange={({ target }) => setAllowPurchases(target.checked)}
+          />
+        )}
+        {canBuy && (
+          <CheckField
+            label="Allow billing"
+            checked={allowBilling}
+            onChange={({ target }) => setAllowBilling(target.checked)}
           />
         )}
         <Button isBusy={isBusy} onClick={() => void onCopy()}>
@@ -71,7 +87,7 @@ export function UsageLink({ accountId, canBuy }: { accountId: string; canBuy: bo
           isOpen={link !== undefined}
           onClose={() => setLink(undefined)}
           title={shown.isCopied ? "Usage link copied" : "Usage link"}
-          description={`Anyone who has this link can see the customer's usage and statements${shown.allowPurchases ? ", and buy upgrades and top-ups for it," : ""} until ${formatInstant(shown.expiresAtMs)}.`}
+          description={`Anyone who has this link can see the customer's usage and statements${shown.allowPurchases ? ", and buy upgrades and top-ups for it," : ""} until ${formatInstant(shown.expiresAtMs)}.${shown.allowBilling ? " They can also open its invoices, change its payment method and cancel its subscription." : ""}`}
         >
           <code className="rounded-md bg-sunken p-3 font-mono text-xs break-all select-all">{shown.url}</code>
           {shown.warnings?.map(({ code, message }) => (

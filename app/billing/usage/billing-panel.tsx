@@ -1,0 +1,55 @@
+"use client";
+
+import { type ReactNode, useState } from "react";
+import type { PortalInvoices } from "../../../lib/server/api/portal-billing-routes.ts";
+import { Button } from "../../components/button.tsx";
+import { ExternalLink } from "../../components/external-link.tsx";
+import { FormError } from "../../components/field.tsx";
+import { InvoiceList } from "../../components/invoice-list.tsx";
+import { Panel } from "../../components/panel.tsx";
+import { NotRead } from "./not-read.tsx";
+import { leaveForStripe, postPortal, usePortal } from "./use-portal.ts";
+
+/** Invoices and Stripe's billing portal, for a link that allows billing. */
+export function BillingPanel({ token }: { token: string }): ReactNode {
+  const read = usePortal<PortalInvoices>(token, "invoices");
+  const [isBusy, setIsBusy] = useState(false);
+  const [error, setError] = useState<string | null>(null);
+  if (read.kind !== "read") return <NotRead kind={read.kind} what="the invoices" />;
+  const { invoices, canManage } = read.value;
+  if (!canManage && invoices.length === 0) return null;
+
+  async function manage(): Promise<void> {
+    setIsBusy(true);
+    setError(null);
+    const result = await postPortal<{ url: string }>(token, "billing-portal-sessions");
+    setIsBusy(false);
+    if (typeof result === "string") setError(result);
+    else leaveForStripe(token, result.url);
+  }
+
+  return (
+    <Panel
+      id="invoices"
+      title="Invoices"
+      about="With discounts and taxes."
+      aside={
+        canManage && (
+          <Button isBusy={isBusy} onClick={() => void manage()}>
+            Manage billing
+          </Button>
+        )
+      }
+    >
+      <FormError error={error} />
+      <InvoiceList invoices={invoices} />
+    </Panel>
+  );
+}
+
+/** The panel reports a failed read. */
+export function PayOverdue({ token }: { token: string }): ReactNode {
+  const read = usePortal<PortalInvoices>(token, "invoices");
+  const url = read.kind === "read" ? read.value.overdueUrl : null;
+  return url !== null && <ExternalLink href={url}>Pay the invoice</ExternalLink>;
+}

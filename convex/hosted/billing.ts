@@ -1,0 +1,23 @@
+import { v } from "convex/values";
+import { serverAction, serverQuery } from "../lib/functions";
+import {
+  hostedInvoices,
+  hostedInvoicesValidator,
+  openBillingPortal,
+} from "../model/subscriptions/hostedBilling";
+import { requireShopper } from "../model/subscriptions/offers";
+
+/** Billing on the hosted page. Only the web server calls these, after it has verified that the link allows it. */
+
+export const invoices = serverQuery({
+  args: { accountId: v.string() },
+  returns: hostedInvoicesValidator,
+  handler: async (ctx, { accountId }) => await hostedInvoices(ctx, await requireShopper(ctx, accountId)),
+});
+
+export const openPortal = serverAction({
+  args: { accountId: v.string(), returnUrl: v.string() },
+  returns: v.object({ url: v.string() }),
+  handler: (ctx, { accountId, returnUrl }): Promise<{ url: string }> =>
+    openBillingPortal(ctx, accountId, returnUrl),
+});
