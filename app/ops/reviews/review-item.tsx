@@ -3,12 +3,15 @@
 import type { ReactNode } from "react";
 import { Badge } from "../../components/badge.tsx";
 import { Button, ButtonLink } from "../../components/button.tsx";
+import { ExternalLink } from "../../components/external-link.tsx";
 import { formatUnits } from "../../components/format.ts";
 import { Ago, Instant } from "../../components/time.tsx";
 import { useUnitName } from "../accounts/customer-cells.tsx";
 import { Actor } from "../actor.tsx";
 import { OwnerLink } from "../owner-link.tsx";
+import { CheckInvoices } from "../stripe/check-invoices.tsx";
 import { summaryOf } from "./amounts.ts";
+import { splitStripeLink } from "./stripe-link.ts";
 import { type AnyDecision, DECISIONS, kindOf, type ReviewView } from "./words.ts";
 
 const METER_KINDS: readonly string[] = [
@@ -23,7 +26,7 @@ const METER_KINDS: readonly string[] = [
 /** One review: what it is, the evidence, and the decision or the way to it. */
 export function ReviewItem({ review, onDecide }: { review: ReviewView; onDecide: () => void }) {
   const { name, about } = kindOf(review.kind);
-  const summary = summaryOf(review, useUnitName());
+  const { text: summary, url } = splitStripeLink(review.kind, summaryOf(review, useUnitName()));
   const isOpen = review.status === "open";
   return (
     <li className="flex flex-col gap-3 py-5 first:pt-1 last:pb-1">
@@ -44,6 +47,9 @@ export function ReviewItem({ review, onDecide }: { review: ReviewView; onDecide:
         </div>
         <div className="flex flex-wrap gap-2">
           <Evidence review={review} />
+          {isOpen && review.kind === "stripe_invoice_differs" && review.accountId !== null && (
+            <CheckInvoices accountId={review.accountId} />
+          )}
           {isOpen && (
             <Button size="sm" look="primary" onClick={onDecide}>
               Resolve<span className="sr-only">: {summary}</span>
@@ -51,7 +57,9 @@ export function ReviewItem({ review, onDecide }: { review: ReviewView; onDecide:
           )}
         </div>
       </div>
-      <p className={`text-sm break-words ${review.difference === null ? "" : "font-medium"}`}>{summary}</p>
+      <p className={`text-sm break-words ${review.difference === null ? "" : "font-medium"}`}>
+        {summary} {url !== undefined && <ExternalLink href={url}>View in Stripe</ExternalLink>}
+      </p>
       {review.late !== null && (
         <dl className="grid grid-cols-2 gap-3 text-sm sm:flex sm:gap-8">
           <Fact name="Ledger">{formatUnits(review.late.ledgerUnits)}</Fact>

@@ -2,6 +2,7 @@
 
 import { ScreenHead } from "../../components/panel.tsx";
 import { AlertsPanel } from "./alerts-panel.tsx";
+import { CheckoutPanel } from "./checkout-panel.tsx";
 import { HostedPagePanel } from "./hosted-page-panel.tsx";
 import { OverduePanel } from "./overdue-panel.tsx";
 
@@ -13,6 +14,7 @@ export function SettingsScreen() {
         These settings apply to all accounts. Other options are environment variables.
       </ScreenHead>
       <HostedPagePanel />
+      <CheckoutPanel />
       <OverduePanel />
       <AlertsPanel />
     </>

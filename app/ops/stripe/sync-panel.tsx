@@ -63,7 +63,7 @@ export function SyncPanel(): ReactNode {
           if (replaces !== undefined && replaces.subscribers > 0)
             toast.kept(
               `${name} has a new price`,
-              `${replaces.priceId} still has ${countOf(replaces.subscribers, "subscriber")}. Move them in Stripe.`,
+              `${replaces.priceId} still has ${countOf(replaces.subscribers, "subscriber")}. To move them, run holdfast stripe-sync --move-subscribers.`,
             );
         }
       }
@@ -87,7 +87,7 @@ export function SyncPanel(): ReactNode {
     <Panel
       id="sync"
       title="Prices"
-      about="Syncing creates each plan's meters and prices in Stripe. Subscribers keep the prices that they have."
+      about="Syncing creates each plan's meters and prices in Stripe. Subscribers keep their prices, also on statements, until you move them."
       docs="stripe#prices"
       aside={
         <Button

@@ -51,7 +51,8 @@ export function FeeRiseDialog(props: {
           ` Only ${formatUnits(customers)} were checked. If the fee is per seat, others with more seats can owe more.`}
       </p>
       <p className="text-sm text-muted">
-        To leave open cycles as they are, cancel and apply this edit from the next cycle.
+        To leave open cycles as they are, cancel and apply this edit from the next cycle. Stripe subscribers
+        keep their fee until you move them.
       </p>
     </FormDialog>
   );
@@ -82,7 +83,8 @@ export function FeeCorrectionDialog(props: {
         Customers will owe <strong>{owed}</strong> for their time on this plan in the open cycle.
       </p>
       <p className="text-sm text-muted">
-        Raising the fee later does not undo this. Closed cycles do not change.
+        Raising the fee later does not undo this. Closed cycles and the fees of Stripe subscribers do not
+        change.
       </p>
     </FormDialog>
   );

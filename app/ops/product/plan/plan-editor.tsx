@@ -172,7 +172,7 @@ function PlanForm(props: {
         <Panel
           id="stripe"
           title="Stripe"
-          about="Syncing adds this plan's prices. List others to give their subscribers this plan."
+          about="Syncing adds this plan's prices. List others to give their subscribers this plan. After a price edit, subscribers keep their prices until you run holdfast stripe-sync --move-subscribers."
           docs="stripe#prices"
         >
           <TextField label="Stripe price IDs" placeholder="None" {...bindText(part, "stripePriceIds")} />

@@ -1,0 +1,76 @@
+"use client";
+
+import { useMutation, useQuery } from "convex/react";
+import { ConvexError } from "convex/values";
+import { type FormEvent, type ReactNode, useState } from "react";
+import { api } from "../../../convex/_generated/api";
+import type { CheckoutSettings } from "../../../lib/stripe/checkout-settings.ts";
+import { Button } from "../../components/button.tsx";
+import { CheckField } from "../../components/field.tsx";
+import { refusalMessage } from "../../components/form-dialog.tsx";
+import { Panel } from "../../components/panel.tsx";
+import { Loading } from "../../components/states.tsx";
+import { toast } from "../../components/toast.tsx";
+import { AdminOnly, useIsReadOnly } from "../read-only.tsx";
+
+const OPTIONS: readonly (readonly [keyof CheckoutSettings, label: string])[] = [
+  ["automaticTax", "Calculate tax automatically (set up Stripe Tax first)"],
+  ["collectTaxIds", "Collect tax IDs"],
+  ["allowPromotionCodes", "Allow promotion codes"],
+  ["invoicePacks", "Create an invoice for each pack"],
+];
+
+export function CheckoutPanel(): ReactNode {
+  const stored = useQuery(api.settings.get, {})?.checkout;
+  const save = useMutation(api.settings.save);
+  const isReadOnly = useIsReadOnly();
+  // Only edited options are sent, so another operator's change is kept.
+  const [edits, setEdits] = useState<Partial<CheckoutSettings>>({});
+  const [isBusy, setIsBusy] = useState(false);
+
+  async function submit(event: FormEvent): Promise<void> {
+    event.preventDefault();
+    setIsBusy(true);
+    try {
+      await save({ checkout: edits });
+      setEdits({});
+      toast.done("Checkout options saved");
+    } catch (error) {
+      toast.failed(
+        "Not saved",
+        error instanceof ConvexError ? refusalMessage(error) : "The request failed. Try again.",
+      );
+    }
+    setIsBusy(false);
+  }
+
+  return (
+    <Panel
+      id="checkout"
+      title="Stripe Checkout"
+      about="These apply to every new Checkout, from the API or the hosted page."
+      docs="stripe"
+    >
+      {stored === undefined ? (
+        <Loading what="the options" rows={4} />
+      ) : (
+        <form onSubmit={(event) => void submit(event)} className="flex flex-col items-start gap-4">
+          {OPTIONS.map(([key, label]) => (
+            <CheckField
+              key={key}
+              label={label}
+              checked={edits[key] ?? stored[key]}
+              disabled={isReadOnly || isBusy}
+              onChange={({ target }) => setEdits({ ...edits, [key]: target.checked })}
+            />
+          ))}
+          <AdminOnly>
+            <Button type="submit" look="primary" isBusy={isBusy}>
+              Save Checkout options
+            </Button>
+          </AdminOnly>
+        </form>
+      )}
+    </Panel>
+  );
+}
