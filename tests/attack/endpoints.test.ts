@@ -83,6 +83,10 @@ const VALUES: Record<string, unknown> = {
   deliveryId: "a".repeat(32),
   fromMs: Date.UTC(2026, 9, 9),
   untilMs: Date.UTC(2026, 9, 11),
+  dayMs: 0,
+  sha256: "a".repeat(64),
+  offset: 0,
+  lines: 1,
 };
 
 /** Fields that a rule across fields asks for, by operation. */
@@ -90,6 +94,7 @@ const ALSO: Readonly<Record<string, readonly string[]>> = {
   renewLease: ["fence"],
   putFeature: ["name"],
   createCheckoutSession: ["plan"],
+  setSettings: ["overdueBlockDays"],
 };
 
 /** The required fields of a schema. A field that nothing is known for is an error: a new one gets its line above. */
@@ -118,6 +123,8 @@ function pointedAt(route: Route, owner: Customer): Asked {
   const query = required(route.query, owner);
   const search = new URLSearchParams(Object.entries(query).map(([name, value]) => [name, String(value)]));
   const body = route.body === undefined ? null : required(route.body, owner, ALSO[route.operationId]);
+  // Here `lines` are the lines themselves, and not their number.
+  if (body !== null && route.operationId === "deleteArchivedRows") body["lines"] = ["{}"];
   return { path: search.size === 0 ? path : `${path}?${search}`, body };
 }
 

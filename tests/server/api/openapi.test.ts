@@ -4,6 +4,7 @@ import { describe, expect, test } from "vitest";
 import { PROBLEM_FIELDS } from "../../../lib/server/api/problem-schemas.ts";
 import { openApiDocument, routes } from "../../../lib/server/api/router.ts";
 import { makeProblem, PROBLEMS } from "../../../lib/shared/problem.ts";
+import { CHECKOUT_DEFAULTS } from "../../../lib/stripe/checkout-settings.ts";
 import { apiHarness, SERVER_SECRET } from "../helpers/api.ts";
 import {
   account,
@@ -116,7 +117,7 @@ test("every route but the description asks for a key, operator routes for the op
       path === "/openapi.json"
         ? []
         : /^\/(?:statements|accounts\/.*\/(?:statement|summary))$/.test(path) ||
-            /^(?:getPlan|listPlans|listPacks|putAdjustment)$/.test(operation.operationId)
+            /^(?:getPlan|listPlans|listPacks|listInvoices|putAdjustment)$/.test(operation.operationId)
           ? ["operatorKey", "serviceKey"]
           : isOperators
             ? ["operatorKey"]
@@ -203,8 +204,8 @@ const ANSWERS: Readonly<Record<string, unknown>> = {
   checkDrift: driftChecked,
   listDrift: driftPage,
   listAlerts: alertPage,
-  getSettings: { overdueBlockDays: null },
-  setSettings: { overdueBlockDays: 14 },
+  getSettings: { overdueBlockDays: null, checkout: CHECKOUT_DEFAULTS },
+  setSettings: { overdueBlockDays: 14, checkout: CHECKOUT_DEFAULTS },
   settleOverdue: { accountId: "a", wasOverdueSinceMs: 1 },
   getOpenApi: document,
 };
