@@ -61,8 +61,9 @@ export const operationTables = {
         isBeforeSwap: v.optional(v.literal(true)),
       }),
     ),
-    /** The time of the first row in `priceTerms` with the prices of a subscription. */
+    /** The time of the first row in `priceTerms` with the prices of a subscription, and the revision of the newest. */
     subscribedSinceMs: v.optional(v.number()),
+    subscriberRevision: v.optional(v.number()),
     /** The last subscription that stopped setting the plan, and the plan that it had. */
     endedSubscription: v.optional(
       v.object({

@@ -48,7 +48,7 @@ export const meterLineValidator = v.object({
   baseRevision: v.optional(v.number()),
   isPriceFixed: v.optional(v.boolean()),
   isWaived: v.optional(v.literal(true)),
-  isBeforeSwap: v.optional(v.literal(true)),
+  subscriberRevision: v.optional(v.number()),
   sinceMs: v.number(),
   parts: v.union(v.object(partsFields), v.null()),
   lateUnits: v.number(),

@@ -16,8 +16,8 @@ export interface LineKey {
   readonly isPriceFixed?: boolean;
   /** The units are free whatever the plan's price: the customer was on trial, or its subscription does not sell them. */
   readonly isWaived?: true;
-  /** The units were used after an upgrade was paid, and before its metered prices were set at Stripe. */
-  readonly isBeforeSwap?: true;
+  /** The revision of a Stripe subscriber's prices when the units were recorded, which decides what Stripe charges. */
+  readonly subscriberRevision?: number;
 }
 
 export interface MeterLine extends LineKey {
@@ -36,7 +36,7 @@ export const NO_LOCAL_PLAN: LineKey = { planKey: null, priceRevision: 0 };
 export type CountedLine = MeterLine & { readonly parts: Required<Parts> };
 
 export function newLine(
-  { planKey, priceRevision, baseRevision, isPriceFixed, isWaived, isBeforeSwap }: LineKey,
+  { planKey, priceRevision, baseRevision, isPriceFixed, isWaived, subscriberRevision }: LineKey,
   sinceMs: number,
   isOpen: boolean,
 ): MeterLine {
@@ -47,7 +47,7 @@ export function newLine(
     ...(baseRevision !== undefined && { baseRevision }),
     ...(isPriceFixed && { isPriceFixed }),
     ...(isWaived && { isWaived }),
-    ...(isBeforeSwap && { isBeforeSwap }),
+    ...(subscriberRevision !== undefined && { subscriberRevision }),
     sinceMs,
     parts,
     lateUnits: 0,
@@ -57,8 +57,8 @@ export function newLine(
 
 export function indexOfLine(lines: readonly LineKey[], key: LineKey): number {
   return lines.findIndex(
-    ({ planKey, priceRevision, baseRevision, isPriceFixed, isWaived, isBeforeSwap }) =>
-      isBeforeSwap === key.isBeforeSwap &&
+    ({ planKey, priceRevision, baseRevision, isPriceFixed, isWaived, subscriberRevision }) =>
+      subscriberRevision === key.subscriberRevision &&
       isWaived === key.isWaived &&
       planKey === key.planKey &&
       priceRevision === key.priceRevision &&

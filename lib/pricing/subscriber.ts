@@ -26,6 +26,8 @@ export type SubscriberPrices = Infer<typeof subscriberPricesValidator>;
 export interface SubscriberChange {
   readonly fromMs: number;
   readonly planKey: string | null;
+  /** Counts the changes of the plan or the metered prices, and not those of the fee. */
+  readonly revision?: number;
   readonly subscriber?: SubscriberPrices;
 }
 
@@ -61,27 +63,25 @@ export function withSubscriberFees(timeline: Timeline, changes: readonly Subscri
     });
 }
 
-/** Whether `subscriberPrice` gives some usage a later price than it had at the time. */
-export function isRepriced(changes: readonly SubscriberChange[]): boolean {
-  return changes.some(({ planKey, subscriber }) => {
-    const line = { planKey, isBeforeSwap: subscriber?.isBeforeSwap };
-    return Object.entries(subscriber?.prices ?? {}).some(
-      ([feature, rule]) => !isSameValue(rule, subscriberPrice(changes, line, feature)?.rule ?? null),
-    );
-  });
-}
-
-/** The last price that the subscription had for a line. Undefined if it had no item for the feature. */
+/**
+ * The price that the subscription had when a line's usage was recorded. Undefined if it had no item for the feature. Stripe
+ * counts tiers and packages anew whenever the item is replaced, and `item` differs between such spans.
+ */
 export function subscriberPrice(
   changes: readonly SubscriberChange[],
-  line: Pick<LineKey, "planKey" | "isBeforeSwap">,
+  { planKey, subscriberRevision = 0 }: LineKey,
   feature: string,
-): Price | null | undefined {
-  for (const { planKey, subscriber } of changes.toReversed()) {
-    if (planKey !== line.planKey || subscriber === undefined || subscriber.isBeforeSwap !== line.isBeforeSwap)
-      continue;
-    const rule = ownValue(subscriber.prices, feature);
-    if (rule !== undefined) return rule === null ? null : { rule, currency: subscriber.currency };
-  }
-  return undefined;
+): { price: Price | null; item: number } | undefined {
+  const ofPlan = changes.filter((change) => change.planKey === planKey);
+  // Usage between a renewal and its read already has the new period's prices.
+  const found = ofPlan.findLast(({ revision = 0 }) => revision <= subscriberRevision) ?? ofPlan[0];
+  const rule = ownValue(found?.subscriber?.prices, feature);
+  if (found?.subscriber === undefined || rule === undefined) return undefined;
+  const item = changes
+    .slice(0, changes.indexOf(found))
+    .findLastIndex(
+      (earlier) =>
+        earlier.planKey !== planKey || !isSameValue(ownValue(earlier.subscriber?.prices, feature), rule),
+    );
+  return { price: rule === null ? null : { rule, currency: found.subscriber.currency }, item };
 }

@@ -20,8 +20,6 @@ export interface Evidence {
   readonly expected: string | null;
   readonly expectedLines: number;
   readonly isOffCycle: boolean;
-  /** The subscription had two prices for one plan and feature. */
-  readonly isRepriced: boolean;
   /** When the customer's usage was sent to Stripe. */
   readonly links: readonly { readonly fromMs: number; readonly untilMs: number | null }[];
   readonly invoices: readonly Invoice[];
@@ -154,8 +152,6 @@ export function describeDifference(
   if (waiting !== undefined)
     return `${summary} ${waiting} still has usage of this cycle. Charge nothing until that is on a final invoice.`;
 
-  if (evidence.isRepriced)
-    return `${summary} A price of the subscription changed within the cycle, and the statement applies the last one to all of its plan's usage. Accept the difference if the invoices have all units. Otherwise invoice the missing units with the metadata ${CYCLE_MARK} = ${cycle.name}.`;
   const repriced = "usage may have been sent to Stripe after a change of its price";
   if (invoiced > expected)
     return `${summary} Another sender may use the meter, two prices may bill it, or ${repriced}. To return the difference, issue a credit note of ${rest} on the usage line.`;

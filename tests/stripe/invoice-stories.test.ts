@@ -33,6 +33,7 @@ async function runStories(seed: number) {
     "updateSeesRecentUsage",
     "replacedUsageHasWholePeriod",
     "replacedUsageIsProration",
+    "quantityCountsPackages",
   ] as const)
     if (!isPlain) stripe.readings[name] = random() < 0.5;
   const pass = async (ms: number) => {

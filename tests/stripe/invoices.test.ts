@@ -267,13 +267,3 @@ test("the review of a cancellation names the usage that an upgrade has already i
   await days(0);
   expect(await reviews()).toMatchObject([{ detail: expect.stringContaining("already invoiced $500.00") }]);
 });
-
-test("a return to a plan at a higher price does not advise charging that for earlier usage", async () => {
-  const { acme, use, edit, renew, reviews } = await openSubscriber();
-  await use(6000);
-  await edit("pro", { prices: { tokens: "0.02" } });
-  await acme.change({ plan: "team", seats: 2 });
-  await acme.change({ plan: "pro" });
-  await renew();
-  expect(await reviews()).toMatchObject([{ detail: expect.not.stringContaining("an item of $50.00") }]);
-});

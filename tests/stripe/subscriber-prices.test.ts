@@ -36,6 +36,22 @@ test.each([
   expect([await renew(), await kinds()]).toMatchObject([{ total, ...matching(usage) }, []]);
 });
 
+test.each([
+  ["a new price", "0.02", "30.00"],
+  ["a new package", { price: "10", perUnits: 5000 }, "20.00"],
+])("a subscriber that returns to a plan within a cycle starts %s", async (_, tokens, amount) => {
+  const { edit, use, acme, ok, renew, days } = await openSubscriber("team");
+  await edit("pro", { prices: { tokens: { price: "10", perUnits: 5000 } } });
+  await ok(acme.change({ plan: "pro" }));
+  await use(2000);
+  await days(1);
+  await ok(acme.change({ plan: "team", seats: 2 }));
+  await edit("pro", { prices: { tokens } });
+  await ok(acme.change({ plan: "pro" }));
+  await use(1000);
+  expect(await renew()).toMatchObject(matching(amount));
+});
+
 test("a customer that is unlinked has its plan's prices again", async () => {
   const { edit, acme, renew } = await openSubscriber();
   await edit("pro", RISE);

@@ -47,8 +47,13 @@ export async function recordSubscriberPrices(
   const { startMs } = cycleAt(account, isRenewed ? nowMs + SECOND_MS : nowMs);
   const sinceMs = isRenewed || !isSamePlan ? Math.min(nowMs, subscription.createdMs) : nowMs;
   const fromMs = Math.max(sinceMs, startMs, account.planChangedAtMs ?? 0, newest?.fromMs ?? 0);
-  await ctx.db.insert("priceTerms", { subject, fromMs, planKey: plan.key, subscriber });
-  if (newest === null) await ctx.db.patch(account._id, { subscribedSinceMs: fromMs });
+  const isRepriced = !isSamePlan || !isSameValue(newest.subscriber?.prices, subscriber.prices);
+  const revision = (account.subscriberRevision ?? 0) + Number(isRepriced);
+  await ctx.db.insert("priceTerms", { subject, fromMs, revision, planKey: plan.key, subscriber });
+  await ctx.db.patch(account._id, {
+    subscribedSinceMs: account.subscribedSinceMs ?? fromMs,
+    subscriberRevision: revision,
+  });
   if (Number(subscriber.fee?.amount ?? 0) > 0) {
     if (!account.hadFee) await ctx.db.patch(account._id, { hadFee: true });
     await watchFees(ctx, account._id, nowMs);

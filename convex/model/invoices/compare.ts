@@ -1,7 +1,6 @@
 import { v } from "convex/values";
 import type { Cycle } from "../../../lib/billing/cycle";
 import { rounded, sum, times } from "../../../lib/billing/money";
-import { isRepriced } from "../../../lib/pricing/subscriber";
 import { must } from "../../../lib/shared/assert";
 import {
   compareInvoices,
@@ -154,7 +153,6 @@ async function gather(
       expected: invoicing.expectedAmount,
       expectedLines: billed.filter(isLinked).length,
       isOffCycle: prices.some(({ isOffCycle }) => isOffCycle),
-      isRepriced: isRepriced(changes),
       links,
       invoices: (await invoicesSince(ctx, account._id, cycle.startMs)).map((each) => ({
         ...each,

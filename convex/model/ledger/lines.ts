@@ -38,7 +38,7 @@ export async function pricedLinesOf(reader: AccountReader, meter: Doc<"meters">)
 type Group = readonly [PricedLine, ...PricedLine[]];
 
 export function groupsOf(lines: readonly PricedLine[]): Group[] {
-  return [...groupBy(lines, ({ plan, price }) => `${plan} ${priceKey(price)}`).values()];
+  return [...groupBy(lines, ({ plan, price, item }) => `${plan} ${item} ${priceKey(price)}`).values()];
 }
 
 /** Null without a price. Tiers and packages count all of a plan's units that cost money, whatever edits divide them into lines. */
@@ -47,11 +47,14 @@ export function chargeOfGroup(
   group: Group,
   unitsOf: (each: Group) => number,
 ): ReturnType<typeof chargeFor> | null {
-  const [{ plan, price }] = group;
+  const [{ plan, price, item }] = group;
   const index = groups.indexOf(group);
   const count = (others: readonly Group[]): number =>
     others
-      .filter(([line]) => line.plan === plan && line.price !== null && !isZeroPrice(line.price.rule))
+      .filter(
+        ([line]) =>
+          line.plan === plan && line.item === item && line.price !== null && !isZeroPrice(line.price.rule),
+      )
       .reduce((units, each) => units + Math.max(0, unitsOf(each)), 0);
   const [beforeUnits, afterUnits] = [count(groups.slice(0, index)), count(groups.slice(index + 1))];
   return price && chargeFor(price.rule, { beforeUnits, units: unitsOf(group), afterUnits });

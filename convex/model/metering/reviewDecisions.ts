@@ -151,8 +151,15 @@ async function openCurrentLine(
     const cause = "This usage is no longer sent to its provider, so it cannot be carried over";
     refuse("invalid", `${cause}. Write it off or accept the review`);
   }
-  const { planKey, priceRevision, baseRevision, isWaived } = terms;
-  const line = { planKey, priceRevision, baseRevision, isWaived, isPriceFixed: planKey !== null };
+  const { planKey, priceRevision, baseRevision, isWaived, subscriberRevision } = terms;
+  const line = {
+    planKey,
+    priceRevision,
+    baseRevision,
+    isWaived,
+    subscriberRevision,
+    isPriceFixed: planKey !== null,
+  };
   const { price } = await priceOfLine(reader, meter, line);
   return { meterId: meter._id, line, price, ledgerUnits: await ledgerUnitsOf(ctx, meter._id) };
 }

@@ -15,6 +15,8 @@ export interface LinePrice {
   readonly price: Price | null;
   /** There was no local plan, one without any prices, or the units are waived. */
   readonly isFree: boolean;
+  /** Of a subscriber: lines count their tiers and packages together only if this is the same. */
+  readonly item?: number;
 }
 
 /** The price of a meter's line. Edits reprice it until its cycle or agreement ends, or the customer is deleted. */
@@ -38,8 +40,8 @@ export async function priceOfLine(
   const cycle = { name: meter.cycle, startMs: meter.cycleStartMs, endMs: cycleEndMs };
   if (agreement?.provider === "stripe" && !line.isWaived) {
     const changes = inForce(await subscriberChanges(reader, cycle), agreement.fromMs, endMs);
-    const price = subscriberPrice(changes, line, feature);
-    if (price !== undefined) return { plan: planKey, price, isFree: false };
+    const found = subscriberPrice(changes, line, feature);
+    if (found !== undefined) return { plan: planKey, ...found, isFree: false };
   }
   const revisions = await priceRows(reader, planKey, cycle);
   const base =

@@ -104,7 +104,7 @@ export async function readTerms(
     priceRevision,
     baseRevision: plan?.baseRevision,
     isWaived,
-    isBeforeSwap: planKey === account.localPlanKey ? account.stripeSubscription?.isBeforeSwap : undefined,
+    subscriberRevision: account.subscriberRevision,
     isCurrent:
       isTrial === account.isTrial &&
       planKey === (current?.key ?? null) &&
