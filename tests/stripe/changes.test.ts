@@ -213,3 +213,16 @@ test("an upgrade's usage prices wait for a report that is in progress", async ()
   await days(0);
   expect([prices(), await renew()]).toMatchObject([["0.5", "20000"], matching("50.00")]);
 });
+
+test("usage in a subscription's first minute keeps its price through an upgrade", async () => {
+  const { signUp, deliver, tick, days } = await openStripeShop();
+  const acme = await signUp();
+  await acme.subscribe("pro");
+  await deliver();
+  await acme.use(2000);
+  expect((await acme.change({ plan: "team", seats: 2 })).status).toBe(503);
+  expect((await acme.change({ plan: "max" })).customer.plan).toBe("max");
+  await tick(MINUTE_MS);
+  await days(32);
+  expect(await acme.statement("2026-10")).toMatchObject(matching("10.00"));
+});

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { cyclesBetween } from "../../lib/business/months.ts";
-import { DAY_MS, HOUR_MS } from "../../lib/shared/durations.ts";
+import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
 import type { Subscription } from "../../lib/stripe-emulator/objects.ts";
 import { seededRandom } from "../helpers/random-values.ts";
 import { sized } from "../helpers/size.ts";
@@ -91,6 +91,8 @@ async function runStories(seed: number) {
     await pass(0);
     await shop.report();
     await pass(Math.ceil(random() * 12) * DAY_MS + HOUR_MS);
+    // A trial's end is read only after the clock has jumped. changes.test.ts covers the minute after that.
+    await pass(MINUTE_MS);
   }
   for (const days of [20, 20, 6]) await pass(days * DAY_MS);
 

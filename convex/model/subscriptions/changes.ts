@@ -25,7 +25,7 @@ import { internal } from "../../_generated/api";
 import { refuse } from "../../lib/functions";
 import type { LocalPlan } from "../catalog/plans";
 import { customerValidator } from "../customers/customers";
-import { reportOne } from "../metering/reportRun";
+import { flushUsage } from "./finish";
 import { checkSeats, itemsFor } from "./items";
 import type { Buyer } from "./requests";
 import { type Ctx, refreshed, type Wanted } from "./selling";
@@ -46,7 +46,7 @@ export const changedValidator = v.object({
 });
 export type Changed = Infer<typeof changedValidator>;
 
-interface Current {
+export interface Current {
   readonly buyer: Buyer;
   readonly plan: LocalPlan;
   readonly subscription: Stripe.Subscription;
@@ -180,16 +180,13 @@ async function switchPlan(
       "customer_conflict",
       `${subscription.id} is in Stripe's classic billing mode, where this change would drop its usage so far from the invoice. First move it to flexible mode with subscriptions.migrate, which cannot be undone`,
     );
+  if (isPaying && rise === 0) await flushUsage(ctx, buyer.accountId);
   return await keepingMove(ctx, current, async () => {
     // Before the change, because a payment that needs authentication applies it later.
     await resume(stripe, subscription);
     if (isPaying && rise > 0) return await raiseFee(stripe, change, to.key);
     if (isPaying && rise < 0) await changeAtPeriodEnd(stripe, change);
-    else {
-      // Stripe prices an event by the time that it is sent.
-      await reportOne(ctx, buyer.accountId);
-      await swapItems(stripe, change);
-    }
+    else await swapItems(stripe, change);
     return null;
   });
 }

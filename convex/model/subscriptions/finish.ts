@@ -8,6 +8,7 @@ import { withSeats } from "../../../lib/stripe/schedules";
 import { UPGRADE_MARK } from "../../../lib/stripe/subscriptions";
 import { internal } from "../../_generated/api";
 import type { ActionCtx } from "../../_generated/server";
+import { refuse } from "../../lib/functions";
 import { reportOne } from "../metering/reportRun";
 import type { Unfinished } from "./unfinished";
 
@@ -17,7 +18,7 @@ export async function finishChange(
   stripe: Stripe,
   { accountId, subscriptionId, planKey, seats, move }: Unfinished,
 ): Promise<void> {
-  const { requests, unfinished } = internal.model.subscriptions;
+  const { requests } = internal.model.subscriptions;
   const { plans, features } = await ctx.runQuery(requests.catalog, {});
   const plan = must(
     plans.find(({ key }) => key === planKey),
@@ -46,10 +47,18 @@ export async function finishChange(
   const items = itemsOf(plan, prices, seats);
   const subscription = await retrieve();
   if (subscription.metadata[UPGRADE_MARK] !== planKey) return;
-  // Stripe prices an event by the time that it is sent, so usage at the old prices must arrive first.
-  await reportOne(ctx, accountId);
-  const error: string | null = await ctx.runQuery(unfinished.reportError, { accountId, nowMs: Date.now() });
-  if (error !== null) throw new Error(`The upgrade waits for usage that could not be reported: ${error}`);
+  await flushUsage(ctx, accountId);
   const listedIds = plans.flatMap(({ stripePriceIds = [] }) => stripePriceIds);
   await swapItems(stripe, partOf(changeTo(subscription, items, listedIds), "usage"));
+}
+
+/** Stripe prices an event by the time that it is sent, so the usage at the old prices must arrive before they are replaced. */
+export async function flushUsage(ctx: ActionCtx, accountId: Unfinished["accountId"]): Promise<void> {
+  await reportOne(ctx, accountId);
+  const error: string | null = await ctx.runQuery(internal.model.subscriptions.unfinished.reportError, {
+    accountId,
+    nowMs: Date.now(),
+  });
+  if (error !== null)
+    refuse("unavailable", `The prices cannot change until the usage so far is reported: ${error}`);
 }

@@ -1,5 +1,6 @@
 import { type Infer, v } from "convex/values";
 import { MINUTE_MS } from "../../../lib/shared/durations";
+import { timestampIn } from "../../../lib/stripe/span";
 import {
   displacedMoveValidator,
   itemValidator,
@@ -11,7 +12,7 @@ import type { Doc } from "../../_generated/dataModel";
 import { internalMutation, internalQuery, type MutationCtx } from "../../_generated/server";
 import { listPlans } from "../catalog/plans";
 import { metersOfAccount } from "../ledger/meterState";
-import { findOutbox } from "../providers/stripe/destination";
+import { findStripeMeter } from "../providers/stripe/outbox";
 import { openReview } from "../records/reviews";
 import { saveReads } from "./readState";
 
@@ -71,15 +72,19 @@ export const displaceMove = internalMutation({
   },
 });
 
-/** Why the customer's usage is not reaching Stripe, or null. */
+/** Why Stripe would give the customer's usage so far a new price, or null. */
 export const reportError = internalQuery({
   args: { accountId: v.id("accounts"), nowMs: v.number() },
   returns: v.union(v.string(), v.null()),
   handler: async (ctx, { accountId, nowMs }): Promise<string | null> => {
-    for (const { _id, cycleEndMs } of await metersOfAccount(ctx, accountId)) {
-      const outbox = cycleEndMs > nowMs ? (await findOutbox(ctx, _id))?.state : undefined;
-      if (outbox?.error) return outbox.error;
-      if (outbox?.pending) return "Stripe has not confirmed an earlier report yet";
+    for (const meter of await metersOfAccount(ctx, accountId)) {
+      const stripe = meter.cycleEndMs > nowMs ? await findStripeMeter(ctx, meter) : null;
+      if (stripe === null) continue;
+      const { outbox, to } = stripe;
+      if (outbox.error) return outbox.error;
+      if (outbox.pending) return "Stripe has not confirmed an earlier report yet";
+      if (outbox.acceptedUnits > 0 && timestampIn(to.span, nowMs) > nowMs)
+        return "usage from the first minute of a cycle is dated at the end of that minute";
     }
     return null;
   },
