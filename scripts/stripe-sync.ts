@@ -27,15 +27,21 @@ await runCommand("stripe-sync", USAGE, OPTIONS, async (options) => {
       path: "/plans",
       token,
     });
+    const sold: string[] = [];
     for (const { key } of plans) {
       const call = { method: "POST", path: `/plans/${key}/stripe-sync`, token, body: { dryRun } } as const;
       const synced: SyncResult = await mustCall(client, call);
       console.log(reportOf(key, synced));
-      if (!options["move-subscribers"] || synced.prices.length === 0) continue;
+      if (synced.prices.length > 0) sold.push(key);
+    }
+    // After all plans, because a scheduled downgrade needs the prices of another one.
+    for (const key of options["move-subscribers"] ? sold : []) {
+      console.log(`subscribers of ${key}`);
       const counts = { scheduled: 0, current: 0, skipped: 0 };
       for (let cursor: string | null | undefined; cursor !== null;) {
         const page: MovedPage = await mustCall(client, {
-          ...call,
+          method: "POST",
+          token,
           path: `/plans/${key}/move-subscribers`,
           body: { dryRun, cursor },
         });
@@ -45,9 +51,7 @@ await runCommand("stripe-sync", USAGE, OPTIONS, async (options) => {
         }
         ({ cursor } = page);
       }
-      console.log(
-        `  subscribers: ${counts.scheduled} scheduled, ${counts.current} current, ${counts.skipped} skipped`,
-      );
+      console.log(`  ${counts.scheduled} scheduled, ${counts.current} current, ${counts.skipped} skipped`);
     }
     if (plans.length === 0) console.log("There are no plans. Create them with holdfast push.");
     if (dryRun) console.log("Dry run: nothing was changed.");

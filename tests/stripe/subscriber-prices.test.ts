@@ -214,3 +214,22 @@ test("usage is free for a subscriber while its plan lists the price 0", async ()
   await use(500);
   expect([await renew(), await kinds()]).toMatchObject([{ total: "35.00", ...matching("15.00") }, []]);
 });
+
+test.each([
+  ["a scheduled downgrade", "max", {}, {}],
+  ["a removed seat", "team", { seats: 3 }, {}],
+  ["a trial", "max", { trialDays: 14 }, { prices: "current" }],
+])("correcting a mistaken fee reaches %s", async (_, plan, fields, correction) => {
+  const shop = await openSubscriber(plan, fields);
+  const change = (more = {}) => shop.ok(shop.acme.change({ plan: "team", seats: 2, ...more }));
+  await shop.edit("team", { fee: { amount: "80", perSeat: true } });
+  await move(shop, "team");
+  await change();
+  await shop.edit("team", { fee: { amount: "10", perSeat: true } });
+  await ("prices" in correction ? change(correction) : move(shop, plan));
+  await shop.renew();
+  expect([(await shop.acme.statement()).total, shop.subscription.latest_invoice!.total]).toEqual([
+    "20.00",
+    2000,
+  ]);
+});

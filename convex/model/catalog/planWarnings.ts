@@ -53,7 +53,7 @@ export function loweredFee(before: Plan, plan: Plan): Warning[] {
     hasHigherFee({ terms: before, seats }, { terms: plan, seats }),
   );
   const message =
-    'Customers still owe the higher fee for their open cycle. If it was a mistake, save the plan again with "correctFee": true. Cycles that have closed need adjustments';
+    'Customers still owe the higher fee for their open cycle. If it was a mistake, save the plan again with "correctFee": true. Cycles that have closed need adjustments. Stripe subscribers are not affected, unless you moved them: then run holdfast stripe-sync --move-subscribers again';
   return isLower ? [{ code: "fee_still_owed", feature: "", message }] : [];
 }
 

@@ -1,12 +1,21 @@
 import { literals } from "convex-helpers/validators";
 import { ConvexError, type Infer, v } from "convex/values";
 import type { Stripe } from "stripe";
+import { must } from "../../../lib/shared/assert";
 import type { ContractError } from "../../../lib/shared/errors";
-import { changeAtPeriodEnd, type Item, resume, updatesOf } from "../../../lib/stripe/changes";
+import {
+  changeAtPeriodEnd,
+  type Item,
+  paidUntil,
+  resume,
+  swapItems,
+  updatesOf,
+} from "../../../lib/stripe/changes";
+import { expanded, idOf } from "../../../lib/stripe/reads";
 import { withSeats } from "../../../lib/stripe/schedules";
 import { internal } from "../../_generated/api";
 import { refuse } from "../../lib/functions";
-import { type Changed, changeToPlan, checkChangeable, readCurrent, storeMove } from "./changes";
+import { type Changed, changeToPlan, checkChangeable, type Current, readCurrent, storeMove } from "./changes";
 import { checkSeats, itemsFor } from "./items";
 import type { Buyer } from "./requests";
 import { type Ctx, loadBuyer, refreshed, type Wanted } from "./selling";
@@ -38,7 +47,12 @@ export async function moveSubscriber(
       "invalid",
       "prices needs the customer's current plan and seats. Change those in a separate request",
     );
-  await move(ctx, stripe, buyer, await itemsFor(stripe, buyer, plan, 1), false);
+  const items = await itemsFor(stripe, buyer, plan, customer.seats);
+  if (customer.subscription?.status === "trialing") {
+    const current = await readCurrent(stripe, buyer);
+    checkChangeable(current);
+    await swapItems(stripe, changeToPlan(current, plan, items));
+  } else await move(ctx, stripe, buyer, items, false);
   return {
     customer: (await refreshed(ctx, stripe, buyer, request)).customer,
     paymentUrl: null,
@@ -78,6 +92,9 @@ async function move(
 ): Promise<"scheduled" | "current"> {
   const current = await readCurrent(stripe, buyer);
   const [{ subscription, plan }, { seats, nextPlan }] = [current, buyer.customer];
+  // Otherwise the earlier prices would return when a cancellation or downgrade is undone.
+  if (buyer.displacedMove !== undefined && !isDryRun) await storeMove(ctx, current, items, false);
+  if (await correctNextPlan(ctx, stripe, current, isDryRun)) return "scheduled";
   checkSeats(plan, seats);
   const change = changeToPlan(current, plan, withSeats(items, seats));
   const status = updatesOf(change).length === 0 ? "current" : "scheduled";
@@ -88,8 +105,6 @@ async function move(
       .join();
   if (current.move === undefined ? status === "current" : idsOf(current.move) === idsOf(items)) return status;
 
-  // Otherwise the earlier prices would return when a cancellation or downgrade is undone.
-  if (buyer.displacedMove !== undefined && !isDryRun) await storeMove(ctx, current, items, false);
   checkChangeable(current);
   const [obstacle] =
     Object.entries({
@@ -107,4 +122,39 @@ async function move(
   await resume(stripe, subscription);
   if (status === "scheduled") await changeAtPeriodEnd(stripe, change);
   return status;
+}
+
+/** A downgrade or a removed seat keeps the prices that it was scheduled with. Returns whether those were new and are outdated. */
+async function correctNextPlan(
+  ctx: Ctx,
+  stripe: Stripe,
+  current: Current,
+  isDryRun: boolean,
+): Promise<boolean> {
+  const { subscription, buyer, hasOtherSchedule } = current;
+  const { externalId, nextPlan, seats } = buyer.customer;
+  const phase = expanded(subscription.schedule)?.phases.at(-1);
+  if (
+    !nextPlan?.plan ||
+    hasOtherSchedule ||
+    phase?.start_date !== paidUntil({ own: subscription.items.data })
+  )
+    return false;
+  const newIds = phase.items
+    .map(({ price }) => idOf(price))
+    .filter((id) => !subscription.items.data.some(({ price }) => price.id === id));
+  if (newIds.length === 0) return false;
+  const to = must(
+    (await loadBuyer(ctx, { externalId, plan: nextPlan.plan })).plan,
+    "the next plan is missing",
+  );
+  const items = await itemsFor(stripe, buyer, to, nextPlan.seats ?? seats, isDryRun);
+  if (!newIds.some((id) => to.stripePriceIds?.includes(id) && !items.some(({ price }) => price === id)))
+    return false;
+  const change = changeToPlan(current, to, items);
+  if (!isDryRun) {
+    await resume(stripe, subscription);
+    await changeAtPeriodEnd(stripe, change);
+  }
+  return true;
 }
