@@ -89,3 +89,12 @@ test("every link names a debt, and only a billing link has its invoice", async (
     (await billing("GET /portal/invoices")).overdueUrl,
   ]).toEqual([{}, null]);
 });
+
+test.each([
+  [{}, undefined],
+  [{ allowBilling: true }, "pending"],
+])("the statement of a link with %o has the invoicing status %s", async (permissions, status) => {
+  const page = await (await open("pro")).link(permissions);
+  const { total, invoicing } = await page("GET /portal/statement");
+  expect([total, invoicing?.status]).toEqual(["20.00", status]);
+});

@@ -11,6 +11,7 @@ import { portalBillingRoutes } from "./portal-billing-routes.ts";
 import { purchaseRoutes } from "./purchase-routes.ts";
 import { externalIdSchema } from "./request-schemas.ts";
 import { type Route, route } from "./route.ts";
+import { ownStatementRoute } from "./statement-routes.ts";
 import { usageRoutes } from "./usage-routes.ts";
 import { validate } from "./validate.ts";
 
@@ -84,6 +85,10 @@ const history = forPortal("getUsageSummary", {
   operationId: "getPortalHistory",
   summary: "Retrieve the usage per day",
 });
+
+const statement = ownStatementRoute(
+  ({ headers, deps }) => readPortalSession(headers, deps).allowBilling === true,
+);
 
 export const portalRoutes: readonly Route[] = [
   route({
@@ -170,7 +175,11 @@ export const portalRoutes: readonly Route[] = [
     query: history.query.omit({ groupBy: true }),
     handle: (context) => history.handle({ ...context, query: { ...context.query, groupBy: "day" } }),
   },
-  forPortal("getStatement", { path: "/portal/statement", operationId: "getPortalStatement" }),
+  forPortal("getStatement", {
+    path: "/portal/statement",
+    operationId: "getPortalStatement",
+    handle: (context) => statement.handle(context),
+  }),
   ...purchaseRoutes,
   ...portalBillingRoutes,
 ];

@@ -122,33 +122,39 @@ function wantsCsv({ format }: z.output<typeof statementQuery>, headers: PlainReq
   return (format ?? wantedFormat(headers.get("accept"))) === "csv";
 }
 
-const ownStatement = route({
-  method: "GET",
-  path: "/usage/statement",
-  operationId: "getStatement",
-  summary: "Retrieve the statement of a cycle",
-  tag: "Usage",
-  auth: "account",
-  acceptsSession: true,
-  scope: "usage:read",
-  query: statementQuery,
-  answers: { 200: { description: "The statement", schema: statement, texts } },
-  async handle({ query, headers, backend, deps }) {
-    const read = () =>
-      backend.query(convexApi.usage.statement, { cycle: query.cycle, afterMs: deps.nowMs() });
-    // The provider's prices arrive with its limits, which may not have been read since a plan change.
-    const found = await askWithLimit(
-      read,
-      ({ isOpen, lines }) =>
-        isOpen && lines.some((row) => row.amount === null && row.reconciliation !== "kept_here"),
-      () => backend.action(convexApi.limits.refreshForUsage, {}),
-      deps,
-    );
-    if (!wantsCsv(query, headers)) return jsonResponse(found);
-    const text = ownCsv(found);
-    return { status: 200, headers: downloadHeaders(CSV_TYPE, `statement-${found.cycle.name}.csv`), text };
-  },
-});
+/** A link to the hosted page shows what was invoiced only if it allows billing. */
+export const ownStatementRoute = (
+  showsInvoicing: (context: Parameters<Route["handle"]>[0]) => boolean,
+): Route =>
+  route({
+    method: "GET",
+    path: "/usage/statement",
+    operationId: "getStatement",
+    summary: "Retrieve the statement of a cycle",
+    tag: "Usage",
+    auth: "account",
+    acceptsSession: true,
+    scope: "usage:read",
+    query: statementQuery,
+    answers: { 200: { description: "The statement", schema: statement, texts } },
+    async handle(context) {
+      const { query, headers, backend, deps } = context;
+      const read = () =>
+        backend.query(convexApi.usage.statement, { cycle: query.cycle, afterMs: deps.nowMs() });
+      // The provider's prices arrive with its limits, which may not have been read since a plan change.
+      const found = await askWithLimit(
+        read,
+        ({ isOpen, lines }) =>
+          isOpen && lines.some((row) => row.amount === null && row.reconciliation !== "kept_here"),
+        () => backend.action(convexApi.limits.refreshForUsage, {}),
+        deps,
+      );
+      if (!wantsCsv(query, headers))
+        return jsonResponse(showsInvoicing(context) ? found : { ...found, invoicing: undefined });
+      const text = ownCsv(found);
+      return { status: 200, headers: downloadHeaders(CSV_TYPE, `statement-${found.cycle.name}.csv`), text };
+    },
+  });
 
 const accountStatement = route({
   method: "GET",
@@ -239,7 +245,7 @@ const putAdjustment = route({
 });
 
 export const statementRoutes: readonly Route[] = [
-  ownStatement,
+  ownStatementRoute(() => true),
   accountStatement,
   allStatements,
   putAdjustment,
