@@ -114,10 +114,14 @@ export async function swapItems(stripe: Stripe, change: Change): Promise<void> {
   );
 }
 
-export async function changeAtPeriodEnd(stripe: Stripe, { subscription, own, items }: Change): Promise<void> {
-  const { id, phases } = await checked(
-    stripe.subscriptionSchedules.create({ from_subscription: subscription.id }),
-  );
+/** With a `schedule` in its first phase, one request replaces what follows, so a failure loses nothing. */
+export async function changeAtPeriodEnd(
+  stripe: Stripe,
+  { subscription, own, items }: Change,
+  schedule?: Stripe.SubscriptionSchedule,
+): Promise<void> {
+  const { id, phases } =
+    schedule ?? (await checked(stripe.subscriptionSchedules.create({ from_subscription: subscription.id })));
   const current = must(phases[0], `the schedule ${id} has no phase`);
   const all = subscription.items.data;
   // A phase loses whatever it does not repeat.

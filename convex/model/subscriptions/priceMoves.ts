@@ -11,6 +11,8 @@ import {
   swapItems,
   updatesOf,
 } from "../../../lib/stripe/changes";
+import { checked } from "../../../lib/stripe/client";
+import { monthsOf } from "../../../lib/stripe/price-reads";
 import { expanded, idOf } from "../../../lib/stripe/reads";
 import { withSeats } from "../../../lib/stripe/schedules";
 import { internal } from "../../_generated/api";
@@ -131,30 +133,37 @@ async function correctNextPlan(
   current: Current,
   isDryRun: boolean,
 ): Promise<boolean> {
-  const { subscription, buyer, hasOtherSchedule } = current;
+  const { subscription, buyer } = current;
   const { externalId, nextPlan, seats } = buyer.customer;
-  const phase = expanded(subscription.schedule)?.phases.at(-1);
+  const schedule = expanded(subscription.schedule);
+  const [first, next, ...later] = schedule?.phases ?? [];
   if (
     !nextPlan?.plan ||
-    hasOtherSchedule ||
-    phase?.start_date !== paidUntil({ own: subscription.items.data })
+    next?.start_date !== paidUntil({ own: subscription.items.data }) ||
+    subscription.pending_update !== null
   )
     return false;
-  const newIds = phase.items
-    .map(({ price }) => idOf(price))
-    .filter((id) => !subscription.items.data.some(({ price }) => price.id === id));
-  if (newIds.length === 0) return false;
   const to = must(
     (await loadBuyer(ctx, { externalId, plan: nextPlan.plan })).plan,
     "the next plan is missing",
   );
+  const newIds = next.items
+    .map(({ price }) => idOf(price))
+    .filter((id) => !subscription.items.data.some(({ price }) => price.id === id));
+  // Anything else was scheduled by hand, such as a coupon, an add-on or a yearly price.
+  const isPlain =
+    later.length === 0 &&
+    schedule?.end_behavior === "release" &&
+    JSON.stringify(first?.discounts) === JSON.stringify(next.discounts);
+  if (!isPlain || newIds.length === 0) return false;
+  for (const id of newIds)
+    if (!to.stripePriceIds?.includes(id) || monthsOf(await checked(stripe.prices.retrieve(id))) !== 1)
+      return false;
+
   const items = await itemsFor(stripe, buyer, to, nextPlan.seats ?? seats, isDryRun);
-  if (!newIds.some((id) => to.stripePriceIds?.includes(id) && !items.some(({ price }) => price === id)))
-    return false;
+  if (newIds.every((id) => items.some(({ price }) => price === id))) return false;
+  checkChangeable(current);
   const change = changeToPlan(current, to, items);
-  if (!isDryRun) {
-    await resume(stripe, subscription);
-    await changeAtPeriodEnd(stripe, change);
-  }
+  if (!isDryRun) await changeAtPeriodEnd(stripe, change, schedule);
   return true;
 }
