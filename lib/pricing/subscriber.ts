@@ -65,7 +65,7 @@ export function withSubscriberFees(timeline: Timeline, changes: readonly Subscri
 
 /**
  * The price that the subscription had when a line's usage was recorded. Undefined if it had no item for the feature. Stripe
- * counts tiers and packages anew whenever the item is replaced, and `item` differs between such spans.
+ * is assumed to count tiers and packages anew whenever the item is replaced, and `item` differs between such spans.
  */
 export function subscriberPrice(
   changes: readonly SubscriberChange[],

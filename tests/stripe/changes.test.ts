@@ -226,3 +226,19 @@ test("usage in a subscription's first minute keeps its price through an upgrade"
   await days(32);
   expect(await acme.statement("2026-10")).toMatchObject(matching("10.00"));
 });
+
+test("an upgrade keeps the old usage price while reporting is paused after a restore", async () => {
+  const { signUp, deliver, days, stripe } = await openStripeShop({
+    HOLDFAST_RESTORED_AT: "2026-10-11T00:00:00Z",
+  });
+  const acme = await signUp();
+  await acme.subscribe("pro");
+  await deliver();
+  await days(1);
+  await acme.use(2000);
+  expect((await acme.change({ plan: "max" })).customer.plan).toBe("max");
+  expect(stripe.subscriptions[0]!.items.data.map(({ price }) => price.unit_amount_decimal)).toEqual([
+    "8000",
+    "1",
+  ]);
+});

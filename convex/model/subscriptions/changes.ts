@@ -180,7 +180,7 @@ async function switchPlan(
       "customer_conflict",
       `${subscription.id} is in Stripe's classic billing mode, where this change would drop its usage so far from the invoice. First move it to flexible mode with subscriptions.migrate, which cannot be undone`,
     );
-  if (isPaying && rise === 0) await flushUsage(ctx, buyer.accountId);
+  if (isPaying && rise === 0 && replacesUsage) await flushUsage(ctx, buyer.accountId);
   return await keepingMove(ctx, current, async () => {
     // Before the change, because a payment that needs authentication applies it later.
     await resume(stripe, subscription);

@@ -81,6 +81,7 @@ export const reportError = internalQuery({
       const stripe = meter.cycleEndMs > nowMs ? await findStripeMeter(ctx, meter) : null;
       if (stripe === null) continue;
       const { outbox, to } = stripe;
+      if (outbox.pause) return "reporting is paused until its review is resolved";
       if (outbox.error) return outbox.error;
       if (outbox.pending) return "Stripe has not confirmed an earlier report yet";
       if (outbox.acceptedUnits > 0 && timestampIn(to.span, nowMs) > nowMs)
