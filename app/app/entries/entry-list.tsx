@@ -2,7 +2,7 @@
 
 import type { FunctionArgs } from "convex/server";
 import { ReceiptText } from "lucide-react";
-import { type ReactNode, useState } from "react";
+import { lazy, type ReactNode, Suspense, useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import type { EntryView } from "../../../convex/model/statements/entryViews.ts";
 import { usageOf } from "../../../lib/ledger/parts.ts";
@@ -17,8 +17,11 @@ import { Instant } from "../../components/time.tsx";
 import { type List, useList } from "../../components/use-list.ts";
 import { CLICK_CLASSES } from "../links/click-classes.ts";
 import { useUsage } from "../use-usage.ts";
-import { WhyDialog, type WhyQuery } from "./why-dialog.tsx";
+import type { WhyQuery } from "./why-dialog.tsx";
 import { ArchiveNote } from "../../components/archive-note.tsx";
+
+/** Downloaded when it is first opened, which keeps its texts out of the screen's first load. */
+const WhyDialog = lazy(async () => ({ default: (await import("./why-dialog.tsx")).WhyDialog }));
 
 export type EntryFilter = Omit<FunctionArgs<typeof api.screensEntries.recent>, "cursor">;
 
@@ -94,13 +97,17 @@ export function EntryTable(props: {
       >
         {(entries) => <Table label="Entries" columns={columns} rows={entries} keyOf={({ id }) => id} />}
       </ListBody>
-      <WhyDialog
-        query={whyQuery}
-        entry={asked}
-        metersHref={metersHref}
-        isOpen={isAsked}
-        onClose={() => setIsAsked(false)}
-      />
+      <Suspense>
+        {asked !== null && (
+          <WhyDialog
+            query={whyQuery}
+            entry={asked}
+            metersHref={metersHref}
+            isOpen={isAsked}
+            onClose={() => setIsAsked(false)}
+          />
+        )}
+      </Suspense>
     </>
   );
 }
