@@ -25,17 +25,20 @@ type Overview = FunctionReturnType<typeof api.screensOverview.business>;
 export function OverviewScreen(): ReactNode {
   const overview = useQuery(api.screensOverview.business, {});
   const asOfMs = useQuery(api.screensOverview.asOf, {});
+  // The screen waits for this too, because a prompt that came later would move everything below it.
+  const isUnused = overview?.days.length === 0;
+  const progress = useQuery(api.onboarding.progress, isUnused ? {} : "skip");
   return (
     <>
       <ScreenHead title="Overview" docs="usage-and-customers#read-the-overview" action={<RefreshRollup />}>
         Revenue, usage and limits of all customers.
       </ScreenHead>
       <AttentionLine counts={overview?.counts} asOfMs={asOfMs} />
-      {overview === undefined || asOfMs === undefined ? (
+      {overview === undefined || asOfMs === undefined || (isUnused && progress === undefined) ? (
         <Loading what="the overview" rows={12} />
       ) : (
         <>
-          {overview.days.length === 0 && <ChecklistPrompt />}
+          {progress?.hasUsage === false && <ChecklistPrompt />}
           <Totals overview={overview} />
           <RevenuePanels totals={overview} />
           <BusinessMargin />

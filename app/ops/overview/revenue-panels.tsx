@@ -22,7 +22,6 @@ export function RevenuePanels({ totals }: { totals: Totals }): ReactNode {
   const planName = usePlanName();
   const { fees, usage, packs, adjustments, total } = revenueOf(totals);
   const plans = revenueByPlan(totals);
-  if (plans.length === 0 && Object.keys(total).length === 0) return null;
   return (
     <div className="grid gap-6 xl:grid-cols-2">
       <Panel

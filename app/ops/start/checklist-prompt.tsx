@@ -1,14 +1,11 @@
 "use client";
 
-import { useQuery } from "convex/react";
 import type { ReactNode } from "react";
-import { api } from "../../../convex/_generated/api";
 import { ButtonLink } from "../../components/button.tsx";
 import { Notice } from "../../components/notice.tsx";
 
 /** Points to the checklist until the first usage is recorded. */
 export function ChecklistPrompt(): ReactNode {
-  if (useQuery(api.onboarding.progress, {})?.hasUsage !== false) return null;
   const start = (
     <ButtonLink href="/ops/start" look="primary" size="sm">
       Open the checklist
