@@ -138,6 +138,7 @@ const CASES: [string, (scene: Scene) => Promise<unknown>, object][] = [
   [
     "an upgrade applies at once, after the usage at the old price was sent",
     async (s) => {
+      await s.deliver();
       await s.days(15.5);
       await s.acme.use(1100);
       expect(await s.acme.change({ plan: "max" })).toMatchObject({
