@@ -27,6 +27,10 @@ function replacedBy({ price, meterId }: Item, own: Change["own"]): Stripe.Subscr
   return own.find((each) => each.price.id === price) ?? own.find((each) => itemOf(each).meterId === meterId);
 }
 
+export function isSetToEnd(subscription: Stripe.Subscription): boolean {
+  return subscription.cancel_at !== null || subscription.cancel_at_period_end;
+}
+
 /** Removes a scheduled change and a scheduled cancellation. */
 export async function resume(stripe: Stripe, subscription: Stripe.Subscription): Promise<void> {
   const { id, schedule, cancel_at: cancelAt, cancel_at_period_end: isAtPeriodEnd } = subscription;

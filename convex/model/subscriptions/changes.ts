@@ -8,6 +8,7 @@ import {
   type Change,
   changeAtPeriodEnd,
   changeTo,
+  isSetToEnd,
   type Item,
   itemOf,
   paidUntil,
@@ -142,7 +143,7 @@ async function changeSeats(
   const { own } = changeTo(subscription, [], plan.stripePriceIds);
   const change = { subscription, own, items: withSeats(own.map(itemOf), seats) };
   const isTrial = subscription.status === "trialing";
-  if (added < 0 && (subscription.cancel_at !== null || subscription.cancel_at_period_end)) {
+  if (added < 0 && isSetToEnd(subscription)) {
     if (isTrial) await swapItems(stripe, change);
     else if ((subscription.cancel_at ?? 0) > paidUntil(change))
       refuse(

@@ -1,6 +1,13 @@
 import type { Stripe } from "stripe";
 import { must } from "../../../lib/shared/assert";
-import { changeAtPeriodEnd, changeTo, partOf, resume, swapItems } from "../../../lib/stripe/changes";
+import {
+  changeAtPeriodEnd,
+  changeTo,
+  isSetToEnd,
+  partOf,
+  resume,
+  swapItems,
+} from "../../../lib/stripe/changes";
 import { checked, listActiveMeters } from "../../../lib/stripe/client";
 import { itemsOf, matchPrices } from "../../../lib/stripe/prices";
 import { expanded } from "../../../lib/stripe/reads";
@@ -30,7 +37,7 @@ export async function finishChange(
     const subscription = await retrieve();
     const schedule = expanded(subscription.schedule);
     const isScheduled = schedule?.phases.at(-1)?.end_date !== schedule?.current_phase?.end_date;
-    if (isScheduled || subscription.cancel_at !== null || subscription.cancel_at_period_end) return;
+    if (isScheduled || isSetToEnd(subscription)) return;
     await resume(stripe, subscription);
     return await changeAtPeriodEnd(
       stripe,

@@ -5,6 +5,7 @@ import { must } from "../../../lib/shared/assert";
 import type { ContractError } from "../../../lib/shared/errors";
 import {
   changeAtPeriodEnd,
+  isSetToEnd,
   type Item,
   paidUntil,
   resume,
@@ -111,7 +112,7 @@ async function move(
   const [obstacle] =
     Object.entries({
       "is on a trial": subscription.status === "trialing",
-      "is set to end": subscription.cancel_at !== null || subscription.cancel_at_period_end,
+      "is set to end": isSetToEnd(subscription),
       "has a scheduled change": nextPlan !== null,
       "has a change that waits for its payment": subscription.pending_update !== null,
     }).find(([, applies]) => applies) ?? [];
