@@ -242,3 +242,16 @@ test("an upgrade keeps the old usage price while reporting is paused after a res
     "1",
   ]);
 });
+
+test("free usage stays free when a change at the same fee adds a usage price", async () => {
+  const { acme, ok, use, renew, kinds } = await openSubscriber(async (shop, customer) => {
+    await shop.ok(shop.operator("PATCH /plans/max", { fee: { amount: "20" }, prices: null }));
+    return shop.stripe.subscribe(customer, [
+      { price: await listPrice(shop, "max", { unit_amount_decimal: "2000" }) },
+    ]);
+  });
+  await acme.use(60_000);
+  await ok(acme.change({ plan: "pro" }));
+  await use(500);
+  expect([await renew(), await kinds()]).toMatchObject([{ total: "25.00", ...matching("5.00") }, []]);
+});
