@@ -246,3 +246,18 @@ test.each(["month", "year"])(
     expect(shop.subscription.schedule?.phases[1]?.items[0]?.price).toBe(price);
   },
 );
+
+test("a move that skips a yearly subscriber keeps the rise that its cancellation displaced", async () => {
+  const yearly = (cents: string) => ({ unit_amount_decimal: cents, recurring: { interval: "year" } });
+  const shop = await openSubscriber(async (each, customer) =>
+    each.stripe.subscribe(customer, [{ price: await listPrice(each, "pro", yearly("20000")) }]),
+  );
+  const { stripe, subscription, acme } = shop;
+  const raised = await listPrice(shop, "pro", yearly("25000"));
+  stripe.schedulePrice(subscription, subscription.items.data[0]!.price.id, raised);
+  await acme.cancel();
+  expect((await move(shop)).subscribers).toMatchObject([{ status: "skipped" }]);
+  await acme.change({ plan: "pro" });
+  await shop.days(0.1);
+  expect(subscription.schedule?.phases[1]?.items).toMatchObject([{ price: raised }]);
+});

@@ -4,6 +4,7 @@ import type { Stripe } from "stripe";
 import { must } from "../../../lib/shared/assert";
 import type { ContractError } from "../../../lib/shared/errors";
 import {
+  type Change,
   changeAtPeriodEnd,
   isSetToEnd,
   type Item,
@@ -95,11 +96,17 @@ async function move(
 ): Promise<"scheduled" | "current"> {
   const current = await readCurrent(stripe, buyer);
   const [{ subscription, plan }, { seats, nextPlan }] = [current, buyer.customer];
+  const checkedChange = (): Change => {
+    checkSeats(plan, seats);
+    return changeToPlan(current, plan, withSeats(items, seats));
+  };
   // Otherwise the earlier prices would return when a cancellation or downgrade is undone.
-  if (buyer.displacedMove !== undefined && !isDryRun) await storeMove(ctx, current, items, false);
+  if (buyer.displacedMove !== undefined) {
+    checkedChange();
+    if (!isDryRun) await storeMove(ctx, current, items, false);
+  }
   if (await correctNextPlan(ctx, stripe, current, isDryRun)) return "scheduled";
-  checkSeats(plan, seats);
-  const change = changeToPlan(current, plan, withSeats(items, seats));
+  const change = checkedChange();
   const status = updatesOf(change).length === 0 ? "current" : "scheduled";
   const idsOf = (list: readonly Item[]): string =>
     list
