@@ -1,6 +1,6 @@
 import { anchorAt, type Cycle, periodOf } from "../../../lib/billing/cycle";
 import { allowanceOf, isProrated, monthlyAllowance, type Scope } from "../../../lib/pricing/allowance";
-import { hasHigherFee } from "../../../lib/pricing/fees";
+import { hasHigherFee, monthlyFee } from "../../../lib/pricing/fees";
 import { type Period, periodAt, type Purchase, RULESET } from "../../../lib/pricing/timeline";
 import { ownValue } from "../../../lib/shared/own-value";
 import type { Doc } from "../../_generated/dataModel";
@@ -28,12 +28,20 @@ export async function storeAllowance(reader: AccountReader<MutationCtx>): Promis
   const plan = await reader.plan();
   let allowance: Doc<"accounts">["allowance"];
   const timeline = plan !== null && dependsOnHistory(reader, plan) ? await termsTimeline(reader, cycle) : [];
-  // Units that were kept from another plan end if that plan's fee is corrected, which no basis would show.
-  const mayKeepUnits = timeline.some(
-    (move, index) =>
-      move.planKey !== timeline[index - 1]?.planKey &&
-      timeline.slice(0, index).some((earlier) => earlier.billed !== null && hasHigherFee(earlier, move)),
-  );
+  // Correcting another plan's fee can start or end kept units, which no basis would show. For example, after moves from
+  // A to B to C at equal fees, lowering B's fee makes the first move a downgrade.
+  const mayKeepUnits = timeline.some((move, index) => {
+    const isOtherPlan = move.planKey !== plan?.key;
+    if (move.planKey === timeline[index - 1]?.planKey && !(isOtherPlan && move.cause?.kind === "edit"))
+      return false;
+    return timeline
+      .slice(0, index)
+      .some(
+        (earlier) =>
+          earlier.billed !== null &&
+          (isOtherPlan ? Number(monthlyFee(earlier)) > 0 : hasHigherFee(earlier, move)),
+      );
+  });
   if (plan !== null && timeline.length > 0 && !mayKeepUnits) {
     allowance = { basis: basisOf(reader, plan), units: {} };
     for (const feature of new Set(

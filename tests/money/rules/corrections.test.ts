@@ -95,6 +95,20 @@ const STORIES: Story[] = [
     [day(1), move("starter"), edit("big", { ...fee("20"), ...CORRECT }), total("20.00"), included(1000)],
   ],
   [
+    "correcting a plan that was left can make the move to it a downgrade, which keeps units",
+    { plan: "big" },
+    [
+      edit("starter", fee("200")),
+      edit("team", fee("200")),
+      day(1),
+      move("starter"),
+      day(2),
+      move("team"),
+      edit("starter", { ...fee("20"), ...CORRECT }),
+      included(20_000),
+    ],
+  ],
+  [
     "a pushed price list corrects the plans that it names",
     { plan: "starter" },
     [
