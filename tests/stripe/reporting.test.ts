@@ -1,4 +1,5 @@
 import { describe, expect, test, vi } from "vitest";
+import type { Doc } from "../../convex/_generated/dataModel";
 import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../../lib/shared/durations.ts";
 import { openProduct } from "../helpers/product.ts";
 import type { StripeFault } from "../../lib/stripe-emulator/api.ts";
@@ -212,4 +213,25 @@ describe("invalid input", () => {
         expect.stringContaining("HOLDFAST_STRIPE_KEY"),
       ]);
   });
+});
+
+test("the reporter recovers once no report is failing, although a refund still waits for usage", async () => {
+  const { stripe, backend, link, use, refund, pass, report } = await openStripe();
+  const status = async () =>
+    (await backend().readAll<Doc<"runs">>("runs")).find(({ name }) => name === "reporter")?.status;
+  for (const id of ["acme", "beta"]) await link(id);
+  const sent = await use("acme", 20);
+  await report();
+  await refund("acme", sent);
+  await pass(2 * MINUTE_MS);
+  stripe.fault = () => "lost";
+  await use("beta", 20);
+  await backend().action("reporter:run");
+  await backend().action("reporter:run");
+  expect(await status()).toBe("failed");
+  stripe.fault = () => null;
+  // This sends the report outside a run, as a cycle's end does.
+  await pass(MINUTE_MS / 2);
+  await backend().action("reporter:run");
+  expect([stripe.total("cus_beta"), await status()]).toEqual([20, "good"]);
 });

@@ -116,7 +116,7 @@ export async function setMark(
   }
 }
 
-function findReport(ctx: Reader, meterId: Id<"meters">): Promise<Doc<"reports"> | null> {
+export function findReport(ctx: Reader, meterId: Id<"meters">): Promise<Doc<"reports"> | null> {
   return ctx.db
     .query("reports")
     .withIndex("by_meter", (q) => q.eq("meterId", meterId))
