@@ -31,12 +31,21 @@ export async function holdCall(
   const call = await holdModelCall(metering, request);
 
   const price = pricing(metering.cost, request.modelId);
-  const uncached = { inputTokens: input.likely, cacheReadTokens: 0, cacheWriteTokens: 0, reasoningTokens: 0 };
-  const unitsWith = (outputTokens: number): number => price({ ...uncached, outputTokens });
+  const unitsWith = (outputTokens: number, cacheReadTokens: number = 0): number =>
+    price({
+      inputTokens: input.likely,
+      outputTokens,
+      cacheReadTokens,
+      cacheWriteTokens: 0,
+      reasoningTokens: 0,
+    });
   return {
     call: billed(call, payer.accountId, deps, context.waitUntil),
-    // Prices are rounded, so the output is multiplied instead of the input's price divided.
-    isCheap: (outputTokens) => unitsWith(10 * outputTokens) < 2 * unitsWith(0),
+    isCheap: (outputTokens, isInputKnown) =>
+      // A tenth of the input. Prices are rounded, so the output is multiplied instead of the input's price divided.
+      unitsWith(10 * outputTokens) < 2 * unitsWith(0) ||
+      // The cache discount. An estimate cannot assume it, or a client could buy long prompts cheaply by disconnecting.
+      (!isInputKnown && unitsWith(outputTokens, input.likely) < unitsWith(0)),
   };
 }
 

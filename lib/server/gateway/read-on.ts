@@ -1,4 +1,5 @@
 import type { Model } from "../../gateway/model.ts";
+import type { ResponseReader } from "../../gateway/response.ts";
 import type { OutputEstimate } from "../../sdk/metering/estimate.ts";
 
 export class ClientLeft extends Error {
@@ -8,8 +9,8 @@ export class ClientLeft extends Error {
 export interface ReadOnRules {
   readonly onDisconnect: Model["onDisconnect"];
   readonly readOnMs: number;
-  /** Whether this much more output costs less than a tenth of the input's estimate. */
-  readonly isCheap: (outputTokens: number) => boolean;
+  /** Whether this much more output costs less than the error that an estimate could have. */
+  readonly isCheap: (outputTokens: number, isInputKnown: boolean) => boolean;
   /** Makes a shutdown wait for `ended`. The signal aborts when it can wait no longer. */
   readonly outlive: (ended: Promise<unknown>) => AbortSignal;
 }
@@ -44,11 +45,13 @@ export class ReadOn {
   }
 
   /** Call it after each piece of an unfinished answer. */
-  checkOutput(): void {
+  checkOutput(reader: ResponseReader): void {
     const { onDisconnect, isCheap } = this.#rules;
     if (this.#left === undefined || onDisconnect === "finish") return;
     const furtherTokens = this.#output.likely - this.#left.outputTokens;
-    if (furtherTokens > 0 && !isCheap(furtherTokens)) this.#cancel();
+    const { inputTokens, cacheReadTokens } = reader.usage;
+    const isInputKnown = Boolean(inputTokens) && cacheReadTokens !== undefined;
+    if (furtherTokens > 0 && !isCheap(furtherTokens, isInputKnown)) this.#cancel();
   }
 
   /** No more usage can arrive. */

@@ -199,7 +199,7 @@ function relayStream(
       for await (const text of body as AsyncIterable<string>) {
         await forward(splitter.push(text));
         // Once the answer is finished, only its usage is still to come.
-        if (!reader.isFinished) readOn.checkOutput();
+        if (!reader.isFinished) readOn.checkOutput(reader);
         if (isEnded && readOn.hasClientLeft) upstream.cancel(new ClientLeft());
         if ((controller.desiredSize ?? 0) <= 0 && !body.destroyed && !readOn.hasClientLeft)
           await new Promise<void>((resolve) => (resume = resolve));

@@ -60,6 +60,18 @@ test.each<
     1_250 + 12_375 + 12_030,
   ],
   [
+    "an answer that costs less than the cache discount",
+    { weights: WEIGHTS },
+    { content: "word ".repeat(16_000) },
+    stream([text(3)], "hang"),
+    async (response) => {
+      await write(text(597))(response);
+      await sleep(50);
+      write(STOP, usage(20_000, 600, 19_000), "[DONE]")(response);
+    },
+    9_625,
+  ],
+  [
     "before the last words",
     {},
     { content: "Hi" },
@@ -94,12 +106,20 @@ test.each<
   ]
 >([
   [
-    "more output costs a tenth of the input",
+    "more output costs a tenth of the input, whose cached share is known",
     20_000,
     { content: LONG },
-    stream([text(3)], "hang"),
+    stream([{ ...usage(100_005, 0), ...text(3) }], "hang"),
     write(text(1_251)),
     137_547,
+  ],
+  [
+    "more output costs the whole cache discount",
+    20_000,
+    { content: "word ".repeat(16_000) },
+    stream([text(3)], "hang"),
+    write(text(2_251)),
+    47_547,
   ],
   ["the time is up during a stream", 50, { content: "Hi" }, stream([text(10)], "hang"), silent, 107],
   ["the time is up before a stream", 50, { content: "Hi" }, silent, silent, 7],
