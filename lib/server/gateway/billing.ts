@@ -25,6 +25,8 @@ export interface Payer {
 }
 
 export interface BilledCall extends Pick<ModelCall, "job" | "allowedTokens" | "output" | "chargeEvery"> {
+  /** Resolves when the hold has been released. */
+  readonly settled: Promise<void>;
   /** Resolves when the usage is stored, or after a short wait while the settlement continues. Only the first call counts. */
   end(outcome: Outcome, usage?: ReportedUsage): Promise<void>;
   /** Ends a call that got no response. */
@@ -64,8 +66,9 @@ export function billed(
 ): BilledCall {
   const { job, allowedTokens, output, chargeEvery } = call;
   let markSettled: () => void;
+  const settled = new Promise<void>((resolve) => (markSettled = resolve));
   // Registered now, while a serverless host still accepts it.
-  waitUntil(new Promise<void>((resolve) => (markSettled = resolve)));
+  waitUntil(settled);
   let ended: Promise<void> | undefined;
   const endWith = (outcome: Outcome, settle: () => Promise<void>): Promise<void> =>
     (ended ??= new Promise((resolve) => {
@@ -80,6 +83,7 @@ export function billed(
     }));
   return {
     job,
+    settled,
     allowedTokens,
     output,
     chargeEvery,

@@ -130,7 +130,7 @@ async function callModel(
 
   const isAbandoned = (): boolean => signal.aborted || isDraining();
   const holding = { holdWaits, isAbandoned, waitUntil };
-  const { call, isCheap } = await holdCall(payer, { input, output: plan }, deps, holding).catch(
+  const { call, isCheap, onAbandoned } = await holdCall(payer, { input, output: plan }, deps, holding).catch(
     (error: unknown) => {
       throw isDraining() && isApiError(error, ...WAITS_FOR_JOBS) ? new ServerStopping() : error;
     },
@@ -156,7 +156,7 @@ async function callModel(
       ...(allowedTokens < plan.expectedTokens && { "holdfast-max-output-tokens": String(allowedTokens) }),
     },
     signal,
-    readOn: { onDisconnect: model.onDisconnect, readOnMs, isCheap, outlive },
+    readOn: { onDisconnect: model.onDisconnect, readOnMs, isCheap, onAbandoned, outlive },
     chargeEveryMs,
     log: deps.log,
     details: modelCall.details,

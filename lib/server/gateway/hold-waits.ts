@@ -17,6 +17,7 @@ export interface HoldAttempts<Answer> {
 export class HoldWaits {
   readonly #waitMs: number;
   readonly #byAccount = new Map<string, Set<{ wake?: () => void }>>();
+  readonly #abandonedByAccount = new Map<string, number>();
   #size = 0;
 
   constructor(waitMs: number = 5 * SECOND_MS) {
@@ -28,7 +29,7 @@ export class HoldWaits {
     accountId: string,
     { attempt, isHeld, isAbandoned }: HoldAttempts<Answer>,
   ): Promise<Answer> {
-    const deadlineMs = performance.now() + this.#waitMs;
+    let deadlineMs = performance.now() + this.#waitMs;
     let willRetry = this.#hasRoom(accountId);
     let answer = await attempt(willRetry);
     if (!willRetry || !isHeld(answer)) return answer;
@@ -47,6 +48,8 @@ export class HoldWaits {
         });
         clearTimeout(timer);
         if (isAbandoned()) break;
+        if (this.#abandonedByAccount.has(accountId))
+          deadlineMs = performance.now() + Math.max(POLL_MS, this.#waitMs);
         willRetry = performance.now() < deadlineMs;
         answer = await attempt(willRetry);
       }
@@ -56,6 +59,18 @@ export class HoldWaits {
       waiters.delete(waiter);
       if (waiters.size === 0) this.#byAccount.delete(accountId);
     }
+  }
+
+  /** A user who pressed Stop expects to ask again, so the account's calls wait until the stopped call is settled. */
+  async extendUntil(accountId: string, settled: Promise<void>): Promise<void> {
+    const add = (change: number): void => {
+      const count = (this.#abandonedByAccount.get(accountId) ?? 0) + change;
+      if (count === 0) this.#abandonedByAccount.delete(accountId);
+      else this.#abandonedByAccount.set(accountId, count);
+    };
+    add(1);
+    await settled;
+    add(-1);
   }
 
   /** A job of the account has ended. Its waiting calls ask again, oldest first. */

@@ -24,11 +24,11 @@ export async function holdCall(
   { input, output }: Pick<ModelRequest, "input" | "output">,
   deps: ServerDeps,
   context: HoldContext,
-): Promise<{ call: BilledCall } & Pick<ReadOnRules, "isCheap">> {
+): Promise<{ call: BilledCall } & Pick<ReadOnRules, "isCheap" | "onAbandoned">> {
   const request = { input, output, modelId: payer.model.name };
   const fullUnits = (): number => holdSizer(metering, request)(output.wantedTokens);
   const metering = meteringOf(payer, { ...deps, convex: waiting(payer.accountId, fullUnits, deps, context) });
-  const call = await holdModelCall(metering, request);
+  const call = billed(await holdModelCall(metering, request), payer.accountId, deps, context.waitUntil);
 
   const price = pricing(metering.cost, request.modelId);
   const unitsWith = (outputTokens: number, cacheReadTokens: number = 0): number =>
@@ -40,7 +40,8 @@ export async function holdCall(
       reasoningTokens: 0,
     });
   return {
-    call: billed(call, payer.accountId, deps, context.waitUntil),
+    call,
+    onAbandoned: () => void context.holdWaits.extendUntil(payer.accountId, call.settled),
     isCheap: (outputTokens, isInputKnown) =>
       // A tenth of the input. Prices are rounded, so the output is multiplied instead of the input's price divided.
       unitsWith(10 * outputTokens) < 2 * unitsWith(0) ||

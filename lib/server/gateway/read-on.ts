@@ -11,6 +11,7 @@ export interface ReadOnRules {
   readonly readOnMs: number;
   /** Whether this much more output costs less than the error that an estimate could have. */
   readonly isCheap: (outputTokens: number, isInputKnown: boolean) => boolean;
+  readonly onAbandoned: () => void;
   /** Makes a shutdown wait for `ended`. The signal aborts when it can wait no longer. */
   readonly outlive: (ended: Promise<unknown>) => AbortSignal;
 }
@@ -38,7 +39,8 @@ export class ReadOn {
     this.hasClientLeft = true;
     // Some servers keep the connection open after the last event.
     if (this.#isEnded) return this.#cancel();
-    const { onDisconnect, readOnMs, outlive } = this.#rules;
+    const { onDisconnect, readOnMs, outlive, onAbandoned } = this.#rules;
+    onAbandoned();
     const timer = onDisconnect === "finish" ? undefined : setTimeout(this.#cancel, readOnMs);
     const ended = new Promise<void>((end) => (this.#left = { outputTokens: this.#output.likely, end }));
     outlive(ended.then(() => clearTimeout(timer))).addEventListener("abort", this.#cancel);

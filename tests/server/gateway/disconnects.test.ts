@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { type Gateway, json, openGateway, type Script, sse, stream } from "./harness.ts";
+import { type Gateway, HI, json, openGateway, type Script, sse, stream } from "./harness.ts";
 
 /** Estimated as 100,005 tokens. */
 const LONG = "word ".repeat(80_000);
@@ -172,4 +172,20 @@ test("ending the job stops a call whose client has left", async () => {
   write(text(5), text(5))(response);
   await expect.poll(() => response.destroyed).toBe(true);
   expect(await gateway.billed()).toMatchObject({ status: "cancelled" });
+});
+
+test.each([
+  { limits: { tokens: 50_000 } },
+  { caps: [{ key: "day", units: 50_000, per: "day" }] },
+  { maxRunningJobs: 1 },
+])("under %j, a new call waits as long as an abandoned one is read", async (terms) => {
+  const gateway = await openGateway({ waitMs: 10, readOnMs: 20_000 });
+  await gateway.service("PUT /customers/acme", terms);
+  await gateway.putModel("gpt", { maxOutputTokens: 32_000 });
+  const thinking = await leave(gateway, { content: "Hi" }, silent);
+  gateway.upstream.script = json(usage(10, 5));
+  const again = gateway.post("/chat/completions", { model: "gpt", messages: HI });
+  await expect.poll(() => gateway.admissions.length, { timeout: 10_000 }).toBeGreaterThan(3);
+  stream([STOP, usage(10, 500), "[DONE]"])(thinking);
+  expect((await again).status).toBe(200);
 });
