@@ -107,8 +107,8 @@ export function capCounts({ counts }: Cap, { grantId }: Portion): boolean {
 export function decideQuota(quota: Quota, request: QuotaRequest, nextCycleStartMs: number): QuotaDecision {
   const portions = allocate(quota, request.units);
   const freeUnits = sumUnits(portions);
-  const neededUnits = smallestGrant(quota, request, freeUnits);
-  if (freeUnits >= neededUnits) return { kind: "granted", portions };
+  const neededUnits = unitsAlone(quota, request, freeUnits);
+  if (freeUnits >= smallestGrant(request, neededUnits)) return { kind: "granted", portions };
 
   const released = withoutOtherHolds(quota, request.ownSlices ?? []);
   const fitsLater = available(released) >= neededUnits;
@@ -129,8 +129,16 @@ export function decideQuota(quota: Quota, request: QuotaRequest, nextCycleStartM
   return { kind: "refused", refusal };
 }
 
-/** A caller that can wait does not take less because of other jobs' holds. */
-function smallestGrant(quota: Quota, { units, acceptUnits, wait }: QuotaRequest, freeUnits: number): number {
+/**
+ * A caller that can wait takes 90% of what it could have alone. With a long prompt the last tenth can be its whole output, so
+ * it also needs half of the units above its minimum.
+ */
+function smallestGrant({ units, acceptUnits }: QuotaRequest, aloneUnits: number): number {
+  return aloneUnits - Math.min(aloneUnits / 10, (aloneUnits - (acceptUnits ?? units)) / 2);
+}
+
+/** What a caller that can wait would hold if no other job ran. For any other caller, the least that it accepts. */
+function unitsAlone(quota: Quota, { units, acceptUnits, wait }: QuotaRequest, freeUnits: number): number {
   const acceptedUnits = acceptUnits ?? units;
   if (wait === undefined || freeUnits >= wait.belowUnits) return acceptedUnits;
   return Math.max(acceptedUnits, Math.min(wait.belowUnits, available(withoutOtherHolds(quota, []))));

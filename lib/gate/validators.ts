@@ -52,7 +52,7 @@ export const requestArgs = {
 export const waitArgs = {
   wait: v.optional(
     v.object({
-      /** The hold is smaller than this only if the account could not afford it with no other job running. */
+      /** The hold is over a tenth smaller than this only if the account could not afford it with no other job running. */
       belowUnits: v.number(),
       /** The caller will ask again if running jobs hold the quota, so that refusal is not stored. */
       willRetry: v.boolean(),

@@ -103,9 +103,10 @@ test.each<[string, Cap[]]>([
 test.each<[string, used: number, held: number, units: number, granted: number | [string, number]]>([
   ["everything is free", 0, 0, 50, 50],
   ["other jobs leave enough", 0, 50, 50, 50],
-  ["other jobs leave too little", 0, 51, 50, ["held_by_running_jobs", 50]],
+  ["other jobs leave 90%", 0, 55, 50, 45],
+  ["other jobs leave too little", 0, 56, 50, ["held_by_running_jobs", 50]],
   ["usage leaves less", 70, 0, 50, 30],
-  ["usage leaves less, and a job holds part of that", 70, 1, 50, ["held_by_running_jobs", 30]],
+  ["usage leaves less, and a job holds part of that", 70, 4, 50, ["held_by_running_jobs", 30]],
   ["usage leaves less than the minimum", 91, 1, 50, ["limit_reached", 10]],
   ["it wants more than it would wait for", 0, 40, 100, 60],
 ])("a request that waits below 50 of 100 units when %s", (_name, used, held, units, granted) => {

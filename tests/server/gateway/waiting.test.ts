@@ -143,3 +143,17 @@ test.each([
   await gateway.finish(100);
   expect((await gateway.acme("GET /jobs")).jobs).toHaveLength(1);
 });
+
+test.each([
+  [1, 0, 200],
+  [3_000, 0, 200],
+  [3_001, 0, 429],
+  [500, 18_000, 200],
+  [1_000, 18_000, 429],
+])("with 30,000 left and %i held, a call with %i words gets %i", async (units, words, status) => {
+  const { acme, post, putModel } = await openGateway({ limit: 30_000, waitMs: 0 });
+  await putModel("gpt", { maxOutputTokens: 32_000 });
+  await acme("POST /jobs", { key: "a", units });
+  const messages = [{ role: "user", content: "word ".repeat(words) }];
+  expect((await post("/chat/completions", { model: "gpt", messages })).status).toBe(status);
+});
