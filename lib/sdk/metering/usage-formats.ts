@@ -13,6 +13,7 @@ const OPENAI_PATHS = {
     "cache_read_input_tokens", // Portkey, LiteLLM
     "prompt_cache_hit_tokens", // DeepSeek
     "cached_tokens", // Kimi
+    "num_cached_tokens", // Mistral
   ],
   cacheWriteTokens: [
     "prompt_tokens_details.cache_write_tokens",

@@ -50,10 +50,14 @@ export function billableUsage(reported: ReportedUsage, observed: Observed): Bill
   if (reported.isError && observed.likelyOutputTokens + input + output + total + cached + reasoning === 0)
     return null;
 
+  // Such usage stands, although a reasoning summary can be longer than the output, and reasoning can overshoot a cap.
+  // A stream that broke off may have only an early running count.
+  const isFinal = observed.isComplete || output >= observed.leastOutputTokens;
+  const isConsistent = isFinal && output > 0 && total === input + output;
   // Providers turn a missing count into 0, so 0 is believed only where the call confirms it.
-  const hasOutput = isCount(reported.outputTokens) && output >= observed.leastOutputTokens;
+  const hasOutput = isConsistent || (isCount(reported.outputTokens) && output >= observed.leastOutputTokens);
   const isFree = reported.inputTokens === 0 && hasOutput && output + total === 0 && observed.isComplete;
-  const hasInput = isCount(reported.inputTokens) && (input + cached > 0 || isFree);
+  const hasInput = isCount(reported.inputTokens) && (input + cached > 0 || isFree || isConsistent);
   let estimated = !hasInput || !hasOutput;
 
   if (hasInput && hasOutput) {
@@ -66,7 +70,8 @@ export function billableUsage(reported: ReportedUsage, observed: Observed): Bill
     if (surplus === 0 && cached > input && details.cacheReadTokens <= input)
       input += details.cacheWriteTokens;
     else if (isOutside(cached, input) || (surplus === cached && !isReasoningOutside)) input += cached;
-    if (isReasoningOutside) output += reasoning;
+    if (isConsistent) details.reasoningTokens = Math.min(reasoning, output);
+    else if (isReasoningOutside) output += reasoning;
   }
   if (!hasOutput) {
     const derived = hasInput ? total - input : 0;

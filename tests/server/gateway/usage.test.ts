@@ -6,7 +6,7 @@ import { generateText, streamText, wrapLanguageModel } from "ai";
 import { expect, test } from "vitest";
 import { holdfastMiddleware } from "../../../lib/sdk/ai/index.ts";
 import { serviceClient } from "../../../lib/server/backend/service-client.ts";
-import { type Gateway, json, openGateway, type Script, sse, stream } from "./harness.ts";
+import { type Gateway, HI, json, openGateway, type Script, sse, stream } from "./harness.ts";
 
 /** The gateway and the SDK's middleware bill the same responses. */
 
@@ -206,4 +206,40 @@ test.each<[string, Path, Script, number]>([
   expect(await billsOf(path, path !== "/embeddings", script, [throughGateway])).toMatchObject([
     { usedUnits },
   ]);
+});
+
+test.each<[string, output: number, details: object, words: number, tokens: object]>([
+  [
+    "reasoning above the output",
+    10,
+    { completion_tokens_details: { reasoning_tokens: 11 } },
+    0,
+    { output: 10, reasoning: 10 },
+  ],
+  ["a long reasoning summary", 28, {}, 1_000, { output: 28 }],
+  ["Mistral's cached tokens", 5, { num_cached_tokens: 80 }, 1, { input: 20, cacheRead: 80 }],
+])("consistent usage with %s is billed as reported", async (_name, output, details, words, tokens) => {
+  const { upstream, post, billed } = await openGateway();
+  upstream.script = json({
+    choices: [{ message: { reasoning: "word ".repeat(words) } }],
+    usage: { prompt_tokens: 100, completion_tokens: output, total_tokens: 100 + output, ...details },
+  });
+  await post("/chat/completions", { model: "gpt", messages: HI });
+  expect(await billed()).toMatchObject({ usedUnits: 100 + output, estimated: false, model: { tokens } });
+});
+
+test.each([
+  ["ends with an error", { error: { message: "Token limit reached" } }, 43],
+  ["reports no input", {}, 0],
+])("consistent usage also stands in a stream that %s", async (_name, fields, input) => {
+  const { upstream, post, billed } = await openGateway();
+  const usage = {
+    prompt_tokens: input,
+    completion_tokens: 10,
+    total_tokens: input + 10,
+    reasoning_tokens: 11,
+  };
+  upstream.script = stream([{ choices: [], usage, ...fields }, "[DONE]"]);
+  await (await post("/chat/completions", { model: "gpt", messages: HI, stream: true })).text();
+  expect(await billed()).toMatchObject({ usedUnits: input + 10, estimated: false });
 });
