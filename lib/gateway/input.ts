@@ -1,3 +1,4 @@
+import { builtInToolTokens, encryptedTokens, TOOL_PROMPT_TOKENS } from "../sdk/metering/added-tokens.ts";
 import type { Fields } from "../sdk/metering/cap-fields.ts";
 import {
   documentOf,
@@ -5,7 +6,7 @@ import {
   type InputEstimate,
   type PromptDocument,
 } from "../sdk/metering/estimate.ts";
-import { isObject, objectOf, textOf } from "./fields.ts";
+import { isObject, objectOf, objectsOf, textOf } from "./fields.ts";
 import type { Api } from "./request.ts";
 
 /** What a request puts in the model's context. */
@@ -16,7 +17,7 @@ export const SCHEMA_FIELDS = ["tools", "functions", "response_format", "text", "
 const OPTIONS_LENGTH_MAX = 512;
 const FILE_PART = /^(?:input_)?(image|audio|video|file|document|computer_screenshot)(?:_url)?$/;
 const FILE_FIELDS = ["url", "file_url", "image_url", "data", "file_data"];
-/** Fields that are counted as prose, and encrypted reasoning, whose length says nothing about its tokens. */
+/** Fields that are counted as prose, and encrypted ones, which are held by their length. */
 const NOT_STRUCTURED = new Set([
   "type",
   "role",
@@ -28,7 +29,15 @@ const NOT_STRUCTURED = new Set([
 ]);
 
 export function estimateRequest(api: Api, body: Fields, maxInputTokens?: number): InputEstimate {
-  const content = { prose: "", structured: "", files: 0, messages: 0, documents: [] as PromptDocument[] };
+  const content = {
+    prose: "",
+    structured: "",
+    files: 0,
+    messages: 0,
+    documents: [] as PromptDocument[],
+    addedTokens: 0,
+  };
+  const tools = objectsOf(body.tools);
   let tokenIds = 0;
   const add = (part: unknown): void => {
     if (typeof part === "string") content.prose += `${part}\n`;
@@ -41,6 +50,9 @@ export function estimateRequest(api: Api, body: Fields, maxInputTokens?: number)
     const source = textSourceOf(part);
     const files = filesOf(part);
     if (role !== undefined) content.messages++;
+    content.addedTokens += encryptedTokens(part);
+    // Tools can also be added within the conversation.
+    for (const tool of objectsOf(part.tools ?? [objectOf(part.tool).definition])) tools.push(tool);
     add([text, inner, output, source?.data, source?.content]);
     for (const file of files) {
       content.files++;
@@ -60,10 +72,18 @@ export function estimateRequest(api: Api, body: Fields, maxInputTokens?: number)
     if (api !== "embeddings" && typeof body[name] === "string") content.messages++;
   }
   for (const name of SCHEMA_FIELDS) if (body[name]) content.structured += JSON.stringify(body[name]);
+  if (tools.length > 0 || hasSchema(body)) content.addedTokens += TOOL_PROMPT_TOKENS;
+  for (const { type } of tools) content.addedTokens += builtInToolTokens(type);
   const { low, likely, high, ceiling } = estimateInput(content, maxInputTokens);
   const exact = api === "embeddings" ? tokenIds : 0;
   const held = exact + otherFieldTokens(body);
   return { low, likely: likely + exact, high: high + held, ...(ceiling && { ceiling: ceiling + held }) };
+}
+
+/** Servers turn these into tools, or explain them in a similar prompt. */
+function hasSchema({ functions, response_format: chat, text, output_config: messages }: Fields): boolean {
+  const formats = objectsOf([chat, objectOf(text).format, objectOf(messages).format]);
+  return objectsOf(functions).length > 0 || formats.some(({ type }) => type === "json_schema");
 }
 
 /** Some servers put further fields in the prompt, such as vLLM's `documents`. They are held, but not billed by estimate. */
@@ -83,7 +103,10 @@ function otherFieldTokens(body: Fields): number {
 export function filesOf(part: Fields): { mediaType: string; data: string }[] {
   const [type, kind] = FILE_PART.exec(typeof part.type === "string" ? part.type : "") ?? [];
   if (type === undefined || textSourceOf(part) !== undefined) return [];
-  const implied = kind === "file" || kind === "document" ? "application/pdf" : "image/*";
+  const implied =
+    kind === "file" || kind === "document"
+      ? "application/pdf"
+      : `${kind === "computer_screenshot" ? "image" : kind}/*`;
   const names = FILE_FIELDS.includes(type) ? FILE_FIELDS : [...FILE_FIELDS, type];
   const files = [];
   for (const holder of [part, part.source, part[type]].filter(isObject)) {

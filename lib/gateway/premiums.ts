@@ -1,6 +1,8 @@
 import type { Fields } from "../sdk/metering/cap-fields.ts";
+import { RECORDING_URL } from "../sdk/metering/estimate.ts";
 import type { TokenCounts } from "../sdk/metering/usage.ts";
 import { isObject, textOf } from "./fields.ts";
+import { filesOf } from "./input.ts";
 
 /** The higher prices that a request can select. Holding them for every call would refuse calls that are affordable. */
 export interface Premiums {
@@ -16,11 +18,11 @@ export function premiumsOf(body: Fields): Premiums {
   const visit = (value: unknown): void => {
     if (Array.isArray(value)) value.forEach(visit);
     if (!isObject(value)) return;
-    const { ttl, type, role, audio, file_data: file } = value;
+    const { ttl, type, role, audio } = value;
     if (ttl === "1h") premiums.oneHourCache = true;
+    const hasRecording = filesOf(value).some(({ data }) => RECORDING_URL.test(data));
     // An assistant's message can refer to the audio of an earlier answer, and a video has a sound track.
-    if (/audio|video/.test(textOf(type)) || (role && audio) || /^data:(?:audio|video)/.test(textOf(file)))
-      premiums.audioInput = true;
+    if (/audio|video/.test(textOf(type)) || (role && audio) || hasRecording) premiums.audioInput = true;
     Object.values(value).forEach(visit);
   };
   visit(body);

@@ -64,6 +64,7 @@ const CHECKED_FIELDS = new Set([
   ...SCHEMA_FIELDS,
   "model",
   "provider",
+  "reasoning",
   "stream",
   "stream_options",
   "tool_choice",
@@ -110,6 +111,11 @@ function checkOptions(options: Fields, prefix: string, depth: number = 0): void 
   if (!isObject(provider) || Object.keys(provider).some((name) => !PROVIDER_FILTERS.includes(name))) {
     const advice = `Its supported fields are ${PROVIDER_FILTERS.join(", ")}`;
     throw new UnsupportedRequest(`${prefix}provider`, `${OTHER_PRICE}. ${advice}`);
+  }
+  if ((objectOf(options.reasoning).mode ?? "standard") !== "standard") {
+    const cause =
+      "is not supported: it does more work than a hold can bound. The supported value is standard";
+    throw new UnsupportedRequest(`${prefix}reasoning.mode`, cause);
   }
   checkTools(options.tools, `${prefix}tools`);
   const choice = objectOf(options.tool_choice);

@@ -75,6 +75,7 @@ test.each([
   [{ tools: [{ name: "a", cache_control: { type: "ephemeral", ttl: "1h" } }] }, { oneHourCache: true }],
   [saying({ type: "input_audio" }), { audioInput: true }],
   [saying({ type: "file", file: { file_data: "data:audio/wav;base64,AA" } }), { audioInput: true }],
+  [saying({ type: "image_url", image_url: "data:audio/wav;base64,AA" }), { audioInput: true }],
   [{ modalities: ["text", "audio"], audio: { voice: "a" } }, { audioOutput: true }],
 ])("%j can select %j", (body, premiums) => {
   expect(premiumsOf(body)).toEqual(premiums);

@@ -59,6 +59,13 @@ test.each<[string, part: object, tokens: number | "link"]>([
   ["an image", { type: "image", source: { type: "base64", media_type: "image/png", data: BASE64 } }, 0],
   ["an image by URL", { type: "input_image", image_url: URL }, 0],
   ["audio", { type: "input_audio", input_audio: { data: BASE64, format: "wav" } }, 0],
+  [
+    "long audio sent as an image",
+    { type: "image_url", image_url: { url: `data:audio/mpeg;base64,${BASE64.repeat(64)}` } },
+    11_000,
+  ],
+  ["audio by URL, sent as an image", { type: "image_url", image_url: { url: `${URL}.MP3?a=1` } }, "link"],
+  ["a video by URL", { type: "video_url", video_url: { url: URL } }, "link"],
 ])("the hold of %s", (_name, part, tokens) => {
   const held = tokens === "link" ? { high: 1_064, ceiling: 200_000 } : { high: 1_064 + tokens };
   for (const content of [[part], [{ type: "tool_result", content: [part] }]])
@@ -112,4 +119,21 @@ test("a field that only some servers put in the prompt is held, but not estimate
 test("thinking is refused on a model whose cap is below the smallest budget", () => {
   const body = { max_tokens: 8_000, thinking: { type: "enabled", budget_tokens: 4_000 } };
   expect(() => planRequest("messages", body, { maxOutputTokens: 1_000 } as Model)).toThrow("allows 1000");
+});
+
+test.each<[string, object, used: number]>([
+  ["a small tool", { tools: [{ name: "f", input_schema: {} }] }, 660],
+  ["a response format", { response_format: { type: "json_schema" } }, 660],
+  ["a built-in tool", { tools: [{ type: "memory_20250818", name: "memory" }] }, 1_600],
+  [
+    "a built-in tool in the conversation",
+    { input: [{ type: "additional_tools", tools: [{ type: "shell" }] }] },
+    1_600,
+  ],
+  ["encrypted content", { input: [{ type: "compaction", encrypted_content: BASE64 }] }, 1_600],
+  ["hidden thinking", { messages: [{ content: [{ type: "thinking", signature: BASE64 }] }] }, 1_600],
+])("what a provider adds for %s is held, but not estimated for the bill", (_name, fields, used) => {
+  const { high, likely } = estimateRequest("messages", { system: "Hi", ...fields });
+  expect(high).toBeGreaterThanOrEqual(used);
+  expect(likely).toBeLessThan(50);
 });

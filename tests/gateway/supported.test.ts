@@ -33,6 +33,7 @@ test.each<[body: object, field: string, named?: string]>([
   [{ tools: [FUNCTION, SEARCH] }, "tools.1", "(web_search)"],
   [{ tools: [{ type: "next_tool_20270101", name: "f" }] }, "tools.0", "next_tool_20270101"],
   [{ tools: [{ google_search: {} }] }, "tools.0", "google_search"],
+  [{ reasoning: { mode: "pro" } }, "reasoning.mode"],
   [{ tools: ["web_search"] }, "tools.0"],
   [{ tools: SEARCH }, "tools"],
   [{ tools: [{ type: "tool_search" }] }, "tools.0"],

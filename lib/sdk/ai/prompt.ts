@@ -1,3 +1,4 @@
+import { builtInToolTokens, encryptedTokens, TOOL_PROMPT_TOKENS } from "../metering/added-tokens.ts";
 import { documentOf, type PromptContent, type PromptDocument } from "../metering/estimate.ts";
 import { fieldsOf } from "./provider-options.ts";
 import type { CallParams } from "./types.ts";
@@ -10,6 +11,8 @@ export function promptContent({ prompt, tools = [], responseFormat }: CallParams
   const files: (PromptDocument | null)[] = [];
   let structured = tools.length > 0 ? `[${tools.map(serialize).join(",")}]` : "";
   if (responseFormat?.type === "json") structured += serialize(responseFormat);
+  let addedTokens = structured === "" ? 0 : TOOL_PROMPT_TOKENS;
+  for (const tool of tools) if (tool.type === "provider") addedTokens += builtInToolTokens(tool.id);
   const add = (part: { readonly type: string }): void => {
     if (FILE_PART.test(part.type)) files.push(documentIn(part));
     else structured += serialize(part);
@@ -17,6 +20,8 @@ export function promptContent({ prompt, tools = [], responseFormat }: CallParams
 
   for (const { content } of prompt) {
     for (const part of typeof content === "string" ? [{ type: "text", text: content } as const] : content) {
+      for (const options of Object.values(fieldsOf(fieldsOf(part).providerOptions)))
+        addedTokens += encryptedTokens(fieldsOf(options));
       if (part.type === "text") prose += `${part.text}\n`;
       else if (part.type === "tool-result" && part.output.type === "content") {
         structured += serialize({ ...part, output: undefined });
@@ -25,7 +30,7 @@ export function promptContent({ prompt, tools = [], responseFormat }: CallParams
     }
   }
   const documents = files.filter((file) => file !== null);
-  return { prose, structured, files: files.length, documents, messages: prompt.length };
+  return { prose, structured, files: files.length, documents, messages: prompt.length, addedTokens };
 }
 
 function documentIn(part: { readonly type: string }): PromptDocument | null {

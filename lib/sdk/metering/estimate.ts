@@ -10,9 +10,11 @@ export interface PromptContent {
   readonly files: number;
   readonly documents: readonly PromptDocument[];
   readonly messages: number;
+  /** See added-tokens.ts. */
+  readonly addedTokens?: number;
 }
 
-/** The tokens to hold for a document in the request, or "link" if only the provider learns its size. */
+/** The tokens to hold for a document or recording, or "link" if only the provider learns its size. */
 export type PromptDocument = number | "link";
 
 /** Token counts without a tokenizer. Each use needs its error in a different direction. */
@@ -32,6 +34,10 @@ const FILE_TOKENS = 1_000;
 export const MAX_INPUT_TOKENS_DEFAULT = 200_000;
 /** A PDF of scanned pages has far fewer tokens for its size, and one of compressed text can have more. */
 const DOCUMENT_TOKENS_PER_BYTE = 0.25;
+/** Gemini counts 32 tokens per second of speech, which compresses to 2,000 bytes, and about 300 per second of video. */
+const RECORDING_BYTES_PER_TOKEN = 64;
+export const RECORDING_URL =
+  /^data:(?:audio|video)|^https?:[^?#]*\.(?:aac|aiff|avi|flac|m4a|mov|mp[34]|mpe?g|og[ag]|opus|wav|webm)(?:[?#]|$)/i;
 const DATA_URL_PREFIX_MAX = 256;
 const TEMPLATE_TOKENS_LIKELY = 4;
 const TEMPLATE_TOKENS_HIGH = 32;
@@ -42,9 +48,9 @@ const LOW_CHARS_PER_TOKEN = 6;
 /** Only long runs of one character come near this. */
 const CHARS_PER_TOKEN_MAX = 64;
 
-/** Documents raise the hold to at most `maxInputTokens`, because the model rejects a longer input. */
+/** Documents and additions raise the hold to at most `maxInputTokens`, because the model rejects a longer input. */
 export function estimateInput(
-  { prose, structured, files, documents, messages }: PromptContent,
+  { prose, structured, files, documents, messages, addedTokens = 0 }: PromptContent,
   maxInputTokens: number = MAX_INPUT_TOKENS_DEFAULT,
 ): InputEstimate {
   const text = prose + structured;
@@ -63,22 +69,25 @@ export function estimateInput(
     likely: Math.ceil(tokens) + files * FILE_TOKENS + messages * TEMPLATE_TOKENS_LIKELY,
     high: Math.min(
       ceiling,
-      documentTokens.reduce((sum, each) => sum + each, known),
+      documentTokens.reduce((sum, each) => sum + each, known + addedTokens),
     ),
     ...(documents.includes("link") && { ceiling }),
   };
 }
 
-/** Null for images, audio and video. `data` is bytes, base64 or a data URL. Anything else refers to a file elsewhere. */
+/** Null for an image. `data` is bytes, base64 or a data URL. Anything else refers to a file elsewhere. */
 export function documentOf(mediaType: string, data: unknown): PromptDocument | null {
   const [prefix = "", type = mediaType] =
     (typeof data === "string" && /^data:([^;,]+)?[^,]*,/i.exec(data.slice(0, DATA_URL_PREFIX_MAX))) || [];
-  if (/^(?:image|audio|video)\b/i.test(type)) return null;
+  // Some servers take a recording as `image_url`.
+  if (/^image\b/i.test(type)) return typeof data === "string" && RECORDING_URL.test(data) ? "link" : null;
   let bytes: number;
   if (data instanceof Uint8Array) bytes = data.byteLength;
   // OpenAI's file ids begin with "file-".
   else if (typeof data !== "string" || (prefix === "" && /^$|^file-|:/.test(data))) return "link";
   else bytes = (data.length - prefix.length) * (prefix === "" || /base64,$/i.test(prefix) ? 0.75 : 1);
+  if (/^(?:audio|video)\b/i.test(type))
+    return Math.max(0, Math.ceil(bytes / RECORDING_BYTES_PER_TOKEN) - FILE_TOKENS);
   // A text file can have a token per byte.
   return Math.ceil(bytes * (/^text\b|[/+](?:json|xml|csv)$/i.test(type) ? 1 : DOCUMENT_TOKENS_PER_BYTE));
 }
