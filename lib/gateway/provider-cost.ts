@@ -6,24 +6,13 @@ import { isObject, parseResponse, withChanges } from "./fields.ts";
  * put it in `usage`, and others in fields such as `cost_in_usd_ticks` and `estimated_cost`.
  */
 
-const COST_NAME = /cost/i;
+const COST_NAME = /cost|price|spend|credits|usd/i;
 /** Inside a JSON string a quote is escaped, so this matches field names only. */
-const MENTIONS_COST = /cost\w{0,64}"\s*:/i;
+const MENTIONS_COST = /(?:cost|price|spend|credits|usd)[\w-]{0,64}"\s*:/i;
 /** The fields that are the server's own. An answer's content, such as the input of a tool, is never changed. */
-const ENVELOPE = new Set([
-  "usage",
-  "response",
-  "message",
-  "choices",
-  "delta",
-  "iterations",
-  "provider_metadata",
-  "gateway",
-  "prompt_tokens_details",
-  "completion_tokens_details",
-  "x_groq",
-  "_hidden_params",
-]);
+const ENVELOPE = new Set(["response", "message", "choices", "delta", "gateway"]);
+/** Everything below these is the server's own, at any depth. */
+const REPORT = /(?:^|_)usage$|^(?:error|provider_metadata|x_groq|_hidden_params)$/;
 
 export function bodyWithoutCost(text: string): string {
   const body = MENTIONS_COST.test(text) ? parseResponse(text) : undefined;
@@ -41,21 +30,22 @@ export function eventWithoutCost(event: string): string {
 }
 
 /** The fields to replace, with `undefined` for those to remove. Null if there are none. */
-function changesOf(fields: object): Record<string, unknown> | null {
+function changesOf(fields: object, isInReport: boolean = false): Record<string, unknown> | null {
   const changes = Object.entries(fields).flatMap(([name, value]: [string, unknown]): [string, unknown][] => {
     if (COST_NAME.test(name)) return [[name, undefined]];
-    const kept = ENVELOPE.has(name) ? withoutCost(value) : value;
+    const isReport = isInReport || REPORT.test(name);
+    const kept = isReport || ENVELOPE.has(name) ? withoutCost(value, isReport) : value;
     return kept === value ? [] : [[name, kept]];
   });
   return changes.length === 0 ? null : Object.fromEntries(changes);
 }
 
 /** The same value if it has no cost. */
-function withoutCost(value: unknown): unknown {
+function withoutCost(value: unknown, isInReport: boolean): unknown {
   if (Array.isArray(value)) {
-    const items = value.map(withoutCost);
+    const items = value.map((item) => withoutCost(item, isInReport));
     return items.some((item, index) => item !== value[index]) ? items : value;
   }
-  const changes = isObject(value) ? changesOf(value) : null;
+  const changes = isObject(value) ? changesOf(value, isInReport) : null;
   return changes === null ? value : { ...(value as object), ...changes };
 }

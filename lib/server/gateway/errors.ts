@@ -1,4 +1,3 @@
-import { objectOf, parseResponse, textOf } from "../../gateway/fields.ts";
 import type { Problem } from "../../shared/problem.ts";
 import type { Answer, PlainResponse } from "../http/messages.ts";
 
@@ -18,41 +17,6 @@ export interface GatewayError {
   readonly code: string;
   readonly message: string;
   readonly [detail: string]: unknown;
-}
-
-/** These replace the model server's errors about the operator's setup, which a customer would take for its own. */
-export const OPERATOR_ERRORS = {
-  key: {
-    status: 502,
-    code: "upstream_unauthorized",
-    message: "The model server rejected the gateway's key. Your API key is valid. Contact the operator.",
-  },
-  balance: {
-    status: 502,
-    code: "upstream_account_refused",
-    message:
-      "The model server refused the gateway's account. Your quota is not the cause. Contact the operator.",
-  },
-  redirect: {
-    status: 502,
-    code: "upstream_failed",
-    message:
-      "The model server sent a redirect, which is not followed. The operator must correct its baseUrl.",
-  },
-} satisfies Record<string, GatewayError>;
-
-const BALANCE_CODE =
-  /^(?:402|billing_error|billing_hard_limit_reached|billing_not_active|insufficient_quota)$/;
-
-/** Whether an error body or event says that the operator cannot pay. OpenAI sends that as 429 and Anthropic as 400. */
-export function isAboutBalance(text: string): boolean {
-  const body = objectOf(parseResponse(text));
-  const { code, type, message } = objectOf(body.error ?? objectOf(body.response).error ?? body);
-  return (
-    code === 402 ||
-    [code, type].some((name) => BALANCE_CODE.test(textOf(name))) ||
-    textOf(message).startsWith("Your credit balance is too low")
-  );
 }
 
 export function errorBody({ status, ...error }: GatewayError): string {

@@ -10,7 +10,8 @@ import { ServerStopping } from "../drain.ts";
 import type { Answer, PlainResponse } from "../http/messages.ts";
 import type { RequestDetails } from "../observability/request-counts.ts";
 import type { BilledCall } from "./billing.ts";
-import { errorBody, type GatewayError, gatewayError, isAboutBalance, OPERATOR_ERRORS } from "./errors.ts";
+import { errorBody, type GatewayError, gatewayError } from "./errors.ts";
+import { OPERATOR_ERRORS, operatorCauseOf } from "./operator-errors.ts";
 import { ClientLeft, ReadOn, type ReadOnRules } from "./read-on.ts";
 import { readText, type UpstreamCall, upstreamFailure, type UpstreamResponse } from "./upstream.ts";
 
@@ -85,9 +86,7 @@ async function relayWhole(
   reader.readBody(parseResponse(text));
   await call.end(reader.hasFailed ? "failed" : "completed", reader.usage);
   if (!reader.hasFailed) return { status, headers, text };
-  return isAboutBalance(text)
-    ? operatorError("balance", status, log)
-    : { status, headers, text: redact(text) };
+  return replacementOf(text, status, log) ?? { status, headers, text: redact(text) };
 }
 
 /** Relays a call that costs nothing. */
@@ -121,9 +120,12 @@ async function rejectionOf(
     return operatorError(status < 400 ? "redirect" : status === 401 ? "key" : "balance", status, log);
   }
   const text = bodyWithoutCost(await readText(body));
-  return isAboutBalance(text)
-    ? operatorError("balance", status, log)
-    : { status, headers, text: redact(text) };
+  return replacementOf(text, status, log) ?? { status, headers, text: redact(text) };
+}
+
+function replacementOf(text: string, status: number, log: ServerDeps["log"]): PlainResponse | null {
+  const cause = operatorCauseOf(text);
+  return cause && operatorError(cause, status, log);
 }
 
 function operatorError(
@@ -173,8 +175,10 @@ function relayStream(
     readOn.end();
     return call.end(reader.hasFailed ? "failed" : outcome, reader.usage);
   };
-  const withoutSecrets = (event: string): string =>
-    isAboutBalance(dataOf(event)) ? errorEvent(operatorError("balance", status, log).text) : redact(event);
+  const withoutSecrets = (event: string): string => {
+    const replacement = replacementOf(dataOf(event), status, log);
+    return replacement === null ? redact(event) : errorEvent(replacement.text);
+  };
 
   const pump = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
     const send = (text: string): void => {

@@ -1,0 +1,51 @@
+import { objectOf, parseResponse, textOf } from "../../gateway/fields.ts";
+import type { GatewayError } from "./errors.ts";
+
+/** These replace the model server's errors about the operator's setup, which a customer would take for its own. */
+export const OPERATOR_ERRORS = {
+  key: {
+    status: 502,
+    code: "upstream_unauthorized",
+    message: "The model server rejected the gateway's key. Your API key is valid. Contact the operator.",
+  },
+  balance: {
+    status: 502,
+    code: "upstream_account_refused",
+    message:
+      "The model server refused the gateway's account. Your quota is not the cause. Contact the operator.",
+  },
+  redirect: {
+    status: 502,
+    code: "upstream_failed",
+    message:
+      "The model server sent a redirect, which is not followed. The operator must correct its baseUrl.",
+  },
+} satisfies Record<string, GatewayError>;
+
+const ACCOUNT_CODE =
+  /^(?:402|billing_\w+|insufficient_\w*(?:quota|balance|credits?|funds)|budget_exceeded|exceeded_current_quota\w*|\w*(?:spend|credit)_limit\w*|credit_balance\w*|account_(?:deactivated|suspended)|organization_restricted|access_terminated|blocked_api_access|payment_required|arrearage)$/i;
+/** Rate limits mention billing too, and invalid requests a thinking budget, so single words are not enough. */
+const ACCOUNT_MESSAGES = [
+  /credit balance|insufficient (?:account )?(?:balance|credit|funds)|(?:out of|more|available|any) credits/i,
+  /API usage limits|(?:spend(?:ing)?|credit|billing(?: hard)?) (?:limit|cap)\b|key limit exceeded/i,
+  /max budget:|ExceededBudget|budget has been exceeded|(?:exceeded|crossed) budget|credits are depleted/i,
+  /(?:account|organization) (?:has been|was|is) (?:disabled|deactivated|suspended|restricted|not active)/i,
+  /billing (?:account|to be enabled)/i,
+  // Gemini words its limits per minute in the same way, and then says when to retry.
+  /^You exceeded your current quota(?!.*retry in)/is,
+];
+const KEY_MESSAGE = /^(?:API key (?:not valid|expired)|(?:Incorrect|Invalid) API key)/i;
+const MESSAGE_LENGTH_MAX = 2_000;
+
+/** What an error body or event says is wrong with the operator's account, or null. Providers send these with any status. */
+export function operatorCauseOf(text: string): "key" | "balance" | null {
+  // Gemini wraps its error in a list, and proxies send plain text.
+  const parsed = parseResponse(text) ?? { error: text };
+  const body = objectOf(Array.isArray(parsed) ? parsed[0] : parsed);
+  const error = body.error ?? objectOf(body.response).error ?? body.detail ?? body;
+  const { code, type, message, metadata, error: inner } = objectOf(error);
+  const words = textOf(error, message, inner, objectOf(metadata).raw).slice(0, MESSAGE_LENGTH_MAX);
+  if (KEY_MESSAGE.test(words)) return "key";
+  const hasCode = code === 402 || [code, type].some((name) => ACCOUNT_CODE.test(textOf(name).slice(0, 64)));
+  return hasCode || ACCOUNT_MESSAGES.some((pattern) => pattern.test(words)) ? "balance" : null;
+}

@@ -1,0 +1,43 @@
+import { expect, test } from "vitest";
+import { bodyWithoutCost } from "../../../lib/gateway/provider-cost.ts";
+import { operatorCauseOf } from "../../../lib/server/gateway/operator-errors.ts";
+import { HI, json, openGateway, stream } from "./harness.ts";
+
+const saying = (message: string) => ({ error: { type: "invalid_request_error", message } });
+
+test.each<[unknown, string | null]>([
+  [saying("You have reached your specified API usage limits."), "balance"],
+  [saying("Current cost: 100.2, Max budget: 100.0"), "balance"],
+  [{ detail: { error: "ExceededBudget: Spend=12" } }, "balance"],
+  [{ error: "Your team reached its monthly spending limit." }, "balance"],
+  [{ error: { code: "account_deactivated" } }, "balance"],
+  [{ error: { message: "Provider error", metadata: { raw: "Insufficient Balance" } } }, "balance"],
+  [[saying("You exceeded your current quota.")], "balance"],
+  [[saying("API key not valid.")], "key"],
+  [[saying("You exceeded your current quota.\nPlease retry in 3s.")], null],
+  [saying("max_tokens must be greater than thinking.budget_tokens"), null],
+  [saying("Rate limit reached. Add a payment method at /account/billing."), null],
+  [saying("prompt is too long: 200001 tokens > 200000 maximum"), null],
+])("the operator's part in %j is %s", (body, cause) => {
+  expect(operatorCauseOf(JSON.stringify(body))).toBe(cause);
+});
+
+test("an account error is logged and replaced, whole or streamed", async () => {
+  const { upstream, post, logged } = await openGateway();
+  const error = saying("Max budget: 100.0");
+  for (const script of [json(error, 400), json(error), stream([error])]) {
+    upstream.script = script;
+    const text = await (await post("/chat/completions", { model: "gpt", messages: HI })).text();
+    expect([text.includes("upstream_account_refused"), text.includes("100.0")]).toEqual([true, false]);
+  }
+  expect(logged.map(({ code }) => code)).toEqual(Array(3).fill("upstream_account_refused"));
+});
+
+test("a cost is removed at any depth of the usage, and never from the answer", () => {
+  const content = [{ input: { usage: { cost: 1 } } }];
+  const usage = { proxy: { cost_estimate: 1, steps: [{ total_price: 2, tokens: 3 }] } };
+  expect(JSON.parse(bodyWithoutCost(JSON.stringify({ content, usage })))).toEqual({
+    content,
+    usage: { proxy: { steps: [{ tokens: 3 }] } },
+  });
+});
