@@ -62,7 +62,14 @@ export function decideHold(request: QuotaRequest, { limit, sources, cycle }: Hol
 }
 
 function newJob(request: AdmissionRequest, { portions, limit }: Hold, { cycle, nowMs }: HoldState): Job {
-  const { units, acceptUnits: _acceptUnits, wait: _wait, isAuto: _isAuto, ...copied } = request;
+  const {
+    units,
+    acceptUnits: _acceptUnits,
+    allowEmptyHold: _empty,
+    wait: _wait,
+    isAuto: _isAuto,
+    ...copied
+  } = request;
   return {
     fingerprint: fingerprintOf(request),
     status: "running",

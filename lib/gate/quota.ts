@@ -60,6 +60,8 @@ export interface QuotaRequest extends WaitOptions {
   readonly units: number;
   /** The smallest acceptable amount. Defaults to `units`. */
   readonly acceptUnits?: number | null;
+  /** Work that costs nothing runs without a hold instead of being refused. */
+  readonly allowEmptyHold?: boolean;
   /** The hold of the job that asks for more. No other job's end releases it. */
   readonly ownSlices?: readonly Slice[];
 }
@@ -109,6 +111,7 @@ export function decideQuota(quota: Quota, request: QuotaRequest, nextCycleStartM
   const freeUnits = sumUnits(portions);
   const neededUnits = unitsAlone(quota, request, freeUnits);
   if (freeUnits >= smallestGrant(request, neededUnits)) return { kind: "granted", portions };
+  if (request.allowEmptyHold) return { kind: "granted", portions: [] };
 
   const released = withoutOtherHolds(quota, request.ownSlices ?? []);
   const fitsLater = available(released) >= neededUnits;

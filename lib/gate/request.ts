@@ -29,6 +29,7 @@ export interface AdmissionRequest extends JobLabels, WaitOptions {
   readonly units: number;
   /** The smallest hold the caller takes; null means the whole of `units`. */
   readonly acceptUnits: number | null;
+  readonly allowEmptyHold?: boolean;
   readonly kind: string;
   readonly leaseMs: number;
   readonly runner: RunnerPlan | null;
@@ -65,6 +66,7 @@ export function parseRequest(input: RequestInput): AdmissionRequest | OutOfRange
     metadata: input.metadata,
     workerId: input.workerId,
     acceptUnits: input.acceptUnits ?? null,
+    allowEmptyHold: input.allowEmptyHold,
     wait: input.wait,
     kind,
     leaseMs,

@@ -29,7 +29,8 @@ export function findDamage(
   budget: Budget | null,
   balances: ReadonlyMap<BalanceId, Balance | null>,
 ): string | null {
-  if (!Number.isSafeInteger(job.heldUnits) || job.heldUnits < 1) return `the hold is ${job.heldUnits} units`;
+  if (!Number.isSafeInteger(job.heldUnits) || job.heldUnits < (job.slices?.length === 0 ? 0 : 1))
+    return `the hold is ${job.heldUnits} units`;
   if (!Number.isSafeInteger(job.usedUnits) || job.usedUnits < 0) return `the usage is ${job.usedUnits} units`;
   if (job.usedUnits > job.heldUnits) return `${job.usedUnits} units used of a hold of ${job.heldUnits}`;
   if (sumUnits(slicesOf(job)) !== job.heldUnits) return "the parts of the hold do not add up to its size";

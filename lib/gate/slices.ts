@@ -10,7 +10,7 @@ export function slicesOf({ slices, heldUnits }: Pick<Job, "slices" | "heldUnits"
   return slices ?? [{ units: heldUnits }];
 }
 
-/** The slices as a job stores them, with equal neighbours merged. */
+/** The slices as a job stores them, with equal neighbours merged. An empty hold stores an empty list. */
 export function packSlices(slices: readonly Slice[]): Slice[] | undefined {
   const packed: Slice[] = [];
   for (const slice of slices) {
@@ -19,7 +19,7 @@ export function packSlices(slices: readonly Slice[]): Slice[] | undefined {
       packed[packed.length - 1] = { ...last, units: last.units + slice.units };
     else packed.push(slice);
   }
-  return packed.every((slice) => balanceIdsOf(slice).length === 0) ? undefined : packed;
+  return packed.length > 0 && packed.every((slice) => balanceIdsOf(slice).length === 0) ? undefined : packed;
 }
 
 export interface SliceTotals {

@@ -42,6 +42,7 @@ export const requestArgs = {
   fallbackUnits: v.optional(v.number()),
   feature: v.optional(v.string()),
   acceptUnits: v.optional(v.number()),
+  allowEmptyHold: v.optional(v.boolean()),
   kind: v.optional(v.string()),
   leaseMs: v.optional(v.number()),
   runner: v.optional(v.object({ ...runnerPlanValidator.fields, endAs: v.optional(settleOutcomeValidator) })),

@@ -32,7 +32,7 @@ export function holdSizer(
 ): (outputTokens: number, inputTokens?: number) => number {
   const price = pricing(holdCost, modelId);
   return (outputTokens, inputTokens = input.high) =>
-    Math.max(1, ...possiblePrices(price, inputTokens, outputTokens * output.choices));
+    Math.max(...possiblePrices(price, inputTokens, outputTokens * output.choices));
 }
 
 /** Holds the estimated input plus the wanted output, or as much of the output as the remaining quota allows. */
@@ -41,6 +41,7 @@ export async function holdModelCall(options: MeteringOptions, request: ModelRequ
   const { modelId, input, signal } = request;
   const { wantedTokens, smallestTokens, choices } = request.output;
   const holdFor = holdSizer(options, request);
+  const units = holdFor(wantedTokens, input.ceiling);
 
   const job = await client.start({
     customer,
@@ -50,8 +51,9 @@ export async function holdModelCall(options: MeteringOptions, request: ModelRequ
     leaseMs,
     failOpen,
     waitUntil,
-    units: holdFor(wantedTokens, input.ceiling),
-    acceptUnits: holdFor(smallestTokens),
+    units: Math.max(1, units),
+    acceptUnits: Math.max(1, holdFor(smallestTokens)),
+    allowEmptyHold: units === 0 || undefined,
     signal,
   });
   let allowedTokens: number;

@@ -116,6 +116,10 @@ export const admitBody = z.strictObject({
     1,
     "The smallest hold to accept if the full amount is not available. The hold is a hard cap",
   ).optional(),
+  allowEmptyHold: z
+    .boolean()
+    .optional()
+    .describe("For work that costs nothing: if the units are not available, start with a hold of 0"),
   kind: kind.optional(),
   leaseMs: z.number().int().min(LEASE_MS_MIN).max(LEASE_MS_MAX).optional(),
   runner: runner.optional(),
@@ -150,7 +154,7 @@ export const heartbeatBody = z
 export const extendBody = z.strictObject({
   units: units(1, "Units to add to the hold"),
   heldUnits: units(
-    1,
+    0,
     "The current hold from the latest response. Makes retries safe: " +
       "the hold becomes heldUnits + units only once",
   ).optional(),

@@ -207,3 +207,24 @@ test.each<[path: string, isStreamed: boolean, reply: (costs: object) => object]>
     }
   },
 );
+
+test.each([
+  [{ weights: { input: "0", output: "0" } }, {}, 200],
+  [
+    { cost: { input: "0", output: "0" }, markup: "2" },
+    { limits: { tokens: null }, caps: [{ key: "d", units: 0, per: "day" }] },
+    200,
+  ],
+  [{ weights: { input: "0", output: "0.000001" } }, {}, 402],
+  [{ weights: { input: "0", output: "0" } }, { jobsPerMinute: 0 }, 429],
+])("at a balance of 0, a model with %j and a customer with %j get %i", async (prices, terms, status) => {
+  const { putModel, service, post, upstream, billed } = await openGateway({ limit: 0 });
+  await putModel("gpt", prices);
+  await service("PUT /customers/acme", terms);
+  upstream.script = json({ usage: { prompt_tokens: 10, completion_tokens: 5 } });
+  expect((await post("/chat/completions", { model: "gpt", messages: HI })).status).toBe(status);
+  const job = await billed();
+  expect([job?.status, job?.model.tokens.output]).toEqual(
+    status === 200 ? ["completed", 5] : [undefined, undefined],
+  );
+});
