@@ -3,7 +3,8 @@ import { sumUnits } from "../../../lib/gate/audit";
 import { usageOf } from "../../../lib/ledger/parts";
 import { assert } from "../../../lib/shared/assert";
 import { SECOND_MS } from "../../../lib/shared/durations";
-import { type CostReader, sumUse, type UseTotals } from "../../../lib/usage/model-use";
+import { eventEntryKey, lateEventKey } from "../../../lib/usage/event";
+import { type CostReader, hasUse, sumUse, type UseTotals } from "../../../lib/usage/model-use";
 import {
   addGroups,
   type Breakdown,
@@ -18,6 +19,7 @@ import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
+import { findOwnJob } from "../../lib/lookups";
 import { cycleValidator, groupValidator, useTotalFields } from "../../tables/validators";
 import { cycleDifferenceFields, cycleDifferenceOf, requireCycle } from "./cycles";
 import { requireFeature } from "../catalog/features";
@@ -234,11 +236,14 @@ async function readEntries(
       // A refund has the labels of the entry that it reverses.
       const refunded = entry.correctsEntryId === null ? null : await ctx.db.get(entry.correctsEntryId);
       const { key, origin, atMs, model } = refunded ?? entry;
-      const job = origin.kind === "job" ? await ctx.db.get(origin.jobId) : null;
+      const job =
+        origin.kind === "job" ? await ctx.db.get(origin.jobId) : await jobOfLateEvent(ctx, accountId, key);
+      // A job that ended with neither units nor tokens has no entry of its own.
+      const isFirst = job === null || key === job._id || !(job.usedUnits > 0 || hasUse(job));
       const metadata = origin.kind === "event" ? origin.metadata : job?.metadata;
       return {
         units: usageOf(entry),
-        count: refunded !== null ? -1 : Number(job === null || key === job._id),
+        count: isFirst ? (refunded === null ? 1 : -1) : 0,
         labels: labelsOf(atMs, job?.kind, metadata, model?.name),
         // The provider refunds nothing, so a refund has neither.
         tokens: entry.model?.tokens,
@@ -248,6 +253,16 @@ async function readEntries(
     rows.push(...(await Promise.all(labelled)));
   }
   return { rows, next };
+}
+
+/** The job whose usage an event records, because it arrived after the lease. */
+async function jobOfLateEvent(
+  ctx: Reader,
+  accountId: BudgetId["accountId"],
+  key: string,
+): Promise<Doc<"jobs"> | null> {
+  const prefix = eventEntryKey(accountId, true, lateEventKey(""));
+  return key.startsWith(prefix) ? await findOwnJob(ctx, accountId, key.slice(prefix.length)) : null;
 }
 
 function groupsOf(rows: readonly LabelledUnits[], dimension: string): Group[] {

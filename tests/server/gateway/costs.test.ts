@@ -228,3 +228,18 @@ test.each([
     status === 200 ? ["completed", 5] : [undefined, undefined],
   );
 });
+
+test("a call that settles after its lease is one call in summaries, and none after its refund", async () => {
+  const { post, upstream, backend, billed, acme } = await openGateway();
+  upstream.script = (response) => {
+    backend.clock.setMs(backend.nowMs() + 180_000);
+    json({ usage: { prompt_tokens: 10, completion_tokens: 5 } })(response);
+  };
+  await post("/chat/completions", { model: "gpt", messages: HI });
+  const { id, status } = await billed();
+  expect(status).toBe("expired");
+  for (const by of ["model", "kind", "day"])
+    expect((await acme(`GET /usage/summary?groupBy=${by}`)).groups).toMatchObject([{ units: 15, count: 1 }]);
+  await acme("POST /usage/refunds", { jobId: id });
+  expect((await acme("GET /usage/summary?groupBy=model")).groups).toMatchObject([{ units: 0, count: 0 }]);
+});
