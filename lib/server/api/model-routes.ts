@@ -31,7 +31,7 @@ const model = z.object({
 export const modelBody = z.strictObject({
   name: z.string().optional().describe("If sent, it must match the path"),
   protocol,
-  baseUrl: text(2_000).describe("The model server's base URL, including /v1"),
+  baseUrl: text(2_000).describe("The model server's base URL, including /v1 if it has one"),
   maxOutputTokens: tokenLimit.describe("The largest and the default output cap"),
   maxInputTokens: tokenLimit
     .optional()
@@ -51,14 +51,15 @@ export const modelBody = z.strictObject({
   ...priceBody.shape,
 });
 
-function readBaseUrl(text: string): string {
+function readBaseUrl(text: string, protocol: Model["protocol"]): string {
   const url = URL.canParse(text) ? new URL(text) : null;
   if (url === null || !/^https?:$/.test(url.protocol) || url.username + url.password + url.search + url.hash)
     throw invalidField("baseUrl", "Must be an http or https URL without credentials or a query.");
   const path = url.pathname.replace(/\/+$/, "");
-  if (path === "" || /\/(?:chat\/completions|responses|embeddings|messages)$/.test(path))
+  if (/\/(?:chat\/completions|responses|embeddings|messages)$/.test(path))
     throw invalidField("baseUrl", "Must end in the API's base path, such as http://localhost:11434/v1.");
-  return url.origin + path;
+  // Anthropic's clients add /v1 themselves, so its base URL is usually written without it.
+  return url.origin + (path === "" && protocol === "anthropic" ? "/v1" : path);
 }
 
 /** The model to save. Prices that `body` omits are those of `stored`. Throws `ApiProblem`. */
@@ -68,7 +69,7 @@ export async function readModel(
   stored: Model | undefined,
   nowMs: number,
 ): Promise<Model> {
-  const baseUrl = readBaseUrl(body.baseUrl);
+  const baseUrl = readBaseUrl(body.baseUrl, body.protocol);
   const upstreamModel = body.upstreamModel ?? name;
   return withDefaults({
     name,

@@ -87,7 +87,7 @@ test("invalid input is reported at its field, and changes nothing", async () => 
   for (const [fields, path] of [
     [{ name: "gpt" }, "name"],
     [{ name: "two words" }, "name"],
-    [{ baseUrl: upstreamUrl }, "baseUrl"],
+    [{ baseUrl: `${upstreamUrl}/messages` }, "baseUrl"],
     [{ maxOutputTokens: "11M" }, "maxOutputTokens"],
     [{ cost: "catalog" }, "cost"],
     [{ cost: "own", "cost.input": "1" }, "cost.output"],

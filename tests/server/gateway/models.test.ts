@@ -42,3 +42,13 @@ test.each([
   await putModel("meta/llama:8b");
   expect((await fetch(`${url}/v1/models/${name}`, { headers: { "x-api-key": key } })).status).toBe(status);
 });
+
+test.each([
+  ["openai", "/chat/completions", "/chat/completions"],
+  ["anthropic", "/messages", "/v1/messages"],
+])("a base URL without a path works for %s", async (protocol, path, called) => {
+  const { putModel, post, upstream, upstreamUrl } = await openGateway();
+  await putModel("m", { protocol, baseUrl: `${upstreamUrl}/` });
+  await post(path, { model: "m" });
+  expect(upstream.requests[0]?.url).toBe(called);
+});

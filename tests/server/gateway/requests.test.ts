@@ -354,7 +354,7 @@ test("operators save, list and delete models", async () => {
   });
   expect((await putModel(model.name, model)).model).toEqual(model);
   const invalid = [
-    { baseUrl: "http://localhost:11434" },
+    { baseUrl: "localhost:11434" },
     { baseUrl: "https://user:secret@example.com/v1" },
     { baseUrl: "https://example.com/v1/chat/completions" },
     { weights: { input: "-1" } },
