@@ -85,6 +85,8 @@ export function gatewayRoute(keys: KeyGuard, settingsOf: () => GatewaySettings =
       // One body of the largest size, with the overhead of its pieces.
       clientBytesMax: 1.5 * GATEWAY_BODY_BYTES_MAX,
       freeBytes: 16 * 1024,
+      // Three customers can fill the room. A prompt of 200,000 tokens has about 1 MiB.
+      reserve: { bytes: GATEWAY_BODY_BYTES_MAX, clientBytesMax: 2 * 1024 * 1024 },
     }),
     format: inClientFormat,
   };

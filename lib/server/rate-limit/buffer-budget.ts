@@ -7,6 +7,8 @@ export interface RoomLimits {
   readonly allBytesMax: number;
   readonly clientBytesMax: number;
   readonly freeBytes: number;
+  /** Further room, for clients that hold no more than `clientBytesMax`. */
+  readonly reserve?: { readonly bytes: number; readonly clientBytesMax: number };
 }
 
 const LIMITS: RoomLimits = {
@@ -71,12 +73,13 @@ export class BodyRoom {
   }
 
   #take(client: string, bytes: number, clientBytesMax: number): void {
-    const { allBytesMax, freeBytes } = this.#limits;
+    const { allBytesMax, freeBytes, reserve } = this.#limits;
     const ofClient = (this.#clients.get(client) ?? 0) + bytes;
     if (ofClient > clientBytesMax) {
       throw refusal("too_many_requests", "Too many concurrent uploads from this customer or IP address.");
     }
-    if (this.#bytes + bytes > allBytesMax && ofClient > freeBytes) {
+    const reservedBytes = reserve && ofClient <= reserve.clientBytesMax ? reserve.bytes : 0;
+    if (this.#bytes + bytes > allBytesMax + reservedBytes && ofClient > freeBytes) {
       throw refusal("busy", "Too many concurrent uploads.");
     }
     this.#add(client, bytes);

@@ -67,3 +67,19 @@ test("a body with too many values or fields is refused, and the largest batch of
   expect((await post("/embeddings", { model: "gpt", input: Array(300_000).fill(1) })).status).toBe(200);
   expect((await billed()).usedUnits).toBe(7);
 });
+
+test("while large uploads fill the body budget, a small request is served and a large one is not", async () => {
+  const { url, bodyRoom, secret, customer, post, upstream } = await openGateway();
+  upstream.script = ANSWER;
+  for (const id of ["a", "b", "c"]) await customer(id, {});
+  for (const id of ["a", "a", "b", "b", "c", "c"]) {
+    const before = bodyRoom.bytes;
+    void upload(url, { authorization: `Bearer ${secret}`, "holdfast-customer": id }, 21 * MIB);
+    await vi.waitFor(() => expect(bodyRoom.bytes).toBeGreaterThan(before + 21 * MIB), { timeout: 10_000 });
+  }
+  const body = JSON.stringify({ model: "gpt", messages: HI }).padEnd(1.9 * MIB);
+  expect((await post("/chat/completions", body)).status).toBe(200);
+  expect(await upload(url, { authorization: `Bearer ${secret}`, "holdfast-customer": "acme" }, 3 * MIB)).toBe(
+    503,
+  );
+});
