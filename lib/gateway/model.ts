@@ -29,6 +29,7 @@ export const storedModelValidator = v.object({
   weights: weightsValidator,
   cost: v.optional(costValidator),
   costSource: v.optional(v.literal("catalog")),
+  catalogRow: v.optional(v.string()),
   markup: v.optional(v.string()),
   maxInputTokens: v.optional(v.number()),
   onDisconnect: v.optional(onDisconnectValidator),

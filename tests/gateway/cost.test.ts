@@ -94,9 +94,16 @@ test.each<[baseUrl: string, upstreamModel: string, object]>([
   ["http://localhost:4000/v1", "gpt-4o", refused(/does not know/)],
   ["https://openrouter.ai/api/v1", "google/lyria-3-pro-preview", refused(/no prices/)],
   ["https://api.perplexity.ai/v1", "sonar", refused(/cannot apply: requests_kcount/)],
+  ["https://a.openai.azure.com/openai/v1", "deepseek-r1", refused(/another seller/)],
+  ["https://a.openai.azure.com/openai/v1", "gpt-5", { catalogRow: "openai/gpt-5" }],
+  ["https://api.mistral.ai/v1", "mistral-large-latest", refused(/name a version/)],
+  ["https://api.mistral.ai/v1", "mistral-large-2411", { catalogRow: "mistral/mistral-large" }],
+  ["https://api.deepseek.com", "deepseek-r1-distill", refused(/resembles/)],
+  ["https://api.openai.com.example.org/v1", "gpt-5", refused(/not an address/)],
+  ["https://example.org/a.googleapis.com", "gemini-2.5-pro", refused(/not an address/)],
 ])("the catalog at %s for %s, without the network", async (baseUrl, upstreamModel, expected) => {
   vi.stubGlobal("fetch", () => expect.unreachable());
-  expect(await catalogCost({ baseUrl, upstreamModel }, NOW_MS)).toEqual(
+  expect(await catalogCost({ baseUrl, upstreamModel }, NOW_MS)).toMatchObject(
     "input" in expected ? { cost: expected } : expected,
   );
 });

@@ -152,9 +152,11 @@ function columnsOf(keyedOrigins: readonly string[]): Column<Model>[] {
     },
     {
       name: "Cost per million tokens",
-      cell: ({ cost, costSource }) =>
+      cell: ({ cost, costSource, catalogRow }) =>
         cost ? (
-          <Lines note={costSource ? "From the catalog" : "Own prices"}>{costText(cost)}</Lines>
+          <Lines note={costSource ? `From the catalog${catalogRow ? `: ${catalogRow}` : ""}` : "Own prices"}>
+            {costText(cost)}
+          </Lines>
         ) : (
           <span className="text-muted">Not known</span>
         ),

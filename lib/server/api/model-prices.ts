@@ -39,11 +39,16 @@ function costOf<Price extends z.ZodType<string>>(price: Price) {
 }
 
 const costSource = z.literal("catalog");
+const catalogRow = z
+  .string()
+  .optional()
+  .describe("The catalog's row that was copied, as provider/model. Read-only");
 
 export const priceFields = {
   weights: z.object({ input: z.string(), output: z.string(), cacheRead: z.string(), cacheWrite: z.string() }),
   cost: costOf(z.string()).optional(),
   costSource: costSource.optional(),
+  catalogRow,
   markup: z.string().optional(),
 };
 
@@ -65,6 +70,7 @@ export const priceBody = z.object({
   costSource: costSource
     .nullish()
     .describe('Set by cost: "catalog". The doctor compares such prices with the catalog'),
+  catalogRow,
   markup: decimal(`markup ${MARKUP_RULE}`, MARKUP_PATTERN)
     .nullish()
     .describe(
@@ -109,6 +115,7 @@ export async function readPrices(
   const found = body.cost === "catalog" ? await catalogCost(upstream, nowMs) : { cost: body.cost };
   if ("reason" in found) throw invalidField("cost", `${found.reason}. Send the prices instead.`);
   const priced = {
+    catalogRow: body.costSource ? stored?.catalogRow : undefined,
     ...found,
     costSource: body.cost === "catalog" ? body.cost : (body.costSource ?? undefined),
   };

@@ -2,6 +2,7 @@ import type { ModelPrice } from "@pydantic/genai-prices";
 import { type Cost, costError, type Prices } from "../../gateway/cost.ts";
 import type { Model } from "../../gateway/model.ts";
 import { DAY_MS, MINUTE_MS } from "../../shared/durations.ts";
+import { checkMatch } from "./catalog-match.ts";
 
 /** Copies prices from the data that `@pydantic/genai-prices` bundles. Its arithmetic and its online update are not used. */
 
@@ -22,15 +23,19 @@ const SLOT_MS = 30 * MINUTE_MS;
 export async function catalogCost(
   { baseUrl, upstreamModel }: Pick<Model, "baseUrl" | "upstreamModel">,
   nowMs: number,
-): Promise<{ cost: Cost } | { reason: string }> {
+): Promise<{ cost: Cost; catalogRow: string } | { reason: string }> {
   // A megabyte of data, which most processes never need.
-  const { calcPrice } = await import("@pydantic/genai-prices");
+  const { calcPrice, findProvider } = await import("@pydantic/genai-prices");
   const name = `${JSON.stringify(upstreamModel)} at ${baseUrl}`;
   const costs: Cost[] = [];
+  let catalogRow = "";
   for (let sinceMs = 0; sinceMs < DAY_MS; sinceMs += SLOT_MS) {
     const timestamp = new Date(nowMs - (nowMs % DAY_MS) + sinceMs);
     const found = calcPrice({}, upstreamModel, { providerApiUrl: baseUrl, timestamp });
     if (found === null) return { reason: `The price catalog does not know ${name}` };
+    const match = checkMatch({ baseUrl, upstreamModel }, found, (providerId) => findProvider({ providerId }));
+    if ("doubt" in match) return { reason: `The price catalog does not know ${name}: ${match.doubt}` };
+    catalogRow = match.row;
     const prices = found.model_price;
     // Free models have none, but so do some whose price the catalog lacks.
     if (Object.keys(prices).length === 0) return { reason: `The catalog has no prices for ${name}` };
@@ -52,7 +57,9 @@ export async function catalogCost(
     return { reason: `The catalog has no audio prices for ${name}` };
   if (/-search-/.test(upstreamModel)) return { reason: `The catalog has no search fee for ${name}` };
   const error = costError(cost);
-  return error === null ? { cost } : { reason: `The catalog's prices for ${name} are not usable. ${error}` };
+  return error === null
+    ? { cost, catalogRow }
+    : { reason: `The catalog's prices for ${name} are not usable. ${error}` };
 }
 
 function toCost(prices: ModelPrice): Cost {
