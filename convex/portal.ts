@@ -21,7 +21,8 @@ import { listFeatures } from "./model/catalog/features";
 import { firstCycleOf } from "./model/statements/entrySearch";
 import { AccountReader } from "./model/terms/reader";
 import { clickUsage } from "./model/usage/clickUsage";
-import { featureUsageValidator, usageOfAllFeatures } from "./model/usage/featureUsage";
+import { markedUsageValidator, withExhaustion } from "./model/usage/exhaustion";
+import { usageOfAllFeatures } from "./model/usage/featureUsage";
 import { afterArgs } from "./tables/validators";
 
 /** The hosted usage page. The web server signs and verifies its tokens, and then reads on the account's behalf. */
@@ -51,7 +52,7 @@ export const usage = accountQuery({
     firstCycle: v.union(v.string(), v.null()),
     extraCycles: v.optional(v.array(v.string())),
     needsRefresh: v.boolean(),
-    features: v.array(v.object({ ...featureUsageValidator.fields, name: v.string() })),
+    features: v.array(v.object({ ...markedUsageValidator.fields, name: v.string() })),
   }),
   handler: async (ctx) => {
     const { account } = ctx.principal;
@@ -64,6 +65,8 @@ export const usage = accountQuery({
         usedUnits + heldUnits + prepaidUsedUnits + grants.length > 0 ||
         (feature !== FEATURE_CLICKS && limit !== null && limit.limitUnits !== 0),
     );
+    const reader = new AccountReader(ctx, account, nowMs);
+    const marked = await Promise.all(own.map((each) => withExhaustion(reader, each)));
     const plan = await findPlanOf(ctx, accountAt(account, nowMs));
     const { name: sellerName, logo, returnUrl } = await readHostedPage(ctx);
     return {
@@ -72,7 +75,7 @@ export const usage = accountQuery({
       isPaused: (await readRate(ctx, account)) === 0,
       overdue: await overdueOf(ctx, account, nowMs),
       debt: sumByKey((await debtsOf(ctx, account)).map((each) => [each.currency, each.amountRemaining])),
-      subscription: await hostedSubscription(new AccountReader(ctx, account, nowMs)),
+      subscription: await hostedSubscription(reader),
       plan: plan?.key ?? null,
       plans: [plan, ...(await earlierPlans(ctx, account))].flatMap((each) =>
         each === null ? [] : { key: each.key, name: each.name },
@@ -81,7 +84,7 @@ export const usage = accountQuery({
       firstCycle: await firstCycleOf(ctx, account._id),
       extraCycles: extraCyclesOf(account),
       needsRefresh: isAtProvider(account) && all.some(({ limit }) => limit === null || limit.stale),
-      features: own.map((each) => ({ ...each, name: names.get(each.feature) ?? each.feature })),
+      features: marked.map((each) => ({ ...each, name: names.get(each.feature) ?? each.feature })),
     };
   },
 });

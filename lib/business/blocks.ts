@@ -11,7 +11,9 @@ export interface FeatureState {
   /** Null without a plan, or while a provider's limit is unknown. */
   readonly limit: { readonly limitUnits: number | null } | null;
   readonly grants: readonly { readonly units: number; readonly usedUnits: number }[];
-  readonly caps: readonly (CapView & { readonly resetsAtMs: number | null })[];
+  readonly caps: readonly (CapView & { readonly resetsAtMs: number | null; readonly isExhausted?: true })[];
+  /** Units are left, but too few for the customer's requests. */
+  readonly isExhausted?: true;
 }
 
 /** `untilMs` is null if time alone does not end it. */
@@ -36,11 +38,11 @@ export function blockOf(state: FeatureState): FeatureBlock | null {
   const hasPrepaid = prepaidLeftOf(state) > 0;
   const limitUnits = planLimitOf(state);
   const blocks: FeatureBlock[] = state.caps
-    .filter((cap) => cap.usedUnits >= cap.units && (cap.counts === "all" || !hasPrepaid))
+    .filter((cap) => cap.isExhausted ?? (cap.usedUnits >= cap.units && (cap.counts === "all" || !hasPrepaid)))
     // A cap of 0 per member that nobody has used only requires requests to name their member.
     .filter((cap) => cap.by === undefined || cap.usedUnits > 0)
     .map((cap) => ({ reason: "cap", cap, untilMs: cap.units === 0 ? null : cap.resetsAtMs }));
-  if (limitUnits !== null && state.usedUnits >= limitUnits && !hasPrepaid)
+  if (state.isExhausted ?? (limitUnits !== null && state.usedUnits >= limitUnits && !hasPrepaid))
     blocks.unshift(
       limitUnits === 0
         ? { reason: "no_allowance", untilMs: null }

@@ -43,6 +43,8 @@ export const gaugeValidator = v.object({
   cap: v.optional(capViewValidator),
   /** Usage beyond the limit, while prepaid units are left. It is part of `limitUnits`, so that the difference is what is left. */
   overdrawnUnits: v.optional(v.number()),
+  /** Units are left, but too few for the customer's requests. */
+  isExhausted: v.optional(v.literal(true)),
 });
 export type Gauge = Infer<typeof gaugeValidator>;
 
@@ -54,7 +56,8 @@ export interface FeatureBalance {
   readonly prepaidUsedUnits: number;
   readonly prepaidLeftUnits: number;
   readonly hadGrants: boolean;
-  readonly caps: readonly CapView[];
+  readonly caps: readonly (CapView & Pick<Gauge, "isExhausted">)[];
+  readonly isExhausted?: true;
 }
 
 /** The restriction that is closest to refusing a request. Null if the customer may use nothing and has used nothing. */
@@ -82,10 +85,17 @@ function gaugesOf(balance: FeatureBalance): Gauge[] {
   const { feature, limitUnits: planUnits, prepaidUsedUnits, prepaidLeftUnits } = balance;
   const usedUnits = balance.usedUnits + prepaidUsedUnits;
   const caps = balance.caps
-    .filter((cap) => cap.counts === "all" || prepaidLeftUnits === 0)
+    .filter((cap) => cap.counts === "all" || prepaidLeftUnits === 0 || cap.isExhausted)
     // A cap of 0 per member that nobody has used only requires requests to name their member.
     .filter((cap) => cap.by === undefined || cap.usedUnits > 0)
-    .map((cap): Gauge => ({ feature, kind: "cap", usedUnits: cap.usedUnits, limitUnits: cap.units, cap }));
+    .map(({ isExhausted, ...cap }): Gauge => ({
+      feature,
+      kind: "cap",
+      usedUnits: cap.usedUnits,
+      limitUnits: cap.units,
+      cap,
+      ...(isExhausted && { isExhausted }),
+    }));
   if (planUnits === null || planUnits === "unknown")
     return [{ feature, kind: planUnits ?? "limit", usedUnits, limitUnits: null }, ...caps];
 
@@ -95,7 +105,10 @@ function gaugesOf(balance: FeatureBalance): Gauge[] {
   if (limitUnits === 0 && usedUnits === 0) return [];
   const kind = planUnits === 0 && limitUnits > 0 ? "prepaid" : "limit";
   const overdrawn = coveredUnits > planUnits && { overdrawnUnits: coveredUnits - planUnits };
-  return [{ feature, kind, usedUnits, limitUnits, ...overdrawn }, ...caps];
+  return [
+    { feature, kind, usedUnits, limitUnits, ...overdrawn, ...(balance.isExhausted && { isExhausted: true }) },
+    ...caps,
+  ];
 }
 
 /** The limit with prepaid units, as it was set. */
@@ -106,6 +119,7 @@ export function allowanceOf({ limitUnits, overdrawnUnits = 0 }: Gauge): number |
 /** 1 at the limit, and more beyond it. */
 export function shareOf(gauge: Gauge | null): number {
   if (gauge === null || gauge.limitUnits === null) return 0;
+  if (gauge.isExhausted) return 1;
   return gauge.limitUnits === 0 ? 1 + gauge.usedUnits : gauge.usedUnits / gauge.limitUnits;
 }
 

@@ -17,6 +17,7 @@ import type { figureFields } from "../../tables/business";
 import type { BilledStatement } from "../statements/statement";
 import { gatedFeatures } from "../catalog/features";
 import { type GateState, grantCountOf } from "../gate/state";
+import { withExhaustion } from "../usage/exhaustion";
 import { featureUsage } from "../usage/featureUsage";
 import { closedStatusOf } from "../records/customerIndex";
 import { planPartOf, revenuePartsOf } from "./revenue";
@@ -40,12 +41,16 @@ export async function readStanding(state: GateState): Promise<Standing> {
   const balances: FeatureBalance[] = [];
   const endsMs: (number | null)[] = [];
   for (const feature of await gatedFeatures(ctx)) {
-    const { usedUnits, prepaidUsedUnits, grants, caps } = await featureUsage(state, feature);
+    const { usedUnits, prepaidUsedUnits, grants, caps, isExhausted } = await withExhaustion(
+      state,
+      await featureUsage(state, feature),
+    );
     balances.push({
       feature,
       limitUnits: lastKnownLimit(await state.limitRow(feature)),
       usedUnits,
       prepaidUsedUnits,
+      isExhausted,
       prepaidLeftUnits: sumUnits(grants.map((grant) => ({ units: grant.units - grant.usedUnits }))),
       hadGrants: grantCountOf(account, feature) > 0,
       caps: caps.map(({ freeUnits: _free, resetsAtMs: _resets, ...cap }) => cap),

@@ -19,6 +19,11 @@ const TAG = "Hosted usage page";
 /** A link cannot be revoked by itself, so it is short-lived. */
 const LIFETIME_SECONDS = { minimum: 60, default: 3_600, maximum: 86_400 };
 
+const isExhausted = z
+  .literal(true)
+  .optional()
+  .describe("Units are left, but too few for the customer's recent requests");
+
 const portalUsage = z.object({
   name: z.string().describe("The customer's name"),
   seller: z
@@ -66,7 +71,15 @@ const portalUsage = z.object({
     .optional()
     .describe("After a restart, the cycles that are not the first of their month, such as 2026-10.2"),
   features: z
-    .array(usage.omit({ accountId: true, running: true }).extend({ name: z.string() }))
+    .array(
+      usage
+        .omit({ accountId: true, running: true })
+        .extend({
+          name: z.string(),
+          isExhausted,
+          caps: z.array(usage.shape.caps.element.extend({ isExhausted })).describe("One window per cap"),
+        }),
+    )
     .describe("The current cycle of each feature that the customer has or has used"),
 });
 export type PortalUsage = z.output<typeof portalUsage>;

@@ -1,0 +1,38 @@
+import { type Infer, v } from "convex/values";
+import { FEATURE_TOKENS } from "../../../lib/billing/features";
+import { markExhausted } from "../../../lib/business/standing-refusals";
+import { REFUSALS_PER_MINUTE_MAX } from "../../../lib/gate/refusal-rows";
+import { MODEL_JOB_KIND } from "../statements/callLog";
+import type { AccountReader } from "../terms/reader";
+import { featureUsageValidator } from "./featureUsage";
+
+const isExhausted = v.optional(v.literal(true));
+
+export const markedUsageValidator = featureUsageValidator.extend({
+  isExhausted,
+  caps: v.array(featureUsageValidator.fields.caps.element.extend({ isExhausted })),
+});
+
+/** Marks the limits and caps that the customer's newest refusals show to be exhausted. */
+export function withExhaustion(
+  reader: AccountReader,
+  usage: Infer<typeof featureUsageValidator>,
+): Promise<Infer<typeof markedUsageValidator>> {
+  const { ctx, account, nowMs } = reader;
+  return markExhausted(usage, async () => {
+    const rows = await reader.once("refusals", () =>
+      ctx.db
+        .query("refusals")
+        .withIndex("by_account", (q) => q.eq("accountId", account._id))
+        .order("desc")
+        .take(REFUSALS_PER_MINUTE_MAX),
+    );
+    return rows.flatMap(({ refusal, kind, times }) => {
+      if (refusal.code !== "limit_reached" || (refusal.feature ?? FEATURE_TOKENS) !== usage.feature)
+        return [];
+      // Prepaid units do not renew with the cycle.
+      const untilMs = refusal.resetsAtMs ?? (refusal.limitUnits === 0 ? Infinity : refusal.nextCycleStartMs);
+      return nowMs < untilMs ? [{ ...refusal, times, isModelCall: kind === MODEL_JOB_KIND }] : [];
+    });
+  });
+}

@@ -1,0 +1,53 @@
+import { expect, test } from "vitest";
+import { blockOf } from "../../../lib/business/blocks.ts";
+import { DAY_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
+import { json, openGateway } from "./harness.ts";
+
+const LIMIT = { limits: { tokens: 50_000 } };
+const CAP = { limits: { tokens: null }, caps: [{ key: "day", units: 50_000, per: "day" }] };
+
+/** A number is a call with that many words. */
+test.each<
+  [string, terms: object, left: number, steps: (number | "pack" | "day")[], reason: string | undefined]
+>([
+  ["a short call under a cap", CAP, 59, [1], "cap"],
+  ["a short call under a limit", LIMIT, 59, [1], "limit"],
+  ["a pack under a cap", CAP, 59, [1, "pack"], "cap"],
+  ["a pack under a limit", LIMIT, 59, [1, "pack"], undefined],
+  ["a pack under both", { ...CAP, ...LIMIT }, 59, [1, "pack"], "cap"],
+  ["the cap's reset", CAP, 59, [1, "day"], undefined],
+  ["a small request", LIMIT, 500, [200], "limit"],
+  ["one oversized request", LIMIT, 2_000, [3_000], undefined],
+  ["three large requests", LIMIT, 2_000, [3_000, 3_000, 3_000], "limit"],
+  ["three large requests and one that fits", LIMIT, 2_000, [3_000, 3_000, 3_000, 1], undefined],
+  ["three oversized requests", LIMIT, 30_000, [40_000, 40_000, 40_000], undefined],
+])(
+  "the hosted page and the dashboard agree on the block after %s",
+  async (_name, terms, left, steps, reason) => {
+    const { service, acme, post, upstream, backend, client } = await openGateway();
+    const pass = async (ms: number) => {
+      backend.clock.setMs(backend.nowMs() + ms);
+      await backend.action("rollups:run");
+    };
+    await service("PUT /customers/acme", terms);
+    await acme("POST /usage/events", { events: [{ key: "e", units: 50_000 - left }] });
+    upstream.script = json({ usage: { prompt_tokens: 10, completion_tokens: 5 } });
+    for (const step of steps) {
+      if (step === "day") await pass(DAY_MS);
+      else if (step === "pack") await service("PUT /customers/acme/grants/p", { units: 10_000 });
+      else
+        await post("/chat/completions", {
+          model: "gpt",
+          messages: [{ role: "user", content: "word ".repeat(step) }],
+        });
+      await pass(2 * MINUTE_MS);
+    }
+    const { url } = await service("POST /customers/acme/portal-sessions", {});
+    const { features } = await client(new URL(url).hash.slice(1))("GET /portal/usage");
+    expect(blockOf(features[0])?.reason).toBe(reason);
+    const [row] = await backend.readAll<{ _id: string; _creationTime: number; status: string }>(
+      "customerRollups",
+    );
+    expect(row!.status === "at_limit").toBe(reason !== undefined);
+  },
+);
