@@ -297,6 +297,7 @@ import type * as model_terms_reader from "../model/terms/reader.js";
 import type * as model_terms_terms from "../model/terms/terms.js";
 import type * as model_usage_clickUsage from "../model/usage/clickUsage.js";
 import type * as model_usage_events from "../model/usage/events.js";
+import type * as model_usage_exhaustion from "../model/usage/exhaustion.js";
 import type * as model_usage_featureUsage from "../model/usage/featureUsage.js";
 import type * as model_usage_lateUsage from "../model/usage/lateUsage.js";
 import type * as model_usage_overLimit from "../model/usage/overLimit.js";
@@ -642,6 +643,7 @@ declare const fullApi: ApiFromModules<{
   "model/terms/terms": typeof model_terms_terms;
   "model/usage/clickUsage": typeof model_usage_clickUsage;
   "model/usage/events": typeof model_usage_events;
+  "model/usage/exhaustion": typeof model_usage_exhaustion;
   "model/usage/featureUsage": typeof model_usage_featureUsage;
   "model/usage/lateUsage": typeof model_usage_lateUsage;
   "model/usage/overLimit": typeof model_usage_overLimit;

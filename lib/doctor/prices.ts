@@ -17,6 +17,9 @@ export async function priceSteps(models: readonly Model[], nowMs: number): Promi
       continue;
     }
     const changes = differences(model.cost, found.cost);
+    const [fee = "0", listedFee = "0"] = [model.cost.webSearch, found.cost.webSearch];
+    if (model.providerTools?.webSearch && sum([fee]) !== sum([listedFee]))
+      changes.push(`webSearch is ${fee} here and ${listedFee} in the catalog`);
     const next = 'To use the new prices, save the model again with cost: "catalog".';
     const finding =
       changes.length === 0 ? ok("match the catalog") : failed("prices_differ", changes.join("; "), next);

@@ -5,6 +5,8 @@ import type { TokenCounts } from "../sdk/metering/usage.ts";
 /** What a provider charges for a call. Prices are exact decimals, in USD per million tokens. */
 
 const MILLION = 1_000_000n;
+/** A price per thousand searches is a price per million tokens, if a search counts as this many. */
+export const SEARCH_AS_TOKENS = 1_000;
 /** With these, a call's cost and a price times its markup fit the 14 decimal places of money. */
 export const COST_PRICE_PATTERN = /^\d{1,6}(?:\.\d{1,8})?$/;
 export const COST_PRICE_RULE = 'must be USD per million tokens, such as "0.3", with at most 8 decimal places';
@@ -24,6 +26,8 @@ const pricesValidator = v.object({
 export type Prices = Infer<typeof pricesValidator>;
 
 export const costValidator = pricesValidator.extend({
+  /** USD per thousand searches. */
+  webSearch: v.optional(v.string()),
   /** In ascending order. A call whose whole input exceeds a threshold pays that tier's prices for all of its tokens. */
   longContext: v.optional(v.array(pricesValidator.partial().extend({ aboveInputTokens: v.number() }))),
 });
@@ -68,8 +72,8 @@ export function markedUpUnits(cost: Cost, markup: string, counts: TokenCounts): 
   return Number((scaledMillionths(cost, counts) * toScaled(markup) + divisor - 1n) / divisor);
 }
 
-export function markedUpPrice(price: string, markup: string): string {
-  return fromScaled((toScaled(price) * toScaled(markup)) / SCALE);
+export function markedUpPrice(price: string, markup: string, tokens: number = 1): string {
+  return fromScaled((toScaled(price) * BigInt(tokens) * toScaled(markup)) / SCALE);
 }
 
 function scaledMillionths(cost: Cost, counts: TokenCounts): bigint {
@@ -84,6 +88,7 @@ function scaledMillionths(cost: Cost, counts: TokenCounts): bigint {
     [prices.cacheWrite1h, cacheWrite1hTokens],
     [prices.output, outputTokens - audioOutputTokens],
     [prices.audioOutput, audioOutputTokens],
+    [cost.webSearch ?? "0", (counts.webSearches ?? 0) * SEARCH_AS_TOKENS],
   ];
   return parts.reduce((total, [price, tokens]) => total + toScaled(price) * BigInt(tokens), 0n);
 }

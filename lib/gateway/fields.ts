@@ -30,15 +30,16 @@ export function textOf(...values: unknown[]): string {
 }
 
 /**
- * Applies `changes` to the text of a JSON object: undefined removes a field, and an object is merged into it. Other fields keep
- * their source text, because parsing rounds 64-bit seeds and reorders numeric keys. A repeated field is written once, with
- * the value that was checked.
+ * Applies `changes` to the text of a JSON object: undefined removes a field, an object is merged into it, and a map
+ * changes the items of a list by index. Other fields keep their source text, because parsing rounds 64-bit seeds and
+ * reorders numeric keys. A repeated field is written once, with the value that was checked.
  */
 export function withChanges(text: string, changes: Fields): string {
   const sources = sourcesOf(text);
   for (const [name, value] of Object.entries(changes)) {
     const source = sources.get(name) ?? "";
     if (value === undefined) sources.delete(name);
+    else if (value instanceof Map) sources.set(name, withItemChanges(source, value));
     else if (isObject(value) && source.trimStart().startsWith("{"))
       sources.set(name, withChanges(source, value));
     else sources.set(name, JSON.stringify(value));
@@ -46,22 +47,39 @@ export function withChanges(text: string, changes: Fields): string {
   return `{${[...sources].map(([name, source]) => `${JSON.stringify(name)}:${source}`).join(",")}}`;
 }
 
+function withItemChanges(text: string, changes: ReadonlyMap<number, Fields>): string {
+  const items = membersOf(text).map((item, index) => {
+    const change = changes.get(index);
+    return change === undefined ? item : withChanges(item, change);
+  });
+  return `[${items.join(",")}]`;
+}
+
 /** The source text of each top-level value of a well-formed JSON object. */
 function sourcesOf(text: string): Map<string, string> {
   const sources = new Map<string, string>();
-  let depth = 0;
-  let nameAt = text.indexOf("{") + 1;
-  let colonAt = -1;
-  for (let at = 0; at < text.length; at++) {
-    const character = text[at];
-    if (character === '"') at = closingQuoteAt(text, at);
-    else if (character === "{" || character === "[") depth++;
-    else if (depth > 1) depth -= Number(character === "}" || character === "]");
-    else if (character === ":") colonAt = at;
-    else if ((character === "," || character === "}") && colonAt > nameAt) {
-      sources.set(JSON.parse(text.slice(nameAt, colonAt)) as string, text.slice(colonAt + 1, at));
-      nameAt = at + 1;
-    }
+  for (const member of membersOf(text)) {
+    const colonAt = member.indexOf(":", closingQuoteAt(member, member.indexOf('"')));
+    sources.set(JSON.parse(member.slice(0, colonAt)) as string, member.slice(colonAt + 1));
   }
   return sources;
+}
+
+/** The text between the top-level commas of a well-formed JSON object or list. */
+function membersOf(text: string): string[] {
+  const members: string[] = [];
+  let depth = 0;
+  let start = text.search(/[{[]/) + 1;
+  for (let at = start; at < text.length; at++) {
+    const character = text[at];
+    const isClosing = character === "}" || character === "]";
+    if (character === '"') at = closingQuoteAt(text, at);
+    else if (character === "{" || character === "[") depth++;
+    else if (depth > 0) depth -= Number(isClosing);
+    else if (character === "," || isClosing) {
+      members.push(text.slice(start, at));
+      start = at + 1;
+    }
+  }
+  return members.filter((member) => /\S/.test(member));
 }

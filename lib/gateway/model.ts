@@ -3,6 +3,7 @@ import { SCALE, toScaled } from "../billing/money.ts";
 import { MAX_INPUT_TOKENS_DEFAULT } from "../sdk/metering/estimate.ts";
 import type { TokenCounts } from "../sdk/metering/usage.ts";
 import { costValidator, markedUpUnits } from "./cost.ts";
+import { providerToolsValidator } from "./provider-tools.ts";
 
 /** Units per token, as exact decimals. */
 const weightsValidator = v.object({
@@ -26,13 +27,14 @@ export const storedModelValidator = v.object({
   capField: v.union(v.literal("max_tokens"), v.literal("max_completion_tokens")),
   feature: v.string(),
   /** With a markup, these only show the standard prices. */
-  weights: weightsValidator,
+  weights: weightsValidator.extend({ webSearch: v.optional(v.string()) }),
   cost: v.optional(costValidator),
   costSource: v.optional(v.literal("catalog")),
   catalogRow: v.optional(v.string()),
   markup: v.optional(v.string()),
   maxInputTokens: v.optional(v.number()),
   onDisconnect: v.optional(onDisconnectValidator),
+  providerTools: v.optional(providerToolsValidator),
 });
 export type StoredModel = Infer<typeof storedModelValidator>;
 
@@ -65,12 +67,14 @@ export function unitPricing({ weights, cost, markup }: Model): (counts: TokenCou
   const output = toScaled(weights.output);
   const cacheRead = toScaled(weights.cacheRead);
   const cacheWrite = toScaled(weights.cacheWrite);
-  return ({ inputTokens, outputTokens, cacheReadTokens, cacheWriteTokens }) => {
+  const webSearch = weights.webSearch === undefined ? 0n : toScaled(weights.webSearch);
+  return ({ inputTokens, outputTokens, cacheReadTokens, cacheWriteTokens, webSearches = 0 }) => {
     const scaled =
       input * BigInt(inputTokens - cacheReadTokens - cacheWriteTokens) +
       output * BigInt(outputTokens) +
       cacheRead * BigInt(cacheReadTokens) +
-      cacheWrite * BigInt(cacheWriteTokens);
+      cacheWrite * BigInt(cacheWriteTokens) +
+      webSearch * BigInt(webSearches);
     return Number((scaled + SCALE - 1n) / SCALE);
   };
 }

@@ -11,6 +11,7 @@ import { MIN_OUTPUT_TOKENS, type OutputRange } from "../sdk/metering/hold.ts";
 import { objectOf } from "./fields.ts";
 import type { Model } from "./model.ts";
 import { UnsupportedRequest } from "./supported.ts";
+import { planTools, type ToolPlan } from "./tool-rounds.ts";
 
 /** The output that a request asks for, and how to fit it into a hold. */
 
@@ -23,11 +24,12 @@ const THINKING_TOKENS_MIN = 1_024;
 export interface RequestPlan extends OutputRange {
   /** The cap that the client expects: its own, or the model's. */
   readonly expectedTokens: number;
+  readonly tools: ToolPlan | undefined;
   readonly isStreamed: boolean;
   /** The client did not ask for the usage chunk, so the gateway must ask for it and remove it. */
   readonly hidesUsageChunk: boolean;
   /** What to change in the body when the hold covers `tokens` per choice. See `withChanges`. */
-  changesWithin(tokens: number): Fields;
+  changesWithin(tokens: number, searches: number): Fields;
 }
 
 export function planRequest(api: Api, body: Fields, model: Model): RequestPlan {
@@ -43,6 +45,7 @@ export function planRequest(api: Api, body: Fields, model: Model): RequestPlan {
     const cause = `needs more than ${THINKING_TOKENS_MIN} output tokens, and this model allows ${wantedTokens}`;
     throw new UnsupportedRequest("thinking", cause);
   }
+  const tools = planTools(api, body, model);
   const isStreamed = body.stream === true;
 
   const changesFor = (tokens: number): Fields => {
@@ -76,13 +79,13 @@ export function planRequest(api: Api, body: Fields, model: Model): RequestPlan {
     wantedTokens,
     smallestTokens: Math.min(wantedTokens, MIN_OUTPUT_TOKENS + (budget > 0 ? THINKING_TOKENS_MIN : 0)),
     choices: requestedChoices(body),
+    tools,
     isStreamed,
     hidesUsageChunk: api === "chat" && isStreamed && objectOf(body.stream_options).include_usage !== true,
-    changesWithin: (tokens) => ({
-      ...withCapFields(caps, tokens),
-      ...changesFor(tokens),
-      model: model.upstreamModel,
-    }),
+    changesWithin: (tokens, searches) =>
+      Object.assign({}, withCapFields(caps, tokens), changesFor(tokens), tools?.changesWithin(searches), {
+        model: model.upstreamModel,
+      }),
   };
 }
 

@@ -3,6 +3,7 @@ import type { OutputEstimate } from "../sdk/metering/estimate.ts";
 import type { ReportedUsage } from "../sdk/metering/usage.ts";
 import { anthropicUsage, openAiUsage } from "../sdk/metering/usage-formats.ts";
 import { isObject, objectOf, objectsOf, parseResponse, textOf } from "./fields.ts";
+import { isWebSearch } from "./provider-tools.ts";
 import type { Api } from "./request.ts";
 
 /** `usage` is Chat's chunk that has nothing else. After `last`, no more usage can arrive. */
@@ -20,6 +21,7 @@ export class ResponseReader {
   readonly #output: OutputEstimate;
   readonly #choiceUsage = new Map<unknown, Fields>();
   #usage: Fields = {};
+  #searches = 0;
   /** The provider reported the failure, as opposed to sending something unreadable. */
   #isError = false;
 
@@ -29,17 +31,23 @@ export class ResponseReader {
   }
 
   get usage(): ReportedUsage {
-    const isError = this.#isError;
-    if (this.#api === "messages") return { ...anthropicUsage(this.#usage), isError };
-    const usage = { ...openAiUsage({ ...this.#usageOfChoices(), ...this.#usage }), isError };
-    return this.#api === "embeddings" ? { ...usage, outputTokens: 0 } : usage;
+    const usage =
+      this.#api === "messages"
+        ? anthropicUsage(this.#usage)
+        : openAiUsage({ ...this.#usageOfChoices(), ...this.#usage });
+    return Object.assign(usage, this.#api === "embeddings" ? { outputTokens: 0 } : null, {
+      isError: this.#isError,
+      webSearches: usage.webSearches ?? this.#searches,
+    });
   }
 
   readBody(body: unknown): void {
     const { usage, error, status, type, object, choices, output, content } = objectOf(body);
     this.#addUsage(usage);
     for (const choice of objectsOf(choices)) this.#readChoice(choice, choice.message);
-    for (const part of [...objectsOf(output), ...objectsOf(content)]) this.#addPart(part);
+    const parts = [...objectsOf(output), ...objectsOf(content)];
+    for (const part of parts) this.#addPart(part);
+    this.#searches = parts.filter(isWebSearch).length;
     this.isFinished = true;
     if (!isObject(body)) this.hasFailed = true;
     if (error || status === "failed" || type === "error" || object === "error") this.#fail();
@@ -82,18 +90,22 @@ export class ResponseReader {
     return { ...all[0], completion_tokens: output, total_tokens: undefined };
   }
 
-  #readResponsesEvent({ type, delta, response }: Fields): EventKind {
+  #readResponsesEvent({ type, delta, item, response }: Fields): EventKind {
     this.#output.add(textOf(delta));
+    if (type === "response.output_item.done" && isWebSearch(objectOf(item))) this.#searches++;
     if (!/^response\.(?:completed|incomplete|failed)$/.test(textOf(type))) return "content";
-    this.#addUsage(objectOf(response).usage);
+    const { usage, output } = objectOf(response);
+    this.#addUsage(usage);
+    this.#searches = Math.max(this.#searches, objectsOf(output).filter(isWebSearch).length);
     if (type === "response.failed") this.#fail();
     return this.#finish();
   }
 
-  #readMessagesEvent({ type, message, delta, usage }: Fields): EventKind {
-    // The first output count is a placeholder, so a stream that ends early is billed by its text.
+  #readMessagesEvent({ type, message, delta, usage, content_block: block }: Fields): EventKind {
+    // The first counts of output and searches are placeholders, so a stream that ends early is billed by its content.
     if (type === "message_start")
-      this.#addUsage({ ...objectOf(objectOf(message).usage), output_tokens: null });
+      this.#addUsage({ ...objectOf(objectOf(message).usage), output_tokens: null, server_tool_use: null });
+    if (type === "content_block_start" && isWebSearch(objectOf(block))) this.#searches++;
     if (type === "content_block_delta") this.#addPart(objectOf(delta));
     if (type === "message_delta") this.#addUsage(usage);
     return type === "message_stop" ? this.#finish() : "content";

@@ -1,6 +1,8 @@
 import { CAP_FIELDS, CHOICE_FIELDS, type Fields } from "../sdk/metering/cap-fields.ts";
-import { isObject, objectOf } from "./fields.ts";
+import { isObject, objectOf, objectsOf, textOf } from "./fields.ts";
 import { filesOf, PROSE_FIELDS, SCHEMA_FIELDS } from "./input.ts";
+import { providerToolOf, type ProviderTools } from "./provider-tools.ts";
+import type { Api } from "./request.ts";
 
 /** Wherever a request can select a price, a tool or stored content, only values that are known to be harmless pass. */
 
@@ -62,6 +64,7 @@ const CHECKED_FIELDS = new Set([
   ...CHOICE_FIELDS,
   ...PROSE_FIELDS,
   ...SCHEMA_FIELDS,
+  "max_tool_calls",
   "model",
   "provider",
   "reasoning",
@@ -82,7 +85,7 @@ const QUOTED_LENGTH_MAX = 64;
 const CHOICES_MAX = 128;
 
 /** Throws `UnsupportedRequest` for anything whose cost a hold could not bound. */
-export function checkRequest(body: Fields): void {
+export function checkRequest(body: Fields, api?: Api, allowed: ProviderTools = {}): void {
   for (const name of Object.keys(body)) {
     // Servers written in Go match field names in any case.
     const folded = name.toUpperCase().toLowerCase();
@@ -96,11 +99,23 @@ export function checkRequest(body: Fields): void {
     if (typeof count !== "number" || !Number.isInteger(count) || count < 1 || count > CHOICES_MAX)
       throw new UnsupportedRequest(name, `must be an integer from 1 to ${CHOICES_MAX}`);
   }
-  checkOptions(body, "");
+  checkOptions(body, "", (tool, path) => {
+    const kind = providerToolOf(api, tool);
+    // Without the tool in `tools`, nothing would bound a search that `tool_choice` asks for.
+    if (
+      kind === null ||
+      (path === "tool_choice" && !objectsOf(body.tools).some((each) => providerToolOf(api, each) === kind))
+    )
+      return checkTool(tool, path);
+    if (allowed[kind] !== undefined) return;
+    const advice = tool.type === "web_search" ? '. In Codex, set web_search = "disabled"' : "";
+    const reason = `is not supported for this model. The operator can allow it with providerTools.${kind}${advice}`;
+    throw new UnsupportedRequest(path, `(${textOf(tool.type)}) ${reason}`);
+  });
   for (const name of PROSE_FIELDS) checkContent(body[name], name);
 }
 
-function checkOptions(options: Fields, prefix: string, depth: number = 0): void {
+function checkOptions(options: Fields, prefix: string, check: typeof checkTool, depth: number = 0): void {
   for (const [name, [reason, ...allowed]] of SELECTORS) {
     const given = options[name];
     if (!given || [given].flat().every((value) => value === false || allowed.includes(value))) continue;
@@ -117,24 +132,24 @@ function checkOptions(options: Fields, prefix: string, depth: number = 0): void 
       "is not supported: it does more work than a hold can bound. The supported value is standard";
     throw new UnsupportedRequest(`${prefix}reasoning.mode`, cause);
   }
-  checkTools(options.tools, `${prefix}tools`);
+  checkTools(options.tools, `${prefix}tools`, check);
   const choice = objectOf(options.tool_choice);
   if (typeof choice.type === "string" && !TOOL_CHOICE.test(choice.type))
-    checkTool(choice, `${prefix}tool_choice`);
+    check(choice, `${prefix}tool_choice`);
   for (const name of NESTED_OPTIONS) {
     const nested = options[name];
     if (!isObject(nested)) continue;
     if (depth === NESTED_OPTIONS_DEPTH_MAX)
       throw new UnsupportedRequest(prefix + name, `is nested too deeply: options can have ${depth} levels`);
-    checkOptions(nested, `${prefix}${name}.`, depth + 1);
+    checkOptions(nested, `${prefix}${name}.`, checkTool, depth + 1);
   }
 }
 
-function checkTools(tools: unknown, path: string): void {
+function checkTools(tools: unknown, path: string, check: typeof checkTool = checkTool): void {
   // PHP and Lua encode an empty list as an object.
   if (tools === undefined || tools === null || (isObject(tools) && Object.keys(tools).length === 0)) return;
   if (!Array.isArray(tools)) throw new UnsupportedRequest(path, "must be an array");
-  for (const [index, tool] of tools.entries()) checkTool(objectOf(tool), `${path}.${index}`);
+  for (const [index, tool] of tools.entries()) check(objectOf(tool), `${path}.${index}`);
 }
 
 function checkTool(tool: Fields, path: string): void {
@@ -145,7 +160,7 @@ function checkTool(tool: Fields, path: string): void {
     (type === "shell" && (objectOf(tool.environment).type ?? "local") === "local");
   if (typeof type !== "string") throw new UnsupportedRequest(path, "must be a tool with a type or a name");
   if (!isLocal && !CLIENT_TOOL.test(type)) {
-    const advice = type === "web_search" ? '. In Codex, set web_search = "disabled"' : "";
+    const advice = type.startsWith("web_search_preview") ? ", or web_search if the model allows it" : "";
     throw new UnsupportedRequest(path, `(${type.slice(0, QUOTED_LENGTH_MAX)}) ${SERVER_TOOL}${advice}`);
   }
   if (type === "namespace") checkTools(tool.tools, `${path}.tools`);

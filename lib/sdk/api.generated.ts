@@ -130,6 +130,10 @@ export interface Operations {
        * The smallest hold to accept if the full amount is not available. The hold is a hard cap
        */
       acceptUnits?: number;
+      /**
+       * For work that costs nothing: if the units are not available, start with a hold of 0
+       */
+      allowEmptyHold?: boolean;
       kind?: string;
       leaseMs?: number;
       /**
@@ -205,6 +209,10 @@ export interface Operations {
        * The smallest hold to accept if the full amount is not available. The hold is a hard cap
        */
       acceptUnits?: number;
+      /**
+       * For work that costs nothing: if the units are not available, start with a hold of 0
+       */
+      allowEmptyHold?: boolean;
       kind?: string;
       leaseMs?: number;
       /**
@@ -372,6 +380,10 @@ export interface Operations {
            */
           audioOutput?: number;
         };
+        /**
+         * Web searches that the provider ran
+         */
+        webSearches?: number;
         /**
          * The provider's cost in USD. Needs a service key
          */
@@ -554,6 +566,10 @@ export interface Operations {
              */
             audioOutput?: number;
           };
+          /**
+           * Web searches that the provider ran
+           */
+          webSearches?: number;
           /**
            * The provider's cost in USD. Needs a service key
            */
@@ -1910,7 +1926,7 @@ export interface Operations {
          */
         grants: Grant[];
         /**
-         * One window per cap. A cap with `by` also lists up to 100 values that have an open window
+         * One window per cap
          */
         caps: {
           key: string;
@@ -1929,8 +1945,16 @@ export interface Operations {
            * null until a window of hours opens
            */
           resetsAtMs: number | null;
+          /**
+           * Units are left, but too few for the customer's recent requests
+           */
+          isExhausted?: true;
         }[];
         name: string;
+        /**
+         * Units are left, but too few for the customer's recent requests
+         */
+        isExhausted?: true;
       }[];
     };
   };
@@ -3448,7 +3472,7 @@ export interface Operations {
        */
       protocol: "openai" | "anthropic";
       /**
-       * The model server's base URL, including /v1
+       * The model server's base URL, including /v1 if it has one
        */
       baseUrl: string;
       /**
@@ -3475,6 +3499,24 @@ export interface Operations {
        * The key of a feature. Defaults to tokens
        */
       feature?: string;
+      providerTools?: {
+        webSearch?: {
+          /**
+           * The most searches in one call
+           */
+          maxUses?: number;
+          /**
+           * The input that is held for one search's results
+           */
+          resultTokens?: number;
+        };
+        toolSearch?: {
+          /**
+           * How many times the prompt is held
+           */
+          rounds?: number;
+        };
+      } | null;
       /**
        * Units per token. input and output default to 1, and the cache weights to input
        */
@@ -3483,6 +3525,10 @@ export interface Operations {
         output?: string | number;
         cacheRead?: string | number;
         cacheWrite?: string | number;
+        /**
+         * Units per search. Defaults to 0
+         */
+        webSearch?: string | number;
       };
       /**
        * The provider's prices in USD per million tokens. "catalog" copies them by baseUrl and upstreamModel. If omitted, it is unchanged; null clears it
@@ -3515,6 +3561,10 @@ export interface Operations {
                  * Defaults to output
                  */
                 audioOutput?: string | number;
+                /**
+                 * USD per thousand searches
+                 */
+                webSearch?: string | number;
                 /**
                  * Ascending tiers. A call with more input, cached or not, pays these prices for all of its tokens
                  *
@@ -3557,6 +3607,10 @@ export interface Operations {
        */
       costSource?: "catalog" | null;
       /**
+       * The catalog's row that was copied, as provider/model. Read-only
+       */
+      catalogRow?: string;
+      /**
        * Instead of weights: bills the cost times this factor, in units of a millionth of a dollar. If both are omitted, it is unchanged
        */
       markup?: string | number | null;
@@ -3575,11 +3629,33 @@ export interface Operations {
         upstreamModel: string;
         capField: "max_tokens" | "max_completion_tokens";
         feature: string;
+        /**
+         * The tools that the provider may run. By default, they are refused
+         */
+        providerTools?: {
+          webSearch?: {
+            /**
+             * The most searches in one call
+             */
+            maxUses?: number;
+            /**
+             * The input that is held for one search's results
+             */
+            resultTokens?: number;
+          };
+          toolSearch?: {
+            /**
+             * How many times the prompt is held
+             */
+            rounds?: number;
+          };
+        };
         weights: {
           input: string;
           output: string;
           cacheRead: string;
           cacheWrite: string;
+          webSearch?: string;
         };
         cost?: {
           /**
@@ -3607,6 +3683,10 @@ export interface Operations {
            * Defaults to output
            */
           audioOutput?: string;
+          /**
+           * USD per thousand searches
+           */
+          webSearch?: string;
           /**
            * Ascending tiers. A call with more input, cached or not, pays these prices for all of its tokens
            *
@@ -3642,6 +3722,10 @@ export interface Operations {
           }[];
         };
         costSource?: "catalog";
+        /**
+         * The catalog's row that was copied, as provider/model. Read-only
+         */
+        catalogRow?: string;
         markup?: string;
       };
     };
@@ -3671,11 +3755,33 @@ export interface Operations {
         upstreamModel: string;
         capField: "max_tokens" | "max_completion_tokens";
         feature: string;
+        /**
+         * The tools that the provider may run. By default, they are refused
+         */
+        providerTools?: {
+          webSearch?: {
+            /**
+             * The most searches in one call
+             */
+            maxUses?: number;
+            /**
+             * The input that is held for one search's results
+             */
+            resultTokens?: number;
+          };
+          toolSearch?: {
+            /**
+             * How many times the prompt is held
+             */
+            rounds?: number;
+          };
+        };
         weights: {
           input: string;
           output: string;
           cacheRead: string;
           cacheWrite: string;
+          webSearch?: string;
         };
         cost?: {
           /**
@@ -3703,6 +3809,10 @@ export interface Operations {
            * Defaults to output
            */
           audioOutput?: string;
+          /**
+           * USD per thousand searches
+           */
+          webSearch?: string;
           /**
            * Ascending tiers. A call with more input, cached or not, pays these prices for all of its tokens
            *
@@ -3738,6 +3848,10 @@ export interface Operations {
           }[];
         };
         costSource?: "catalog";
+        /**
+         * The catalog's row that was copied, as provider/model. Read-only
+         */
+        catalogRow?: string;
         markup?: string;
       }[];
     };
@@ -3937,7 +4051,7 @@ export interface Operations {
            */
           protocol: "openai" | "anthropic";
           /**
-           * The model server's base URL, including /v1
+           * The model server's base URL, including /v1 if it has one
            */
           baseUrl: string;
           /**
@@ -3964,6 +4078,24 @@ export interface Operations {
            * The key of a feature. Defaults to tokens
            */
           feature?: string;
+          providerTools?: {
+            webSearch?: {
+              /**
+               * The most searches in one call
+               */
+              maxUses?: number;
+              /**
+               * The input that is held for one search's results
+               */
+              resultTokens?: number;
+            };
+            toolSearch?: {
+              /**
+               * How many times the prompt is held
+               */
+              rounds?: number;
+            };
+          } | null;
           /**
            * Units per token. input and output default to 1, and the cache weights to input
            */
@@ -3972,6 +4104,10 @@ export interface Operations {
             output?: string | number;
             cacheRead?: string | number;
             cacheWrite?: string | number;
+            /**
+             * Units per search. Defaults to 0
+             */
+            webSearch?: string | number;
           };
           /**
            * The provider's prices in USD per million tokens. "catalog" copies them by baseUrl and upstreamModel. If omitted, it is unchanged; null clears it
@@ -4004,6 +4140,10 @@ export interface Operations {
                      * Defaults to output
                      */
                     audioOutput?: string | number;
+                    /**
+                     * USD per thousand searches
+                     */
+                    webSearch?: string | number;
                     /**
                      * Ascending tiers. A call with more input, cached or not, pays these prices for all of its tokens
                      *
@@ -4045,6 +4185,10 @@ export interface Operations {
            * Set by cost: "catalog". The doctor compares such prices with the catalog
            */
           costSource?: "catalog" | null;
+          /**
+           * The catalog's row that was copied, as provider/model. Read-only
+           */
+          catalogRow?: string;
           /**
            * Instead of weights: bills the cost times this factor, in units of a millionth of a dollar. If both are omitted, it is unchanged
            */
@@ -6839,6 +6983,10 @@ export interface ModelUse {
      */
     audioOutput?: number;
   };
+  /**
+   * Web searches that the provider ran
+   */
+  webSearches?: number;
   /**
    * The provider's cost in USD, as an exact decimal. Only for operator and service keys, and only if known
    */

@@ -28,6 +28,7 @@ const storedUseValidator = v.object({
     audioInput: v.optional(v.number()),
     audioOutput: v.optional(v.number()),
   }),
+  webSearches: v.optional(v.number()),
 });
 
 export const storedUseFields = { model: v.optional(storedUseValidator), modelCost: v.optional(v.string()) };
@@ -65,17 +66,18 @@ export function isSameUse(one: ModelUse | undefined, other: ModelUse | undefined
   const [a, b] = [one, other].map((use) => {
     const { model, modelCost } = storeUse(use);
     const counts = Object.entries(model?.tokens ?? {}).filter(([, count]) => count > 0);
-    return JSON.stringify([model?.name, modelCost, counts.map(String).toSorted()]);
+    return JSON.stringify([model?.name, model?.webSearches ?? 0, modelCost, counts.map(String).toSorted()]);
   });
   return a === b;
 }
 
 /** Why a reported use is invalid, or null. */
-export function modelUseError({ name, tokens, cost = "0" }: ModelUse): string | null {
+export function modelUseError({ name, tokens, webSearches = 0, cost = "0" }: ModelUse): string | null {
   if (name.length < 1 || name.length > METADATA_VALUE_LENGTH_MAX)
     return `model.name must have 1 to ${METADATA_VALUE_LENGTH_MAX} characters`;
   if (!PRICE_PATTERN.test(cost)) return `model.cost ${PRICE_RULE}`;
   const errors = Object.entries(tokens).map(([kind, count]) => checkUnits(`model.tokens.${kind}`, count));
+  errors.push(checkUnits("model.webSearches", webSearches));
   return errors.find((error) => error !== null)?.message ?? null;
 }
 

@@ -1,6 +1,8 @@
 import { PRICE_PATTERN, PRICE_RULE } from "../../../lib/billing/money";
 import { costError, MARKUP_PATTERN, MARKUP_RULE } from "../../../lib/gateway/cost";
 import { type Model, MODELS_MAX, withDefaults } from "../../../lib/gateway/model";
+import { ROUNDS_MAX } from "../../../lib/gateway/provider-tools";
+import { checkUnits } from "../../../lib/shared/units";
 import { METADATA_VALUE_LENGTH_MAX } from "../../../lib/usage/metadata";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
@@ -40,6 +42,17 @@ export async function saveModel(ctx: MutationCtx, model: Model, actor: string, n
   if (error) refuse("invalid", error);
   if (model.markup !== undefined && !(model.cost && MARKUP_PATTERN.test(model.markup)))
     refuse("invalid", `markup needs a cost, and ${MARKUP_RULE}`);
+  const { webSearch, toolSearch } = model.providerTools ?? {};
+  const outOfRange =
+    checkUnits("maxUses", webSearch?.maxUses ?? 1, { minimum: 1, maximum: ROUNDS_MAX }) ??
+    checkUnits("rounds", toolSearch?.rounds ?? 1, { minimum: 1, maximum: ROUNDS_MAX }) ??
+    checkUnits("resultTokens", webSearch?.resultTokens ?? 0);
+  if (outOfRange !== null) refuse("invalid", outOfRange.message);
+  if (webSearch && model.markup !== undefined && model.cost?.webSearch === undefined)
+    refuse(
+      "invalid",
+      "With a markup, web search needs its fee in cost.webSearch. Enter it, or copy the catalog's prices again",
+    );
   await requireFeature(ctx, model.feature);
   const row = await findModel(ctx, model.name);
   if (row !== null) await ctx.db.replace(row._id, model);
@@ -49,8 +62,13 @@ export async function saveModel(ctx: MutationCtx, model: Model, actor: string, n
   await recordAct(ctx, { actor, action: "model_saved", accountId: null, details, before, nowMs });
 }
 
-function auditDetails({ weights, cost, ...model }: Model): Doc<"audit">["details"] {
-  return { ...model, weights: JSON.stringify(weights), ...(cost && { cost: JSON.stringify(cost) }) };
+function auditDetails({ weights, cost, providerTools, ...model }: Model): Doc<"audit">["details"] {
+  return {
+    ...model,
+    weights: JSON.stringify(weights),
+    ...(cost && { cost: JSON.stringify(cost) }),
+    ...(providerTools && { providerTools: JSON.stringify(providerTools) }),
+  };
 }
 
 export async function deleteModel(

@@ -1,7 +1,7 @@
 import type { StartedJob } from "../job.ts";
 import type { InputEstimate } from "./estimate.ts";
 import { meterCall, type MeteringOptions, type ModelCall } from "./model-call.ts";
-import { largestCap, possiblePrices, pricing } from "./pricing.ts";
+import { largestCap, possiblePrices, type Price, pricing } from "./pricing.ts";
 
 /** The API's limit. Model ids can be long file paths or ARNs. */
 const METADATA_VALUE_LENGTH_MAX = 128;
@@ -14,6 +14,14 @@ export interface OutputRange {
   /** The call is refused if this much cannot be held. */
   readonly smallestTokens: number;
   readonly choices: number;
+  readonly tools?: ToolRounds;
+}
+
+/** After each use of a tool that the provider runs, the model reads its whole context again. */
+export interface ToolRounds {
+  readonly wantedSearches: number;
+  /** The input of all rounds together. */
+  inputTokens(promptTokens: number, outputTokens: number, searches: number): number;
 }
 
 export interface ModelRequest {
@@ -29,17 +37,24 @@ export interface ModelRequest {
 export function holdSizer(
   { cost, holdCost = cost }: Pick<MeteringOptions, "cost" | "holdCost">,
   { modelId, input, output }: ModelRequest,
-): (outputTokens: number, inputTokens?: number) => number {
+): (outputTokens: number, inputTokens?: number, searches?: number) => number {
   const price = pricing(holdCost, modelId);
-  return (outputTokens, inputTokens = input.high) =>
-    Math.max(...possiblePrices(price, inputTokens, outputTokens * output.choices));
+  const { tools, choices } = output;
+  return (outputTokens, promptTokens = input.high, webSearches = tools?.wantedSearches ?? 0) => {
+    const inputTokens = tools?.inputTokens(promptTokens, outputTokens, webSearches) ?? promptTokens;
+    const withFees: Price = webSearches === 0 ? price : (counts) => price({ ...counts, webSearches });
+    return Math.max(...possiblePrices(withFees, inputTokens, outputTokens * choices));
+  };
 }
 
 /** Holds the estimated input plus the wanted output, or as much of the output as the remaining quota allows. */
 export async function holdModelCall(options: MeteringOptions, request: ModelRequest): Promise<ModelCall> {
   const { client, customer, feature, kind = "model", metadata, leaseMs, failOpen, waitUntil } = options;
   const { modelId, input, signal } = request;
-  const { wantedTokens, smallestTokens, choices } = request.output;
+  const { wantedTokens, smallestTokens, choices, tools } = request.output;
+  const wantedSearches = tools?.wantedSearches ?? 0;
+  // Providers reject a count of 0.
+  const fewestSearches = Math.min(1, wantedSearches);
   const holdFor = holdSizer(options, request);
   const units = holdFor(wantedTokens, input.ceiling);
 
@@ -52,18 +67,24 @@ export async function holdModelCall(options: MeteringOptions, request: ModelRequ
     failOpen,
     waitUntil,
     units: Math.max(1, units),
-    acceptUnits: Math.max(1, holdFor(smallestTokens)),
+    acceptUnits: Math.max(1, holdFor(smallestTokens, input.high, fewestSearches)),
     allowEmptyHold: units === 0 || undefined,
     signal,
   });
+  const fits = (tokens: number, searches: number): boolean =>
+    holdFor(tokens, input.high, searches) <= job.heldUnits;
   let allowedTokens: number;
+  let allowedSearches = 0;
   try {
     job.signal.throwIfAborted();
-    allowedTokens = largestCap(smallestTokens, wantedTokens, (tokens) => holdFor(tokens) <= job.heldUnits);
+    // Searches are reduced first, because an answer that is cut off wastes them all.
+    if (tools)
+      allowedSearches = largestCap(fewestSearches, wantedSearches, (count) => fits(wantedTokens, count));
+    allowedTokens = largestCap(smallestTokens, wantedTokens, (tokens) => fits(tokens, allowedSearches));
     request.onHold?.(job, allowedTokens);
   } catch (error) {
     client.defer(job.settle(job.signal.aborted ? "cancelled" : "failed"), waitUntil);
     throw error;
   }
-  return meterCall(options, { job, allowedTokens, modelId, input, choices, signal });
+  return meterCall(options, { job, allowedTokens, allowedSearches, modelId, input, choices, signal });
 }

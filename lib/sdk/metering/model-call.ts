@@ -33,6 +33,7 @@ export interface ModelCall {
   readonly job: StartedJob;
   /** The output tokens per choice that the hold covers. The request must not allow more. */
   readonly allowedTokens: number;
+  readonly allowedSearches: number;
   /** Receives the output as it arrives. */
   readonly output: OutputEstimate;
   /** The outcome of a call that ends early. */
@@ -47,7 +48,7 @@ export interface ModelCall {
   settleFailedRequest(error: unknown): Promise<void>;
 }
 
-export interface HeldCall extends Pick<ModelCall, "job" | "allowedTokens"> {
+export interface HeldCall extends Pick<ModelCall, "job" | "allowedTokens" | "allowedSearches"> {
   readonly modelId: string;
   readonly input: InputEstimate;
   readonly choices: number;
@@ -90,6 +91,7 @@ export function meterCall({ client, cost, providerCost }: MeteringOptions, held:
   return {
     job,
     allowedTokens,
+    allowedSearches: held.allowedSearches,
     output,
     interruption,
     settle,

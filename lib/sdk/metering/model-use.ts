@@ -24,6 +24,7 @@ export function modelUse(
       audioInput: usage.audioInputTokens,
       audioOutput: usage.audioOutputTokens,
     },
+    webSearches: usage.webSearches,
   };
   try {
     const given = providerCost?.(usage);

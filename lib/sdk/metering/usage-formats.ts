@@ -33,6 +33,7 @@ const OPENAI_PATHS = {
   ],
   audioInputTokens: ["prompt_tokens_details.audio_tokens", "input_tokens_details.audio_tokens"],
   audioOutputTokens: ["completion_tokens_details.audio_tokens", "output_tokens_details.audio_tokens"],
+  webSearches: ["server_tool_use.web_search_requests"],
 } satisfies { [Name in keyof ReportedUsage]: string[] };
 
 /** Proxies send a count under several names, and fill those that they do not use with 0. */
@@ -64,6 +65,7 @@ export function anthropicUsage(usage: unknown): ReportedUsage {
     cacheWrite1hTokens: count("cache_creation.ephemeral_1h_input_tokens"),
     outputTokens: count("output_tokens"),
     reasoningTokens: count("output_tokens_details.thinking_tokens"),
+    webSearches: count("server_tool_use.web_search_requests"),
   };
 }
 

@@ -6,11 +6,13 @@ export interface TokenCounts {
   /** All output tokens, including reasoning. */
   readonly outputTokens: number;
   readonly reasoningTokens: number;
-  /** The cache writes that last an hour. This and the audio counts are absent if they are 0. */
+  /** The cache writes that last an hour. This and the counts below are absent if they are 0. */
   readonly cacheWrite1hTokens?: number;
   /** The part of the uncached input that is audio. */
   readonly audioInputTokens?: number;
   readonly audioOutputTokens?: number;
+  /** Web searches that the provider ran. */
+  readonly webSearches?: number;
 }
 
 /** Counts as the provider sent them. Any of them can be missing or wrong. */
@@ -43,11 +45,15 @@ export function billableUsage(reported: ReportedUsage, observed: Observed): Bill
   const cached = details.cacheReadTokens + details.cacheWriteTokens;
   const reasoning = details.reasoningTokens;
   const total = countOf(reported.totalTokens);
+  const webSearches = countOf(reported.webSearches);
   let input = countOf(reported.inputTokens);
   let output = countOf(reported.outputTokens);
 
   // An error with neither output nor usage is a rejection, whatever its status.
-  if (reported.isError && observed.likelyOutputTokens + input + output + total + cached + reasoning === 0)
+  if (
+    reported.isError &&
+    observed.likelyOutputTokens + input + output + total + cached + reasoning + webSearches === 0
+  )
     return null;
 
   // Such usage stands, although a reasoning summary can be longer than the output, and reasoning can overshoot a cap.
@@ -90,6 +96,7 @@ export function billableUsage(reported: ReportedUsage, observed: Observed): Bill
     cacheWrite1hTokens: Math.min(countOf(reported.cacheWrite1hTokens), details.cacheWriteTokens),
     audioInputTokens: Math.min(countOf(reported.audioInputTokens), input - cached),
     audioOutputTokens: Math.min(countOf(reported.audioOutputTokens), output),
+    webSearches,
   }).filter(([, count]) => count > 0);
   return {
     counts: { inputTokens: input, outputTokens: output, ...details, ...Object.fromEntries(parts) },

@@ -4,10 +4,11 @@ import { PRICE_RULE, sum } from "../../billing/money.ts";
 import {
   COST_PRICE_PATTERN,
   COST_PRICE_RULE,
+  markedUpPrice,
   MARKUP_PATTERN,
   MARKUP_RULE,
-  markedUpPrice,
   pricesAt,
+  SEARCH_AS_TOKENS,
   TIERS_MAX,
 } from "../../gateway/cost.ts";
 import type { Model, Weights } from "../../gateway/model.ts";
@@ -28,6 +29,7 @@ function costOf<Price extends z.ZodType<string>>(price: Price) {
     audioOutput: price.optional().describe("Defaults to output"),
   });
   return prices.extend({
+    webSearch: price.optional().describe("USD per thousand searches"),
     longContext: z
       .array(prices.partial().extend({ aboveInputTokens: z.number().int().min(1) }))
       .max(TIERS_MAX)
@@ -45,7 +47,13 @@ const catalogRow = z
   .describe("The catalog's row that was copied, as provider/model. Read-only");
 
 export const priceFields = {
-  weights: z.object({ input: z.string(), output: z.string(), cacheRead: z.string(), cacheWrite: z.string() }),
+  weights: z.object({
+    input: z.string(),
+    output: z.string(),
+    cacheRead: z.string(),
+    cacheWrite: z.string(),
+    webSearch: z.string().optional(),
+  }),
   cost: costOf(z.string()).optional(),
   costSource: costSource.optional(),
   catalogRow,
@@ -56,7 +64,13 @@ const weight = decimal(`A weight ${PRICE_RULE}`).optional();
 
 export const priceBody = z.object({
   weights: z
-    .strictObject({ input: weight, output: weight, cacheRead: weight, cacheWrite: weight })
+    .strictObject({
+      input: weight,
+      output: weight,
+      cacheRead: weight,
+      cacheWrite: weight,
+      webSearch: weight.describe("Units per search. Defaults to 0"),
+    })
     .optional()
     .describe("Units per token. input and output default to 1, and the cache weights to input"),
   cost: z
@@ -106,8 +120,9 @@ export async function readPrices(
   nowMs: number,
 ): Promise<Pick<Model, keyof typeof priceFields>> {
   const body = withStored(sent, upstream, stored);
-  const { input = "1", output = "1", cacheRead = input, cacheWrite = input } = body.weights ?? {};
-  const weights = { input, output, cacheRead, cacheWrite };
+  const { input = "1", output = "1", cacheRead = input, cacheWrite = input, webSearch } = body.weights ?? {};
+  const perToken = { input, output, cacheRead, cacheWrite };
+  const weights = { ...perToken, ...(webSearch && { webSearch }) };
   if (!body.cost) {
     if (body.markup || body.costSource) throw invalidField("cost", "Required with markup or costSource.");
     return { weights };
@@ -123,12 +138,14 @@ export async function readPrices(
   if (!markup) return { ...priced, weights };
 
   const prices = pricesAt(found.cost, 0);
-  const kinds = Object.keys(weights) as (keyof Weights)[];
+  const kinds = Object.keys(perToken) as (keyof Weights)[];
   const derived = Object.fromEntries(
     kinds.map((kind) => [kind, markedUpPrice(prices[kind], markup)]),
-  ) as Weights;
+  ) as Model["weights"];
+  if (found.cost.webSearch) derived.webSearch = markedUpPrice(found.cost.webSearch, markup, SEARCH_AS_TOKENS);
+  const hasOwnFee = webSearch !== undefined && sum([webSearch]) !== derived.webSearch;
   // A model that was read from the API has both, and can be sent back.
-  if (body.weights && kinds.some((kind) => sum([weights[kind]]) !== derived[kind]))
+  if (hasOwnFee || (body.weights && kinds.some((kind) => sum([weights[kind]]) !== derived[kind])))
     throw invalidField(
       "weights",
       "Send either weights or markup. With markup, the weights follow from the cost.",

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { FEATURE_TOKENS } from "../../billing/features.ts";
 import { defaultCapField, type Model, withDefaults } from "../../gateway/model.ts";
+import { RESULT_TOKENS_DEFAULT, ROUNDS_DEFAULT, ROUNDS_MAX } from "../../gateway/provider-tools.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import { jsonResponse } from "./answers.ts";
 import { priceBody, priceFields, readPrices } from "./model-prices.ts";
@@ -15,6 +16,20 @@ const protocol = z.enum(["openai", "anthropic"]).describe("The API that the mode
 const capField = z.enum(["max_tokens", "max_completion_tokens"]);
 const onDisconnect = z.enum(["auto", "finish"]);
 const tokenLimit = z.number().int().min(1).max(10_000_000);
+const rounds = z.number().int().min(1).max(ROUNDS_MAX).default(ROUNDS_DEFAULT);
+const providerTools = z
+  .strictObject({
+    webSearch: z
+      .strictObject({
+        maxUses: rounds.describe("The most searches in one call"),
+        resultTokens: tokenLimit
+          .default(RESULT_TOKENS_DEFAULT)
+          .describe("The input that is held for one search's results"),
+      })
+      .optional(),
+    toolSearch: z.strictObject({ rounds: rounds.describe("How many times the prompt is held") }).optional(),
+  })
+  .describe("The tools that the provider may run. By default, they are refused");
 const model = z.object({
   name: z.string(),
   protocol,
@@ -25,6 +40,7 @@ const model = z.object({
   upstreamModel: z.string(),
   capField,
   feature: z.string(),
+  providerTools: providerTools.optional(),
   ...priceFields,
 });
 
@@ -48,6 +64,7 @@ export const modelBody = z.strictObject({
       "The Chat Completions field that the server obeys. Defaults to max_completion_tokens for OpenAI and Azure OpenAI, otherwise max_tokens",
     ),
   feature: featureField,
+  providerTools: providerTools.nullish(),
   ...priceBody.shape,
 });
 
@@ -82,6 +99,7 @@ export async function readModel(
     ...(await readPrices(body, { baseUrl, upstreamModel }, stored, nowMs)),
     maxInputTokens: body.maxInputTokens,
     onDisconnect: body.onDisconnect,
+    providerTools: body.providerTools ?? undefined,
   });
 }
 

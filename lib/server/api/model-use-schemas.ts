@@ -21,6 +21,8 @@ const pricedParts = {
   audioOutput: count.optional().describe("The part of output that is audio"),
 };
 
+const webSearches = count.optional().describe("Web searches that the provider ran");
+
 export const cost = z
   .string()
   .optional()
@@ -29,7 +31,7 @@ export const cost = z
   );
 
 export const modelUse = z
-  .object({ name: z.string(), tokens: tokens.extend(pricedParts), cost })
+  .object({ name: z.string(), tokens: tokens.extend(pricedParts), webSearches, cost })
   .describe("What a model call used");
 
 /** A string, or a JSON number as it was written. */
@@ -52,6 +54,7 @@ export const modelUseInput = z
       reasoning: optionalCount,
       ...pricedParts,
     }),
+    webSearches,
     cost: decimal(`A cost ${PRICE_RULE}`)
       .optional()
       .describe("The provider's cost in USD. Needs a service key"),

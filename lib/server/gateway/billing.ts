@@ -24,7 +24,10 @@ export interface Payer {
   readonly premiums?: Premiums;
 }
 
-export interface BilledCall extends Pick<ModelCall, "job" | "allowedTokens" | "output" | "chargeEvery"> {
+export interface BilledCall extends Pick<
+  ModelCall,
+  "job" | "allowedTokens" | "allowedSearches" | "output" | "chargeEvery"
+> {
   /** Resolves when the hold has been released. */
   readonly settled: Promise<void>;
   /** Resolves when the usage is stored, or after a short wait while the settlement continues. Only the first call counts. */
@@ -53,7 +56,9 @@ export function meteringOf(
     metadata,
     cost: units,
     holdCost: premiums && ((counts) => dearest(units, premiums, counts)),
-    providerCost: cost && ((counts) => costOf(cost, counts)),
+    // Without the fee, the cost of a call that searched is unknown.
+    providerCost:
+      cost && ((counts) => (counts.webSearches && !cost.webSearch ? undefined : costOf(cost, counts))),
   };
 }
 
@@ -85,6 +90,7 @@ export function billed(
     job,
     settled,
     allowedTokens,
+    allowedSearches: call.allowedSearches,
     output,
     chargeEvery,
     end: (outcome, usage) => endWith(outcome, () => call.settle(outcome, usage)),

@@ -135,12 +135,12 @@ async function callModel(
       throw isDraining() && isApiError(error, ...WAITS_FOR_JOBS) ? new ServerStopping() : error;
     },
   );
-  const { allowedTokens } = call;
+  const { allowedTokens, allowedSearches } = call;
   let upstream;
   try {
     if (signal.reason instanceof ServerStopping) throw signal.reason;
     if (signal.aborted) throw invalidBody("The client disconnected before the model was called.");
-    upstream = send(plan.changesWithin(allowedTokens), plan.hidesUsageChunk);
+    upstream = send(plan.changesWithin(allowedTokens, allowedSearches), plan.hidesUsageChunk);
   } catch (error) {
     await call.endRejected();
     throw error;
@@ -154,9 +154,19 @@ async function callModel(
     headers: {
       "holdfast-job-id": call.job.id ?? "",
       ...(allowedTokens < plan.expectedTokens && { "holdfast-max-output-tokens": String(allowedTokens) }),
+      ...(allowedSearches < (plan.tools?.expectedSearches ?? 0) && {
+        "holdfast-max-web-searches": String(allowedSearches),
+      }),
     },
     signal,
-    readOn: { onDisconnect: model.onDisconnect, readOnMs, isCheap, onAbandoned, outlive },
+    // No estimate knows the input that a provider's tools add.
+    readOn: {
+      onDisconnect: plan.tools ? "finish" : model.onDisconnect,
+      readOnMs,
+      isCheap,
+      onAbandoned,
+      outlive,
+    },
     chargeEveryMs,
     log: deps.log,
     details: modelCall.details,
@@ -178,7 +188,7 @@ async function prepareCall(
     const route = model.protocol === "anthropic" ? "/messages" : "/chat/completions";
     throw new UnsupportedRequest("model", `${name} uses the ${model.protocol} protocol. Call it at ${route}`);
   }
-  checkRequest(body);
+  checkRequest(body, api, model.providerTools);
   const input = estimateRequest(api, body, model.maxInputTokens);
   const premiums = model.markup === undefined ? undefined : premiumsOf(body);
   return { text, payer: { ...payer, premiums }, input, plan: planRequest(api, body, model) };

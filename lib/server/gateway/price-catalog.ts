@@ -15,8 +15,9 @@ const KEYS: Readonly<Record<keyof Prices, string>> = {
   audioInput: "input_audio_mtok",
   audioOutput: "output_audio_mtok",
 };
-/** The gateway refuses the tools, and no usage format that it reads counts cached audio. */
-const IGNORED_KEYS = ["web_searches_kcount", "storage_searches_kcount", "cache_audio_read_mtok"];
+const SEARCH_KEY = "web_searches_kcount";
+/** The gateway refuses file search, and no usage format that it reads counts cached audio. */
+const IGNORED_KEYS = ["storage_searches_kcount", "cache_audio_read_mtok"];
 const SLOT_MS = 30 * MINUTE_MS;
 
 /** Today's prices, or why there are none. Of prices that depend on the time of day, the highest. */
@@ -40,7 +41,7 @@ export async function catalogCost(
     // Free models have none, but so do some whose price the catalog lacks.
     if (Object.keys(prices).length === 0) return { reason: `The catalog has no prices for ${name}` };
     const others = Object.keys(prices).filter(
-      (key) => ![...Object.values(KEYS), ...IGNORED_KEYS].includes(key),
+      (key) => ![...Object.values(KEYS), SEARCH_KEY, ...IGNORED_KEYS].includes(key),
     );
     if (others.length > 0)
       return {
@@ -63,7 +64,9 @@ export async function catalogCost(
 }
 
 function toCost(prices: ModelPrice): Cost {
-  const base: Prices = { input: "0", output: "0" };
+  const base: Cost = { input: "0", output: "0" };
+  const searchFee = prices[SEARCH_KEY];
+  if (typeof searchFee === "number") base.webSearch = toDecimal(searchFee);
   const tiers = new Map<number, Partial<Prices>>();
   for (const [kind, key] of Object.entries(KEYS) as [keyof Prices, string][]) {
     const price = prices[key];
