@@ -185,6 +185,7 @@ function CallFacts({ call }: { call: Call }): ReactNode {
               </Fact>
             ),
         )}
+        {use?.webSearches !== undefined && <Fact name="Web searches">{use.webSearches}</Fact>}
         <Fact name={isEstimated ? "Counted (estimate)" : "Counted"}>
           {formatAmount(units, unitName(feature))}
         </Fact>

@@ -1,5 +1,6 @@
 import { FEATURE_TOKENS } from "../../../lib/billing/features.ts";
 import { defaultCapField, type Model, type Weights } from "../../../lib/gateway/model.ts";
+import { RESULT_TOKENS_DEFAULT } from "../../../lib/gateway/provider-tools.ts";
 import { MAX_INPUT_TOKENS_DEFAULT } from "../../../lib/sdk/metering/estimate.ts";
 import type { FieldErrors } from "../../components/fields-dialog.tsx";
 import { unitsOf } from "../../components/parse-units.ts";
@@ -25,7 +26,8 @@ export type Draft = Record<
   | "capField"
   | "feature"
   | "markup"
-  | `${"cost" | "weights"}.${keyof Weights}`,
+  | `providerTools.${"webSearch.maxUses" | "webSearch.resultTokens" | "toolSearch.rounds"}`
+  | `${"cost" | "weights"}.${keyof Model["weights"]}`,
   string
 > & {
   /** `copied` keeps the prices that were copied earlier, and `catalog` copies today's. */
@@ -36,17 +38,19 @@ export type Draft = Record<
 /** Far below any context window, and enough for most answers. */
 const MAX_OUTPUT_TOKENS_DEFAULT = 4_096;
 
-export function costFields(cost: Model["cost"]): Pick<Draft, `cost.${keyof Weights}`> {
+export function costFields(cost: Model["cost"]): Pick<Draft, `cost.${keyof Model["weights"]}`> {
   return {
     "cost.input": cost?.input ?? "",
     "cost.output": cost?.output ?? "",
     "cost.cacheRead": cost?.cacheRead ?? "",
     "cost.cacheWrite": cost?.cacheWrite ?? "",
+    "cost.webSearch": cost?.webSearch ?? "",
   };
 }
 
 export function draftOf(model: Model | null): Draft {
   const weights = model?.markup === undefined ? model?.weights : undefined;
+  const { webSearch, toolSearch } = model?.providerTools ?? {};
   // A cache weight that equals the input's is left empty, so that it follows an edit of that.
   const cacheWeight = (weight = ""): string => (weight === weights?.input ? "" : weight);
   return {
@@ -67,6 +71,10 @@ export function draftOf(model: Model | null): Draft {
     "weights.output": weights?.output ?? "",
     "weights.cacheRead": cacheWeight(weights?.cacheRead),
     "weights.cacheWrite": cacheWeight(weights?.cacheWrite),
+    "weights.webSearch": weights?.webSearch ?? "",
+    "providerTools.webSearch.maxUses": String(webSearch?.maxUses ?? ""),
+    "providerTools.webSearch.resultTokens": String(webSearch?.resultTokens ?? RESULT_TOKENS_DEFAULT),
+    "providerTools.toolSearch.rounds": String(toolSearch?.rounds ?? ""),
   };
 }
 
@@ -75,7 +83,10 @@ export function requestOf(draft: Draft, stored: Model | null): { body: object } 
   const text = (name: keyof Draft): string | undefined => draft[name].trim() || undefined;
   const prices = (group: "cost" | "weights"): Record<string, string | undefined> =>
     Object.fromEntries(
-      TOKEN_KINDS.map((kind) => [kind, text(`${group}.${kind}`)?.replace(/^\$/, "").replace(/^\./, "0.")]),
+      [...TOKEN_KINDS, "webSearch" as const].map((kind) => [
+        kind,
+        text(`${group}.${kind}`)?.replace(/^\$/, "").replace(/^\./, "0."),
+      ]),
     );
   const hasMarkup = draft.billing === "markup";
   const errors: Record<string, string> = {};
@@ -90,6 +101,19 @@ export function requestOf(draft: Draft, stored: Model | null): { body: object } 
   if (hasMarkup && draft.cost === "none") errors["cost"] = "A markup needs the model's cost.";
   if (draft.cost === "own")
     for (const name of ["cost.input", "cost.output"] as const) require(name, "Enter a price, or 0.");
+  const count = (name: keyof Draft): number | undefined => {
+    const value = text(name) === undefined ? 0 : unitsOf(draft[name]);
+    if (!(value >= 0)) errors[name] = "Enter a whole number, or leave it empty.";
+    return value || undefined;
+  };
+  const [maxUses, rounds] = [
+    count("providerTools.webSearch.maxUses"),
+    count("providerTools.toolSearch.rounds"),
+  ];
+  const providerTools = (maxUses ?? rounds) && {
+    webSearch: maxUses && { maxUses, resultTokens: count("providerTools.webSearch.resultTokens") },
+    toolSearch: rounds && { rounds },
+  };
   if (Object.keys(errors).length > 0) return { errors };
 
   const costs = {
@@ -110,6 +134,7 @@ export function requestOf(draft: Draft, stored: Model | null): { body: object } 
       onDisconnect: draft.onDisconnect,
       capField: text("capField"),
       feature: draft.feature,
+      providerTools,
       ...costs[draft.cost],
       ...(hasMarkup ? { markup: text("markup") } : { markup: null, weights: prices("weights") }),
     },

@@ -12,6 +12,7 @@ import { useFeatures } from "../../components/use-features.ts";
 import { costFields, type Draft, draftOf, requestOf, TOKEN_KINDS, TOKEN_NAMES } from "./draft.ts";
 import { costText, KeyHelp } from "./model-text.tsx";
 import { saveModel } from "./requests.ts";
+import { ToolFields } from "./tool-fields.tsx";
 
 interface Props {
   /** Null for a new one. */
@@ -22,7 +23,7 @@ interface Props {
   readonly onClose: () => void;
 }
 
-interface Form {
+export interface Form {
   readonly draft: Draft;
   readonly errors: FieldErrors;
   readonly change: (fields: Partial<Draft>) => void;
@@ -66,6 +67,7 @@ export function ModelDialog({ model, catalog, keyedOrigins, isOpen, onClose }: P
             <KeyHelp baseUrl={draft.baseUrl} keyedOrigins={keyedOrigins} />
             <CostFields form={form} model={model} catalog={catalog} />
             <BillingFields form={form} />
+            <ToolFields form={form} isUsed={model?.providerTools !== undefined} />
             <AdvancedFields form={form} />
             <FormError
               error={others.map(([path, message]) => (path ? `${path}: ${message}` : message)).join(" ")}
@@ -147,7 +149,7 @@ function CostFields({ form, model, catalog }: { form: Form } & Pick<Props, "mode
     draft.baseUrl !== model?.baseUrl || (draft.upstreamModel || draft.name) !== model.upstreamModel;
   const cost = draft.cost === "copied" && !isMoved ? model.cost : listed;
   const wasCopied = model?.costSource === "catalog";
-  const others = Object.keys(model?.cost ?? {}).filter((kind) => !(kind in TOKEN_NAMES));
+  const others = Object.keys(model?.cost ?? {}).filter((kind) => !(`cost.${kind}` in draft));
   return (
     <>
       <ChoiceField<Draft["cost"]>
@@ -181,7 +183,9 @@ function CostFields({ form, model, catalog }: { form: Form } & Pick<Props, "mode
         {draft.cost === "own" &&
           `USD per million tokens.${others.length > 0 ? " The model's one-hour cache, audio and long-context prices are kept." : ""}`}
         {(draft.cost === "catalog" || draft.cost === "copied") &&
-          (cost ? `${costText(cost)} per million tokens.` : "Looked up by base URL and model when you save.")}
+          (cost
+            ? `${costText(cost)} per million tokens.${cost.webSearch ? ` $${cost.webSearch} per 1,000 web searches.` : ""}`
+            : "Looked up by base URL and model when you save.")}
       </p>
     </>
   );

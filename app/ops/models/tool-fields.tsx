@@ -1,0 +1,56 @@
+import type { ReactNode } from "react";
+import { TextField } from "../../components/field.tsx";
+import { UnitsField } from "../../components/units-field.tsx";
+import type { Form } from "./model-dialog.tsx";
+
+/** Web search and tool search, which a model refuses until they have a count. */
+export function ToolFields({
+  form: { draft, errors, bind },
+  isUsed,
+}: {
+  form: Form;
+  isUsed: boolean;
+}): ReactNode {
+  const hasError = Object.keys(errors).some((path) => path.includes("Search"));
+  return (
+    <details open={isUsed || hasError || undefined} className="text-sm">
+      <summary className="cursor-pointer font-medium">Provider tools</summary>
+      <div className="mt-4 grid grid-cols-2 gap-4">
+        <UnitsField
+          label="Web searches"
+          hint="The most in one call."
+          placeholder="Not allowed"
+          {...bind("providerTools.webSearch.maxUses")}
+        />
+        <UnitsField
+          label="Result tokens"
+          hint="Held for each search."
+          {...bind("providerTools.webSearch.resultTokens")}
+        />
+        {draft.cost === "own" && (
+          <TextField
+            label="Search cost"
+            hint="USD per 1,000 searches."
+            inputMode="decimal"
+            {...bind("cost.webSearch")}
+          />
+        )}
+        {draft.billing === "weights" && (
+          <TextField
+            label="Search weight"
+            hint="Units per search."
+            placeholder="0"
+            inputMode="decimal"
+            {...bind("weights.webSearch")}
+          />
+        )}
+        <UnitsField
+          label="Tool search rounds"
+          hint="How often the prompt is held."
+          placeholder="Not allowed"
+          {...bind("providerTools.toolSearch.rounds")}
+        />
+      </div>
+    </details>
+  );
+}
