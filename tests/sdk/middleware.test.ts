@@ -53,6 +53,22 @@ describe.each(AI_VERSIONS)("AI SDK %i", (version) => {
     expect(ending).toBe(expected);
   });
 
+  test("runs a call that costs nothing at a limit of 0", async () => {
+    const call = await setUp(0, {}, { cost: () => 0 });
+    await call.ai.generateText(call.request);
+    expect(await call.jobs()).toMatchObject([{ status: "completed", heldUnits: 0 }]);
+  });
+
+  test("holds encrypted reasoning", async () => {
+    const call = await setUp(10_000, {}, { countInputTokens: undefined });
+    const providerOptions = { openai: { reasoningEncryptedContent: "A".repeat(50_000) } };
+    const prompt = [
+      { role: "assistant" as const, content: [{ type: "reasoning" as const, text: "", providerOptions }] },
+    ];
+    await call.ai.generateText({ ...call.request, prompt });
+    expect((await call.jobs())[0]?.heldUnits).toBeGreaterThan(5_000);
+  });
+
   test("caps a call that sets no cap", async () => {
     const call = await setUp(10_000);
     await call.ai.generateText({ ...call.request, maxOutputTokens: undefined });
