@@ -63,7 +63,8 @@ export function billableUsage(reported: ReportedUsage, observed: Observed): Bill
   // Providers turn a missing count into 0, so 0 is believed only where the call confirms it.
   const hasOutput = isConsistent || (isCount(reported.outputTokens) && output >= observed.leastOutputTokens);
   const isFree = reported.inputTokens === 0 && hasOutput && output + total === 0 && observed.isComplete;
-  const hasInput = isCount(reported.inputTokens) && (input + cached > 0 || isFree || isConsistent);
+  const isItemized = isConsistent && reported.cacheReadTokens !== undefined;
+  const hasInput = isCount(reported.inputTokens) && (input + cached > 0 || isFree || isItemized);
   let estimated = !hasInput || !hasOutput;
 
   if (hasInput && hasOutput) {

@@ -230,7 +230,7 @@ test.each<[string, output: number, details: object, words: number, tokens: objec
 
 test.each([
   ["ends with an error", { error: { message: "Token limit reached" } }, 43],
-  ["reports no input", {}, 0],
+  ["itemizes an input of 0", {}, 0],
 ])("consistent usage also stands in a stream that %s", async (_name, fields, input) => {
   const { upstream, post, billed } = await openGateway();
   const usage = {
@@ -238,6 +238,7 @@ test.each([
     completion_tokens: 10,
     total_tokens: input + 10,
     reasoning_tokens: 11,
+    prompt_tokens_details: { cached_tokens: 0 },
   };
   upstream.script = stream([{ choices: [], usage, ...fields }, "[DONE]"]);
   await (await post("/chat/completions", { model: "gpt", messages: HI, stream: true })).text();
