@@ -8,6 +8,9 @@ import { METADATA_VALUE_LENGTH_MAX } from "./metadata.ts";
  * and not inside: a view that copies `model` cannot reveal it.
  */
 
+/** The kind that the gateway and the SDK's middleware give their jobs. */
+export const MODEL_JOB_KIND = "model";
+
 export const tokensValidator = v.object({
   /** Uncached input. */
   input: v.number(),

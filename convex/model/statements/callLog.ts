@@ -6,7 +6,7 @@ import { jobStatusValidator } from "../../../lib/gate/validators";
 import { sumParts } from "../../../lib/ledger/parts";
 import { must } from "../../../lib/shared/assert";
 import { eventEntryKey, lateEventKey } from "../../../lib/usage/event";
-import { modelUseValidator, viewUse } from "../../../lib/usage/model-use";
+import { MODEL_JOB_KIND, modelUseValidator, viewUse } from "../../../lib/usage/model-use";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { livePage } from "../../lib/pagination";
@@ -22,8 +22,6 @@ import { AccountReader } from "../terms/reader";
 
 type Reader = Pick<QueryCtx, "db">;
 
-/** The kind that the gateway and the SDK's middleware give their jobs. */
-export const MODEL_JOB_KIND = "model";
 const PAGE = 25;
 /** Among many other jobs, a page may be short and still have a next one. */
 const JOBS_READ_MAX = 1_000;

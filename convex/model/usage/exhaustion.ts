@@ -2,7 +2,7 @@ import { type Infer, v } from "convex/values";
 import { FEATURE_TOKENS } from "../../../lib/billing/features";
 import { markExhausted } from "../../../lib/business/standing-refusals";
 import { REFUSALS_PER_MINUTE_MAX } from "../../../lib/gate/refusal-rows";
-import { MODEL_JOB_KIND } from "../statements/callLog";
+import { MODEL_JOB_KIND } from "../../../lib/usage/model-use";
 import type { AccountReader } from "../terms/reader";
 import { featureUsageValidator } from "./featureUsage";
 
