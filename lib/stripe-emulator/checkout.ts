@@ -133,7 +133,7 @@ export function completeSession(
       account,
       { customer, currency, discounts, automatic_tax: tax },
       "manual",
-      () => lines,
+      lines,
     );
     if (session.payment_intent) addPayment(account, session.invoice, session.payment_intent);
     // Checkout has charged the total, so the customer's balance stays for a later invoice.

@@ -149,10 +149,7 @@ export class StripeEmulator extends StripeApi {
   ): InvoiceItem {
     const item = addPendingItem(this, customer, oneOffLine(this, fields));
     if (invoiceNow)
-      finalize(
-        this,
-        draftInvoice(this, { customer, currency: item.currency }, "manual", () => [], [item]),
-      );
+      finalize(this, draftInvoice(this, { customer, currency: item.currency }, "manual", [], [item]));
     return item;
   }
 

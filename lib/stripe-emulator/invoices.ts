@@ -1,7 +1,14 @@
 import type { Account } from "./account.ts";
 import { applyItems } from "./items.ts";
-import { discountsOn } from "./lines.ts";
-import type { Invoice, InvoiceItem, InvoicePayment, Line, PaymentIntent, Subscription } from "./objects.ts";
+import { discountsOn, linesOf } from "./lines.ts";
+import type {
+  DraftPart,
+  Invoice,
+  InvoiceItem,
+  InvoicePayment,
+  PaymentIntent,
+  Subscription,
+} from "./objects.ts";
 import { DAY, HOUR } from "./periods.ts";
 import { PAYMENT_MIN, percentOf, sumOf } from "./prices.ts";
 import { Refusal } from "./wire.ts";
@@ -24,12 +31,12 @@ export function withTax(
   return amount + (tax?.enabled ? percentOf(amount, account.taxPercent) : 0);
 }
 
-/** `lines` is called now, and again when the draft is finalized. */
+/** `parts` are counted now, and again when the draft is finalized. */
 export function draftInvoice(
   account: Account,
   payer: Subscription | Payer,
   reason: Invoice["billing_reason"],
-  lines: () => Line[],
+  parts: readonly DraftPart[],
   items: readonly InvoiceItem[] = [],
 ): Invoice {
   const subscription = "id" in payer ? payer : undefined;
@@ -65,7 +72,7 @@ export function draftInvoice(
     status_transitions: { finalized_at: null, marked_uncollectible_at: null, paid_at: null, voided_at: null },
     subtotal: 0,
     total: 0,
-    internal: { recount: () => [...items.map(({ internal }) => internal.line), ...lines()] },
+    internal: { parts: [...items.map(({ internal }) => internal.line), ...parts] },
   };
   for (const item of items) item.invoice = invoice;
   if (subscription) subscription.latest_invoice = invoice;
@@ -75,7 +82,7 @@ export function draftInvoice(
 }
 
 function addUp(account: Account, invoice: Invoice): void {
-  const lines = (invoice.lines.data = invoice.internal.recount());
+  const lines = (invoice.lines.data = linesOf(account, invoice.internal.parts));
   for (const line of lines)
     line.discount_amounts = discountsOn(account, invoice.discounts, line.discountable ? line.amount : 0);
   invoice.subtotal = sumOf(lines);

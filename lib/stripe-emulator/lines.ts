@@ -1,7 +1,7 @@
 import { MINUTE_MS } from "../shared/durations.ts";
 import type { Account } from "./account.ts";
 import { aggregated, unitsOf } from "./meters.ts";
-import type { InvoiceItem, Item, Line, Period, RecordedEvent, Subscription } from "./objects.ts";
+import type { DraftPart, InvoiceItem, Item, Line, Period, RecordedEvent, Subscription } from "./objects.ts";
 import { periodAt } from "./periods.ts";
 import { createOneTimePrice, isMetered, nameOf, packagesOf, percentOf, rate, sumOf } from "./prices.ts";
 import { found } from "./wire.ts";
@@ -95,6 +95,12 @@ function unbilled(account: Account, { customer }: Subscription, item: Item, end:
 export function usageLines(account: Account, subscription: Subscription, item: Item, end: number): Line[] {
   return rate(item.price, unitsOf(unbilled(account, subscription, item, end))).map((part) =>
     lineOf(account, subscription, item, { start: usageStart(item), end }, part),
+  );
+}
+
+export function linesOf(account: Account, parts: readonly DraftPart[]): Line[] {
+  return parts.flatMap((part) =>
+    "usageOf" in part ? usageLines(account, part.subscription, part.usageOf, part.end) : part,
   );
 }
 

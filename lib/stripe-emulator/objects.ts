@@ -172,7 +172,7 @@ export interface Invoice extends Pick<
     subscription_details: { subscription: Subscription; metadata: Metadata };
   } | null;
   /** Computes a draft's lines again, with the meter events that have arrived since. */
-  internal: { recount: () => Line[] };
+  internal: { parts: readonly DraftPart[] };
 }
 
 export type Charge = Pick<
@@ -239,3 +239,6 @@ export interface Session extends Pick<
 export interface Event extends Pick<Stripe.Event, "id" | "object" | "type" | "created" | "livemode"> {
   data: { object: object };
 }
+
+/** A fixed line, or an item's usage up to `end`, which a draft counts again to pick up late meter events. */
+export type DraftPart = Line | { usageOf: Item; subscription: Subscription; end: number };

@@ -2,6 +2,7 @@ import { createHmac, randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";
+import { deserialize, serialize } from "node:v8";
 import { readBoundedBody } from "../shared/read-body.ts";
 import { STRIPE_KEY } from "./api.ts";
 import { StripeEmulator } from "./emulator.ts";
@@ -20,15 +21,38 @@ export interface StripeServer {
   readonly deliver: (holdfastUrl: string) => Promise<number[]>;
   /** Sets what happens between a button of a page and its redirect, such as `deliver`. */
   readonly afterPageAction: (listener: () => Promise<unknown>) => void;
+  /** The account and its undelivered events, for a later start. */
+  readonly snapshot: () => Buffer;
   readonly close: () => Promise<void>;
 }
 
-/** Serves an empty emulator's API and pages on a free loopback port. */
-export async function serveStripe(nowMs: () => number = Date.now): Promise<StripeServer> {
+export interface StripeServerOptions {
+  /** Default: a free one. */
+  readonly port?: number;
+  /** The result of an earlier `snapshot`. Default: an empty account. */
+  readonly snapshot?: Buffer;
+  /** Called after a change, and before any response or event reveals it. */
+  readonly onChange?: () => void;
+}
+
+/** Serves an emulator's API and pages on loopback. */
+export async function serveStripe(
+  nowMs: () => number = Date.now,
+  { port = 0, snapshot, onChange }: StripeServerOptions = {},
+): Promise<StripeServer> {
   const stripe = new StripeEmulator(nowMs);
+  if (snapshot !== undefined) Object.assign(stripe, deserialize(snapshot));
   const secret = `whsec_${randomBytes(24).toString("hex")}`;
   const acknowledged = new Set<Event>();
   let listener: (() => Promise<unknown>) | undefined;
+  let eventCount = stripe.emitted.length;
+  const undelivered = (): Event[] => stripe.emitted.filter((each) => !acknowledged.has(each));
+
+  /** A read changes the account too, if it catches up with a renewal. */
+  function noteChanges(isWrite: boolean): void {
+    if (isWrite || stripe.emitted.length !== eventCount) onChange?.();
+    eventCount = stripe.emitted.length;
+  }
 
   async function respond(request: IncomingMessage): Promise<Response> {
     const { method, url = "/", headers } = request;
@@ -42,9 +66,10 @@ export async function serveStripe(nowMs: () => number = Date.now): Promise<Strip
         headers: { connection: "close" },
       });
     const body = method === "POST" ? bytes.toString() : undefined;
-    if (url.startsWith("/v1/"))
-      return await stripe.fetch(origin + url, { method, headers: headers as Record<string, string>, body });
-    const response = answerPage(stripe, new URL(url, origin).pathname, body);
+    const response = url.startsWith("/v1/")
+      ? await stripe.fetch(origin + url, { method, headers: headers as Record<string, string>, body })
+      : answerPage(stripe, new URL(url, origin).pathname, body);
+    noteChanges(method !== "GET");
     if (response.status === 303) await listener?.();
     return response;
   }
@@ -58,9 +83,10 @@ export async function serveStripe(nowMs: () => number = Date.now): Promise<Strip
         outgoing.writeHead(response.status, Object.fromEntries(response.headers)).end(await response.text()),
       );
   });
-  await once(server.listen(0, "127.0.0.1"), "listening");
+  await once(server.listen(port, "127.0.0.1"), "listening");
   const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   stripe.pageUrl = (kind, id) => `${origin}/${kind}/${id}`;
+  for (const invoice of stripe.invoices) invoice.hosted_invoice_url &&= stripe.pageUrl("invoice", invoice.id);
   return {
     stripe,
     env: {
@@ -70,8 +96,9 @@ export async function serveStripe(nowMs: () => number = Date.now): Promise<Strip
     },
     async deliver(holdfastUrl) {
       stripe.catchUp();
+      noteChanges(false);
       const statuses: number[] = [];
-      for (const event of stripe.emitted.filter((each) => !acknowledged.has(each))) {
+      for (const event of undelivered()) {
         const { ok, status } = await post(`${holdfastUrl}/api/webhooks/stripe`, event, secret);
         if (ok) acknowledged.add(event);
         statuses.push(status);
@@ -79,6 +106,11 @@ export async function serveStripe(nowMs: () => number = Date.now): Promise<Strip
       return statuses;
     },
     afterPageAction: (next) => void (listener = next),
+    snapshot() {
+      const data = Object.entries(stripe).filter(([, value]) => typeof value !== "function");
+      // Not JSON, because the objects refer to each other.
+      return serialize({ ...Object.fromEntries(data), emitted: undelivered() });
+    },
     close: () => new Promise((resolve) => server.close(() => resolve()).closeAllConnections()),
   };
 }

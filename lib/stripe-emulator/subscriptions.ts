@@ -1,8 +1,8 @@
 import type { Account } from "./account.ts";
 import { close, draftInvoice, finalize, type Outcome } from "./invoices.ts";
 import { applyItems, exchangeLines, itemsAfter, without } from "./items.ts";
-import { addPendingItem, cutUsage, feeLines, pendingItemsOf, usageLines } from "./lines.ts";
-import type { Event, Item, ItemChange, Line, Metadata, Subscription } from "./objects.ts";
+import { addPendingItem, cutUsage, feeLines, linesOf, pendingItemsOf, usageLines } from "./lines.ts";
+import type { DraftPart, Event, Item, ItemChange, Metadata, Subscription } from "./objects.ts";
 import type { UpdateParams } from "./params.ts";
 import { DAY, PAYMENT_WAIT, periodEnd } from "./periods.ts";
 import { isMetered } from "./prices.ts";
@@ -65,7 +65,7 @@ export function createSubscription(
     account,
     subscription,
     "subscription_create",
-    () => fees,
+    fees,
     pendingItemsOf(account, subscription),
   );
   account.emit("customer.subscription.created", subscription);
@@ -127,7 +127,7 @@ export function updateSubscription(
         account,
         subscription,
         "subscription_update",
-        () => lines,
+        lines,
         isPending ? [] : pendingItemsOf(account, subscription),
       )
     : null;
@@ -145,22 +145,19 @@ export function updateSubscription(
   return subscription;
 }
 
-/** The usage lines of items that end now, as a function that a draft calls again for late meter events. */
+/** The usage of items that end now. */
 export function closingUsage(
   account: Account,
   subscription: Subscription,
   items: readonly Item[],
   seesLateUsage = true,
-): () => Line[] {
+): DraftPart[] {
   const end = account.now();
-  const counters = billedByUsage(subscription, items).map((item) => {
-    const count = (): Line[] => usageLines(account, subscription, item, end);
-    if (seesLateUsage && (!item.internal?.isRepriced || account.readings.repricedDraftSeesLateUsage))
-      return count;
-    const lines = count();
-    return () => lines;
-  });
-  return () => counters.flatMap((count) => count());
+  return billedByUsage(subscription, items).flatMap((item): DraftPart[] =>
+    seesLateUsage && (!item.internal?.isRepriced || account.readings.repricedDraftSeesLateUsage)
+      ? [{ usageOf: item, subscription, end }]
+      : usageLines(account, subscription, item, end),
+  );
 }
 
 /** Without a last invoice, the unbilled usage and the pending prorations are lost. Open invoices stay open. */
@@ -177,7 +174,7 @@ export function endSubscription(account: Account, subscription: Subscription, is
     account.invoiceItems = account.invoiceItems.filter(
       (item) => item.invoice !== null || item.internal.subscription !== subscription.id,
     );
-  else if (pending.length + usage().length > 0)
+  else if (pending.length + linesOf(account, usage).length > 0)
     draftInvoice(account, subscription, "subscription_cycle", usage, pending);
   return account.emit(
     "customer.subscription.deleted",

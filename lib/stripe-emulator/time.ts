@@ -100,7 +100,7 @@ function advance(account: Account, subscription: Subscription): void {
       account,
       subscription,
       "subscription_cycle",
-      () => [...fees, ...usage()],
+      [...fees, ...usage],
       pendingItemsOf(account, subscription),
     );
   }
