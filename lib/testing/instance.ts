@@ -1,0 +1,82 @@
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { buildFunctions, type FunctionsBuild } from "../local-convex/bundle.ts";
+import type { ManualClock } from "../local-convex/clock.ts";
+import { createEngine, type Engine } from "../local-convex/engine.ts";
+import { startServer } from "../local-convex/server.ts";
+import { createOperatorKey } from "../server/auth/api-keys.ts";
+import { Drain } from "../server/drain.ts";
+import { gatewaySettingsOf } from "../server/gateway/settings.ts";
+import { createWebServer } from "../server/http/node-http.ts";
+import { logLine, processDeps } from "../server/process-deps.ts";
+import { testFrontDoor } from "./front-door.ts";
+
+/** This file and its bundle are both two folders below the package's root. */
+const FUNCTIONS_DIR = join(import.meta.dirname, "../../convex");
+const HOST = "127.0.0.1";
+/** Links can be managed, but their redirects are not served. */
+const SHORT_URL = "https://links.invalid";
+
+let build: Promise<FunctionsBuild> | undefined;
+
+export interface Instance {
+  readonly engine: Engine;
+  readonly baseUrl: string;
+  readonly operatorKey: string;
+  /** The arguments with which a Convex function accepts a call as the operator's. */
+  readonly operatorArgs: { readonly serverSecret: string; readonly keyHash: string };
+}
+
+/** Runs the engine, the API and the gateway in this process. The caller runs `cleanups` in reverse, also after a failure. */
+export async function startInstance(
+  folder: string,
+  clock: ManualClock,
+  env: Readonly<Record<string, string>>,
+  cleanups: (() => unknown)[],
+): Promise<Instance> {
+  const settings = gatewaySettingsOf(env);
+  const [problem] = Object.entries(settings.problems);
+  if (problem !== undefined) throw new TypeError(`env.${problem.join(" ")}`);
+
+  const serverSecret = randomBytes(32).toString("base64url");
+  const operator = createOperatorKey();
+  const engine = await createEngine({
+    dataFile: join(folder, "data.sqlite"),
+    functionsDir: FUNCTIONS_DIR,
+    build: await (build ??= buildFunctions(FUNCTIONS_DIR)),
+    env: {
+      HOLDFAST_SHORT_URL: SHORT_URL,
+      ...env,
+      HOLDFAST_SERVER_SECRETS: serverSecret,
+      HOLDFAST_OPERATOR_KEY_HASH: operator.keyHash,
+    },
+    clock,
+    onReport: (source, message) => logLine({ event: "engine_report", source, message }),
+  });
+  cleanups.push(() => engine.close());
+  const engineServer = await startServer(engine, { host: HOST, port: 0 });
+  cleanups.push(() => engineServer.close());
+
+  const deps = processDeps({
+    ...env,
+    NODE_ENV: "test",
+    CONVEX_URL: `http://${HOST}:${engineServer.port}`,
+    HOLDFAST_SERVER_SECRET: serverSecret,
+  });
+  const drain = new Drain();
+  const server = createWebServer(testFrontDoor(deps, settings, drain, env));
+  await once(server.listen(0, HOST), "listening");
+  cleanups.push(
+    () => server.close().closeAllConnections(),
+    () => drain.run(0),
+  );
+  const baseUrl = `http://${HOST}:${(server.address() as AddressInfo).port}`;
+  return {
+    engine,
+    baseUrl,
+    operatorKey: operator.secret,
+    operatorArgs: { serverSecret, keyHash: operator.keyHash },
+  };
+}
