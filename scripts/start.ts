@@ -1,6 +1,7 @@
 // `npm start` and `npm run dev`: builds when needed, then runs local-convex and Next.js until Ctrl-C.
 // Safe to run again: data and secrets under --data-dir are found, never overwritten.
 import { resolve } from "node:path";
+import type { SupervisorOptions } from "./stack/options.ts";
 import { type Parsed, runCommand, usageError } from "./support/cli.mjs";
 import { readEnvFile, unknownVariableWarnings } from "./stack/env-file.ts";
 import { isPrebuilt } from "./build/stamp.ts";
@@ -11,7 +12,7 @@ import { withJsonConsole } from "./stack/log-format.ts";
 import { watchNpmParent } from "./stack/npm-parent.ts";
 import { ROOT } from "./support/root.ts";
 import { onStopSignal } from "./stack/stop-signals.ts";
-import { supervise, type SupervisorOptions } from "./stack/supervisor.ts";
+import { supervise } from "./stack/supervisor.ts";
 import { normalizedOrigins } from "../lib/kinde/environment.ts";
 import { DRAIN_SECONDS_DEFAULT } from "../lib/server/drain.ts";
 

@@ -2,7 +2,6 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { forDeployment, forShell, setVariable } from "../../lib/doctor/convex-commands.ts";
 import { isLoopbackHost } from "../../lib/kinde-emulator/loopback.ts";
 import { type Lock, type LockOwner, takeLock } from "../../lib/shared/file-lock.ts";
 import { ensureBuilt } from "../build/next-build.ts";
@@ -12,6 +11,7 @@ import { runAudit } from "../support/convex-call.ts";
 import { dropDraft, isHalfExchanged } from "../backup/replace-data.ts";
 import { hasTenant, type KindeStack, planKinde, requireOwnSettings } from "./kinde.ts";
 import { devSetupError } from "./convex-dev.ts";
+import type { SupervisorOptions } from "./options.ts";
 import { watchReplica } from "./replica-watch.ts";
 import { keepReplicating } from "./replication.ts";
 import { handOver, HANDOVER_SIGNAL, requestHandover } from "./handover.ts";
@@ -42,37 +42,9 @@ import { waitHealthy } from "./wait-healthy.ts";
 import { warmUp } from "./warm-up.ts";
 import { ENGINE_FILE, REPLICA_FOLDER } from "../backup/files.ts";
 import { supersededMessage, writeRole } from "../backup/generations.ts";
-import { describeReplica } from "../backup/litestream.ts";
 import { checkReplica, prepareReplica, type Replica } from "../backup/replica.ts";
 import { restoredAtEnv } from "../backup/restored-at.ts";
-
-export interface SupervisorOptions {
-  readonly root: string;
-  readonly dataDir: string;
-  readonly host: string;
-  readonly port: number;
-  readonly convexPort: number;
-  readonly kindePort: number;
-  readonly testClock: boolean;
-  /** Answers of redirects wait for the disk. */
-  readonly spoolFsync: boolean;
-  /** How long running model calls may delay a stop. */
-  readonly drainSeconds: number;
-  readonly dev: boolean;
-  readonly apiOnly: boolean;
-  /** Operators sign in with the operator key, and customers do not sign in. */
-  readonly standalone: boolean;
-  /** The processes connect only to each other. */
-  readonly offline: boolean;
-  /** A Convex deployment that runs elsewhere: then no local-convex is started. */
-  readonly convexUrl: string | null;
-  /** Where Litestream replicates the embedded database. */
-  readonly replicaUrl: string | null;
-  /** A restored directory starts even if the replica has newer writes. */
-  readonly takesOver: boolean;
-  /** Replaces a server that is running on the data directory. */
-  readonly handover: boolean;
-}
+import { welcome } from "./welcome.ts";
 
 const LOOPBACK = "127.0.0.1";
 const HEALTHY_TIMEOUT_MS = 60_000;
@@ -453,41 +425,6 @@ async function waitForEngine(url: string, signal: AbortSignal): Promise<void> {
   // As long as it lives: its end ends the waiting. Cut off after a time, it would begin again at the next start.
   await waitHealthy(ENGINE, `${url}/version`, { timeoutMs: Infinity, signal });
   clearTimeout(slow);
-}
-
-interface Running {
-  readonly convexUrl: string;
-  readonly webUrl: string;
-  readonly secrets: Secrets;
-  readonly kinde: KindeStack;
-}
-
-function welcome(options: SupervisorOptions, { convexUrl, webUrl, secrets, kinde }: Running): string {
-  const url = options.host === LOOPBACK || process.env.KINDE_SITE_URL ? kinde.siteUrl : webUrl;
-  const emulated = kinde.emulator === null ? "" : " (emulator: sign in with any name, no password)";
-  const signIn = options.standalone ? `${url}/ops, with the operator key` : kinde.issuerUrl;
-  const jwks = options.convexUrl === null ? "" : kinde.functionsEnv["HOLDFAST_OPERATOR_JWKS"];
-  return [
-    "",
-    "Holdfast runs.",
-    options.apiOnly ? `  short links   ${kinde.shortUrl}` : `  app           ${url}`,
-    `  API           ${url}/api/v1`,
-    `  listening on  ${options.host}, port ${options.port}`,
-    `  Convex        ${convexUrl}`,
-    `  sign-in       ${options.apiOnly ? "none (--api-only)" : signIn}${emulated}`,
-    ...(jwks
-      ? [
-          `                first run: ${forDeployment(setVariable("HOLDFAST_OPERATOR_JWKS", forShell(jwks)), process.env)}`,
-        ]
-      : []),
-    `  data          ${options.dataDir}`,
-    ...(options.replicaUrl === null ? [] : [`  replica       ${describeReplica(options.replicaUrl)}`]),
-    `  operator key  in ${secrets.operatorKeyFile}`,
-    ...(options.offline ? ["  offline       on; no webhook, alert, meter write or model call is sent"] : []),
-    ...(options.testClock ? ["  test clock    on; advance it with: npm run clock -- --advance 10m"] : []),
-    "  Press Ctrl-C to stop.",
-    "",
-  ].join("\n");
 }
 
 function aborted(signal: AbortSignal): Promise<void> {

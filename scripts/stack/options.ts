@@ -1,0 +1,37 @@
+import type { KindeStack } from "./kinde.ts";
+import type { Secrets } from "./secrets.ts";
+
+export interface SupervisorOptions {
+  readonly root: string;
+  readonly dataDir: string;
+  readonly host: string;
+  readonly port: number;
+  readonly convexPort: number;
+  readonly kindePort: number;
+  readonly testClock: boolean;
+  /** Answers of redirects wait for the disk. */
+  readonly spoolFsync: boolean;
+  /** How long running model calls may delay a stop. */
+  readonly drainSeconds: number;
+  readonly dev: boolean;
+  readonly apiOnly: boolean;
+  /** Operators sign in with the operator key, and customers do not sign in. */
+  readonly standalone: boolean;
+  /** The processes connect only to each other. */
+  readonly offline: boolean;
+  /** A Convex deployment that runs elsewhere: then no local-convex is started. */
+  readonly convexUrl: string | null;
+  /** Where Litestream replicates the embedded database. */
+  readonly replicaUrl: string | null;
+  /** A restored directory starts even if the replica has newer writes. */
+  readonly takesOver: boolean;
+  /** Replaces a server that is running on the data directory. */
+  readonly handover: boolean;
+}
+
+export interface Running {
+  readonly convexUrl: string;
+  readonly webUrl: string;
+  readonly secrets: Secrets;
+  readonly kinde: KindeStack;
+}
