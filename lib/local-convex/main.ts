@@ -96,6 +96,7 @@ async function main(): Promise<void> {
     ...(options.sitePort === null ? {} : { sitePort: options.sitePort }),
     ...(adminKey === undefined ? {} : { adminKey }),
     ...(backupKey === undefined ? {} : { backupKey }),
+    hasTestClock: options["test-clock"] !== undefined,
   });
   const stopWatchdog = startWatchdog(options.stuckMs);
   const stopWatching = options.watch ? watchFunctions(engine, options.functions, say) : () => undefined;

@@ -35,6 +35,8 @@ export interface ServerOptions {
   adminKey?: string;
   /** Lets its holder have the database copied into a file; absent, nobody can. */
   backupKey?: string;
+  /** Adds `GET /settled`, which responds once the work that is due has run. */
+  hasTestClock?: boolean;
 }
 
 export interface RunningServer {
@@ -182,6 +184,10 @@ async function route(
   response: ServerResponse,
 ): Promise<void> {
   if (request.method === "GET" && path in PLAIN_PAGES) return sendText(response, 200, PLAIN_PAGES[path]!);
+  if (request.method === "GET" && path === "/settled" && options.hasTestClock) {
+    await engine.settled();
+    return sendText(response, 200, "settled");
+  }
   if (request.method === "GET" && path === "/api/query") {
     const caller = await callerOf(engine, options.adminKey, request);
     return answer(engine, response, bodyFromUrl(url), caller, "query");
