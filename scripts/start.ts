@@ -1,6 +1,7 @@
 // `npm start` and `npm run dev`: builds when needed, then runs local-convex and Next.js until Ctrl-C.
 // Safe to run again: data and secrets under --data-dir are found, never overwritten.
 import { resolve } from "node:path";
+import { refuseDemoData } from "./demo/guards.ts";
 import type { SupervisorOptions } from "./stack/options.ts";
 import { type Parsed, runCommand, usageError } from "./support/cli.mjs";
 import { readEnvFile, unknownVariableWarnings } from "./stack/env-file.ts";
@@ -34,13 +35,17 @@ const OPTIONS = {
   },
   host: { type: "string", default: "127.0.0.1", help: "address to listen on" },
   "site-url": { type: "url", help: "public URL of the app; overrides KINDE_SITE_URL" },
+  demo: { type: "boolean", help: "run a sample business with a simulated model and simulated payments" },
   "api-only": { type: "boolean", help: "serve only the API and redirects, without pages or sign-in" },
   standalone: {
     type: "boolean",
     help: "run without a sign-in provider; operators sign in with the operator key",
   },
   offline: { type: "boolean", help: "make no outgoing connections; for inspecting a copy of the data" },
-  "data-dir": { type: "string", default: ".holdfast", help: "directory for data and secrets" },
+  "data-dir": {
+    type: "string",
+    help: "directory for data and secrets (default .holdfast, or .holdfast-demo with --demo)",
+  },
   "replica-url": {
     type: "string",
     help: "replicate the database continuously with Litestream, for example to s3://bucket/path",
@@ -87,7 +92,12 @@ async function main(options: Parsed<typeof OPTIONS>): Promise<number> {
   const script = process.env.npm_lifecycle_event;
   const endWatch = watchNpmParent({ script, parentPid: () => process.ppid }, () => stop.abort());
   const checked = supervisorOptions(options);
-  return withJsonConsole(() => supervise(checked, stop)).finally(endWatch);
+  if (!options.demo) refuseDemoData(checked.dataDir);
+  // Only a running demo sets this, and it turns on the demo's pages.
+  delete process.env["HOLDFAST_DEMO_URL"];
+  // Loaded on demand, because it imports the engine and the API.
+  const demo = options.demo ? (await import("./demo/demo.ts")).createDemo(checked) : undefined;
+  return withJsonConsole(() => supervise({ ...checked, demo }, stop)).finally(endWatch);
 }
 
 /** A pipe closes when whoever holds its other end is gone, however that went. */
@@ -130,12 +140,12 @@ function supervisorOptions(options: Parsed<typeof OPTIONS>): SupervisorOptions {
     throw usageError("--replica-url requires the embedded engine; unset CONVEX_URL");
   return {
     root: ROOT,
-    dataDir: resolve(options["data-dir"]),
+    dataDir: resolve(options["data-dir"] ?? (options.demo ? ".holdfast-demo" : ".holdfast")),
     host: options.host,
     port: options.port,
     convexPort: options["convex-port"],
     kindePort: options["kinde-port"],
-    testClock: options["test-clock"],
+    testClock: options["test-clock"] || options.demo,
     spoolFsync: options["spool-fsync"],
     drainSeconds: options["drain-seconds"],
     handover: options.handover,

@@ -27,6 +27,17 @@ export interface SupervisorOptions {
   readonly takesOver: boolean;
   /** Replaces a server that is running on the data directory. */
   readonly handover: boolean;
+  readonly demo?: DemoHooks;
+}
+
+/** What `--demo` adds to a start. */
+export interface DemoHooks {
+  /** Runs with the data directory locked, before any process starts. */
+  readonly prepare: (signal: AbortSignal) => Promise<void>;
+  /** Runs when the server is healthy, and returns the welcome text. */
+  readonly open: (running: Running) => Promise<string>;
+  /** Runs after the processes have stopped, before the lock is released. */
+  readonly close: () => Promise<void>;
 }
 
 export interface Running {

@@ -126,6 +126,7 @@ export async function supervise(options: SupervisorOptions, stop: AbortControlle
     if (!stop.signal.aborted) throw error;
   } finally {
     await children.stopAll();
+    await options.demo?.close();
     lock.release();
   }
   return report(failure ?? (retired.signal.aborted ? null : uploads.failure));
@@ -228,6 +229,7 @@ async function startStack(options: SupervisorOptions, starting: Starting): Promi
   const kinde = planKinde({ ...options, env: process.env, secrets });
   await requirePorts(options, kinde, starting.graceMs);
   await build(options, starting.children);
+  await options.demo?.prepare(signal);
   if (signal.aborted) return;
 
   const clockFile =
@@ -253,7 +255,8 @@ async function startStack(options: SupervisorOptions, starting: Starting): Promi
   starting.status.publish({ isWarmingUp: false });
   if (isEmbedded) await auditWhileServing(convexUrl, secrets, signal);
   if (signal.aborted) return;
-  console.log(welcome(options, { convexUrl, webUrl, secrets, kinde }));
+  const running = { convexUrl, webUrl, secrets, kinde };
+  console.log((await options.demo?.open(running)) ?? welcome(options, running));
 }
 
 async function build(options: SupervisorOptions, children: Children): Promise<void> {

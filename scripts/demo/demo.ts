@@ -1,0 +1,78 @@
+// `--demo`: runs the scripted model, the Stripe emulator and the tour in the supervisor's process.
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { fileClock } from "../../lib/shared/clock.ts";
+import type { StripeServer } from "../../lib/stripe-emulator/server.ts";
+import { ENGINE_FILE } from "../backup/files.ts";
+import type { DemoHooks, Running, SupervisorOptions } from "../stack/options.ts";
+import { requireSqlite } from "../stack/preflight.ts";
+import { clockFile, prepareClock } from "../stack/test-clock.ts";
+import { claimDataDir, refuseRealSettings } from "./guards.ts";
+import { addOperator, connect, keepDelivering } from "./live.ts";
+import { answerChat } from "./model.ts";
+import { MODEL, modelAt } from "./sample-business.ts";
+import { seed } from "./seed.ts";
+import { type Routes, serveRoutes } from "./server.ts";
+import { keptPort, resumeStripe } from "./state.ts";
+import { applyEvents } from "./time.ts";
+
+/** Throws CliError if the settings or the data directory belong to a real installation. */
+export function createDemo(options: SupervisorOptions): DemoHooks {
+  const { dataDir } = options;
+  refuseRealSettings(options, process.env);
+  claimDataDir(dataDir);
+  const nowMs = (): number => fileClock(clockFile(dataDir)).nowMs();
+  const cleanups: (() => unknown)[] = [];
+  const routes: Routes = new Map();
+  let turn = 0;
+  routes.set("/v1/chat/completions", (body) => answerChat(body, turn++, nowMs()));
+  let prepared: { payments: StripeServer; modelPort: number; signal: AbortSignal };
+
+  return {
+    async prepare(signal) {
+      requireSqlite();
+      prepareClock(dataDir, true, Date.now());
+      const model = await keptPort(dataDir, "model");
+      cleanups.push(await serveRoutes(model, routes));
+      const stripe = await keptPort(dataDir, "stripe");
+      if (!existsSync(join(dataDir, ENGINE_FILE))) await seed(dataDir, { model, stripe }, nowMs(), signal);
+      const payments = await resumeStripe(dataDir, stripe, nowMs);
+      cleanups.push(payments.close);
+      // The stack's processes inherit this environment.
+      Object.assign(process.env, payments.env);
+      prepared = { payments, modelPort: model, signal };
+    },
+    async open(running) {
+      const { payments, modelPort, signal } = prepared;
+      const world = await connect(dataDir, running, payments);
+      await world.operator("putModel", modelAt(modelPort));
+      if (!options.apiOnly) await addOperator(running);
+      payments.afterPageAction(() => applyEvents(world));
+      void keepDelivering(world, signal);
+      return welcome(options, running, world.serviceKey);
+    },
+    async close() {
+      for (const cleanup of cleanups) await cleanup();
+    },
+  };
+}
+
+/** A real server never prints its keys. These open only simulated data on this machine. */
+function welcome(
+  { dataDir, apiOnly }: SupervisorOptions,
+  { kinde, secrets }: Running,
+  serviceKey: string,
+): string {
+  return [
+    "",
+    "Holdfast runs. This is the demo: its data, model and payments are simulated.",
+    ...(apiOnly ? [] : [`  start here    ${kinde.siteUrl}/ops`]),
+    `  API           ${kinde.siteUrl}/api/v1`,
+    `  gateway       ${kinde.siteUrl}/api/gateway/v1, model ${MODEL}`,
+    `  operator key  ${secrets.operatorKey}`,
+    `  service key   ${serviceKey}`,
+    `  data          ${dataDir}, with the files operator-key and service-key`,
+    "  Press Ctrl-C to stop. To reset the demo, delete its data directory.",
+    "",
+  ].join("\n");
+}

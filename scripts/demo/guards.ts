@@ -1,0 +1,57 @@
+// Keeps the demo apart from real data, real providers and other people.
+import { existsSync, mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { isLoopbackHost } from "../../lib/kinde-emulator/loopback.ts";
+import { isLoopback } from "../../lib/kinde/settings.ts";
+import { PRIVATE_FOLDER_MODE } from "../../lib/shared/private-files.ts";
+import { contentsOf } from "../backup/replace-data.ts";
+import { openDataDir } from "../stack/data-dir.ts";
+import type { SupervisorOptions } from "../stack/options.ts";
+import { CliError, usageError } from "../support/cli.mjs";
+
+const PROVIDER_SETTING =
+  /^(?:CONVEX_URL|KINDE_(?:ISSUER_URL|(?:M2M_)?CLIENT_\w+)|HOLDFAST_(?:STRIPE|UPSTREAM|MODEL|ALERT)_\w+)$/;
+
+/** Holds the demo's own state, and marks a data directory as the demo's. */
+export const demoFolder = (dataDir: string): string => join(dataDir, "demo-state");
+
+export function refuseRealSettings(
+  options: Pick<SupervisorOptions, "host" | "standalone" | "offline" | "handover" | "dev" | "replicaUrl">,
+  env: Readonly<Record<string, string | undefined>>,
+): void {
+  const { host, standalone, offline, handover, dev, replicaUrl } = options;
+  for (const [flag, value] of Object.entries({
+    standalone,
+    offline,
+    handover,
+    dev,
+    "replica-url": replicaUrl,
+  }))
+    if (value) throw usageError(`--demo cannot be combined with --${flag}`);
+  const names = Object.keys(env).filter((name) => env[name] && PROVIDER_SETTING.test(name));
+  if (names.length > 0)
+    throw usageError(`--demo does not run with the settings of real providers; unset ${names.join(", ")}`);
+  const isPublic = (url = ""): boolean => URL.canParse(url) && !isLoopback(new URL(url).hostname);
+  const exposures = {
+    "--host": !isLoopbackHost(host),
+    "--site-url and KINDE_SITE_URL": isPublic(env["KINDE_SITE_URL"]),
+    HOLDFAST_SHORT_URL: isPublic(env["HOLDFAST_SHORT_URL"]),
+    HOLDFAST_TRUSTED_PROXIES: Number(env["HOLDFAST_TRUSTED_PROXIES"]) > 0,
+  };
+  for (const [setting, isExposed] of Object.entries(exposures))
+    if (isExposed)
+      throw usageError(`--demo has no passwords, so it serves only this machine; remove ${setting}`);
+}
+
+/** Accepts the demo's own directory or an empty one. Hidden files such as .DS_Store do not count. */
+export function claimDataDir(dataDir: string): void {
+  openDataDir(dataDir);
+  if (!existsSync(demoFolder(dataDir)) && contentsOf(dataDir).some((name) => !name.startsWith(".")))
+    throw new CliError(`${dataDir} has data that the demo did not create; choose an empty --data-dir`);
+  mkdirSync(demoFolder(dataDir), { recursive: true, mode: PRIVATE_FOLDER_MODE });
+}
+
+export function refuseDemoData(dataDir: string): void {
+  if (existsSync(demoFolder(dataDir)))
+    throw new CliError(`${dataDir} has the demo's simulated data; add --demo, or choose another --data-dir`);
+}

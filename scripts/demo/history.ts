@@ -1,0 +1,96 @@
+// Three months of the sample business, created through the API.
+import { must } from "../../lib/shared/assert.ts";
+import { DAY_MS } from "../../lib/shared/durations.ts";
+import type { Input } from "../../lib/sdk/api.ts";
+import {
+  CUSTOMERS,
+  idOf,
+  MODEL,
+  PACKS,
+  PAID_PLANS,
+  PRICE_LIST,
+  type SampleCustomer,
+} from "./sample-business.ts";
+import { applyEvents, runUntil, type World } from "./time.ts";
+
+const JOINING_DAYS = [...new Set(CUSTOMERS.map(({ daysAgo }) => daysAgo))].toSorted((a, b) => b - a);
+export const HISTORY_DAYS = Math.max(...JOINING_DAYS);
+
+export function chat(
+  { baseUrl, serviceKey }: World,
+  customer: string,
+  content: string,
+  stream: boolean,
+): Promise<Response> {
+  return fetch(`${baseUrl}/api/gateway/v1/chat/completions`, {
+    method: "POST",
+    headers: {
+      authorization: `Bearer ${serviceKey}`,
+      "content-type": "application/json",
+      "holdfast-customer": encodeURIComponent(customer),
+    },
+    body: JSON.stringify({ model: MODEL, messages: [{ role: "user", content }], stream }),
+  });
+}
+
+/** Starts `HISTORY_DAYS` before `endMs`. */
+export async function playHistory(world: World, endMs: number): Promise<void> {
+  const { operator, service } = world;
+  await operator("pushPriceList", PRICE_LIST);
+  for (const key of PAID_PLANS) await operator("syncPlanToStripe", { key });
+  for (const pack of PACKS) await operator("putPack", pack);
+  const { stripe } = world.payments;
+  const stripeId = async (externalId: string): Promise<string> =>
+    must(
+      (await service("getCustomer", { externalId })).customer.stripeCustomerId,
+      `${externalId} is not in Stripe`,
+    );
+
+  for (const daysAgo of JOINING_DAYS) {
+    await runUntil(world, endMs - daysAgo * DAY_MS);
+    console.log(`demo: creating history, day ${HISTORY_DAYS - daysAgo + 1} of ${HISTORY_DAYS}`);
+    for (const sample of CUSTOMERS) if (sample.daysAgo === daysAgo) await join(world, sample);
+    // Its first renewal fails, which leaves a debt.
+    if (daysAgo === 50) stripe.declining.add(await stripeId("fabrikam"));
+    await applyEvents(world);
+  }
+  await runUntil(world, endMs);
+
+  await buy(world, { externalId: "acme", pack: "demo_large" });
+  await buy(world, { externalId: "quartz-data", pack: "demo_small" });
+  // Opens the one review.
+  stripe.disputeInvoice(must(stripe.invoicesOf(await stripeId("contoso")).at(-1), "contoso has no invoice"));
+  await applyEvents(world);
+  for (const sample of CUSTOMERS.slice(0, 8)) {
+    const response = await chat(world, idOf(sample), `Summarize this week for ${sample.name}.`, false);
+    const text = await response.text();
+    if (!response.ok) throw new Error(`The gateway refused a sample call: ${text}`);
+  }
+  // One free customer uses up its limit, and is then refused.
+  const customer = "alder-labs";
+  const units = (await service("getUsage", { customer })).freeUnits ?? 0;
+  for (const key of ["rest", "refused"])
+    await service("recordUsageEvents", { events: [{ key, customer, units, enforce: true }] });
+  await operator("report", {});
+}
+
+async function join(world: World, sample: SampleCustomer): Promise<void> {
+  const { name, plan, seats, trialDays } = sample;
+  const externalId = idOf(sample);
+  const cycleAnchor = new Date(world.nowMs()).toISOString();
+  await world.service("putCustomer", {
+    externalId,
+    name,
+    email: `billing@${externalId}.example`,
+    plan: "demo_free",
+    cycleAnchor,
+  });
+  if (PAID_PLANS.includes(plan)) await buy(world, { externalId, plan, seats, trialDays });
+}
+
+async function buy(
+  { service, payments, baseUrl }: World,
+  order: Omit<Input<"createCheckoutSession">, "successUrl">,
+): Promise<void> {
+  payments.stripe.complete((await service("createCheckoutSession", { ...order, successUrl: baseUrl })).id);
+}

@@ -1,0 +1,87 @@
+// Connects the demo to the running stack.
+import { existsSync, readFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { type Call, createCall } from "../../lib/sdk/api.ts";
+import { HoldfastApiError } from "../../lib/sdk/errors.ts";
+import { moveClock, parseClockState, virtualNowMs } from "../../lib/shared/clock.ts";
+import { MINUTE_MS, SECOND_MS } from "../../lib/shared/durations.ts";
+import type { StripeServer } from "../../lib/stripe-emulator/server.ts";
+import type { Running } from "../stack/options.ts";
+import { clockFile, replaceClock } from "../stack/test-clock.ts";
+import { CliError } from "../support/cli.mjs";
+import { replaceFile, serviceKeyFile } from "./state.ts";
+import { deliverEvents, type World } from "./time.ts";
+
+/** The other processes read the clock file every 20 ms. */
+const CLOCK_SEEN_MS = 40;
+
+export async function connect(
+  dataDir: string,
+  { webUrl: baseUrl, convexUrl, secrets }: Running,
+  payments: StripeServer,
+): Promise<World> {
+  const operator = createCall({ baseUrl, apiKey: secrets.operatorKey });
+  const serviceKey = await openServiceKey(serviceKeyFile(dataDir), baseUrl, operator);
+  const settled = async (): Promise<void> => {
+    const { ok, status } = await fetch(`${convexUrl}/settled`, { signal: AbortSignal.timeout(MINUTE_MS) });
+    if (!ok) throw new Error(`The engine answered with status ${status}`);
+  };
+  return {
+    baseUrl,
+    serviceKey,
+    operator,
+    service: createCall({ baseUrl, apiKey: serviceKey }),
+    payments,
+    nowMs: payments.stripe.nowMs,
+    async jumpTo(atMs) {
+      // A worker that is running during a jump would lose its lease.
+      await settled();
+      const state = parseClockState(readFileSync(clockFile(dataDir), "utf8"));
+      const realMs = Date.now();
+      const advanceMs = Math.max(0, atMs - virtualNowMs(state, realMs));
+      replaceClock(clockFile(dataDir), moveClock(state, realMs, { advanceMs }));
+      await sleep(CLOCK_SEEN_MS);
+      await settled();
+    },
+  };
+}
+
+/** Replaces a key that a visitor has revoked or deleted. */
+async function openServiceKey(path: string, baseUrl: string, operator: Call): Promise<string> {
+  const apiKey = existsSync(path) ? readFileSync(path, "utf8").trim() : "";
+  try {
+    if (apiKey !== "") return await createCall({ baseUrl, apiKey })("listPlans", {}).then(() => apiKey);
+  } catch (error) {
+    if (!(error instanceof HoldfastApiError && error.status === 401)) throw error;
+  }
+  const { secret } = await operator("createServiceKey", { name: "Demo" });
+  replaceFile(path, `${secret}\n`);
+  return secret;
+}
+
+/** The emulator's sign-in page offers this user with one button. */
+export async function addOperator({ kinde, secrets }: Running): Promise<void> {
+  const response = await fetch(`${kinde.issuerUrl}/control/users`, {
+    method: "POST",
+    headers: { authorization: `Bearer ${secrets.kindeControlKey}`, "content-type": "application/json" },
+    body: JSON.stringify({
+      givenName: "Demo",
+      familyName: "User",
+      email: "demo@example.com",
+      operator: true,
+    }),
+  });
+  const text = await response.text();
+  // 409: an earlier start has created it.
+  if (!response.ok && response.status !== 409) throw new CliError(`cannot create the demo's user: ${text}`);
+}
+
+/** Sends the events that follow from API calls and from the passing of time. */
+export async function keepDelivering(world: World, signal: AbortSignal): Promise<void> {
+  while (!signal.aborted) {
+    await deliverEvents(world).catch((error: Error) => {
+      if (!signal.aborted) console.error(`demo: will retry Stripe's events: ${error.message}`);
+    });
+    await sleep(SECOND_MS, undefined, { ref: false });
+  }
+}

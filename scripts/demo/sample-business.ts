@@ -1,0 +1,131 @@
+// The business in the demo and the screenshots. Its keys start with `demo_`, so that a pushed price list replaces none of it.
+import type { Input, PriceList } from "../../lib/sdk/api.ts";
+import { DAY_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
+
+export const MODEL = "demo-chat";
+/** About three of the model's answers. */
+export const TOUR_PLAN = "demo_preview";
+
+export const modelAt = (port: number): Input<"putModel"> => ({
+  name: MODEL,
+  protocol: "openai",
+  baseUrl: `http://127.0.0.1:${port}/v1`,
+  maxOutputTokens: 256,
+  cost: { input: "0.5", output: "2" },
+});
+
+export const PRICE_LIST = {
+  features: { images: { name: "Images" } },
+  plans: {
+    [TOUR_PLAN]: { name: "Preview", limits: { tokens: 180 } },
+    demo_free: { name: "Free", limits: { tokens: 500_000, images: 20 } },
+    // Priced so that a few answers show on an invoice.
+    demo_starter: {
+      name: "Starter",
+      currency: "USD",
+      fee: { amount: "5" },
+      limits: { tokens: 100_000 },
+      prices: { tokens: "0.001" },
+    },
+    demo_pro: {
+      name: "Pro",
+      currency: "USD",
+      fee: { amount: "20" },
+      limits: { tokens: 20e6, images: 500 },
+      included: { tokens: 4e6 },
+      rollover: { tokens: 2 },
+      prices: { tokens: "0.000004", images: "0.04" },
+    },
+    demo_team: {
+      name: "Team",
+      currency: "USD",
+      fee: { amount: "30", perSeat: true },
+      limits: { tokens: 300e6, images: 5_000 },
+      includedPerSeat: { tokens: 5e6 },
+      prices: { tokens: "0.000003", images: "0.04" },
+    },
+  },
+} satisfies PriceList;
+
+export const PAID_PLANS: readonly string[] = ["demo_starter", "demo_pro", "demo_team"];
+
+export const PACKS: readonly Input<"putPack">[] = [
+  { key: "demo_small", name: "Small pack", units: 3e6, amount: "10", currency: "USD" },
+  { key: "demo_large", name: "Large pack", units: 25e6, amount: "60", currency: "USD" },
+];
+
+export interface SampleCustomer {
+  readonly name: string;
+  readonly plan: keyof typeof PRICE_LIST.plans;
+  /** Customers join on few days, because time has to stop at every renewal. */
+  readonly daysAgo: 88 | 81 | 50 | 20 | 6;
+  /** Usage in an average month. */
+  readonly tokens: number;
+  readonly images?: number;
+  readonly seats?: number;
+  readonly trialDays?: number;
+}
+
+/** Placeholder companies. */
+export const CUSTOMERS: readonly SampleCustomer[] = [
+  { name: "Acme", plan: "demo_team", daysAgo: 88, tokens: 182e6, images: 2_400, seats: 12 },
+  { name: "Globex", plan: "demo_team", daysAgo: 88, tokens: 121e6, images: 4_200, seats: 8 },
+  { name: "Northwind", plan: "demo_pro", daysAgo: 88, tokens: 17e6, images: 310 },
+  { name: "Contoso", plan: "demo_pro", daysAgo: 88, tokens: 15e6 },
+  { name: "Tailspin", plan: "demo_pro", daysAgo: 88, tokens: 3e6 },
+  { name: "Alder Labs", plan: "demo_free", daysAgo: 88, tokens: 380_000 },
+  { name: "Birch Books", plan: "demo_free", daysAgo: 88, tokens: 90_000 },
+  { name: "Initech", plan: "demo_team", daysAgo: 81, tokens: 74e6, images: 900, seats: 5 },
+  { name: "Cedar Legal", plan: "demo_pro", daysAgo: 81, tokens: 11e6 },
+  { name: "Dune Travel", plan: "demo_pro", daysAgo: 81, tokens: 2e6 },
+  { name: "Elm Tutors", plan: "demo_free", daysAgo: 81, tokens: 240_000 },
+  { name: "Fjord Audio", plan: "demo_free", daysAgo: 81, tokens: 60_000 },
+  { name: "Granite Works", plan: "demo_team", daysAgo: 50, tokens: 48e6, seats: 4 },
+  { name: "Fabrikam", plan: "demo_pro", daysAgo: 50, tokens: 8e6, images: 400 },
+  { name: "Heron Logistics", plan: "demo_pro", daysAgo: 50, tokens: 13e6 },
+  { name: "Iris Studio", plan: "demo_starter", daysAgo: 50, tokens: 14_000 },
+  { name: "Juniper Maps", plan: "demo_free", daysAgo: 50, tokens: 310_000 },
+  { name: "Kelp Kitchen", plan: "demo_free", daysAgo: 50, tokens: 150_000 },
+  { name: "Lagoon Games", plan: "demo_free", daysAgo: 50, tokens: 40_000 },
+  { name: "Maple Clinics", plan: "demo_team", daysAgo: 20, tokens: 66e6, seats: 6 },
+  { name: "Nettle News", plan: "demo_pro", daysAgo: 20, tokens: 9e6, images: 120 },
+  { name: "Oak Support", plan: "demo_pro", daysAgo: 20, tokens: 6e6 },
+  { name: "Pebble Notes", plan: "demo_starter", daysAgo: 20, tokens: 9_000 },
+  { name: "Quartz Data", plan: "demo_free", daysAgo: 20, tokens: 400_000 },
+  { name: "Reed Recruiting", plan: "demo_free", daysAgo: 20, tokens: 200_000 },
+  { name: "Spruce Homes", plan: "demo_free", daysAgo: 20, tokens: 70_000 },
+  { name: "Thistle Design", plan: "demo_pro", daysAgo: 6, tokens: 3e6, trialDays: 14 },
+  { name: "Upland Farms", plan: "demo_free", daysAgo: 6, tokens: 280_000 },
+  { name: "Vale Fitness", plan: "demo_free", daysAgo: 6, tokens: 120_000 },
+  { name: "Willow Events", plan: "demo_free", daysAgo: 6, tokens: 50_000 },
+];
+
+export const idOf = ({ name }: SampleCustomer): string => name.toLowerCase().replaceAll(" ", "-");
+
+type UsageEvent = Input<"recordUsageEvents">["events"][number];
+
+/** A customer's events after `fromMs` and up to `untilMs`: one per feature and day, and smaller at weekends. */
+export function usageBetween(sample: SampleCustomer, fromMs: number, untilMs: number): UsageEvent[] {
+  const index = CUSTOMERS.indexOf(sample);
+  const customer = idOf(sample);
+  const events: UsageEvent[] = [];
+  for (let day = Math.floor(fromMs / DAY_MS); day * DAY_MS <= untilMs; day += 1) {
+    const atMs = day * DAY_MS + index * 47 * MINUTE_MS;
+    if (atMs <= fromMs || atMs > untilMs) continue;
+    const isWeekend = new Date(atMs).getUTCDay() % 6 === 0;
+    const share = ((isWeekend ? 0.6 : 1.15) * (1 + 0.2 * Math.sin(day * 1.7 + index))) / 30;
+    const units = Math.ceil(sample.tokens * share);
+    const output = Math.floor(units / 4);
+    const model = { name: MODEL, tokens: { input: units - output, output } };
+    events.push({ key: `tokens-${day}`, customer, units, atMs, model });
+    if (sample.images)
+      events.push({
+        key: `images-${day}`,
+        customer,
+        feature: "images",
+        units: Math.ceil(sample.images * share),
+        atMs,
+      });
+  }
+  return events;
+}

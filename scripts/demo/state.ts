@@ -1,0 +1,52 @@
+// What the demo keeps between starts, beside the database.
+import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { PRIVATE_FILE_MODE } from "../../lib/shared/private-files.ts";
+import { serveStripe, type StripeServer } from "../../lib/stripe-emulator/server.ts";
+import { reasonOf } from "../stack/data-dir.ts";
+import { freePort, probePort } from "../stack/ports.ts";
+import { CliError } from "../support/cli.mjs";
+import { demoFolder } from "./guards.ts";
+
+export const stripeFile = (dataDir: string): string => join(demoFolder(dataDir), "stripe");
+export const serviceKeyFile = (dataDir: string): string => join(dataDir, "service-key");
+
+/** A crash leaves the old contents or the new. */
+export function replaceFile(path: string, contents: string | Buffer): void {
+  writeFileSync(`${path}.new`, contents, { mode: PRIVATE_FILE_MODE, flush: true });
+  renameSync(`${path}.new`, path);
+}
+
+/** The port of the last start if it is free, because the database has URLs with it. */
+export async function keptPort(dataDir: string, name: "stripe" | "model"): Promise<number> {
+  const path = join(demoFolder(dataDir), `${name}-port`);
+  const last = existsSync(path) ? Number(readFileSync(path, "utf8")) : 0;
+  if (last > 0 && (await probePort("127.0.0.1", last)) === "free") return last;
+  const port = await freePort();
+  if (last > 0 && name === "stripe")
+    console.log(`demo: port ${last} is taken, so links to earlier invoices now need port ${port} instead`);
+  replaceFile(path, String(port));
+  return port;
+}
+
+/** Starts the Stripe emulator from its file, and saves every change. */
+export async function resumeStripe(
+  dataDir: string,
+  port: number,
+  nowMs: () => number,
+): Promise<StripeServer> {
+  const path = stripeFile(dataDir);
+  try {
+    const server: StripeServer = await serveStripe(nowMs, {
+      port,
+      snapshot: readFileSync(path),
+      onChange: () => replaceFile(path, server.snapshot()),
+    });
+    return server;
+  } catch (cause) {
+    throw new CliError(
+      `cannot start the Stripe emulator from ${path} (${reasonOf(cause)}); delete ${dataDir} to reset the demo`,
+      { cause },
+    );
+  }
+}

@@ -1,0 +1,70 @@
+// Moves the sample business through time, both to create its history and when a visitor moves the clock.
+import type { Call } from "../../lib/sdk/api.ts";
+import { HOUR_MS, MINUTE_MS, SECOND_MS } from "../../lib/shared/durations.ts";
+import type { StripeServer } from "../../lib/stripe-emulator/server.ts";
+import { nextTask } from "../../lib/stripe-emulator/time.ts";
+import { GATHER_MS } from "../../lib/stripe/events.ts";
+import { CUSTOMERS, idOf, usageBetween } from "./sample-business.ts";
+
+/** Usage is reported this long before a renewal, so that it is on the invoice. */
+const BEFORE_RENEWAL_MS = 15 * MINUTE_MS;
+/** A renewal is a draft for an hour. */
+export const AFTER_RENEWAL_MS = HOUR_MS + 15 * MINUTE_MS;
+const EVENTS_PER_BATCH = 100;
+
+/** A running Holdfast with its Stripe emulator. */
+export interface World {
+  readonly baseUrl: string;
+  readonly serviceKey: string;
+  readonly operator: Call;
+  readonly service: Call;
+  readonly payments: StripeServer;
+  readonly nowMs: () => number;
+  /** Sets the clock forward, unless it is already there, and waits for the workers that fall due. */
+  readonly jumpTo: (atMs: number) => Promise<void>;
+}
+
+export async function deliverEvents({ payments, baseUrl }: World): Promise<void> {
+  const refused = (await payments.deliver(baseUrl)).find((status) => status !== 200);
+  if (refused !== undefined) throw new Error(`Holdfast answered a Stripe event with status ${refused}`);
+}
+
+export async function applyEvents(world: World): Promise<void> {
+  await deliverEvents(world);
+  await world.jumpTo(world.nowMs() + GATHER_MS);
+}
+
+/** Stops before and after each time at which Stripe acts, so it can end up to 90 minutes after `targetMs`. */
+export async function runUntil(world: World, targetMs: number): Promise<void> {
+  while (world.nowMs() < targetMs) {
+    const fromMs = world.nowMs();
+    const dueMs = (nextTask(world.payments.stripe)?.[0] ?? Infinity) * SECOND_MS;
+    const stopMs = Math.min(dueMs - BEFORE_RENEWAL_MS, targetMs);
+    await world.jumpTo(stopMs);
+    await recordUsage(world, fromMs, stopMs);
+    await world.operator("report", {});
+    if (stopMs === targetMs) return;
+    await world.jumpTo(dueMs + AFTER_RENEWAL_MS);
+    await applyEvents(world);
+  }
+}
+
+async function recordUsage({ service }: World, fromMs: number, untilMs: number): Promise<void> {
+  // Some sample customers have not joined yet, and a visitor may have deleted others.
+  const present = new Set<string>();
+  let cursor: string | undefined;
+  do {
+    const page = await service("listCustomers", { cursor, limit: 100 });
+    for (const { externalId, plan } of page.customers) if (plan !== null) present.add(externalId);
+    cursor = page.cursor ?? undefined;
+  } while (cursor !== undefined);
+  const events = CUSTOMERS.filter((each) => present.has(idOf(each))).flatMap((each) =>
+    usageBetween(each, fromMs, untilMs),
+  );
+  while (events.length > 0) {
+    const { results } = await service("recordUsageEvents", { events: events.splice(0, EVENTS_PER_BATCH) });
+    const skipped = results.find(({ status }) => status !== "recorded");
+    if (skipped)
+      console.error(`demo: some sample usage was not recorded: ${skipped.reason ?? skipped.status}`);
+  }
+}
