@@ -1,4 +1,4 @@
-// `npm run mutants`: mutation testing in a copy of the repository. See docs/testing.md.
+// `npm run mutants`: mutation testing in a copy of the repository. See tests/README.md.
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 
