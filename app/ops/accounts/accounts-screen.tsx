@@ -99,7 +99,7 @@ export function AccountsScreen(): ReactNode {
     <>
       <ScreenHead
         title="Customers"
-        docs="usage-and-customers#manage-customers-on-screen"
+        docs="dashboard#manage-a-customer"
         action={
           <div className="flex gap-2">
             <ExportCustomers filter={filter} />

@@ -30,7 +30,10 @@ const line = z.object({
   includedUnits: z.number().int().describe("Further usage that the plan included"),
   prepaidUnits: z.number().int().describe("Further usage that grants paid for"),
   correctionUnits: z.number().int().describe("Written off or carried over by an operator"),
-  projectedUnits: z.number().int().describe("Expected at the end of the cycle"),
+  projectedUnits: z
+    .number()
+    .int()
+    .describe("Expected at the end of the cycle, at the average rate so far and up to the limit"),
   unitPrice: money.describe("null if the price is unknown, or is in tiers or packages"),
   tiers: z
     .array(
@@ -47,7 +50,11 @@ const line = z.object({
   total: money.describe("The amount, rounded to the currency's minor unit"),
   correctionAmount: money,
   ...amounts,
-  reconciliation: z.enum(STANDINGS),
+  reconciliation: z
+    .enum(STANDINGS)
+    .describe(
+      "proven or repaired: the provider's meter matches. confirmed: sent, but not checked yet. on_its_way: the provider does not have this total yet. kept_here: there is no provider. unmetered: there is no agreement, so it is not billed. empty: there is nothing to send. Any other value is a difference or a failure",
+    ),
   providerUnits: z.number().int().nullable().describe("The provider's meter at its last check"),
 });
 
@@ -87,7 +94,12 @@ const statement = z.object({
   invoicing: z
     .object({
       status: z.enum(INVOICING_STATUSES),
-      reason: z.enum(UNCHECKED_REASONS).optional().describe("Why the status is not_checked"),
+      reason: z
+        .enum(UNCHECKED_REASONS)
+        .optional()
+        .describe(
+          "Why the status is not_checked. unknown_price: Holdfast cannot express a price. other_currency: an invoice is not in the subscription's currency. period_differs: a line covers several cycles, or time outside the Stripe link. discounted_proration: a usage line already includes a discount. unknown_line: a line names no price. credit_without_lines: a credit note does not say whether it is for usage. before_first_read: the cycle ended before Holdfast recorded the subscription's prices",
+        ),
       expectedAmount: money.describe("The usage that Stripe should invoice, without fees"),
       invoicedAmount: money.describe(
         "The usage on final invoices, before discounts and taxes, less creditedAmount",
