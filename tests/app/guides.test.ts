@@ -2,7 +2,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { renderToStaticMarkup } from "react-dom/server";
 import { expect, test } from "vitest";
-import { readGuides } from "../../app/(site)/docs/guides.ts";
+import { docsSections, readGuides } from "../../app/(site)/docs/guides.ts";
 import { renderGuide } from "../../app/(site)/docs/markdown.tsx";
 
 const html = (source: string): string => renderToStaticMarkup(renderGuide({ name: "", title: "", source }));
@@ -22,6 +22,11 @@ test("relative links in the guides lead to existing files and headings", () => {
       !existsSync(path) || (anchor !== undefined && pages.get(path)?.includes(`id="${anchor}"`) === false),
   );
   expect(broken).toEqual([]);
+});
+
+test("every guide is in a section", () => {
+  const listed = docsSections().flatMap(({ pages }) => pages.map(({ href }) => href));
+  expect(readGuides().filter(({ name }) => !listed.includes(`/docs/${name}`))).toEqual([]);
 });
 
 test("the screens link to existing guides and headings", () => {

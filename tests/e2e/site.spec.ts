@@ -1,8 +1,14 @@
-import { docsPages, readGuides } from "../../app/(site)/docs/guides.ts";
+import { docsSections, readGuides } from "../../app/(site)/docs/guides.ts";
 import { expectAccessible, scriptBytes, SCRIPT_BYTES_MAX, scrollWidth } from "./screen-checks.ts";
 import { collectErrors, expect, signUp, test } from "./stack.ts";
 
-const PAGES = ["/", "/docs", ...docsPages().map(({ href }) => href)];
+const PAGES = [
+  "/",
+  "/docs",
+  ...docsSections()
+    .flatMap(({ pages }) => pages)
+    .map(({ href }) => href),
+];
 /** One page per layout. Guides share a renderer, and these two have tables, lists and highlighted code. */
 const AXE_PAGES = [
   "/",

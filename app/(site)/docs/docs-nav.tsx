@@ -3,8 +3,9 @@
 import Link from "next/link";
 import { usePathname } from "next/navigation";
 import { TextField } from "../../components/field.tsx";
+import type { DocsSection } from "./guides.ts";
 
-export function DocsNav({ pages }: { pages: readonly { href: string; title: string }[] }) {
+export function DocsNav({ sections }: { sections: readonly DocsSection[] }) {
   const path = usePathname();
   return (
     <nav
@@ -22,20 +23,29 @@ export function DocsNav({ pages }: { pages: readonly { href: string; title: stri
           required
         />
       </form>
-      <ul className="flex flex-wrap gap-1 lg:flex-col">
-        {pages.map(({ href, title }) => (
-          <li key={href}>
-            <Link
-              href={href}
-              prefetch={false}
-              aria-current={path === href ? "page" : undefined}
-              className="block rounded-md px-2.5 py-1.5 text-sm text-muted hover:bg-sunken hover:text-ink aria-[current=page]:bg-accent-soft aria-[current=page]:font-medium aria-[current=page]:text-accent"
-            >
-              {title}
-            </Link>
-          </li>
-        ))}
-      </ul>
+      <Link href="/docs" prefetch={false} className="block px-2.5 py-1.5 text-sm text-accent lg:hidden">
+        All pages
+      </Link>
+      {sections.map(({ name, pages }) => (
+        // A phone shows only the open page's section.
+        <div key={name} className={pages.some(({ href }) => href === path) ? "mt-3" : "mt-3 hidden lg:block"}>
+          <p className="px-2.5 py-1 text-xs font-semibold">{name}</p>
+          <ul aria-label={name} className="flex flex-wrap gap-1 lg:flex-col">
+            {pages.map(({ href, title }) => (
+              <li key={href}>
+                <Link
+                  href={href}
+                  prefetch={false}
+                  aria-current={path === href ? "page" : undefined}
+                  className="block rounded-md px-2.5 py-1.5 text-sm text-muted hover:bg-sunken hover:text-ink aria-[current=page]:bg-accent-soft aria-[current=page]:font-medium aria-[current=page]:text-accent"
+                >
+                  {title}
+                </Link>
+              </li>
+            ))}
+          </ul>
+        </div>
+      ))}
     </nav>
   );
 }

@@ -7,38 +7,26 @@ export interface Guide {
   readonly source: string;
 }
 
-/** Reading order. A guide that is not listed comes last. */
-const ORDER = [
-  "quickstart",
-  "concepts",
-  "dashboard",
-  "gateway",
-  "model-costs",
-  "sdk",
-  "testing-your-app",
-  "usage-and-customers",
-  "pricing",
-  "price-lists",
-  "billing-rules",
-  "entitlements",
-  "plans-as-code",
-  "migrating",
-  "statements",
-  "stripe",
-  "invoices",
-  "stripe-meters",
-  "links",
-  "reminders",
-  "webhooks",
-  "configuration",
-  "deployment",
-  "operations",
-  "backups",
-  "archive",
-  "security",
-  "benchmarks",
-  "testing",
+/** Reading order. */
+const SECTIONS = {
+  Start: ["demo", "quickstart", "concepts", "first-invoice"],
+  Meter: ["usage-and-customers", "gateway", "model-costs", "sdk", "testing-your-app"],
+  Price: ["price-lists", "pricing", "entitlements", "plans-as-code"],
+  Bill: ["statements", "stripe", "invoices", "stripe-meters", "kinde", "webhooks", "migrating"],
+  Operate: ["deployment", "convex", "dashboard", "operations", "backups", "archive", "security"],
+  Reference: ["billing-rules", "configuration", "api", "errors", "benchmarks"],
+  Extras: ["links", "reminders", "testing"],
+};
+const ORDER = Object.values(SECTIONS).flat();
+const REFERENCES = [
+  { name: "api", title: "API reference" },
+  { name: "errors", title: "Errors" },
 ];
+
+export interface DocsSection {
+  readonly name: string;
+  readonly pages: readonly { readonly href: string; readonly title: string }[];
+}
 
 function rank({ name }: Guide): number {
   return ORDER.includes(name) ? ORDER.indexOf(name) : ORDER.length;
@@ -60,13 +48,15 @@ export function readGuides(): readonly Guide[] {
   return cached;
 }
 
-/** The guides, followed by the generated references. */
-export function docsPages(): { href: string; title: string }[] {
-  return [
-    ...readGuides().map(({ name, title }) => ({ href: `/docs/${name}`, title })),
-    { href: "/docs/api", title: "API reference" },
-    { href: "/docs/errors", title: "Errors" },
-  ];
+/** The guides and the generated references. */
+export function docsSections(): DocsSection[] {
+  const all = [...readGuides(), ...REFERENCES];
+  return Object.entries(SECTIONS).map(([section, names]) => ({
+    name: section,
+    pages: names
+      .flatMap((name) => all.filter((page) => page.name === name))
+      .map(({ name, title }) => ({ href: `/docs/${name}`, title })),
+  }));
 }
 
 /** The site's URL for a link in a guide. Null for a repository file that the site does not serve. */
