@@ -922,7 +922,7 @@ export interface Operations {
          */
         correctionUnits: number;
         /**
-         * Expected at the end of the cycle
+         * Expected at the end of the cycle, at the average rate so far and up to the limit
          */
         projectedUnits: number;
         /**
@@ -960,6 +960,9 @@ export interface Operations {
          * An exact decimal in the main unit of the currency; null if unknown
          */
         projectedAmount: string | null;
+        /**
+         * proven or repaired: the provider's meter matches. confirmed: sent, but not checked yet. on_its_way: the provider does not have this total yet. kept_here: there is no provider. unmetered: there is no agreement, so it is not billed. empty: there is nothing to send. Any other value is a difference or a failure
+         */
         reconciliation:
           | "proven"
           | "repaired"
@@ -984,7 +987,7 @@ export interface Operations {
       invoicing?: {
         status: "pending" | "matches" | "differs" | "accepted" | "not_checked";
         /**
-         * Why the status is not_checked
+         * Why the status is not_checked. unknown_price: Holdfast cannot express a price. other_currency: an invoice is not in the subscription's currency. period_differs: a line covers several cycles, or time outside the Stripe link. discounted_proration: a usage line already includes a discount. unknown_line: a line names no price. credit_without_lines: a credit note does not say whether it is for usage. before_first_read: the cycle ended before Holdfast recorded the subscription's prices
          */
         reason?:
           | "unknown_price"
@@ -2155,7 +2158,7 @@ export interface Operations {
          */
         correctionUnits: number;
         /**
-         * Expected at the end of the cycle
+         * Expected at the end of the cycle, at the average rate so far and up to the limit
          */
         projectedUnits: number;
         /**
@@ -2193,6 +2196,9 @@ export interface Operations {
          * An exact decimal in the main unit of the currency; null if unknown
          */
         projectedAmount: string | null;
+        /**
+         * proven or repaired: the provider's meter matches. confirmed: sent, but not checked yet. on_its_way: the provider does not have this total yet. kept_here: there is no provider. unmetered: there is no agreement, so it is not billed. empty: there is nothing to send. Any other value is a difference or a failure
+         */
         reconciliation:
           | "proven"
           | "repaired"
@@ -2217,7 +2223,7 @@ export interface Operations {
       invoicing?: {
         status: "pending" | "matches" | "differs" | "accepted" | "not_checked";
         /**
-         * Why the status is not_checked
+         * Why the status is not_checked. unknown_price: Holdfast cannot express a price. other_currency: an invoice is not in the subscription's currency. period_differs: a line covers several cycles, or time outside the Stripe link. discounted_proration: a usage line already includes a discount. unknown_line: a line names no price. credit_without_lines: a credit note does not say whether it is for usage. before_first_read: the cycle ended before Holdfast recorded the subscription's prices
          */
         reason?:
           | "unknown_price"
@@ -7132,7 +7138,7 @@ export interface CustomerStatement {
      */
     correctionUnits: number;
     /**
-     * Expected at the end of the cycle
+     * Expected at the end of the cycle, at the average rate so far and up to the limit
      */
     projectedUnits: number;
     /**
@@ -7170,6 +7176,9 @@ export interface CustomerStatement {
      * An exact decimal in the main unit of the currency; null if unknown
      */
     projectedAmount: string | null;
+    /**
+     * proven or repaired: the provider's meter matches. confirmed: sent, but not checked yet. on_its_way: the provider does not have this total yet. kept_here: there is no provider. unmetered: there is no agreement, so it is not billed. empty: there is nothing to send. Any other value is a difference or a failure
+     */
     reconciliation:
       | "proven"
       | "repaired"
@@ -7194,7 +7203,7 @@ export interface CustomerStatement {
   invoicing?: {
     status: "pending" | "matches" | "differs" | "accepted" | "not_checked";
     /**
-     * Why the status is not_checked
+     * Why the status is not_checked. unknown_price: Holdfast cannot express a price. other_currency: an invoice is not in the subscription's currency. period_differs: a line covers several cycles, or time outside the Stripe link. discounted_proration: a usage line already includes a discount. unknown_line: a line names no price. credit_without_lines: a credit note does not say whether it is for usage. before_first_read: the cycle ended before Holdfast recorded the subscription's prices
      */
     reason?:
       | "unknown_price"
