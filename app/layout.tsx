@@ -2,6 +2,8 @@ import type { Metadata, Viewport } from "next";
 import localFont from "next/font/local";
 import { cookies } from "next/headers";
 import type { ReactNode } from "react";
+import { clockAheadMs, demoUrl } from "../lib/server/demo.ts";
+import { DemoBanner } from "./components/demo-banner.tsx";
 import { readTheme, THEME_COOKIE } from "./components/theme.ts";
 import "./globals.css";
 
@@ -57,6 +59,7 @@ export default async function RootLayout({ children }: { children: ReactNode }) 
         >
           Skip to content
         </a>
+        {demoUrl(process.env) !== null && <DemoBanner aheadMs={clockAheadMs()} />}
         {children}
       </body>
     </html>

@@ -8,6 +8,12 @@ let timer: ReturnType<typeof setInterval> | null = null;
 const listeners = new Set<() => void>();
 /** By how much the reader's clock is ahead of the server's, which stamped all that is compared with it here. */
 let leadMs = 0;
+let testClockAheadMs = 0;
+
+/** Takes precedence over `correctNow`, which only estimates the difference. */
+export function followTestClock(aheadMs: number): void {
+  testClockAheadMs = aheadMs;
+}
 
 /** The next reading goes by it. */
 export function correctNow(aheadMs: number): void {
@@ -16,7 +22,7 @@ export function correctNow(aheadMs: number): void {
 
 /** The same clock at this very instant. A tick is a second old, and in a hidden tab up to a minute. */
 export function readNow(): number {
-  return Date.now() - leadMs;
+  return Date.now() + (testClockAheadMs || -leadMs);
 }
 
 function tick(): void {

@@ -1,4 +1,5 @@
 // `--demo`: runs the scripted model, the Stripe emulator and the tour in the supervisor's process.
+import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { fileClock } from "../../lib/shared/clock.ts";
@@ -12,9 +13,10 @@ import { addOperator, connect, keepDelivering } from "./live.ts";
 import { answerChat } from "./model.ts";
 import { MODEL, modelAt } from "./sample-business.ts";
 import { seed } from "./seed.ts";
-import { type Routes, serveRoutes } from "./server.ts";
+import { failure, type Routes, serveRoutes } from "./server.ts";
 import { keptPort, resumeStripe } from "./state.ts";
 import { applyEvents } from "./time.ts";
+import { createTour } from "./tour.ts";
 
 /** Throws CliError if the settings or the data directory belong to a real installation. */
 export function createDemo(options: SupervisorOptions): DemoHooks {
@@ -26,6 +28,8 @@ export function createDemo(options: SupervisorOptions): DemoHooks {
   const routes: Routes = new Map();
   let turn = 0;
   routes.set("/v1/chat/completions", (body) => answerChat(body, turn++, nowMs()));
+  const tourPath = `/tour/${randomBytes(24).toString("hex")}`;
+  routes.set(tourPath, () => failure(503, "The demo is starting. Try again in a few seconds."));
   let prepared: { payments: StripeServer; modelPort: number; signal: AbortSignal };
 
   return {
@@ -39,7 +43,7 @@ export function createDemo(options: SupervisorOptions): DemoHooks {
       const payments = await resumeStripe(dataDir, stripe, nowMs);
       cleanups.push(payments.close);
       // The stack's processes inherit this environment.
-      Object.assign(process.env, payments.env);
+      Object.assign(process.env, payments.env, { HOLDFAST_DEMO_URL: `http://127.0.0.1:${model}${tourPath}` });
       prepared = { payments, modelPort: model, signal };
     },
     async open(running) {
@@ -48,6 +52,7 @@ export function createDemo(options: SupervisorOptions): DemoHooks {
       await world.operator("putModel", modelAt(modelPort));
       if (!options.apiOnly) await addOperator(running);
       payments.afterPageAction(() => applyEvents(world));
+      routes.set(tourPath, createTour(world, running.kinde.siteUrl));
       void keepDelivering(world, signal);
       return welcome(options, running, world.serviceKey);
     },
@@ -66,7 +71,7 @@ function welcome(
   return [
     "",
     "Holdfast runs. This is the demo: its data, model and payments are simulated.",
-    ...(apiOnly ? [] : [`  start here    ${kinde.siteUrl}/ops`]),
+    ...(apiOnly ? [] : [`  start here    ${kinde.siteUrl}/ops/demo`]),
     `  API           ${kinde.siteUrl}/api/v1`,
     `  gateway       ${kinde.siteUrl}/api/gateway/v1, model ${MODEL}`,
     `  operator key  ${secrets.operatorKey}`,

@@ -17,7 +17,7 @@ const JOINING_DAYS = [...new Set(CUSTOMERS.map(({ daysAgo }) => daysAgo))].toSor
 export const HISTORY_DAYS = Math.max(...JOINING_DAYS);
 
 export function chat(
-  { baseUrl, serviceKey }: World,
+  { baseUrl, serviceKey }: Pick<World, "baseUrl" | "serviceKey">,
   customer: string,
   content: string,
   stream: boolean,

@@ -4,6 +4,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { z } from "zod";
 
 const CHARACTERS_PER_TOKEN = 4;
+/** Real models also count the chat template around the messages. */
+const TEMPLATE_TOKENS = 70;
 const TOKEN_EVERY_MS = 12;
 
 const ANSWERS = [
@@ -27,9 +29,9 @@ export function answerChat(body: unknown, turn: number, nowMs: number): Response
   const { model, messages, stream, ...caps } = chatRequest.parse(body);
   const whole = ANSWERS[turn % ANSWERS.length]?.match(new RegExp(`.{1,${CHARACTERS_PER_TOKEN}}`, "g")) ?? [];
   const tokens = whole.slice(0, caps.max_completion_tokens ?? caps.max_tokens ?? whole.length);
-  const input = Math.ceil(
-    JSON.stringify(messages.map(({ content }) => content)).length / CHARACTERS_PER_TOKEN,
-  );
+  const input =
+    TEMPLATE_TOKENS +
+    Math.ceil(JSON.stringify(messages.map(({ content }) => content)).length / CHARACTERS_PER_TOKEN);
   const usage = {
     prompt_tokens: input,
     completion_tokens: tokens.length,

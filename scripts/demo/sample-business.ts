@@ -6,19 +6,22 @@ export const MODEL = "demo-chat";
 /** About three of the model's answers. */
 export const TOUR_PLAN = "demo_preview";
 
+/** Dollars per million tokens. */
+const COST = { input: 1, output: 3 };
+
 export const modelAt = (port: number): Input<"putModel"> => ({
   name: MODEL,
   protocol: "openai",
   baseUrl: `http://127.0.0.1:${port}/v1`,
   maxOutputTokens: 256,
-  cost: { input: "0.5", output: "2" },
+  cost: COST,
 });
 
 export const PRICE_LIST = {
   features: { images: { name: "Images" } },
   plans: {
-    [TOUR_PLAN]: { name: "Preview", limits: { tokens: 180 } },
-    demo_free: { name: "Free", limits: { tokens: 500_000, images: 20 } },
+    [TOUR_PLAN]: { name: "Preview", limits: { tokens: 400 } },
+    demo_free: { name: "Hobby", limits: { tokens: 500_000, images: 20 } },
     // Priced so that a few answers show on an invoice.
     demo_starter: {
       name: "Starter",
@@ -116,7 +119,9 @@ export function usageBetween(sample: SampleCustomer, fromMs: number, untilMs: nu
     const share = ((isWeekend ? 0.6 : 1.15) * (1 + 0.2 * Math.sin(day * 1.7 + index))) / 30;
     const units = Math.ceil(sample.tokens * share);
     const output = Math.floor(units / 4);
-    const model = { name: MODEL, tokens: { input: units - output, output } };
+    const input = units - output;
+    const cost = ((input * COST.input + output * COST.output) / 1e6).toFixed(6);
+    const model = { name: MODEL, tokens: { input, output }, cost };
     events.push({ key: `tokens-${day}`, customer, units, atMs, model });
     if (sample.images)
       events.push({

@@ -9,7 +9,7 @@ import { CUSTOMERS, idOf, usageBetween } from "./sample-business.ts";
 /** Usage is reported this long before a renewal, so that it is on the invoice. */
 const BEFORE_RENEWAL_MS = 15 * MINUTE_MS;
 /** A renewal is a draft for an hour. */
-export const AFTER_RENEWAL_MS = HOUR_MS + 15 * MINUTE_MS;
+const AFTER_RENEWAL_MS = HOUR_MS + 15 * MINUTE_MS;
 const EVENTS_PER_BATCH = 100;
 
 /** A running Holdfast with its Stripe emulator. */
@@ -34,18 +34,22 @@ export async function applyEvents(world: World): Promise<void> {
   await world.jumpTo(world.nowMs() + GATHER_MS);
 }
 
-/** Stops before and after each time at which Stripe acts, so it can end up to 90 minutes after `targetMs`. */
+/** Stops wherever Stripe acts. It finishes a renewal, so it can end up to 90 minutes after `targetMs`. */
 export async function runUntil(world: World, targetMs: number): Promise<void> {
+  const nextDueMs = (): number => (nextTask(world.payments.stripe)?.[0] ?? Infinity) * SECOND_MS;
   while (world.nowMs() < targetMs) {
     const fromMs = world.nowMs();
-    const dueMs = (nextTask(world.payments.stripe)?.[0] ?? Infinity) * SECOND_MS;
+    const dueMs = nextDueMs();
     const stopMs = Math.min(dueMs - BEFORE_RENEWAL_MS, targetMs);
     await world.jumpTo(stopMs);
     await recordUsage(world, fromMs, stopMs);
     await world.operator("report", {});
     if (stopMs === targetMs) return;
-    await world.jumpTo(dueMs + AFTER_RENEWAL_MS);
-    await applyEvents(world);
+    // A change such as the end of a trial counts from when Holdfast hears of it.
+    while (nextDueMs() <= dueMs + AFTER_RENEWAL_MS) {
+      await world.jumpTo(nextDueMs());
+      await applyEvents(world);
+    }
   }
 }
 

@@ -37,6 +37,7 @@ const GUARDS: Readonly<Record<string, RegExp | null>> = {
   "app/plan/change/route.ts": /if \(!isOwnRequest\(request\)\)/,
   // The provider's page leads here, so it has to take people from another site. All it does is read the limit anew.
   "app/plan/return/route.ts": /limits\.refreshNow/,
+  "ops/demo/step/route.ts": /!isOwnAct\(request\)/,
   "ops/faults/control/route.ts": /!isOwnPage\(request\.headers\)/,
   // lib/server/auth/usage-link.ts and lib/server/gateway/model-screen.ts reject requests from other sites.
   "ops/accounts/[accountId]/usage-link/route.ts": /handleUsageLink\(/,

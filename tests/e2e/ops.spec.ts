@@ -384,3 +384,12 @@ test("axe finds nothing serious on any screen, and a phone scrolls none sideways
   await check("a decision");
   expect(errors).toEqual([]);
 });
+
+test("the demo's page, route and banner do not exist outside demo mode", async ({ page, stack }) => {
+  await signUp(page, stack, { isOperator: true });
+  await expect(page.getByRole("complementary", { name: "Demo" })).toHaveCount(0);
+  expect((await page.request.get(`${stack.siteUrl}/ops/demo`)).status()).toBe(404);
+  expect(
+    (await page.request.post(`${stack.siteUrl}/ops/demo/step`, { data: { step: "advance" } })).status(),
+  ).toBe(404);
+});

@@ -1,0 +1,22 @@
+"use client";
+
+import { type ReactNode, useLayoutEffect } from "react";
+import { followTestClock } from "./use-now.ts";
+
+const TOUR_HREF = "/ops/demo";
+
+/** `aheadMs` is how far the demo's clock has been moved. */
+export function DemoBanner({ aheadMs }: { aheadMs: number }): ReactNode {
+  useLayoutEffect(() => followTestClock(aheadMs), [aheadMs]);
+  return (
+    <aside
+      aria-label="Demo"
+      className="bg-accent px-4 py-1 text-center text-xs text-on-accent lg:absolute lg:top-0 lg:left-1/2 lg:z-10 lg:-translate-x-1/2 lg:rounded-b-md lg:py-0.5"
+    >
+      This is a demo. The data, model and payments are simulated.{" "}
+      <a href={TOUR_HREF} className="font-semibold whitespace-nowrap underline">
+        Take the tour
+      </a>
+    </aside>
+  );
+}

@@ -1,0 +1,103 @@
+"use client";
+
+import { type ReactNode, useState } from "react";
+import { formatMoney } from "../../../lib/billing/money.ts";
+import type { TourStep, TourView } from "../../../lib/server/demo.ts";
+import { Badge } from "../../components/badge.tsx";
+import { linkClass } from "../../components/button.tsx";
+import { SelectField } from "../../components/field.tsx";
+import { InvoiceList } from "../../components/invoice-list.tsx";
+import { Notice } from "../../components/notice.tsx";
+import { Figure, Figures, Panel } from "../../components/panel.tsx";
+import { StepButton } from "./step-button.tsx";
+import { sendStep } from "./steps.ts";
+
+async function follow(step: TourStep): Promise<void> {
+  const { url } = (await (await sendStep(step)).json()) as { url: string };
+  window.location.assign(url);
+}
+
+export function UpgradePanel({ view }: { view: TourView }): ReactNode {
+  const [plan, setPlan] = useState("demo_starter");
+  const { externalId: customer, subscription, plan: current } = view.customer;
+  return (
+    <Panel
+      id="upgrade"
+      title="2. Upgrade"
+      about="Checkout runs on the Stripe emulator and needs no card."
+      docs="stripe"
+    >
+      {subscription ? (
+        <>
+          <Notice
+            tone="good"
+            title={`Subscribed to ${view.plans.find(({ key }) => key === current)?.name ?? "a plan"}`}
+          >
+            Send a few more messages, so that the next invoice has usage.
+          </Notice>
+          <StepButton run={() => follow({ step: "portal", customer })}>
+            Open the hosted billing page
+          </StepButton>
+        </>
+      ) : (
+        <div className="flex flex-wrap items-end gap-2">
+          <SelectField
+            label="Plan"
+            hideLabel
+            className="min-w-0 grow"
+            value={plan}
+            onChange={(event) => setPlan(event.target.value)}
+          >
+            {view.plans.map(
+              ({ key, name, fee, currency }) =>
+                currency && (
+                  <option key={key} value={key}>
+                    {name}
+                    {fee && `, ${formatMoney(fee.amount, currency)} a month`} ({key})
+                  </option>
+                ),
+            )}
+          </SelectField>
+          <StepButton look="primary" run={() => follow({ step: "checkout", customer, plan })}>
+            Go to Checkout
+          </StepButton>
+        </div>
+      )}
+    </Panel>
+  );
+}
+
+export function InvoicePanel({ view: { customer, invoices, statement } }: { view: TourView }): ReactNode {
+  const { invoicing, currency } = statement ?? {};
+  const money = (amount: string | null): string =>
+    amount !== null && currency ? formatMoney(amount, currency) : "Not known";
+  return (
+    <Panel
+      id="invoice"
+      title="4. Check the invoice"
+      about="A renewal bills the last month's usage and the next month's fee."
+      docs="invoices"
+      aside={
+        invoicing && (
+          <Badge tone={invoicing.status === "matches" ? "good" : "warn"}>
+            {invoicing.status.replace("_", " ")}
+          </Badge>
+        )
+      }
+    >
+      {invoicing && (
+        <Figures>
+          <Figure name="Usage on the statement">{money(invoicing.expectedAmount)}</Figure>
+          <Figure name="Usage on the invoice">{money(invoicing.invoicedAmount)}</Figure>
+        </Figures>
+      )}
+      <InvoiceList invoices={invoices} />
+      <a
+        href={`/ops/accounts/${customer.accountId}?tab=statement`}
+        className={`${linkClass} self-start text-sm`}
+      >
+        See this customer in the dashboard
+      </a>
+    </Panel>
+  );
+}

@@ -1,0 +1,122 @@
+"use client";
+
+import { type ReactNode, useState } from "react";
+import type { TourView } from "../../../lib/server/demo.ts";
+import { Button } from "../../components/button.tsx";
+import { TextField } from "../../components/field.tsx";
+import { formatUnits } from "../../components/format.ts";
+import { MeterBar } from "../../components/meter-bar.tsx";
+import { Notice } from "../../components/notice.tsx";
+import { Panel } from "../../components/panel.tsx";
+import { readAnswer, sendStep, StepError } from "./steps.ts";
+
+const SUGGESTION = "Tell me more about Holdfast.";
+/** Fits the route's body limit in any script. */
+const MESSAGE_LENGTH_MAX = 200;
+const TURNS_SHOWN = 2;
+
+interface Turn {
+  readonly id: number;
+  readonly message: string;
+  readonly answer: string;
+  readonly isCut: boolean;
+}
+
+export function ChatPanel({ view, refresh }: { view: TourView; refresh: () => Promise<void> }): ReactNode {
+  const [turns, setTurns] = useState<readonly Turn[]>([]);
+  const [draft, setDraft] = useState("");
+  const [isBusy, setIsBusy] = useState(false);
+  const [error, setError] = useState<Error | null>(null);
+  const isRefused = error instanceof StepError && error.status === 402;
+
+  async function send(): Promise<void> {
+    setIsBusy(true);
+    setError(null);
+    const message = draft.trim() || SUGGESTION;
+    const response = await sendStep({ step: "chat", customer: view.customer.externalId, message });
+    setDraft("");
+    await readAnswer(response, (answer, isCut) =>
+      setTurns([...turns, { id: turns.length, message, answer, isCut }]),
+    );
+    await refresh();
+  }
+
+  const { usedUnits, heldUnits, freeUnits } = view.usage;
+  const whole = freeUnits === null ? null : usedUnits + heldUnits + freeUnits;
+  const label = `${formatUnits(usedUnits)}${whole === null ? "" : ` of ${formatUnits(whole)}`} tokens used`;
+  return (
+    <Panel
+      id="chat"
+      title="1. Chat until the limit"
+      about="Each message goes through the gateway to a scripted model."
+      docs="gateway"
+    >
+      <div className="flex flex-col gap-2">
+        <p className="text-sm font-medium tabular-nums">{label}</p>
+        <MeterBar
+          isSmall
+          label={label}
+          whole={whole}
+          parts={[
+            { name: "Used", units: usedUnits, look: isRefused ? "over" : "used" },
+            { name: "Held", units: heldUnits, look: "held" },
+          ]}
+        />
+      </div>
+      <div
+        role="log"
+        aria-label="Conversation"
+        aria-busy={isBusy}
+        className="flex grow flex-col gap-3 text-sm"
+      >
+        {turns.length === 0 && (
+          <p className="m-auto py-6 text-muted">Type a message, or send the suggestion.</p>
+        )}
+        {turns.slice(-TURNS_SHOWN).map(({ id, message, answer, isCut }) => (
+          <div key={id} className="flex flex-col gap-2 wrap-anywhere">
+            <p className="ml-8 self-end rounded-lg bg-accent-soft px-3 py-2">{message}</p>
+            <p className="mr-8 self-start rounded-lg bg-sunken px-3 py-2">
+              {answer}
+              {isCut && "…"}
+            </p>
+            {isCut && (
+              <p className="text-xs text-muted">The gateway shortened this answer to fit the limit.</p>
+            )}
+          </div>
+        ))}
+      </div>
+      {error && (
+        <Notice
+          isNews
+          tone={isRefused ? "warn" : "bad"}
+          title={isRefused ? "The gateway refused the call" : "The call failed"}
+        >
+          {error.message}
+        </Notice>
+      )}
+      <form
+        className="flex items-end gap-2"
+        onSubmit={(event) => {
+          event.preventDefault();
+          void send()
+            .catch(setError)
+            .finally(() => setIsBusy(false));
+        }}
+      >
+        <TextField
+          label="Message"
+          hideLabel
+          className="min-w-0 grow"
+          autoComplete="off"
+          placeholder={SUGGESTION}
+          maxLength={MESSAGE_LENGTH_MAX}
+          value={draft}
+          onChange={(event) => setDraft(event.target.value)}
+        />
+        <Button type="submit" look="primary" isBusy={isBusy}>
+          Send
+        </Button>
+      </form>
+    </Panel>
+  );
+}

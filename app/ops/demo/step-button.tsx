@@ -1,0 +1,34 @@
+"use client";
+
+import { type ReactNode, useState } from "react";
+import { Button, type ButtonLook } from "../../components/button.tsx";
+
+/** A button that is busy while its step runs, and shows why the step failed. */
+export function StepButton(props: {
+  look?: ButtonLook;
+  run: () => Promise<void>;
+  children: ReactNode;
+}): ReactNode {
+  const [isBusy, setIsBusy] = useState(false);
+  const [error, setError] = useState<Error | null>(null);
+  function onClick(): void {
+    setIsBusy(true);
+    setError(null);
+    void props
+      .run()
+      .catch(setError)
+      .finally(() => setIsBusy(false));
+  }
+  return (
+    <div className="flex flex-col items-start gap-2">
+      <Button look={props.look} isBusy={isBusy} onClick={onClick}>
+        {props.children}
+      </Button>
+      {error && (
+        <p role="alert" className="text-sm wrap-anywhere text-bad">
+          {error.message}
+        </p>
+      )}
+    </div>
+  );
+}

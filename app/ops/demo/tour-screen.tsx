@@ -1,0 +1,102 @@
+"use client";
+
+import { useRouter } from "next/navigation";
+import { type ReactNode, useCallback, useEffect, useState } from "react";
+import type { TourView } from "../../../lib/server/demo.ts";
+import { Button, linkClass } from "../../components/button.tsx";
+import { formatInstant } from "../../components/format.ts";
+import { Notice } from "../../components/notice.tsx";
+import { Panel, ScreenHead } from "../../components/panel.tsx";
+import { Loading } from "../../components/states.tsx";
+import { InvoicePanel, UpgradePanel } from "./billing-panels.tsx";
+import { ChatPanel } from "./chat-panel.tsx";
+import { StepButton } from "./step-button.tsx";
+import { sendStep } from "./steps.ts";
+
+const REFRESH_EVERY_MS = 2_000;
+
+const PLACES = [
+  { href: "/ops", name: "Overview", about: "Revenue and usage of 30 sample customers." },
+  { href: "/ops/reviews", name: "Reviews", about: "A disputed payment that needs a decision." },
+  { href: "/app", name: "Customer app", about: "Run jobs and create short links under a limit." },
+  { href: "/ops/lab", name: "Concurrency Lab", about: "See a plain limit check overspend." },
+  { href: "/ops/engine-room", name: "Engine Room", about: "Replay late and duplicate billing events." },
+  {
+    href: "/docs/demo#try-your-own-price-list",
+    name: "Your own prices",
+    about: "Push a price list and buy from it.",
+  },
+];
+
+export function TourScreen({ customer }: { customer: string }): ReactNode {
+  const router = useRouter();
+  const [view, setView] = useState<TourView | null>(null);
+  const [error, setError] = useState<Error | null>(null);
+  const refresh = useCallback(async (): Promise<void> => {
+    const next = (await (await sendStep({ step: "read", customer })).json()) as TourView;
+    setView((last) => (last !== null && last.nowMs > next.nowMs ? last : next));
+    setError(null);
+  }, [customer]);
+  useEffect(() => {
+    const poll = (): void => void refresh().catch(setError);
+    poll();
+    const timer = setInterval(poll, REFRESH_EVERY_MS);
+    return () => clearInterval(timer);
+  }, [refresh]);
+
+  async function advance(): Promise<void> {
+    await sendStep({ step: "advance" });
+    await refresh();
+    // The banner then gives the new time to the other screens.
+    router.refresh();
+  }
+
+  const startOver = (): void => router.push(`/ops/demo?customer=visitor-${crypto.randomUUID().slice(0, 6)}`);
+  return (
+    <>
+      <ScreenHead
+        title="Tour"
+        docs="demo"
+        action={<Button onClick={startOver}>Start as a new customer</Button>}
+      >
+        Follow the customer “{customer}” from a free plan to a paid invoice.
+      </ScreenHead>
+      {error && (
+        <Notice isNews tone="bad" title="The tour could not be updated">
+          {error.message}
+        </Notice>
+      )}
+      {view === null ? (
+        !error && <Loading what="the tour" rows={6} />
+      ) : (
+        <div className="grid grid-cols-1 gap-4 md:grid-cols-2">
+          <ChatPanel view={view} refresh={refresh} />
+          <div className="flex flex-col gap-4">
+            <UpgradePanel view={view} />
+            <Panel
+              id="clock"
+              title="3. Move the clock"
+              about={`It is ${formatInstant(view.nowMs)} in the demo.`}
+              aside={<StepButton run={advance}>Advance one month</StepButton>}
+            >
+              {null}
+            </Panel>
+            <InvoicePanel view={view} />
+          </div>
+        </div>
+      )}
+      <Panel id="more" title="Explore">
+        <ul className="grid gap-4 text-sm sm:grid-cols-3">
+          {PLACES.map(({ href, name, about }) => (
+            <li key={href}>
+              <a href={href} className={linkClass}>
+                {name}
+              </a>
+              <p className="mt-1 text-muted">{about}</p>
+            </li>
+          ))}
+        </ul>
+      </Panel>
+    </>
+  );
+}

@@ -1,0 +1,83 @@
+// The steps of the page /ops/demo. Apart from the clock, they use only what a seller's backend can call.
+import { cycleAt, CYCLES_PER_MONTH_MAX } from "../../lib/billing/cycle.ts";
+import { tourStep, type TourView } from "../../lib/server/demo.ts";
+import { DAY_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
+import { chat } from "./history.ts";
+import { TOUR_PLAN } from "./sample-business.ts";
+import { failure } from "./server.ts";
+import { applyEvents, runUntil, type World } from "./time.ts";
+
+/** Reaches the next renewal of every monthly subscription. */
+const MONTH_MS = 31 * DAY_MS;
+
+export function createTour(world: World, siteUrl: string): (body: unknown) => Promise<Response> {
+  let isMoving = false;
+  return async (body) => {
+    const request = tourStep.parse(body);
+    if (request.step === "read") return Response.json(await read(world, request.customer));
+    if (isMoving) return failure(409, "The clock is moving. Try again in a few seconds.");
+    if (request.step === "advance") {
+      isMoving = true;
+      await advanceMonth(world).finally(() => (isMoving = false));
+      return Response.json({});
+    }
+    const externalId = request.customer;
+    if (request.step === "chat") return await chat(world, externalId, request.message, true);
+    if (request.step === "portal")
+      return Response.json(
+        await world.service("createPortalSession", { externalId, allowPurchases: true, allowBilling: true }),
+      );
+    const page = `${siteUrl}/ops/demo?${new URLSearchParams({ customer: externalId })}`;
+    return Response.json(
+      await world.service("createCheckoutSession", {
+        externalId,
+        plan: request.plan,
+        successUrl: page,
+        cancelUrl: page,
+      }),
+    );
+  };
+}
+
+async function advanceMonth(world: World): Promise<void> {
+  const startMs = world.nowMs();
+  await applyEvents(world);
+  // An upgrade in a cycle's first minute gets its usage prices only after that minute.
+  await runUntil(world, startMs + 2 * MINUTE_MS);
+  await applyEvents(world);
+  await runUntil(world, startMs + MONTH_MS);
+  // The dashboard's totals follow within two minutes.
+  await runUntil(world, world.nowMs() + 3 * MINUTE_MS);
+}
+
+async function read(world: World, externalId: string): Promise<TourView> {
+  const { service } = world;
+  const nowMs = world.nowMs();
+  const { customer } = await service("getOrCreateCustomer", { externalId, plan: TOUR_PLAN });
+  const [{ plans }, usage, { invoices }] = await Promise.all([
+    service("listPlans", {}),
+    service("getUsage", { customer: externalId }),
+    service("listInvoices", { externalId }),
+  ]);
+  const { startMs } = usage.cycle;
+  const hasRenewed = invoices.length > 0 && startMs > customer.cycleAnchorMs;
+  const statement = hasRenewed ? await statementUntil(world, customer, startMs) : null;
+  return { nowMs, customer, plans, usage, invoices, statement };
+}
+
+/** Checkout restarts the cycle, so the one that ended can be the second of its month, such as `2026-12.2`. */
+async function statementUntil(
+  { service }: World,
+  { externalId, cycleAnchorMs }: TourView["customer"],
+  endMs: number,
+): Promise<TourView["statement"]> {
+  const month = cycleAt(cycleAnchorMs, endMs - 1).name;
+  for (let count = 1; count <= CYCLES_PER_MONTH_MAX; count += 1) {
+    const statement = await service("getStatement", {
+      customer: externalId,
+      cycle: count === 1 ? month : `${month}.${count}`,
+    });
+    if (statement.cycle.endMs >= endMs) return statement;
+  }
+  return null;
+}

@@ -1,0 +1,171 @@
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, type Page, test } from "@playwright/test";
+import { createCall } from "../../lib/sdk/api.ts";
+import { startTempStack, type TempStack } from "../../scripts/support/temp/stack.ts";
+import { expectAccessible, scrollWidth } from "./screen-checks.ts";
+import { startJob } from "./stack.ts";
+
+const OWN = {
+  name: "Own",
+  currency: "EUR",
+  fee: { amount: "9" },
+  limits: { pages: null },
+  included: { pages: 100 },
+  prices: { pages: "0.05" },
+};
+const PRICE_LIST = {
+  features: { pages: { name: "Pages" } },
+  plans: { own: OWN, big: { ...OWN, fee: { amount: "19" }, prices: { pages: "0.01" } } },
+};
+
+let folder: string;
+let stack: TempStack;
+const dataDir = () => join(folder, "data");
+const serviceCall = () =>
+  createCall({ baseUrl: stack.url, apiKey: readFileSync(join(dataDir(), "service-key"), "utf8") });
+const press = (page: Page, name: string) => page.getByRole("button", { name }).click();
+const invoicePanel = (page: Page) => page.getByRole("region", { name: "Check the invoice" });
+
+async function enter(page: Page, path: string) {
+  await page.goto(stack.siteUrl + path);
+  await press(page, "Demo User");
+  await expect(page.getByRole("complementary", { name: "Demo" })).toContainText("simulated");
+}
+
+/** Waits until the button is no longer busy. */
+async function run(page: Page, name: string) {
+  await press(page, name);
+  await expect(page.getByRole("button", { name })).toBeEnabled({ timeout: 90_000 });
+}
+
+async function openReviews() {
+  const { reviews } = await createCall({ baseUrl: stack.url, apiKey: stack.operatorKey })("listReviews", {
+    status: "open",
+  });
+  return reviews.map(({ kind }) => kind);
+}
+
+test.describe.configure({ mode: "serial", timeout: 180_000 });
+test.beforeAll(async () => {
+  test.setTimeout(180_000);
+  folder = mkdtempSync(join(tmpdir(), "demo-"));
+  stack = await startTempStack(dataDir(), { more: ["--demo"] });
+});
+test.afterAll(async () => {
+  await stack.stop();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+test("a visitor is refused, upgrades, moves the clock, and gets an invoice that matches", async ({
+  page,
+}) => {
+  await enter(page, "/ops/demo");
+  const refusal = page.getByText("The gateway refused the call");
+  for (let sent = 0; sent < 5 && !(await refusal.isVisible()); sent += 1) await run(page, "Send");
+  await expect(refusal).toBeVisible();
+  await expect(page.getByRole("log")).toContainText("Holdfast");
+  await expectAccessible(page, "refusal");
+
+  await press(page, "Go to Checkout");
+  await press(page, "Pay $5.00");
+  await expect(page.getByText("Subscribed to Starter")).toBeVisible();
+  await run(page, "Send");
+  const { usedUnits } = await serviceCall()("getUsage", { customer: "visitor" });
+  expect(usedUnits).toBeGreaterThan(40);
+  const cents = String(Math.round(usedUnits / 10)).padStart(2, "0");
+
+  await run(page, "Advance one month");
+  await expect(invoicePanel(page)).toContainText("matches");
+  await expect(invoicePanel(page).getByRole("definition")).toHaveText([`$0.${cents}`, `$0.${cents}`]);
+  await expect(invoicePanel(page).getByRole("listitem")).toContainText([`paid$5.${cents}`, "paid$5.00"]);
+  expect(await openReviews()).toEqual(["stripe_payment_disputed"]);
+  // The sample trial ended during that month, and its fee counts from that moment.
+  expect((await serviceCall()("getStatement", { customer: "thistle-design" })).fees).toMatchObject([
+    { amount: "20.00" },
+  ]);
+  await page.setViewportSize({ width: 390, height: 844 });
+  await expect.poll(() => scrollWidth(page)).toBeLessThanOrEqual(390);
+  await expectAccessible(page, "invoice");
+});
+
+test("a pushed price list reaches a paid invoice, across a restart", async ({ page }) => {
+  const file = join(folder, "pricing.json");
+  writeFileSync(file, JSON.stringify(PRICE_LIST));
+  for (const args of [["push", file], ["stripe-sync"]])
+    execFileSync(process.execPath, [
+      "scripts/holdfast.mjs",
+      ...args,
+      "--url",
+      stack.url,
+      "--data-dir",
+      dataDir(),
+    ]);
+  await enter(page, "/ops/demo?customer=team_42");
+  await page.getByLabel("Plan", { exact: true }).selectOption("own");
+  await press(page, "Go to Checkout");
+  await press(page, "Pay €9.00");
+  await expect(page.getByText("Subscribed to Own")).toBeVisible();
+  await serviceCall()("recordUsageEvents", {
+    events: [{ key: "e", customer: "team_42", feature: "pages", units: 600 }],
+  });
+  await serviceCall()("updateSubscription", { externalId: "team_42", plan: "big" });
+
+  await stack.stop();
+  stack = await startTempStack(dataDir(), { more: ["--demo"], ports: stack.ports });
+  await page.reload();
+  await run(page, "Advance one month");
+  await expect(invoicePanel(page).getByRole("definition")).toHaveText(["€25.00", "€25.00"]);
+  await expect(invoicePanel(page).getByRole("listitem")).toContainText([
+    "paid€44.00",
+    "paid€10.00",
+    "paid€9.00",
+  ]);
+  expect(await openReviews()).toEqual(["stripe_payment_disputed"]);
+  await page.goto(
+    (await invoicePanel(page).getByRole("link", { name: "TEST-" }).last().getAttribute("href"))!,
+  );
+  await expect(page.getByText("Total: €9.00")).toBeVisible();
+});
+
+test("jobs, links and the labs work after the clock has moved", async ({ page }) => {
+  await page.emulateMedia({ reducedMotion: "reduce" });
+  await enter(page, "/app/jobs");
+  await startJob(page, { units: 900, stepUnits: 150, steps: 2 });
+  await expect(page.getByText("Completed. 300 used")).toBeVisible();
+
+  await page.goto(`${stack.siteUrl}/app/links`);
+  await page.getByRole("button", { name: "New link" }).first().click();
+  await page.getByLabel("Target", { exact: true }).fill("https://example.com/spring");
+  await press(page, "Create link");
+  const [path] = (await page.getByText(/^\/\S+ created$/).innerText()).split(" ");
+  const { headers } = await fetch(stack.siteUrl + path, { redirect: "manual" });
+  expect(headers.get("location")).toBe("https://example.com/spring");
+
+  for (const [lab, button] of Object.entries({ lab: "Run comparison", "engine-room": "Run scenario" })) {
+    await page.goto(`${stack.siteUrl}/ops/${lab}`);
+    await press(page, button);
+    await expect(page.getByRole("region", { name: "Result" })).toBeVisible({ timeout: 60_000 });
+  }
+});
+
+test("a step needs a session, a page of this site and a valid body", async ({ page }) => {
+  const statusOf = async (headers: Record<string, string>, step = "read") =>
+    (
+      await page.request.post(`${stack.siteUrl}/ops/demo/step`, {
+        headers,
+        data: { step, customer: "visitor" },
+        maxRedirects: 0,
+      })
+    ).status();
+  const own = { "sec-fetch-site": "same-origin" };
+  expect(await statusOf(own)).toBe(401);
+  await enter(page, "/ops/demo");
+  expect(await statusOf(own)).toBe(200);
+  expect(await statusOf(own, "rewind")).toBe(400);
+  for (const site of ["cross-site", "same-site"])
+    expect(await statusOf({ "sec-fetch-site": site })).toBe(403);
+  expect(await statusOf({ origin: "https://other.example" })).toBe(403);
+});
