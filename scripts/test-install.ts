@@ -6,6 +6,8 @@ import { once } from "node:events";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
+import { createCall } from "../lib/sdk/api.ts";
+import { chat } from "./demo/history.ts";
 import { waitHealthy } from "./stack/wait-healthy.ts";
 import { runCommand, usageError } from "./support/cli.mjs";
 import { ROOT } from "./support/root.ts";
@@ -27,6 +29,8 @@ const SOURCES: Readonly<Record<string, (folder: string) => string>> = {
   git: () => `git+${pathToFileURL(ROOT).href}#${run(ROOT, "git", "rev-parse", "HEAD")}`,
 };
 
+const BIN = "node_modules/.bin/holdfast";
+
 const USAGE = "npm run test:install -- [options]: tests the installed package";
 
 await runCommand("test:install", USAGE, OPTIONS, async (options) => {
@@ -44,13 +48,45 @@ await runCommand("test:install", USAGE, OPTIONS, async (options) => {
 });
 
 async function checkInstall(project: string): Promise<void> {
-  const bin = join(project, "node_modules/.bin/holdfast");
-  const holdfast = (...args: string[]): string => run(project, bin, ...args);
+  const holdfast = (...args: string[]): string => run(project, join(project, BIN), ...args);
   for (const path of ["holdfast/tests", "holdfast/scripts/bench", "vitest", "tailwindcss"]) {
     assert(!existsSync(join(project, "node_modules", path)), `${path} is installed`);
   }
   assert.equal(holdfast("--version"), JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")).version);
 
+  await withServer(project, [], async (url) => {
+    for (const path of ["/", "/docs"]) {
+      const page = await fetch(`${url}${path}`);
+      assert.equal(page.status, 200, path);
+      const [script] = /\/_next\/static\/[^"]+\.js/.exec(await page.text())!;
+      assert.equal((await fetch(`${url}${script}`)).status, 200, script);
+    }
+    assert.equal((await fetch(`${url}/api/auth/login`)).status, 200, "the sign-in page");
+    console.log(holdfast("load", "--url", url));
+    console.log(holdfast("load", "new", "--clicks", "500", "--url", url));
+    holdfast("backup", "--to", "backup");
+  });
+  holdfast("restore", "--from", "backup", "--data-dir", "restored");
+  holdfast("export", "--to", "snapshot.zip");
+  holdfast("doctor");
+  holdfast("lab");
+  await withServer(project, ["--demo"], (url) => checkDemo(project, url));
+}
+
+async function checkDemo(project: string, url: string): Promise<void> {
+  assert.match(await (await fetch(url)).text(), /This is a demo/);
+  const apiKey = readFileSync(join(project, ".holdfast-demo/service-key"), "utf8").trim();
+  const answer = await chat({ baseUrl: url, serviceKey: apiKey }, "acme", "Hello", false);
+  assert.equal(answer.status, 200, await answer.text());
+  const { invoices } = await createCall({ baseUrl: url, apiKey })("listInvoices", { externalId: "acme" });
+  assert.match(await (await fetch(invoices[0]!.url!)).text(), /, paid/);
+}
+
+async function withServer(
+  project: string,
+  more: readonly string[],
+  check: (url: string) => Promise<void>,
+): Promise<void> {
   const { port, convexPort, kindePort } = await freePorts();
   const flags = [
     `--port=${port}`,
@@ -58,7 +94,7 @@ async function checkInstall(project: string): Promise<void> {
     `--kinde-port=${kindePort}`,
     "--exit-with-parent",
   ];
-  const server = spawn(bin, ["start", ...flags], {
+  const server = spawn(join(project, BIN), ["start", ...flags, ...more], {
     cwd: project,
     env,
     stdio: ["pipe", "inherit", "inherit"],
@@ -71,22 +107,9 @@ async function checkInstall(project: string): Promise<void> {
       await waitHealthy("the app", `${url}/api/health`, { timeoutMs: 180_000, signal: exited.signal }),
       "start failed",
     );
-    for (const path of ["/", "/docs"]) {
-      const page = await fetch(`${url}${path}`);
-      assert.equal(page.status, 200, path);
-      const [script] = /\/_next\/static\/[^"]+\.js/.exec(await page.text())!;
-      assert.equal((await fetch(`${url}${script}`)).status, 200, script);
-    }
-    assert.equal((await fetch(`${url}/api/auth/login`)).status, 200, "the sign-in page");
-    console.log(holdfast("load", "--url", url));
-    console.log(holdfast("load", "new", "--clicks", "500", "--url", url));
-    holdfast("backup", "--to", "backup");
+    await check(url);
   } finally {
     server.kill();
     await ended;
   }
-  holdfast("restore", "--from", "backup", "--data-dir", "restored");
-  holdfast("export", "--to", "snapshot.zip");
-  holdfast("doctor");
-  holdfast("lab");
 }
