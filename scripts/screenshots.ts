@@ -1,18 +1,16 @@
-// `npm run screenshots`: starts the product, does what a new user does, and takes the pictures of README.md into
+// `npm run screenshots`: starts the demo, does what a new user does, and takes the pictures of README.md into
 // docs/screenshots. They show the product as it is, because nothing is drawn by hand.
 import { join } from "node:path";
 import { chromium, type Page } from "@playwright/test";
 import config from "../playwright.config.ts";
-import { fillJob, open, signUp, startJob } from "../tests/e2e/stack.ts";
+import { fillJob, open, startJob } from "../tests/e2e/stack.ts";
 import { helpText, parseOptions, runMain } from "./support/cli.mjs";
 import { ROOT } from "./support/root.ts";
-import { addSampleBusiness } from "./screenshots/sample-business.ts";
 import { withServers } from "./stack/servers.ts";
 import { startTempStack, type TempStack } from "./support/temp/stack.ts";
 import { withTempFolder } from "./support/temp/engine.ts";
 
-const USAGE =
-  "npm run screenshots: starts a temporary server and regenerates the images in docs/screenshots.";
+const USAGE = "npm run screenshots: starts a temporary demo and regenerates the images in docs/screenshots.";
 
 const FOLDER = "docs/screenshots";
 const DESKTOP = { width: 1280, height: 800 };
@@ -30,7 +28,7 @@ await runMain("screenshots", async (argv) => {
     const browser = await chromium.launch(config.use?.launchOptions ?? {});
     try {
       await withServers(async (started) => {
-        const stack = await started(startTempStack(join(folder, "data")));
+        const stack = await started(startTempStack(join(folder, "data"), { more: ["--demo"] }));
         const context = await browser.newContext({
           viewport: DESKTOP,
           locale: "en-GB",
@@ -39,10 +37,6 @@ await runMain("screenshots", async (argv) => {
           colorScheme: "light",
         });
         await takeAll(await context.newPage(), stack);
-        const standalone = await started(
-          startTempStack(join(folder, "standalone"), { more: ["--standalone"] }),
-        );
-        await dashboard(await context.newPage(), standalone);
       });
     } finally {
       await browser.close();
@@ -52,7 +46,12 @@ await runMain("screenshots", async (argv) => {
 });
 
 async function takeAll(page: Page, stack: TempStack): Promise<void> {
-  await signUp(page, stack, { isOperator: true });
+  await page.goto(`${stack.siteUrl}/ops`);
+  await page.getByRole("button", { name: "Demo User" }).click();
+  await dashboard(page, stack);
+  await tour(page, stack);
+  await page.setViewportSize(DESKTOP);
+  await page.goto(`${stack.siteUrl}/app`);
   await customer(page, stack);
   await operator(page, stack);
   await page.setViewportSize(PHONE);
@@ -62,10 +61,6 @@ async function takeAll(page: Page, stack: TempStack): Promise<void> {
 }
 
 async function dashboard(page: Page, stack: TempStack): Promise<void> {
-  const { portalUrl } = await addSampleBusiness(stack, Date.now());
-  await page.goto(`${stack.siteUrl}/ops`);
-  await page.getByLabel("Operator key").fill(stack.operatorKey);
-  await page.getByRole("button", { name: "Sign in" }).click();
   const top = page.getByRole("region", { name: "Top customers" }).getByRole("link", { name: "Acme" });
   await top.waitFor();
   await page.setViewportSize({ ...DESKTOP, height: 960 });
@@ -78,12 +73,22 @@ async function dashboard(page: Page, stack: TempStack): Promise<void> {
   await take(page, "statements");
   await open(page, "Calls");
   await take(page, "calls");
-  await page.goto(`${stack.siteUrl}/ops/product/plan?key=pro`);
+  await page.goto(`${stack.siteUrl}/ops/product/plan?key=demo_pro`);
   await take(page, "plan");
   await page.goto(stack.siteUrl);
   await take(page, "landing");
+}
+
+async function tour(page: Page, stack: TempStack): Promise<void> {
+  await page.goto(`${stack.siteUrl}/ops/demo`);
+  // The fourth message is refused.
+  for (let sent = 0; sent < 4; sent += 1) await page.getByRole("button", { name: "Send" }).click();
+  await page.getByText("The gateway refused the call").waitFor();
+  await take(page, "tour");
   await page.setViewportSize(PHONE);
-  await page.goto(portalUrl);
+  await page.goto(`${stack.siteUrl}/ops/demo?customer=acme`);
+  await page.getByRole("button", { name: "Open the hosted billing page" }).click();
+  await page.getByRole("region", { name: "Summary" }).waitFor();
   await take(page, "hosted-page");
 }
 
