@@ -34,7 +34,7 @@ export async function applyEvents(world: World): Promise<void> {
   await world.jumpTo(world.nowMs() + GATHER_MS);
 }
 
-/** Stops wherever Stripe acts. It finishes a renewal, so it can end up to 90 minutes after `targetMs`. */
+/** Stops wherever Stripe acts. It finishes a renewal, so it can end up to 75 minutes after `targetMs`. */
 export async function runUntil(world: World, targetMs: number): Promise<void> {
   const nextDueMs = (): number => (nextTask(world.payments.stripe)?.[0] ?? Infinity) * SECOND_MS;
   while (world.nowMs() < targetMs) {
@@ -46,7 +46,7 @@ export async function runUntil(world: World, targetMs: number): Promise<void> {
     await world.operator("report", {});
     if (stopMs === targetMs) return;
     // A change such as the end of a trial counts from when Holdfast hears of it.
-    while (nextDueMs() <= dueMs + AFTER_RENEWAL_MS) {
+    while (nextDueMs() <= Math.min(world.nowMs(), targetMs) + AFTER_RENEWAL_MS) {
       await world.jumpTo(nextDueMs());
       await applyEvents(world);
     }
