@@ -22,7 +22,7 @@ const PLACES = [
   { href: "/ops/lab", name: "Concurrency Lab", about: "See a plain limit check overspend." },
   { href: "/ops/engine-room", name: "Engine Room", about: "Replay late and duplicate billing events." },
   {
-    href: "/docs/demo#try-your-own-price-list",
+    href: "/docs/first-invoice",
     name: "Your own prices",
     about: "Push a price list and buy from it.",
   },
