@@ -86,8 +86,10 @@ export const entitlementsValidator = v.array(
   v.object({ featureKey: v.string(), limitUnits: limitUnitsValidator, unitCents: v.optional(v.number()) }),
 );
 
-/** How a plan is sold through Stripe. Customers return to the default plan when their subscription ends. */
+/** How a plan is shown and sold. Customers return to the default plan when their subscription ends. */
 export const planSaleFields = {
+  description: v.optional(v.string()),
+  order: v.optional(v.number()),
   stripePriceIds: v.optional(v.array(v.string())),
   isDefault: v.optional(v.literal(true)),
 };

@@ -2664,6 +2664,14 @@ export interface Operations {
        */
       prorateIncluded?: boolean | null;
       /**
+       * Plain text for buyers, of up to 500 characters. If omitted, it is unchanged; null clears it
+       */
+      description?: string | null;
+      /**
+       * Offers list the lowest first, and then plans without an order, by fee. If omitted, it is unchanged; null clears it
+       */
+      order?: number | null;
+      /**
        * A subscription to one of these prices gives this plan. At most 200. If omitted, it is unchanged; null clears it
        */
       stripePriceIds?: string[] | null;
@@ -2688,6 +2696,8 @@ export interface Operations {
       plan: {
         key: string;
         name: string;
+        description?: string;
+        order?: number;
         limits: {
           [k: string]: number | null;
         };
@@ -2968,6 +2978,14 @@ export interface Operations {
        */
       prorateIncluded?: boolean | null;
       /**
+       * Plain text for buyers, of up to 500 characters. If omitted, it is unchanged; null clears it
+       */
+      description?: string | null;
+      /**
+       * Offers list the lowest first, and then plans without an order, by fee. If omitted, it is unchanged; null clears it
+       */
+      order?: number | null;
+      /**
        * A subscription to one of these prices gives this plan. At most 200. If omitted, it is unchanged; null clears it
        */
       stripePriceIds?: string[] | null;
@@ -2992,6 +3010,8 @@ export interface Operations {
       plan: {
         key: string;
         name: string;
+        description?: string;
+        order?: number;
         limits: {
           [k: string]: number | null;
         };
@@ -3138,6 +3158,8 @@ export interface Operations {
       plan: {
         key: string;
         name: string;
+        description?: string;
+        order?: number;
         limits: {
           [k: string]: number | null;
         };
@@ -3265,6 +3287,8 @@ export interface Operations {
       plans: {
         key: string;
         name: string;
+        description?: string;
+        order?: number;
         limits: {
           [k: string]: number | null;
         };
@@ -4037,6 +4061,14 @@ export interface Operations {
            * A customer that joins the plan within a cycle gets the same share of the included units as it pays of the fee. If omitted, it is unchanged; null clears it
            */
           prorateIncluded?: boolean | null;
+          /**
+           * Plain text for buyers, of up to 500 characters. If omitted, it is unchanged; null clears it
+           */
+          description?: string | null;
+          /**
+           * Offers list the lowest first, and then plans without an order, by fee. If omitted, it is unchanged; null clears it
+           */
+          order?: number | null;
           /**
            * A subscription to one of these prices gives this plan. At most 200. If omitted, it is unchanged; null clears it
            */

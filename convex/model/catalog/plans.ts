@@ -27,6 +27,7 @@ import { lastRowBefore, planSubject, type PriceRow, recordPlanEdit, recordRevisi
 import { markPlanChanged } from "../records/customerIndex";
 
 const PLANS_MAX = 200;
+const DESCRIPTION_LENGTH_MAX = 500;
 const STRIPE_PRICES_MAX = 200;
 
 export const planValidator = v.object({
@@ -44,6 +45,8 @@ export const planArgs = {
   ...changeArgs(FIELD_NAMES),
   ...storedFields(["currency", "prices"]),
   limits: limitsValidator,
+  description: v.optional(v.union(v.string(), v.null())),
+  order: v.optional(v.union(v.number(), v.null())),
   stripePriceIds: v.optional(v.union(v.array(v.string()), v.null())),
   isDefault: v.optional(v.union(v.boolean(), v.null())),
   effective: v.optional(v.union(v.literal("now"), v.literal("next_cycle"))),
@@ -81,8 +84,17 @@ export async function listPlans(ctx: Pick<QueryCtx, "db">): Promise<LocalPlan[]>
 }
 
 export function viewPlan(row: Doc<"plans">): LocalPlan {
-  const { key, name, limits, stripePriceIds, isDefault } = row;
-  return { key, name, ...pickFields(FIELD_NAMES, row), limits, stripePriceIds, isDefault };
+  const { key, name, description, order, limits, stripePriceIds, isDefault } = row;
+  return {
+    key,
+    name,
+    description,
+    order,
+    ...pickFields(FIELD_NAMES, row),
+    limits,
+    stripePriceIds,
+    isDefault,
+  };
 }
 
 /** Throws `invalid` with the known keys. */
@@ -116,6 +128,8 @@ export async function savePlan(
   const plan: LocalPlan = {
     key: change.key,
     name: change.name,
+    description: changed(row?.description, change.description)?.trim() || undefined,
+    order: changed(row?.order, change.order),
     ...changedFields(FIELD_NAMES, row, change),
     limits: change.limits,
     currency,
@@ -127,6 +141,7 @@ export async function savePlan(
     ),
     isDefault: changed<boolean>(row?.isDefault, change.isDefault) || undefined,
   };
+  checkListing(plan);
   await checkStripePrices(ctx, row, plan);
   checkCurrency(row, plan);
   if (row === null && (await listPlans(ctx)).length >= PLANS_MAX)
@@ -161,6 +176,12 @@ export async function savePlan(
     await recordAct(ctx, { actor, action: "plan_saved", accountId: null, details, before, nowMs });
   }
   return { plan, warnings };
+}
+
+function checkListing({ description = "", order = 0 }: LocalPlan): void {
+  if (description.length > DESCRIPTION_LENGTH_MAX)
+    refuse("invalid", `description can have at most ${DESCRIPTION_LENGTH_MAX} characters`);
+  if (!Number.isSafeInteger(order) || order < 0) refuse("invalid", "order must be a whole number, 0 or more");
 }
 
 /** A price belongs to one plan. */
@@ -251,10 +272,12 @@ export async function deletePlan(ctx: MutationCtx, key: string, actor: string, n
 }
 
 function auditDetails(plan: LocalPlan): Doc<"audit">["details"] {
-  const { key, name, stripePriceIds, isDefault } = plan;
+  const { key, name, description, order, stripePriceIds, isDefault } = plan;
   return {
     key,
     name,
+    ...(description && { description }),
+    ...(order !== undefined && { order }),
     ...describeFields(plan),
     ...(stripePriceIds && { stripePriceIds: stripePriceIds.join(", ") }),
     ...(isDefault && { isDefault }),

@@ -14,6 +14,8 @@ const name = text(NAME_LENGTH_MAX);
 const named = z.object({ key: z.string(), name: z.string() });
 const stripePriceIds = z.array(z.string().regex(/^[\w.-]{1,255}$/, "Must be the id of a Stripe price"));
 const planChange = {
+  description: clearable(z.string(), "Plain text for buyers, of up to 500 characters"),
+  order: clearable(z.int().min(0), "Offers list the lowest first, and then plans without an order, by fee"),
   stripePriceIds: clearable(
     stripePriceIds,
     "A subscription to one of these prices gives this plan. At most 200",
@@ -41,6 +43,8 @@ const planChange = {
 };
 const serviceKey = apiKey.omit({ scopes: true, metadata: true }).describe("A service key without its secret");
 const plan = named.extend({
+  description: z.string().optional(),
+  order: z.number().optional(),
   ...planFields,
   stripePriceIds: stripePriceIds.optional(),
   isDefault: z.literal(true).optional(),
