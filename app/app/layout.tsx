@@ -4,25 +4,12 @@ import type { ReactNode } from "react";
 import { AccountGate } from "../components/account-gate.tsx";
 import { AppShell } from "../components/app-shell.tsx";
 import { Live } from "../components/live.tsx";
-import type { NavSection } from "../components/nav-links.tsx";
+import { CUSTOMER_MENU } from "../components/menus.ts";
 import { readSession } from "../session.ts";
 import { Arrivals } from "./reminders/arrivals.tsx";
 import { browserConvexUrl } from "../../lib/server/site.ts";
 
 export const metadata: Metadata = { title: "Your account" };
-
-const SECTIONS: readonly NavSection[] = [
-  { href: "/app", name: "Usage", icon: "gauge" },
-  { href: "/app/jobs", name: "Jobs", icon: "play" },
-  { href: "/app/links", name: "Links", icon: "link" },
-  { href: "/app/entries", name: "Entries", icon: "receipt" },
-  { href: "/app/statement", name: "Statement", icon: "scale" },
-  { href: "/app/reminders", name: "Reminders", icon: "bell" },
-  { href: "/app/plan", name: "Plan", icon: "card" },
-  { href: "/app/events", name: "Billing events", icon: "events" },
-  { href: "/app/keys", name: "API keys", icon: "key" },
-  { href: "/app/account", name: "Your data", icon: "user" },
-];
 
 export default async function CustomerLayout({ children }: { children: ReactNode }) {
   const session = await readSession();
@@ -30,7 +17,7 @@ export default async function CustomerLayout({ children }: { children: ReactNode
   const { name, email, isOperator } = session;
   return (
     <Live convexUrl={browserConvexUrl(process.env) ?? ""}>
-      <AppShell name={name} email={email} hasBothAreas={isOperator} current="app" sections={SECTIONS}>
+      <AppShell name={name} email={email} hasBothAreas={isOperator} current="app" sections={CUSTOMER_MENU}>
         <AccountGate home="/app">
           <Arrivals />
           {children}

@@ -3,26 +3,27 @@ import Link from "next/link";
 import type { ReactNode } from "react";
 import { buttonClass } from "./button.tsx";
 import { ConnectionState } from "./connection-state.tsx";
-import { NavLinks, type NavSection } from "./nav-links.tsx";
+import type { MenuSection } from "./menus.ts";
+import { SectionLink, SectionTabs } from "./nav-links.tsx";
 import { SignOut } from "./sign-out.tsx";
 import { ThemeSwitch } from "./theme-switch.tsx";
 import { Toasts } from "./toast.tsx";
 
-/** What every screen behind the sign-in stands in: navigation at the side, or on a phone in a strip above. */
+/** What every screen behind the sign-in stands in: navigation at the side, or on a phone in two rows above. */
 export function AppShell(props: {
   name: string;
   email: string | null;
   /** Whether the user has both an account and the dashboard. */
   hasBothAreas: boolean;
   current: "app" | "ops";
-  sections: readonly NavSection[];
+  sections: readonly MenuSection[];
   children: ReactNode;
 }) {
   return (
     <Toasts>
       <div className="min-h-dvh lg:grid lg:grid-cols-[15rem_minmax(0,1fr)] print:block">
         <header className="flex flex-col border-b border-line bg-card lg:sticky lg:top-0 lg:h-dvh lg:border-r lg:border-b-0 print:hidden">
-          <div className="flex items-center justify-between gap-3 px-4 pt-3 lg:px-5 lg:pt-5">
+          <div className="flex items-center justify-between gap-1 px-4 pt-3 lg:px-5 lg:pt-5">
             {/* Plain links between the areas: each has a sign-in of its own to ask for. */}
             <a href={`/${props.current}`} className="flex items-center gap-2 font-semibold tracking-tight">
               <Anchor aria-hidden className="size-5 text-accent" />
@@ -36,7 +37,16 @@ export function AppShell(props: {
             </div>
           </div>
           <nav aria-label="Sections" className="relative mt-2 lg:mt-6 lg:flex-1 lg:overflow-y-auto">
-            <NavLinks sections={props.sections} />
+            <ul className="grid grid-cols-4 gap-0.5 px-3 pb-2 md:grid-cols-8 lg:grid-cols-1 lg:pt-1">
+              {props.sections.map(({ name, icon: Icon, pages }) => (
+                <li key={name}>
+                  <SectionLink pages={pages}>
+                    <Icon aria-hidden className="size-4 max-lg:hidden" />
+                    {name}
+                  </SectionLink>
+                </li>
+              ))}
+            </ul>
           </nav>
           <div className="hidden flex-col gap-3 border-t border-line p-4 lg:flex">
             <Areas {...props} />
@@ -60,6 +70,9 @@ export function AppShell(props: {
         </header>
         <div className="min-w-0">
           <ConnectionState />
+          {props.sections.map(({ name, pages }) => (
+            <SectionTabs key={name} pages={pages} />
+          ))}
           <main
             id="main"
             className="mx-auto flex max-w-6xl flex-col gap-6 px-4 py-6 sm:px-8 sm:py-8 print:p-0"
@@ -74,7 +87,7 @@ export function AppShell(props: {
 
 function Areas({ hasBothAreas, current }: { hasBothAreas: boolean; current: "app" | "ops" }) {
   if (!hasBothAreas) return null;
-  const [href, text] = current === "app" ? ["/ops", "Operations"] : ["/app", "Account"];
+  const [href, text] = current === "app" ? ["/ops", "Dashboard"] : ["/app", "Customer app"];
   return (
     <a href={href} className={buttonClass("secondary", "sm")}>
       {text}
@@ -85,7 +98,7 @@ function Areas({ hasBothAreas, current }: { hasBothAreas: boolean; current: "app
 /** Left out where a phone is too narrow for it beside the rest. */
 function DocsLink() {
   return (
-    <span className="max-[22rem]:hidden">
+    <span className="max-[24rem]:hidden">
       <Link
         href="/docs"
         prefetch={false}

@@ -237,7 +237,9 @@ test("in standalone mode, an operator goes from the sign-in to a customer's host
       await reader.getByLabel("Operator key").fill(readOnlyKey);
       await reader.getByRole("button", { name: "Sign in" }).click();
       await expect(reader.getByText("Read-only access")).toBeVisible();
+      await open(reader, "Settings");
       await expect(reader.getByRole("link", { name: "Operator keys" })).toHaveCount(0);
+      await open(reader, "Overview");
       await reader
         .getByRole("region", { name: "Top customers" })
         .getByRole("link", { name: "First customer" })

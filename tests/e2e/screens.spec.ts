@@ -153,3 +153,15 @@ test("each screen needs less than 250 KB of compressed JavaScript", async ({ pag
     expect(bytes, path).toBeLessThan(SCRIPT_BYTES_MAX);
   }
 });
+
+test("the dashboard's menu and tabs are in view on a laptop and on a phone", async ({ page, stack }) => {
+  await signUp(page, stack, { isOperator: true, target: "/ops/reconciliation" });
+  const links = page.getByRole("navigation", { name: /^Section/ }).getByRole("link");
+  await expect(links).toHaveCount(8 + 6);
+  for (const width of [1280, 390, 320]) {
+    await page.setViewportSize({ width, height: 800 });
+    for (const link of [...(await links.all()), page.getByRole("link", { name: "Customer app" })])
+      await expect(link).toBeInViewport({ ratio: 0.99 });
+    expect(await scrollWidth(page)).toBeLessThanOrEqual(width);
+  }
+});

@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type BrowserContext, expect, type Page, test as base } from "@playwright/test";
+import { CUSTOMER_MENU, DASHBOARD_MENU } from "../../app/components/menus.ts";
 import { startTempStack, type TempStack } from "../../scripts/support/temp/stack.ts";
 
 /** Starting a stack includes the build, when the sources have changed since the last one. */
@@ -63,10 +64,18 @@ export async function signIn(page: Page, stack: TempStack, person: Person): Prom
   await page.waitForURL(`${stack.siteUrl}/app`);
 }
 
-/** Opens a section of the account, or of the operators, by its link, as a person would. */
+/** Opens a page of the customer app or the dashboard through the menu and its tabs, as a person would. */
 export async function open(page: Page, section: string): Promise<void> {
-  const sections = page.getByRole("navigation", { name: "Sections" });
-  await sections.getByRole("link", { name: section, exact: true }).click();
+  const item = [...DASHBOARD_MENU, ...CUSTOMER_MENU].find(({ pages }) =>
+    pages.some(({ name }) => name === section),
+  );
+  if (item === undefined) throw new Error(`No menu has a page named ${section}`);
+  const link = (navigation: string, name: string) =>
+    page.getByRole("navigation", { name: navigation }).getByRole("link", { name, exact: true });
+  const tab = link("Section pages", section);
+  const isFirst = item.pages[0].name === section;
+  if (isFirst || !(await tab.isVisible())) await link("Sections", item.name).click();
+  if (!isFirst) await tab.click();
   await expect(page.getByRole("heading", { level: 1, name: section, exact: true })).toBeVisible();
 }
 
