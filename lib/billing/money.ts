@@ -1,4 +1,4 @@
-/* Money is a decimal string in the currency's main unit, such as "0.0025". Only `rounded` rounds. */
+/* Money is a decimal string in the currency's main unit, such as "0.0025". Only `rounded` and `formatTotal` round. */
 
 /** Twelve decimal places of a cent. */
 const DECIMALS = 14;
@@ -33,6 +33,14 @@ export function formatMoney(amount: string, currency: string): string {
     currency,
     maximumFractionDigits: DECIMALS,
   });
+  return format.format(amount as `${number}`);
+}
+
+/** Rounded as on an invoice: $0.76. An amount that would round to zero keeps two significant digits: $0.0012. */
+export function formatTotal(amount: string, currency: string): string {
+  const invoiced = rounded(amount, currency);
+  if (Number(invoiced) !== 0 || Number(amount) === 0) return formatMoney(invoiced, currency);
+  const format = new Intl.NumberFormat("en-US", { style: "currency", currency, maximumSignificantDigits: 2 });
   return format.format(amount as `${number}`);
 }
 

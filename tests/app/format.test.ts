@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { countOf, formatInstant, formatInstantSeconds } from "../../app/components/format.ts";
+import { formatTotal } from "../../lib/billing/money.ts";
 
 test("one is not many", () => {
   expect(countOf(1, "meter")).toBe("1 meter");
@@ -12,4 +13,14 @@ test("two instants of one minute are told apart by their seconds", () => {
   expect(formatInstant(first)).toBe(formatInstant(second));
   expect(formatInstantSeconds(first)).toContain(":05");
   expect(formatInstantSeconds(second)).toContain(":48");
+});
+
+test.each([
+  ["0.756576", "USD", "$0.76"],
+  ["-0.005", "USD", "-$0.01"],
+  ["0.00123456", "USD", "$0.0012"],
+  ["0", "USD", "$0.00"],
+  ["1234.5", "JPY", "¥1,235"],
+])("a total of %s %s reads %s", (amount, currency, text) => {
+  expect(formatTotal(amount, currency)).toBe(text);
 });

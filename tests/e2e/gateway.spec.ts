@@ -108,7 +108,7 @@ test("in standalone mode, an operator sells a model without an operator request"
       error: { code: "limit_reached", cap: { per: "day" } },
     });
     const margin = page.getByRole("region", { name: "Model cost and margin" });
-    await expect(margin).toContainText(/Cost\$0\.008Margin\$0\.013/);
+    await expect(margin).toContainText(/Cost\$0\.01Margin\$0\.0161\.9%/);
 
     await press("Copy usage link");
     const opened = context.waitForEvent("page");
@@ -127,7 +127,7 @@ test("in standalone mode, an operator sells a model without an operator request"
     ]);
     await check("the call log");
     await open(page, "Overview");
-    await expect(margin).toContainText(/Cost\$0\.008Margin\$0\.013/);
+    await expect(margin).toContainText(/Cost\$0\.01Margin\$0\.0161\.9%/);
 
     await open(page, "Models");
     await press("Edit mock");

@@ -5,7 +5,7 @@ import type { ReactNode } from "react";
 import type { Statement } from "../../../convex/model/statements/statement.ts";
 import type { Adjustment } from "../../../lib/billing/adjustments.ts";
 import type { FeeLine } from "../../../lib/pricing/fees.ts";
-import { formatMoney, rounded } from "../../../lib/billing/money.ts";
+import { formatMoney, formatTotal, rounded } from "../../../lib/billing/money.ts";
 import { quotedPrice } from "../../../lib/business/price-per.ts";
 import { largestFirst, sumByKey } from "../../../lib/business/totals.ts";
 import type { Standing } from "../../../lib/ledger/standing.ts";
@@ -34,11 +34,8 @@ const VERDICTS: Readonly<Record<Standing, readonly [name: string, tone: Tone]>> 
   unmetered: ["No plan, not billed", "neutral"],
 };
 
-/** Rounded as on an invoice. An amount that would round to nothing keeps its digits. */
 export function moneyText(amount: string | null, currency: string | null): string {
-  if (amount === null || currency === null) return "Unknown";
-  const shown = rounded(amount, currency);
-  return formatMoney(Number(shown) === 0 ? amount : shown, currency);
+  return amount === null || currency === null ? "Unknown" : formatTotal(amount, currency);
 }
 
 /** Such as "$27.32", or "€51.15 and $27.32" after a change of currency. Null if there is no total. */

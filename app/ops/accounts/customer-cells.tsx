@@ -4,7 +4,7 @@ import { useQuery } from "convex/react";
 import type { ReactNode } from "react";
 import { api } from "../../../convex/_generated/api";
 import type { CustomerRow } from "../../../convex/model/dashboard/customerList.ts";
-import { formatMoney } from "../../../lib/billing/money.ts";
+import { formatMoney, formatTotal } from "../../../lib/billing/money.ts";
 import type { CustomerStatus, Gauge } from "../../../lib/business/limit-status.ts";
 import { type Amounts, largestFirst } from "../../../lib/business/totals.ts";
 import { describeCap } from "../../../lib/gate/refusal-text.ts";
@@ -63,20 +63,15 @@ export function CustomerName({
   );
 }
 
-/** One line per currency. Amounts of 1 or more are rounded to the currency's digits; the tooltip is exact. */
+/** One line per currency. Amounts are rounded, and the tooltip is exact. */
 export function Charges({ charges }: { charges: Amounts }): ReactNode {
   const amounts = largestFirst(charges);
   if (amounts.length === 0) return <span className="text-muted">None</span>;
-  return amounts.map(([currency, amount]) => {
-    const exact = formatMoney(amount, currency);
-    const digits = Math.abs(Number(amount)) < 1 ? { maximumFractionDigits: 6 } : {};
-    const format = new Intl.NumberFormat("en-US", { style: "currency", currency, ...digits });
-    return (
-      <span key={currency} className="block" title={exact}>
-        {format.format(amount as `${number}`)}
-      </span>
-    );
-  });
+  return amounts.map(([currency, amount]) => (
+    <span key={currency} className="block" title={formatMoney(amount, currency)}>
+      {formatTotal(amount, currency)}
+    </span>
+  ));
 }
 
 /** Which feature, and which limit or cap, such as "97 of 100 images". */

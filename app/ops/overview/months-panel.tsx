@@ -5,7 +5,7 @@ import Link from "next/link";
 import { type ReactNode, useMemo, useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import type { Month } from "../../../convex/model/dashboard/months.ts";
-import { formatMoney } from "../../../lib/billing/money.ts";
+import { formatTotal } from "../../../lib/billing/money.ts";
 import { monthName, monthsBetween } from "../../../lib/business/months.ts";
 import { type Revenue, revenueOf } from "../../../lib/business/revenue.ts";
 import { ButtonLink, linkClass } from "../../components/button.tsx";
@@ -58,7 +58,7 @@ export function MonthsPanel(): ReactNode {
         {months.slice(-MONTHS_LINKED).map(({ month, total, open }) => (
           <Figure key={month} name={`${monthName(month)}${open > 0 ? " so far" : ""}`}>
             <Link href={`/ops/statements?cycle=${month}`} prefetch={false} className={linkClass}>
-              {formatMoney(total[currency] ?? "0", currency)}
+              {formatTotal(total[currency] ?? "0", currency)}
             </Link>
           </Figure>
         ))}

@@ -15,7 +15,7 @@ import {
   STANDING_REASONS,
   STATUS_TITLES,
 } from "./words.ts";
-import { formatMoney, times } from "../../../lib/billing/money.ts";
+import { formatTotal, times } from "../../../lib/billing/money.ts";
 
 export type MeterAccount = FunctionReturnType<typeof api.screensReconciliation.accounts>["accounts"][number];
 export type MeterView = MeterAccount["meters"][number];
@@ -110,7 +110,7 @@ export function Difference({ meter }: { meter: MeterView }) {
       {formatDifference(units)}
       {units !== 0 && meter.price !== null && meter.price.unitPrice !== "0" && (
         <span className="block text-xs whitespace-nowrap">
-          {formatMoney(times(meter.price.unitPrice, Math.abs(units)), meter.price.currency)}{" "}
+          {formatTotal(times(meter.price.unitPrice, Math.abs(units)), meter.price.currency)}{" "}
           {units > 0 ? "over" : "under"}
         </span>
       )}

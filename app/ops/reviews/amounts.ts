@@ -1,5 +1,5 @@
 import type { Difference } from "../../../convex/model/metering/reviewAmounts.ts";
-import { formatMoney, rounded, times } from "../../../lib/billing/money.ts";
+import { formatTotal, times } from "../../../lib/billing/money.ts";
 import { type Amounts, largestFirst } from "../../../lib/business/totals.ts";
 import { formatAmount } from "../../../lib/shared/unit-text.ts";
 import { formatUnits } from "../../components/format.ts";
@@ -9,12 +9,9 @@ import type { ReviewView } from "./words.ts";
 
 type UnitName = (feature: string) => string;
 
-/** "$1.44", or "$1.44 and €2.00". An amount that would round to zero keeps its digits. */
+/** "$1.44", or "$1.44 and €2.00". */
 export function moneyOf(amounts: Amounts): string {
-  const texts = largestFirst(amounts).map(([currency, amount]) => {
-    const invoiced = rounded(amount, currency);
-    return formatMoney(Number(invoiced) === 0 ? amount : invoiced, currency);
-  });
+  const texts = largestFirst(amounts).map(([currency, amount]) => formatTotal(amount, currency));
   return texts.length === 0 ? "no charge" : texts.join(" and ");
 }
 

@@ -5,7 +5,7 @@ import { ReceiptText } from "lucide-react";
 import type { ReactNode } from "react";
 import { api } from "../../../convex/_generated/api";
 import type { Month } from "../../../convex/model/dashboard/months.ts";
-import { formatMoney } from "../../../lib/billing/money.ts";
+import { formatTotal } from "../../../lib/billing/money.ts";
 import { MONTH_PATTERN, monthName } from "../../../lib/business/months.ts";
 import { FilteredList } from "../../components/filtered-list.tsx";
 import { countOf, formatInstant, formatUnits } from "../../components/format.ts";
@@ -124,7 +124,7 @@ function MonthTotals({ totals: { charges, statements, open, unpriced } }: { tota
       <Figures>
         {amounts.map(([currency, amount]) => (
           <Figure key={currency} name={amounts.length > 1 ? `${name} in ${currency}` : name}>
-            {formatMoney(amount, currency)}
+            {formatTotal(amount, currency)}
           </Figure>
         ))}
         {amounts.length === 0 && <Figure name={name}>No charges</Figure>}

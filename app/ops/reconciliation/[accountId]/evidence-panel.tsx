@@ -21,7 +21,7 @@ import {
   STATUS_TITLES,
   VERDICTS,
 } from "../words.ts";
-import { formatMoney, times } from "../../../../lib/billing/money.ts";
+import { formatTotal, times } from "../../../../lib/billing/money.ts";
 
 type Evidence = FunctionReturnType<typeof api.evidence.list>["evidence"][number];
 
@@ -143,7 +143,7 @@ function Readings({
             {price !== null &&
               price.unitPrice !== "0" &&
               meterUnits !== ledgerUnits &&
-              ` (${formatMoney(times(price.unitPrice, meterUnits - ledgerUnits), price.currency)})`}
+              ` (${formatTotal(times(price.unitPrice, meterUnits - ledgerUnits), price.currency)})`}
           </span>
         )}
       </span>
