@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { cycleDates, cycleMonth } from "../../app/components/cycle-text.ts";
 import { countOf, formatInstant, formatInstantSeconds } from "../../app/components/format.ts";
 import { formatTotal } from "../../lib/billing/money.ts";
 
@@ -23,4 +24,18 @@ test.each([
   ["1234.5", "JPY", "¥1,235"],
 ])("a total of %s %s reads %s", (amount, currency, text) => {
   expect(formatTotal(amount, currency)).toBe(text);
+});
+
+test.each([
+  ["2027-01", "Jan 2027"],
+  ["2027-01.2", "Jan 2027 (2nd)"],
+  ["2026-12.4", "Dec 2026 (4th)"],
+])("cycle %s reads %s", (name, text) => {
+  expect(cycleMonth(name)).toBe(text);
+});
+
+test("a cycle's dates end on its last day, also if it has no length", () => {
+  const startMs = Date.UTC(2027, 0, 1);
+  expect(cycleDates({ startMs, endMs: Date.UTC(2027, 1, 1) })).toContain("31");
+  expect(cycleDates({ startMs, endMs: startMs })).not.toContain("31");
 });

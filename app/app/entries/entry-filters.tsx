@@ -1,6 +1,7 @@
 "use client";
 
 import { CYCLE_NAME_PATTERN } from "../../../lib/billing/cycle.ts";
+import { cycleMonth } from "../../components/cycle-text.ts";
 import { CheckField } from "../../components/field.tsx";
 import { FilterField, ListControls, SearchField } from "../../components/list-controls.tsx";
 import { useFeatures } from "../../components/use-features.ts";
@@ -69,7 +70,7 @@ export function EntryFilters(props: {
       <FilterField
         label="Cycle"
         className="sm:w-40"
-        options={[["", "This cycle"], ...offered.map((cycle) => [cycle, `Cycle ${cycle}`] as const)]}
+        options={[["", "This cycle"], ...offered.map((cycle) => [cycle, cycleMonth(cycle)] as const)]}
         value={filter.cycle ?? ""}
         onChange={choose.cycle}
       />

@@ -7,7 +7,7 @@ import { api } from "../../../convex/_generated/api";
 import { isAtProvider } from "../../../lib/billing/provider.ts";
 import { Button, buttonClass } from "../../components/button.tsx";
 import { CycleDifference } from "../../components/cycle-difference.tsx";
-import { formatInstant } from "../../components/format.ts";
+import { cycleDates, cycleMonth } from "../../components/cycle-text.ts";
 import { FilterField } from "../../components/list-controls.tsx";
 import { Figure, Figures, Panel, ScreenHead } from "../../components/panel.tsx";
 import { Empty, Loading } from "../../components/states.tsx";
@@ -38,8 +38,8 @@ export function StatementScreen(): ReactNode {
           <div className="flex flex-wrap gap-2 print:hidden">
             <FilterField
               label="Cycle"
-              className="w-36"
-              options={[["", "This cycle"], ...earlier.map((name) => [name, `Cycle ${name}`] as const)]}
+              className="w-40"
+              options={[["", "This cycle"], ...earlier.map((name) => [name, cycleMonth(name)] as const)]}
               value={cycle === current ? "" : chosen}
               onChange={choose}
             />
@@ -62,8 +62,8 @@ export function StatementScreen(): ReactNode {
       ) : (
         <Panel
           id="charges"
-          title={`${me.name}, cycle ${statement.cycle.name}`}
-          about={`${formatInstant(statement.cycle.startMs)} to ${formatInstant(statement.cycle.endMs)}`}
+          title={me.name}
+          about={`${cycleDates(statement.cycle)} (UTC)`}
           aside={
             isAtProvider(me) &&
             statement.lines.length > 0 && (

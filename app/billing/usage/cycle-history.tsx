@@ -7,7 +7,7 @@ import { isEmptyStatement } from "../../../lib/billing/statement.ts";
 import { DAY_MS } from "../../../lib/shared/durations.ts";
 import { noChargesText, StatementLines } from "../../app/statement/statement-lines.tsx";
 import { Chart, type ChartData } from "../../components/chart.tsx";
-import { formatInstant } from "../../components/format.ts";
+import { cycleDates } from "../../components/cycle-text.ts";
 import { Panel } from "../../components/panel.tsx";
 import { Empty } from "../../components/states.tsx";
 import { NotRead } from "./not-read.tsx";
@@ -39,11 +39,7 @@ export function CycleHistory({
   const features = new Map(statement.lines.map(({ feature, name }) => [feature, name]));
   return (
     <>
-      <Panel
-        id="statement"
-        title="Statement"
-        about={`${formatInstant(statement.cycle.startMs)} to ${formatInstant(statement.cycle.endMs)}`}
-      >
+      <Panel id="statement" title="Statement" about={`${cycleDates(statement.cycle)} (UTC)`}>
         {isEmptyStatement(statement) ? (
           <Empty icon={ReceiptText} title="No usage in this cycle" />
         ) : (

@@ -7,6 +7,7 @@ import type { PortalUsage } from "../../../lib/server/api/portal-routes.ts";
 import { cyclesBefore } from "../../app/entries/cycles-before.ts";
 import { planName } from "../../app/plan/plans.ts";
 import { linkClass } from "../../components/button.tsx";
+import { cycleMonth } from "../../components/cycle-text.ts";
 import { SelectField } from "../../components/field.tsx";
 import { Notice } from "../../components/notice.tsx";
 import { ScreenHead } from "../../components/panel.tsx";
@@ -73,7 +74,9 @@ function CustomerUsage({ token }: { token: string }): ReactNode {
         >
           <option value="">This cycle</option>
           {earlier.map((each) => (
-            <option key={each}>{each}</option>
+            <option key={each} value={each}>
+              {cycleMonth(each)}
+            </option>
           ))}
         </SelectField>
       )}

@@ -4,6 +4,7 @@ import type { FunctionReturnType } from "convex/server";
 import type { api } from "../../../convex/_generated/api";
 import { Badge } from "../../components/badge.tsx";
 import { ButtonLink } from "../../components/button.tsx";
+import { cycleMonth } from "../../components/cycle-text.ts";
 import { formatUnits } from "../../components/format.ts";
 import { type Column, Table } from "../../components/table.tsx";
 import { Ago } from "../../components/time.tsx";
@@ -43,7 +44,8 @@ const COLUMNS: readonly Column<Row>[] = [
       const mark = agreementMark(meter, account.meters);
       return (
         <span title={meter.agreementId ?? "no agreement"}>
-          {meter.feature} <span className="block text-xs whitespace-nowrap text-muted">{meter.cycle}</span>
+          {meter.feature}{" "}
+          <span className="block text-xs whitespace-nowrap text-muted">{cycleMonth(meter.cycle)}</span>
           {mark !== null && <span className="block text-xs whitespace-nowrap text-muted">{mark}</span>}
         </span>
       );

@@ -1,5 +1,6 @@
 import type { FunctionReturnType } from "convex/server";
 import type { api } from "../../../convex/_generated/api";
+import { cycleMonth } from "../../components/cycle-text.ts";
 import { formatUnits } from "../../components/format.ts";
 import { Notice } from "../../components/notice.tsx";
 import { agreementMark, describeCounts, describeFailed, nextOfFailed } from "./words.ts";
@@ -55,7 +56,7 @@ function describeMeter(meter: Meter, all: readonly Meter[]): string {
     meter,
     all.filter((other) => other.accountName === accountName),
   );
-  const name = `${accountName}, ${feature} ${cycle}${mark === null ? "" : ` (${mark})`}`;
+  const name = `${accountName}, ${feature}, ${cycleMonth(cycle)}${mark === null ? "" : ` (${mark})`}`;
   const showed = meterUnits === null ? "could not be read" : `showed ${formatUnits(meterUnits)}`;
   const what = `${name}: ${isAtProvider ? "the meter" : "the local total"} ${showed} (ledger: ${formatUnits(ledgerUnits)})`;
   if (status === "repaired_and_confirmed") {

@@ -2,6 +2,7 @@ import type { Difference } from "../../../convex/model/metering/reviewAmounts.ts
 import { formatTotal, times } from "../../../lib/billing/money.ts";
 import { type Amounts, largestFirst } from "../../../lib/business/totals.ts";
 import { formatAmount } from "../../../lib/shared/unit-text.ts";
+import { cycleMonth } from "../../components/cycle-text.ts";
 import { formatUnits } from "../../components/format.ts";
 import type { ReviewView } from "./words.ts";
 
@@ -33,12 +34,12 @@ export function summaryOf(
   const size = sizeOf(difference, unitName);
   if (provider !== undefined)
     return units > 0
-      ? `Stripe is missing ${size} in cycle ${cycle}.`
-      : `Stripe has ${size} too many in cycle ${cycle}.`;
+      ? `Stripe is missing ${size} in the ${cycleMonth(cycle)} cycle.`
+      : `Stripe has ${size} too many in the ${cycleMonth(cycle)} cycle.`;
   if (isMixed || units === 0)
     return `${detail}. Net amount: ${amounts === null ? "unknown" : moneyOf(amounts)}.`;
   const doubt = late?.maybeSentUnits == null ? "" : ", unless the unconfirmed report arrived";
-  return `${units > 0 ? "Not billed" : "Overbilled"} in cycle ${cycle}: ${size}${doubt}.`;
+  return `${units > 0 ? "Not billed" : "Overbilled"} in the ${cycleMonth(cycle)} cycle: ${size}${doubt}.`;
 }
 
 export interface GapChoice {

@@ -7,17 +7,11 @@ import type { StatementRow } from "../../../convex/model/dashboard/months.ts";
 import { StatementLines } from "../../app/statement/statement-lines.tsx";
 import { Badge } from "../../components/badge.tsx";
 import { Button } from "../../components/button.tsx";
+import { cycleDates } from "../../components/cycle-text.ts";
 import { Dialog, DialogActions } from "../../components/dialog.tsx";
-import { formatInstant } from "../../components/format.ts";
 import { Loading } from "../../components/states.tsx";
 import { type Column, Table } from "../../components/table.tsx";
 import { Charges, CustomerName, usePlanName } from "../accounts/customer-cells.tsx";
-
-const DAYS = new Intl.DateTimeFormat("en-US", { month: "short", day: "numeric", timeZone: "UTC" });
-
-/** The first and last day of a cycle, in UTC like the month that it belongs to. */
-const daysOf = ({ cycle: { startMs, endMs } }: StatementRow): string =>
-  DAYS.formatRange(startMs, Math.max(startMs, endMs - 1));
 
 function columnsOf(
   planName: (planKey: string) => string,
@@ -26,7 +20,7 @@ function columnsOf(
   return [
     { name: "Customer", cell: ({ account }) => <CustomerName row={account} /> },
     { name: "Plan", cell: ({ planKeys }) => planKeys.map(planName).join(", ") || "No plan" },
-    { name: "Cycle (UTC)", cell: daysOf },
+    { name: "Cycle (UTC)", cell: ({ cycle }) => cycleDates(cycle) },
     {
       name: "Status",
       cell: ({ isOpen }) => <Badge tone={isOpen ? "accent" : "neutral"}>{isOpen ? "Open" : "Closed"}</Badge>,
@@ -54,7 +48,7 @@ function columnsOf(
           View
           <span className="sr-only">
             {" "}
-            the statement of {row.account.name}, {daysOf(row)}
+            the statement of {row.account.name}, {cycleDates(row.cycle)}
           </span>
         </Button>
       ),
@@ -86,7 +80,7 @@ export function StatementTable({ rows }: { rows: readonly StatementRow[] }): Rea
           isWide
           isForReading
           title={`Statement of ${viewed.account.name}`}
-          description={`${formatInstant(viewed.cycle.startMs)} to ${formatInstant(viewed.cycle.endMs)}`}
+          description={`${cycleDates(viewed.cycle)} (UTC)`}
         >
           <Lines row={viewed} />
           <DialogActions>

@@ -7,6 +7,7 @@ import { EntryFilters, useEntryFilter } from "../../../app/entries/entry-filters
 import { EntryTable } from "../../../app/entries/entry-list.tsx";
 import { HoldList } from "../../../app/hold-list.tsx";
 import { RefusedPanel } from "../../../app/jobs/refused-jobs.tsx";
+import { cycleMonth } from "../../../components/cycle-text.ts";
 import { Panel } from "../../../components/panel.tsx";
 import { Loading } from "../../../components/states.tsx";
 import { useList } from "../../../components/use-list.ts";
@@ -52,7 +53,11 @@ function EntriesPanel({ accountId, cycle: current }: { accountId: string; cycle:
   const cycle = filter.cycle ?? current;
   const list = useList(api.screensEntries.ofAccount, { ...filter, accountId, cycle });
   return (
-    <Panel id="entries" title={`Entries in cycle ${cycle}`} about="Ledger entries, as shown to the customer.">
+    <Panel
+      id="entries"
+      title={`Entries in the ${cycleMonth(cycle)} cycle`}
+      about="Ledger entries, as shown to the customer."
+    >
       <EntryFilters chosen={chosen} current={current} first={first} />
       <EntryTable
         hasJobIds

@@ -9,6 +9,7 @@ import { readTypedPrice } from "../../../../lib/business/typed-price.ts";
 import { cyclesBefore } from "../../../app/entries/cycles-before.ts";
 import { totalText } from "../../../app/statement/statement-lines.tsx";
 import { Button } from "../../../components/button.tsx";
+import { cycleMonth } from "../../../components/cycle-text.ts";
 import { SelectField, TextField } from "../../../components/field.tsx";
 import { FormDialog, formText } from "../../../components/form-dialog.tsx";
 import { toast } from "../../../components/toast.tsx";
@@ -92,7 +93,9 @@ function Fields({ account, planCurrency }: Props): ReactNode {
         >
           <option value={account.cycle.name}>This cycle</option>
           {cyclesBefore(account.cycle.name, first, account.extraCycles).map((name) => (
-            <option key={name}>{name}</option>
+            <option key={name} value={name}>
+              {cycleMonth(name)}
+            </option>
           ))}
         </SelectField>
       </div>
@@ -143,8 +146,8 @@ export function ReverseAdjustment({
       {(dialog) => (
         <FormDialog {...dialog} title="Reverse this adjustment?" submitLabel="Reverse" submit={submit}>
           <p className="text-sm text-muted">
-            This adds {formatMoney(amount, currency)} to the statement of {cycle}. Both adjustments stay on
-            it.
+            This adds {formatMoney(amount, currency)} to the statement of {cycleMonth(cycle)}. Both
+            adjustments stay on it.
           </p>
         </FormDialog>
       )}

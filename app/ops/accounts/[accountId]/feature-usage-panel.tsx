@@ -8,6 +8,7 @@ import { UsageBar } from "../../../app/usage-bar.tsx";
 import { UsageChart, useUsageByDay } from "../../../app/usage-chart.tsx";
 import { Badge } from "../../../components/badge.tsx";
 import { Balances } from "../../../components/balances.tsx";
+import { cycleDates } from "../../../components/cycle-text.ts";
 import { formatUnits } from "../../../components/format.ts";
 import { freeFigure, limitFigure } from "../../../components/limit-text.ts";
 import { FilterField } from "../../../components/list-controls.tsx";
@@ -48,10 +49,10 @@ export function UsagePanels(props: {
     <>
       <Panel
         id="usage"
-        title={`${name} in cycle ${cycle.name}`}
+        title={`${name} in this cycle`}
         about={
           <>
-            Resets <Instant ms={cycle.endMs} />.
+            {cycleDates(cycle)} (UTC). Resets <Instant ms={cycle.endMs} />.
           </>
         }
         aside={

@@ -12,7 +12,7 @@ import {
   StatementLines,
   totalText,
 } from "../../../app/statement/statement-lines.tsx";
-import { formatInstant } from "../../../components/format.ts";
+import { cycleDates, cycleMonth } from "../../../components/cycle-text.ts";
 import { FilterField } from "../../../components/list-controls.tsx";
 import { Panel } from "../../../components/panel.tsx";
 import { Loading } from "../../../components/states.tsx";
@@ -44,15 +44,13 @@ export function StatementPanel({
     <Panel
       id="statement"
       title="Statement"
-      about={
-        statement && `${formatInstant(statement.cycle.startMs)} to ${formatInstant(statement.cycle.endMs)}`
-      }
+      about={statement && `${cycleDates(statement.cycle)} (UTC)`}
       aside={
         earlier.length > 0 && (
           <FilterField
             label="Statement cycle"
             className="w-40"
-            options={[["", "This cycle"], ...earlier.map((name) => [name, `Cycle ${name}`] as const)]}
+            options={[["", "This cycle"], ...earlier.map((name) => [name, cycleMonth(name)] as const)]}
             value={chosen}
             onChange={choose}
           />

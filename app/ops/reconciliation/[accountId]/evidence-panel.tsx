@@ -5,6 +5,7 @@ import { FileClock } from "lucide-react";
 import type { ReactNode } from "react";
 import { api } from "../../../../convex/_generated/api";
 import { Badge, type Tone } from "../../../components/badge.tsx";
+import { cycleMonth } from "../../../components/cycle-text.ts";
 import { formatUnits } from "../../../components/format.ts";
 import { ListBody } from "../../../components/list-body.tsx";
 import { Panel } from "../../../components/panel.tsx";
@@ -87,7 +88,7 @@ function Item({ evidence, meters }: { evidence: Evidence; meters: readonly Meter
         <div className="flex flex-wrap items-center gap-x-3 gap-y-1">
           <h3 className="text-sm font-semibold">{isCopyWritten ? COPY_WRITTEN : title}</h3>
           <Badge>
-            {feature} {cycle}
+            {feature}, {cycleMonth(cycle)}
           </Badge>
           {mark !== null && <span className="text-xs text-muted">{mark}</span>}
           <span className="text-sm text-muted">

@@ -6,6 +6,7 @@ import { isTrouble, type Standing } from "../../../../lib/ledger/standing.ts";
 import { planName } from "../../../app/plan/plans.ts";
 import { Badge } from "../../../components/badge.tsx";
 import { ButtonLink } from "../../../components/button.tsx";
+import { cycleMonth } from "../../../components/cycle-text.ts";
 import { formatUnits } from "../../../components/format.ts";
 import { Panel } from "../../../components/panel.tsx";
 import { Ago } from "../../../components/time.tsx";
@@ -29,7 +30,7 @@ export function MeterPanel({ meter }: { meter: MeterView }) {
   return (
     <Panel
       id={`meter-${meter.id}`}
-      title={`${featureName}, cycle ${meter.cycle}`}
+      title={`${featureName}, ${cycleMonth(meter.cycle)}`}
       about={aboutOf(meter)}
       aside={<Badge tone={tone}>{name}</Badge>}
     >
