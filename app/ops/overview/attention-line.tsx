@@ -5,6 +5,7 @@ import { CircleCheck, TriangleAlert } from "lucide-react";
 import Link from "next/link";
 import type { ReactNode } from "react";
 import { api } from "../../../convex/_generated/api";
+import { STATUS_GROUPS } from "../../../lib/business/limit-status.ts";
 import type { Amounts } from "../../../lib/business/totals.ts";
 import { MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { isTroubled, PERIODIC_WORKERS, workerState } from "../../../lib/shared/periodic-workers.ts";
@@ -63,8 +64,10 @@ function useItems({ counts, asOfMs }: Props): Item[] | undefined {
   });
   const open = (count: number, noun: string, href: string): Item[] =>
     count === 0 ? [] : [[`${countOf(count, noun)}${count >= waiting.countedMax ? " or more" : ""}`, href]];
-  const customers = (key: string, state: string, href: string): Item[] =>
-    key in counts ? [[`${countOf(Number(counts[key]), "customer")} ${state}`, href]] : [];
+  const customers = (keys: readonly string[], state: string, href: string): Item[] => {
+    const count = keys.reduce((sum, key) => sum + Number(counts[key] ?? 0), 0);
+    return count === 0 ? [] : [[`${countOf(count, "customer")} ${state}`, href]];
+  };
   const isOld = typeof asOfMs === "number" && Math.abs(nowMs - asOfMs) > AGE_MS_MAX;
   return [
     ...open(troubled.length, "failing worker", "/ops/health"),
@@ -73,8 +76,9 @@ function useItems({ counts, asOfMs }: Props): Item[] | undefined {
     ...open(waiting.quarantinedEvents, "quarantined event", "/ops/inbox?status=quarantined"),
     ...open(waiting.failingEndpoints, "failing webhook endpoint", "/ops/webhooks"),
     ...open(waiting.alertsGivenUp, "failed alert", "/ops/settings"),
-    ...customers("overdue", "overdue", "/ops/accounts?only=overdue"),
-    ...customers("failed", "not updated", ROLLUP_DOCS),
+    ...customers(STATUS_GROUPS.overdue, "overdue", "/ops/accounts?only=overdue"),
+    ...customers(STATUS_GROUPS.blocked, "blocked", "/ops/accounts?only=blocked"),
+    ...customers(["failed"], "not updated", ROLLUP_DOCS),
     ...(isOld ? [["Figures are over five minutes old", ROLLUP_DOCS] as const] : []),
   ];
 }
