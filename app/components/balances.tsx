@@ -9,7 +9,6 @@ interface Amounts {
   readonly units: number;
   readonly usedUnits: number;
   readonly heldUnits: number;
-  readonly freeUnits: number;
 }
 
 /** The fields of one feature's usage that `Balances` shows. */
@@ -21,11 +20,12 @@ export interface BalancesData {
     readonly rolledUnits?: number;
   } | null;
   readonly grants: readonly (Amounts & { readonly key: string; readonly expiresAtMs: number | null })[];
-  readonly caps: readonly (CapView & Amounts & { readonly resetsAtMs: number | null })[];
+  readonly caps: readonly (CapView &
+    Amounts & { readonly resetsAtMs: number | null; readonly isExhausted?: true })[];
 }
 
 function withoutHolds({ units, usedUnits }: Pick<Amounts, "units" | "usedUnits">): Amounts {
-  return { units, usedUnits, heldUnits: 0, freeUnits: Math.max(0, units - usedUnits) };
+  return { units, usedUnits, heldUnits: 0 };
 }
 
 /** Included units and grants in the order of payment, then cap windows. It makes no queries. `isPlain` leaves out holds and grant keys. */
@@ -40,7 +40,7 @@ export function Balances({ usage, isPlain = false }: { usage: BalancesData; isPl
           amounts={withoutHolds(included)}
           note={
             included.rolledUnits
-              ? `rollover added ${formatUnits(included.rolledUnits)} included units`
+              ? `Rollover added ${formatUnits(included.rolledUnits)} included units`
               : undefined
           }
         >
@@ -68,7 +68,8 @@ export function Balances({ usage, isPlain = false }: { usage: BalancesData; isPl
           key={JSON.stringify([cap.key, cap.value])}
           name={`Cap of ${describeCap(cap)}`}
           amounts={shown(cap)}
-          note={cap.counts === "plan" ? "prepaid units not counted" : undefined}
+          isBlocking={cap.isExhausted ?? cap.usedUnits >= cap.units}
+          note={cap.counts === "plan" ? "Prepaid units not counted" : undefined}
         >
           {cap.resetsAtMs === null ? (
             "Starts with the next use"
@@ -88,10 +89,13 @@ function Balance(props: {
   id?: string;
   amounts: Amounts;
   note?: string;
+  isBlocking?: boolean;
   /** When the balance resets or expires. */
   children: ReactNode;
 }): ReactNode {
-  const { units, usedUnits, heldUnits, freeUnits } = props.amounts;
+  const { units, usedUnits, heldUnits } = props.amounts;
+  const look = props.isBlocking ? "over" : usedUnits >= units ? "spent" : "used";
+  const notes = [look !== "used" && "Used up", heldUnits > 0 && `${formatUnits(heldUnits)} held`, props.note];
   const taken = `${formatUnits(usedUnits)} used${heldUnits > 0 ? `, ${formatUnits(heldUnits)} held` : ""}`;
   return (
     <li className="flex flex-col gap-1.5">
@@ -103,7 +107,7 @@ function Balance(props: {
           )}
         </span>
         <span className="tabular-nums">
-          {formatUnits(freeUnits)} <span className="text-muted">of {formatUnits(units)} left</span>
+          {formatUnits(usedUnits)} <span className="text-muted">of {formatUnits(units)} used</span>
         </span>
       </p>
       <MeterBar
@@ -111,15 +115,12 @@ function Balance(props: {
         label={`${taken} of ${formatUnits(units)}`}
         whole={units}
         parts={[
-          { name: "used", units: usedUnits, look: "used" },
+          { name: "used", units: usedUnits, look },
           { name: "held", units: heldUnits, look: "held" },
         ]}
       />
       <p className="flex flex-wrap justify-between gap-x-4 text-xs text-muted tabular-nums">
-        <span>
-          {taken}
-          {props.note !== undefined && ` (${props.note})`}
-        </span>
+        <span>{notes.filter(Boolean).join(" · ")}</span>
         <span>{props.children}</span>
       </p>
     </li>

@@ -3,14 +3,18 @@
 export interface MeterPart {
   readonly name: string;
   readonly units: number;
-  readonly look: "used" | "held" | "over";
+  /** `over` refuses requests. `spent` is a balance that is used up, after which another may pay. */
+  readonly look: "used" | "held" | "over" | "spent";
 }
 
 const LOOKS: Record<MeterPart["look"], string> = {
   used: "bg-accent",
   held: "striped bg-held",
   over: "bg-bad",
+  spent: "bg-muted",
 };
+
+export const usedLook = (isExhausted: boolean): MeterPart["look"] => (isExhausted ? "over" : "used");
 
 /**
  * `whole` null: there is no limit, so the parts fill the bar by their share and it has no right end. "unknown": the

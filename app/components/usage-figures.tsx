@@ -2,9 +2,9 @@ import type { ReactNode } from "react";
 import { unitAfter } from "../../lib/shared/unit-text.ts";
 import { formatUnits } from "./format.ts";
 import { freeFigure, limitFigure } from "./limit-text.ts";
-import { MeterMark } from "./meter-bar.tsx";
+import { MeterMark, usedLook } from "./meter-bar.tsx";
 import { Figure, Figures } from "./panel.tsx";
-import { type FeatureUsage, totalsOf } from "./usage-totals.ts";
+import { type FeatureUsage, isUsedUp, totalsOf } from "./usage-totals.ts";
 
 /** A feature's name as the unit after a number: "Tokens" becomes "tokens", and "API calls" stays as it is. */
 export function unitName(featureName: string): string {
@@ -16,6 +16,7 @@ export function UsageFigures(props: {
   usage: FeatureUsage;
   featureName?: string;
   heldNote?: string;
+  isExhausted?: boolean;
   isPaused?: boolean;
 }): ReactNode {
   const { usage, featureName, heldNote, isPaused = false } = props;
@@ -37,7 +38,7 @@ export function UsageFigures(props: {
     <Figures>
       <Figure
         name="Used"
-        mark={<MeterMark look="used" />}
+        mark={<MeterMark look={usedLook(props.isExhausted ?? isUsedUp(totalsOf(usage)))} />}
         note={prepaidUsedUnits > 0 ? `of which ${formatUnits(prepaidUsedUnits)} prepaid` : undefined}
       >
         {withUnit(formatUnits(usedUnits))}

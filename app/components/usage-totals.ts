@@ -27,6 +27,11 @@ export function totalsOf(usage: FeatureUsage): UsageTotals {
   return { usedUnits, heldUnits, limit: { limitUnits: limit.limitUnits + grantUnits }, overdrawnUnits };
 }
 
+/** Holds do not count, because they may be released. */
+export function isUsedUp({ usedUnits, limit, overdrawnUnits = 0 }: UsageTotals): boolean {
+  return usedUnits >= (limit?.limitUnits ?? Infinity) + overdrawnUnits;
+}
+
 export function hasBalances({ included, grants, caps }: BalancesData): boolean {
   return included !== null || grants.length > 0 || caps.length > 0;
 }

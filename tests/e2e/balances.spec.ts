@@ -29,9 +29,9 @@ test("balances and caps follow usage, expiry and refunds", async ({ page, stack,
   await signIn(page, stack, person);
   const balances = page.getByRole("region", { name: "Balances and caps" }).getByRole("listitem");
   const expected = [
-    /^Included 0 of 100 left.*Resets/,
-    /^Prepaid top-up450 of 500 left.*Does not expire/,
-    /^Cap of 1,000 per 5 hours 850 of 1,000 left.*Resets/,
+    /^Included 100 of 100 usedUsed up.*Resets/,
+    /^Prepaid top-up50 of 500 used.*Does not expire/,
+    /^Cap of 1,000 per 5 hours 150 of 1,000 used.*Resets/,
   ];
   await expect(balances).toHaveText(expected);
   await expect(figure(page, "Used")).toHaveText("150");

@@ -206,7 +206,7 @@ test("in standalone mode, an operator goes from the sign-in to a customer's host
       await phone.goto(url);
       await expect(phone.getByRole("region", { name: "Summary" })).toContainText(/Active.*\$0\.25/);
       await expect(phone.getByRole("region", { name: "Tokens", exact: true })).toContainText(
-        "5,000 of 5,000 left",
+        "0 of 5,000 used",
       );
       await expect(phone.getByRole("region", { name: "Statement" })).toContainText("$0.25");
       await expect(phone.getByRole("figure", { name: "Tokens per day" })).toBeVisible();

@@ -5,7 +5,7 @@ import { useEffect } from "react";
 import { formatAmount } from "../../../lib/shared/unit-text.ts";
 import { api } from "../../../convex/_generated/api";
 import { formatUnits } from "../../components/format.ts";
-import { MeterBar, MeterMark } from "../../components/meter-bar.tsx";
+import { MeterBar, MeterMark, usedLook } from "../../components/meter-bar.tsx";
 import { Figure, Figures, Panel } from "../../components/panel.tsx";
 import { Loading } from "../../components/states.tsx";
 import { Instant } from "../../components/time.tsx";
@@ -46,15 +46,16 @@ export function CreditPanel() {
 function Balance({ balance }: { balance: CreditBalance }) {
   const { grantedUnits, takenUnits, returnedUnits, leftUnits, nextPeriodStartMs } = balance;
   const usedUnits = takenUnits - returnedUnits;
+  const look = usedLook(leftUnits <= 0);
   return (
     <>
       <MeterBar
         label={`${formatUnits(usedUnits)} of ${formatAmount(grantedUnits, "credits")} used`}
         whole={grantedUnits}
-        parts={[{ name: "used", units: usedUnits, look: "used" }]}
+        parts={[{ name: "used", units: usedUnits, look }]}
       />
       <Figures>
-        <Figure name="Used" mark={<MeterMark look="used" />}>
+        <Figure name="Used" mark={<MeterMark look={look} />}>
           {formatUnits(usedUnits)}
         </Figure>
         <Figure name="Remaining" mark={<MeterMark look="free" />}>

@@ -3,18 +3,19 @@ import { planLimitOf, prepaidLeftOf } from "../../../lib/business/blocks.ts";
 import type { PortalUsage } from "../../../lib/server/api/portal-routes.ts";
 import { Balances } from "../../components/balances.tsx";
 import { formatUnits } from "../../components/format.ts";
-import { MeterBar } from "../../components/meter-bar.tsx";
+import { MeterBar, usedLook } from "../../components/meter-bar.tsx";
 import { Panel } from "../../components/panel.tsx";
 import { hasBalances } from "../../components/usage-totals.ts";
 import { shortFigure } from "./status.ts";
 
-/** One feature's usage against its limit and prepaid units, such as "9.3M of 20M". */
+/** One feature's usage against its limit and prepaid units, such as "9.3M of 20M used". */
 export function FeaturePanel({ usage }: { usage: PortalUsage["features"][number] }): ReactNode {
   const usedUnits = usage.usedUnits + usage.prepaidUsedUnits;
   const planUnits = planLimitOf(usage);
   const prepaidUnits = usage.prepaidUsedUnits + prepaidLeftOf(usage);
   const totalUnits = planUnits === null || planUnits + prepaidUnits === 0 ? null : planUnits + prepaidUnits;
   const overUnits = totalUnits === null ? 0 : usage.usedUnits - (planUnits ?? 0);
+  const isExhausted = usage.isExhausted ?? (overUnits >= 0 && prepaidLeftOf(usage) === 0);
   const exact = [
     `${formatUnits(usedUnits)} used this cycle`,
     usage.limitState === "unlimited" && "no limit",
@@ -29,14 +30,14 @@ export function FeaturePanel({ usage }: { usage: PortalUsage["features"][number]
         <p className="text-2xl font-semibold tracking-tight">
           {shortFigure(usedUnits)}{" "}
           <span className="font-normal text-muted">
-            {totalUnits === null ? "used" : `of ${shortFigure(totalUnits)}`}
+            {totalUnits === null ? "used" : `of ${shortFigure(totalUnits)} used`}
           </span>
         </p>
         {totalUnits !== null && (
           <MeterBar
             label={`${formatUnits(usedUnits)} used of ${formatUnits(totalUnits)}`}
             whole={totalUnits}
-            parts={[{ name: "used", units: usedUnits, look: usedUnits < totalUnits ? "used" : "over" }]}
+            parts={[{ name: "used", units: usedUnits, look: usedLook(isExhausted) }]}
           />
         )}
         <p className="text-xs text-muted">{exact}</p>

@@ -5,14 +5,14 @@ import type { ReactNode } from "react";
 import { api } from "../../../convex/_generated/api";
 import type { CustomerRow } from "../../../convex/model/dashboard/customerList.ts";
 import { formatMoney, formatTotal } from "../../../lib/billing/money.ts";
-import type { CustomerStatus, Gauge } from "../../../lib/business/limit-status.ts";
+import { type CustomerStatus, type Gauge, shareOf } from "../../../lib/business/limit-status.ts";
 import { type Amounts, largestFirst } from "../../../lib/business/totals.ts";
 import { describeCap } from "../../../lib/gate/refusal-text.ts";
 import { formatAmount, unitAfter } from "../../../lib/shared/unit-text.ts";
 import { planName } from "../../app/plan/plans.ts";
 import { Badge, type Tone } from "../../components/badge.tsx";
 import { formatUnits } from "../../components/format.ts";
-import { MeterBar } from "../../components/meter-bar.tsx";
+import { MeterBar, usedLook } from "../../components/meter-bar.tsx";
 import { unitName } from "../../components/usage-figures.tsx";
 import { useAllFeatures } from "../../components/use-features.ts";
 import { OwnerLink } from "../owner-link.tsx";
@@ -104,9 +104,9 @@ export function GaugeBar({ gauge }: { gauge: Gauge | null }): ReactNode {
       {limitUnits !== null && (
         <MeterBar
           isSmall
-          label={`${formatUnits(usedUnits)} used, ${formatUnits(Math.max(0, limitUnits - usedUnits))} left`}
+          label={`${formatUnits(usedUnits)} used of ${formatUnits(limitUnits)}`}
           whole={limitUnits}
-          parts={[{ name: "used", units: usedUnits, look: usedUnits < limitUnits ? "used" : "over" }]}
+          parts={[{ name: "used", units: usedUnits, look: usedLook(shareOf(gauge) >= 1) }]}
         />
       )}
     </span>

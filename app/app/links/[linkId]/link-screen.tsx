@@ -11,7 +11,7 @@ import { Button, ButtonLink, buttonClass, linkClass } from "../../../components/
 import { CopyButton } from "../../../components/copy-button.tsx";
 import { ConfirmDialog } from "../../../components/dialog.tsx";
 import { formatUnits } from "../../../components/format.ts";
-import { MeterBar } from "../../../components/meter-bar.tsx";
+import { MeterBar, usedLook } from "../../../components/meter-bar.tsx";
 import { Fact } from "../../../components/fact.tsx";
 import { Panel, ScreenHead } from "../../../components/panel.tsx";
 import { Empty, Loading } from "../../../components/states.tsx";
@@ -82,7 +82,7 @@ function About({ link }: { link: LinkView }) {
               isSmall
               label={`${formatUnits(billedUnits)} of ${formatUnits(capUnits)} billed clicks`}
               whole={capUnits}
-              parts={[{ name: "counted", units: billedUnits, look: "used" }]}
+              parts={[{ name: "counted", units: billedUnits, look: usedLook(billedUnits >= capUnits) }]}
             />
             <Fact name="Over the cap">{overCapTarget ?? "410 Gone page"}</Fact>
           </>

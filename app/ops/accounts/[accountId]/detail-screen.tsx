@@ -66,7 +66,14 @@ export function DetailScreen({ accountId }: { accountId: string }): ReactNode {
   const usage = (
     <>
       {row !== undefined && (
-        <UsagePanels account={account} rows={rows} row={row} isPaused={isPaused} onChoose={choose} />
+        <UsagePanels
+          account={account}
+          rows={rows}
+          row={row}
+          gauge={standing.gauge}
+          isPaused={isPaused}
+          onChoose={choose}
+        />
       )}
       <CustomerMargin accountId={accountId} />
       <FeatureUsagePanel rows={rows} standing={standing} isPaused={isPaused} />

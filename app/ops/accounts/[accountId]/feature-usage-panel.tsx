@@ -31,10 +31,11 @@ export function UsagePanels(props: {
   account: AccountView;
   rows: readonly Row[];
   row: Row;
+  gauge: Standing["gauge"];
   isPaused: boolean;
   onChoose: (feature: string) => void;
 }): ReactNode {
-  const { account, rows, row } = props;
+  const { account, rows, row, gauge } = props;
   const { feature, cycle } = row;
   const features = useFeatures().filter(({ key }) => rows.some((each) => each.feature === key));
   const name = useFeatureName(feature);
@@ -43,6 +44,7 @@ export function UsagePanels(props: {
     feature === FEATURE_TOKENS
       ? { ...row, limit: limitOf(row) ?? account.limit, freeUnits: account.freeUnits }
       : { ...row, limit: limitOf(row) };
+  const isExhausted = gauge?.feature === feature && gauge.kind !== "cap" ? gauge.isExhausted : undefined;
   const totals = totalsOf(usage);
   const limitUnits = totals.limit?.limitUnits ?? null;
   return (
@@ -67,8 +69,8 @@ export function UsagePanels(props: {
           )
         }
       >
-        <UsageBar usage={{ ...totals, feature }} />
-        <UsageFigures usage={usage} featureName={name} isPaused={props.isPaused} />
+        <UsageBar usage={{ ...totals, feature }} isExhausted={isExhausted} />
+        <UsageFigures usage={usage} featureName={name} isPaused={props.isPaused} isExhausted={isExhausted} />
       </Panel>
       <History
         key={feature}
