@@ -8,6 +8,7 @@ import { AppShell } from "../components/app-shell.tsx";
 import { Live } from "../components/live.tsx";
 import { dashboardMenu } from "../components/menus.ts";
 import { Notice } from "../components/notice.tsx";
+import { Standalone } from "../components/standalone.tsx";
 import { readSession } from "../session.ts";
 import { ReadOnlyProvider } from "./read-only.tsx";
 
@@ -35,7 +36,9 @@ export default async function OperatorLayout({ children }: { children: ReactNode
                 Changes need an operator key with the admin role.
               </Notice>
             )}
-            <ReadOnlyProvider isReadOnly={isReadOnly}>{children}</ReadOnlyProvider>
+            <ReadOnlyProvider isReadOnly={isReadOnly}>
+              <Standalone>{children}</Standalone>
+            </ReadOnlyProvider>
           </OperatorGate>
         )}
       </AppShell>

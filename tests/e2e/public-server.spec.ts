@@ -173,6 +173,7 @@ test("in standalone mode, an operator goes from the sign-in to a customer's host
         Currency: "USD",
       };
       for (const [label, value] of Object.entries(plan)) await field(label).fill(value);
+      await expect(page.getByRole("main")).not.toContainText("Clicks");
       await press("Add cap");
       await field("Cap 1 units").fill("500");
       await press("Save");

@@ -4,6 +4,7 @@ import { CYCLE_NAME_PATTERN } from "../../../lib/billing/cycle.ts";
 import { cycleMonth } from "../../components/cycle-text.ts";
 import { CheckField } from "../../components/field.tsx";
 import { FilterField, ListControls, SearchField } from "../../components/list-controls.tsx";
+import { useIsOffered } from "../../components/standalone.tsx";
 import { useFeatures } from "../../components/use-features.ts";
 import { useFilter, useTextFilter } from "../../components/use-filter.ts";
 import { cyclesBefore } from "./cycles-before.ts";
@@ -54,8 +55,9 @@ export function EntryFilters(props: {
   first: string | null;
 }) {
   const { current, first } = props;
-  const features = useFeatures();
   const { filter, choose } = props.chosen;
+  const isOffered = useIsOffered();
+  const features = useFeatures().filter(({ key }) => isOffered(key) || key === filter.feature);
   const cycles = current === undefined ? [] : cyclesBefore(current, first);
   // One that the address names is a choice as well, however old it is.
   const offered = [...new Set([...cycles, ...(filter.cycle === undefined ? [] : [filter.cycle])])];

@@ -8,6 +8,7 @@ import { Button } from "../../components/button.tsx";
 import { type FieldErrors, FieldsDialog } from "../../components/fields-dialog.tsx";
 import { formText } from "../../components/form-dialog.tsx";
 import { Panel } from "../../components/panel.tsx";
+import { useIsOffered } from "../../components/standalone.tsx";
 import { Table } from "../../components/table.tsx";
 import { useAllFeatures } from "../../components/use-features.ts";
 import { useKept } from "../../components/use-kept.ts";
@@ -16,6 +17,7 @@ import { keyAndNameErrors } from "./key-errors.ts";
 
 export function FeaturesPanel(): ReactNode {
   const features = useAllFeatures();
+  const isOffered = useIsOffered();
   const save = useMutation(api.catalog.putFeature);
   const [editing, setEditing] = useState<Feature>();
   const shown = useKept(editing);
@@ -40,7 +42,7 @@ export function FeaturesPanel(): ReactNode {
       <Table
         label="Features"
         columns={keyAndNameColumns<Feature>({ edit: setEditing })}
-        rows={features}
+        rows={features.filter(({ key }) => isOffered(key))}
         keyOf={({ key }) => key}
       />
       <FieldsDialog

@@ -2,6 +2,7 @@ import type { ReactNode } from "react";
 import { THRESHOLDS_DEFAULT, WEBHOOK_EVENTS, type WebhookEvent } from "../../../lib/webhooks/events.ts";
 import { CheckField, TextField } from "../../components/field.tsx";
 import { formText } from "../../components/form-dialog.tsx";
+import { useIsOffered } from "../../components/standalone.tsx";
 
 interface EndpointSettings {
   readonly url: string;
@@ -25,6 +26,7 @@ const EVENT_LABELS: Readonly<Record<WebhookEvent, string>> = {
 
 /** The form fields of a new or existing endpoint. */
 export function EndpointFields({ endpoint }: { endpoint?: EndpointSettings }): ReactNode {
+  const isOffered = useIsOffered();
   return (
     <>
       <TextField
@@ -37,7 +39,7 @@ export function EndpointFields({ endpoint }: { endpoint?: EndpointSettings }): R
       />
       <fieldset className="flex flex-col gap-2">
         <legend className="mb-2 text-sm font-medium">Events</legend>
-        {WEBHOOK_EVENTS.map((type) => (
+        {WEBHOOK_EVENTS.filter((type) => isOffered(type) || endpoint?.events.includes(type)).map((type) => (
           <CheckField
             key={type}
             name={type}

@@ -12,6 +12,7 @@ import { Button, ButtonLink } from "../../../components/button.tsx";
 import { CheckField, FormError, SelectField, TextField } from "../../../components/field.tsx";
 import { refusalMessage } from "../../../components/form-dialog.tsx";
 import { Panel, ScreenHead } from "../../../components/panel.tsx";
+import { useIsOffered } from "../../../components/standalone.tsx";
 import { Empty, Loading } from "../../../components/states.tsx";
 import { toast } from "../../../components/toast.tsx";
 import { useSending } from "../../../components/use-sending.ts";
@@ -75,6 +76,7 @@ function PlanForm(props: {
   const router = useRouter();
   const sending = useSending<string>(() => router.push(PLANS_PATH));
   const unitName = useUnitName();
+  const isOffered = useIsOffered();
   const isNew = stored === NEW_PLAN;
   const { plan, errors } = readDraft(draft, stored, props.taken);
   const part = { value: draft, onChange: setDraft, errors: isRefused ? errors : {} };
@@ -164,9 +166,11 @@ function PlanForm(props: {
             </div>
           </div>
         </Panel>
-        {itemsOf(partOf(part, "features")).map((each) => (
-          <FeatureSection key={each.value.feature.key} part={each} />
-        ))}
+        {itemsOf(partOf(part, "features"))
+          .filter(({ value: { feature } }) => isOffered(feature.key) || feature.key in (stored.prices ?? {}))
+          .map((each) => (
+            <FeatureSection key={each.value.feature.key} part={each} />
+          ))}
         <CapsSection part={part} />
         <AccessSection part={part} />
         <Panel
