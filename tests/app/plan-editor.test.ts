@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { renamed } from "../../app/ops/product/key-errors.ts";
 import { type Draft, draftOf, type FeatureDraft, NEW_PLAN } from "../../app/ops/product/plan/draft.ts";
 import { previewOf } from "../../app/ops/product/plan/preview.ts";
 import { readDraft } from "../../app/ops/product/plan/read-draft.ts";
@@ -163,4 +164,14 @@ test.each<[Partial<Draft>, boolean | null]>([
 
 test.each(["0", "13"])("a rollover of %s cycles is an error of its field", (rollover) => {
   expect(Object.keys(read({}, { rollover }).errors)).toEqual(["tokens rollover"]);
+});
+
+test.each([
+  ["", " Équipe Pro (2027) ", true, "equipe-pro-2027"],
+  ["pro", "Pro Max", true, "pro-max"],
+  ["own", "Pro Max", true, "own"],
+  ["pro", "Pro Max", false, "pro"],
+  ["pro", "专业", true, ""],
+])("Pro with the key %j, renamed to %j (new: %s), has the key %j", (key, name, isNew, expected) => {
+  expect(renamed({ key, name: "Pro" }, name, isNew)).toEqual({ key: expected, name });
 });

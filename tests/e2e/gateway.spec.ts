@@ -58,7 +58,6 @@ test("in standalone mode, an operator sells a model without an operator request"
     const errors = collectErrors(context);
     await press("Add plan");
     await fill({
-      Key: "pro",
       Name: "Pro",
       "Tokens per cycle": "1M",
       "Tokens price": "0.00001",

@@ -51,7 +51,7 @@ export function FeaturesPanel(): ReactNode {
         onClose={() => setEditing(undefined)}
         submit={submit}
       >
-        {(errors) => <KeyAndName value={shown} errors={errors} />}
+        {(errors) => <KeyAndName key={shown?.key} value={shown} errors={errors} />}
       </FieldsDialog>
     </Panel>
   );

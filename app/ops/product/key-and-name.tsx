@@ -1,9 +1,10 @@
-import type { ReactNode } from "react";
+import { type ReactNode, useState } from "react";
 import type { Feature } from "../../../lib/billing/features.ts";
 import { Button } from "../../components/button.tsx";
 import { TextField } from "../../components/field.tsx";
 import type { Column } from "../../components/table.tsx";
 import type { FieldErrors } from "../../components/fields-dialog.tsx";
+import { renamed } from "./key-errors.ts";
 
 /** The fields that features and packs share. An empty key means a new one. */
 export function KeyAndName({
@@ -13,25 +14,29 @@ export function KeyAndName({
   value: Feature | undefined;
   errors: FieldErrors;
 }): ReactNode {
+  const [typed, setTyped] = useState(value ?? { key: "", name: "" });
+  const isNew = !value?.key;
   return (
     <>
-      <TextField
-        label="Key"
-        name="key"
-        error={errors["key"]}
-        maxLength={64}
-        autoComplete="off"
-        defaultValue={value?.key}
-        readOnly={Boolean(value?.key)}
-        hint="Used in API requests. It cannot be changed."
-      />
       <TextField
         label="Name"
         name="name"
         error={errors["name"]}
         maxLength={200}
         autoComplete="off"
-        defaultValue={value?.name}
+        value={typed.name}
+        onChange={({ target }) => setTyped(renamed(typed, target.value, isNew))}
+      />
+      <TextField
+        label="Key"
+        name="key"
+        error={errors["key"]}
+        maxLength={64}
+        autoComplete="off"
+        value={typed.key}
+        onChange={({ target }) => setTyped({ ...typed, key: target.value })}
+        readOnly={!isNew}
+        hint="Used in API requests. It cannot be changed."
       />
     </>
   );

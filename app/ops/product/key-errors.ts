@@ -11,3 +11,20 @@ export function keyAndNameErrors({ key, name }: Feature, taken: readonly string[
   if (name === "") errors["name"] = "Enter a name.";
   return errors;
 }
+
+/** "Équipe Pro" becomes "equipe-pro". */
+function keyOf(name: string): string {
+  const words =
+    name
+      .normalize("NFKD")
+      .replaceAll(/\p{M}/gu, "")
+      .toLowerCase()
+      .match(/[a-z0-9]+/g) ?? [];
+  return words.join("-").slice(0, 64);
+}
+
+/** The key of something new follows its name, until another key is typed. */
+export function renamed<Named extends Feature>(value: Named, name: string, isNew: boolean): Named {
+  const follows = isNew && (value.key === "" || value.key === keyOf(value.name));
+  return { ...value, name, key: follows ? keyOf(name) : value.key };
+}

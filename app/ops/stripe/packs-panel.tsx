@@ -122,7 +122,7 @@ function PackFields({ pack, errors }: { pack: Pack; errors: FieldErrors }): Reac
   const [days, setDays] = useState(String(pack.expiresAfterDays ?? ""));
   return (
     <>
-      <KeyAndName value={pack} errors={errors} />
+      <KeyAndName key={pack?.key} value={pack} errors={errors} />
       <div className="grid grid-cols-2 gap-4">
         <SelectField label="Feature" name="feature" defaultValue={pack.feature}>
           {features.map(({ key, name }) => (

@@ -17,6 +17,7 @@ import { Empty, Loading } from "../../../components/states.tsx";
 import { toast } from "../../../components/toast.tsx";
 import { useSending } from "../../../components/use-sending.ts";
 import { useUnitName } from "../../accounts/customer-cells.tsx";
+import { renamed } from "../key-errors.ts";
 import { AccessSection, CapsSection } from "./access-sections.tsx";
 import { bindCheck, bindText, FIELD_GRID, itemsOf, partOf } from "./bind.ts";
 import { draftOf, NEW_PLAN } from "./draft.ts";
@@ -140,7 +141,12 @@ function PlanForm(props: {
         </div>
         <Panel id="plan" title="Plan">
           <div className={FIELD_GRID}>
-            <TextField label="Name" maxLength={200} {...bindText(part, "name")} />
+            <TextField
+              label="Name"
+              maxLength={200}
+              {...bindText(part, "name")}
+              onChange={({ target }) => setDraft(renamed(draft, target.value, isNew))}
+            />
             <TextField
               label="Key"
               maxLength={64}
