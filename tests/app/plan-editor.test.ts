@@ -10,7 +10,12 @@ const FEATURES = ["tokens", "emails", "constructor"].map((key) => ({ key, name: 
 
 function read(fields: Partial<Draft>, tokens: Partial<FeatureDraft> = {}) {
   const draft = draftOf(NEW_PLAN, FEATURES);
-  const features = draft.features.with(0, { ...draft.features[0]!, ...tokens });
+  const features = draft.features.with(0, {
+    ...draft.features[0]!,
+    pricing: "unit",
+    tiersPer: "unit",
+    ...tokens,
+  });
   return readDraft({ ...draft, key: "pro", name: "Pro", currency: "usd", features, ...fields }, NEW_PLAN, [
     "free",
   ]);
@@ -174,4 +179,24 @@ test.each([
   ["pro", "专业", true, ""],
 ])("Pro with the key %j, renamed to %j (new: %s), has the key %j", (key, name, isNew, expected) => {
   expect(renamed({ key, name: "Pro" }, name, isNew)).toEqual({ key: expected, name });
+});
+
+test("tokens are priced per million, and other features per unit", () => {
+  const features = draftOf(NEW_PLAN, FEATURES).features.map((each) => ({ ...each, price: "3" }));
+  expect(read({ features }).plan.prices).toMatchObject({ tokens: "0.000003", emails: "3" });
+});
+
+test("tiers of tokens are shown per million and saved unchanged", () => {
+  const prices = {
+    tokens: {
+      tiers: [
+        { upTo: 10, price: "0.0000030" },
+        { upTo: null, price: "0.000001125" },
+      ],
+    },
+  };
+  const plan = { key: "pro", name: "Pro", currency: "EUR", limits: { tokens: null }, prices };
+  const draft = draftOf(plan, FEATURES);
+  expect(draft.features[0]?.tiers.map(({ price }) => price)).toEqual(["3", "1.125"]);
+  expect(readDraft(draft, plan, []).plan.prices).toEqual(prices);
 });

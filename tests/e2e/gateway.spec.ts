@@ -60,7 +60,7 @@ test("in standalone mode, an operator sells a model without an operator request"
     await fill({
       Name: "Pro",
       "Tokens per cycle": "1M",
-      "Tokens price": "0.00001",
+      "Tokens price": "10",
       Currency: "USD",
     });
     await press("Add cap");

@@ -169,7 +169,7 @@ test("in standalone mode, an operator goes from the sign-in to a customer's host
         Key: "pro",
         Name: "Pro",
         "Tokens per cycle": "1000",
-        "Tokens price": "0.25",
+        "Tokens price": "250000",
         Currency: "USD",
       };
       for (const [label, value] of Object.entries(plan)) await field(label).fill(value);

@@ -1,5 +1,6 @@
 import type { LocalPlan } from "../../../../convex/model/catalog/plans.ts";
 import type { Feature } from "../../../../lib/billing/features.ts";
+import { times } from "../../../../lib/billing/money.ts";
 import type { PriceRule } from "../../../../lib/billing/prices.ts";
 import { type PricePer, quotedPrice } from "../../../../lib/business/price-per.ts";
 import type { Cap } from "../../../../lib/gate/types.ts";
@@ -18,6 +19,7 @@ export interface PriceDraft {
   readonly price: string;
   readonly perUnits: string;
   readonly tiers: readonly TierDraft[];
+  readonly tiersPer: "unit" | "million";
 }
 
 /** The plan fields that have one number per feature. */
@@ -78,7 +80,7 @@ export function draftOf(plan: LocalPlan, features: readonly Feature[]): Draft {
       maxOverage: text(ownValue(plan.maxOverage, feature.key)),
       rollover: text(ownValue(plan.rollover, feature.key)),
       lowBalance: text(ownValue(plan.lowBalance, feature.key)),
-      ...priceDraftOf(ownValue(plan.prices, feature.key)),
+      ...priceDraftOf(ownValue(plan.prices, feature.key), /tokens?$/i.test(feature.key) ? "million" : "unit"),
     })),
     caps: (plan.caps ?? []).map(capDraftOf),
     flags: Object.entries(plan.flags ?? {}).map(([key, isOn]) => ({ key, isOn })),
@@ -92,15 +94,24 @@ export function draftOf(plan: LocalPlan, features: readonly Feature[]): Draft {
   };
 }
 
-function priceDraftOf(rule: PriceRule | undefined): PriceDraft {
-  const none: PriceDraft = { pricing: "unit", price: "", perUnits: "", tiers: [EMPTY_TIER, EMPTY_TIER] };
+function priceDraftOf(rule: PriceRule | undefined, usualPer: PriceDraft["tiersPer"]): PriceDraft {
+  const none: PriceDraft = {
+    pricing: usualPer,
+    tiersPer: usualPer,
+    price: "",
+    perUnits: "",
+    tiers: [EMPTY_TIER, EMPTY_TIER],
+  };
   if (rule === undefined) return none;
   if (typeof rule === "string") {
     const { price, per } = quotedPrice(rule);
-    return { ...none, pricing: per, price };
+    return { ...none, pricing: Number(price) === 0 ? usualPer : per, price };
   }
   if ("perUnits" in rule)
     return { ...none, pricing: "package", price: rule.price, perUnits: text(rule.perUnits) };
-  const tiers = rule.tiers.map(({ upTo, price }) => ({ upTo: text(upTo), price }));
+  const tiers = rule.tiers.map(({ upTo, price }) => ({
+    upTo: text(upTo),
+    price: usualPer === "million" ? times(price, 1_000_000) : price,
+  }));
   return { ...none, pricing: rule.mode ?? "graduated", tiers };
 }

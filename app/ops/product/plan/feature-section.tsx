@@ -97,6 +97,7 @@ function PriceFields({ part }: { part: Part<FeatureDraft> }): ReactNode {
           label={`${name} price`}
           inputMode="decimal"
           placeholder="No price"
+          hint={`Per ${pricing}.`}
           {...bindText(part, "price", `${key} price`)}
         />
       )}
@@ -108,7 +109,7 @@ function PriceFields({ part }: { part: Part<FeatureDraft> }): ReactNode {
 }
 
 function Tiers({ part }: { part: Part<FeatureDraft> }): ReactNode {
-  const { feature, tiers, pricing } = part.value;
+  const { feature, tiers, tiersPer, pricing } = part.value;
   const list = partOf(part, "tiers");
   return (
     <div className="flex flex-col items-start gap-4 border-t border-line pt-4">
@@ -134,7 +135,7 @@ function Tiers({ part }: { part: Part<FeatureDraft> }): ReactNode {
               value={isLast ? "" : tier.value.upTo}
             />
             <TextField
-              label={`${label} unit price`}
+              label={`${label} ${tiersPer === "unit" ? "unit price" : "price per million"}`}
               inputMode="decimal"
               {...bindText(tier, "price", `${field} price`)}
             />

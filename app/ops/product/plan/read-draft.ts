@@ -157,11 +157,11 @@ function readKey(errors: Errors, field: string, typed: string): string {
 }
 
 function readPrice(
-  { feature: { key }, pricing, price, perUnits, tiers }: FeatureDraft,
+  { feature: { key }, pricing, price, perUnits, tiers, tiersPer }: FeatureDraft,
   fields: Fields,
 ): PriceRule | undefined {
-  const priceIn = (field: string, typed: string): string =>
-    fields.required(field, fields.price(field, typed), "0");
+  const priceIn = (field: string, typed: string, per?: PricePer): string =>
+    fields.required(field, fields.price(field, typed, per), "0");
   const unitsIn = (field: string, typed: string, aboveUnits: number): number => {
     const units = fields.required(field, fields.units(field, typed), aboveUnits + 1);
     if (units <= aboveUnits)
@@ -179,7 +179,7 @@ function readPrice(
         index === tiers.length - 1
           ? null
           : (lastUnits = unitsIn(`${key} tier ${index} upTo`, tier.upTo, lastUnits)),
-      price: priceIn(`${key} tier ${index} price`, tier.price),
+      price: priceIn(`${key} tier ${index} price`, tier.price, tiersPer),
     })),
   };
 }
