@@ -108,8 +108,9 @@ test("an operator manages a customer, which upgrades on the hosted page", async 
     await expect(page.getByText("Hosted page saved")).toBeVisible();
     await page.goBack();
     await service("/customers/acme", { seats: 1 }, "PUT");
-    await page.getByLabel("Allow purchases").check();
     await press("Copy usage link");
+    await page.getByLabel("Allow purchases").check();
+    await press("Create and copy");
     const [hosted] = await Promise.all([
       page.context().waitForEvent("page"),
       dialog.getByRole("link", { name: "Open page" }).click(),

@@ -44,6 +44,7 @@ async function copy(text: string): Promise<boolean> {
 /** Creates a link to the customer's hosted page. */
 export function UsageLink({ accountId, canBuy }: { accountId: string; canBuy: boolean }): ReactNode {
   const [link, setLink] = useState<PortalLink & Permissions & { isCopied: boolean }>();
+  const [isChoosing, setIsChoosing] = useState(false);
   const [isBusy, setIsBusy] = useState(false);
   const [allowPurchases, setAllowPurchases] = useState(false);
   const [allowBilling, setAllowBilling] = useState(false);
@@ -58,30 +59,38 @@ export function UsageLink({ accountId, canBuy }: { accountId: string; canBuy: bo
       toast.failed("Could not create the link", (error as Error).message);
     } finally {
       setIsBusy(false);
+      setIsChoosing(false);
     }
   }
 
   return (
     <>
-      <div className="flex flex-wrap items-center gap-3">
-        {canBuy && (
-          <CheckField
-            label="Allow purchases"
-            checked={allowPurchases}
-            onChange={({ target }) => setAllowPurchases(target.checked)}
-          />
-        )}
-        {canBuy && (
-          <CheckField
-            label="Allow billing"
-            checked={allowBilling}
-            onChange={({ target }) => setAllowBilling(target.checked)}
-          />
-        )}
-        <Button isBusy={isBusy} onClick={() => void onCopy()}>
-          Copy usage link
-        </Button>
-      </div>
+      <Button isBusy={isBusy && !isChoosing} onClick={() => (canBuy ? setIsChoosing(true) : void onCopy())}>
+        Copy usage link
+      </Button>
+      <Dialog
+        isOpen={isChoosing}
+        onClose={() => setIsChoosing(false)}
+        title="Copy usage link"
+        description="The link shows this customer's usage and statements for 24 hours."
+      >
+        <CheckField
+          label="Allow purchases of upgrades and top-ups"
+          checked={allowPurchases}
+          onChange={({ target }) => setAllowPurchases(target.checked)}
+        />
+        <CheckField
+          label="Allow billing: invoices, payment method and cancellation"
+          checked={allowBilling}
+          onChange={({ target }) => setAllowBilling(target.checked)}
+        />
+        <DialogActions>
+          <Button onClick={() => setIsChoosing(false)}>Cancel</Button>
+          <Button look="primary" isBusy={isBusy} onClick={() => void onCopy()}>
+            Create and copy
+          </Button>
+        </DialogActions>
+      </Dialog>
       {shown !== undefined && (
         <Dialog
           isOpen={link !== undefined}
