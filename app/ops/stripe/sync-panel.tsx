@@ -38,7 +38,11 @@ const COLUMNS: readonly Column<Check>[] = [
   {
     name: "Detail",
     isWide: true,
-    cell: (check) => check["detail"],
+    // The doctor words a skipped check to follow "skipped, ".
+    cell: (check) =>
+      check["detail"]
+        ?.replace(/^because (of )?/, "")
+        .replace(/^[a-z](?=[a-z]*[ ,])/, (letter) => letter.toUpperCase()),
   },
 ];
 
