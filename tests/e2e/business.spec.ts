@@ -82,6 +82,7 @@ test("an operator prices a plan, adds a customer, finds it blocked and unblocks 
     /painter97 of 100 imagesNear limit/,
   ]);
   await expect(rowsOf(page, "Recent refusals")).toContainText(/Acme Rockets.*Exceeds the limit/);
+  await expect(region("Needs attention")).toContainText("1 customer blocked");
   await check("the overview");
 
   await region("Top customers").getByRole("link", { name: "Acme Rockets" }).click();
