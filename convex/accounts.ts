@@ -48,6 +48,7 @@ export const create = operatorMutation({
     jobsPerMinute: v.optional(v.number()),
     cycleAnchor: v.optional(v.string()),
     muteWebhooks: v.optional(v.boolean()),
+    isLoadTest: v.optional(v.boolean()),
   },
   returns: v.object({ account: accountValidator }),
   handler: async (ctx, args) => {
@@ -66,6 +67,7 @@ export const create = operatorMutation({
       jobsPerMinute,
       limitUnits: args.limitUnits,
       muteWebhooks: args.muteWebhooks,
+      isLoadTest: args.isLoadTest,
       nowMs,
     });
     const details = { name: args.name, jobsPerMinute, limitUnits: args.limitUnits ?? null };

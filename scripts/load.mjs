@@ -145,7 +145,7 @@ async function openConnections(client, token, count) {
  * @returns {Promise<string>} an API key of the new account
  */
 async function createAccount(client, operatorKey, name, limitUnits, jobsPerMinute) {
-  const body = { name, limitUnits, jobsPerMinute, muteWebhooks: true };
+  const body = { name, limitUnits, jobsPerMinute, muteWebhooks: true, isLoadTest: true };
   const { account } = await mustCall(client, { method: "POST", path: "/accounts", token: operatorKey, body });
   const keys = `/accounts/${account.id}/keys`;
   const { secret } = await mustCall(client, {

@@ -112,6 +112,8 @@ export const operationTables = {
     ),
     /** A test account, whose events are sent to no webhook endpoint. */
     muteWebhooks: v.optional(v.boolean()),
+    /** Left out of the dashboard's customer list and business figures. */
+    isLoadTest: v.optional(v.boolean()),
     /** The owner: a Kinde user id or organization code (lib/kinde/owner.ts). Unique. */
     kindeUserId: v.union(v.string(), v.null()),
     /** The billing customer of that user, once the provider told it. Unique among the accounts that have one. */

@@ -5663,6 +5663,10 @@ export interface Operations {
       limitUnits?: number | null;
       jobsPerMinute?: number;
       /**
+       * Leaves the account out of the dashboard's customer list, monthly statements and business figures. It cannot be changed
+       */
+      isLoadTest?: boolean;
+      /**
        * Send none of the account's events to webhook endpoints. For test accounts
        */
       muteWebhooks?: boolean;

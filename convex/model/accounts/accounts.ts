@@ -25,6 +25,7 @@ export async function insertAccount(
     anchorMs: number | null;
     jobsPerMinute: number;
     muteWebhooks?: boolean;
+    isLoadTest?: boolean;
     /** Undefined: none is set. Null: unlimited. */
     limitUnits: number | null | undefined;
     nowMs: number;
@@ -40,6 +41,7 @@ export async function insertAccount(
     kindeUserId: fields.kindeUserId ?? null,
     customerId: fields.customerId ?? null,
     muteWebhooks: fields.muteWebhooks,
+    isLoadTest: fields.isLoadTest,
     mergedIntoAccountId: null,
     cycleAnchorMs: anchorMs ?? nowMs,
     cycleAnchorSource: anchorMs === null ? "creation" : "operator",

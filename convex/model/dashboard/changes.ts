@@ -11,7 +11,7 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { cursorsValidator } from "../../tables/business";
 import { SETTLED_AGE_MS } from "../ledger/entrySums";
-import { indexCustomer, markChanged } from "../records/customerIndex";
+import { indexCustomer, isCustomer, markChanged } from "../records/customerIndex";
 
 /**
  * Finds changed customers by following rows that are written anyway, so the gate does no work for the rollup. A cursor
@@ -135,12 +135,12 @@ function accountsOf(rows: readonly Doc<Source>[]): Changes["accounts"] {
   return [...cyclesOf].map(([id, cycles]) => ({ id, cycles: [...cycles] }));
 }
 
-/** Without those of labs, and without write-offs and carry-overs, which change a bill but are not usage. */
+/** Without those of labs and load tests, and without write-offs and carry-overs, which change a bill but are not usage. */
 async function customersEntries(ctx: Reader, entries: Doc<"entries">[]): Promise<Doc<"entries">[]> {
   const customers = new Set<Id<"accounts">>();
   for (const accountId of new Set(entries.map((entry) => entry.accountId))) {
     const account = await ctx.db.get(accountId);
-    if (account !== null && account.source !== "lab") customers.add(accountId);
+    if (account !== null && isCustomer(account)) customers.add(accountId);
   }
   return entries.filter(
     ({ accountId, origin }) =>

@@ -14,7 +14,7 @@ import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { accountName } from "../records/displayNames";
 import { customerRowValidator, sortedRollups, viewRows } from "./customerList";
-import { findRollupState } from "../records/customerIndex";
+import { findRollupState, isCustomer } from "../records/customerIndex";
 
 /** The overview reads a fixed number of rows however many customers there are, and never the clock. */
 
@@ -83,7 +83,7 @@ export async function readRecentRefusals(ctx: Reader): Promise<RecentRefusal[]> 
     const { _id: id, accountId, requestedUnits, refusal, atMs } = row;
     const account = seen.has(accountId) ? null : await ctx.db.get(accountId);
     seen.add(accountId);
-    if (account !== null && account.source !== "lab" && account.deletedAtMs === null)
+    if (account !== null && isCustomer(account) && account.deletedAtMs === null)
       found.push({
         id,
         account: { id: accountId, name: accountName(account) },

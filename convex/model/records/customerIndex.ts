@@ -26,10 +26,15 @@ function planKeyOf(account: Doc<"accounts">): string | null {
   return account.planSetBy === null ? null : account.planKey;
 }
 
+/** The accounts of labs and load tests stay out of the customer list and the business figures. */
+export function isCustomer({ source, isLoadTest }: Doc<"accounts">): boolean {
+  return source !== "lab" && isLoadTest !== true;
+}
+
 /** Call it after creating an account, or changing its name, email, external id, plan or state. */
 export async function indexCustomer(ctx: MutationCtx, accountId: Id<"accounts">): Promise<void> {
   const account = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
-  if (account.source === "lab") return;
+  if (!isCustomer(account)) return;
   const closed = closedStatusOf(account);
   await replaceTerms(ctx, accountId, closed === null ? searchTermsOf(account) : []);
   const row = await findRollup(ctx, accountId);
@@ -66,7 +71,7 @@ async function replaceTerms(ctx: MutationCtx, accountId: Id<"accounts">, terms: 
   for (const term of missing) await ctx.db.insert("customerTerms", { accountId, term });
 }
 
-/** `cycles` have new entries. An account without a row is a lab's, or one that the first sweep has yet to reach. */
+/** `cycles` have new entries. An account without a row is no customer, or one that the first sweep has yet to reach. */
 export async function markChanged(
   ctx: MutationCtx,
   accountId: Id<"accounts">,

@@ -228,6 +228,12 @@ export const accountBody = z.strictObject({
     .nullable()
     .optional(),
   jobsPerMinute: z.number().int().min(0).max(JOBS_PER_MINUTE_MAX).optional(),
+  isLoadTest: z
+    .boolean()
+    .optional()
+    .describe(
+      "Leaves the account out of the dashboard's customer list, monthly statements and business figures. It cannot be changed",
+    ),
   muteWebhooks: z
     .boolean()
     .optional()

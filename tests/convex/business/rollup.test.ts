@@ -215,6 +215,22 @@ test("lab runs are not customers", async () => {
   expect(await query("screensOverview:refusals")).toEqual([]);
 });
 
+test.each([
+  [true, 0],
+  [false, 1],
+])("an account with isLoadTest %s adds %i to the business figures", async (isLoadTest, count) => {
+  const { operator, ownKey, overview, query, list } = await open();
+  const { account } = await operator("POST /accounts", { name: "Load", limitUnits: 10, isLoadTest });
+  const own = await ownKey({ accountId: account.id });
+  await own("POST /usage/events", { events: [{ key: "all", units: 10 }] });
+  await own("POST /jobs", { key: "refused", units: 1 });
+  const { counts, days, top, blocked } = await overview();
+  expect(Number(counts.at_limit ?? 0)).toBe(count);
+  for (const rows of [days, top, blocked, await query("screensOverview:refusals")])
+    expect(rows).toHaveLength(count);
+  expect((await list()).customers).toHaveLength(1 + count);
+});
+
 test("a customer with damaged counters keeps its figures, is reported and does not stop the others", async () => {
   const { backend, use, customer, service, overview } = await open();
   await use(100);
