@@ -26,6 +26,8 @@ test("saving a plan that was not edited changes none of its fields", () => {
   const plan: LocalPlan & Record<FieldName, unknown> = {
     key: "team",
     name: "Team",
+    description: "For teams",
+    order: 0,
     currency: "USD",
     fee: { amount: "19.00", perSeat: true },
     limits: { tokens: null, emails: 0, constructor: 5 },
@@ -199,4 +201,9 @@ test("tiers of tokens are shown per million and saved unchanged", () => {
   const draft = draftOf(plan, FEATURES);
   expect(draft.features[0]?.tiers.map(({ price }) => price)).toEqual(["3", "1.125"]);
   expect(readDraft(draft, plan, []).plan.prices).toEqual(prices);
+});
+
+test("an empty description or order is cleared, and an order is a whole number", () => {
+  expect(read({ description: " " }).plan).toMatchObject({ description: null, order: null });
+  expect(Object.keys(read({ order: "-1" }).errors)).toEqual(["order"]);
 });

@@ -39,6 +39,8 @@ export type CapDraft = Omit<Cap, "units" | "by"> & { readonly units: string; rea
 export interface Draft {
   readonly key: string;
   readonly name: string;
+  readonly description: string;
+  readonly order: string;
   readonly currency: string;
   readonly fee: string;
   readonly isPerSeat: boolean;
@@ -67,6 +69,8 @@ export function draftOf(plan: LocalPlan, features: readonly Feature[]): Draft {
   return {
     key: plan.key,
     name: plan.name,
+    description: plan.description ?? "",
+    order: text(plan.order),
     currency: plan.currency ?? "",
     fee: plan.fee?.amount ?? "",
     isPerSeat: plan.fee?.perSeat ?? false,

@@ -170,6 +170,20 @@ function PlanForm(props: {
                 onChange={({ target }) => setDraft({ ...draft, prorateIncluded: target.checked })}
               />
             </div>
+            <TextField
+              label="Description"
+              maxLength={500}
+              placeholder="None"
+              hint="Shown to buyers."
+              {...bindText(part, "description")}
+            />
+            <TextField
+              label="Order"
+              inputMode="numeric"
+              placeholder="By fee"
+              hint="Offers list the lowest number first."
+              {...bindText(part, "order")}
+            />
           </div>
         </Panel>
         {itemsOf(partOf(part, "features"))

@@ -105,6 +105,8 @@ export function readDraft(
   // A new plan field does not compile until it is read here.
   const plan: PlanChange & Record<FieldName, unknown> = {
     ...named,
+    description: draft.description.trim() || null,
+    order: fields.units("order", draft.order) ?? null,
     currency,
     fee:
       amount === undefined
