@@ -1,15 +1,10 @@
 import type { ReactNode } from "react";
-import { unitAfter } from "../../lib/shared/unit-text.ts";
+import { unitAfter, unitName } from "../../lib/shared/unit-text.ts";
 import { formatUnits } from "./format.ts";
 import { freeFigure, limitFigure } from "./limit-text.ts";
 import { MeterMark, usedLook } from "./meter-bar.tsx";
 import { Figure, Figures } from "./panel.tsx";
 import { type FeatureUsage, isUsedUp, totalsOf } from "./usage-totals.ts";
-
-/** A feature's name as the unit after a number: "Tokens" becomes "tokens", and "API calls" stays as it is. */
-export function unitName(featureName: string): string {
-  return /^\p{Lu}\P{Lu}+$/u.test(featureName) ? featureName.toLowerCase() : featureName;
-}
 
 /** Used, held and available units of a cycle, with grants. `heldNote` shows while something is held. */
 export function UsageFigures(props: {

@@ -22,3 +22,8 @@ export function unitAfter(count: number | null, plural: string): string {
 export function formatAmount(count: number, plural: string): string {
   return `${count.toLocaleString("en-US")} ${unitAfter(count, plural)}`;
 }
+
+/** A feature's name as the unit after a number: "Tokens" becomes "tokens", and "API calls" stays as it is. */
+export function unitName(featureName: string): string {
+  return /^\p{Lu}\P{Lu}+$/u.test(featureName) ? featureName.toLowerCase() : featureName;
+}

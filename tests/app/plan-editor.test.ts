@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { renamed } from "../../app/ops/product/key-errors.ts";
 import { type Draft, draftOf, type FeatureDraft, NEW_PLAN } from "../../app/ops/product/plan/draft.ts";
-import { previewOf } from "../../app/ops/product/plan/preview.ts";
 import { readDraft } from "../../app/ops/product/plan/read-draft.ts";
 import type { LocalPlan } from "../../convex/model/catalog/plans.ts";
+import { previewOf } from "../../lib/business/price-sentence.ts";
 import type { FieldName } from "../../lib/pricing/fields.ts";
 
 const FEATURES = ["tokens", "emails", "constructor"].map((key) => ({ key, name: key }));

@@ -3,6 +3,7 @@
 import { useQuery } from "convex/react";
 import type { ReactNode } from "react";
 import { api } from "../../../convex/_generated/api";
+import { capText } from "../../../lib/business/price-sentence.ts";
 import { Badge } from "../../components/badge.tsx";
 import { Button } from "../../components/button.tsx";
 import { Dialog } from "../../components/dialog.tsx";
@@ -11,7 +12,7 @@ import { refusalMessage } from "../../components/form-dialog.tsx";
 import { toast } from "../../components/toast.tsx";
 import { useKept } from "../../components/use-kept.ts";
 import { useSending } from "../../components/use-sending.ts";
-import { allowanceTexts, capText, includedTexts, limitTexts, priceTexts } from "../product/plan-terms.tsx";
+import { allowanceTexts, includedTexts, limitTexts, priceTexts } from "../product/plan-terms.tsx";
 import { useUnitName } from "./customer-cells.tsx";
 import { usePlanChange } from "./use-plan-change.tsx";
 

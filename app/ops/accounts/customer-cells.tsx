@@ -8,12 +8,11 @@ import { formatMoney, formatTotal } from "../../../lib/billing/money.ts";
 import { type CustomerStatus, type Gauge, shareOf } from "../../../lib/business/limit-status.ts";
 import { type Amounts, largestFirst } from "../../../lib/business/totals.ts";
 import { describeCap } from "../../../lib/gate/refusal-text.ts";
-import { formatAmount, unitAfter } from "../../../lib/shared/unit-text.ts";
+import { formatAmount, unitAfter, unitName } from "../../../lib/shared/unit-text.ts";
 import { planName } from "../../app/plan/plans.ts";
 import { Badge, type Tone } from "../../components/badge.tsx";
 import { formatUnits } from "../../components/format.ts";
 import { MeterBar, usedLook } from "../../components/meter-bar.tsx";
-import { unitName } from "../../components/usage-figures.tsx";
 import { useAllFeatures } from "../../components/use-features.ts";
 import { OwnerLink } from "../owner-link.tsx";
 

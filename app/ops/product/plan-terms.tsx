@@ -3,8 +3,7 @@ import type { LocalPlan } from "../../../convex/model/catalog/plans.ts";
 import { formatMoney } from "../../../lib/billing/money.ts";
 import type { PriceRule } from "../../../lib/billing/prices.ts";
 import { quotedPrice } from "../../../lib/business/price-per.ts";
-import { hoursOf } from "../../../lib/gate/caps.ts";
-import type { Cap } from "../../../lib/gate/types.ts";
+import { capText } from "../../../lib/business/price-sentence.ts";
 import { isProrated } from "../../../lib/pricing/allowance.ts";
 import { ownValue } from "../../../lib/shared/own-value.ts";
 import { formatAmount, unitAfter } from "../../../lib/shared/unit-text.ts";
@@ -62,14 +61,6 @@ export function priceText(rule: PriceRule, currency: string, units: string): str
   const { price, per } = quotedPrice(rule);
   const money = formatMoney(price, currency);
   return per === "unit" ? `${money} each for ${units}` : `${money} per ${per} ${units}`;
-}
-
-/** Such as "300 tokens per member per day". */
-export function capText({ feature, units, per, by, overrides = [] }: Cap, unitName: UnitName): string {
-  const hours = hoursOf(per);
-  const scope = by === undefined ? "" : ` per ${by}`;
-  const exceptions = overrides.length > 0 ? `, with ${countOf(overrides.length, "exception")}` : "";
-  return `${formatAmount(units, unitName(feature))}${scope} per ${hours === null ? per : countOf(hours, "hour")}${exceptions}`;
 }
 
 function lines(texts: readonly string[]): ReactNode {

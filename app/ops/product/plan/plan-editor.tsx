@@ -7,6 +7,7 @@ import { type FormEvent, type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
 import type { LocalPlan, SavedPlan } from "../../../../convex/model/catalog/plans.ts";
 import { type Feature, FEATURE_CLICKS } from "../../../../lib/billing/features.ts";
+import { previewOf } from "../../../../lib/business/price-sentence.ts";
 import { BackLink } from "../../../components/back-link.tsx";
 import { Button, ButtonLink } from "../../../components/button.tsx";
 import { CheckField, FormError, SelectField, TextField } from "../../../components/field.tsx";
@@ -23,7 +24,6 @@ import { bindCheck, bindText, FIELD_GRID, itemsOf, partOf } from "./bind.ts";
 import { draftOf, NEW_PLAN } from "./draft.ts";
 import { FeatureSection } from "./feature-section.tsx";
 import { FeeCorrectionDialog, FeeRiseDialog, useCanCorrectFee } from "./fee-changes.tsx";
-import { previewOf } from "./preview.ts";
 import { type PlanChange, readDraft } from "./read-draft.ts";
 
 const PLANS_PATH = "/ops/product";

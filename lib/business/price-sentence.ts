@@ -1,22 +1,38 @@
-import { formatMoney, isCurrency } from "../../../../lib/billing/money.ts";
-import type { PriceRule } from "../../../../lib/billing/prices.ts";
-import { quotedPrice } from "../../../../lib/business/price-per.ts";
-import { ownValue } from "../../../../lib/shared/own-value.ts";
-import { unitAfter } from "../../../../lib/shared/unit-text.ts";
-import { countOf, formatUnits } from "../../../components/format.ts";
-import { capText } from "../plan-terms.tsx";
-import type { PlanChange } from "./read-draft.ts";
+import { formatMoney, isCurrency } from "../billing/money.ts";
+import type { PriceRule } from "../billing/prices.ts";
+import { hoursOf } from "../gate/caps.ts";
+import type { Cap } from "../gate/types.ts";
+import type { Fee } from "../pricing/fields.ts";
+import { ownValue } from "../shared/own-value.ts";
+import { formatAmount, unitAfter } from "../shared/unit-text.ts";
+import { quotedPrice } from "./price-per.ts";
+
+export type UnitName = (feature: string) => string;
+type Units = Readonly<Record<string, number>> | null;
+
+/** A stored plan, or the editor's draft of one. */
+export interface PlanTerms {
+  readonly currency?: string;
+  readonly fee?: Fee | null;
+  readonly limits: Readonly<Record<string, number | null>>;
+  readonly prices?: Readonly<Record<string, PriceRule>>;
+  readonly included?: Units;
+  readonly includedPerSeat?: Units;
+  readonly maxOverage?: Units;
+  readonly rollover?: Units;
+  readonly caps?: readonly Cap[] | null;
+}
 
 /** "1M" for a round number, and every digit otherwise. */
 function shortUnits(units: number): string {
   const isRound = units >= 10_000 && Number(units.toPrecision(3)) === units;
   return isRound
     ? units.toLocaleString("en-US", { notation: "compact", maximumSignificantDigits: 3 })
-    : formatUnits(units);
+    : units.toLocaleString("en-US");
 }
 
 /** A plan as a pricing page would say it: "$20 a month, 1M tokens included, then $3 per million." */
-export function previewOf(plan: PlanChange, unitName: (feature: string) => string): string {
+export function previewOf(plan: PlanTerms, unitName: UnitName): string {
   const { fee, limits, currency = "" } = plan;
   const money = (amount: string): string =>
     isCurrency(currency) ? formatMoney(amount, currency).replace(/\.0+$/, "") : amount;
@@ -46,7 +62,7 @@ export function previewOf(plan: PlanChange, unitName: (feature: string) => strin
     const charge =
       rule !== undefined && `${included === "" ? `${name} at` : "then"} ${ruleText(rule, money)}`;
     if (included === "") return [charge, upTo].filter(Boolean).join(", ");
-    const rollover = cycles ? ` (unused ones roll over for ${countOf(cycles, "cycle")})` : "";
+    const rollover = cycles ? ` (unused ones roll over for ${formatAmount(cycles, "cycles")})` : "";
     const beyond =
       overage === 0 ? ["no overage"] : [charge, overage && `at most ${shortUnits(overage)} more`];
     return [`${included} included${rollover}`, ...beyond, upTo].filter(Boolean).join(", ");
@@ -67,4 +83,12 @@ function ruleText(rule: PriceRule, money: (amount: string) => string): string {
       `${ruleText(price, money)} ${upTo === null ? "beyond" : `up to ${shortUnits(upTo)}`}`,
   );
   return `${tiers.join(" and ")}${rule.mode === "volume" ? " (the tier reached prices every unit)" : ""}`;
+}
+
+/** Such as "300 tokens per member per day". */
+export function capText({ feature, units, per, by, overrides = [] }: Cap, unitName: UnitName): string {
+  const hours = hoursOf(per);
+  const scope = by === undefined ? "" : ` per ${by}`;
+  const exceptions = overrides.length > 0 ? `, with ${formatAmount(overrides.length, "exceptions")}` : "";
+  return `${formatAmount(units, unitName(feature))}${scope} per ${hours === null ? per : formatAmount(hours, "hours")}${exceptions}`;
 }
