@@ -1,6 +1,7 @@
 import { refusalText } from "../../gate/refusal-text.ts";
 import { unreachable } from "../../shared/assert.ts";
 import type { z } from "zod";
+import { formatAmount } from "../../shared/unit-text.ts";
 import type { PlainResponse } from "../http/messages.ts";
 import { refusalCounts } from "../observability/request-counts.ts";
 import { problemResponse } from "./answers.ts";
@@ -25,24 +26,34 @@ export function refusalResponse(refused: Refusal): PlainResponse {
   });
 }
 
+/** A request that omits its feature gets the default one, so the message says which was checked. */
+const featureOf = ({ feature }: { feature?: string }): string =>
+  feature === undefined ? "this feature" : `the feature "${feature}"`;
+
+const requestOf = (refused: { feature?: string; requestedUnits: number }): string =>
+  `${formatAmount(refused.requestedUnits, "units")} of ${featureOf(refused)}`;
+
 export function refusalDetail(refused: Refusal): string {
   if ("freeUnits" in refused && (refused.cap !== undefined || refused.prepaidUnits !== undefined))
     return refusalText(refused, String).detail;
   switch (refused.code) {
     case "limit_reached":
       return (
-        `The request for ${refused.requestedUnits} units exceeds the remaining quota: ` +
+        `The request for ${requestOf(refused)} exceeds the remaining quota: ` +
         `${refused.usedUnits} used and ${refused.heldUnits} held of ${refused.limitUnits}.`
       );
     case "held_by_running_jobs":
       return (
-        `The request for ${refused.requestedUnits} units can succeed once running jobs ` +
+        `The request for ${requestOf(refused)} can succeed once running jobs ` +
         `release part of the ${refused.heldUnits} units they hold.`
       );
     case "limit_unknown":
       return "The account's limit could not be fetched, and no recent value is cached. Try again later.";
     case "no_plan":
-      return "This customer has no plan and no limit for this feature.";
+      return (
+        `This customer has no plan and no limit for ${featureOf(refused)}. ` +
+        "Pass `plan` when you create a customer, or set it with PUT /customers/{externalId}."
+      );
     case "rate_limited":
       return refused.limitPerMinute === 0
         ? "An operator has paused new jobs for this account."
