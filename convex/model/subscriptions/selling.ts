@@ -72,14 +72,15 @@ export async function checkOut(
     settings: buyer.settings,
     customer: customer.stripeCustomerId ?? (await newCustomer(ctx, stripe, buyer)),
   };
-  return items === null
-    ? await sellPack(stripe, checkout, must(pack, "a Checkout Session needs a plan or a pack"))
-    : await sellPlan(
-        stripe,
-        checkout,
-        items,
-        request.firstTrialOnly && buyer.hadTrial ? undefined : request.trialDays,
-      );
+  if (items === null)
+    return await sellPack(stripe, checkout, must(pack, "a Checkout Session needs a plan or a pack"));
+  const trialDays = request.firstTrialOnly && buyer.hadTrial ? undefined : request.trialDays;
+  const session = await sellPlan(stripe, checkout, items, trialDays);
+  // An earlier session could still be paid between the first read and its expiry.
+  const after = await refreshed(ctx, stripe, buyer, request);
+  if (after.customer.subscription === undefined && after.dormantIds.length === 0) return session;
+  await checked(stripe.checkout.sessions.expire(session.id));
+  return refuse("customer_conflict", "This customer has just subscribed in an earlier Checkout Session");
 }
 
 async function newCustomer(
