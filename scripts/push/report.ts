@@ -15,6 +15,7 @@ export function reportOf({ dryRun, changes, unlisted, warnings }: PushResult, ur
       ({ plan, message }) =>
         `Warning: plan ${plan}: ${message.replace('"correctFee": true', `--correct-fee ${plan}`)}.`,
     ),
+    changes.flatMap(({ type, key, warning }) => (warning ? `Warning: ${type} ${key}: ${warning}.` : [])),
     [
       dryRun
         ? `Dry run on ${url}: ${created} to create, ${updated} to update, ${unchanged} unchanged. Nothing was saved.`

@@ -3,12 +3,14 @@ import { BUILT_IN_FEATURES } from "../../../lib/billing/features";
 import { modelValidator } from "../../../lib/gateway/model";
 import type { ContractError } from "../../../lib/shared/errors";
 import { isSameValue } from "../../../lib/shared/same-value";
+import { packValidator } from "../../../lib/stripe/purchases";
 import { internal } from "../../_generated/api";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
 import { rollBack, rolledBack } from "../../lib/dryRun";
 import { refuse } from "../../lib/functions";
 import { lastRowBefore, planSubject } from "../catalog/history";
 import { allModels, saveModel, viewModel } from "../catalog/models";
+import { listPacks, packArgs, savePack } from "../catalog/packs";
 import { CUSTOMERS_READ_MAX, CYCLE_MS_MAX } from "../catalog/pendingEdits";
 import { previewEdit } from "../catalog/planPreview";
 import {
@@ -21,7 +23,7 @@ import {
 } from "../catalog/plans";
 import { configuredFeatures, configuredValidator, configureFeature, featureArgs } from "../stripe/features";
 
-/** Saves features, models and plans in one transaction. A dry run does the same and rolls it back. */
+/** Saves features, models, plans and packs in one transaction. A dry run does the same and rolls it back. */
 
 /** More than the largest plan or model needs, so that a push is refused before Convex's own limit ends it. */
 const RESERVE = { databaseQueries: 800, documentsRead: 4_000, bytesRead: 4 * 1024 * 1024 } as const;
@@ -30,6 +32,7 @@ export const priceListArgs = {
   features: v.array(v.object(featureArgs)),
   models: v.array(modelValidator),
   plans: v.array(v.object(planArgs).omit("dryRun")),
+  packs: v.optional(v.array(v.object(packArgs))),
 };
 type PriceList = ObjectType<typeof priceListArgs>;
 
@@ -50,7 +53,8 @@ export const pushedValidator = v.object({
       hasPendingEdit: v.boolean(),
     }),
   ),
-  unlisted: v.object({ features: keys, models: keys, plans: keys }),
+  packs: v.array(edit(packValidator)),
+  unlisted: v.object({ features: keys, models: keys, plans: keys, packs: keys }),
 });
 export type Pushed = Infer<typeof pushedValidator>;
 
@@ -63,7 +67,8 @@ export async function pushPriceList(
   const features = new Map((await configuredFeatures(ctx)).map((each) => [each.key, each]));
   const models = new Map((await allModels(ctx)).map((row) => [row.name, viewModel(row)]));
   const plans = new Map((await listPlans(ctx)).map((each) => [each.key, each]));
-  const pushed: Omit<Pushed, "unlisted"> = { features: [], models: [], plans: [] };
+  const packs = new Map((await listPacks(ctx)).map((each) => [each.key, each]));
+  const pushed: Omit<Pushed, "unlisted"> = { features: [], models: [], plans: [], packs: [] };
 
   // Models refer to features, and plans to both.
   for (const change of list.features) {
@@ -91,8 +96,21 @@ export async function pushPriceList(
     pushed.plans.push({ before: plans.get(plan.key), after: plan, warnings, freeBefore, hasPendingEdit });
     plans.delete(plan.key);
   }
+  for (const change of list.packs ?? []) {
+    const after = await saveItem(ctx, `packs.${change.key}`, () => savePack(ctx, change, actor, nowMs));
+    pushed.packs.push({ before: packs.get(change.key), after });
+    packs.delete(change.key);
+  }
   const added = [...features.keys()].filter((key) => !BUILT_IN_FEATURES.some((each) => each.key === key));
-  return { ...pushed, unlisted: { features: added, models: [...models.keys()], plans: [...plans.keys()] } };
+  return {
+    ...pushed,
+    unlisted: {
+      features: added,
+      models: [...models.keys()],
+      plans: [...plans.keys()],
+      packs: [...packs.keys()],
+    },
+  };
 }
 
 /** Adds the item's path to a refusal. */

@@ -2,6 +2,7 @@ import { z } from "zod";
 import { FEATURES_MAX } from "../../billing/features.ts";
 import { toScaled } from "../../billing/money.ts";
 import type { Model } from "../../gateway/model.ts";
+import { packError } from "../../stripe/limits.ts";
 import { type Answered, convexApi } from "../backend/convex-functions.ts";
 import { ApiProblem, jsonResponse } from "./answers.ts";
 import { planBody, savedPlan } from "./catalog-routes.ts";
@@ -11,11 +12,13 @@ import { modelBody, readModel } from "./model-routes.ts";
 import { withCapOverrides } from "./pricing-schemas.ts";
 import { catalogKey } from "./request-schemas.ts";
 import { type Route, route } from "./route.ts";
+import { packBody } from "./stripe-catalog-routes.ts";
 import { invalidField } from "./validate.ts";
 
 /** With these, an ordinary list fits in one Convex transaction. The mutation refuses one that still does not. */
 const PLANS_PER_PUSH_MAX = 50;
 const MODELS_PER_PUSH_MAX = 100;
+const PACKS_PER_PUSH_MAX = 50;
 const BYTES_MAX = 256 * 1024;
 
 function section<Item extends z.ZodType>(key: z.ZodString, item: Item, countMax: number, what: string) {
@@ -33,6 +36,7 @@ const priceListBody = z.strictObject({
   features: section(catalogKey, z.strictObject(featureBody.shape), FEATURES_MAX, "features by key"),
   plans: section(catalogKey, listedPlan, PLANS_PER_PUSH_MAX, "plans by key"),
   models: section(z.string(), modelBody.omit({ name: true }), MODELS_PER_PUSH_MAX, "models by name"),
+  packs: section(catalogKey, z.strictObject(packBody.shape), PACKS_PER_PUSH_MAX, "packs by key"),
   effective: planBody.shape.effective,
   correctFee: z
     .union([z.array(catalogKey), z.boolean()], "Must be a list of plan keys, or true for every listed plan")
@@ -47,13 +51,14 @@ const pushResult = z.object({
   changes: z
     .array(
       z.object({
-        type: z.enum(["feature", "model", "plan"]),
+        type: z.enum(["feature", "model", "plan", "pack"]),
         key: z.string(),
         action: z.enum(["create", "update", "none"]),
         preview: savedPlan.schema.shape.preview.describe(
           "Present in a dry run, for a plan whose fee changes",
         ),
         correctsFee: z.literal(true).optional().describe("Present for a plan that correctFee names"),
+        warning: z.string().optional().describe("Present for a pack that Stripe cannot sell"),
         fields: z.array(
           z.object({
             path: keys.readonly().describe('The names that lead to the field, such as ["prices", "images"]'),
@@ -68,7 +73,7 @@ const pushResult = z.object({
     )
     .describe("One for each item of the request"),
   unlisted: z
-    .object({ features: keys, models: keys, plans: keys })
+    .object({ features: keys, models: keys, plans: keys, packs: keys })
     .describe("What exists but is not in the request. It is left unchanged"),
   warnings: z
     .array(savedPlan.schema.shape.warnings.element.extend({ plan: z.string() }))
@@ -90,7 +95,7 @@ export const priceListRoutes: readonly Route[] = [
     method: "PUT",
     path: "/price-list",
     operationId: "pushPriceList",
-    summary: "Save features, plans and models in one transaction",
+    summary: "Save features, plans, packs and models in one transaction",
     tag: "Features and plans",
     auth: "operator",
     body: priceListBody,
@@ -98,13 +103,13 @@ export const priceListRoutes: readonly Route[] = [
     answers: {
       200: {
         description:
-          "The differences. A field that a listed plan or model omits is cleared, and nothing is deleted",
+          "The differences. A field that a listed plan, pack or model omits is cleared, and nothing is deleted",
         schema: pushResult,
       },
     },
     repeatAdvice: "It is safe to retry.",
     async handle({
-      body: { features = {}, plans = {}, models = {}, effective, correctFee, dryRun },
+      body: { features = {}, plans = {}, packs = {}, models = {}, effective, correctFee, dryRun },
       backend,
       deps,
     }) {
@@ -124,6 +129,7 @@ export const priceListRoutes: readonly Route[] = [
           effective,
           correctFee: corrected.includes(key),
         })),
+        packs: Object.entries(packs).map(([key, pack]) => ({ ...pack, key })),
         models: await Promise.all(
           Object.entries(models).map(([name, model]) => listedModel(name, model, deps.nowMs())),
         ),
@@ -135,6 +141,10 @@ export const priceListRoutes: readonly Route[] = [
         ...pushed.plans.map((plan) =>
           planChange(plan, effective !== "next_cycle", corrected.includes(plan.after.key)),
         ),
+        ...pushed.packs.map(({ before, after }) => ({
+          ...changeOf("pack", after.key, before, after),
+          warning: packError(after) ?? undefined,
+        })),
       ];
       const warnings = pushed.plans.flatMap(({ after, warnings: own }) =>
         own.map((each) => ({ plan: after.key, ...each })),

@@ -7,7 +7,7 @@ import { type Route, route } from "./route.ts";
 const { packs, stripeSync } = convexApi.billing;
 const TAG = "Stripe";
 
-const packBody = z.strictObject({
+export const packBody = z.strictObject({
   name: text(NAME_LENGTH_MAX).optional().describe("Shown in Checkout. Defaults to the units and the feature"),
   feature: featureField,
   units: units(1, "Prepaid units that a purchase grants"),
