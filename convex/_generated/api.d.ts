@@ -264,6 +264,7 @@ import type * as model_statements_statement from "../model/statements/statement.
 import type * as model_stripe_eventNames from "../model/stripe/eventNames.js";
 import type * as model_stripe_features from "../model/stripe/features.js";
 import type * as model_stripe_prices from "../model/stripe/prices.js";
+import type * as model_subscriptions_attach from "../model/subscriptions/attach.js";
 import type * as model_subscriptions_catchUp from "../model/subscriptions/catchUp.js";
 import type * as model_subscriptions_changes from "../model/subscriptions/changes.js";
 import type * as model_subscriptions_customer from "../model/subscriptions/customer.js";
@@ -273,6 +274,7 @@ import type * as model_subscriptions_hostedPurchase from "../model/subscriptions
 import type * as model_subscriptions_items from "../model/subscriptions/items.js";
 import type * as model_subscriptions_offers from "../model/subscriptions/offers.js";
 import type * as model_subscriptions_priceMoves from "../model/subscriptions/priceMoves.js";
+import type * as model_subscriptions_pricingPage from "../model/subscriptions/pricingPage.js";
 import type * as model_subscriptions_purchase from "../model/subscriptions/purchase.js";
 import type * as model_subscriptions_readState from "../model/subscriptions/readState.js";
 import type * as model_subscriptions_reads from "../model/subscriptions/reads.js";
@@ -610,6 +612,7 @@ declare const fullApi: ApiFromModules<{
   "model/stripe/eventNames": typeof model_stripe_eventNames;
   "model/stripe/features": typeof model_stripe_features;
   "model/stripe/prices": typeof model_stripe_prices;
+  "model/subscriptions/attach": typeof model_subscriptions_attach;
   "model/subscriptions/catchUp": typeof model_subscriptions_catchUp;
   "model/subscriptions/changes": typeof model_subscriptions_changes;
   "model/subscriptions/customer": typeof model_subscriptions_customer;
@@ -619,6 +622,7 @@ declare const fullApi: ApiFromModules<{
   "model/subscriptions/items": typeof model_subscriptions_items;
   "model/subscriptions/offers": typeof model_subscriptions_offers;
   "model/subscriptions/priceMoves": typeof model_subscriptions_priceMoves;
+  "model/subscriptions/pricingPage": typeof model_subscriptions_pricingPage;
   "model/subscriptions/purchase": typeof model_subscriptions_purchase;
   "model/subscriptions/readState": typeof model_subscriptions_readState;
   "model/subscriptions/reads": typeof model_subscriptions_reads;

@@ -1,13 +1,16 @@
 import { v } from "convex/values";
 import type { Session } from "../../lib/stripe/checkout";
 import { checked } from "../../lib/stripe/client";
-import { refuse, serviceAction } from "../lib/functions";
+import { refuse, serviceAction, serviceQuery } from "../lib/functions";
 import { customerValidator } from "../model/customers/customers";
+import { attachChoice, type Attached, attachedValidator, saleArgs } from "../model/subscriptions/attach";
 import { cancel, changedValidator, changePlan } from "../model/subscriptions/changes";
 import { moveSubscriber } from "../model/subscriptions/priceMoves";
+import { pricingPageArgs, pricingPageValidator, readPricingPage } from "../model/subscriptions/pricingPage";
 import { withStripe } from "../model/subscriptions/refresh";
 import type { Buyer } from "../model/subscriptions/requests";
 import { checkOut, loadBuyer } from "../model/subscriptions/selling";
+import { afterArgs } from "../tables/validators";
 
 /** Sells plans and packs through Stripe. Only our server calls these, after it has validated the fields. */
 
@@ -15,16 +18,7 @@ const externalId = v.string();
 const seats = v.optional(v.number());
 
 export const createSession = serviceAction({
-  args: {
-    externalId,
-    plan: v.optional(v.string()),
-    pack: v.optional(v.string()),
-    seats,
-    trialDays: v.optional(v.number()),
-    firstTrialOnly: v.optional(v.boolean()),
-    successUrl: v.string(),
-    cancelUrl: v.optional(v.string()),
-  },
+  args: saleArgs,
   returns: v.object({ id: v.string(), url: v.string() }),
   handler: async (ctx, request): Promise<Session> => {
     const buyer = await loadBuyer(ctx, request);
@@ -66,4 +60,16 @@ export const createPortalSession = serviceAction({
     );
     return { url };
   },
+});
+
+export const attach = serviceAction({
+  args: saleArgs,
+  returns: attachedValidator,
+  handler: (ctx, sale): Promise<Attached> => attachChoice(ctx, sale),
+});
+
+export const offers = serviceQuery({
+  args: { ...pricingPageArgs, ...afterArgs },
+  returns: pricingPageValidator,
+  handler: (ctx, wanted) => readPricingPage(ctx, wanted, Date.now()),
 });

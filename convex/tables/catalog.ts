@@ -10,11 +10,12 @@ import { feeLineValidator } from "../../lib/pricing/fees";
 import { storedModelValidator } from "../../lib/gateway/model";
 import {
   billedLineFields,
-  seatFields,
+  endpointDisabledValidator,
+  paymentPageValidator,
   planSaleFields,
   planShareValidator,
   purchaseResultValidator,
-  endpointDisabledValidator,
+  seatFields,
   webhookEventValidator,
 } from "./validators";
 
@@ -66,6 +67,8 @@ export const catalogTables = {
     plan: v.optional(v.string()),
     runningUntilMs: v.optional(v.number()),
     result: v.optional(purchaseResultValidator),
+    /** Written by model/subscriptions/attach.ts, which shares the lease. */
+    paymentPage: v.optional(paymentPageValidator),
     windowStartMs: v.number(),
     count: v.number(),
   }).index("by_account", ["accountId"]),

@@ -94,6 +94,9 @@ export const planSaleFields = {
   isDefault: v.optional(v.literal(true)),
 };
 
+/** Where the last attach sent the customer to pay. */
+export const paymentPageValidator = v.object({ request: v.string(), url: v.string(), atMs: v.number() });
+
 /** How a purchase on the hosted page ended. The customer pays at `url`, if there is one. */
 export const purchaseResultValidator = v.object({
   outcome: v.union(

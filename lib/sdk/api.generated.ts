@@ -2274,6 +2274,7 @@ export interface Operations {
         plan: {
           key: string;
           name: string;
+          description?: string;
           /**
            * ISO 4217 code, such as USD. Required with prices or a fee
            */
@@ -4234,6 +4235,37 @@ export interface Operations {
         };
       };
       /**
+       * At most 50 packs by key
+       */
+      packs?: {
+        [k: string]: {
+          /**
+           * Shown in Checkout. Defaults to the units and the feature
+           */
+          name?: string;
+          /**
+           * The key of a feature. Defaults to tokens
+           */
+          feature?: string;
+          /**
+           * Prepaid units that a purchase grants
+           */
+          units: number;
+          /**
+           * In the main unit of the currency
+           */
+          amount: string;
+          /**
+           * ISO 4217 code, such as USD
+           */
+          currency: string;
+          /**
+           * Counted from the payment. By default the units never expire
+           */
+          expiresAfterDays?: number;
+        };
+      };
+      /**
        * With next_cycle, each customer gets the edit at its next cycle, and a joining one at once. Defaults to now
        */
       effective?: "now" | "next_cycle";
@@ -4252,7 +4284,7 @@ export interface Operations {
        * One for each item of the request
        */
       changes: {
-        type: "feature" | "model" | "plan";
+        type: "feature" | "model" | "plan" | "pack";
         key: string;
         action: "create" | "update" | "none";
         /**
@@ -4277,6 +4309,10 @@ export interface Operations {
          * Present for a plan that correctFee names
          */
         correctsFee?: true;
+        /**
+         * Present for a pack that Stripe cannot sell
+         */
+        warning?: string;
         fields: {
           /**
            * The names that lead to the field, such as ["prices", "images"]
@@ -4307,6 +4343,7 @@ export interface Operations {
         features: string[];
         models: string[];
         plans: string[];
+        packs: string[];
       };
       /**
        * The warnings of PUT /plans/{key}, each with its plan's key
@@ -4335,7 +4372,7 @@ export interface Operations {
        */
       trialDays?: number;
       /**
-       * Ignore trialDays if the customer has had a trial
+       * Ignore trialDays if the customer has had a trial. Defaults to false
        */
       firstTrialOnly?: boolean;
       /**
@@ -4408,6 +4445,142 @@ export interface Operations {
     };
     output: {
       url: string;
+    };
+  };
+  listOffers: {
+    input: {
+      /**
+       * The customer. If it is omitted or unknown, the offers are those for a visitor
+       */
+      externalId?: string;
+      /**
+       * Keys, separated by commas. Defaults to the hosted page's plans, the default plan and the customer's own
+       */
+      plans?: string;
+      /**
+       * Keys, separated by commas. Defaults to the hosted page's packs
+       */
+      packs?: string;
+    };
+    output: {
+      plans: {
+        key: string;
+        name: string;
+        /**
+         * In English, such as "$20.00 a month"
+         */
+        price: string;
+        /**
+         * What it includes, in the sentences of the hosted page
+         */
+        terms: string;
+        /**
+         * Why the customer cannot choose it now
+         */
+        unavailable: {
+          /**
+           * One of not_for_sale, paused, payment_overdue, custom_terms, on_trial, change_scheduled
+           */
+          code: string;
+          /**
+           * Written for the buyer
+           */
+          message: string;
+        } | null;
+        description: string | null;
+        /**
+         * A free plan or a lower fee is a downgrade. Without a plan, every plan is an upgrade
+         */
+        relation: "current" | "upgrade" | "downgrade";
+        /**
+         * An ISO 8601 time, if a change to this plan is scheduled
+         */
+        startsAt: string | null;
+        seats: number;
+        currency: string | null;
+        /**
+         * The fee for all seats
+         */
+        monthlyAmount: string;
+        /**
+         * What a subscriber's upgrade charges at once, without taxes or discounts
+         */
+        estimatedCharge: string | null;
+      }[];
+      packs: {
+        key: string;
+        name: string;
+        /**
+         * In English, such as "$20.00 a month"
+         */
+        price: string;
+        /**
+         * What it includes, in the sentences of the hosted page
+         */
+        terms: string;
+        /**
+         * Why the customer cannot choose it now
+         */
+        unavailable: {
+          /**
+           * One of not_for_sale, paused, payment_overdue, custom_terms, on_trial, change_scheduled
+           */
+          code: string;
+          /**
+           * Written for the buyer
+           */
+          message: string;
+        } | null;
+        feature: string;
+        units: number;
+        amount: string;
+        currency: string;
+        expiresAfterDays?: number;
+      }[];
+    };
+  };
+  attach: {
+    input: {
+      externalId: string;
+      /**
+       * The plan to subscribe to
+       */
+      plan?: string;
+      /**
+       * For a plan with a fee per seat. Defaults to the customer's seats
+       */
+      seats?: number;
+      /**
+       * Days before the first charge
+       */
+      trialDays?: number;
+      /**
+       * Ignore trialDays if the customer has had a trial. Defaults to true
+       */
+      firstTrialOnly?: boolean;
+      /**
+       * The pack to buy
+       */
+      pack?: string;
+      /**
+       * Where the customer goes after paying
+       */
+      successUrl: string;
+      /**
+       * Where Checkout's back button leads
+       */
+      cancelUrl?: string;
+    };
+    output: {
+      /**
+       * The first two have a url. scheduled: see nextPlan. pending: Stripe applies the change later
+       */
+      outcome: "checkout" | "payment_required" | "changed" | "scheduled" | "pending" | "unchanged";
+      /**
+       * Redirect the customer here to pay
+       */
+      url: string | null;
+      customer: Customer;
     };
   };
   listInvoices: {
@@ -8043,6 +8216,8 @@ export const ROUTES = {
   updateSubscription: ["PUT", "/customers/{externalId}/subscription"],
   cancelSubscription: ["DELETE", "/customers/{externalId}/subscription"],
   createBillingPortalSession: ["POST", "/customers/{externalId}/billing-portal-sessions"],
+  listOffers: ["GET", "/offers"],
+  attach: ["POST", "/customers/{externalId}/attach"],
   listInvoices: ["GET", "/customers/{externalId}/invoices"],
   checkInvoices: ["POST", "/accounts/{accountId}/invoices/check"],
   syncPlanToStripe: ["POST", "/plans/{key}/stripe-sync"],

@@ -19,6 +19,7 @@ const unitsByFeature = v.record(v.string(), v.number());
 const offeredPlanValidator = v.object({
   key: v.string(),
   name: v.string(),
+  description: v.optional(v.string()),
   currency: v.string(),
   fee: v.optional(feeValidator),
   prices: v.optional(v.record(v.string(), priceRuleValidator)),
@@ -49,9 +50,12 @@ interface Allowance {
   readonly caps?: readonly Cap[];
 }
 
-interface Plan extends Allowance {
+export interface Plan extends Allowance {
   readonly key: string;
   readonly name: string;
+  readonly description?: string;
+  readonly order?: number;
+  readonly isDefault?: true;
   readonly currency?: string;
   readonly fee?: Fee;
   readonly prices?: Readonly<Record<string, PriceRule>>;
@@ -68,7 +72,7 @@ export interface Shopper {
   /** `limits`, `included`, `maxOverage` and `caps` are its overrides. */
   readonly customer: Allowance & {
     readonly seats: number;
-    readonly nextPlan: object | null;
+    readonly nextPlan: { readonly plan: string | null; readonly seats?: number } | null;
     readonly subscription?: {
       readonly status: string;
       readonly periodEndMs: number;
@@ -77,7 +81,7 @@ export interface Shopper {
   };
 }
 
-const feeOf = (plan: Pick<Plan, "fee"> | null, seats: number): bigint =>
+export const feeOf = (plan: Pick<Plan, "fee"> | null, seats: number): bigint =>
   toScaled(times(plan?.fee?.amount ?? "0", plan?.fee?.perSeat ? seats : 1));
 
 /** The customer's monthly fee, after `toScaled`. A subscriber can pay another fee than its plan lists today. */
@@ -88,14 +92,42 @@ export function paidFee({ currentPlan, subscriber, customer }: Shopper): bigint 
 const isPriced = (plan: Plan | null, feature: string): boolean =>
   !isZeroPrice(ownValue(plan?.prices, feature) ?? "0");
 
-const hasCurrency = ({ currentPlan, subscriber }: Shopper, currency: string): boolean =>
+export const hasCurrency = ({ currentPlan, subscriber }: Shopper, currency: string): boolean =>
   (subscriber?.currency ?? currentPlan?.currency ?? currency) === currency;
+
+/** Plans with an `order` come first, and the rest by their fee for `seats`. */
+export function inOfferOrder<Each extends Plan>(plans: readonly Each[], seats: number): Each[] {
+  const orderOf = ({ order }: Plan): number => order ?? Number.MAX_SAFE_INTEGER;
+  return plans.toSorted((a, b) => orderOf(a) - orderOf(b) || Number(feeOf(a, seats) - feeOf(b, seats)));
+}
+
+/** The plan with the customer's own caps and spending cap, which stay after a change. */
+export function shownPlan({ customer }: Shopper, plan: Plan): Omit<PlanOffer["plan"], "currency"> {
+  const { key, name, description, fee, prices, limits, included, includedPerSeat, rollover } = plan;
+  const maxOverage = customer.maxOverage ? { ...plan.maxOverage, ...customer.maxOverage } : plan.maxOverage;
+  // A cap's exceptions can name other customers' members.
+  const caps = Object.keys(limits)
+    .flatMap((feature) => effectiveCaps(feature, plan.caps, customer.caps))
+    .map(({ overrides: _overrides, ...cap }) => cap);
+  return {
+    key,
+    name,
+    description,
+    fee,
+    prices,
+    limits,
+    included,
+    includedPerSeat,
+    maxOverage,
+    rollover,
+    caps,
+  };
+}
 
 export function offerPlan(shopper: Shopper, plan: Plan): PlanOffer | null {
   const { currentPlan, customer } = shopper;
-  const { key, name, currency, fee, prices, limits, included, includedPerSeat, rollover, caps } = plan;
-  // The customer's own spending cap stays after the change.
-  const maxOverage = customer.maxOverage ? { ...plan.maxOverage, ...customer.maxOverage } : plan.maxOverage;
+  const { key, currency } = plan;
+  const shown = shownPlan(shopper, plan);
   const { seats } = customer;
   const isSubscriptionChange = customer.subscription !== undefined;
   const isSold = !isFreePlan(plan) && (plan.stripePriceIds ?? []).length > 0;
@@ -108,43 +140,35 @@ export function offerPlan(shopper: Shopper, plan: Plan): PlanOffer | null {
   if (
     Object.keys(currentPlan?.prices ?? {}).some(
       (feature) =>
-        isPriced(currentPlan, feature) &&
-        [plan, { ...plan, maxOverage }].some((terms) => hasFreeUsage(terms, feature, seats)),
+        isPriced(currentPlan, feature) && [plan, shown].some((terms) => hasFreeUsage(terms, feature, seats)),
     )
   )
     return null;
-  // The customer's own caps stay. A cap's exceptions can name other customers' members.
-  const shownCaps = Object.keys(limits)
-    .flatMap((feature) => effectiveCaps(feature, caps, customer.caps))
-    .map(({ overrides: _overrides, ...cap }) => cap);
   return {
-    plan: {
-      key,
-      name,
-      currency,
-      fee,
-      prices,
-      limits,
-      included,
-      includedPerSeat,
-      maxOverage,
-      rollover,
-      caps: shownCaps,
-    },
+    plan: { ...shown, currency },
     seats,
     monthlyAmount: fromScaled(feeOf(plan, seats)),
     isSubscriptionChange,
   };
 }
 
-function mayChangePlan({ currentPlan, customer, dormantIds, subscriber }: Shopper): boolean {
-  const { subscription, nextPlan, limits, included } = customer;
+export function hasOwnTerms({ customer: { limits, included, subscription }, subscriber }: Shopper): boolean {
   // Overrides outlast a plan change, so the plan's terms would not be the customer's.
-  if (dormantIds.length > 0 || Object.keys({ ...limits, ...included }).length > 0) return false;
+  if (Object.keys({ ...limits, ...included }).length > 0) return true;
+  // A change is priced from a known monthly fee.
+  return (
+    subscription !== undefined &&
+    subscriber !== undefined &&
+    (subscriber.fee === null || subscriber.feeMonths !== 1)
+  );
+}
+
+function mayChangePlan(shopper: Shopper): boolean {
+  const { currentPlan, customer, dormantIds } = shopper;
+  const { subscription, nextPlan } = customer;
+  if (dormantIds.length > 0 || hasOwnTerms(shopper)) return false;
   // A paid plan without a subscription is invoiced elsewhere, and would be paid twice.
   if (subscription === undefined) return currentPlan === null || isFreePlan(currentPlan);
-  // The estimate needs a known monthly fee.
-  if (subscriber !== undefined && (subscriber.fee === null || subscriber.feeMonths !== 1)) return false;
   // A change during a trial costs nothing, and any change undoes a scheduled one, even if its payment fails.
   return subscription.status === "active" && subscription.cancelAtMs === null && nextPlan === null;
 }
@@ -171,12 +195,12 @@ export function offerPack(shopper: Shopper, pack: Pack): Offer | null {
 /** What Stripe will about charge for an upgrade now, without taxes or discounts. */
 export function estimateUpgrade(
   shopper: Shopper,
-  { plan, monthlyAmount }: PlanOffer,
+  { currency, monthlyAmount }: { readonly currency: string; readonly monthlyAmount: string },
   { startMs, endMs }: { readonly startMs: number; readonly endMs: number },
   nowMs: number,
 ): string {
   const difference = fromScaled(toScaled(monthlyAmount) - paidFee(shopper));
-  return rounded(difference, plan.currency, endMs - nowMs, endMs - startMs);
+  return rounded(difference, currency, endMs - nowMs, endMs - startMs);
 }
 
 /** A digest of the terms, so that a purchase names exactly what its buyer saw. */

@@ -94,6 +94,7 @@ const ALSO: Readonly<Record<string, readonly string[]>> = {
   renewLease: ["fence"],
   putFeature: ["name"],
   createCheckoutSession: ["plan"],
+  attach: ["plan"],
   setSettings: ["overdueBlockDays"],
 };
 

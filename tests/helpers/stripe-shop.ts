@@ -111,6 +111,7 @@ export async function openStripeShop(moreEnv: Record<string, string> = {}) {
         checkout,
         get: async () => (await service(`GET ${path}`)).customer,
         put: (fields: object) => service(`PUT ${path}`, fields),
+        attach: (fields: object) => service(`POST ${path}/attach`, { successUrl, ...fields }),
         change: (fields: object) => service(`PUT ${path}/subscription`, fields),
         cancel: () => service(`DELETE ${path}/subscription`),
         /** Pays in Checkout. Nothing is delivered yet. */

@@ -4,12 +4,11 @@ import type { FunctionReturnType } from "convex/server";
 import { type ReactNode, useState } from "react";
 import type { api } from "../../../convex/_generated/api";
 import { formatMoney } from "../../../lib/billing/money.ts";
-import { blockOf, type FeatureState } from "../../../lib/business/blocks.ts";
-import { previewOf } from "../../../lib/business/price-sentence.ts";
+import { type FeatureState } from "../../../lib/business/blocks.ts";
 import { ownValue } from "../../../lib/shared/own-value.ts";
-import { formatAmount, unitName } from "../../../lib/shared/unit-text.ts";
+import { unitName } from "../../../lib/shared/unit-text.ts";
+import { packText, planText } from "../../../lib/stripe/offer-text.ts";
 import { Button } from "../../components/button.tsx";
-import { countOf } from "../../components/format.ts";
 import { Panel } from "../../components/panel.tsx";
 import { NotRead } from "./not-read.tsx";
 import { type Choice, PurchaseDialog } from "./purchase-dialog.tsx";
@@ -22,46 +21,30 @@ const AT_CHECKOUT = "You pay on the next page, at Stripe. Nothing is charged bef
 function choicesOf({ plans, packs, featureNames }: Offers, features: readonly FeatureState[]): Choice[] {
   const unitOf = (feature: string): string => unitName(ownValue(featureNames, feature) ?? feature);
   return [
-    ...plans.map(({ id, plan, seats, monthlyAmount, estimatedCharge, proratedIncluded = {} }): Choice => {
-      const money = (amount: string): string => formatMoney(amount, plan.currency);
-      const prorated = Object.entries(proratedIncluded)
-        .map(([feature, units]) => formatAmount(units, unitOf(feature)))
-        .join(" and ");
+    ...plans.map((offer): Choice => {
+      const { id, plan, estimatedCharge } = offer;
       return {
         id,
         verb: "Upgrade",
         title: `Upgrade to ${plan.name}`,
         name: plan.name,
-        price:
-          Number(monthlyAmount) === 0
-            ? "Pay as you go"
-            : `${money(monthlyAmount)} a month${plan.fee?.perSeat ? ` for ${countOf(seats, "seat")}` : ""}`,
-        terms:
-          previewOf(plan, unitOf) +
-          (prorated &&
-            ` The current cycle is prorated: it will include about ${prorated}, counting those you have used.`),
+        description: plan.description,
+        ...planText(offer, unitOf),
         payment:
           estimatedCharge === null
             ? AT_CHECKOUT
-            : `Your saved payment method is charged now: about ${money(estimatedCharge)} for the rest of this period. Taxes and discounts can change that amount. Usage is billed separately.`,
+            : `Your saved payment method is charged now: about ${formatMoney(estimatedCharge, plan.currency)} for the rest of this period. Taxes and discounts can change that amount. Usage is billed separately.`,
         confirm: estimatedCharge === null ? "Continue to payment" : "Pay and upgrade",
       };
     }),
     ...packs.map(({ id, pack }): Choice => {
       const state = features.find(({ feature }) => feature === pack.feature);
-      const block = state === undefined ? null : blockOf(state);
-      const isCapped = block?.reason === "cap" && block.cap.counts === "all";
-      const life =
-        pack.expiresAfterDays === undefined
-          ? "with no expiry"
-          : `valid for ${countOf(pack.expiresAfterDays, "day")}`;
       return {
         id,
         verb: "Buy",
         title: `Buy ${pack.name}`,
         name: pack.name,
-        price: `${formatMoney(pack.amount, pack.currency)} once`,
-        terms: `${formatAmount(pack.units, unitOf(pack.feature))} prepaid, ${life}.${isCapped ? " This does not lift the cap that you have reached." : ""}`,
+        ...packText(pack, unitOf, state),
         payment: AT_CHECKOUT,
         confirm: "Continue to payment",
       };
@@ -95,6 +78,7 @@ export function OffersPanel({
                   <p className="font-medium">
                     {choice.name} · {choice.price}
                   </p>
+                  {choice.description && <p>{choice.description}</p>}
                   <p className="text-muted">{choice.terms}</p>
                 </div>
                 <Button

@@ -14,6 +14,7 @@ export interface Choice {
   readonly verb: string;
   readonly title: string;
   readonly name: string;
+  readonly description?: string;
   readonly price: string;
   readonly terms: string;
   readonly payment: string;

@@ -40,6 +40,13 @@ function refuseForNow(message: string, retryAfterMs: number): never {
   throw new ConvexError({ code: "too_many_requests", message, retryAfterMs });
 }
 
+/** When the lease of a purchase that starts now ends. Refuses while another purchase has one. */
+export function nextLease(last: Doc<"hostedPurchases"> | null, nowMs: number): number {
+  if (nowMs < (last?.runningUntilMs ?? 0))
+    refuseForNow("A purchase is in progress. Try again in a moment", 2 * SECOND_MS);
+  return nowMs + LEASE_MS;
+}
+
 type Attempts = Pick<Doc<"hostedPurchases">, "windowStartMs" | "count">;
 
 /** Everything that a customer's links can ask of Stripe shares one limit. */
@@ -66,14 +73,13 @@ export const begin = internalMutation({
     if (last?.key === key && last.result !== undefined) return last.result;
     // An attempt can fail after Stripe has charged for it.
     if (last?.key === key && last.plan !== undefined && last.plan === account.localPlanKey) return CHANGED;
-    if (nowMs < (last?.runningUntilMs ?? 0))
-      refuseForNow("A purchase is in progress. Try again in a moment", 2 * SECOND_MS);
+    const runningUntilMs = nextLease(last, nowMs);
 
     const { plans, packs } = await listOffers(ctx, account, nowMs);
     const offer =
       [...plans, ...packs].find((each) => each.id === wanted) ?? refuse("customer_conflict", OFFER_CHANGED);
     const { windowStartMs, count } = countAttempt(last, nowMs);
-    const [plan, runningUntilMs] = ["plan" in offer ? offer.plan.key : undefined, nowMs + LEASE_MS];
+    const plan = "plan" in offer ? offer.plan.key : undefined;
     const row = { accountId, key, offerId: wanted, plan, runningUntilMs, windowStartMs, count };
     if (last !== null) await ctx.db.replace(last._id, row);
     const rowId = last?._id ?? (await ctx.db.insert("hostedPurchases", row));

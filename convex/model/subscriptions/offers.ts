@@ -1,16 +1,16 @@
 import { type Infer, v } from "convex/values";
 import { periodOf } from "../../../lib/billing/cycle";
-import { isAtProvider } from "../../../lib/billing/provider";
 import { isProrated } from "../../../lib/pricing/allowance";
 import {
   estimateUpgrade,
+  inOfferOrder,
   offerId,
   offerPack,
   offerPlan,
   packOfferValidator,
   planOfferValidator,
+  type Shopper,
 } from "../../../lib/stripe/offers";
-import { followsStripe } from "../../../lib/stripe/settings";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
@@ -19,12 +19,10 @@ import { listFeatures } from "../catalog/features";
 import { readHostedPage } from "../catalog/hostedPage";
 import { listPacks } from "../catalog/packs";
 import { listPlans, type LocalPlan } from "../catalog/plans";
-import { viewCustomer } from "../customers/customers";
 import { isCycleOfStripe } from "../customers/stripeRules";
 import { GateState } from "../gate/state";
 import { allowanceAfterMove } from "../terms/allowance";
-import { currentSubscriberPrices } from "../terms/history";
-import { dormantIdsOf } from "./requests";
+import { readShopper } from "./requests";
 
 /** What the hosted page offers a customer. It calls nothing at Stripe. */
 
@@ -48,40 +46,23 @@ export async function requireShopper(ctx: QueryCtx, accountId: string): Promise<
 
 export async function listOffers(ctx: QueryCtx, account: Doc<"accounts">, nowMs: number): Promise<Offers> {
   const offers: Offers = { plans: [], packs: [], featureNames: {} };
-  if (!followsStripe(process.env) || account.externalId === undefined || isAtProvider(account)) return offers;
-  const state = new GateState(ctx, account, nowMs);
-  // No purchase would unblock these.
-  if (account.overdueSinceMs !== null || (await state.rate()).limitPerMinute === 0) return offers;
+  if (account.externalId === undefined) return offers;
+  const [state, plans] = [new GateState(ctx, account, nowMs), await listPlans(ctx)];
+  const shopper = await readShopper(ctx, state, plans);
+  if (shopper.obstacle !== null) return offers;
 
-  const [forSale, plans, customer] = [
-    await readHostedPage(ctx),
-    await listPlans(ctx),
-    await viewCustomer(ctx, account, nowMs),
-  ];
-  const currentPlan = plans.find(({ key }) => key === customer.plan) ?? null;
-  const shopper = {
-    customer,
-    currentPlan,
-    subscriber: await currentSubscriberPrices(state),
-    dormantIds: await dormantIdsOf(ctx, account, plans),
-  };
-  for (const plan of plans) {
+  const forSale = await readHostedPage(ctx);
+  for (const plan of inOfferOrder(plans, shopper.customer.seats)) {
     const offer = forSale.plans.includes(plan.key) ? offerPlan(shopper, plan) : null;
     // An upgrade is estimated from the cycle, and Stripe prorates it by the subscription's period.
     if (offer === null || (offer.isSubscriptionChange && !isCycleOfStripe(account))) continue;
-    const estimatedCharge = offer.isSubscriptionChange
-      ? estimateUpgrade(shopper, offer, periodOf(account, state.cycle), nowMs)
-      : null;
-    // Checkout charges the whole fee, which buys all included units.
-    const proratedIncluded =
-      offer.isSubscriptionChange && isProrated(plan) ? await includedAfterMove(state, plan) : undefined;
-    offers.plans.push({ ...offer, id: await offerId(shopper, offer), estimatedCharge, proratedIncluded });
+    const quote = await quoteUpgrade(state, shopper, plan, offer.monthlyAmount);
+    offers.plans.push({ ...offer, id: await offerId(shopper, offer), ...quote });
   }
   for (const pack of await listPacks(ctx)) {
     const offer = forSale.packs.includes(pack.key) ? offerPack(shopper, pack) : null;
     if (offer !== null) offers.packs.push({ pack, id: await offerId(shopper, offer) });
   }
-  offers.plans.sort((a, b) => Number(a.monthlyAmount) - Number(b.monthlyAmount));
   offers.packs.sort((a, b) => Number(a.pack.amount) - Number(b.pack.amount));
 
   const named = new Set([
@@ -93,6 +74,22 @@ export async function listOffers(ctx: QueryCtx, account: Doc<"accounts">, nowMs:
   ]);
   for (const { key, name } of await listFeatures(ctx)) if (named.has(key)) offers.featureNames[key] = name;
   return offers;
+}
+
+/** What a subscriber would pay and get for the rest of its period. Checkout charges the whole fee, which buys all included units. */
+export async function quoteUpgrade(
+  state: GateState,
+  shopper: Shopper,
+  plan: LocalPlan,
+  monthlyAmount: string,
+): Promise<Pick<Offers["plans"][number], "estimatedCharge" | "proratedIncluded">> {
+  const { account, cycle, nowMs } = state;
+  const { currency } = plan;
+  if (currency === undefined || !isCycleOfStripe(account)) return { estimatedCharge: null };
+  return {
+    estimatedCharge: estimateUpgrade(shopper, { currency, monthlyAmount }, periodOf(account, cycle), nowMs),
+    proratedIncluded: isProrated(plan) ? await includedAfterMove(state, plan) : undefined,
+  };
 }
 
 async function includedAfterMove(state: GateState, plan: LocalPlan): Promise<Record<string, number>> {

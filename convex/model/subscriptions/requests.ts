@@ -13,14 +13,7 @@ import { refuse, requireCustomer } from "../../lib/functions";
 import { nextCursor } from "../../lib/lookups";
 import { requirePack } from "../catalog/packs";
 import { patchPlan } from "../catalog/planPatch";
-import {
-  findLocalPlan,
-  listPlans,
-  type LocalPlan,
-  planValidator,
-  requirePlan,
-  viewPlan,
-} from "../catalog/plans";
+import { findLocalPlan, listPlans, type LocalPlan, planValidator, requirePlan } from "../catalog/plans";
 import { customerValidator, viewCustomer } from "../customers/customers";
 import { decidingSubscription } from "../customers/stripeRules";
 import { requireRoomForGrant } from "../gate/grants";
@@ -43,6 +36,7 @@ export const catalog = internalQuery({
 });
 
 const buyerValidator = v.object({
+  obstacle: v.union(v.literal("not_for_sale"), v.literal("payment_overdue"), v.literal("paused"), v.null()),
   customer: customerValidator,
   accountId: v.id("accounts"),
   /** How many Stripe customers Holdfast has created for it. */
@@ -60,13 +54,37 @@ const buyerValidator = v.object({
 export type Buyer = Infer<typeof buyerValidator>;
 
 /** The customer's unpaid and paused subscriptions, as last read. */
-export async function dormantIdsOf(
+async function dormantIdsOf(
   ctx: QueryCtx,
   { stripeCustomerId }: Doc<"accounts">,
   plans: readonly LocalPlan[],
 ): Promise<string[]> {
   const known = stripeCustomerId === undefined ? null : await findReads(ctx, stripeCustomerId);
   return dormantIn(known?.subscriptions ?? [], plans).map(({ id }) => id);
+}
+
+async function obstacleOf(state: GateState): Promise<Buyer["obstacle"]> {
+  const { account } = state;
+  if (!followsStripe(process.env) || isAtProvider(account)) return "not_for_sale";
+  // No purchase would unblock these.
+  if (account.overdueSinceMs !== null) return "payment_overdue";
+  return (await state.rate()).limitPerMinute === 0 ? "paused" : null;
+}
+
+/** The facts that decide what a customer may buy. */
+export async function readShopper(
+  ctx: QueryCtx,
+  state: GateState,
+  plans: readonly LocalPlan[],
+): Promise<Pick<Buyer, "customer" | "currentPlan" | "subscriber" | "dormantIds" | "obstacle">> {
+  const customer = await viewCustomer(ctx, state.account, state.nowMs);
+  return {
+    customer,
+    currentPlan: plans.find(({ key }) => key === customer.plan) ?? null,
+    subscriber: await currentSubscriberPrices(state),
+    dormantIds: await dormantIdsOf(ctx, state.account, plans),
+    obstacle: await obstacleOf(state),
+  };
 }
 
 /** A customer, and the plan or pack that it asks for. */
@@ -91,24 +109,17 @@ export const buyer = internalQuery({
     const sold = pack === undefined ? null : await requirePack(ctx, pack);
     const error = sold && packError(sold);
     if (error !== null) refuse("invalid", error);
-    if (sold !== null) await requireRoomForGrant(new GateState(ctx, account, nowMs), sold.feature);
-    const customer = await viewCustomer(ctx, account, nowMs);
-    const planOf = async (key: string | null = null): Promise<Buyer["plan"]> => {
-      const row = key === null ? null : await findLocalPlan(ctx, key);
-      return row && viewPlan(row);
-    };
+    const [state, plans] = [new GateState(ctx, account, nowMs), await listPlans(ctx)];
+    if (sold !== null) await requireRoomForGrant(state, sold.feature);
     return {
-      customer,
+      ...(await readShopper(ctx, state, plans)),
       accountId: account._id,
       linkCount: account.stripeCustomersCreated ?? 0,
       hadTrial: account.hadTrial ?? false,
       settings: (await readSettings(ctx)).checkout,
-      dormantIds: await dormantIdsOf(ctx, account, await listPlans(ctx)),
-      subscriber: await currentSubscriberPrices(new GateState(ctx, account, nowMs)),
       displacedMove: (await findReads(ctx, account.stripeCustomerId ?? ""))?.displacedMove,
       features: await configuredFeatures(ctx),
-      currentPlan: await planOf(customer.plan),
-      plan: await planOf(plan),
+      plan: plans.find(({ key }) => key === plan) ?? null,
       pack: sold,
     };
   },

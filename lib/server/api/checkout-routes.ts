@@ -24,6 +24,35 @@ const TRIAL_DAYS_MAX = 730;
 const returnUrl = z.string().max(URL_LENGTH_MAX).refine(isWebUrl, "Must be an http:// or https:// URL");
 const seats = z.number().int().min(1).max(SEATS_MAX).optional();
 
+export const saleBody = (defaultSeats: string, isFirstTrialOnly: boolean) =>
+  z
+    .strictObject({
+      plan: catalogKey.optional().describe("The plan to subscribe to"),
+      seats: seats.describe(`For a plan with a fee per seat. Defaults to ${defaultSeats}`),
+      trialDays: z
+        .number()
+        .int()
+        .min(1)
+        .max(TRIAL_DAYS_MAX)
+        .optional()
+        .describe("Days before the first charge"),
+      firstTrialOnly: z
+        .boolean()
+        .optional()
+        .describe(`Ignore trialDays if the customer has had a trial. Defaults to ${isFirstTrialOnly}`),
+      pack: catalogKey.optional().describe("The pack to buy"),
+      successUrl: returnUrl.describe("Where the customer goes after paying"),
+      cancelUrl: returnUrl.optional().describe("Where Checkout's back button leads"),
+    })
+    .refine(({ plan, pack }) => (plan === undefined) !== (pack === undefined), {
+      path: ["plan"],
+      message: "Send either plan or pack",
+    })
+    .refine((body) => body.pack === undefined || (body.seats ?? body.trialDays) === undefined, {
+      path: ["pack"],
+      message: "A pack has no seats or trialDays",
+    });
+
 export const checkoutRoutes: readonly Route[] = [
   route({
     ...common,
@@ -31,30 +60,7 @@ export const checkoutRoutes: readonly Route[] = [
     path: "/customers/{externalId}/checkout-sessions",
     operationId: "createCheckoutSession",
     summary: "Start Stripe Checkout for a plan or a pack",
-    body: z
-      .strictObject({
-        plan: catalogKey.optional().describe("The plan to subscribe to"),
-        seats: seats.describe("For a plan with a fee per seat. Defaults to 1"),
-        trialDays: z
-          .number()
-          .int()
-          .min(1)
-          .max(TRIAL_DAYS_MAX)
-          .optional()
-          .describe("Days before the first charge"),
-        firstTrialOnly: z.boolean().optional().describe("Ignore trialDays if the customer has had a trial"),
-        pack: catalogKey.optional().describe("The pack to buy"),
-        successUrl: returnUrl.describe("Where the customer goes after paying"),
-        cancelUrl: returnUrl.optional().describe("Where Checkout's back button leads"),
-      })
-      .refine(({ plan, pack }) => (plan === undefined) !== (pack === undefined), {
-        path: ["plan"],
-        message: "Send either plan or pack",
-      })
-      .refine((body) => body.pack === undefined || (body.seats ?? body.trialDays) === undefined, {
-        path: ["pack"],
-        message: "A pack has no seats or trialDays",
-      }),
+    body: saleBody("1", false),
     answers: {
       201: {
         description: "The session. Redirect the customer to its URL",

@@ -18,6 +18,7 @@ const offers = z.object({
       plan: planSchema.pick({
         key: true,
         name: true,
+        description: true,
         currency: true,
         fee: true,
         prices: true,
@@ -78,7 +79,9 @@ export const purchaseRoutes: readonly Route[] = [
     path: "/portal/offers",
     operationId: "listPortalOffers",
     summary: "List what the link's customer can buy",
-    answers: { 200: { description: "Upgrades and top-ups, cheapest first", schema: offers } },
+    answers: {
+      200: { description: "Upgrades and top-ups, by the plans' order and then by price", schema: offers },
+    },
     async handle(context) {
       const { convex, nowMs } = context.deps;
       const found = await convex.query(purchases.offers, { accountId: buyerOf(context), afterMs: nowMs() });

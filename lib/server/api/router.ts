@@ -18,6 +18,7 @@ import { jobRoutes } from "./job-routes.ts";
 import { entitlementRoutes } from "./entitlement-routes.ts";
 import { entryRoutes } from "./entry-routes.ts";
 import { eventRoutes } from "./event-routes.ts";
+import { offerRoutes } from "./offer-routes.ts";
 import { buildOpenApi } from "./openapi.ts";
 import { inboxOpsRoutes } from "./inbox-ops-routes.ts";
 import { linkDataRoutes } from "./link-data-routes.ts";
@@ -74,6 +75,7 @@ export const routes: readonly Route[] = [
   ...modelRoutes,
   ...priceListRoutes,
   ...checkoutRoutes,
+  ...offerRoutes,
   ...invoiceRoutes,
   ...stripeCatalogRoutes,
   ...archiveRoutes,

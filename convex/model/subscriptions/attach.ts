@@ -1,0 +1,151 @@
+import { type Infer, type ObjectType, v } from "convex/values";
+import type { Stripe } from "stripe";
+import { must, unreachable } from "../../../lib/shared/assert";
+import { SECOND_MS } from "../../../lib/shared/durations";
+import { OBSTACLES, seatsOn, type Step, stepToPack, stepToPlan } from "../../../lib/stripe/attach";
+import { internal } from "../../_generated/api";
+import { internalMutation } from "../../_generated/server";
+import { refuse, requireCustomer } from "../../lib/functions";
+import { findHostedPurchase } from "../../lib/lookups";
+import { paymentPageValidator } from "../../tables/validators";
+import { customerValidator, saveCustomer } from "../customers/customers";
+import { cancel, changePlan } from "./changes";
+import { nextLease } from "./hostedPurchase";
+import { checkSeats } from "./items";
+import { withStripe } from "./refresh";
+import type { Buyer } from "./requests";
+import { checkOut, type Ctx, loadBuyer, refreshed } from "./selling";
+
+/** Takes a customer to the plan or pack that it chose. It decides after a fresh read from Stripe, so it is safe to repeat. */
+
+/** A new payment page for a plan ends the previous one, which the browser may be opening after a double click. */
+const SAME_PAGE_MS = 10 * SECOND_MS;
+
+export const saleArgs = {
+  externalId: v.string(),
+  plan: v.optional(v.string()),
+  pack: v.optional(v.string()),
+  seats: v.optional(v.number()),
+  trialDays: v.optional(v.number()),
+  firstTrialOnly: v.optional(v.boolean()),
+  successUrl: v.string(),
+  cancelUrl: v.optional(v.string()),
+};
+type Sale = ObjectType<typeof saleArgs>;
+type PaymentPage = Infer<typeof paymentPageValidator>;
+
+export const attachedValidator = v.object({
+  outcome: v.union(
+    ...(["checkout", "payment_required", "changed", "scheduled", "pending", "unchanged"] as const).map(
+      (each) => v.literal(each),
+    ),
+  ),
+  url: v.union(v.string(), v.null()),
+  customer: customerValidator,
+});
+export type Attached = Infer<typeof attachedValidator>;
+
+/** Takes the customer's purchase lease, and returns the payment page that it has just been given, if any. */
+export const begin = internalMutation({
+  args: { accountId: v.id("accounts") },
+  returns: v.union(paymentPageValidator, v.null()),
+  handler: async (ctx, { accountId }): Promise<PaymentPage | null> => {
+    const [last, nowMs] = [await findHostedPurchase(ctx, accountId), Date.now()];
+    const runningUntilMs = nextLease(last, nowMs);
+    const empty = { accountId, key: "", offerId: "", windowStartMs: 0, count: 0 };
+    if (last === null) await ctx.db.insert("hostedPurchases", { ...empty, runningUntilMs });
+    else await ctx.db.patch(last._id, { runningUntilMs });
+    return last?.paymentPage && nowMs < last.paymentPage.atMs + SAME_PAGE_MS ? last.paymentPage : null;
+  },
+});
+
+export const finish = internalMutation({
+  args: { accountId: v.id("accounts"), paymentPage: v.optional(paymentPageValidator) },
+  returns: v.null(),
+  handler: async (ctx, { accountId, paymentPage }) => {
+    const row = await findHostedPurchase(ctx, accountId);
+    // Deleting the customer deletes the row.
+    if (row !== null) await ctx.db.patch(row._id, { runningUntilMs: undefined, paymentPage });
+    return null;
+  },
+});
+
+export const assign = internalMutation({
+  args: { externalId: v.string(), plan: v.optional(v.string()), actor: v.string() },
+  returns: v.null(),
+  handler: async (ctx, { actor, ...change }) => {
+    await requireCustomer(ctx, change.externalId);
+    await saveCustomer(ctx, { ...change, seats: null }, null, actor, Date.now());
+    return null;
+  },
+});
+
+export async function attachChoice(ctx: Ctx, sale: Sale): Promise<Attached> {
+  const steps = internal.model.subscriptions.attach;
+  const { accountId } = await loadBuyer(ctx, sale);
+  const last: PaymentPage | null = await ctx.runMutation(steps.begin, { accountId });
+  let paymentPage: PaymentPage | undefined;
+  try {
+    return await withStripe(async (stripe) => {
+      const buyer = await refreshed(ctx, stripe, await loadBuyer(ctx, sale), sale);
+      const { plan } = buyer;
+      const seats = sale.seats ?? (plan === null ? 1 : seatsOn(buyer, plan));
+      if (plan !== null && seats !== seatsOn(buyer, plan)) checkSeats(plan, seats);
+      const step =
+        plan === null
+          ? stepToPack(buyer, must(buyer.pack, "an attach needs a plan or a pack"))
+          : stepToPlan(buyer, plan, seats, sale.trialDays !== undefined);
+      const request = JSON.stringify([step.kind, seats, sale]);
+      if (last?.request === request) paymentPage = last;
+      const url =
+        paymentPage?.url ?? (await take(ctx, stripe, buyer, step, { firstTrialOnly: true, ...sale, seats }));
+      if (url !== null && plan !== null) paymentPage ??= { request, url, atMs: Date.now() };
+      const { customer } = await loadBuyer(ctx, { externalId: sale.externalId });
+      return { outcome: outcomeOf(step, { url, customer }, { ...sale, seats }), url, customer };
+    });
+  } finally {
+    await ctx.runMutation(steps.finish, { accountId, paymentPage });
+  }
+}
+
+/** Returns the page on which the customer has to pay, if there is one. */
+async function take(ctx: Ctx, stripe: Stripe, buyer: Buyer, step: Step, sale: Sale): Promise<string | null> {
+  const { externalId, plan, pack } = sale;
+  switch (step.kind) {
+    case "checkout":
+      return (await checkOut(ctx, stripe, buyer, sale)).url;
+    case "change":
+      return (await changePlan(ctx, stripe, buyer, sale)).paymentUrl;
+    case "cancel":
+      await cancel(ctx, stripe, buyer, sale);
+      return null;
+    case "assign":
+      return await ctx.runMutation(internal.model.subscriptions.attach.assign, {
+        externalId,
+        plan,
+        actor: ctx.actor,
+      });
+    case "none":
+      return null;
+    case "refuse": {
+      const rule =
+        plan === undefined
+          ? "A pack must be in the customer's currency, for a feature that is limited or priced."
+          : "A paid plan needs `holdfast stripe-sync` and the customer's currency, and a free plan needs isDefault.";
+      const reason = step.obstacle === "not_for_sale" ? rule : OBSTACLES[step.obstacle];
+      return refuse("customer_conflict", `Cannot attach "${plan ?? pack}" (${step.obstacle}). ${reason}`);
+    }
+    default:
+      return unreachable(step);
+  }
+}
+
+function outcomeOf(
+  { kind }: Step,
+  { url, customer }: Omit<Attached, "outcome">,
+  { plan, seats }: Sale,
+): Attached["outcome"] {
+  if (url !== null) return kind === "checkout" ? "checkout" : "payment_required";
+  if (customer.plan === plan && customer.seats === seats) return kind === "none" ? "unchanged" : "changed";
+  return customer.nextPlan === null ? "pending" : "scheduled";
+}

@@ -1,0 +1,145 @@
+import { type Infer, type ObjectType, v } from "convex/values";
+import { fromScaled } from "../../../lib/billing/money";
+import { unitName } from "../../../lib/shared/unit-text";
+import {
+  type Chooser,
+  OBSTACLES,
+  relationOf,
+  seatsOn,
+  type Step,
+  stepToPack,
+  stepToPlan,
+} from "../../../lib/stripe/attach";
+import { packText, planText } from "../../../lib/stripe/offer-text";
+import { feeOf, inOfferOrder, shownPlan } from "../../../lib/stripe/offers";
+import { packValidator } from "../../../lib/stripe/purchases";
+import { followsStripe } from "../../../lib/stripe/settings";
+import type { QueryCtx } from "../../_generated/server";
+import { findCustomerAccount } from "../../lib/lookups";
+import { listFeatures } from "../catalog/features";
+import { readHostedPage } from "../catalog/hostedPage";
+import { requirePack } from "../catalog/packs";
+import { listPlans, type LocalPlan, requirePlan } from "../catalog/plans";
+import { GateState } from "../gate/state";
+import { withExhaustion } from "../usage/exhaustion";
+import { featureUsage } from "../usage/featureUsage";
+import { quoteUpgrade } from "./offers";
+import { readShopper } from "./requests";
+
+/** The offers for a seller's own pricing page. Unlike the hosted page, it also lists what a customer has or cannot choose. */
+
+const keys = v.optional(v.array(v.string()));
+export const pricingPageArgs = { externalId: v.optional(v.string()), plans: keys, packs: keys };
+
+const nullableString = v.union(v.string(), v.null());
+const unavailable = v.union(v.object({ code: v.string(), message: v.string() }), v.null());
+const offerFields = { price: v.string(), terms: v.string(), unavailable };
+
+export const pricingPageValidator = v.object({
+  plans: v.array(
+    v.object({
+      ...offerFields,
+      key: v.string(),
+      name: v.string(),
+      description: nullableString,
+      relation: v.union(v.literal("current"), v.literal("upgrade"), v.literal("downgrade")),
+      startsAt: nullableString,
+      seats: v.number(),
+      currency: nullableString,
+      monthlyAmount: v.string(),
+      estimatedCharge: nullableString,
+    }),
+  ),
+  packs: v.array(packValidator.extend(offerFields)),
+});
+type PricingPage = Infer<typeof pricingPageValidator>;
+
+function visitor(): Chooser {
+  const obstacle = followsStripe(process.env) ? null : "not_for_sale";
+  return { customer: { seats: 1, limits: {}, nextPlan: null }, currentPlan: null, dormantIds: [], obstacle };
+}
+
+const unavailableOf = (step: Step): Infer<typeof unavailable> =>
+  step.kind === "refuse" ? { code: step.obstacle, message: OBSTACLES[step.obstacle] } : null;
+
+/** The current plan with the customer's overrides, at the prices that it subscribed to. */
+function ownPlan({ customer, subscriber }: Chooser, plan: LocalPlan): LocalPlan {
+  const prices = Object.entries(subscriber?.prices ?? {}).flatMap(([feature, rule]) =>
+    rule === null ? [] : [[feature, rule] as const],
+  );
+  return {
+    ...plan,
+    limits: { ...plan.limits, ...customer.limits },
+    included: { ...plan.included, ...customer.included },
+    currency: subscriber?.currency ?? plan.currency,
+    fee: subscriber?.fee ?? plan.fee,
+    prices: { ...plan.prices, ...Object.fromEntries(prices) },
+  };
+}
+
+export async function readPricingPage(
+  ctx: QueryCtx,
+  wanted: ObjectType<typeof pricingPageArgs>,
+  nowMs: number,
+): Promise<PricingPage> {
+  const [plans, forSale, features] = [
+    await listPlans(ctx),
+    await readHostedPage(ctx),
+    await listFeatures(ctx),
+  ];
+  const account = wanted.externalId === undefined ? null : await findCustomerAccount(ctx, wanted.externalId);
+  const state = account && new GateState(ctx, account, nowMs);
+  const known = state && (await readShopper(ctx, state, plans));
+  const chooser = known ?? visitor();
+  const next = known?.customer.nextPlan;
+  const unitOf = (feature: string): string =>
+    unitName(features.find(({ key }) => key === feature)?.name ?? feature);
+  const page: PricingPage = { plans: [], packs: [] };
+
+  for (const key of wanted.plans ?? []) await requirePlan(ctx, key);
+  const listed = plans.filter(
+    ({ key, isDefault }) =>
+      wanted.plans?.includes(key) ??
+      isDefault ??
+      [...forSale.plans, known?.customer.plan, next?.plan].includes(key),
+  );
+  for (const each of inOfferOrder(listed, chooser.customer.seats)) {
+    const seats = seatsOn(chooser, each);
+    const [relation, step] = [relationOf(chooser, each, seats), stepToPlan(chooser, each, seats, false)];
+    const plan = relation === "current" ? ownPlan(chooser, each) : each;
+    const { key, name, description = null, currency } = plan;
+    const monthlyAmount = fromScaled(feeOf(plan, seats));
+    const quote =
+      state && relation === "upgrade" && step.kind === "change"
+        ? await quoteUpgrade(state, chooser, plan, monthlyAmount)
+        : null;
+    page.plans.push({
+      key,
+      name,
+      description,
+      ...planText(
+        { plan: { ...shownPlan(chooser, plan), currency }, seats, monthlyAmount, ...quote },
+        unitOf,
+      ),
+      relation,
+      unavailable: unavailableOf(step),
+      startsAt: next?.plan === key && relation !== "current" ? next.at : null,
+      seats,
+      currency: currency ?? null,
+      monthlyAmount,
+      estimatedCharge: quote?.estimatedCharge ?? null,
+    });
+  }
+  for (const key of new Set(wanted.packs ?? forSale.packs)) {
+    const pack = await requirePack(ctx, key);
+    const usage =
+      state === null ? undefined : await withExhaustion(state, await featureUsage(state, pack.feature));
+    page.packs.push({
+      ...pack,
+      ...packText(pack, unitOf, usage),
+      unavailable: unavailableOf(stepToPack(chooser, pack)),
+    });
+  }
+  page.packs.sort((a, b) => Number(a.amount) - Number(b.amount));
+  return page;
+}

@@ -1,0 +1,120 @@
+import { z } from "zod";
+import { OBSTACLES } from "../../stripe/attach.ts";
+import { convexApi } from "../backend/convex-functions.ts";
+import { jsonResponse } from "./answers.ts";
+import { saleBody } from "./checkout-routes.ts";
+import { customerParams, customerSchema } from "./customer-routes.ts";
+import { withCapOverrides } from "./pricing-schemas.ts";
+import { type Route, route } from "./route.ts";
+import { validate } from "./validate.ts";
+
+const { checkout } = convexApi.billing;
+
+const KEYS_LENGTH_MAX = 4_000;
+const keyList = z.string().max(KEYS_LENGTH_MAX).optional();
+const keysIn = (list: string | undefined): string[] | undefined => list?.split(/[\s,]+/).filter(Boolean);
+
+const offer = z.object({
+  key: z.string(),
+  name: z.string(),
+  price: z.string().describe('In English, such as "$20.00 a month"'),
+  terms: z.string().describe("What it includes, in the sentences of the hosted page"),
+  unavailable: z
+    .object({
+      code: z.string().describe(`One of ${Object.keys(OBSTACLES).join(", ")}`),
+      message: z.string().describe("Written for the buyer"),
+    })
+    .nullable()
+    .describe("Why the customer cannot choose it now"),
+});
+
+const offers = z.object({
+  plans: z.array(
+    offer.extend({
+      description: z.string().nullable(),
+      relation: z
+        .enum(["current", "upgrade", "downgrade"])
+        .describe("A free plan or a lower fee is a downgrade. Without a plan, every plan is an upgrade"),
+      startsAt: z.string().nullable().describe("An ISO 8601 time, if a change to this plan is scheduled"),
+      seats: z.number(),
+      currency: z.string().nullable(),
+      monthlyAmount: z.string().describe("The fee for all seats"),
+      estimatedCharge: z
+        .string()
+        .nullable()
+        .describe("What a subscriber's upgrade charges at once, without taxes or discounts"),
+    }),
+  ),
+  packs: z.array(
+    offer.extend({
+      feature: z.string(),
+      units: z.number(),
+      amount: z.string(),
+      currency: z.string(),
+      expiresAfterDays: z.number().optional(),
+    }),
+  ),
+});
+
+/** A pricing page and its button. */
+export const offerRoutes: readonly Route[] = [
+  route({
+    method: "GET",
+    path: "/offers",
+    operationId: "listOffers",
+    summary: "List plans and packs for a pricing page",
+    tag: "Stripe",
+    auth: "service",
+    query: z.strictObject({
+      externalId: customerParams.shape.externalId
+        .optional()
+        .describe("The customer. If it is omitted or unknown, the offers are those for a visitor"),
+      plans: keyList.describe(
+        "Keys, separated by commas. Defaults to the hosted page's plans, the default plan and the customer's own",
+      ),
+      packs: keyList.describe("Keys, separated by commas. Defaults to the hosted page's packs"),
+    }),
+    answers: { 200: { description: "The offers, by the plans' order and then by price", schema: offers } },
+    handle: async ({ query: { externalId, plans, packs }, backend, deps }) =>
+      jsonResponse(
+        await backend.query(checkout.offers, {
+          externalId,
+          plans: keysIn(plans),
+          packs: keysIn(packs),
+          afterMs: deps.nowMs(),
+        }),
+      ),
+  }),
+  route({
+    method: "POST",
+    path: "/customers/{externalId}/attach",
+    operationId: "attach",
+    summary: "Subscribe, change plans, cancel or buy a pack",
+    tag: "Stripe",
+    auth: "service",
+    body: saleBody("the customer's seats", true),
+    answers: {
+      200: {
+        description: "The next step, or the change that was made",
+        schema: z.object({
+          outcome: z
+            .enum(["checkout", "payment_required", "changed", "scheduled", "pending", "unchanged"])
+            .describe(
+              "The first two have a url. scheduled: see nextPlan. pending: Stripe applies the change later",
+            ),
+          url: z.string().nullable().describe("Redirect the customer here to pay"),
+          customer: customerSchema,
+        }),
+      },
+    },
+    problems: ["not_found", "customer_conflict", "too_many_requests"],
+    repeatAdvice: "It is safe to retry.",
+    async handle({ params, body, backend }) {
+      const attached = await backend.action(checkout.attach, {
+        ...body,
+        ...validate(customerParams, params),
+      });
+      return jsonResponse({ ...attached, customer: withCapOverrides(attached.customer) });
+    },
+  }),
+];

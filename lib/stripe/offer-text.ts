@@ -1,0 +1,55 @@
+import { formatMoney } from "../billing/money.ts";
+import { isFreePlan } from "../billing/prices.ts";
+import { blockOf, type FeatureState } from "../business/blocks.ts";
+import { type PlanTerms, previewOf, type UnitName } from "../business/price-sentence.ts";
+import { formatAmount } from "../shared/unit-text.ts";
+import type { Pack } from "./purchases.ts";
+
+/* The sentences of an offer, for the hosted page and for GET /offers. */
+
+export interface OfferText {
+  readonly price: string;
+  readonly terms: string;
+}
+
+interface QuotedPlan {
+  readonly plan: PlanTerms;
+  readonly seats: number;
+  readonly monthlyAmount: string;
+  readonly proratedIncluded?: Readonly<Record<string, number>>;
+}
+
+function planPrice({ plan: { currency, fee, prices }, seats, monthlyAmount }: QuotedPlan): string {
+  if (currency === undefined || Number(monthlyAmount) === 0)
+    return isFreePlan({ prices }) ? "Free" : "Pay as you go";
+  return `${formatMoney(monthlyAmount, currency)} a month${fee?.perSeat ? ` for ${formatAmount(seats, "seats")}` : ""}`;
+}
+
+export function planText(offer: QuotedPlan, unitOf: UnitName): OfferText {
+  const prorated = Object.entries(offer.proratedIncluded ?? {})
+    .map(([feature, units]) => formatAmount(units, unitOf(feature)))
+    .join(" and ");
+  const note =
+    prorated &&
+    ` The current cycle is prorated: it will include about ${prorated}, counting those you have used.`;
+  return { price: planPrice(offer), terms: previewOf(offer.plan, unitOf) + note };
+}
+
+/** `usage` is the buyer's usage of the pack's feature. */
+export function packText(pack: Pack, unitOf: UnitName, usage: FeatureState | undefined): OfferText {
+  const { amount, currency, units, feature, expiresAfterDays: days } = pack;
+  const life = days === undefined ? "with no expiry" : `valid for ${formatAmount(days, "days")}`;
+  return {
+    price: `${formatMoney(amount, currency)} once`,
+    terms: `${formatAmount(units, unitOf(feature))} prepaid, ${life}.${usage ? capNote(usage) : ""}`,
+  };
+}
+
+function capNote(usage: FeatureState): string {
+  const caps = usage.caps.filter(({ counts }) => counts === "all");
+  if (caps.length === 0) return "";
+  // Without the limit, because a reached limit that lasts longer would hide a reached cap.
+  return blockOf({ ...usage, caps, limit: { limitUnits: null }, isExhausted: undefined }) === null
+    ? " Prepaid units count toward your usage cap, and cannot lift it."
+    : " This does not lift the cap that you have reached.";
+}
