@@ -5,12 +5,15 @@ import {
   type CallForText,
   createCall,
   type Input,
+  type PriceList,
   type RequestOptions,
 } from "./api.ts";
-import { entitlementsReader } from "./entitlements.ts";
+import { entitlementsReader, type GetEntitlements } from "./entitlements.ts";
 import { enforceEvent, eventRecorder, type UsageEvent } from "./events.ts";
 import { failingFast } from "./fail-fast.ts";
 import type { RunningJob, StartedJob } from "./job.ts";
+import type { FeatureKey, Keyed } from "./keys.ts";
+import { listOffers, type OffersParams } from "./offers.ts";
 import { iterate, type ListItem, type ListOperation, type ListParams } from "./pages.ts";
 import { type JobOptions, startJob } from "./start-job.ts";
 
@@ -22,7 +25,8 @@ export interface HoldfastOptions extends ApiOptions {
 type Params<Id extends keyof Operations> = Omit<Input<Id>, "externalId" | "linkId" | "jobId"> &
   RequestOptions;
 
-export class Holdfast {
+/** With `new Holdfast<typeof priceList>(…)`, the compiler checks the keys of features, plans, packs and flags. */
+export class Holdfast<List extends PriceList = PriceList> {
   /** Calls any operation of the API by its OpenAPI id. */
   readonly call: CallForText & Call;
   readonly #onError: (error: unknown) => void;
@@ -40,10 +44,10 @@ export class Holdfast {
   }
 
   readonly customers = {
-    /** Creates the customer with `params`, or returns the existing one unchanged. Use it at sign-up. */
-    getOrCreate: (externalId: string, params?: Params<"getOrCreateCustomer">) =>
+    /** Creates the customer with `params`, or returns the existing one unchanged. Use it at sign-up, with a `plan`. */
+    getOrCreate: (externalId: string, params?: Keyed<Params<"getOrCreateCustomer">, List>) =>
       this.call("getOrCreateCustomer", { ...params, externalId }),
-    upsert: (externalId: string, params?: Params<"putCustomer">) =>
+    upsert: (externalId: string, params?: Keyed<Params<"putCustomer">, List>) =>
       this.call("putCustomer", { ...params, externalId }),
     get: (externalId: string, params?: Params<"getCustomer">) =>
       this.call("getCustomer", { ...params, externalId }),
@@ -57,11 +61,16 @@ export class Holdfast {
 
   /** Sells plans and packs through Stripe. Holdfast applies what the customer pays for. */
   readonly billing = {
+    /** The plans and packs of a pricing page, for a customer or a visitor. */
+    offers: (params?: OffersParams<List>) => listOffers<List>(this.call, params),
+    /** Starts Checkout, or changes or cancels the subscription, as the choice requires. Redirect to `url` if there is one. */
+    attach: (externalId: string, params: Keyed<Params<"attach">, List>) =>
+      this.call("attach", { ...params, externalId }),
     /** Returns the `url` of Stripe Checkout for a `plan` or a `pack`. */
-    checkout: (externalId: string, params: Params<"createCheckoutSession">) =>
+    checkout: (externalId: string, params: Keyed<Params<"createCheckoutSession">, List>) =>
       this.call("createCheckoutSession", { ...params, externalId }),
     /** A higher fee applies once it is paid, and a lower one at the end of the period. */
-    changePlan: (externalId: string, params: Params<"updateSubscription">) =>
+    changePlan: (externalId: string, params: Keyed<Params<"updateSubscription">, List>) =>
       this.call("updateSubscription", { ...params, externalId }),
     /** Takes effect at the end of the period. */
     cancel: (externalId: string, params?: RequestOptions) =>
@@ -88,20 +97,21 @@ export class Holdfast {
 
   readonly grants = {
     /** Adds prepaid units once per `key`. Use the id of the payment. */
-    create: (externalId: string, params: Params<"putGrant">) =>
+    create: (externalId: string, params: Keyed<Params<"putGrant">, List>) =>
       this.call("putGrant", { ...params, externalId }),
     get: (externalId: string, key: string, params?: RequestOptions) =>
       this.call("getGrant", { ...params, externalId, key }),
-    list: (externalId: string, params?: Params<"listGrants">) =>
+    list: (externalId: string, params?: Keyed<Params<"listGrants">, List>) =>
       this.call("listGrants", { ...params, externalId }),
     revoke: (externalId: string, key: string, params?: RequestOptions) =>
       this.call("revokeGrant", { ...params, externalId, key }),
   };
 
   readonly usage = {
-    get: (params: Params<"getUsage"> = {}) => this.call("getUsage", params),
-    summary: (params: Params<"getUsageSummary"> = {}) => this.call("getUsageSummary", params),
-    entries: (params: Omit<Params<"listEntries">, "format"> = {}) => this.call("listEntries", params),
+    get: (params: Keyed<Params<"getUsage">, List> = {}) => this.call("getUsage", params),
+    summary: (params: Keyed<Params<"getUsageSummary">, List> = {}) => this.call("getUsageSummary", params),
+    entries: (params: Keyed<Omit<Params<"listEntries">, "format">, List> = {}) =>
+      this.call("listEntries", params),
     /** What the customer owes for a cycle, by default the current one. */
     statement: (params: Omit<Params<"getStatement">, "format"> = {}) => this.call("getStatement", params),
     /** Returns the units of one job or event to whatever paid for them. */
@@ -110,18 +120,21 @@ export class Holdfast {
 
   readonly entitlements = {
     /** The customer's plan, seats, flags, models and quantities. */
-    get: entitlementsReader(this.#call, this.#fastCall),
+    get: entitlementsReader(this.#call, this.#fastCall) as GetEntitlements<List>,
   };
 
   /** Things that a customer has, such as projects. Adding or removing an item twice changes nothing. */
   readonly quantities = {
     /** Rejects with `limit_reached` when no place is free. */
-    add: (externalId: string, feature: string, itemId: string, params?: RequestOptions) =>
+    add: (externalId: string, feature: FeatureKey<List>, itemId: string, params?: RequestOptions) =>
       this.call("putQuantityItem", { ...params, externalId, feature, itemId }),
-    remove: (externalId: string, feature: string, itemId: string, params?: RequestOptions) =>
+    remove: (externalId: string, feature: FeatureKey<List>, itemId: string, params?: RequestOptions) =>
       this.call("deleteQuantityItem", { ...params, externalId, feature, itemId }),
-    list: (externalId: string, feature: string, params?: Omit<Params<"listQuantityItems">, "feature">) =>
-      this.call("listQuantityItems", { ...params, externalId, feature }),
+    list: (
+      externalId: string,
+      feature: FeatureKey<List>,
+      params?: Omit<Params<"listQuantityItems">, "feature">,
+    ) => this.call("listQuantityItems", { ...params, externalId, feature }),
   };
 
   readonly statements = {
@@ -135,16 +148,18 @@ export class Holdfast {
 
   readonly events = {
     /** Records up to 500 usage events. Check the status of each result: one bad event does not fail the batch. */
-    record: eventRecorder(this.#call, this.#fastCall, (work, waitUntil) => this.defer(work, waitUntil)),
+    record: eventRecorder<Keyed<UsageEvent, List>>(this.#call, this.#fastCall, (work, waitUntil) =>
+      this.defer(work, waitUntil),
+    ),
     /** Records one usage event within the customer's limits. Throws unless it is recorded, now or by an earlier call with its key. */
-    enforce: (event: Omit<UsageEvent, "enforce">, params?: RequestOptions) =>
+    enforce: (event: Keyed<Omit<UsageEvent, "enforce">, List>, params?: RequestOptions) =>
       enforceEvent(this.call, event, params),
   };
 
   readonly jobs = {
     get: (jobId: string, params?: RequestOptions) => this.call("getJob", { ...params, jobId }),
     list: (params: Params<"listJobs"> = {}) => this.call("listJobs", params),
-    preview: (params: Params<"previewJob">) => this.call("previewJob", params),
+    preview: (params: Keyed<Params<"previewJob">, List>) => this.call("previewJob", params),
   };
 
   readonly links = {
@@ -164,7 +179,7 @@ export class Holdfast {
 
   /** Holds units, runs `work`, and settles with what it charged or reported, whether it returns or throws. */
   async run<Result>(
-    options: JobOptions,
+    options: Keyed<JobOptions, List>,
     work: (job: RunningJob) => Result | Promise<Result>,
   ): Promise<Result> {
     const job = await this.start(options);
@@ -182,7 +197,7 @@ export class Holdfast {
   }
 
   /** Like `run`, for work that does not fit in one function. The job sends heartbeats until you settle it. */
-  start(options: JobOptions): Promise<StartedJob> {
+  start(options: Keyed<JobOptions, List>): Promise<StartedJob> {
     const admit = options.failOpen ? this.#failingFast : this.call;
     return startJob(this.call, options, (work) => this.defer(work, options.waitUntil), admit);
   }

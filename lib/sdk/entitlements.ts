@@ -1,13 +1,19 @@
-import type { Call, Input, Output, RequestOptions } from "./api.ts";
+import type { Call, Input, Output, PriceList, RequestOptions } from "./api.ts";
 import { isApiError, isOutage } from "./errors.ts";
+import type { ByKey, FeatureKey, FlagKey } from "./keys.ts";
 
-export type GetEntitlements = (
+type Entitlements<List extends PriceList> = Omit<Output<"getEntitlements">, "flags" | "quantities"> & {
+  flags: ByKey<FlagKey<List>, boolean>;
+  quantities: ByKey<FeatureKey<List>, Output<"getEntitlements">["quantities"][string]>;
+};
+
+export type GetEntitlements<List extends PriceList = PriceList> = (
   params?: Input<"getEntitlements"> &
     RequestOptions & {
       /** If Holdfast is unreachable, return the last response to a call with this option, with `stale: true`. */
       readonly allowStale?: boolean;
     },
-) => Promise<Output<"getEntitlements"> & { stale?: true }>;
+) => Promise<Entitlements<List> & { stale?: true }>;
 
 /** A few megabytes. The customer that was read longest ago is dropped first. */
 const CUSTOMERS_MAX = 10_000;

@@ -9,9 +9,9 @@ type Result = Recorded["results"][number];
 type MaybeQueued = { results: (Omit<Result, "status"> & { status: Result["status"] | "queued" })[] };
 type RecordOptions = RequestOptions & Pick<JobOptions, "failOpen" | "waitUntil">;
 
-export interface RecordEvents {
-  (events: UsageEvent[], params: RecordOptions & { failOpen: boolean }): Promise<MaybeQueued>;
-  (events: UsageEvent[], params?: RequestOptions): Promise<Recorded>;
+export interface RecordEvents<Event> {
+  (events: Event[], params: RecordOptions & { failOpen: boolean }): Promise<MaybeQueued>;
+  (events: Event[], params?: RequestOptions): Promise<Recorded>;
 }
 
 /** Each waiting batch has up to 500 events, and is retried about once a second. */
@@ -32,11 +32,11 @@ export async function enforceEvent(
   throw new HoldfastRefusalError(message, refusal);
 }
 
-export function eventRecorder(
+export function eventRecorder<Event extends UsageEvent>(
   call: Call,
   fastCall: Call,
   defer: (work: Promise<unknown>, waitUntil: RecordOptions["waitUntil"]) => void,
-): RecordEvents {
+): RecordEvents<Event> {
   let queued = 0;
   const record = async (
     events: UsageEvent[],
@@ -59,7 +59,7 @@ export function eventRecorder(
       return { results: batch.map(() => ({ status: "queued" })) };
     }
   };
-  return record as RecordEvents;
+  return record as RecordEvents<UsageEvent>;
 }
 
 async function recordLater(call: Call, events: UsageEvent[], customer: string | undefined): Promise<void> {

@@ -12,6 +12,8 @@ export {
 } from "./errors.ts";
 export type { UsageEvent } from "./events.ts";
 export type { Charge, Outcome, RunningJob, StartedJob } from "./job.ts";
+export type { FeatureKey, FlagKey, PackKey, PlanKey } from "./keys.ts";
+export type { Offers } from "./offers.ts";
 export type { ListItem, ListOperation } from "./pages.ts";
 export type { JobOptions } from "./start-job.ts";
 export type { TypedWebhookEvent, WebhookEvent, WebhookEventData } from "./webhook-events.ts";

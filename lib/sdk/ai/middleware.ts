@@ -1,4 +1,5 @@
 import type { LanguageModelMiddleware } from "ai";
+import type { PriceList } from "../api.ts";
 import { requireInteger } from "../errors.ts";
 import type { Outcome } from "../job.ts";
 import { estimateInput, type InputEstimate } from "../metering/estimate.ts";
@@ -14,6 +15,9 @@ import type { CallParams, FinishPart, MiddlewareOptions, Model, StreamPart } fro
 const CHARGE_EVERY_MS = 1_000;
 
 /** AI SDK middleware that runs every model call, retry and tool step under its own hold. */
+export function holdfastMiddleware<List extends PriceList = PriceList>(
+  options: MiddlewareOptions<List>,
+): LanguageModelMiddleware;
 export function holdfastMiddleware(options: MiddlewareOptions): LanguageModelMiddleware {
   for (const name of [
     "defaultMaxOutputTokens",

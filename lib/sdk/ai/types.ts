@@ -1,5 +1,7 @@
 import type { LanguageModelMiddleware } from "ai";
+import type { PriceList } from "../api.ts";
 import type { Holdfast } from "../client.ts";
+import type { FeatureKey } from "../keys.ts";
 import type { MeteringOptions } from "../metering/model-call.ts";
 
 // Derived from the middleware type, so that they follow whichever version of `ai` is installed.
@@ -10,8 +12,12 @@ export type StreamPart =
 export type FinishPart = Extract<StreamPart, { type: "finish" }>;
 export type Model = Pick<Parameters<WrapStream>[0]["model"], "provider" | "modelId">;
 
-export interface MiddlewareOptions extends Omit<MeteringOptions, "client" | "holdCost"> {
-  readonly client: Holdfast;
+export interface MiddlewareOptions<List extends PriceList = PriceList> extends Omit<
+  MeteringOptions,
+  "client" | "holdCost"
+> {
+  readonly client: Holdfast<List>;
+  readonly feature?: FeatureKey<List>;
   /** The output cap for calls that set none. Default: 4,096. */
   readonly defaultMaxOutputTokens?: number;
   /** The smallest output cap worth running with when little quota remains. Default: 16. */

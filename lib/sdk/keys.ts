@@ -1,0 +1,41 @@
+import type { PriceList } from "./api.ts";
+
+/* The keys of a price list, as types. For the type `PriceList` itself, each is `string`. */
+
+type Field<Item, Name extends string> = Item extends unknown
+  ? Name extends keyof Item
+    ? NonNullable<Item[Name]>
+    : never
+  : never;
+type KeysOf<Item> = Item extends unknown
+  ? string extends keyof Item
+    ? string
+    : `${keyof Item & (string | number)}`
+  : never;
+type PlanIn<List> = Field<List, "plans">[keyof Field<List, "plans">];
+
+export type PlanKey<List extends PriceList> = KeysOf<Field<List, "plans">> & string;
+export type PackKey<List extends PriceList> = KeysOf<Field<List, "packs">> & string;
+export type FlagKey<List extends PriceList> = KeysOf<Field<PlanIn<List>, "flags">> & string;
+/** The default feature, and those that the list declares, limits or prices. */
+export type FeatureKey<List extends PriceList> = (
+  | "tokens"
+  | KeysOf<Field<List, "features"> | Field<PlanIn<List>, "limits" | "prices">>
+) &
+  string;
+
+/** A record that can have these keys. */
+export type ByKey<Key extends string, Value> = string extends Key
+  ? Record<string, Value>
+  : Partial<Record<Key, Value>>;
+
+interface KeyFields<List extends PriceList> {
+  feature?: FeatureKey<List>;
+  plan?: PlanKey<List> | null;
+  nextPlan?: { plan: PlanKey<List> | null } | null;
+  pack?: PackKey<List>;
+}
+
+/** Restricts the parameters that name a feature, plan or pack to the list's keys. */
+export type Keyed<Params, List extends PriceList> = Params &
+  Pick<KeyFields<List>, keyof Params & keyof KeyFields<PriceList>>;

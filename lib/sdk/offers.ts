@@ -1,0 +1,26 @@
+import type { Call, Output, PriceList, RequestOptions } from "./api.ts";
+import type { PackKey, PlanKey } from "./keys.ts";
+
+type Listed = Output<"listOffers">;
+
+export interface Offers<List extends PriceList = PriceList> {
+  plans: (Listed["plans"][number] & { key: PlanKey<List> })[];
+  packs: (Listed["packs"][number] & { key: PackKey<List> })[];
+}
+
+export interface OffersParams<List extends PriceList> extends RequestOptions {
+  /** Omit it for a visitor. An unknown id also gets a visitor's offers. */
+  readonly customer?: string;
+  /** Default: the hosted page's plans, the default plan and the customer's own. */
+  readonly plans?: readonly PlanKey<List>[];
+  /** Default: the hosted page's packs. */
+  readonly packs?: readonly PackKey<List>[];
+}
+
+export async function listOffers<List extends PriceList>(
+  call: Call,
+  { customer, plans, packs, ...options }: OffersParams<List> = {},
+): Promise<Offers<List>> {
+  const query = { externalId: customer, plans: plans?.join(), packs: packs?.join() };
+  return (await call("listOffers", { ...options, ...query })) as Offers<List>;
+}
