@@ -121,7 +121,7 @@ test("every route but the description asks for a key, operator routes for the op
           ? ["operatorKey", "serviceKey"]
           : isOperators
             ? ["operatorKey"]
-            : path.startsWith("/customers")
+            : path.startsWith("/customers") || path === "/offers"
               ? ["serviceKey"]
               : path.startsWith("/portal")
                 ? ["portalToken"]
