@@ -32,7 +32,7 @@ test("the guide's file is pushed, and the dry run of its edit prints what the gu
   const block = (language: string) => guide.split(`\`\`\`${language}\n`)[1]!.split("```")[0]!;
   // Without a package.json, the file is CommonJS.
   const pushed = await push(write("pricing.ts", block("ts")));
-  expect(pushed).toMatchObject({ status: 0, stderr: "", stdout: expect.stringContaining("4 created") });
+  expect(pushed).toMatchObject({ status: 0, stderr: "", stdout: expect.stringContaining("5 created") });
   expect(pushed.stdout).not.toContain("Warning");
   expect(await push("--dry-run", write("pricing.ts", block("ts").replace('"0.04"', '"0.05"')))).toEqual({
     status: 0,
@@ -40,7 +40,7 @@ test("the guide's file is pushed, and the dry run of its edit prints what the gu
     stdout: block("text").replace("http://localhost:3000", holdfast.baseUrl),
   });
   const deferred = JSON.parse((await push(join(folder, "pricing.ts"), "--next-cycle", "--json")).stdout);
-  expect(deferred.changes.at(-1).fields).toEqual([
+  expect(deferred.changes.at(-2).fields).toEqual([
     { path: ["prices", "images"], before: "0.04", after: "0.05", reprices: false },
   ]);
 }, 60_000);
