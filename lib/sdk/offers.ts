@@ -3,9 +3,9 @@ import type { PackKey, PlanKey } from "./keys.ts";
 
 type Listed = Output<"listOffers">;
 
-export interface Offers<List extends PriceList = PriceList> {
-  plans: (Listed["plans"][number] & { key: PlanKey<List> })[];
-  packs: (Listed["packs"][number] & { key: PackKey<List> })[];
+export interface Offers<Plan extends string = string, Pack extends string = string> {
+  plans: (Listed["plans"][number] & { key: Plan })[];
+  packs: (Listed["packs"][number] & { key: Pack })[];
 }
 
 export interface OffersParams<List extends PriceList> extends RequestOptions {
@@ -20,7 +20,7 @@ export interface OffersParams<List extends PriceList> extends RequestOptions {
 export async function listOffers<List extends PriceList>(
   call: Call,
   { customer, plans, packs, ...options }: OffersParams<List> = {},
-): Promise<Offers<List>> {
+): Promise<Offers<PlanKey<List>, PackKey<List>>> {
   const query = { externalId: customer, plans: plans?.join(), packs: packs?.join() };
-  return (await call("listOffers", { ...options, ...query })) as Offers<List>;
+  return (await call("listOffers", { ...options, ...query })) as Offers<PlanKey<List>, PackKey<List>>;
 }
