@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { expect, type Page, test } from "@playwright/test";
 import { createCall } from "../../lib/sdk/api.ts";
 import { startTempStack, type TempStack } from "../../scripts/support/temp/stack.ts";
+import { withChatExample } from "./chat-example.ts";
 import { expectAccessible, scrollWidth } from "./screen-checks.ts";
 import { startJob } from "./stack.ts";
 
@@ -168,4 +169,40 @@ test("a step needs a session, a page of this site and a valid body", async ({ pa
   for (const site of ["cross-site", "same-site"])
     expect(await statusOf({ "sec-fetch-site": site })).toBe(403);
   expect(await statusOf({ origin: "https://other.example" })).toBe(403);
+});
+
+test("the chat example sells an upgrade at its paywall", async ({ page }) => {
+  await withChatExample(
+    join(folder, "chat"),
+    { HOLDFAST_URL: stack.url, DEMO_DIR: dataDir() },
+    async (url) => {
+      const card = (name: string) => page.getByRole("region", { name });
+      const paywall = page.getByRole("link", { name: "Upgrade to continue" });
+      const send = async () => {
+        await page.getByLabel("Message").fill("Hello");
+        await run(page, "Send");
+      };
+      await page.goto(`${url}/pricing`);
+      await expect(card("Plus")).toContainText("$10 a month");
+      await page.goto(url, { waitUntil: "networkidle" });
+      for (let sent = 0; sent < 8 && !(await paywall.isVisible()); sent += 1) await send();
+      await expect(page.getByText(/^\d{3} of 1,000 tokens/)).toBeVisible();
+      await expectAccessible(page, "paywall");
+
+      await paywall.click();
+      await page.getByRole("button", { name: "Choose Plus" }).dblclick();
+      await press(page, "Pay $10.00");
+      await expect(card("Plus")).toContainText("Your plan");
+      await expect(card("Max")).toContainText("30.00 USD");
+      await press(page, "Choose Free");
+      await press(page, "Keep Plus");
+      await press(page, "Choose Max");
+      await expect(card("Max")).toContainText("Your plan");
+
+      await page.goto(url, { waitUntil: "networkidle" });
+      await send();
+      await expect(page.getByRole("log").getByRole("paragraph")).toHaveCount(2);
+      await expect(page.getByText("of 5,000,000 tokens")).toBeVisible();
+    },
+  );
 });

@@ -1,12 +1,13 @@
 import { execFile } from "node:child_process";
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { bundleProcesses } from "../../scripts/build/serve-bundle.ts";
 import { ROOT } from "../../scripts/support/root.ts";
 import { startHoldfast } from "../../lib/testing/start-holdfast.ts";
+import { addChatExample, installSdk, link } from "../helpers/packages.ts";
 import { startModel, WORD } from "../sdk/model-server.ts";
 
 const exec = promisify(execFile);
@@ -17,28 +18,12 @@ const folder = mkdtempSync(join(tmpdir(), "holdfast-sdk-"));
 const installed = join(folder, "installed");
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-function link(project: string, name: string, source = name): void {
-  const path = join(project, "node_modules", name);
-  mkdirSync(dirname(path), { recursive: true });
-  symlinkSync(join(ROOT, "node_modules", source), path);
-}
-
 async function typeCheck(cwd: string, file: string): Promise<void> {
   const flags = ["--noEmit", "--strict", "--skipLibCheck", "--module", "nodenext"];
   expect((await exec(join(ROOT, "node_modules/.bin/tsc"), [...flags, file], { cwd })).stdout).toBe("");
 }
 
-beforeAll(async () => {
-  // Packs a copy, because files that appear under lib/ would invalidate the web build of other tests.
-  const source = join(folder, "source");
-  cpSync(join(ROOT, "lib/sdk"), source, { recursive: true });
-  symlinkSync(join(ROOT, "node_modules"), join(source, "node_modules"));
-  const { stdout: tarball } = await exec("npm", ["pack", "--silent"], { cwd: source });
-  mkdirSync(installed);
-  writeFileSync(join(installed, "package.json"), '{"type":"module"}');
-  const offline = ["--offline", "--no-audit", "--legacy-peer-deps"];
-  await exec("npm", ["install", ...offline, join(source, tarball.trim())], { cwd: installed });
-}, 120_000);
+beforeAll(() => installSdk(installed), 120_000);
 
 test("the package loads without any other package", async () => {
   const script = 'import("@holdfast/sdk").then((sdk) => process.stdout.write(typeof sdk.Holdfast))';
@@ -90,7 +75,7 @@ test.for([
   },
 );
 
-test("a user's Vitest test type-checks and passes with both tarballs", { timeout: 180_000 }, async () => {
+test("the examples' tests type-check and pass with both tarballs", { timeout: 180_000 }, async () => {
   const cwd = join(folder, "vitest");
   const server = join(cwd, "node_modules/holdfast");
   cpSync(installed, cwd, { recursive: true });
@@ -99,7 +84,6 @@ test("a user's Vitest test type-checks and passes with both tarballs", { timeout
   const pack = ["pack", "--silent", "--ignore-scripts", "--pack-destination", folder];
   const { stdout: tarball } = await exec("npm", pack, { cwd: ROOT });
   await exec("tar", ["-xzf", join(folder, tarball.trim()), "--strip-components=1"], { cwd: server });
-  // Linking the declared dependencies needs no registry and does not compile SQLite again.
   const { dependencies } = JSON.parse(readFileSync(join(server, "package.json"), "utf8"));
   for (const name of [...Object.keys(dependencies), "vitest"]) link(cwd, name);
 
@@ -118,6 +102,14 @@ test("a user's Vitest test type-checks and passes with both tarballs", { timeout
   });
   expect(JSON.parse(stdout)).toMatchObject({ numPassedTests: 2, numFailedTests: 0 });
   expect(stderr).toBe("");
+
+  addChatExample(cwd);
+  expect((await exec("node_modules/.bin/tsc", [], { cwd })).stdout).toBe("");
+  const chat = await exec(process.execPath, [...vitest, "app.test.ts"], {
+    cwd,
+    env: { PATH: process.env.PATH, NODE_ENV: "test" },
+  });
+  expect(JSON.parse(chat.stdout)).toMatchObject({ numPassedTests: 3, numFailedTests: 0 });
 });
 
 test("the guides show the examples that are tested", () => {

@@ -1,0 +1,61 @@
+"use client";
+
+import { useRouter } from "next/navigation";
+import { type ReactNode, useState } from "react";
+import type { Message } from "../lib/chat";
+
+export function Chat(): ReactNode {
+  const router = useRouter();
+  const [messages, setMessages] = useState<Message[]>([]);
+  const [draft, setDraft] = useState("");
+  const [status, setStatus] = useState<"ready" | "busy" | "refused" | "failed">("ready");
+
+  async function send(): Promise<typeof status> {
+    const sent: Message[] = [...messages, { role: "user", content: draft }];
+    const response = await fetch("/api/chat", { method: "POST", body: JSON.stringify(sent) });
+    if (!response.ok || response.body === null) return response.status === 402 ? "refused" : "failed";
+    setDraft("");
+    const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+    let content = "";
+    for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
+      content += chunk.value;
+      setMessages([...sent, { role: "assistant", content }]);
+    }
+    router.refresh();
+    return "ready";
+  }
+
+  return (
+    <>
+      <div role="log">
+        {messages.map(({ role, content }, index) => (
+          <p key={index} className={role}>
+            {content}
+          </p>
+        ))}
+      </div>
+      {status === "refused" && (
+        <p role="alert">
+          Your plan does not cover another answer. <a href="/pricing">Upgrade to continue</a>
+        </p>
+      )}
+      {status === "failed" && <p role="alert">The answer failed. Try again.</p>}
+      <form
+        className="row"
+        onSubmit={(event) => {
+          event.preventDefault();
+          setStatus("busy");
+          send().then(setStatus, () => setStatus("failed"));
+        }}
+      >
+        <input
+          aria-label="Message"
+          required
+          value={draft}
+          onChange={(event) => setDraft(event.target.value)}
+        />
+        <button disabled={status === "busy"}>Send</button>
+      </form>
+    </>
+  );
+}
