@@ -72,13 +72,11 @@ const portalUsage = z.object({
     .describe("After a restart, the cycles that are not the first of their month, such as 2026-10.2"),
   features: z
     .array(
-      usage
-        .omit({ accountId: true, running: true })
-        .extend({
-          name: z.string(),
-          isExhausted,
-          caps: z.array(usage.shape.caps.element.extend({ isExhausted })).describe("One window per cap"),
-        }),
+      usage.omit({ accountId: true, running: true }).extend({
+        name: z.string(),
+        isExhausted,
+        caps: z.array(usage.shape.caps.element.extend({ isExhausted })).describe("One window per cap"),
+      }),
     )
     .describe("The current cycle of each feature that the customer has or has used"),
 });
