@@ -43,8 +43,9 @@ function costOf<Price extends z.ZodType<string>>(price: Price) {
 const costSource = z.literal("catalog");
 const catalogRow = z
   .string()
+  .max(256)
   .optional()
-  .describe("The catalog's row that was copied, as provider/model. Read-only");
+  .describe("The catalog's row that was copied, as provider/model");
 
 export const priceFields = {
   weights: z.object({
@@ -130,7 +131,7 @@ export async function readPrices(
   const found = body.cost === "catalog" ? await catalogCost(upstream, nowMs) : { cost: body.cost };
   if ("reason" in found) throw invalidField("cost", `${found.reason}. Send the prices instead.`);
   const priced = {
-    catalogRow: body.costSource ? stored?.catalogRow : undefined,
+    catalogRow: body.costSource ? (stored ?? sent).catalogRow : undefined,
     ...found,
     costSource: body.cost === "catalog" ? body.cost : (body.costSource ?? undefined),
   };
