@@ -37,7 +37,7 @@ test.each(sized(["--standalone"], ["--api-only", "--standalone"]))(
 
     const backendEnv = {
       HOLDFAST_URL: url,
-      HOLDFAST_SERVICE_KEY: (await operator("/service-keys", {})).json.secret,
+      HOLDFAST_API_KEY: (await operator("/service-keys", {})).json.secret,
     };
     const run = async (calls: string) => {
       const result = await runScript(
