@@ -43,7 +43,7 @@ export function estimateKinds(jobs: readonly Sample[]): KindEstimate[] {
 
 function estimateKind(kind: string, jobs: readonly Sample[]): KindEstimate {
   const used = ascending(jobs.map((job) => job.usedUnits));
-  const shares = ascending(jobs.map((job) => job.usedUnits / job.heldUnits));
+  const shares = ascending(jobs.map((job) => job.usedUnits / Math.max(1, job.heldUnits)));
   const wanted = ascending(jobs.map((job) => countable(job.usedUnits + job.overCapUnits)));
   return {
     kind,

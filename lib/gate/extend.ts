@@ -35,7 +35,10 @@ export function decideExtend(
   block: PaymentOverdue | null,
 ): ExtendDecision {
   const fromUnits = request.heldUnits ?? job.heldUnits;
-  const unknownHold = checkUnits("heldUnits", fromUnits, { minimum: 1, maximum: job.heldUnits });
+  const unknownHold = checkUnits("heldUnits", fromUnits, {
+    minimum: Math.min(1, job.heldUnits),
+    maximum: job.heldUnits,
+  });
   if (unknownHold !== null) return { kind: "refused", refusal: unknownHold };
   const units = request.units - (job.heldUnits - fromUnits);
   if (units <= 0) return { kind: "replay" };

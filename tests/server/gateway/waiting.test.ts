@@ -157,3 +157,17 @@ test.each([
   const messages = [{ role: "user", content: "word ".repeat(words) }];
   expect((await post("/chat/completions", { model: "gpt", messages })).status).toBe(status);
 });
+
+test("an empty hold can be extended, and counts in estimates", async () => {
+  const { acme, service } = await openGateway({ limit: 0 });
+  const start = async (key: string) =>
+    (await acme("POST /jobs", { key, units: 1, allowEmptyHold: true })).job.id;
+  const [free, grown] = [await start("a"), await start("b")];
+  await acme(`POST /jobs/${free}/settle`, { outcome: "completed" });
+  expect(await acme("GET /jobs/estimates")).toMatchObject({ kinds: [{ p50UsedShare: 0 }] });
+  await service("PUT /customers/acme", { limits: { tokens: 100 } });
+  await acme(`POST /jobs/${grown}/extend`, { units: 50, heldUnits: 0, fence: 1 });
+  expect(
+    (await acme(`POST /jobs/${grown}/settle`, { outcome: "completed", usedUnits: 50 })).job.usedUnits,
+  ).toBe(50);
+});
