@@ -30,6 +30,11 @@ export function planTools(
   const rereads = kinds.includes("toolSearch") ? (providerTools.toolSearch?.rounds ?? 1) - 1 : 0;
   let expectedSearches = 0;
   if (index >= 0) {
+    // Servers written in Go match field names in any case, and proxies merge `extra_body` over the request.
+    if (Object.keys(objectOf(body.tools[index])).some((name) => /[^a-z\d_]/.test(name)))
+      throw new UnsupportedRequest(`tools.${index}`, "must have field names in lower case");
+    if ("max_tool_calls" in objectOf(body.extra_body))
+      throw new UnsupportedRequest("extra_body.max_tool_calls", "must be at the top level of the request");
     expectedSearches =
       api === "messages"
         ? countOf(objectOf(body.tools[index]).max_uses ?? maxUses, `tools.${index}.max_uses`)
@@ -40,12 +45,11 @@ export function planTools(
     wantedSearches: Math.min(expectedSearches, maxUses),
     inputTokens(promptTokens, outputTokens, searches) {
       if (searches === 0) return (1 + rereads) * promptTokens;
-      let tokens = rereads * promptTokens;
-      for (let round = 0; round <= searches; round++)
-        tokens += Math.max(
-          promptTokens,
-          Math.min(maxInputTokens, promptTokens + outputTokens + round * resultTokens),
-        );
+      const after = (round: number): number =>
+        Math.max(promptTokens, Math.min(maxInputTokens, promptTokens + outputTokens + round * resultTokens));
+      // A tool search can follow the last web search.
+      let tokens = rereads * after(searches);
+      for (let round = 0; round <= searches; round++) tokens += after(round);
       return tokens;
     },
     changesWithin(searches) {

@@ -46,6 +46,12 @@ test.each<[limit: number, asked: number | null, searches: number, cap: number, h
 
 test.each<[string, object, Request, number]>([
   ["searches within maxInputTokens", { maxInputTokens: 10_000 }, responses(), PROMPT + 32_000],
+  [
+    "both tools",
+    { maxInputTokens: 5_000 },
+    responses({ tools: [{ type: "web_search" }, { type: "tool_search" }] }),
+    31_000,
+  ],
   ["a tool search", {}, responses({ tools: [{ type: "tool_search" }] }), 3 * (PROMPT + 1) + 1_000],
 ])("the hold of %s", async (_name, model, request, requestedUnits) => {
   const { post, billed } = await open(undefined, model);
@@ -77,6 +83,8 @@ test("requests whose searches cannot be bounded or paid for are refused", async 
       responses({ input: [{ type: "additional_tools", tools: [{ type: "web_search" }] }] }),
       "input.0.tools.0",
     ],
+    [responses({ extra_body: { max_tool_calls: 99 } }), "extra_body.max_tool_calls"],
+    [messages({ ...SEARCH, MAX_USES: 99 }), "tools.0"],
     [messages(SEARCH, SEARCH), "tools"],
     [messages({ ...SEARCH, max_uses: "2" }), "tools.0.max_uses"],
     [["/chat/completions", responses()[1]], "tools.0"],
