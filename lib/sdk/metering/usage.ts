@@ -63,7 +63,10 @@ export function billableUsage(reported: ReportedUsage, observed: Observed): Bill
   // Providers turn a missing count into 0, so 0 is believed only where the call confirms it.
   const hasOutput = isConsistent || (isCount(reported.outputTokens) && output >= observed.leastOutputTokens);
   const isFree = reported.inputTokens === 0 && hasOutput && output + total === 0 && observed.isComplete;
-  const isItemized = isConsistent && reported.cacheReadTokens !== undefined;
+  const isItemized =
+    isConsistent &&
+    reported.cacheReadTokens !== undefined &&
+    observed.likelyInputTokens <= WAIVED_INPUT_TOKENS_MAX;
   const hasInput = isCount(reported.inputTokens) && (input + cached > 0 || isFree || isItemized);
   let estimated = !hasInput || !hasOutput;
 
@@ -105,6 +108,8 @@ export function billableUsage(reported: ReportedUsage, observed: Observed): Bill
   };
 }
 
+/** OpenRouter reports and charges no input for a linked video. For a longer prompt, 0 is a missing count. */
+const WAIVED_INPUT_TOKENS_MAX = 2_000;
 /** No call has more, and pricing a much larger count would fail. */
 const TOKENS_MAX = 1_000_000_000;
 

@@ -244,3 +244,15 @@ test.each([
   await (await post("/chat/completions", { model: "gpt", messages: HI, stream: true })).text();
   expect(await billed()).toMatchObject({ usedUnits: input + 10, estimated: false });
 });
+
+test("an itemized input of 0 is estimated for a long prompt", async () => {
+  const { upstream, post, billed } = await openGateway();
+  upstream.script = json({
+    usage: { prompt_tokens: 0, completion_tokens: 50, total_tokens: 50, cached_tokens: 0 },
+  });
+  await post("/chat/completions", {
+    model: "gpt",
+    messages: [{ role: "user", content: "word ".repeat(16_000) }],
+  });
+  expect(await billed()).toMatchObject({ usedUnits: 20_055, estimated: true });
+});
