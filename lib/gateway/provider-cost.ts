@@ -8,7 +8,7 @@ import { isObject, parseResponse, withChanges } from "./fields.ts";
 
 const COST_NAME = /cost|price|spend|credits|usd/i;
 /** Inside a JSON string a quote is escaped, so this matches field names only. */
-const MENTIONS_COST = /(?:cost|price|spend|credits|usd)[\w-]{0,64}"\s*:/i;
+const MENTIONS_COST = /"(?=\s*:)(?<=(?:cost|price|spend|credits|usd)[\w-]{0,64}")/i;
 /** The fields that are the server's own. An answer's content, such as the input of a tool, is never changed. */
 const ENVELOPE = new Set(["response", "message", "choices", "delta", "gateway"]);
 /** Everything below these is the server's own, at any depth. */
