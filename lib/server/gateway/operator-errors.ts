@@ -43,9 +43,12 @@ export function operatorCauseOf(text: string): "key" | "balance" | null {
   const parsed = parseResponse(text) ?? { error: text };
   const body = objectOf(Array.isArray(parsed) ? parsed[0] : parsed);
   const error = body.error ?? objectOf(body.response).error ?? body.detail ?? body;
-  const { code, type, message, metadata, error: inner } = objectOf(error);
+  const { code, type, message, metadata, param, error: inner } = objectOf(error);
   const words = textOf(error, message, inner, objectOf(metadata).raw).slice(0, MESSAGE_LENGTH_MAX);
   if (KEY_MESSAGE.test(words)) return "key";
   const hasCode = code === 402 || [code, type].some((name) => ACCOUNT_CODE.test(textOf(name).slice(0, 64)));
+  // An error about a field of the request can quote it, as for a tool named "Get the credit limit". LiteLLM writes "None".
+  if (!["", "None"].includes(textOf(param)) || words.startsWith("Invalid schema"))
+    return hasCode ? "balance" : null;
   return hasCode || ACCOUNT_MESSAGES.some((pattern) => pattern.test(words)) ? "balance" : null;
 }

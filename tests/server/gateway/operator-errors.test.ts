@@ -17,6 +17,9 @@ test.each<[unknown, string | null]>([
   [[saying("You exceeded your current quota.\nPlease retry in 3s.")], null],
   [saying("max_tokens must be greater than thinking.budget_tokens"), null],
   [saying("Rate limit reached. Add a payment method at /account/billing."), null],
+  [saying("Invalid schema for function: Get the credit limit"), null],
+  [{ error: { param: "tools", message: "Unknown value: credit limit" } }, null],
+  [{ error: { param: "None", message: "Max budget: 1" } }, "balance"],
   [saying("prompt is too long: 200001 tokens > 200000 maximum"), null],
 ])("the operator's part in %j is %s", (body, cause) => {
   expect(operatorCauseOf(JSON.stringify(body))).toBe(cause);
