@@ -9,8 +9,9 @@ import { type FeatureState, planLimitOf, prepaidLeftOf } from "./blocks.ts";
 /** A model call that needs no more than this has a prompt of a few words. */
 const SHORTEST_CALL_UNITS = 256;
 const SMALL_REQUEST_SHARE = 0.02;
-/** Larger requests count once this many were refused in a row, within the last tenth of the allowance. */
+/** Larger requests count once this many were refused in a row. */
 const REPEATS = 3;
+/** With more than this share left, no refusal counts. */
 const LOW_SHARE = 0.1;
 
 export interface PastRefusal extends Pick<QuotaNumbers, "requestedUnits" | "freeUnits" | "cap"> {
@@ -26,7 +27,7 @@ export async function markExhausted<State extends FeatureState & { readonly prep
   const prepaidUnits = prepaidLeftOf(state);
   const check = async (leftUnits: number, usedUnits: number, cap?: CapView): Promise<true | undefined> => {
     const units = leftUnits + usedUnits;
-    if (leftUnits === 0 || leftUnits >= Math.max(SHORTEST_CALL_UNITS, units * LOW_SHARE)) return undefined;
+    if (leftUnits === 0 || leftUnits >= units * LOW_SHARE) return undefined;
     const refusals = (await readRefusals())
       .filter(({ requestedUnits }) => requestedUnits > leftUnits)
       .filter((each) => cap?.by === undefined || (each.cap?.key === cap.key && each.cap.value === cap.value));
@@ -46,5 +47,5 @@ function isStanding(refusals: readonly PastRefusal[], leftUnits: number, units: 
   // If less is left than at a refusal, a smaller request has fitted since.
   const latest = refusals.filter(({ freeUnits }) => freeUnits <= leftUnits);
   if (latest.some(({ requestedUnits }) => requestedUnits <= units * SMALL_REQUEST_SHARE)) return true;
-  return leftUnits < units * LOW_SHARE && latest.reduce((sum, { times }) => sum + times, 0) >= REPEATS;
+  return latest.reduce((sum, { times }) => sum + times, 0) >= REPEATS;
 }

@@ -16,6 +16,7 @@ test.each<
   ["a pack under a limit", LIMIT, 59, [1, "pack"], undefined],
   ["a pack under both", { ...CAP, ...LIMIT }, 59, [1, "pack"], "cap"],
   ["the cap's reset", CAP, 59, [1, "day"], undefined],
+  ["one call above a small, unused limit", { limits: { tokens: 100 } }, 50_000, [10], undefined],
   ["a small request", LIMIT, 500, [200], "limit"],
   ["one oversized request", LIMIT, 2_000, [3_000], undefined],
   ["three large requests", LIMIT, 2_000, [3_000, 3_000, 3_000], "limit"],
