@@ -112,7 +112,8 @@ export function filesOf(part: Fields): { mediaType: string; data: string }[] {
   for (const holder of [part, part.source, part[type]].filter(isObject)) {
     for (const name of names) {
       const data = textOf(holder[name]);
-      const mediaType = (name === "data" && textOf(holder.media_type)) || implied;
+      const stated = kind === "audio" ? `audio/${textOf(holder.format)}` : textOf(holder.media_type);
+      const mediaType = (name === "data" && stated) || implied;
       if (data !== "") files.push({ mediaType, data });
     }
   }

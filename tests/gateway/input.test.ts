@@ -65,6 +65,11 @@ test.each<[string, part: object, tokens: number | "link"]>([
     11_000,
   ],
   ["audio by URL, sent as an image", { type: "image_url", image_url: { url: `${URL}.MP3?a=1` } }, "link"],
+  [
+    "uncompressed audio",
+    { type: "input_audio", input_audio: { data: BASE64.repeat(50), format: "wav" } },
+    1_400,
+  ],
   ["a video by URL", { type: "video_url", video_url: { url: URL } }, "link"],
 ])("the hold of %s", (_name, part, tokens) => {
   const held = tokens === "link" ? { high: 1_064, ceiling: 200_000 } : { high: 1_064 + tokens };

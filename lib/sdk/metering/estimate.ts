@@ -36,6 +36,8 @@ export const MAX_INPUT_TOKENS_DEFAULT = 200_000;
 const DOCUMENT_TOKENS_PER_BYTE = 0.25;
 /** Gemini counts 32 tokens per second of speech, which compresses to 2,000 bytes, and about 300 per second of video. */
 const RECORDING_BYTES_PER_TOKEN = 64;
+/** Telephone quality has 8,000 bytes per second. */
+const WAV_BYTES_PER_TOKEN = 250;
 export const RECORDING_URL =
   /^data:(?:audio|video)|^https?:[^?#]*\.(?:aac|aiff|avi|flac|m4a|mov|mp[34]|mpe?g|og[ag]|opus|wav|webm)(?:[?#]|$)/i;
 const DATA_URL_PREFIX_MAX = 256;
@@ -87,7 +89,10 @@ export function documentOf(mediaType: string, data: unknown): PromptDocument | n
   else if (typeof data !== "string" || (prefix === "" && /^$|^file-|:/.test(data))) return "link";
   else bytes = (data.length - prefix.length) * (prefix === "" || /base64,$/i.test(prefix) ? 0.75 : 1);
   if (/^(?:audio|video)\b/i.test(type))
-    return Math.max(0, Math.ceil(bytes / RECORDING_BYTES_PER_TOKEN) - FILE_TOKENS);
+    return Math.max(
+      0,
+      Math.ceil(bytes / (/wav/i.test(type) ? WAV_BYTES_PER_TOKEN : RECORDING_BYTES_PER_TOKEN)) - FILE_TOKENS,
+    );
   // A text file can have a token per byte.
   return Math.ceil(bytes * (/^text\b|[/+](?:json|xml|csv)$/i.test(type) ? 1 : DOCUMENT_TOKENS_PER_BYTE));
 }
