@@ -1,5 +1,14 @@
 import { isFreePlan } from "../billing/prices.ts";
-import { feeOf, hasCurrency, hasOwnTerms, offerPack, paidFee, type Plan, type Shopper } from "./offers.ts";
+import {
+  feeOf,
+  hasCurrency,
+  hasOwnTerms,
+  makesUsageFree,
+  offerPack,
+  paidFee,
+  type Plan,
+  type Shopper,
+} from "./offers.ts";
 import type { Pack } from "./purchases.ts";
 
 /* What happens when a customer chooses a plan or a pack. GET /offers predicts it with the same rules. */
@@ -28,12 +37,20 @@ const refuse = (obstacle: Obstacle): Step => ({ kind: "refuse", obstacle });
 
 /** The seats that the customer gets unless it asks for others. */
 export function seatsOn({ currentPlan, customer }: Shopper, plan: Plan): number {
-  return plan.key === currentPlan?.key || feeOf(plan, 2) > feeOf(plan, 1) ? customer.seats : 1;
+  const { seats, nextPlan } = customer;
+  if (plan.key === currentPlan?.key) return seats;
+  if (feeOf(plan, 2) <= feeOf(plan, 1)) return 1;
+  // A downgrade keeps a reduction of seats that is already scheduled.
+  return nextPlan && (nextPlan.plan === plan.key || nextPlan.plan === currentPlan?.key)
+    ? (nextPlan.seats ?? seats)
+    : seats;
 }
 
 export function relationOf(shopper: Shopper, plan: Plan, seats: number): "current" | "upgrade" | "downgrade" {
   const { currentPlan, customer } = shopper;
-  if (currentPlan === null) return "upgrade";
+  // A customer can be on a priced default plan without having given a card.
+  if (currentPlan === null || (plan.isDefault && !isFreePlan(plan) && customer.subscription === undefined))
+    return "upgrade";
   if (plan.key !== currentPlan.key)
     return isFreePlan(plan) || feeOf(plan, seats) < paidFee(shopper) ? "downgrade" : "upgrade";
   if (seats === customer.seats) return "current";
@@ -66,7 +83,7 @@ export function stepToPlan(chooser: Chooser, plan: Plan, seats: number, allowsTr
   if (isFreePlan(plan)) {
     // Any other plan without a price can be one for staff, or be paid under a contract.
     if (!plan.isDefault) return refuse("not_for_sale");
-    if (subscription === undefined) return { kind: "assign" };
+    if (subscription === undefined) return currentPlan === null ? { kind: "assign" } : refuse("custom_terms");
     return { kind: isEnding ? "none" : "cancel" };
   }
 
@@ -83,6 +100,9 @@ export function stepToPlan(chooser: Chooser, plan: Plan, seats: number, allowsTr
   // A change during a trial is immediate and free, and even a plan with a lower fee can allow more usage.
   if (subscription.status === "trialing" && !allowsTrial && (isPurchase || !isSamePlan))
     return refuse("on_trial");
+  // A change at the same fee is immediate and costs nothing, so a customer could switch before each use.
+  if (!isSamePlan && feeOf(plan, seats) === paidFee(chooser) && makesUsageFree(chooser, plan, seats))
+    return refuse("not_for_sale");
   // An upgrade would undo what is scheduled even if its payment failed. Fewer seats would never apply to an ending subscription.
   if (isPurchase ? isScheduled : isSamePlan && isEnding) return refuse("change_scheduled");
   return { kind: "change" };

@@ -137,19 +137,23 @@ export function offerPlan(shopper: Shopper, plan: Plan): PlanOffer | null {
   if (seats > 1 && feeOf(plan, seats) === feeOf(plan, 1)) return null;
   if (isSubscriptionChange && key === currentPlan?.key) return null;
   if (isSubscriptionChange && feeOf(plan, seats) <= paidFee(shopper)) return null;
-  if (
-    Object.keys(currentPlan?.prices ?? {}).some(
-      (feature) =>
-        isPriced(currentPlan, feature) && [plan, shown].some((terms) => hasFreeUsage(terms, feature, seats)),
-    )
-  )
-    return null;
+  if (makesUsageFree(shopper, plan, seats)) return null;
   return {
     plan: { ...shown, currency },
     seats,
     monthlyAmount: fromScaled(feeOf(plan, seats)),
     isSubscriptionChange,
   };
+}
+
+/** Whether the plan gives away a feature that the current one charges for. */
+export function makesUsageFree(shopper: Shopper, plan: Plan, seats: number): boolean {
+  const { currentPlan } = shopper;
+  return Object.keys(currentPlan?.prices ?? {}).some(
+    (feature) =>
+      isPriced(currentPlan, feature) &&
+      [plan, shownPlan(shopper, plan)].some((terms) => hasFreeUsage(terms, feature, seats)),
+  );
 }
 
 export function hasOwnTerms({ customer: { limits, included, subscription }, subscriber }: Shopper): boolean {

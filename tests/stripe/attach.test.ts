@@ -192,3 +192,29 @@ test("a pack can be bought twice in a row", async () => {
   await deliver();
   expect(await acme.grants()).toEqual([500, 500]);
 });
+
+test("a customer can subscribe to its priced default plan, but cannot leave a plan that the seller assigned", async () => {
+  const { acme, operator, ok } = await open();
+  await ok(operator("PUT /plans/suspended", { name: "Suspended", limits: {} }));
+  await acme.put({ plan: "suspended" });
+  expect((await acme.attach({ plan: "free" })).detail).toContain("custom_terms");
+  await ok(operator("PATCH /plans/pro", { isDefault: true }));
+  await acme.put({ plan: "pro" });
+  expect((await acme.attach({ plan: "pro" })).outcome).toBe("checkout");
+});
+
+test("a plan with the same fee and free usage is refused", async () => {
+  const { acme, operator, ok } = await open("pro");
+  await ok(operator("PATCH /plans/max", { fee: { amount: "20" }, prices: null, limits: { tokens: null } }));
+  await ok(operator("POST /plans/max/stripe-sync"));
+  expect((await acme.attach({ plan: "max" })).detail).toContain("not_for_sale");
+});
+
+test("a downgrade keeps a scheduled reduction of seats, also when it is repeated", async () => {
+  const { acme, operator, ok } = await open("team");
+  await ok(operator("PATCH /plans/pro", { fee: { amount: "5", perSeat: true } }));
+  await ok(operator("POST /plans/pro/stripe-sync"));
+  for (const seats of [4, 2]) await acme.attach({ plan: "team", seats });
+  for (const plan of ["pro", "pro"])
+    expect((await acme.attach({ plan })).customer.nextPlan).toMatchObject({ plan, seats: 2 });
+});
