@@ -3638,7 +3638,7 @@ export interface Operations {
        */
       costSource?: "catalog" | null;
       /**
-       * The catalog's row that was copied, as provider/model. Read-only
+       * The catalog's row that was copied, as provider/model
        */
       catalogRow?: string;
       /**
@@ -3754,7 +3754,7 @@ export interface Operations {
         };
         costSource?: "catalog";
         /**
-         * The catalog's row that was copied, as provider/model. Read-only
+         * The catalog's row that was copied, as provider/model
          */
         catalogRow?: string;
         markup?: string;
@@ -3880,7 +3880,7 @@ export interface Operations {
         };
         costSource?: "catalog";
         /**
-         * The catalog's row that was copied, as provider/model. Read-only
+         * The catalog's row that was copied, as provider/model
          */
         catalogRow?: string;
         markup?: string;
@@ -4225,7 +4225,7 @@ export interface Operations {
            */
           costSource?: "catalog" | null;
           /**
-           * The catalog's row that was copied, as provider/model. Read-only
+           * The catalog's row that was copied, as provider/model
            */
           catalogRow?: string;
           /**
@@ -4461,6 +4461,10 @@ export interface Operations {
        * Keys, separated by commas. Defaults to the hosted page's packs
        */
       packs?: string;
+      /**
+       * Prices the plans that have a fee per seat for this many. Defaults to the customer's seats
+       */
+      seats?: number;
     };
     output: {
       plans: {

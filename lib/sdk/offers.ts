@@ -15,6 +15,8 @@ export interface OffersParams<List extends PriceList> extends RequestOptions {
   readonly plans?: readonly PlanKey<List>[];
   /** Default: the hosted page's packs. */
   readonly packs?: readonly PackKey<List>[];
+  /** Prices the plans that have a fee per seat for this many. Default: the customer's seats. */
+  readonly seats?: number;
 }
 
 export async function listOffers<List extends PriceList>(

@@ -148,7 +148,10 @@ test("a declined upgrade can be tried again with another card", async () => {
 });
 
 test("more seats are charged now, and fewer wait for the renewal", async () => {
-  const { acme, stripe } = await open("team");
+  const { acme, stripe, service } = await open("team");
+  expect((await service("GET /offers?externalId=acme&plans=team&seats=4")).plans).toMatchObject([
+    { relation: "upgrade", seats: 4, estimatedCharge: "30.00" },
+  ]);
   expect(await acme.attach({ plan: "team", seats: 4 })).toMatchObject({ outcome: "changed" });
   expect(await acme.attach({ plan: "team", seats: 2 })).toMatchObject({
     outcome: "scheduled",

@@ -1,6 +1,7 @@
 import { type Infer, v } from "convex/values";
 import { periodOf } from "../../../lib/billing/cycle";
 import { isProrated } from "../../../lib/pricing/allowance";
+import { DAY_MS } from "../../../lib/shared/durations";
 import {
   estimateUpgrade,
   inOfferOrder,
@@ -85,9 +86,14 @@ export async function quoteUpgrade(
 ): Promise<Pick<Offers["plans"][number], "estimatedCharge" | "proratedIncluded">> {
   const { account, cycle, nowMs } = state;
   const { currency } = plan;
-  if (currency === undefined || !isCycleOfStripe(account)) return { estimatedCharge: null };
+  const endMs = shopper.customer.subscription?.periodEndMs;
+  if (currency === undefined || endMs === undefined) return { estimatedCharge: null };
+  // Of a period that is not the customer's cycle, only the end is known.
+  const period = isCycleOfStripe(account)
+    ? periodOf(account, cycle)
+    : { startMs: Math.min(nowMs, endMs - 30 * DAY_MS), endMs: Math.max(nowMs, endMs) };
   return {
-    estimatedCharge: estimateUpgrade(shopper, { currency, monthlyAmount }, periodOf(account, cycle), nowMs),
+    estimatedCharge: estimateUpgrade(shopper, { currency, monthlyAmount }, period, nowMs),
     proratedIncluded: isProrated(plan) ? await includedAfterMove(state, plan) : undefined,
   };
 }

@@ -29,7 +29,12 @@ import { readShopper } from "./requests";
 /** The offers for a seller's own pricing page. Unlike the hosted page, it also lists what a customer has or cannot choose. */
 
 const keys = v.optional(v.array(v.string()));
-export const pricingPageArgs = { externalId: v.optional(v.string()), plans: keys, packs: keys };
+export const pricingPageArgs = {
+  externalId: v.optional(v.string()),
+  plans: keys,
+  packs: keys,
+  seats: v.optional(v.number()),
+};
 
 const nullableString = v.union(v.string(), v.null());
 const unavailable = v.union(v.object({ code: v.string(), message: v.string() }), v.null());
@@ -96,7 +101,7 @@ export async function readPricingPage(
     unitName(features.find(({ key }) => key === feature)?.name ?? feature);
   const page: PricingPage = { plans: [], packs: [] };
 
-  for (const key of wanted.plans ?? []) await requirePlan(ctx, key);
+  for (const key of new Set(wanted.plans)) await requirePlan(ctx, key);
   const listed = plans.filter(
     ({ key, isDefault }) =>
       wanted.plans?.includes(key) ??
@@ -104,9 +109,9 @@ export async function readPricingPage(
       [...forSale.plans, known?.customer.plan, next?.plan].includes(key),
   );
   for (const each of inOfferOrder(listed, chooser.customer.seats)) {
-    const seats = seatsOn(chooser, each);
+    const seats = (feeOf(each, 2) > feeOf(each, 1) ? wanted.seats : undefined) ?? seatsOn(chooser, each);
     const [relation, step] = [relationOf(chooser, each, seats), stepToPlan(chooser, each, seats, false)];
-    const plan = relation === "current" ? ownPlan(chooser, each) : each;
+    const plan = each.key === chooser.currentPlan?.key ? ownPlan(chooser, each) : each;
     const { key, name, description = null, currency } = plan;
     const monthlyAmount = fromScaled(feeOf(plan, seats));
     const quote =
@@ -118,12 +123,17 @@ export async function readPricingPage(
       name,
       description,
       ...planText(
-        { plan: { ...shownPlan(chooser, plan), currency }, seats, monthlyAmount, ...quote },
+        {
+          plan: { ...shownPlan(chooser, plan), currency },
+          seats,
+          monthlyAmount,
+          ...(seats === seatsOn(chooser, each) && quote),
+        },
         unitOf,
       ),
       relation,
       unavailable: unavailableOf(step),
-      startsAt: next?.plan === key && relation !== "current" ? next.at : null,
+      startsAt: next?.plan === key && key !== known?.customer.plan ? next.at : null,
       seats,
       currency: currency ?? null,
       monthlyAmount,
@@ -132,8 +142,9 @@ export async function readPricingPage(
   }
   for (const key of new Set(wanted.packs ?? forSale.packs)) {
     const pack = await requirePack(ctx, key);
-    const usage =
-      state === null ? undefined : await withExhaustion(state, await featureUsage(state, pack.feature));
+    const usage = await state?.once(`offered ${pack.feature}`, async () =>
+      withExhaustion(state, await featureUsage(state, pack.feature)),
+    );
     page.packs.push({
       ...pack,
       ...packText(pack, unitOf, usage),

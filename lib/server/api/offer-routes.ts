@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { SEATS_MAX } from "../../pricing/seats.ts";
 import { OBSTACLES } from "../../stripe/attach.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import { jsonResponse } from "./answers.ts";
@@ -73,14 +74,24 @@ export const offerRoutes: readonly Route[] = [
         "Keys, separated by commas. Defaults to the hosted page's plans, the default plan and the customer's own",
       ),
       packs: keyList.describe("Keys, separated by commas. Defaults to the hosted page's packs"),
+      seats: z.coerce
+        .number()
+        .int()
+        .min(1)
+        .max(SEATS_MAX)
+        .optional()
+        .describe(
+          "Prices the plans that have a fee per seat for this many. Defaults to the customer's seats",
+        ),
     }),
     answers: { 200: { description: "The offers, by the plans' order and then by price", schema: offers } },
-    handle: async ({ query: { externalId, plans, packs }, backend, deps }) =>
+    handle: async ({ query: { externalId, plans, packs, seats }, backend, deps }) =>
       jsonResponse(
         await backend.query(checkout.offers, {
           externalId,
           plans: keysIn(plans),
           packs: keysIn(packs),
+          seats,
           afterMs: deps.nowMs(),
         }),
       ),
