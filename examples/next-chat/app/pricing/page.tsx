@@ -12,7 +12,9 @@ async function choose(form: FormData): Promise<void> {
 
 export default async function PricingPage(): Promise<ReactNode> {
   const { plans } = await offersFor(await currentUser());
-  const isLeaving = plans.some(({ startsAt }) => startsAt !== null);
+  const isLeaving = plans.some(
+    ({ startsAt, unavailable }) => startsAt !== null || unavailable?.code === "change_scheduled",
+  );
   return (
     <>
       <h1>Pricing</h1>
