@@ -8,7 +8,8 @@ import { ENGINE_FILE } from "../backup/files.ts";
 import type { DemoHooks, Running, SupervisorOptions } from "../stack/options.ts";
 import { requireSqlite } from "../stack/preflight.ts";
 import { clockFile, prepareClock } from "../stack/test-clock.ts";
-import { claimDataDir, refuseRealSettings } from "./guards.ts";
+import { ROOT } from "../support/root.ts";
+import { claimDataDir, maskedSettings, refuseRealSettings } from "./guards.ts";
 import { addOperator, connect, keepDelivering } from "./live.ts";
 import { answerChat } from "./model.ts";
 import { MODEL, modelAt } from "./sample-business.ts";
@@ -23,6 +24,7 @@ export function createDemo(options: SupervisorOptions): DemoHooks {
   const { dataDir } = options;
   refuseRealSettings(options, process.env);
   claimDataDir(dataDir);
+  Object.assign(process.env, maskedSettings(ROOT));
   const nowMs = (): number => fileClock(clockFile(dataDir)).nowMs();
   const cleanups: (() => unknown)[] = [];
   const routes: Routes = new Map();

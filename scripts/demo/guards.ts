@@ -1,5 +1,5 @@
 // Keeps the demo apart from real data, real providers and other people.
-import { existsSync, mkdirSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { isLoopbackHost } from "../../lib/kinde-emulator/loopback.ts";
 import { isLoopback } from "../../lib/kinde/settings.ts";
@@ -41,6 +41,15 @@ export function refuseRealSettings(
   for (const [setting, isExposed] of Object.entries(exposures))
     if (isExposed)
       throw usageError(`--demo has no passwords, so it serves only this machine; remove ${setting}`);
+}
+
+/** Next.js loads the env files of `root`, but replaces no variable that is set. So these empty values keep real keys out. */
+export function maskedSettings(root: string): Record<string, string> {
+  const names = [".env", ".env.local", ".env.production", ".env.production.local"]
+    .map((name) => join(root, name))
+    .filter((file) => existsSync(file))
+    .flatMap((file) => readFileSync(file, "utf8").match(/HOLDFAST_(?:UPSTREAM|MODEL)\w*/g) ?? []);
+  return Object.fromEntries(names.map((name) => [name, ""]));
 }
 
 /** Accepts the demo's own directory or an empty one. Hidden files such as .DS_Store do not count. */

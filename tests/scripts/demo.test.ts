@@ -3,7 +3,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { OpenAI } from "openai";
 import { expect, onTestFinished, test } from "vitest";
-import { claimDataDir, refuseDemoData, refuseRealSettings } from "../../scripts/demo/guards.ts";
+import {
+  claimDataDir,
+  maskedSettings,
+  refuseDemoData,
+  refuseRealSettings,
+} from "../../scripts/demo/guards.ts";
 import { answerChat } from "../../scripts/demo/model.ts";
 import { serveRoutes } from "../../scripts/demo/server.ts";
 import { keptPort, resumeStripe, stripeFile } from "../../scripts/demo/state.ts";
@@ -109,4 +114,11 @@ test("the model refuses a malformed call and a browser", async () => {
   await expect(
     completions.create(CALL, { headers: { origin: "https://other.example" } }),
   ).rejects.toMatchObject({ status: 403 });
+});
+
+test("the demo masks the model keys in the env files that Next.js loads", () => {
+  const root = mkdtempSync(join(tmpdir(), "demo-env-"));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  writeFileSync(join(root, ".env.production"), "export HOLDFAST_UPSTREAM_A_KEY=secret\nOTHER=1");
+  expect(maskedSettings(root)).toEqual({ HOLDFAST_UPSTREAM_A_KEY: "" });
 });
