@@ -171,7 +171,7 @@ export interface Invoice extends Pick<
     type: "subscription_details";
     subscription_details: { subscription: Subscription; metadata: Metadata };
   } | null;
-  /** Computes a draft's lines again, with the meter events that have arrived since. */
+  /** What a draft's lines are computed from, together with the meter events that have arrived since. */
   internal: { parts: readonly DraftPart[] };
 }
 
