@@ -202,7 +202,7 @@ test("why a customer's job was refused and their click counted is on the page of
   await page.getByLabel("Search entries").fill("no such link");
   await expect(page.getByText("No entries", { exact: true })).toBeVisible();
   await page.setViewportSize({ width: 390, height: 844 });
-  expect(await scrollWidth(page)).toBeLessThanOrEqual(390);
+  await expect.poll(() => scrollWidth(page)).toBeLessThanOrEqual(390);
   expect(errors).toEqual([]);
 });
 
@@ -356,7 +356,7 @@ test("axe finds nothing serious on any screen, and a phone scrolls none sideways
     await expect(page.getByText(/^Loading/)).toHaveCount(0);
     await expectAccessible(page, what);
     await page.setViewportSize({ width: 390, height: 844 });
-    expect(await scrollWidth(page), what).toBeLessThanOrEqual(390);
+    await expect.poll(() => scrollWidth(page), what).toBeLessThanOrEqual(390);
     await page.setViewportSize({ width: 1280, height: 720 });
   }
 

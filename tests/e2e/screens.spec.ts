@@ -79,19 +79,19 @@ test("on a phone no screen scrolls sideways, and nothing is an error", async ({ 
   for (const section of SECTIONS) {
     await open(page, section);
     await expect(page.getByText(/^Loading/)).toHaveCount(0);
-    expect(await scrollWidth(page), section).toBeLessThanOrEqual(390);
+    await expect.poll(() => scrollWidth(page), section).toBeLessThanOrEqual(390);
   }
   await open(page, "Links");
   await page.getByRole("link", { name: /^Details of/ }).click();
   await expect(page.getByRole("img", { name: /^QR code/ })).toBeVisible();
-  expect(await scrollWidth(page), "link").toBeLessThanOrEqual(390);
+  await expect.poll(() => scrollWidth(page), "link").toBeLessThanOrEqual(390);
   await open(page, "Billing events");
   await page
     .getByRole("link", { name: /^Details of/ })
     .first()
     .click();
   await expect(page.getByRole("table", { name: "Deliveries" })).toBeVisible();
-  expect(await scrollWidth(page), "event").toBeLessThanOrEqual(390);
+  await expect.poll(() => scrollWidth(page), "event").toBeLessThanOrEqual(390);
   expect(errors).toEqual([]);
 });
 
@@ -162,6 +162,6 @@ test("the dashboard's menu and tabs are in view on a laptop and on a phone", asy
     await page.setViewportSize({ width, height: 800 });
     for (const link of [...(await links.all()), page.getByRole("link", { name: "Customer app" })])
       await expect(link).toBeInViewport({ ratio: 0.99 });
-    expect(await scrollWidth(page)).toBeLessThanOrEqual(width);
+    await expect.poll(() => scrollWidth(page)).toBeLessThanOrEqual(width);
   }
 });
