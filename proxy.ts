@@ -4,7 +4,7 @@ import { NextRequest, NextResponse } from "next/server";
 import { hasOperatorSession } from "./lib/server/auth/operator-session.ts";
 import { readSessionToken } from "./lib/server/auth/session-token.ts";
 import { demoUrl } from "./lib/server/demo.ts";
-import { livePolicy, sitePolicy } from "./lib/server/http/content-security.ts";
+import { answerPolicy, livePolicy, sitePolicy } from "./lib/server/http/content-security.ts";
 import { DATABASE_UNAVAILABLE } from "./lib/server/http/notice-page.ts";
 import { logLine, processDeps } from "./lib/server/process-deps.ts";
 import { browserConvexUrl, isStandalone, OPERATOR_SIGN_IN_PATH, siteRedirect } from "./lib/server/site.ts";
@@ -51,7 +51,10 @@ export async function proxy(request: NextRequest): Promise<NextResponse> {
   if (request.nextUrl.pathname.startsWith("/api/")) return NextResponse.next();
   // The page alone would answer 200, because the dashboard's layout renders its children in the browser.
   if (request.nextUrl.pathname === "/ops/demo" && demoUrl(process.env) === null)
-    return new NextResponse("This page exists only when Holdfast is started with --demo.", { status: 404 });
+    return new NextResponse("This page exists only when Holdfast is started with --demo.", {
+      status: 404,
+      headers: { "content-security-policy": answerPolicy({ isDevelopment: false }) },
+    });
 
   const nonce = randomBytes(16).toString("base64");
   const development = { isDevelopment: process.env.NODE_ENV === "development" };

@@ -67,7 +67,8 @@ const pages = [
         .replace(/(.)\/$/, "$1"),
     ),
   "/no/such/page",
-];
+  // Outside the demo, its tour is a plain text response.
+].filter((path) => path !== "/ops/demo");
 
 interface Policy {
   readonly scripts: string;
@@ -113,6 +114,7 @@ describe("no page runs a script that is not this site's, and none can be framed"
     ["an answer of the API", "/api/v1/openapi.json", 200],
     ["a refusal of the API", "/api/v1/usage", 401],
     ["the health check", "/api/health", 200],
+    ["the tour outside the demo", "/ops/demo", 404],
     ["the icon", "/icon.svg", 200],
     ["what a screen says to somebody else", "/ops", 403],
   ])("%s", async (_name, path, status) => {
