@@ -54,16 +54,16 @@ test.each(sized(["--standalone"], ["--api-only", "--standalone"]))(
       return JSON.parse(result.stdout);
     };
     const [{ customer }, plan, pack] = await run(
-      `await signUp("acme", "a@example.com"), await subscribe("acme"), await topUp("acme")`,
+      `await signUp("acme", "a@example.com"), await choose("acme", "pro"), await topUp("acme")`,
     );
-    for (const { id } of [plan, pack]) stripe.complete(id);
+    for (const session of [plan, pack]) stripe.complete(session.url.split("/").at(-1));
     expect(new Set(await deliver(url))).toEqual(new Set([200]));
     const statuses = async () =>
       new Set((await operator("/ops/events")).json.events.map(({ status }: { status: string }) => status));
     await expect.poll(statuses, WAIT).toEqual(new Set(["applied"]));
     expect(
       await run(
-        `await holdfast.usage.get({ customer: "acme" }), await changePlan("acme", "max"), await cancel("acme"), await manageCards("acme")`,
+        `await holdfast.usage.get({ customer: "acme" }), await choose("acme", "max"), await choose("acme", "free"), await manageCards("acme")`,
       ),
     ).toMatchObject([
       { accountId: customer.accountId, prepaidUnits: 500 },
