@@ -72,7 +72,7 @@ export default async function StartPage() {
         src="/assets/overview.png"
         width={1280}
         height={960}
-        alt="The dashboard with sample data: accrued charges, usage per day, top customers and customers at a limit"
+        alt="The dashboard with sample data: accrued charges, revenue by kind and plan, and the margin on model calls"
         className="h-auto w-full rounded-xl border border-line shadow-lg"
       />
       <GatewayExample origin={origin} />
