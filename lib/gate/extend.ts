@@ -1,6 +1,7 @@
 import { checkUnits, UNITS_MAX } from "../shared/units.ts";
 import { decideHold, type Hold, type HoldState, type NoHold } from "./admit.ts";
 import { phaseOf, reactionTo } from "./job-state.ts";
+import { allowsEmptyHold } from "./request.ts";
 import { SLICES_MAX, slicesOf } from "./slices.ts";
 import type { Job, PaymentOverdue } from "./types.ts";
 
@@ -36,7 +37,7 @@ export function decideExtend(
 ): ExtendDecision {
   const fromUnits = request.heldUnits ?? job.heldUnits;
   const unknownHold = checkUnits("heldUnits", fromUnits, {
-    minimum: Math.min(1, job.heldUnits),
+    minimum: fromUnits === 0 && (job.heldUnits === 0 || allowsEmptyHold(job.fingerprint)) ? 0 : 1,
     maximum: job.heldUnits,
   });
   if (unknownHold !== null) return { kind: "refused", refusal: unknownHold };

@@ -83,24 +83,37 @@ const FINGERPRINT_FIELDS = [
   "runner",
   "feature",
   "metadata",
+  "allowEmptyHold",
 ] as const;
 
-/** The last two places are omitted when they have these values, so fingerprints stored without them still match. */
-const FINGERPRINT_DEFAULTS = [FEATURE_TOKENS, {}];
+/** The last places are omitted when they have these values, so fingerprints stored without them still match. */
+const FINGERPRINT_DEFAULTS = [FEATURE_TOKENS, {}, false];
+
+function valuesOf(fingerprint: string): unknown[] {
+  const stored = JSON.parse(fingerprint) as unknown[];
+  const required = FINGERPRINT_FIELDS.length - FINGERPRINT_DEFAULTS.length;
+  return [...stored, ...FINGERPRINT_DEFAULTS.slice(stored.length - required)];
+}
+
+export function allowsEmptyHold(fingerprint: string): boolean {
+  return valuesOf(fingerprint)[FINGERPRINT_FIELDS.indexOf("allowEmptyHold")] === true;
+}
 
 /** Two requests with one key are the same request when these are equal. */
 export function fingerprintOf(request: AdmissionRequest): string {
   const { units, acceptUnits, kind, leaseMs, runner } = request;
   const plan = runner === null ? null : [runner.steps, runner.stepUnits, runner.stepMs, runner.endAs];
   const isPlain = request.feature === FEATURE_TOKENS && Object.keys(request.metadata ?? {}).length === 0;
-  const added = isPlain ? [] : [request.feature, sortedMetadata(request.metadata)];
+  const added: unknown[] =
+    isPlain && !request.allowEmptyHold ? [] : [request.feature, sortedMetadata(request.metadata)];
+  if (request.allowEmptyHold) added.push(true);
   return JSON.stringify([request.isAuto ? "auto" : units, acceptUnits, kind, leaseMs, plan, ...added]);
 }
 
 /** Where a request is not the one of a fingerprint: "units was 10000 and is 20000, kind was …", null meaning left out. */
 export function differencesFrom(fingerprint: string, request: AdmissionRequest): string {
-  const before = [...(JSON.parse(fingerprint) as unknown[]), ...FINGERPRINT_DEFAULTS];
-  const now = [...(JSON.parse(fingerprintOf(request)) as unknown[]), ...FINGERPRINT_DEFAULTS];
+  const before = valuesOf(fingerprint);
+  const now = valuesOf(fingerprintOf(request));
   return FINGERPRINT_FIELDS.flatMap((field, place) => {
     const [was, is] = [JSON.stringify(before[place]), JSON.stringify(now[place])];
     return was === is ? [] : [`${field} was ${was} and is ${is}`];

@@ -8,7 +8,7 @@ export const NOW_MS = 1_000_000_000_000;
 export function makeJob(fields: Partial<Job> = {}): Job {
   return {
     key: "k",
-    fingerprint: "f",
+    fingerprint: '[10,null,"default",120000,null]',
     kind: "default",
     feature: "tokens",
     status: "running",

@@ -166,7 +166,11 @@ test("an empty hold can be extended, and counts in estimates", async () => {
   await acme(`POST /jobs/${free}/settle`, { outcome: "completed" });
   expect(await acme("GET /jobs/estimates")).toMatchObject({ kinds: [{ p50UsedShare: 0 }] });
   await service("PUT /customers/acme", { limits: { tokens: 100 } });
-  await acme(`POST /jobs/${grown}/extend`, { units: 50, heldUnits: 0, fence: 1 });
+  for (let attempt = 0; attempt < 2; attempt += 1)
+    expect(await acme(`POST /jobs/${grown}/extend`, { units: 50, heldUnits: 0, fence: 1 })).toMatchObject({
+      job: { heldUnits: 50 },
+    });
+  expect(await acme("POST /jobs", { key: "b", units: 1 })).toMatchObject({ code: "key_conflict" });
   expect(
     (await acme(`POST /jobs/${grown}/settle`, { outcome: "completed", usedUnits: 50 })).job.usedUnits,
   ).toBe(50);
