@@ -90,7 +90,7 @@ export function whyText(
       ...unbilledText(facts),
       ...(facts.cap === null ? [] : [capText(facts.cap, facts.meter.feature)]),
       meterText(facts, formatTime, planName),
-      ...(facts.moved === null ? [] : [movedText(facts.moved, facts.meter.feature, formatTime, planName)]),
+      ...(facts.moved === null ? [] : [movedText(facts.moved, facts.meter, formatTime, planName)]),
       reportText(facts, formatTime),
       proofText({ ...facts.proof, feature: facts.meter.feature, ledgerUnits: facts.ledgerUnits }, formatTime),
     ],
@@ -142,7 +142,7 @@ function originText(facts: WhyFacts, formatTime: (instantMs: number) => string):
       return jobText(
         origin,
         must(facts.job, `the details of job ${origin.jobKey} are missing`),
-        facts.meter.feature,
+        facts.meter,
         time,
       );
     case "event":
@@ -173,7 +173,7 @@ function originText(facts: WhyFacts, formatTime: (instantMs: number) => string):
 function jobText(
   { jobKey, budgetCycle }: Extract<EntryOrigin, { kind: "job" }>,
   { status, heldUnits, usedUnits, overCapUnits }: WhyJob,
-  feature: string,
+  { feature, cycle }: Meter,
   time: string,
 ): string {
   const sentences = [
@@ -181,9 +181,15 @@ function jobText(
     `It held ${formatAmount(heldUnits, feature)}, used ${count(usedUnits)} ` +
       `and released ${count(heldUnits - usedUnits)}.`,
     ...(overCapUnits === 0 ? [] : [`Another ${count(overCapUnits)} exceeded the hold and went unbilled.`]),
-    `Its hold was in cycle ${budgetCycle}.`,
+    ...(budgetCycle === cycle ? [] : [`Its hold was in ${relativeCycle(budgetCycle, cycle)}.`]),
   ];
   return sentences.join(" ");
+}
+
+/** Only the entry's own cycle comes with dates. Names sort in the order of their cycles. */
+function relativeCycle(name: string, entryCycle: string): string {
+  if (name === entryCycle) return "the same cycle";
+  return name < entryCycle ? "an earlier cycle" : "a later cycle";
 }
 
 const END_TEXTS: Record<EndedStatus, (time: string) => string> = {
@@ -237,7 +243,7 @@ function meterText(
   const otherwise = hasNoPlan ? "without a plan" : agreementText(agreement, planName);
   const plan = localPlanName === undefined ? otherwise : `of the plan ${localPlanName}`;
   return (
-    `${place} the meter "${meter.feature}" ${plan}, cycle ${cycle.name}: ` +
+    `${place} the meter "${meter.feature}" ${plan}, in the cycle ` +
     `from ${formatTime(cycle.startMs)} up to ${formatTime(cycle.endMs)}.${began}`
   );
 }
@@ -254,14 +260,14 @@ function agreementText(
 
 function movedText(
   { entryId, bookedAtMs, agreementId, planKey, cycle }: WhyMove,
-  feature: string,
+  meter: Meter,
   formatTime: (instantMs: number) => string,
   planName: (planKey: string) => string,
 ): string {
   const place = agreementText(agreementId === null ? null : { planKey }, planName);
   return (
-    `On ${formatTime(bookedAtMs)} it was moved to the meter "${feature}" ` +
-    `${place}, cycle ${cycle}, by entry ${entryId}, because an agreement change ` +
+    `On ${formatTime(bookedAtMs)} it was moved to the meter "${meter.feature}" ` +
+    `${place}, in ${relativeCycle(cycle, meter.cycle)}, by entry ${entryId}, because an agreement change ` +
     "arrived late. It now counts only toward that meter."
   );
 }

@@ -39,7 +39,7 @@ test("a counted click tells its class, rule, instant, meter, cycle, cap and repo
     reasons: [
       expect.stringMatching(/LoKE2 on 2026-11-19T12:00.*it counts.*No exclusion/),
       "The link's cap is 1,000 clicks; 12 are counted.",
-      'The entry is in the meter "clicks" of the plan PRO, cycle 2026-10: from 2026-10-20T15:29 up to 2026-11-20T15:29.',
+      'The entry is in the meter "clicks" of the plan PRO, in the cycle from 2026-10-20T15:29 up to 2026-11-20T15:29.',
       "The provider last confirmed a total of 8,457 clicks on 2026-11-19T12:01. The ledger total is 8,460 clicks.",
       NOT_PROVEN,
     ],
@@ -66,7 +66,7 @@ test.each([
   expect(title).toBe("Not counted");
   expect(reasons[0]).toContain(text);
   expect(reasons[0]).toContain(`Rule: ${rule}.`);
-  expect(reasons[1]).toMatch(/adds 0 to the meter "clicks" of the plan PRO, cycle 2026-10:/);
+  expect(reasons[1]).toMatch(/adds 0 to the meter "clicks" of the plan PRO, in the cycle/);
 });
 
 const jobOrigin: EntryOrigin = { kind: "job", jobKey: "job-1", budgetCycle: "2026-10" };
@@ -88,9 +88,7 @@ test.each([
     planName,
   );
   expect(why.title).toBe("Counted: 31,200 tokens");
-  expect(why.reasons[0]).toBe(
-    `${end} It held 40,000 tokens, used 31,200 and released 8,800. Its hold was in cycle 2026-10.`,
-  );
+  expect(why.reasons[0]).toBe(`${end} It held 40,000 tokens, used 31,200 and released 8,800.`);
   expect(why.reasons.at(-2)).toContain("The ledger total is 31,200 tokens.");
 });
 
@@ -99,8 +97,18 @@ test("a capped job also tells what it wanted beyond its hold", () => {
   const { reasons } = whyText(facts(jobOrigin, 1_500, { job, meter: tokens }), formatTime, planName);
   expect(reasons[0]).toBe(
     "Job job-1 reached its hold and was stopped on 2026-11-19T12:00. It held 1,500 tokens, used 1,500 and " +
-      "released 0. Another 300 exceeded the hold and went unbilled. Its hold was in cycle 2026-10.",
+      "released 0. Another 300 exceeded the hold and went unbilled.",
   );
+});
+
+test.each(["2026-10.2", "2026-11"])("a job that ended in %s says that its hold was earlier", (cycle) => {
+  const job = { status: "completed", heldUnits: 1, usedUnits: 1, overCapUnits: 0 } as const;
+  const { reasons } = whyText(
+    facts(jobOrigin, 1, { job, meter: { ...tokens, cycle } }),
+    formatTime,
+    planName,
+  );
+  expect(reasons[0]).toContain("an earlier cycle");
 });
 
 test("the entry of a job needs the facts of that job", () => {
@@ -129,13 +137,13 @@ test("an entry that was moved says when, where to and by which row, and the tota
   };
   const { reasons } = whyText(facts(click(), 1, { moved }), formatTime, planName);
   expect(reasons.slice(1, 4)).toEqual([
-    'The entry was recorded in the meter "clicks" of the plan PRO, cycle 2026-10: from 2026-10-20T15:29 up to 2026-11-20T15:29.',
-    expect.stringMatching(/2026-11-19T12:05.*moved.*"clicks".*MAX, cycle 2026-11.*entry e2/),
+    'The entry was recorded in the meter "clicks" of the plan PRO, in the cycle from 2026-10-20T15:29 up to 2026-11-20T15:29.',
+    expect.stringMatching(/2026-11-19T12:05.*moved.*"clicks".*MAX, in a later cycle.*entry e2/),
     "The provider last confirmed a total of 8,457 clicks on 2026-11-19T12:01. The ledger total is 8,460 clicks.",
   ]);
-  const nowhere = { ...moved, agreementId: null, planKey: null };
+  const nowhere = { ...moved, agreementId: null, planKey: null, cycle: "2026-10" };
   const lost = whyText(facts(click(), 1, { moved: nowhere }), formatTime, planName).reasons;
-  expect(lost[2]).toContain("with no active agreement");
+  expect(lost[2]).toContain("with no active agreement, in the same cycle");
   expect(lost[3]).toMatch(/not reported/);
 });
 
@@ -175,7 +183,7 @@ test("without an agreement, or before a report, it says so", () => {
       planName,
     ).reasons.slice(-3),
   ).toEqual([
-    'The entry is in the meter "clicks" with no active agreement, cycle 2026-10: from 2026-10-20T15:29 up to 2026-11-20T15:29.',
+    'The entry is in the meter "clicks" with no active agreement, in the cycle from 2026-10-20T15:29 up to 2026-11-20T15:29.',
     "This meter is not reported to the provider. The ledger total is 8,460 clicks.",
     "No agreement was active, so this usage is not reported to the provider.",
   ]);
@@ -194,5 +202,7 @@ test("an agreement that began within the cycle says when, and one of an unknown 
   expect(reasons({ planKey: "pro", fromMs: Date.parse("2026-10-20T15:29:00Z") })).not.toContain(
     "agreement started",
   );
-  expect(reasons({ planKey: null, fromMs: 0 })).toContain("of an agreement with an unknown plan, cycle");
+  expect(reasons({ planKey: null, fromMs: 0 })).toContain(
+    "of an agreement with an unknown plan, in the cycle",
+  );
 });
