@@ -23,11 +23,6 @@ export function ofLimit(limit: Limit): string {
   return limitStateOf(limit) === "known" ? `of ${limitFigure(limit)}` : `(${limitName(limit)})`;
 }
 
-/** What is free of it, by the same words. `freeUnits` is a number where the limit is one. */
-export function freeFigure(limit: Limit, freeUnits: number | null): string {
-  return freeUnits === null ? limitFigure(limit) : formatUnits(freeUnits);
-}
-
 /** The whole of a bar that shows parts of it. */
 export function wholeOf(limit: Limit): number | null | "unknown" {
   return limit === null ? "unknown" : limit.limitUnits;

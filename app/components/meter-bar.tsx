@@ -60,11 +60,6 @@ export function MeterBar(props: {
 }
 
 /** The mark of a part beside its figure: the same colour and pattern as in the bar. */
-export function MeterMark({ look }: { look: MeterPart["look"] | "free" }) {
-  return (
-    <span
-      aria-hidden
-      className={`size-2.5 shrink-0 rounded-full ${look === "free" ? "bg-sunken ring-1 ring-edge ring-inset" : LOOKS[look]}`}
-    />
-  );
+export function MeterMark({ look }: { look: MeterPart["look"] }) {
+  return <span aria-hidden className={`size-2.5 shrink-0 rounded-full ${LOOKS[look]}`} />;
 }

@@ -1,12 +1,12 @@
 import type { ReactNode } from "react";
 import { unitAfter, unitName } from "../../lib/shared/unit-text.ts";
 import { formatUnits } from "./format.ts";
-import { freeFigure, limitFigure } from "./limit-text.ts";
+import { limitFigure } from "./limit-text.ts";
 import { MeterMark, usedLook } from "./meter-bar.tsx";
 import { Figure, Figures } from "./panel.tsx";
-import { type FeatureUsage, isUsedUp, totalsOf } from "./usage-totals.ts";
+import { type FeatureUsage, isUsedUp, prepaidTotalOf, totalsOf } from "./usage-totals.ts";
 
-/** Used, held and available units of a cycle, with grants. `heldNote` shows while something is held. */
+/** Used and held units of a cycle beside its limit and grants. `heldNote` shows while something is held. */
 export function UsageFigures(props: {
   usage: FeatureUsage;
   featureName?: string;
@@ -15,10 +15,9 @@ export function UsageFigures(props: {
   isPaused?: boolean;
 }): ReactNode {
   const { usage, featureName, heldNote, isPaused = false } = props;
-  const { freeUnits, prepaidUnits, prepaidUsedUnits } = usage;
-  const { usedUnits, heldUnits, limit, overdrawnUnits = 0 } = totalsOf(usage);
-  const uncappedUnits = (limit?.limitUnits ?? Infinity) + overdrawnUnits - usedUnits - heldUnits;
-  const isCapped = limit !== null && usage.caps.length > 0 && freeUnits !== null && freeUnits < uncappedUnits;
+  const { prepaidUsedUnits } = usage;
+  const { usedUnits, heldUnits } = totalsOf(usage);
+  const prepaidUnits = prepaidTotalOf(usage);
   const withUnit = (figure: string): ReactNode => (
     <>
       <span>{figure}</span>{" "}
@@ -42,14 +41,16 @@ export function UsageFigures(props: {
         {withUnit(formatUnits(heldUnits))}
       </Figure>
       <Figure
-        name="Available"
-        mark={<MeterMark look="free" />}
-        note={isPaused ? "while the customer is paused" : isCapped ? "limited by a cap" : undefined}
+        name="Limit"
+        note={isPaused ? "the customer is paused" : usage.caps.length > 0 ? "caps also apply" : undefined}
       >
-        {withUnit(freeFigure(usage.limit, isPaused ? 0 : freeUnits))}
+        {withUnit(limitFigure(usage.limit))}
       </Figure>
-      <Figure name="Limit">{withUnit(limitFigure(usage.limit))}</Figure>
-      {usage.grants.length > 0 && <Figure name="Prepaid left">{withUnit(formatUnits(prepaidUnits))}</Figure>}
+      {prepaidUnits > 0 && (
+        <Figure name="Prepaid" note="in addition to the limit">
+          {withUnit(formatUnits(prepaidUnits))}
+        </Figure>
+      )}
     </Figures>
   );
 }

@@ -15,13 +15,21 @@ export type UsageTotals = Pick<FeatureUsage, "usedUnits" | "heldUnits" | "limit"
   readonly overdrawnUnits?: number;
 };
 
+function grantHeldUnits({ grants }: FeatureUsage): number {
+  return grants.reduce((sum, grant) => sum + grant.heldUnits, 0);
+}
+
+/** What grants add to this cycle's limit, including the part that is already used or held. */
+export function prepaidTotalOf(usage: FeatureUsage): number {
+  return usage.prepaidUsedUnits + grantHeldUnits(usage) + usage.prepaidUnits;
+}
+
 /** The cycle's usage with grants added: to what is used and held, and to the limit. */
 export function totalsOf(usage: FeatureUsage): UsageTotals {
-  const { limit, prepaidUnits, prepaidUsedUnits } = usage;
-  const grantHeldUnits = usage.grants.reduce((sum, grant) => sum + grant.heldUnits, 0);
+  const { limit, prepaidUsedUnits } = usage;
   const usedUnits = usage.usedUnits + prepaidUsedUnits;
-  const heldUnits = usage.heldUnits + grantHeldUnits;
-  const grantUnits = prepaidUsedUnits + grantHeldUnits + prepaidUnits;
+  const heldUnits = usage.heldUnits + grantHeldUnits(usage);
+  const grantUnits = prepaidTotalOf(usage);
   if (grantUnits === 0 || limit === null || limit.limitUnits === null) return { usedUnits, heldUnits, limit };
   const overdrawnUnits = Math.max(0, usage.usedUnits + usage.heldUnits - limit.limitUnits);
   return { usedUnits, heldUnits, limit: { limitUnits: limit.limitUnits + grantUnits }, overdrawnUnits };

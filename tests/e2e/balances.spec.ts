@@ -35,14 +35,14 @@ test("balances and caps follow usage, expiry and refunds", async ({ page, stack,
   ];
   await expect(balances).toHaveText(expected);
   await expect(figure(page, "Used")).toHaveText("150");
-  await expect(figure(page, "Available")).toHaveText("450");
+  await expect(figure(page, "Prepaid")).toHaveText("500");
   await expect(page.getByText("You are using prepaid units")).toBeVisible();
   await expectAccessible(page, "balances");
 
   // No row changes when a grant expires.
   await grant("trial", { feature: "tokens", units: 900, expiresAtMs: Date.now() + 6_000 });
-  await expect(figure(page, "Available")).toHaveText("850");
-  await expect(figure(page, "Available")).toHaveText("450");
+  await expect(figure(page, "Prepaid")).toHaveText("1,400");
+  await expect(figure(page, "Prepaid")).toHaveText("500");
   await expect(balances).toHaveText(expected);
 
   await use("second", 40);
@@ -63,7 +63,7 @@ test("balances and caps follow usage, expiry and refunds", async ({ page, stack,
     /150 tokens/,
   ]);
   await open(page, "Jobs");
-  await expect(page.getByRole("region", { name: "Quota" })).toContainText("450 available");
+  await expect(page.getByRole("region", { name: "Quota" })).toContainText("limit 100 + 500 prepaid");
   await expect(rowsOf(page, "Refusals")).toContainText(/Event too-large.*5,000 tokens/);
 
   const ops = await (await browser.newContext()).newPage();
@@ -76,7 +76,7 @@ test("balances and caps follow usage, expiry and refunds", async ({ page, stack,
     .poll(async () => (await operator("/plans")).json.plans)
     .toMatchObject([{ name: "Renamed", ...pricing }]);
   await ops.goto(`${stack.siteUrl}/ops/accounts/${customer.accountId}`);
-  await expect(figure(ops, "Available")).toHaveText("450");
+  await expect(figure(ops, "Prepaid")).toHaveText("500");
   await expect(ops.getByRole("region", { name: "Balances and caps" }).getByRole("listitem")).toHaveText(
     expected,
   );

@@ -55,7 +55,7 @@ test("with the numbers that stand there a new customer sees the gate at work, an
   await signUp(page, stack);
   await open(page, "Jobs");
   const room = page.getByRole("region", { name: "Quota" });
-  await expect(room).toContainText("10,000 available");
+  await expect(room).toContainText("0 used0 heldlimit 10,000");
   await page.getByRole("button", { name: "Start five at once" }).click();
   const outcome = page.getByRole("region", { name: "Start jobs" }).getByRole("status");
   await expect(outcome.getByText("3 of 5 started")).toBeVisible();
@@ -68,7 +68,7 @@ test("with the numbers that stand there a new customer sees the gate at work, an
   const ended = outcome.getByText("3,000 tokens used, 6,000 released.");
   await expect(ended).toBeVisible();
   await expect(outcome.getByText("Those jobs have ended. Try again.")).toBeVisible();
-  await expect(room).toContainText("3,000 used0 held7,000 available");
+  await expect(room).toContainText("3,000 used0 heldlimit 10,000");
   // Each of the last steps has a line, whatever came at once.
   const log = liveJob(page).first();
   for (const [step, units] of [

@@ -2,7 +2,7 @@ import type { Page } from "@playwright/test";
 import { collectErrors, expect, open, rowsOf, signUp, test } from "./stack.ts";
 
 /** A figure of the credits. */
-function credits(page: Page, name: "Used" | "Remaining" | "Allowance") {
+function credits(page: Page, name: "Used" | "Allowance") {
   const panel = page.getByRole("region", { name: "Credits this month" });
   return panel.locator("dt", { hasText: new RegExp(`^${name}$`) }).locator("xpath=following-sibling::dd");
 }
@@ -33,23 +33,22 @@ test("a reminder costs a credit, arrives on another screen and is read; a cancel
   await signUp(page, stack);
   await open(page, "Reminders");
   await expect(credits(page, "Allowance")).toHaveText("10");
-  await expect(credits(page, "Remaining")).toHaveText("10");
+  await expect(credits(page, "Used")).toHaveText("0");
 
   await page.getByLabel("Tomorrow 9:00").check();
   await remind(page, "Look at tomorrow");
-  await expect(credits(page, "Remaining")).toHaveText("9");
+  await expect(credits(page, "Used")).toHaveText("1");
   await row(page, "Look at tomorrow")
     .getByRole("button", { name: /^Cancel/ })
     .click();
   const dialog = page.getByRole("alertdialog", { name: "Cancel this reminder?" });
   await dialog.getByRole("button", { name: "Go back" }).click();
-  await expect(credits(page, "Remaining")).toHaveText("9");
+  await expect(credits(page, "Used")).toHaveText("1");
   await row(page, "Look at tomorrow")
     .getByRole("button", { name: /^Cancel/ })
     .click();
   await dialog.getByRole("button", { name: "Cancel reminder" }).click();
   await expect(row(page, "Look at tomorrow").getByText("cancelled")).toBeVisible();
-  await expect(credits(page, "Remaining")).toHaveText("10");
   await expect(credits(page, "Used")).toHaveText("0");
 
   await page.getByLabel("Custom").check();
@@ -92,7 +91,7 @@ test("without credits the eleventh is refused with the numbers; the upgrade is a
   await open(page, "Reminders");
   for (let count = 1; count <= 10; count += 1) {
     await remind(page, `Number ${count} of ten`);
-    await expect(credits(page, "Remaining")).toHaveText(String(10 - count));
+    await expect(credits(page, "Used")).toHaveText(String(count));
   }
   await page.getByLabel("Message", { exact: true }).fill("One too many");
   await page.getByRole("button", { name: "Schedule reminder" }).click();
@@ -135,7 +134,7 @@ test("without credits the eleventh is refused with the numbers; the upgrade is a
   await expect(replays.last()).toContainText("Applied (unchanged)");
   await open(page, "Reminders");
   await expect(credits(page, "Allowance")).toHaveText("500");
-  await expect(credits(page, "Remaining")).toHaveText("490");
+  await expect(credits(page, "Used")).toHaveText("10");
   expect(errors).toEqual([]);
 });
 

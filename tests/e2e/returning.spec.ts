@@ -24,7 +24,7 @@ test("whoever comes back after ten minutes sees numbers, on each screen that has
     await expect(figure(page, "Limit")).toHaveText("10,000");
     await comeBackTo("/app");
     await expect(figure(page, "Limit")).toHaveText("10,000");
-    await expect(figure(page, "Available")).toHaveText("10,000");
+    await expect(figure(page, "Used")).toHaveText("0");
     await comeBackTo("/app/plan");
     await expect(page.getByText("0 of 10,000")).toBeVisible();
     await comeBackTo("/app/jobs");

@@ -84,7 +84,7 @@ export function openTab(page: Page, name: string): Promise<void> {
 }
 
 /** One of the figures beside the usage bar, without its unit. */
-export function figure(page: Page, name: "Used" | "Held" | "Available" | "Limit") {
+export function figure(page: Page, name: "Used" | "Held" | "Prepaid" | "Limit") {
   return page
     .locator("dt", { hasText: new RegExp(`^${name}$`) })
     .locator("xpath=following-sibling::dd[1]/descendant-or-self::*[not(*)][1]");

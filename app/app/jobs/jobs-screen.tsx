@@ -8,7 +8,7 @@ import { limitName } from "../../components/limit-text.ts";
 import { MeterMark } from "../../components/meter-bar.tsx";
 import { ScreenHead } from "../../components/panel.tsx";
 import { Loading } from "../../components/states.tsx";
-import { totalsOf } from "../../components/usage-totals.ts";
+import { prepaidTotalOf, totalsOf } from "../../components/usage-totals.ts";
 import { spentWords } from "../limit-words.ts";
 import { UsageBar } from "../usage-bar.tsx";
 import { useUsage } from "../use-usage.ts";
@@ -54,7 +54,7 @@ export function JobsScreen({ model }: { model: string | null }) {
   );
 }
 
-/** What a job can still hold, where jobs are started: the whole picture is on the screen of the usage. */
+/** A summary of the Usage screen, shown where jobs are started. */
 function Room() {
   const usage = useUsage();
   const totals = usage && { ...usage, ...totalsOf(usage) };
@@ -70,10 +70,9 @@ function Room() {
               name={totals.heldUnits > 0 ? `held, ${spentWords(usage)}` : "held"}
               units={totals.heldUnits}
             />
-            {usage.freeUnits !== null && <Part look="free" name="available" units={usage.freeUnits} />}
             <span className="ml-auto first-letter:uppercase">
               {limitName(usage.limit)}
-              {usage.prepaidUnits > 0 && `, ${formatUnits(usage.prepaidUnits)} prepaid left`}
+              {prepaidTotalOf(usage) > 0 && ` + ${formatUnits(prepaidTotalOf(usage))} prepaid`}
               {usage.caps.length > 0 && ", caps apply"}
             </span>
           </>
@@ -83,7 +82,7 @@ function Room() {
   );
 }
 
-function Part({ look, name, units }: { look: "used" | "held" | "free"; name: string; units: number }) {
+function Part({ look, name, units }: { look: "used" | "held"; name: string; units: number }) {
   return (
     <span className="flex items-center gap-1.5">
       <MeterMark look={look} />

@@ -58,9 +58,6 @@ function Balance({ balance }: { balance: CreditBalance }) {
         <Figure name="Used" mark={<MeterMark look={look} />}>
           {formatUnits(usedUnits)}
         </Figure>
-        <Figure name="Remaining" mark={<MeterMark look="free" />}>
-          {formatUnits(leftUnits)}
-        </Figure>
         <Figure name="Allowance">{formatUnits(grantedUnits)}</Figure>
         <Figure name="Renews">
           <span className="text-base">

@@ -76,7 +76,7 @@ export function DetailScreen({ accountId }: { accountId: string }): ReactNode {
         />
       )}
       <CustomerMargin accountId={accountId} />
-      <FeatureUsagePanel rows={rows} standing={standing} isPaused={isPaused} />
+      <FeatureUsagePanel rows={rows} standing={standing} />
     </>
   );
   const statement = (

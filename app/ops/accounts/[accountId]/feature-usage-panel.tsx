@@ -10,13 +10,13 @@ import { Badge } from "../../../components/badge.tsx";
 import { Balances } from "../../../components/balances.tsx";
 import { cycleDates } from "../../../components/cycle-text.ts";
 import { formatUnits } from "../../../components/format.ts";
-import { freeFigure, limitFigure } from "../../../components/limit-text.ts";
+import { limitFigure } from "../../../components/limit-text.ts";
 import { FilterField } from "../../../components/list-controls.tsx";
 import { Panel } from "../../../components/panel.tsx";
 import { type Column, Table } from "../../../components/table.tsx";
 import { Instant } from "../../../components/time.tsx";
 import { UsageFigures } from "../../../components/usage-figures.tsx";
-import { hasBalances, totalsOf } from "../../../components/usage-totals.ts";
+import { hasBalances, prepaidTotalOf, totalsOf } from "../../../components/usage-totals.ts";
 import { useFeatureName, useFeatures } from "../../../components/use-features.ts";
 import type { AccountView, Standing } from "./detail-screen.tsx";
 
@@ -99,7 +99,6 @@ function columnsOf(
   nameOf: (feature: string) => string,
   standing: Standing,
   hasUnbilled: boolean,
-  isPaused: boolean,
 ): Column<Row>[] {
   const unbilled: Column<Row>[] = [
     { name: "Reported late", isNumber: true, cell: ({ lateUnits }) => formatUnits(lateUnits) },
@@ -110,17 +109,13 @@ function columnsOf(
     { name: "Used", isNumber: true, cell: (row) => formatUnits(totalsOf(row).usedUnits) },
     { name: "Held", isNumber: true, cell: (row) => formatUnits(totalsOf(row).heldUnits) },
     {
-      name: "Available",
-      isNumber: true,
-      cell: ({ limit, freeUnits }) => freeFigure(limit, isPaused ? 0 : freeUnits),
-    },
-    {
       name: "Limit",
       isNumber: true,
       cell: (row) => (
         <>
           {Object.hasOwn(standing.overrides.limits, row.feature) && <Badge tone="accent">Override</Badge>}{" "}
           {limitFigure(limitOf(row))}
+          {prepaidTotalOf(row) > 0 && ` + ${formatUnits(prepaidTotalOf(row))} prepaid`}
         </>
       ),
     },
@@ -131,16 +126,14 @@ function columnsOf(
 export function FeatureUsagePanel({
   rows,
   standing,
-  isPaused,
 }: {
   rows: readonly Row[];
   standing: Standing;
-  isPaused: boolean;
 }): ReactNode {
   const features = useFeatures();
   const nameOf = (feature: string): string => features.find(({ key }) => key === feature)?.name ?? feature;
   const hasUnbilled = rows.some(({ lateUnits, overCapUnits }) => lateUnits + overCapUnits > 0);
-  const columns = columnsOf(nameOf, standing, hasUnbilled, isPaused);
+  const columns = columnsOf(nameOf, standing, hasUnbilled);
   return (
     <>
       <Panel
