@@ -18,7 +18,7 @@ export function ToolFields({
       <div className="mt-4 grid grid-cols-2 gap-4">
         <UnitsField
           label="Web searches"
-          hint="The most in one call."
+          hint="Maximum per call."
           placeholder="Not allowed"
           {...bind("providerTools.webSearch.maxUses")}
         />
@@ -46,7 +46,7 @@ export function ToolFields({
         )}
         <UnitsField
           label="Tool search rounds"
-          hint="How often the prompt is held."
+          hint="Each round holds the prompt's tokens."
           placeholder="Not allowed"
           {...bind("providerTools.toolSearch.rounds")}
         />
