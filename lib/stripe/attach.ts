@@ -27,6 +27,8 @@ export type Obstacle = keyof typeof OBSTACLES;
 export interface Chooser extends Shopper {
   /** Why the customer can buy nothing. It can still downgrade or cancel. */
   readonly obstacle: Obstacle | null;
+  /** Those of `dormantIds` that are paused, and not unpaid. */
+  readonly pausedIds: readonly string[];
 }
 
 export type Step =
@@ -69,6 +71,10 @@ export function stepToPlan(chooser: Chooser, plan: Plan, seats: number, allowsTr
   const isEnding = subscription !== undefined && subscription.cancelAtMs !== null;
   const isScheduled = subscription !== undefined && (isEnding || nextPlan !== null);
   const relation = relationOf(chooser, plan, seats);
+  // A paused subscription can resume and charge. An unpaid one stays, because it blocks new plans until it is paid.
+  const endsPaused =
+    plan.isDefault && isFreePlan(plan) && subscription === undefined && chooser.pausedIds.length > 0;
+  if (relation === "current" && endsPaused) return { kind: "assign" };
   if (relation === "current") return { kind: isScheduled ? "change" : "none" };
   if (obstacle === "not_for_sale") return refuse(obstacle);
   // A paid plan without a subscription is invoiced elsewhere.

@@ -221,3 +221,21 @@ test("a downgrade keeps a scheduled reduction of seats, also when it is repeated
   for (const plan of ["pro", "pro"])
     expect((await acme.attach({ plan })).customer.nextPlan).toMatchObject({ plan, seats: 2 });
 });
+
+test.for([
+  ["paused", "free", "changed", "canceled"],
+  ["paused", null, "changed", "canceled"],
+  ["unpaid", "free", "unchanged", "unpaid"],
+] as const)(
+  "the free plan, with a %s subscription and the plan %s",
+  async ([status, plan, outcome, after]) => {
+    const { acme, stripe, deliver, ok } = await open();
+    const subscription = await acme.subscribe("pro");
+    await deliver();
+    await deliver([stripe.update(subscription, { status })]);
+    await ok(acme.put({ plan }));
+    expect(await acme.attach({ plan: "free" })).toMatchObject({ outcome, customer: { plan: "free" } });
+    expect(subscription.status).toBe(after);
+    expect((await acme.attach({ plan: "free" })).outcome).toBe("unchanged");
+  },
+);

@@ -9,7 +9,7 @@ import { refuse, requireCustomer } from "../../lib/functions";
 import { findHostedPurchase } from "../../lib/lookups";
 import { paymentPageValidator } from "../../tables/validators";
 import { customerValidator, saveCustomer } from "../customers/customers";
-import { cancel, changePlan } from "./changes";
+import { cancel, cancelDormant, changePlan } from "./changes";
 import { nextLease } from "./hostedPurchase";
 import { checkSeats } from "./items";
 import { withStripe } from "./refresh";
@@ -120,6 +120,10 @@ async function take(ctx: Ctx, stripe: Stripe, buyer: Buyer, step: Step, sale: Sa
       await cancel(ctx, stripe, buyer, sale);
       return null;
     case "assign":
+      if (buyer.pausedIds.length > 0) {
+        await cancelDormant(stripe, buyer.pausedIds);
+        await refreshed(ctx, stripe, buyer, sale);
+      }
       return await ctx.runMutation(internal.model.subscriptions.attach.assign, {
         externalId,
         plan,

@@ -192,6 +192,11 @@ async function switchPlan(
   });
 }
 
+/** These give no plan, so there is no period to wait for. Without a last invoice, Stripe would discard their usage. */
+export async function cancelDormant(stripe: Stripe, ids: readonly string[]): Promise<void> {
+  for (const id of ids) await checked(stripe.subscriptions.cancel(id, { invoice_now: true }));
+}
+
 export async function cancel(
   ctx: Ctx,
   stripe: Stripe,
@@ -199,8 +204,7 @@ export async function cancel(
   request: Wanted,
 ): Promise<Buyer["customer"]> {
   const buyer = await refreshed(ctx, stripe, known, request);
-  // These give no plan, so there is no period to wait for. Without a last invoice, Stripe would discard their usage.
-  for (const id of buyer.dormantIds) await checked(stripe.subscriptions.cancel(id, { invoice_now: true }));
+  await cancelDormant(stripe, buyer.dormantIds);
   if (buyer.dormantIds.length === 0 || buyer.customer.subscription !== undefined) {
     const current = await readCurrent(stripe, buyer);
     await keepingMove(ctx, current, () => cancelAtPeriodEnd(stripe, current.subscription));

@@ -61,7 +61,13 @@ type PricingPage = Infer<typeof pricingPageValidator>;
 
 function visitor(): Chooser {
   const obstacle = followsStripe(process.env) ? null : "not_for_sale";
-  return { customer: { seats: 1, limits: {}, nextPlan: null }, currentPlan: null, dormantIds: [], obstacle };
+  return {
+    customer: { seats: 1, limits: {}, nextPlan: null },
+    currentPlan: null,
+    dormantIds: [],
+    pausedIds: [],
+    obstacle,
+  };
 }
 
 const unavailableOf = (step: Step): Infer<typeof unavailable> =>

@@ -44,6 +44,7 @@ const buyerValidator = v.object({
   hadTrial: v.boolean(),
   settings: checkoutSettingsValidator,
   dormantIds: v.array(v.string()),
+  pausedIds: v.array(v.string()),
   subscriber: v.optional(subscriberPricesValidator),
   displacedMove: v.optional(displacedMoveValidator),
   features: featuresValidator,
@@ -58,9 +59,13 @@ async function dormantIdsOf(
   ctx: QueryCtx,
   { stripeCustomerId }: Doc<"accounts">,
   plans: readonly LocalPlan[],
-): Promise<string[]> {
+): Promise<Pick<Buyer, "dormantIds" | "pausedIds">> {
   const known = stripeCustomerId === undefined ? null : await findReads(ctx, stripeCustomerId);
-  return dormantIn(known?.subscriptions ?? [], plans).map(({ id }) => id);
+  const dormant = dormantIn(known?.subscriptions ?? [], plans);
+  return {
+    dormantIds: dormant.map(({ id }) => id),
+    pausedIds: dormant.filter(({ status }) => status === "paused").map(({ id }) => id),
+  };
 }
 
 async function obstacleOf(state: GateState): Promise<Buyer["obstacle"]> {
@@ -76,13 +81,13 @@ export async function readShopper(
   ctx: QueryCtx,
   state: GateState,
   plans: readonly LocalPlan[],
-): Promise<Pick<Buyer, "customer" | "currentPlan" | "subscriber" | "dormantIds" | "obstacle">> {
+): Promise<Pick<Buyer, "customer" | "currentPlan" | "subscriber" | "dormantIds" | "pausedIds" | "obstacle">> {
   const customer = await viewCustomer(ctx, state.account, state.nowMs);
   return {
     customer,
     currentPlan: plans.find(({ key }) => key === customer.plan) ?? null,
     subscriber: await currentSubscriberPrices(state),
-    dormantIds: await dormantIdsOf(ctx, state.account, plans),
+    ...(await dormantIdsOf(ctx, state.account, plans)),
     obstacle: await obstacleOf(state),
   };
 }
