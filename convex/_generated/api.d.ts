@@ -213,6 +213,7 @@ import type * as model_operations_auditPages from "../model/operations/auditPage
 import type * as model_operations_backlog from "../model/operations/backlog.js";
 import type * as model_operations_idleChecks from "../model/operations/idleChecks.js";
 import type * as model_operations_importedSchedule from "../model/operations/importedSchedule.js";
+import type * as model_operations_keptPrices from "../model/operations/keptPrices.js";
 import type * as model_operations_operationRuns from "../model/operations/operationRuns.js";
 import type * as model_operations_operationSteps from "../model/operations/operationSteps.js";
 import type * as model_operations_priceList from "../model/operations/priceList.js";
@@ -561,6 +562,7 @@ declare const fullApi: ApiFromModules<{
   "model/operations/backlog": typeof model_operations_backlog;
   "model/operations/idleChecks": typeof model_operations_idleChecks;
   "model/operations/importedSchedule": typeof model_operations_importedSchedule;
+  "model/operations/keptPrices": typeof model_operations_keptPrices;
   "model/operations/operationRuns": typeof model_operations_operationRuns;
   "model/operations/operationSteps": typeof model_operations_operationSteps;
   "model/operations/priceList": typeof model_operations_priceList;

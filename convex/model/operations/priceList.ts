@@ -16,12 +16,14 @@ import { previewEdit } from "../catalog/planPreview";
 import {
   findLocalPlan,
   listPlans,
+  type LocalPlan,
   planArgs,
   planValidator,
   savedPlanValidator,
   savePlan,
 } from "../catalog/plans";
 import { configuredFeatures, configuredValidator, configureFeature, featureArgs } from "../stripe/features";
+import { keptPrices, keptPricesValidator } from "./keptPrices";
 
 /** Saves features, models, plans and packs in one transaction. A dry run does the same and rolls it back. */
 
@@ -51,6 +53,7 @@ export const pushedValidator = v.object({
       freeBefore: keys,
       /** Customers can still have the terms from before an edit for their next cycle. */
       hasPendingEdit: v.boolean(),
+      kept: v.optional(keptPricesValidator),
     }),
   ),
   packs: v.array(edit(packValidator)),
@@ -96,11 +99,26 @@ export async function pushPriceList(
     pushed.plans.push({ before: plans.get(plan.key), after: plan, warnings, freeBefore, hasPendingEdit });
     plans.delete(plan.key);
   }
+  // Saving a default plan also edits the previous one, whether or not that is listed.
+  for (const after of await listPlans(ctx)) {
+    const [listed, before] = [
+      pushed.plans.find((each) => each.after.key === after.key),
+      plans.get(after.key),
+    ];
+    if (listed !== undefined) listed.after = { ...listed.after, isDefault: after.isDefault };
+    else if (before?.isDefault !== after.isDefault) {
+      pushed.plans.push({ before, after, warnings: [], freeBefore: [], hasPendingEdit: false });
+      plans.delete(after.key);
+    }
+  }
   for (const change of list.packs ?? []) {
     const after = await saveItem(ctx, `packs.${change.key}`, () => savePack(ctx, change, actor, nowMs));
     pushed.packs.push({ before: packs.get(change.key), after });
     packs.delete(change.key);
   }
+  for (const plan of pushed.plans)
+    if (plan.before && !isSameValue(pricingOf(plan.before), pricingOf(plan.after)) && (await hasRoom(ctx)))
+      plan.kept = await keptPrices(ctx, plan.after, nowMs);
   const added = [...features.keys()].filter((key) => !BUILT_IN_FEATURES.some((each) => each.key === key));
   return {
     ...pushed,
@@ -113,12 +131,22 @@ export async function pushPriceList(
   };
 }
 
+const pricingOf = ({ currency, fee, prices }: LocalPlan): Pick<LocalPlan, "currency" | "fee" | "prices"> => ({
+  currency,
+  fee,
+  prices,
+});
+
+async function hasRoom(ctx: MutationCtx): Promise<boolean> {
+  const metrics = await ctx.meta.getTransactionMetrics();
+  return Object.entries(RESERVE).every(
+    ([name, needed]) => metrics[name as keyof typeof RESERVE].remaining >= needed,
+  );
+}
+
 /** Adds the item's path to a refusal. */
 async function saveItem<Saved>(ctx: MutationCtx, path: string, save: () => Promise<Saved>): Promise<Saved> {
-  const metrics = await ctx.meta.getTransactionMetrics();
-  if (
-    Object.entries(RESERVE).some(([name, needed]) => metrics[name as keyof typeof RESERVE].remaining < needed)
-  )
+  if (!(await hasRoom(ctx)))
     refuse(
       "invalid",
       `${path}: The price list is too large for one transaction. Push this and later items separately`,

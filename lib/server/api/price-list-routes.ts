@@ -66,12 +66,14 @@ const pushResult = z.object({
             after: z.unknown().optional().describe("Absent if the field is cleared"),
             reprices: z
               .boolean()
-              .describe("The change also applies to what customers owe for the open cycle so far"),
+              .describe(
+                "The change also applies to what customers owe for the open cycle so far. Stripe subscribers keep their prices, which is checked for plans with up to 250 customers",
+              ),
           }),
         ),
       }),
     )
-    .describe("One for each item of the request"),
+    .describe("One for each item of the request, and for an unlisted plan that loses isDefault"),
   unlisted: z
     .object({ features: keys, models: keys, plans: keys, packs: keys })
     .describe("What exists but is not in the request. It is left unchanged"),
@@ -194,17 +196,18 @@ function planChange(pushed: PushedPlan, isImmediate: boolean, correctsFee: boole
 }
 
 function repricesOpenCycle(
-  { before, after, freeBefore, hasPendingEdit }: PushedPlan,
+  { before, after, freeBefore, hasPendingEdit, kept }: PushedPlan,
   [name, inner = ""]: readonly string[],
 ): boolean {
-  const prices = after.prices ?? {};
-  const fee = toScaled(after.fee?.amount ?? "0");
+  // What every customer pays through a subscription does not follow the plan.
+  const priced = Object.keys(after.prices ?? {}).filter((feature) => !kept?.features.includes(feature));
+  const fee = kept ? 0n : toScaled(after.fee?.amount ?? "0");
   switch (name) {
     case "currency":
-      return before?.currency !== undefined && (Object.keys(prices).length > 0 || fee > 0n);
+      return before?.currency !== undefined && (priced.length > 0 || fee > 0n);
     case "prices":
       // Usage so far keeps a price that is removed, and stays free if a feature with included units gets its first.
-      return Object.hasOwn(prices, inner) && !freeBefore.includes(inner);
+      return priced.includes(inner) && !freeBefore.includes(inner);
     case "fee":
       // A fee never falls within a cycle, but customers can be on a lower one than the newest.
       if (hasPendingEdit) return fee > 0n;

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { PushResult } from "../../../lib/server/api/price-list-routes.ts";
 import { openProduct } from "../../helpers/product.ts";
+import { openStripeShop, PLANS } from "../../helpers/stripe-shop.ts";
 
 const LOCAL = { protocol: "openai", baseUrl: "http://localhost:11434/v1", maxOutputTokens: 400 };
 const CLAUDE = { protocol: "anthropic", baseUrl: "https://api.anthropic.com/v1", maxOutputTokens: 400 };
@@ -165,6 +166,43 @@ test("a fee below the newest one is marked while customers can still have an old
   await pushFee("30", "now");
   await pushFee("90", "next_cycle");
   expect(fieldsOf(await pushFee("50", "now"))).toMatchObject([{ path: ["fee", "amount"], reprices: true }]);
+});
+
+test.for([["next"], ["old", "next"], ["next", "old"]])(
+  "a plan that loses isDefault is updated: list %#",
+  async (keys) => {
+    const { push } = await open();
+    const plan = { name: "Plan", limits: {} };
+    await push({ plans: { old: { ...plan, isDefault: true } } });
+    const plans = Object.fromEntries(
+      keys.map((key) => [key, key === "old" ? plan : { ...plan, isDefault: true }]),
+    );
+    for (const dryRun of [true, false]) {
+      const { changes, unlisted } = await push({ plans }, dryRun);
+      const fields = [{ path: ["isDefault"], before: true, reprices: false }];
+      expect(changes).toContainEqual({ type: "plan", key: "old", action: "update", fields });
+      expect(unlisted.plans).toEqual([]);
+    }
+  },
+);
+
+test("an edit is not marked if every customer keeps that price through its subscription", async () => {
+  const { operator, signUp, deliver } = await openStripeShop();
+  await (await signUp()).subscribe("pro");
+  await deliver();
+  const pro = {
+    ...PLANS.pro,
+    fee: { amount: "30" },
+    limits: { tokens: null, images: null },
+    prices: { tokens: "0.02", images: "1" },
+  };
+  const marked = async () =>
+    fieldsOf(await operator("PUT /price-list", { plans: { pro }, dryRun: true }))
+      .flatMap(({ path, reprices }) => (reprices ? path.join(".") : []))
+      .toSorted();
+  expect(await marked()).toEqual(["prices.images"]);
+  await (await signUp("invoiced")).put({ plan: "pro" });
+  expect(await marked()).toEqual(["fee.amount", "prices.images", "prices.tokens"]);
 });
 
 const many = (count: number, item: unknown, prefix = "k") =>
