@@ -54,7 +54,7 @@ export const RETENTION = {
   stripeReads: forEver(
     "one per Stripe customer, Checkout Session and returned payment; a slow read must not replace a newer one",
   ),
-  stripePrices: forEver("one per price on a subscription or an invoice"),
+  stripePrices: forEver("one per price on a synced plan, a subscription or an invoice"),
   stripeInvoices: forEver("the evidence of what Stripe charged"),
   invoiceReads: bounded("one per subscriber"),
   invoiceChecks: forEver("one per subscriber and cycle, shown on its statement"),

@@ -4281,7 +4281,7 @@ export interface Operations {
     output: {
       dryRun: boolean;
       /**
-       * One for each item of the request
+       * One for each item of the request, and for an unlisted plan that loses isDefault
        */
       changes: {
         type: "feature" | "model" | "plan" | "pack";
@@ -4331,7 +4331,7 @@ export interface Operations {
             [k: string]: unknown;
           };
           /**
-           * The change also applies to what customers owe for the open cycle so far
+           * The change also applies to what customers owe for the open cycle so far. Stripe subscribers keep their prices, which is checked for plans with up to 250 customers
            */
           reprices: boolean;
         }[];
@@ -4450,7 +4450,7 @@ export interface Operations {
   listOffers: {
     input: {
       /**
-       * The customer. If it is omitted or unknown, the offers are those for a visitor
+       * Defaults to the Holdfast-Customer header. Without a known customer, the offers are those for a visitor
        */
       externalId?: string;
       /**
@@ -4465,6 +4465,10 @@ export interface Operations {
        * Prices the plans that have a fee per seat for this many. Defaults to the customer's seats
        */
       seats?: number;
+      /**
+       * What you will pass to attach. It allows changes during a trial
+       */
+      trialDays?: number;
     };
     output: {
       plans: {

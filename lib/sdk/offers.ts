@@ -17,6 +17,8 @@ export interface OffersParams<List extends PriceList> extends RequestOptions {
   readonly packs?: readonly PackKey<List>[];
   /** Prices the plans that have a fee per seat for this many. Default: the customer's seats. */
   readonly seats?: number;
+  /** What you will pass to `attach`. It allows changes during a trial. */
+  readonly trialDays?: number;
 }
 
 export async function listOffers<List extends PriceList>(

@@ -5,6 +5,7 @@ import { ownValue } from "../shared/own-value.ts";
 import { toMinor } from "./amounts.ts";
 import { checked, dataOf, isMissing, StripeSetupError } from "./client.ts";
 import { priceErrors } from "./limits.ts";
+import type { PriceFacts } from "./price-facts.ts";
 import { idOf } from "./reads.ts";
 import { type SoldPlan, SUBSCRIBERS_COUNTED_MAX } from "./subscriptions.ts";
 
@@ -114,6 +115,29 @@ export async function matchPrices(
     );
   }
   return prices;
+}
+
+/** Whether `known` has every price that the plan needs. Unlike `matchPrices`, it cannot see that one was archived. */
+export function coversPlan(
+  known: readonly PriceFacts[],
+  plan: PricedPlan,
+  features: readonly Omit<MeteredFeature, "name">[],
+): boolean {
+  const keyOf = (rule: PriceRule): string =>
+    JSON.stringify(chargingOf(plan, { feature: null, rule, meterId: undefined }));
+  const monthly = known.filter(({ currency, months }) => currency === plan.currency && months === 1);
+  const has = (wanted: PriceRule, meter: string | null | undefined): boolean =>
+    isZeroPrice(wanted) ||
+    monthly.some(
+      ({ eventName, rule }) => eventName === meter && rule !== null && keyOf(rule) === keyOf(wanted),
+    );
+  return (
+    priceErrors(plan).length === 0 &&
+    has(plan.fee?.amount ?? "0", null) &&
+    Object.entries(plan.prices ?? {}).every(([feature, rule]) =>
+      has(rule, features.find(({ key }) => key === feature)?.stripeEventName),
+    )
+  );
 }
 
 /** Null for a price of another account or mode. */

@@ -1,7 +1,9 @@
 import { v } from "convex/values";
 import { type PriceFacts, priceFactsValidator } from "../../../lib/stripe/price-facts";
+import { coversPlan, type PricedPlan } from "../../../lib/stripe/prices";
 import { internal } from "../../_generated/api";
 import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "../../_generated/server";
+import { listSentFeatures } from "./eventNames";
 
 /** The prices that have been read from Stripe. */
 
@@ -10,6 +12,19 @@ export function findStripePrice(ctx: Pick<QueryCtx, "db">, priceId: string): Pro
     .query("stripePrices")
     .withIndex("by_price", (q) => q.eq("priceId", priceId))
     .unique();
+}
+
+/** Whether Stripe is known to lack a price of the plan. A price that has not been read could be the one. */
+export async function needsSync(ctx: Pick<QueryCtx, "db">, plan: PricedPlan): Promise<boolean> {
+  const features = await listSentFeatures(ctx);
+  const known: PriceFacts[] = [];
+  for (const id of (plan.stripePriceIds ?? []).toReversed()) {
+    const price = await findStripePrice(ctx, id);
+    if (price === null) return false;
+    known.push(price);
+    if (coversPlan(known, plan, features)) return false;
+  }
+  return true;
 }
 
 export async function storeNewPrices(

@@ -1,7 +1,7 @@
 import { type Infer, v } from "convex/values";
-import { periodOf } from "../../../lib/billing/cycle";
+import { cycleAt, periodOf } from "../../../lib/billing/cycle";
+import { rounded } from "../../../lib/billing/money";
 import { isProrated } from "../../../lib/pricing/allowance";
-import { DAY_MS } from "../../../lib/shared/durations";
 import {
   estimateUpgrade,
   inOfferOrder,
@@ -88,10 +88,13 @@ export async function quoteUpgrade(
   const { currency } = plan;
   const endMs = shopper.customer.subscription?.periodEndMs;
   if (currency === undefined || endMs === undefined) return { estimatedCharge: null };
-  // Of a period that is not the customer's cycle, only the end is known.
+  if (shopper.customer.subscription?.status === "trialing")
+    return { estimatedCharge: rounded("0", currency) };
+  // Stripe prorates by the subscription's period, even if the customer's cycle differs.
+  const { startMs } = cycleAt(account.stripeSubscription?.anchorMs ?? endMs, endMs - 1);
   const period = isCycleOfStripe(account)
     ? periodOf(account, cycle)
-    : { startMs: Math.min(nowMs, endMs - 30 * DAY_MS), endMs: Math.max(nowMs, endMs) };
+    : { startMs: Math.min(nowMs, startMs), endMs: Math.max(nowMs, endMs) };
   return {
     estimatedCharge: estimateUpgrade(shopper, { currency, monthlyAmount }, period, nowMs),
     proratedIncluded: isProrated(plan) ? await includedAfterMove(state, plan) : undefined,

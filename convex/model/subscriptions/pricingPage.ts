@@ -21,6 +21,7 @@ import { readHostedPage } from "../catalog/hostedPage";
 import { requirePack } from "../catalog/packs";
 import { listPlans, type LocalPlan, requirePlan } from "../catalog/plans";
 import { GateState } from "../gate/state";
+import { needsSync } from "../stripe/prices";
 import { withExhaustion } from "../usage/exhaustion";
 import { featureUsage } from "../usage/featureUsage";
 import { quoteUpgrade } from "./offers";
@@ -34,6 +35,7 @@ export const pricingPageArgs = {
   plans: keys,
   packs: keys,
   seats: v.optional(v.number()),
+  trialDays: v.optional(v.number()),
 };
 
 const nullableString = v.union(v.string(), v.null());
@@ -116,7 +118,13 @@ export async function readPricingPage(
   );
   for (const each of inOfferOrder(listed, chooser.customer.seats)) {
     const seats = (feeOf(each, 2) > feeOf(each, 1) ? wanted.seats : undefined) ?? seatsOn(chooser, each);
-    const [relation, step] = [relationOf(chooser, each, seats), stepToPlan(chooser, each, seats, false)];
+    const relation = relationOf(chooser, each, seats);
+    let step = stepToPlan(chooser, each, seats, wanted.trialDays !== undefined);
+    // A subscriber that stays on its plan keeps its prices.
+    const takesListedPrices =
+      step.kind === "checkout" || (step.kind === "change" && each.key !== chooser.currentPlan?.key);
+    if (takesListedPrices && (await needsSync(ctx, each)))
+      step = { kind: "refuse", obstacle: "not_for_sale" };
     const plan = each.key === chooser.currentPlan?.key ? ownPlan(chooser, each) : each;
     const { key, name, description = null, currency } = plan;
     const monthlyAmount = fromScaled(feeOf(plan, seats));

@@ -1,10 +1,12 @@
 import { type Infer, v } from "convex/values";
 import type { Stripe } from "stripe";
 import { checked, listActiveMeters } from "../../../lib/stripe/client";
+import { readPrice } from "../../../lib/stripe/price-reads";
 import { matchPrices, syncPrice } from "../../../lib/stripe/prices";
 import { internal } from "../../_generated/api";
 import type { ActionCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
+import { storeNewPrices } from "../stripe/prices";
 
 export const syncedValidator = v.object({
   /** The event names of the meters that were created. */
@@ -55,9 +57,12 @@ export async function syncPlan(
     });
   }
   if (isDryRun) return synced;
+  const priceIds = synced.prices.flatMap(({ priceId }) => priceId ?? []);
+  // Offers compare the plan with these, to notice a later edit without calling Stripe.
+  await storeNewPrices(ctx, priceIds, (id) => readPrice(stripe, id));
   await ctx.runMutation(saveSynced, {
     key,
-    priceIds: synced.prices.flatMap(({ priceId }) => priceId ?? []),
+    priceIds,
     features: sent.map((each) => ({ key: each.key, stripeEventName: each.stripeEventName })),
     actor: ctx.actor,
   });

@@ -18,7 +18,7 @@ const common = {
 } as const;
 
 const URL_LENGTH_MAX = 2048;
-const TRIAL_DAYS_MAX = 730;
+export const TRIAL_DAYS_MAX = 730;
 
 /** It is passed on as written, because Stripe fills in placeholders such as {CHECKOUT_SESSION_ID}. */
 const returnUrl = z.string().max(URL_LENGTH_MAX).refine(isWebUrl, "Must be an http:// or https:// URL");

@@ -3,17 +3,24 @@ import { SEATS_MAX } from "../../pricing/seats.ts";
 import { OBSTACLES } from "../../stripe/attach.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import { jsonResponse } from "./answers.ts";
-import { saleBody } from "./checkout-routes.ts";
+import { CUSTOMER_HEADER, readCustomer } from "./caller.ts";
+import { saleBody, TRIAL_DAYS_MAX } from "./checkout-routes.ts";
 import { customerParams, customerSchema } from "./customer-routes.ts";
 import { withCapOverrides } from "./pricing-schemas.ts";
 import { type Route, route } from "./route.ts";
-import { validate } from "./validate.ts";
+import { invalidField, validate } from "./validate.ts";
 
 const { checkout } = convexApi.billing;
 
 const KEYS_LENGTH_MAX = 4_000;
 const keyList = z.string().max(KEYS_LENGTH_MAX).optional();
 const keysIn = (list: string | undefined): string[] | undefined => list?.split(/[\s,]+/).filter(Boolean);
+
+function customerOf(inQuery: string | undefined, inHeader: string | undefined): string | undefined {
+  if (inQuery !== undefined && inHeader !== undefined && inQuery !== inHeader)
+    throw invalidField("externalId", `The ${CUSTOMER_HEADER} header names another customer. Send only one.`);
+  return inQuery ?? inHeader;
+}
 
 const offer = z.object({
   key: z.string(),
@@ -69,7 +76,9 @@ export const offerRoutes: readonly Route[] = [
     query: z.strictObject({
       externalId: customerParams.shape.externalId
         .optional()
-        .describe("The customer. If it is omitted or unknown, the offers are those for a visitor"),
+        .describe(
+          "Defaults to the Holdfast-Customer header. Without a known customer, the offers are those for a visitor",
+        ),
       plans: keyList.describe(
         "Keys, separated by commas. Defaults to the hosted page's plans, the default plan and the customer's own",
       ),
@@ -83,15 +92,23 @@ export const offerRoutes: readonly Route[] = [
         .describe(
           "Prices the plans that have a fee per seat for this many. Defaults to the customer's seats",
         ),
+      trialDays: z.coerce
+        .number()
+        .int()
+        .min(1)
+        .max(TRIAL_DAYS_MAX)
+        .optional()
+        .describe("What you will pass to attach. It allows changes during a trial"),
     }),
     answers: { 200: { description: "The offers, by the plans' order and then by price", schema: offers } },
-    handle: async ({ query: { externalId, plans, packs, seats }, backend, deps }) =>
+    handle: async ({ query: { externalId, plans, packs, seats, trialDays }, headers, backend, deps }) =>
       jsonResponse(
         await backend.query(checkout.offers, {
-          externalId,
+          externalId: customerOf(externalId, readCustomer(headers)),
           plans: keysIn(plans),
           packs: keysIn(packs),
           seats,
+          trialDays,
           afterMs: deps.nowMs(),
         }),
       ),
