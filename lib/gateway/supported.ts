@@ -1,5 +1,5 @@
 import { CAP_FIELDS, CHOICE_FIELDS, type Fields } from "../sdk/metering/cap-fields.ts";
-import { isObject, objectOf, objectsOf, textOf } from "./fields.ts";
+import { isObject, objectOf, textOf } from "./fields.ts";
 import { filesOf, PROSE_FIELDS, SCHEMA_FIELDS } from "./input.ts";
 import { providerToolOf, type ProviderTools } from "./provider-tools.ts";
 import type { Api } from "./request.ts";
@@ -99,23 +99,28 @@ export function checkRequest(body: Fields, api?: Api, allowed: ProviderTools = {
     if (typeof count !== "number" || !Number.isInteger(count) || count < 1 || count > CHOICES_MAX)
       throw new UnsupportedRequest(name, `must be an integer from 1 to ${CHOICES_MAX}`);
   }
-  checkOptions(body, "", (tool, path) => {
-    const kind = providerToolOf(api, tool);
-    // Without the tool in `tools`, nothing would bound a search that `tool_choice` asks for.
-    if (
-      kind === null ||
-      (path === "tool_choice" && !objectsOf(body.tools).some((each) => providerToolOf(api, each) === kind))
-    )
-      return checkTool(tool, path);
-    if (allowed[kind] !== undefined) return;
-    const advice = tool.type === "web_search" ? '. In Codex, set web_search = "disabled"' : "";
-    const reason = `is not supported for this model. The operator can allow it with providerTools.${kind}${advice}`;
-    throw new UnsupportedRequest(path, `(${textOf(tool.type)}) ${reason}`);
-  });
+  checkOptions({ ...body, ...withoutProviderTools(body, api, allowed) }, "");
   for (const name of PROSE_FIELDS) checkContent(body[name], name);
 }
 
-function checkOptions(options: Fields, prefix: string, check: typeof checkTool, depth: number = 0): void {
+/** Checks the provider's tools against the model. Functions take their places, so that errors keep their indexes. */
+function withoutProviderTools(body: Fields, api: Api | undefined, allowed: ProviderTools): Fields {
+  if (!Array.isArray(body.tools)) return {};
+  let choice = objectOf(body.tool_choice);
+  const tools = body.tools.map(objectOf).map((tool, index) => {
+    const kind = providerToolOf(api, tool);
+    if (kind === null) return tool;
+    // Without the tool in `tools`, nothing would bound a search that `tool_choice` asks for.
+    if (kind === providerToolOf(api, choice)) choice = {};
+    if (allowed[kind] !== undefined) return { type: "function" };
+    const advice = tool.type === "web_search" ? '. In Codex, set web_search = "disabled"' : "";
+    const reason = `is not supported for this model. The operator can allow it with providerTools.${kind}${advice}`;
+    throw new UnsupportedRequest(`tools.${index}`, `(${textOf(tool.type)}) ${reason}`);
+  });
+  return { tools, tool_choice: choice };
+}
+
+function checkOptions(options: Fields, prefix: string, depth: number = 0): void {
   for (const [name, [reason, ...allowed]] of SELECTORS) {
     const given = options[name];
     if (!given || [given].flat().every((value) => value === false || allowed.includes(value))) continue;
@@ -132,24 +137,24 @@ function checkOptions(options: Fields, prefix: string, check: typeof checkTool, 
       "is not supported: it does more work than a hold can bound. The supported value is standard";
     throw new UnsupportedRequest(`${prefix}reasoning.mode`, cause);
   }
-  checkTools(options.tools, `${prefix}tools`, check);
+  checkTools(options.tools, `${prefix}tools`);
   const choice = objectOf(options.tool_choice);
   if (typeof choice.type === "string" && !TOOL_CHOICE.test(choice.type))
-    check(choice, `${prefix}tool_choice`);
+    checkTool(choice, `${prefix}tool_choice`);
   for (const name of NESTED_OPTIONS) {
     const nested = options[name];
     if (!isObject(nested)) continue;
     if (depth === NESTED_OPTIONS_DEPTH_MAX)
       throw new UnsupportedRequest(prefix + name, `is nested too deeply: options can have ${depth} levels`);
-    checkOptions(nested, `${prefix}${name}.`, checkTool, depth + 1);
+    checkOptions(nested, `${prefix}${name}.`, depth + 1);
   }
 }
 
-function checkTools(tools: unknown, path: string, check: typeof checkTool = checkTool): void {
+function checkTools(tools: unknown, path: string): void {
   // PHP and Lua encode an empty list as an object.
   if (tools === undefined || tools === null || (isObject(tools) && Object.keys(tools).length === 0)) return;
   if (!Array.isArray(tools)) throw new UnsupportedRequest(path, "must be an array");
-  for (const [index, tool] of tools.entries()) check(objectOf(tool), `${path}.${index}`);
+  for (const [index, tool] of tools.entries()) checkTool(objectOf(tool), `${path}.${index}`);
 }
 
 function checkTool(tool: Fields, path: string): void {
