@@ -57,15 +57,14 @@ const PROVIDER_FILTERS = ["allow_fallbacks", "data_collection", "max_price", "re
 const NESTED_OPTIONS = ["extra_body", "google"];
 /** Without a limit, a few megabytes of nested options would take seconds to check. */
 const NESTED_OPTIONS_DEPTH_MAX = 3;
+/** The hold depends on these, and proxies merge `extra_body` over the request. */
+const TOP_LEVEL_FIELDS = new Set([...CAP_FIELDS, ...CHOICE_FIELDS, "max_tool_calls", "model"]);
 const CHECKED_FIELDS = new Set([
   ...SELECTORS.keys(),
   ...NESTED_OPTIONS,
-  ...CAP_FIELDS,
-  ...CHOICE_FIELDS,
+  ...TOP_LEVEL_FIELDS,
   ...PROSE_FIELDS,
   ...SCHEMA_FIELDS,
-  "max_tool_calls",
-  "model",
   "provider",
   "reasoning",
   "stream",
@@ -86,12 +85,6 @@ const CHOICES_MAX = 128;
 
 /** Throws `UnsupportedRequest` for anything whose cost a hold could not bound. */
 export function checkRequest(body: Fields, api?: Api, allowed: ProviderTools = {}): void {
-  for (const name of Object.keys(body)) {
-    // Servers written in Go match field names in any case.
-    const folded = name.toUpperCase().toLowerCase();
-    if (folded !== name && CHECKED_FIELDS.has(folded))
-      throw new UnsupportedRequest(name, `must be written as ${folded}`);
-  }
   if (typeof (body.stream ?? false) !== "boolean")
     throw new UnsupportedRequest("stream", "must be a boolean");
   for (const name of CHOICE_FIELDS) {
@@ -121,6 +114,14 @@ function withoutProviderTools(body: Fields, api: Api | undefined, allowed: Provi
 }
 
 function checkOptions(options: Fields, prefix: string, depth: number = 0): void {
+  for (const name of Object.keys(options)) {
+    // Servers written in Go match field names in any case.
+    const folded = name.toUpperCase().toLowerCase();
+    if (depth > 0 && TOP_LEVEL_FIELDS.has(folded))
+      throw new UnsupportedRequest(prefix + name, "must be at the top level of the request");
+    if (folded !== name && CHECKED_FIELDS.has(folded))
+      throw new UnsupportedRequest(prefix + name, `must be written as ${folded}`);
+  }
   for (const [name, [reason, ...allowed]] of SELECTORS) {
     const given = options[name];
     if (!given || [given].flat().every((value) => value === false || allowed.includes(value))) continue;

@@ -30,11 +30,9 @@ export function planTools(
   const rereads = kinds.includes("toolSearch") ? (providerTools.toolSearch?.rounds ?? 1) - 1 : 0;
   let expectedSearches = 0;
   if (index >= 0) {
-    // Servers written in Go match field names in any case, and proxies merge `extra_body` over the request.
+    // Servers written in Go match field names in any case.
     if (Object.keys(objectOf(body.tools[index])).some((name) => /[^a-z\d_]/.test(name)))
       throw new UnsupportedRequest(`tools.${index}`, "must have field names in lower case");
-    if ("max_tool_calls" in objectOf(body.extra_body))
-      throw new UnsupportedRequest("extra_body.max_tool_calls", "must be at the top level of the request");
     expectedSearches =
       api === "messages"
         ? countOf(objectOf(body.tools[index]).max_uses ?? maxUses, `tools.${index}.max_uses`)
