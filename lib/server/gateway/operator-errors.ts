@@ -23,7 +23,7 @@ export const OPERATOR_ERRORS = {
 } satisfies Record<string, GatewayError>;
 
 const ACCOUNT_CODE =
-  /^(?:402|billing_\w+|insufficient_\w*(?:quota|balance|credits?|funds)|budget_exceeded|exceeded_current_quota\w*|\w*(?:spend|credit)_limit\w*|credit_balance\w*|account_(?:deactivated|suspended)|organization_restricted|access_terminated|blocked_api_access|payment_required|arrearage)$/i;
+  /^(?:402|billing_\w+|insufficient_\w*(?:quota|balance|credits?|funds)|budget_exceeded|exceeded_current_quota\w*|\w*(?:spend|credit)_limit\w*|credit_balance\w*|account_(?:deactivated|suspended)|organization_restricted|access_terminated|blocked_api_access|payment_required|arrearage|AccountOverdue\w*)$/i;
 /** Rate limits mention billing too, and invalid requests a thinking budget, so single words are not enough. */
 const ACCOUNT_MESSAGES = [
   /credit balance|insufficient (?:account )?(?:balance|credit|funds)|(?:out of|more|available|any) credits/i,
@@ -31,6 +31,9 @@ const ACCOUNT_MESSAGES = [
   /max budget:|ExceededBudget|budget has been exceeded|(?:exceeded|crossed) budget|credits are depleted/i,
   /(?:account|organization) (?:has been|was|is) (?:disabled|deactivated|suspended|restricted|not active)/i,
   /billing (?:account|to be enabled)/i,
+  /balance is (?:insufficient|not enough)|overdue balance/i,
+  // "Balance or quota is insufficient or used up", and "in arrears".
+  /(?:余额|餘額|额度|額度)已?(?:不足|用[尽盡完]|耗[尽盡])|欠[费費]/,
   // Gemini words its limits per minute in the same way, and then says when to retry.
   /^You exceeded your current quota(?!.*retry in)/is,
 ];
@@ -42,13 +45,25 @@ export function operatorCauseOf(text: string): "key" | "balance" | null {
   // Gemini wraps its error in a list, and proxies send plain text.
   const parsed = parseResponse(text) ?? { error: text };
   const body = objectOf(Array.isArray(parsed) ? parsed[0] : parsed);
-  const error = body.error ?? objectOf(body.response).error ?? body.detail ?? body;
-  const { code, type, message, metadata, param, error: inner } = objectOf(error);
-  const words = textOf(error, message, inner, objectOf(metadata).raw).slice(0, MESSAGE_LENGTH_MAX);
+  const error = body.error ?? objectOf(body.response).error ?? body.detail ?? body.base_resp ?? body;
+  const { code, type, message, msg, status_msg: status, metadata, param, error: inner } = objectOf(error);
+  const words = textOf(error, message, msg, status, inner, objectOf(metadata).raw).slice(
+    0,
+    MESSAGE_LENGTH_MAX,
+  );
   if (KEY_MESSAGE.test(words)) return "key";
   const hasCode = code === 402 || [code, type].some((name) => ACCOUNT_CODE.test(textOf(name).slice(0, 64)));
   // An error about a field of the request can quote it, as for a tool named "Get the credit limit". LiteLLM writes "None".
   if (!["", "None"].includes(textOf(param)) || words.startsWith("Invalid schema"))
     return hasCode ? "balance" : null;
   return hasCode || ACCOUNT_MESSAGES.some((pattern) => pattern.test(words)) ? "balance" : null;
+}
+
+/** OpenAI's, Groq's and Kimi's ids have a prefix. Anthropic's and Google's follow a word that names them. */
+const ACCOUNT_ID =
+  /\b(?:org|proj|ak)[-_][a-z\d]{16,64}\b|\b((?:org|organization|workspace|account|projects?)(?:[_ ](?:id|number))?[ :(/`']{1,3})(?:[a-f\d]{8}-[a-f\d-]{27}|\d{9,20})\b/gi;
+
+/** Rate limit errors name the operator's account. The rest stays, because clients read the time to wait from it. */
+export function withoutAccountIds(text: string): string {
+  return text.replaceAll(ACCOUNT_ID, "$1[hidden]");
 }

@@ -11,7 +11,7 @@ import type { Answer, PlainResponse } from "../http/messages.ts";
 import type { RequestDetails } from "../observability/request-counts.ts";
 import type { BilledCall } from "./billing.ts";
 import { errorBody, type GatewayError, gatewayError } from "./errors.ts";
-import { OPERATOR_ERRORS, operatorCauseOf } from "./operator-errors.ts";
+import { OPERATOR_ERRORS, operatorCauseOf, withoutAccountIds } from "./operator-errors.ts";
 import { ClientLeft, ReadOn, type ReadOnRules } from "./read-on.ts";
 import { readText, type UpstreamCall, upstreamFailure, type UpstreamResponse } from "./upstream.ts";
 
@@ -86,7 +86,7 @@ async function relayWhole(
   reader.readBody(parseResponse(text));
   await call.end(reader.hasFailed ? "failed" : "completed", reader.usage);
   if (!reader.hasFailed) return { status, headers, text };
-  return replacementOf(text, status, log) ?? { status, headers, text: redact(text) };
+  return replacementOf(text, status, log) ?? { status, headers, text: withoutAccountIds(redact(text)) };
 }
 
 /** Relays a call that costs nothing. */
@@ -120,7 +120,7 @@ async function rejectionOf(
     return operatorError(status < 400 ? "redirect" : status === 401 ? "key" : "balance", status, log);
   }
   const text = bodyWithoutCost(await readText(body));
-  return replacementOf(text, status, log) ?? { status, headers, text: redact(text) };
+  return replacementOf(text, status, log) ?? { status, headers, text: withoutAccountIds(redact(text)) };
 }
 
 function replacementOf(text: string, status: number, log: ServerDeps["log"]): PlainResponse | null {
@@ -177,7 +177,7 @@ function relayStream(
   };
   const withoutSecrets = (event: string): string => {
     const replacement = replacementOf(dataOf(event), status, log);
-    return replacement === null ? redact(event) : errorEvent(replacement.text);
+    return replacement === null ? withoutAccountIds(redact(event)) : errorEvent(replacement.text);
   };
 
   const pump = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {

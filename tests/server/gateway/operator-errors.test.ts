@@ -13,6 +13,12 @@ test.each<[unknown, string | null]>([
   [{ error: { code: "account_deactivated" } }, "balance"],
   [{ error: { message: "Provider error", metadata: { raw: "Insufficient Balance" } } }, "balance"],
   [[saying("You exceeded your current quota.")], "balance"],
+  [{ error: { code: "1113", message: "余额不足或无可用资源包,请充值。" } }, "balance"],
+  [saying("您的账户已欠费"), "balance"],
+  [saying("该令牌额度已用尽"), "balance"],
+  [{ code: 30001, message: "Sorry, your account balance is insufficient" }, "balance"],
+  [{ error: { code: "AccountOverdueError" } }, "balance"],
+  [saying("请求过于频繁"), null],
   [[saying("API key not valid.")], "key"],
   [[saying("You exceeded your current quota.\nPlease retry in 3s.")], null],
   [saying("max_tokens must be greater than thinking.budget_tokens"), null],
@@ -34,6 +40,23 @@ test("an account error is logged and replaced, whole or streamed", async () => {
     expect([text.includes("upstream_account_refused"), text.includes("100.0")]).toEqual([true, false]);
   }
   expect(logged.map(({ code }) => code)).toEqual(Array(3).fill("upstream_account_refused"));
+});
+
+test.each([
+  ["in organization ID on tokens per min", "org-a1B2c3D4e5F6g7H8i9J0k1L2"],
+  ["in organization `ID` service tier", "org_01abcdefghjkmnpqrstvwxyz01"],
+  ["for your organization (ID) of 20,000 input tokens", "11111111-2222-3333-4444-55555555555a"],
+  ["of 30,000 tokens (org: ID, model: m)", "11111111-2222-3333-4444-55555555555a"],
+  ["for consumer 'project_number:ID'", "123456789012"],
+  ["for project ID", "proj_a1B2c3D4e5F6g7H8i9J0k1L2"],
+])("a rate limit %s is relayed without the operator's id", async (words, id) => {
+  const { upstream, post } = await openGateway();
+  const naming = (name: string) => saying(`Rate limit ${words.replace("ID", name)}. See org_chart_of_teams.`);
+  for (const script of [json(naming(id), 429), json(naming(id)), stream([naming(id)])]) {
+    upstream.script = script;
+    const response = await post("/chat/completions", { model: "gpt", messages: HI });
+    expect(await response.text()).toContain(JSON.stringify(naming("[hidden]")));
+  }
 });
 
 test("a cost is removed at any depth of the usage, and never from the answer", () => {
