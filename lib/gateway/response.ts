@@ -17,13 +17,13 @@ export class ResponseReader {
   /** The model reached the end of its answer. */
   isFinished = false;
   hasFailed = false;
+  /** The provider reported the failure, as opposed to sending something unreadable. */
+  isError = false;
   readonly #api: Api;
   readonly #output: OutputEstimate;
   readonly #choiceUsage = new Map<unknown, Fields>();
   #usage: Fields = {};
   #searches = 0;
-  /** The provider reported the failure, as opposed to sending something unreadable. */
-  #isError = false;
 
   constructor(api: Api, output: OutputEstimate) {
     this.#api = api;
@@ -36,7 +36,7 @@ export class ResponseReader {
         ? anthropicUsage(this.#usage)
         : openAiUsage({ ...this.#usageOfChoices(), ...this.#usage });
     return Object.assign(usage, this.#api === "embeddings" ? { outputTokens: 0 } : null, {
-      isError: this.#isError,
+      isError: this.isError,
       webSearches: usage.webSearches ?? this.#searches,
     });
   }
@@ -113,7 +113,7 @@ export class ResponseReader {
 
   #fail(): void {
     this.hasFailed = true;
-    this.#isError = true;
+    this.isError = true;
   }
 
   #finish(): EventKind {

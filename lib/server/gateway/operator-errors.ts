@@ -1,4 +1,6 @@
+import { dataOf } from "../../gateway/events.ts";
 import { objectOf, parseResponse, textOf } from "../../gateway/fields.ts";
+import { hasNoAnswer } from "../../gateway/no-answer.ts";
 import type { GatewayError } from "./errors.ts";
 
 /** These replace the model server's errors about the operator's setup, which a customer would take for its own. */
@@ -19,6 +21,12 @@ export const OPERATOR_ERRORS = {
     code: "upstream_failed",
     message:
       "The model server sent a redirect, which is not followed. The operator must correct its baseUrl.",
+  },
+  noAnswer: {
+    status: 502,
+    code: "upstream_failed",
+    message:
+      "The model server's response had no answer, so the call is free. The operator must check the server and its baseUrl.",
   },
 } satisfies Record<string, GatewayError>;
 
@@ -66,4 +74,22 @@ const ACCOUNT_ID =
 /** Rate limit errors name the operator's account. The rest stays, because clients read the time to wait from it. */
 export function withoutAccountIds(text: string): string {
   return text.replaceAll(ACCOUNT_ID, "$1[hidden]");
+}
+
+/** Throws `NoAnswer` if the first event shows that a stream has none. An event with empty data can precede an answer. */
+export function checkOpening(event: string): void {
+  if (hasNoAnswer(event)) throw new NoAnswer(OPERATOR_ERRORS[operatorCauseOf(event) ?? "noAnswer"]);
+  const data = dataOf(event);
+  const cause = hasNoAnswer(data) && operatorCauseOf(data);
+  if (cause) throw new NoAnswer(OPERATOR_ERRORS[cause]);
+}
+
+export class NoAnswer extends Error {
+  override readonly name = "NoAnswer";
+  readonly failure: GatewayError;
+
+  constructor(failure: GatewayError) {
+    super(failure.message);
+    this.failure = failure;
+  }
 }

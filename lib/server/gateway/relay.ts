@@ -1,5 +1,6 @@
 import { dataOf, EventSplitter } from "../../gateway/events.ts";
 import { objectOf, parseResponse } from "../../gateway/fields.ts";
+import { hasNoAnswer } from "../../gateway/no-answer.ts";
 import { bodyWithoutCost, eventWithoutCost } from "../../gateway/provider-cost.ts";
 import type { Api } from "../../gateway/request.ts";
 import { ResponseReader } from "../../gateway/response.ts";
@@ -11,7 +12,13 @@ import type { Answer, PlainResponse } from "../http/messages.ts";
 import type { RequestDetails } from "../observability/request-counts.ts";
 import type { BilledCall } from "./billing.ts";
 import { errorBody, type GatewayError, gatewayError } from "./errors.ts";
-import { OPERATOR_ERRORS, operatorCauseOf, withoutAccountIds } from "./operator-errors.ts";
+import {
+  checkOpening,
+  NoAnswer,
+  OPERATOR_ERRORS,
+  operatorCauseOf,
+  withoutAccountIds,
+} from "./operator-errors.ts";
 import { ClientLeft, ReadOn, type ReadOnRules } from "./read-on.ts";
 import { readText, type UpstreamCall, upstreamFailure, type UpstreamResponse } from "./upstream.ts";
 
@@ -83,7 +90,12 @@ async function relayWhole(
   reader: ResponseReader,
 ): Promise<PlainResponse> {
   const text = bodyWithoutCost(await readText(body));
-  reader.readBody(parseResponse(text));
+  const parsed = parseResponse(text);
+  reader.readBody(parsed);
+  if (!reader.isError && hasNoAnswer(text, parsed)) {
+    await call.endRejected();
+    return operatorError(operatorCauseOf(text) ?? "noAnswer", status, log);
+  }
   await call.end(reader.hasFailed ? "failed" : "completed", reader.usage);
   if (!reader.hasFailed) return { status, headers, text };
   return replacementOf(text, status, log) ?? { status, headers, text: withoutAccountIds(redact(text)) };
@@ -142,7 +154,7 @@ function failureOf(error: unknown, log: ServerDeps["log"]): GatewayError {
   if (error instanceof ClientLeft) return CLIENT_LEFT;
   if (error instanceof ServerStopping) return { status: 503, code: error.code, message: error.message };
   if (error instanceof HoldfastError) return { status: 402, code: error.code, message: error.message };
-  const failure = upstreamFailure(error);
+  const failure = error instanceof NoAnswer ? error.failure : upstreamFailure(error);
   log({ event: "gateway_upstream_failed", code: failure.code, message: failure.message });
   return failure;
 }
@@ -165,6 +177,7 @@ function relayStream(
 ): ReadableStream<Uint8Array> {
   let isCancelled = false;
   let isEnded = false;
+  let hasOpened = false;
   let resume = (): void => undefined;
   body.on("close", () => resume());
   signal.addEventListener("abort", () => resume());
@@ -187,6 +200,10 @@ function relayStream(
     const forward = async (events: string[]): Promise<void> => {
       let text = "";
       for (const event of events.map(withBareErrorAsEvent).map(eventWithoutCost)) {
+        if (!hasOpened && event.trim() !== "") {
+          checkOpening(event);
+          hasOpened = true;
+        }
         const kind = reader.readEvent(dataOf(event), ERROR_EVENT.test(event));
         if (kind === "last") {
           // The usage is stored before the client can tell that the answer is complete.
@@ -211,10 +228,12 @@ function relayStream(
       // A last event may lack its blank line. One that was cut off is dropped, so that the error below can be read.
       const data = dataOf(withBareErrorAsEvent(splitter.rest));
       if (data === "[DONE]" || parseResponse(data) !== undefined) await forward([`${splitter.rest}\n\n`]);
+      if (!hasOpened) checkOpening(splitter.rest);
       if (!isEnded && !reader.isFinished) throw new Error("the stream ended early");
       await end("completed");
     } catch (error) {
       if (!isEnded) {
+        if (error instanceof NoAnswer) await call.endRejected();
         await end(error instanceof ClientLeft ? "cancelled" : "failed");
         // Without an error event, clients would take the partial answer for a whole one.
         send(errorEvent(errorBody(failureOf(error, log))));

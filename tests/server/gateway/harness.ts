@@ -74,7 +74,7 @@ export async function openGateway(options: Options = {}) {
   const { waitMs = 50, readOnMs = 50 } = options;
   const product = await openProduct();
   const upstream = {
-    script: json({}),
+    script: json({ choices: [] }),
     requests: [] as { url?: string; headers: IncomingHttpHeaders; text: string; response: ServerResponse }[],
     lastBody: () => JSON.parse(upstream.requests.at(-1)?.text ?? "null"),
   };

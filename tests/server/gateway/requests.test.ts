@@ -247,7 +247,7 @@ test("unchanged fields keep their text, and a large image does not count as text
 
 test("only listed headers cross the gateway, and a key goes only to its origin", async () => {
   const { post, upstream, key, putModel, upstreamUrl } = await openGateway();
-  upstream.script = json({}, 200, {
+  upstream.script = json({ choices: [] }, 200, {
     "request-id": "req_1",
     "x-ratelimit-limit-tokens": "1",
     "set-cookie": "a=b",

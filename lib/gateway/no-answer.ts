@@ -1,0 +1,23 @@
+import { isObject, parseResponse } from "./fields.ts";
+
+const WEB_PAGE = /^<(?:!doctype|!--|\?xml|html|head|body|script|meta|title|h1)/i;
+const STATUS_FIELD =
+  /^(?:(?:status|err(?:or)?)?_?(?:code|msg|message)|(?:request|trace|log)?_?id|status|success|ok|detail|object|model|created|timestamp)$/i;
+
+/**
+ * Whether a body is empty, a web page, or JSON with nothing but a status. Anything else may be an answer in an unfamiliar
+ * shape. Such a call is free, so its body must not reach the customer.
+ */
+export function hasNoAnswer(text: string, body: unknown = parseResponse(text)): boolean {
+  if (body !== undefined) return isEmpty(body);
+  const start = text.trimStart();
+  return start === "" || WEB_PAGE.test(start);
+}
+
+/** A list counts as an answer, because a model that ran can return no choices. */
+function isEmpty(value: unknown): boolean {
+  if (!isObject(value)) return !value;
+  return Object.entries(value).every(
+    ([name, field]) => (typeof field !== "object" && STATUS_FIELD.test(name)) || isEmpty(field),
+  );
+}
