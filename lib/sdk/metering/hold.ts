@@ -1,3 +1,4 @@
+import { HoldfastApiError, isApiError } from "../errors.ts";
 import type { StartedJob } from "../job.ts";
 import type { InputEstimate } from "./estimate.ts";
 import { meterCall, type MeteringOptions, type ModelCall } from "./model-call.ts";
@@ -58,19 +59,23 @@ export async function holdModelCall(options: MeteringOptions, request: ModelRequ
   const holdFor = holdSizer(options, request);
   const units = holdFor(wantedTokens, input.ceiling);
 
-  const job = await client.start({
-    customer,
-    feature,
-    kind,
-    metadata: { model: modelId.slice(-METADATA_VALUE_LENGTH_MAX), ...metadata },
-    leaseMs,
-    failOpen,
-    waitUntil,
-    units: Math.max(1, units),
-    acceptUnits: Math.max(1, holdFor(smallestTokens, input.high, fewestSearches)),
-    allowEmptyHold: units === 0 || undefined,
-    signal,
-  });
+  const job = await client
+    .start({
+      customer,
+      feature,
+      kind,
+      metadata: { model: modelId.slice(-METADATA_VALUE_LENGTH_MAX), ...metadata },
+      leaseMs,
+      failOpen,
+      waitUntil,
+      units: Math.max(1, units),
+      acceptUnits: Math.max(1, holdFor(smallestTokens, input.high, fewestSearches)),
+      allowEmptyHold: units === 0 || undefined,
+      signal,
+    })
+    .catch((error: unknown) => {
+      throw wantedSearches > 0 ? withSearchAdvice(error, holdFor(smallestTokens, input.high, 0)) : error;
+    });
   const fits = (tokens: number, searches: number): boolean =>
     holdFor(tokens, input.high, searches) <= job.heldUnits;
   let allowedTokens: number;
@@ -87,4 +92,11 @@ export async function holdModelCall(options: MeteringOptions, request: ModelRequ
     throw error;
   }
   return meterCall(options, { job, allowedTokens, allowedSearches, modelId, input, choices, signal });
+}
+
+/** Explains why a short prompt needs so many units, if the call would run without its search. */
+function withSearchAdvice(error: unknown, unitsWithoutSearch: number): unknown {
+  if (!isApiError(error, "limit_reached") || error.problem.freeUnits < unitsWithoutSearch) return error;
+  const detail = `${error.message} The hold includes one web search and its results. Without that tool, the call would fit.`;
+  return new HoldfastApiError({ ...error.problem, detail }, error);
 }
