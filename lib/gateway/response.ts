@@ -1,10 +1,11 @@
 import type { Fields } from "../sdk/metering/cap-fields.ts";
 import type { OutputEstimate } from "../sdk/metering/estimate.ts";
-import type { ReportedUsage } from "../sdk/metering/usage.ts";
+import { isCount, type ReportedUsage } from "../sdk/metering/usage.ts";
 import { anthropicUsage, openAiUsage } from "../sdk/metering/usage-formats.ts";
 import { isObject, objectOf, objectsOf, parseResponse, textOf } from "./fields.ts";
 import { isWebSearch } from "./provider-tools.ts";
 import type { Api } from "./request.ts";
+import { Rereads } from "./rereads.ts";
 
 /** `usage` is Chat's chunk that has nothing else. After `last`, no more usage can arrive. */
 export type EventKind = "content" | "usage" | "last";
@@ -21,11 +22,15 @@ export class ResponseReader {
   isError = false;
   readonly #api: Api;
   readonly #output: OutputEstimate;
+  readonly #searchesMax: number;
   readonly #choiceUsage = new Map<unknown, Fields>();
   #usage: Fields = {};
   #searches = 0;
+  #rereads = new Rereads();
 
-  constructor(api: Api, output: OutputEstimate) {
+  /** `allowedSearches` is 0 if the request set no bound, as for a model that searches by itself. */
+  constructor(api: Api, output: OutputEstimate, allowedSearches: number = 0) {
+    this.#searchesMax = allowedSearches || Infinity;
     this.#api = api;
     this.#output = output;
   }
@@ -33,11 +38,14 @@ export class ResponseReader {
   get usage(): ReportedUsage {
     const usage =
       this.#api === "messages"
-        ? anthropicUsage(this.#usage)
+        ? this.#rereads.addedTo(anthropicUsage(this.#usage))
         : openAiUsage({ ...this.#usageOfChoices(), ...this.#usage });
     return Object.assign(usage, this.#api === "embeddings" ? { outputTokens: 0 } : null, {
       isError: this.isError,
-      webSearches: usage.webSearches ?? this.#searches,
+      // A count above the bound is believed only as far as the response shows those searches.
+      webSearches: isCount(usage.webSearches)
+        ? Math.min(usage.webSearches, Math.max(this.#searchesMax, this.#searches))
+        : this.#searches,
     });
   }
 
@@ -106,6 +114,7 @@ export class ResponseReader {
     if (type === "message_start")
       this.#addUsage({ ...objectOf(objectOf(message).usage), output_tokens: null, server_tool_use: null });
     if (type === "content_block_start" && isWebSearch(objectOf(block))) this.#searches++;
+    if (type === "content_block_start") this.#rereads.addBlock(objectOf(block));
     if (type === "content_block_delta") this.#addPart(objectOf(delta));
     if (type === "message_delta") this.#addUsage(usage);
     return type === "message_stop" ? this.#finish() : "content";
@@ -121,9 +130,10 @@ export class ResponseReader {
     return "last";
   }
 
-  /** Counts are running totals: each one replaces the earlier value. */
+  /** Counts are running totals: each one replaces the earlier value, and the estimate of the rounds since then. */
   #addUsage(usage: unknown): void {
     if (!isObject(usage)) return;
+    this.#rereads = new Rereads();
     const counts = Object.entries(usage).filter(([, count]) => count !== null);
     this.#usage = { ...this.#usage, ...Object.fromEntries(counts) };
   }

@@ -113,7 +113,7 @@ const WAIVED_INPUT_TOKENS_MAX = 2_000;
 /** No call has more, and pricing a much larger count would fail. */
 const TOKENS_MAX = 1_000_000_000;
 
-function isCount(value: unknown): value is number {
+export function isCount(value: unknown): value is number {
   return Number.isInteger(value) && (value as number) >= 0 && (value as number) <= TOKENS_MAX;
 }
 

@@ -57,7 +57,7 @@ export async function relayCall(relay: Relay): Promise<Answer> {
   const readOn = new ReadOn(relay.readOn, call.output, upstream.cancel);
   onAbort(signal, upstream, () => readOn.clientLeft());
   call.onStopped(upstream.cancel);
-  const reader = new ResponseReader(api, call.output);
+  const reader = new ResponseReader(api, call.output, call.allowedSearches);
   let response: UpstreamResponse | undefined;
   let answer: PlainResponse;
   try {

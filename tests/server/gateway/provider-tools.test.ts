@@ -115,6 +115,15 @@ const END = [{ type: "message_delta", usage: counted(2) }, { type: "message_stop
 
 test.each<[string, Request, Script, cost: string]>([
   ["a message", messages(SEARCH), json({ usage: counted(2) }), "0.0515"],
+  [
+    "a count of -1",
+    messages(SEARCH),
+    json({ usage: counted(-1), content: [RESULT.content_block, RESULT.content_block] }),
+    "0.0515",
+  ],
+  ["a count above the bound", messages({ ...SEARCH, max_uses: 2 }), json({ usage: counted(50) }), "0.0515"],
+  ["a server that ignores the bound", responses({ max_tool_calls: 1 }), json({ usage, output }), "0.0515"],
+  ["a model that searches by itself", messages(), json({ usage: counted(2) }), "0.0515"],
   ["a streamed message", messages(SEARCH), stream([START, ...END]), "0.0515"],
   ["a message that breaks off", messages(SEARCH), stream([START, RESULT, RESULT], "cut"), "0.05"],
   ["a response", responses(), json({ usage, output }), "0.0515"],
@@ -129,6 +138,33 @@ test.each<[string, Request, Script, cost: string]>([
   upstream.script = script;
   await (await post(...request)).text();
   expect(await billed()).toMatchObject({ usedUnits: Number(cost) * 2e6, model: { webSearches: 2, cost } });
+});
+
+const block = (content_block: object) => ({ type: "content_block_start", content_block });
+const FOUND = block({ type: "web_search_tool_result", content: [{ encrypted_content: "a".repeat(5_000) }] });
+const [USE, TEXT] = [block({ type: "server_tool_use" }), block({ type: "text" })];
+
+test.each<[string, object[], input: number, cacheRead: number]>([
+  ["two searches in turn", [USE, FOUND, USE, FOUND, TEXT, TEXT], 100 + 600 + 1_100, 20 + 50 + 50],
+  ["two searches at once", [USE, USE, FOUND, FOUND, TEXT], 100 + 1_100, 20 + 50],
+  ["a result that the model has not read", [USE, FOUND], 100, 20],
+  ["the result that opens a resumed turn", [FOUND, TEXT], 100, 20],
+  ["its final usage", [USE, FOUND, TEXT, END[0]!], 10_000, 20],
+])("a message that breaks off after %s bills each round once", async (_name, events, input, cacheRead) => {
+  const { post, upstream, billed } = await open();
+  const first = { input_tokens: 100, cache_read_input_tokens: 20, cache_creation_input_tokens: 30 };
+  upstream.script = stream([{ ...START, message: { usage: first } }, ...events], "cut");
+  await (await post(...messages(SEARCH))).text();
+  expect((await billed()).model.tokens).toMatchObject({ input, cacheRead, cacheWrite: 30 });
+});
+
+test.each([
+  [20_000, true],
+  [10, false],
+])("with %i units, the refusal names web search as its cause: %s", async (limit, isNamed) => {
+  const response = await (await open(limit)).post(...responses());
+  const { code, message } = (await response.json()).error;
+  expect([response.status, code, /web search/.test(message)]).toEqual([402, "limit_reached", isNamed]);
 });
 
 test("a search is read to its end after the client leaves, and extends its hold", async () => {
