@@ -7,10 +7,11 @@ import { internal } from "./_generated/api";
 import type { Doc } from "./_generated/dataModel";
 import { internalMutation, type MutationCtx } from "./_generated/server";
 import { accountMutation } from "./lib/functions";
+import { findOwnJob } from "./lib/lookups";
 import { expireNow } from "./model/gate/jobEnds";
 import { chargeJob, settleJob } from "./model/gate/jobEvents";
 import { inUnitOfWork } from "./model/gate/unitOfWork";
-import { findWritableJob } from "./model/gate/requests";
+import { requireWritable } from "./model/gate/requests";
 import { jobViewValidator } from "../lib/gate/validators";
 import { notFoundValidator, notRunningValidator } from "./tables/validators";
 
@@ -66,7 +67,7 @@ export const kill = accountMutation({
     notFoundValidator,
   ),
   handler: async (ctx, { jobId }) => {
-    const job = await findWritableJob(ctx, ctx.principal, jobId);
+    const job = requireWritable(ctx.principal, await findOwnJob(ctx, ctx.principal.accountId, jobId));
     if (job === null) return { kind: "not_found" as const };
     const reaction = reactionTo(phaseOf(job, Date.now()), "kill");
     if (reaction === "expire") {

@@ -11,26 +11,18 @@ import { findAccount } from "./lib/lookups";
 import { transaction } from "./model/gate/calls";
 import { refundArgs, refundResultValidator, refundUsage } from "./model/usage/refunds";
 import { recordEventsWithinRate } from "./model/usage/overLimit";
-import { eventResultValidator, usageEventValidator } from "./model/usage/events";
+import { recordArgs, recordReturns } from "./model/usage/events";
 import { featureUsageValidator, usageOfAllFeatures } from "./model/usage/featureUsage";
 import { advanceCheckpoint, readSummaryPage, summaryPageValidator } from "./model/ledger/summaries";
-import { afterArgs, refreshNeededValidator, refreshPendingValidator } from "./tables/validators";
+import { afterArgs } from "./tables/validators";
 import { readStatement, statementValidator } from "./model/statements/statement";
 
 /** Usage events, breakdowns and statements. */
 
 export const record = accountMutation({
   scope: "jobs:write",
-  args: {
-    events: v.array(usageEventValidator),
-    skipRefresh: v.optional(v.boolean()),
-    allowPartial: v.optional(v.boolean()),
-  },
-  returns: v.union(
-    v.object({ kind: v.literal("processed"), results: v.array(eventResultValidator) }),
-    refreshNeededValidator,
-    refreshPendingValidator,
-  ),
+  args: recordArgs,
+  returns: recordReturns,
   handler: transaction(recordEventsWithinRate),
 });
 

@@ -9,13 +9,11 @@ import { packSlices } from "../../../lib/gate/slices";
 import type { LimitView, Refusal } from "../../../lib/gate/types";
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
-import { findJobByKey } from "../../lib/lookups";
 import { isAnchorOpen } from "../ledger/cycleAnchor";
-import { findBlock } from "../records/settings";
 import { choiceOf } from "../terms/history";
 import { expireLapsedJobs } from "./jobEnds";
 import type { RefreshAnswer } from "./refreshLease";
-import { completeRefusal, earliestLeaseEndMs, type RefusedRequest } from "./refusals";
+import { completeRefusal, type RefusedRequest } from "./refusals";
 import type { admitReturns } from "./results";
 import type { UnitOfWork } from "./unitOfWork";
 
@@ -29,7 +27,7 @@ export async function admitJob(
 ): Promise<AdmitAnswer> {
   const { ctx, account, nowMs } = unit;
   const { key, kind, feature, metadata } = request;
-  const existing = await findJobByKey(ctx, account._id, key, isService);
+  const existing = await unit.jobs.byKey(key, isService);
   if (existing !== null) {
     const conflict = decideReplay(existing, request);
     if (conflict !== null) return { kind: "refused", refusal: conflict };
@@ -38,7 +36,7 @@ export async function admitJob(
   }
 
   const refused = { source: "job", key, kind, feature, requestedUnits: request.units } as const;
-  const block = await findBlock(ctx, account, nowMs);
+  const block = await unit.block();
   if (block !== null) return await decline(unit, refused, { kind: "refused", refusal: block });
 
   const decide = async () =>
@@ -62,7 +60,7 @@ export async function admitJob(
     runnerStepId: null,
   };
   const job = Object.assign(decision.job, added);
-  const jobId = await ctx.db.insert("jobs", job);
+  const jobId = await unit.jobs.insert(job);
   unit.runningJobIds?.add(jobId);
   unit.countJob(decision.rate, !(await awaitsProvider(unit, feature)));
   if (job.runner !== null) {
@@ -83,9 +81,7 @@ export async function decline(
   if (decision.kind === "refresh") return await unit.requestRefresh(request.feature);
   if (decision.kind === "pending") return { kind: "refresh_pending", retryAfterMs: decision.retryAfterMs };
   const { feature } = request;
-  const refusal = await completeRefusal(unit, feature, decision.refusal, () =>
-    earliestLeaseEndMs(unit, feature, askingJobId),
-  );
+  const refusal = await completeRefusal(unit, feature, decision.refusal, askingJobId);
   if (!willRetry || !waitsForJobs(refusal)) unit.addRefusal({ ...request, refusal });
   return { kind: "refused", refusal };
 }

@@ -15,7 +15,7 @@ import {
   settleJob,
 } from "./jobEvents";
 import { checkMaySupply, withCost } from "./modelUse";
-import { findWritableJob, readRequest } from "./requests";
+import { readRequest, requireWritable } from "./requests";
 import { inUnitOfWork, type UnitOfWork } from "./unitOfWork";
 
 /** The gate's writes with their arguments and input checks. Each runs alone (gate.ts) or in a batch (gateBatch.ts). */
@@ -50,7 +50,7 @@ export async function charge(
 ): Promise<ChargeAnswer> {
   const refusal = checkUnits("step", step, { minimum: 1 }) ?? checkUnits("units", units);
   if (refusal !== null) return { kind: "refused", refusal };
-  const job = await findWritableJob(unit.ctx, principal, jobId);
+  const job = requireWritable(principal, await unit.jobs.byId(jobId));
   return job === null ? { kind: "not_found" } : await chargeJob(unit, job, { step, units, fence });
 }
 
@@ -66,7 +66,7 @@ export async function heartbeat(
   { jobId, takeOver = false, fence }: ObjectType<typeof heartbeatArgs>,
 ): Promise<HeartbeatAnswer> {
   if (fence === undefined && !takeOver) refuse("invalid", "fence is required unless takeOver is true");
-  const job = await findWritableJob(unit.ctx, principal, jobId);
+  const job = requireWritable(principal, await unit.jobs.byId(jobId));
   return job === null
     ? { kind: "not_found" }
     : await heartbeatJob(unit, job, { fence: fence ?? 0, takeOver });
@@ -86,7 +86,7 @@ export async function extend(
 ): Promise<ExtendAnswer> {
   const refusal = checkUnits("units", units, { minimum: 1 });
   if (refusal !== null) return { kind: "refused", refusal };
-  const job = await findWritableJob(unit.ctx, principal, jobId);
+  const job = requireWritable(principal, await unit.jobs.byId(jobId));
   return job === null
     ? { kind: "not_found" }
     : await extendJob(unit, job, { units, heldUnits: heldUnits ?? null, fence });
@@ -111,7 +111,7 @@ export async function settle(
   checkMaySupply(principal, model);
   const error = model && modelUseError(model);
   if (error) refuse("invalid", error);
-  const job = await findWritableJob(unit.ctx, principal, jobId);
+  const job = requireWritable(principal, await unit.jobs.byId(jobId));
   if (job === null) return { kind: "not_found" };
   const request = { outcome, usedUnits, fence: fence ?? null, estimated, use: storeUse(model) };
   return await withCost(unit, principal, await settleJob(unit, job, request));

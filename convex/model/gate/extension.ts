@@ -4,7 +4,6 @@ import { viewJob } from "../../../lib/gate/job-view";
 import { sumUnits } from "../../../lib/gate/audit";
 import { packSlices, slicesOf } from "../../../lib/gate/slices";
 import type { Doc } from "../../_generated/dataModel";
-import { findBlock } from "../records/settings";
 import { decline } from "./admission";
 import { expireLapsedJobs, expireNow } from "./jobEnds";
 import type { extendReturns } from "./results";
@@ -18,13 +17,13 @@ export async function extendJob(
   job: Doc<"jobs">,
   request: ExtendRequest & { fence: number },
 ): Promise<ExtendAnswer> {
-  const { ctx, account, nowMs } = unit;
+  const { nowMs } = unit;
   const { _id: jobId, key, kind, feature, metadata } = job;
   const permission = permitExtend(job, request.fence, nowMs);
   if (permission === "expire") return { kind: "lease_lost", job: viewJob(jobId, await expireNow(unit, job)) };
   if (permission !== "apply") return { kind: permission, job: viewJob(jobId, job) };
 
-  const block = await findBlock(ctx, account, nowMs);
+  const block = await unit.block();
   const decide = async () => decideExtend(job, request, await unit.holdState(feature, metadata), block);
   let decision = await decide();
   if (decision.kind === "refused" && (await expireLapsedJobs(unit)) > 0) decision = await decide();
@@ -38,6 +37,5 @@ export async function extendJob(
   const limitUnits = Math.max(job.admittedLimitUnits ?? Infinity, decision.limit.limitUnits ?? Infinity);
   const admittedLimitUnits = limitUnits === Infinity ? undefined : limitUnits;
   const patch = { heldUnits: sumUnits(slices), slices: packSlices(slices), admittedLimitUnits };
-  await ctx.db.patch(jobId, patch);
-  return { kind: "extended", job: viewJob(jobId, { ...job, ...patch }) };
+  return { kind: "extended", job: viewJob(jobId, await unit.jobs.update(job, patch)) };
 }

@@ -1,11 +1,9 @@
 import type { EndedStatus } from "../../../lib/billing/job-status";
 import { sumUnits } from "../../../lib/gate/audit";
-import { EXPIRE_BATCH_MAX } from "../../../lib/gate/expire";
 import { viewJob } from "../../../lib/gate/job-view";
 import { decideEnd } from "../../../lib/gate/settle";
 import { UNITS_MAX } from "../../../lib/shared/units";
 import type { Doc } from "../../_generated/dataModel";
-import { findLapsedJobs } from "../../lib/lookups";
 import { queueWebhook } from "../records/webhooks/queue";
 import { openReview } from "../records/reviews";
 import { endedPlanOf } from "../terms/jobTerms";
@@ -38,7 +36,7 @@ export async function endJob(
   const usedUnits = charge === null ? 0 : charge.budgetUnits + sumUnits(charge.grants);
   const overCapUnits = Math.min(UNITS_MAX, end.overCapUnits + (end.usedUnits - usedUnits));
   const patch = Object.assign({}, changes, end, { usedUnits, overCapUnits, runnerStepId: null });
-  await unit.ctx.db.patch(jobId, patch);
+  const ended = await unit.jobs.update(job, patch);
   unit.runningJobIds?.delete(jobId);
 
   const use = changes.model && { model: changes.model, modelCost: changes.modelCost };
@@ -56,7 +54,7 @@ export async function endJob(
   if (charge !== null && usedUnits === 0) await rollForward(unit, budget);
   unit.tally(budget, "overCapUnits", overCapUnits);
   await unit.tallyAcrossCycles(budget, unit.cycle.name, usedUnits);
-  return Object.assign(changed, patch);
+  return ended;
 }
 
 /** Ends a job whose lease has expired, at the usage that it was charged. Throws if its rows are damaged. */
@@ -80,7 +78,7 @@ export async function expireOrReport(unit: UnitOfWork, job: Doc<"jobs">): Promis
 /** Releases the holds of the account's expired jobs without waiting for the sweeper. Returns how many ended. */
 export async function expireLapsedJobs(unit: UnitOfWork): Promise<number> {
   let expired = 0;
-  for (const job of await findLapsedJobs(unit.ctx, unit.account._id, unit.nowMs, EXPIRE_BATCH_MAX)) {
+  for (const job of await unit.jobs.lapsed(unit.nowMs)) {
     if (await expireOrReport(unit, job)) expired += 1;
   }
   return expired;
@@ -89,7 +87,6 @@ export async function expireLapsedJobs(unit: UnitOfWork): Promise<number> {
 /** Keeps usage that was reported after the job had ended. It is not billed, because the hold was already released. */
 export async function addLateUnits(unit: UnitOfWork, job: Doc<"jobs">, units: number): Promise<Doc<"jobs">> {
   const lateUnits = Math.min(UNITS_MAX, (job.lateUnits ?? 0) + units);
-  await unit.ctx.db.patch(job._id, { lateUnits });
   unit.tally(await unit.budget(job.feature, job.cycle), "lateUnits", units);
-  return { ...job, lateUnits };
+  return await unit.jobs.update(job, { lateUnits });
 }

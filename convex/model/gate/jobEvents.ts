@@ -34,7 +34,7 @@ export async function chargeJob(
       return { ...decision, job: view(job) };
     case "replay": {
       const { chargedUnits, capped, leaseExpiresAtMs } = decision;
-      const renewed = leaseExpiresAtMs === null ? job : await update(unit, job, { leaseExpiresAtMs });
+      const renewed = leaseExpiresAtMs === null ? job : await unit.jobs.update(job, { leaseExpiresAtMs });
       return { kind: "charged", job: view(renewed), chargedUnits, capped, replayed: true };
     }
     case "charge": {
@@ -43,7 +43,7 @@ export async function chargeJob(
       // The excess is passed separately, because its sum with the usage may not be a safe integer.
       const charged = capped
         ? await endJob(unit, job, "capped", patch.usedUnits, { ...patch, overCapUnits: cappedUnits })
-        : await update(unit, job, patch);
+        : await unit.jobs.update(job, patch);
       return { kind: "charged", job: view(charged), chargedUnits, capped, replayed: false };
     }
   }
@@ -57,7 +57,7 @@ export async function heartbeatJob(
   const decision = decideHeartbeat(job, request, unit.nowMs);
   if (decision.kind === "expire") return { kind: "lease_lost", job: view(await expireNow(unit, job)) };
   if (decision.kind !== "renew") return { kind: decision.kind, job: view(job) };
-  return { kind: "renewed", job: view(await update(unit, job, decision.patch)) };
+  return { kind: "renewed", job: view(await unit.jobs.update(job, decision.patch)) };
 }
 
 /** With a fence, only the current worker can settle. Without one, the job's owner can. */
@@ -87,11 +87,6 @@ export async function settleJob(
     ...(request.estimated && { estimated: true }),
   });
   return { kind: "settled", job: view(ended), replayed: false };
-}
-
-async function update(unit: UnitOfWork, job: Doc<"jobs">, patch: Partial<Doc<"jobs">>): Promise<Doc<"jobs">> {
-  await unit.ctx.db.patch(job._id, patch);
-  return { ...job, ...patch };
 }
 
 function view(job: Doc<"jobs">): JobView {

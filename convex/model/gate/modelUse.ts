@@ -3,7 +3,6 @@ import { must } from "../../../lib/shared/assert";
 import { hasUse, type ModelUse, type StoredUse, viewUse } from "../../../lib/usage/model-use";
 import type { Doc } from "../../_generated/dataModel";
 import { type Principal, refuse } from "../../lib/functions";
-import { findOwnJob } from "../../lib/lookups";
 import { termsOfJob } from "../terms/jobTerms";
 import type { UnitOfWork } from "./unitOfWork";
 
@@ -15,22 +14,21 @@ export function checkMaySupply({ isService }: Principal, use: ModelUse | undefin
 
 /** Adds the cost to the job of a gate result, if the caller may see it. */
 export async function withCost<Result extends object>(
-  { ctx }: UnitOfWork,
+  { jobs }: UnitOfWork,
   principal: Principal,
   result: Result & { job?: JobView },
 ): Promise<Result> {
   const { job } = result;
   if (!principal.seesCosts || job?.model === undefined) return result;
-  const stored = must(await findOwnJob(ctx, principal.accountId, job.id), `job ${job.id} is missing`);
+  const stored = must(await jobs.byId(job.id), `job ${job.id} is missing`);
   return { ...result, job: { ...job, model: viewUse(stored, principal) } };
 }
 
 /** Keeps the use of a job that had ended without its worker. It bills nothing. */
 export async function addLateUse(unit: UnitOfWork, job: Doc<"jobs">, use: StoredUse): Promise<Doc<"jobs">> {
-  await unit.ctx.db.patch(job._id, use);
   // Entries never change, so a job that already has one gets a second.
   await recordUnbilledUse(unit, job, job.usedUnits > 0 ? `${job._id}:model` : job._id, use);
-  return { ...job, ...use };
+  return await unit.jobs.update(job, use);
 }
 
 /** An entry without units, for a call that is free to the customer and not to the operator. */

@@ -18,15 +18,19 @@ export async function completeRefusal(
   state: GateState,
   feature: string,
   refusal: Refusal | QuotaRefusal,
-  readLeaseEnd = (): Promise<number> => earliestLeaseEndMs(state, feature),
+  askingJobId?: Id<"jobs">,
 ): Promise<Refusal> {
   if (refusal.code === "out_of_range" || refusal.code === "key_conflict") return refusal;
   if (refusal.code !== "held_by_running_jobs") return { ...refusal, feature };
-  return { ...refusal, feature, earliestLeaseExpiresAtMs: await readLeaseEnd() };
+  return {
+    ...refusal,
+    feature,
+    earliestLeaseExpiresAtMs: await earliestLeaseEndMs(state, feature, askingJobId),
+  };
 }
 
 /** A job that asks for more does not wait for itself. */
-export async function earliestLeaseEndMs(
+async function earliestLeaseEndMs(
   state: GateState,
   feature: string,
   askingJobId?: Id<"jobs">,
@@ -51,8 +55,15 @@ export async function storeRefusals(
 ): Promise<void> {
   let newest: Pick<Doc<"refusals">, "_id" | "atMs" | "ordinal" | "times"> | null | undefined;
   let gathered: Partial<Doc<"refusals">> | null = null;
+  let hasRateRefusal = false;
   for (const { source, feature: _feature, ...refused } of refusals) {
-    if (source === "extension" || (await repeatsRateRefusal(ctx, accountId, refused.refusal))) continue;
+    if (source === "extension") continue;
+    // A paused account has no rate window, so its refusals are all kept.
+    if (refused.refusal.code === "rate_limited" && refused.refusal.limitPerMinute > 0) {
+      const isRepeat = hasRateRefusal || (await repeatsRateRefusal(ctx, accountId));
+      hasRateRefusal = true;
+      if (isRepeat) continue;
+    }
     newest ??= await ctx.db
       .query("refusals")
       .withIndex("by_account", (q) => q.eq("accountId", accountId))
@@ -71,13 +82,7 @@ export async function storeRefusals(
   if (newest && gathered !== null) await ctx.db.patch(newest._id, gathered);
 }
 
-/** A paused account has no rate window, so its refusals are all kept. */
-async function repeatsRateRefusal(
-  ctx: MutationCtx,
-  accountId: Id<"accounts">,
-  refusal: Refusal,
-): Promise<boolean> {
-  if (refusal.code !== "rate_limited" || refusal.limitPerMinute === 0) return false;
+async function repeatsRateRefusal(ctx: MutationCtx, accountId: Id<"accounts">): Promise<boolean> {
   const billing = await findBilling(ctx, accountId);
   if (billing === null) return false;
   if (billing.refusedWindowStartMs === billing.windowStartMs) return true;

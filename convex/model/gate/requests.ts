@@ -4,9 +4,8 @@ import type { RequestInput } from "../../../lib/gate/types";
 import type { OutOfRange } from "../../../lib/shared/units";
 import { metadataError } from "../../../lib/usage/metadata";
 import type { Doc } from "../../_generated/dataModel";
-import type { QueryCtx } from "../../_generated/server";
 import { type Principal, refuse } from "../../lib/functions";
-import { findJobsThatTellCost, findOwnJob } from "../../lib/lookups";
+import { findJobsThatTellCost } from "../../lib/lookups";
 import { featureError } from "../catalog/features";
 import type { GateState } from "./state";
 
@@ -40,12 +39,10 @@ export function readFeatureError(state: GateState, feature: string): Promise<str
 }
 
 /** A job that the caller may change. A customer could otherwise settle the service's job at zero. */
-export async function findWritableJob(
-  ctx: Pick<QueryCtx, "db">,
-  { accountId, isService, keyMetadata = {} }: Principal,
-  jobId: string,
-): Promise<Doc<"jobs"> | null> {
-  const job = await findOwnJob(ctx, accountId, jobId);
+export function requireWritable(
+  { isService, keyMetadata = {} }: Principal,
+  job: Doc<"jobs"> | null,
+): Doc<"jobs"> | null {
   if (job?.startedByService && !isService)
     refuse("forbidden", "The service started this job, so changing it needs a service key");
   // Extending another member's job would spend that member's cap.

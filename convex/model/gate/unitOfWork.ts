@@ -5,16 +5,19 @@ import { emptyLimitRow, grantRefresh } from "../../../lib/gate/limit-cache";
 import { capCounts, type Portion } from "../../../lib/gate/quota";
 import { JOBS_PER_MINUTE_DEFAULT, type RateWindow } from "../../../lib/gate/rate";
 import { sumSlices } from "../../../lib/gate/slices";
-import type { Slice, WindowId } from "../../../lib/gate/types";
+import type { PaymentOverdue, Slice, WindowId } from "../../../lib/gate/types";
 import type { Parts } from "../../../lib/ledger/parts";
 import { shardInTurn } from "../../../lib/ledger/shard";
 import { UNITS_MAX } from "../../../lib/shared/units";
+import type { UsageEvent } from "../../../lib/usage/event";
 import type { Metadata } from "../../../lib/usage/metadata";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { freezeAnchor } from "../ledger/cycleAnchor";
 import { type EntryInput, recordUsage, type UsageEntry } from "../ledger/ledger";
 import { scheduleSummary } from "../ledger/summaries";
+import { findBlock } from "../records/settings";
+import { JobRows } from "./jobRows";
 import { notifyLowBalances } from "./lowBalance";
 import { notifyBudget, notifyGrant, notifyLimitReached } from "./notifications";
 import { grantRefreshLease, type RefreshAnswer } from "./refreshLease";
@@ -43,6 +46,9 @@ export async function inUnitOfWork<Result>(
  * written once, however many calls changed it. Job rows are written directly, because their ids are needed at once.
  */
 export class UnitOfWork extends GateState<MutationCtx> {
+  readonly jobs: JobRows = new JobRows(this.ctx, this.account._id);
+  /** Usage events by ledger key, including those that are not written yet. Null if the key is new. */
+  readonly events = new Map<string, Promise<UsageEvent | null>>();
   private readonly entries = new Map<BudgetRow, UsageEntry[]>();
   private readonly refusals: RefusedRequest[] = [];
   private newRate: RateWindow | null = null;
@@ -50,6 +56,16 @@ export class UnitOfWork extends GateState<MutationCtx> {
 
   override async rate(): Promise<RateWindow> {
     return this.newRate ?? (await super.rate());
+  }
+
+  /** The refusals of a batch share this read until a job changes. */
+  override runningJobs(countMax: number): Promise<Doc<"jobs">[]> {
+    return this.once(`running ${countMax} ${this.jobs.version}`, () => super.runningJobs(countMax));
+  }
+
+  /** Why an overdue invoice blocks the account, or null. */
+  block(): Promise<PaymentOverdue | null> {
+    return this.once("block", () => findBlock(this.ctx, this.account, this.nowMs));
   }
 
   /** Records an admission in the rate window. */

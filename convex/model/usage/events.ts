@@ -19,15 +19,15 @@ import {
 } from "../../../lib/usage/event";
 import { modelUseValidator, storeUse, viewUse } from "../../../lib/usage/model-use";
 import { type Principal, refuse, withKeyMetadata } from "../../lib/functions";
+import { refreshNeededValidator, refreshPendingValidator } from "../../tables/validators";
 import { expireLapsedJobs } from "../gate/jobEnds";
 import { checkMaySupply } from "../gate/modelUse";
 import { type Charge, chargeEvent } from "../gate/payment";
 import type { RefreshAnswer } from "../gate/refreshLease";
-import { completeRefusal, earliestLeaseEndMs } from "../gate/refusals";
+import { completeRefusal } from "../gate/refusals";
 import { readFeatureError } from "../gate/requests";
 import type { UnitOfWork } from "../gate/unitOfWork";
 import { findEntryByKey } from "../ledger/entries";
-import { findBlock } from "../records/settings";
 import { type Terms, termsAt } from "../terms/terms";
 
 /** Usage without a job. */
@@ -35,7 +35,7 @@ import { type Terms, termsAt } from "../terms/terms";
 /** Leaves room in a function's 4,096 reads for the batch's keys and for writing the ledger. */
 const READS_BEFORE_PAUSE = 2_400;
 
-export const usageEventValidator = v.object({
+const usageEventValidator = v.object({
   key: v.string(),
   feature: v.string(),
   units: v.number(),
@@ -45,12 +45,24 @@ export const usageEventValidator = v.object({
   enforce: v.optional(v.boolean()),
 });
 
-export const eventResultValidator = v.union(
+const eventResultValidator = v.union(
   v.object({ status: v.union(v.literal("recorded"), v.literal("duplicate")) }),
   v.object({ status: v.union(v.literal("conflict"), v.literal("invalid")), reason: v.string() }),
   v.object({ status: v.literal("refused"), refusal: refusalValidator }),
 );
 type EventResult = Infer<typeof eventResultValidator>;
+
+export const recordArgs = {
+  events: v.array(usageEventValidator),
+  skipRefresh: v.optional(v.boolean()),
+  allowPartial: v.optional(v.boolean()),
+};
+
+export const recordReturns = v.union(
+  v.object({ kind: v.literal("processed"), results: v.array(eventResultValidator) }),
+  refreshNeededValidator,
+  refreshPendingValidator,
+);
 
 export interface EventBatch {
   readonly events: readonly UsageEvent[];
@@ -72,14 +84,8 @@ export async function recordEvents(
 ): Promise<{ kind: "processed"; results: EventResult[] } | RefreshAnswer> {
   if (events.length > EVENTS_MAX) refuse("invalid", `A batch can have at most ${EVENTS_MAX} events`);
   for (const { model } of events) checkMaySupply(principal, model);
-  const entryKeyOf = ({ key }: UsageEvent): string =>
-    eventEntryKey(unit.account._id, principal.isService, key);
   // The keys are read together, and before the budgets: the longer a transaction takes, the more it conflicts.
-  const recorded = new Map(
-    await Promise.all(
-      events.map(entryKeyOf).map(async (key) => [key, await findRecorded(unit, key)] as const),
-    ),
-  );
+  await Promise.all(events.map(({ key }) => findEvent(unit, principal, key)));
   const enforced = new Set(events.filter(({ enforce }) => enforce).map(({ feature }) => feature));
   for (const feature of skipRefresh ? [] : new Set(events.map((event) => event.feature))) {
     const refresh = await refreshIfNeeded(unit, feature, enforced.has(feature));
@@ -89,11 +95,11 @@ export async function recordEvents(
 
   const results: EventResult[] = [];
   for (const event of events.map((sent) => withKeyMetadata(principal, sent))) {
-    const key = entryKeyOf(event);
+    const key = eventEntryKey(unit.account._id, principal.isService, event.key);
     const result =
-      (await checkEvent(unit, event, recorded.get(key) ?? null)) ??
+      (await checkEvent(unit, event, await findEvent(unit, principal, event.key))) ??
       (await recordEvent(unit, principal, key, event, lateTerms));
-    if (result.status === "recorded") recorded.set(key, event);
+    if (result.status === "recorded") unit.events.set(key, Promise.resolve(event));
     results.push(result);
     if (allowPartial && unit.readCount > READS_BEFORE_PAUSE) break;
   }
@@ -167,9 +173,7 @@ async function refuseEvent(
   { key, feature, units: requestedUnits, enforce }: UsageEvent,
   refused: Refusal | QuotaRefusal,
 ): Promise<EventResult> {
-  // Events change no lease, so one read serves the whole batch.
-  const readLeaseEnd = () => unit.once(`lease end ${feature}`, () => earliestLeaseEndMs(unit, feature));
-  const refusal = await completeRefusal(unit, feature, refused, readLeaseEnd);
+  const refusal = await completeRefusal(unit, feature, refused);
   if (enforce) unit.addRefusal({ source: "event", key, kind: "event", feature, requestedUnits, refusal });
   return { status: "refused", refusal };
 }
@@ -179,7 +183,7 @@ async function checkEnforced(
   { feature, units, metadata }: UsageEvent,
   datedMs: number,
 ): Promise<Refusal | QuotaRefusal | null> {
-  const block = await unit.once("block", () => findBlock(unit.ctx, unit.account, unit.nowMs));
+  const block = await unit.block();
   if (block !== null) return block;
   // Events do not count toward the job rate, but a rate of 0 pauses the customer.
   const rate = decideRate({ ...(await unit.rate()), count: 0 }, unit.nowMs);
@@ -205,6 +209,18 @@ async function checkCountable(unit: UnitOfWork, charge: Charge): Promise<QuotaRe
   };
   const counted = decideQuota(unlimited, { units }, unit.cycle.endMs);
   return counted.kind === "refused" ? counted.refusal : null;
+}
+
+/** The event that this caller has recorded under a key, in this transaction or before. */
+export function findEvent(
+  unit: UnitOfWork,
+  { isService }: Principal,
+  eventKey: string,
+): Promise<UsageEvent | null> {
+  const key = eventEntryKey(unit.account._id, isService, eventKey);
+  let event = unit.events.get(key);
+  if (event === undefined) unit.events.set(key, (event = findRecorded(unit, key)));
+  return event;
 }
 
 async function findRecorded({ ctx }: UnitOfWork, key: string): Promise<UsageEvent | null> {

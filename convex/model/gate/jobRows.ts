@@ -1,0 +1,68 @@
+import type { WithoutSystemFields } from "convex/server";
+import { EXPIRE_BATCH_MAX } from "../../../lib/gate/expire";
+import type { Doc, Id } from "../../_generated/dataModel";
+import type { MutationCtx } from "../../_generated/server";
+import { findJobByKey, findLapsedJobs, findOwnJob } from "../../lib/lookups";
+
+type Job = Doc<"jobs">;
+
+const keyName = (key: string, isService: boolean | undefined): string =>
+  `${isService ? "service" : "own"} ${key}`;
+
+/**
+ * An account's jobs within one transaction. A batch reads them all at its start, because Convex answers concurrent reads
+ * in one trip. The gate writes jobs only through this class, so that later calls of the batch see the changes.
+ */
+export class JobRows {
+  private readonly ids = new Map<string, Promise<Job | null>>();
+  private readonly keys = new Map<string, Promise<Job | null>>();
+  private hasNoLapsed = false;
+  /** Increases with every write. */
+  version = 0;
+
+  constructor(
+    private readonly ctx: MutationCtx,
+    private readonly accountId: Id<"accounts">,
+  ) {}
+
+  /** Null unless the id is that of one of the account's jobs. */
+  byId(jobId: string): Promise<Job | null> {
+    let job = this.ids.get(jobId);
+    if (job === undefined) this.ids.set(jobId, (job = findOwnJob(this.ctx, this.accountId, jobId)));
+    // Convex accepts several spellings of an id, and only the canonical one follows the writes.
+    return job.then((found) => (found === null || found._id === jobId ? found : this.byId(found._id)));
+  }
+
+  byKey(key: string, isService: boolean): Promise<Job | null> {
+    const name = keyName(key, isService);
+    let job = this.keys.get(name);
+    if (job === undefined)
+      this.keys.set(name, (job = findJobByKey(this.ctx, this.accountId, key, isService)));
+    return job;
+  }
+
+  /** Time stands still in a transaction, so an empty result stays true. */
+  async lapsed(nowMs: number): Promise<Job[]> {
+    const jobs = this.hasNoLapsed
+      ? []
+      : await findLapsedJobs(this.ctx, this.accountId, nowMs, EXPIRE_BATCH_MAX);
+    this.hasNoLapsed = jobs.length === 0;
+    return jobs;
+  }
+
+  insert(job: WithoutSystemFields<Job>): Promise<Id<"jobs">> {
+    this.version += 1;
+    this.keys.delete(keyName(job.key, job.startedByService));
+    return this.ctx.db.insert("jobs", job);
+  }
+
+  /** Returns the job as it is stored afterwards. */
+  async update(job: Job, patch: Partial<Job>): Promise<Job> {
+    await this.ctx.db.patch(job._id, patch);
+    const updated = Object.assign({}, job, patch);
+    this.version += 1;
+    this.ids.set(job._id, Promise.resolve(updated));
+    this.keys.delete(keyName(job.key, job.startedByService));
+    return updated;
+  }
+}
