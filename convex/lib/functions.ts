@@ -7,6 +7,7 @@ import {
 import {
   ConvexError,
   type GenericValidator,
+  type Infer,
   type ObjectType,
   type PropertyValidators,
   v,
@@ -101,6 +102,15 @@ export const accountArgs = {
   /** Instead of a key: our server does the work for this account itself, as the service. */
   asAccount: v.optional(v.string()),
 };
+
+export const namedKeyValidator = v.object({ keyHash: v.string(), onBehalfOf: v.optional(v.string()) });
+export const namedCallerValidator = v.union(namedKeyValidator, v.object({ asAccount: v.string() }));
+type NamedCaller = Infer<typeof namedCallerValidator>;
+
+interface Identified {
+  readonly principal: Principal;
+  readonly apiKey: Doc<"apiKeys"> | null;
+}
 
 interface Vouched {
   readonly serverSecret?: string;
@@ -245,15 +255,32 @@ export async function sessionOwner(
 export async function resolvePrincipal(
   ctx: Pick<QueryCtx, "db" | "auth">,
   args: ObjectType<typeof accountArgs>,
+  needs: NeedsScope,
+): Promise<Identified> {
+  if (args.asAccount === undefined) vouchedKey(args);
+  else checkServer(args.serverSecret ?? "");
+  return await identify(ctx, args, needs);
+}
+
+/** Authorizes a caller that our server names within a call of its own. The server secret must have been checked. */
+export async function authorizeNamed(
+  ctx: MutationCtx,
+  caller: NamedCaller,
+  scope: Scope,
+): Promise<Principal> {
+  const { principal, apiKey } = await identify(ctx, caller, { scope });
+  if (apiKey !== null) await noteUse(ctx, apiKey);
+  return principal;
+}
+
+async function identify(
+  ctx: Pick<QueryCtx, "db" | "auth">,
+  { keyHash, onBehalfOf, asAccount }: ObjectType<typeof accountArgs>,
   { scope, needsBilling = false }: NeedsScope,
-): Promise<{ principal: Principal; apiKey: Doc<"apiKeys"> | null }> {
-  const { onBehalfOf, asAccount } = args;
-  if (asAccount !== undefined) {
-    checkServer(args.serverSecret ?? "");
+): Promise<Identified> {
+  if (asAccount !== undefined)
     return { principal: principalOf(await findSurvivor(ctx, asAccount), true, "server"), apiKey: null };
-  }
-  const keyHash = vouchedKey(args);
-  const apiKey = keyHash === null ? null : await requireLiveKey(ctx, keyHash);
+  const apiKey = keyHash === undefined ? null : await requireLiveKey(ctx, keyHash);
   if (onBehalfOf !== undefined && apiKey?.accountId !== null)
     refuse("forbidden", "Acting for a customer needs a service key");
   if (apiKey === null) return { principal: await sessionPrincipal(ctx, needsBilling), apiKey };
@@ -263,11 +290,11 @@ export async function resolvePrincipal(
     if (onBehalfOf === undefined)
       refuse("invalid", "A service key must name a customer in the Holdfast-Customer header");
     const principal = principalOf(await requireCustomer(ctx, onBehalfOf), true, serviceActor(apiKey));
-    return { principal: { ...principal, seesCosts: true }, apiKey };
+    return { principal: { seesCosts: true, ...principal }, apiKey };
   }
   if (!apiKey.scopes.includes(scope)) refuse("forbidden", `The API key is missing the scope ${scope}`);
   const principal = principalOf(await ctx.db.get(apiKey.accountId), false, "customer");
-  return { principal: { ...principal, keyMetadata: apiKey.metadata }, apiKey };
+  return { principal: { keyMetadata: apiKey.metadata, ...principal }, apiKey };
 }
 
 async function sessionPrincipal(

@@ -1,2 +1,2 @@
-/** Calls in one transaction: enough that its own cost is shared, few enough that it stays far from Convex's limits. */
-export const GATE_BATCH_MAX = 32;
+/** Calls in one transaction. A batch also has at most `EVENTS_MAX` usage events. */
+export const GATE_BATCH_MAX = 256;

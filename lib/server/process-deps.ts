@@ -24,7 +24,9 @@ export function processDeps(env: NodeJS.ProcessEnv = process.env): ServerDeps {
   const url = readVariable(env, "CONVEX_URL");
   const serverSecret = readVariable(env, "HOLDFAST_SERVER_SECRET");
   if (kept?.url !== url || kept.serverSecret !== serverSecret) {
-    const gateway = gatherGateCalls(createConvexGateway({ url, serverSecret }), Date.now, setImmediate);
+    const client = createConvexGateway({ url, serverSecret });
+    const shared = { isEmbedded: client.isEmbedded, sleep, random: Math.random };
+    const gateway = gatherGateCalls(client, Date.now, { defer: setImmediate, shared });
     kept = { url, serverSecret, gateway: backendPause().wrap(gateway) };
   }
   return {

@@ -1,5 +1,6 @@
 /** Our server in a simulated world: it reaches the engine over a wire that loses things, and repeats what it may. */
 import { getFunctionName, makeFunctionReference } from "convex/server";
+import { ConvexError } from "convex/values";
 
 import { conflictWaitMs } from "../gate/conflict-retry.ts";
 import { SYSTEM_CALLER, type Caller } from "../local-convex/invocation.ts";
@@ -27,7 +28,7 @@ class WireFault extends BackendError {
 }
 
 export class Server {
-  /** As in the real server: writes to the gate that meet at one key travel together. */
+  /** As in the real server: writes to the gate that meet at one account travel together. */
   private readonly gateway: ConvexGateway;
 
   constructor(
@@ -81,18 +82,19 @@ export class Server {
 
   private async gathered<Answer>(path: string, args: object, keyHash: string): Promise<Answer> {
     const mutation = makeFunctionReference<"mutation", never, Answer>(path);
-    return await this.gateway.mutation(mutation, args as never, { kind: "key", keyHash });
+    const { onBehalfOf: customer, ...own } = args as { onBehalfOf?: string };
+    return await this.gateway.mutation(mutation, own as never, { kind: "key", keyHash, customer });
   }
 
   private bareGateway(): ConvexGateway {
     const sender =
       (kind: CallKind): ConvexGateway["mutation"] =>
       async (ref, args, caller) => {
-        const keyHash = caller?.kind === "key" ? caller.keyHash : undefined;
+        const key = caller?.kind === "key" ? { keyHash: caller.keyHash, onBehalfOf: caller.customer } : {};
         try {
           return await this.once(kind, getFunctionName(ref), {
             serverSecret: SERVER_SECRET,
-            keyHash,
+            ...key,
             ...args,
           });
         } catch (error) {
@@ -117,6 +119,9 @@ export class Server {
         // A call whose turn never came was not sent; its caller asks again as if its answer had been lost.
         const isLost = error instanceof Lost || fault === "unreachable";
         const isBusy = isConflict(error) || fault === "conflict";
+        // A batch returns the error that the call would have thrown alone.
+        if (error instanceof BackendError && fault === "refused")
+          throw new ConvexError({ code: error.refusedCode, message: error.message });
         if (!isLost && !isBusy) throw error;
         if (!isLost) conflicts += 1;
         const waitMs = isLost

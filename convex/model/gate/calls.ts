@@ -3,8 +3,9 @@ import { requestArgs, settleOutcomeValidator, waitArgs } from "../../../lib/gate
 import { checkUnits } from "../../../lib/shared/units";
 import { modelUseError, modelUseValidator, storeUse } from "../../../lib/usage/model-use";
 import type { MutationCtx } from "../../_generated/server";
-import { type Principal, refuse, withKeyMetadata } from "../../lib/functions";
+import { type Principal, withKeyMetadata } from "../../lib/functions";
 import { type AdmitAnswer, admitJob } from "./admission";
+import { refuseCall } from "./callError";
 import { type ExtendAnswer, extendJob } from "./extension";
 import {
   type ChargeAnswer,
@@ -65,7 +66,7 @@ export async function heartbeat(
   principal: Principal,
   { jobId, takeOver = false, fence }: ObjectType<typeof heartbeatArgs>,
 ): Promise<HeartbeatAnswer> {
-  if (fence === undefined && !takeOver) refuse("invalid", "fence is required unless takeOver is true");
+  if (fence === undefined && !takeOver) refuseCall("invalid", "fence is required unless takeOver is true");
   const job = requireWritable(principal, await unit.jobs.byId(jobId));
   return job === null
     ? { kind: "not_found" }
@@ -110,7 +111,7 @@ export async function settle(
   if (refusal !== null) return { kind: "refused", refusal };
   checkMaySupply(principal, model);
   const error = model && modelUseError(model);
-  if (error) refuse("invalid", error);
+  if (error) refuseCall("invalid", error);
   const job = requireWritable(principal, await unit.jobs.byId(jobId));
   if (job === null) return { kind: "not_found" };
   const request = { outcome, usedUnits, fence: fence ?? null, estimated, use: storeUse(model) };

@@ -2,14 +2,16 @@ import type { JobView } from "../../../lib/gate/job-view";
 import { must } from "../../../lib/shared/assert";
 import { hasUse, type ModelUse, type StoredUse, viewUse } from "../../../lib/usage/model-use";
 import type { Doc } from "../../_generated/dataModel";
-import { type Principal, refuse } from "../../lib/functions";
+import { type Principal } from "../../lib/functions";
 import { termsOfJob } from "../terms/jobTerms";
+import { refuseCall } from "./callError";
 import type { UnitOfWork } from "./unitOfWork";
 
 /** The tokens and cost of a job's model call. Summaries add up entries, so exactly one entry carries them. */
 
 export function checkMaySupply({ isService }: Principal, use: ModelUse | undefined): void {
-  if (use?.cost !== undefined && !isService) refuse("forbidden", "Sending model.cost needs a service key");
+  if (use?.cost !== undefined && !isService)
+    refuseCall("forbidden", "Sending model.cost needs a service key");
 }
 
 /** Adds the cost to the job of a gate result, if the caller may see it. */

@@ -4,9 +4,10 @@ import type { RequestInput } from "../../../lib/gate/types";
 import type { OutOfRange } from "../../../lib/shared/units";
 import { metadataError } from "../../../lib/usage/metadata";
 import type { Doc } from "../../_generated/dataModel";
-import { type Principal, refuse } from "../../lib/functions";
+import { type Principal } from "../../lib/functions";
 import { findJobsThatTellCost } from "../../lib/lookups";
 import { featureError } from "../catalog/features";
+import { refuseCall } from "./callError";
 import type { GateState } from "./state";
 
 /** An admission reads far fewer jobs than the estimates endpoint, because it runs on every request. */
@@ -21,7 +22,7 @@ export async function readRequest(
   const request = parseRequest(input);
   if ("code" in request) return request;
   const error = metadataError(request.metadata) ?? (await readFeatureError(state, request.feature));
-  if (error !== null) refuse("invalid", error);
+  if (error !== null) refuseCall("invalid", error);
   if (!request.isAuto) return request;
 
   const history = await state.once("history", () =>
@@ -44,9 +45,9 @@ export function requireWritable(
   job: Doc<"jobs"> | null,
 ): Doc<"jobs"> | null {
   if (job?.startedByService && !isService)
-    refuse("forbidden", "The service started this job, so changing it needs a service key");
+    refuseCall("forbidden", "The service started this job, so changing it needs a service key");
   // Extending another member's job would spend that member's cap.
   if (job !== null && Object.entries(keyMetadata).some(([name, value]) => job.metadata?.[name] !== value))
-    refuse("forbidden", "This key can change only jobs that have its fixed metadata");
+    refuseCall("forbidden", "This key can change only jobs that have its fixed metadata");
   return job;
 }

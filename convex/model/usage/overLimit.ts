@@ -10,9 +10,28 @@ import {
   parseOverLimitEvents,
 } from "../../../lib/gate/over-limit";
 import type { Principal } from "../../lib/functions";
+import type { BudgetRow } from "../gate/state";
 import type { UnitOfWork } from "../gate/unitOfWork";
 import { lastKnownUnits } from "../terms/limits";
 import { recordEvents } from "./events";
+
+/** The usage of the budgets that earlier calls of the transaction have changed. */
+type UsedUnits = ReadonlyMap<BudgetRow, number>;
+
+function eventsPerMinute(): number {
+  return parseOverLimitEvents(process.env.HOLDFAST_OVER_LIMIT_EVENTS_PER_MINUTE) ?? OVER_LIMIT_EVENTS_DEFAULT;
+}
+
+/** Whether `recordEventsWithinRate` would throw if all of these events were beyond the limit. */
+export async function mayExceedRate(
+  unit: UnitOfWork,
+  { isService }: Principal,
+  count: number,
+): Promise<boolean> {
+  if (isService) return false;
+  const window = (await unit.billing())?.overLimitEvents;
+  return decideOverLimit(window, count, eventsPerMinute(), unit.nowMs).kind === "closed";
+}
 
 /** Records a batch. If a customer's own events beyond the limit exceed their rate, it throws, which undoes the transaction. */
 export async function recordEventsWithinRate(
@@ -20,14 +39,14 @@ export async function recordEventsWithinRate(
   principal: Principal,
   batch: Parameters<typeof recordEvents>[2],
 ): ReturnType<typeof recordEvents> {
+  const usedBefore = new Map([...unit.changedBudgets].map((budget) => [budget, budget.usedUnits]));
   const outcome = await recordEvents(unit, principal, batch);
   if (principal.isService || outcome.kind !== "processed") return outcome;
   const recorded = batch.events.filter((_event, index) => outcome.results[index]?.status === "recorded");
-  const count = await countEventsOverLimit(unit, recorded);
+  const count = await countEventsOverLimit(unit, recorded, usedBefore);
   if (count === 0) return outcome;
 
-  const limit =
-    parseOverLimitEvents(process.env.HOLDFAST_OVER_LIMIT_EVENTS_PER_MINUTE) ?? OVER_LIMIT_EVENTS_DEFAULT;
+  const limit = eventsPerMinute();
   const billing = must(await unit.billing(), `account ${unit.account._id} has no rate row`);
   const decision = decideOverLimit(billing.overLimitEvents, count, limit, unit.nowMs);
   if (decision.kind === "closed") {
@@ -37,27 +56,33 @@ export async function recordEventsWithinRate(
       retryAfterMs: decision.retryAfterMs,
     });
   }
+  billing.overLimitEvents = decision.after;
   await unit.ctx.db.patch(billing._id, { overLimitEvents: decision.after });
   return outcome;
 }
 
-async function countEventsOverLimit(unit: UnitOfWork, recorded: readonly UsageEvent[]): Promise<number> {
+async function countEventsOverLimit(
+  unit: UnitOfWork,
+  recorded: readonly UsageEvent[],
+  usedBefore: UsedUnits,
+): Promise<number> {
   let count = 0;
   for (const feature of new Set(recorded.map((event) => event.feature))) {
     const events = recorded.filter((event) => event.feature === feature);
     count += countOverLimit(
       events.map(({ units }) => units),
-      await addedOverdraftUnits(unit, feature, events),
+      await addedOverdraftUnits(unit, feature, events, usedBefore),
     );
   }
   return count;
 }
 
-/** How far this transaction took the feature's budgets beyond the limit. Units that grants paid are not in a budget. */
+/** How far these events took the feature's budgets beyond the limit. Units that grants paid are not in a budget. */
 async function addedOverdraftUnits(
   unit: UnitOfWork,
   feature: string,
   events: readonly UsageEvent[],
+  usedBefore: UsedUnits,
 ): Promise<number> {
   const { account, nowMs } = unit;
   const limitUnits = lastKnownUnits(await unit.limitRow(feature)) ?? Infinity;
@@ -66,9 +91,9 @@ async function addedOverdraftUnits(
   for (const cycle of new Set([...times].map((atMs) => cycleAt(account, atMs).name))) {
     const budget = await unit.budget(feature, cycle);
     if (budget.usedUnits <= limitUnits) continue;
-    // The unit of work has not written yet, so the stored row is the one from before the batch.
-    const before = budget._id === null ? null : await unit.ctx.db.get(budget._id);
-    overUnits += budget.usedUnits - Math.max(limitUnits, before?.usedUnits ?? 0);
+    // The unit of work has not written yet, so the stored row is the one from before the transaction.
+    const before = usedBefore.get(budget) ?? (budget._id && (await unit.ctx.db.get(budget._id))?.usedUnits);
+    overUnits += budget.usedUnits - Math.max(limitUnits, before ?? 0);
   }
   return overUnits;
 }

@@ -1,6 +1,7 @@
 import { version } from "convex";
 import { getFunctionName } from "convex/server";
 import { convexToJson, type JSONValue, jsonToConvex, type Value } from "convex/values";
+import { NEVER_CONNECTED } from "../../sdk/transport.ts";
 import { NoAnswerError, post, type Reply } from "./backend-fetch.ts";
 import { CallChannel } from "./call-channel.ts";
 import type { Answered, PublicFunction, Sent } from "./convex-functions.ts";
@@ -20,7 +21,7 @@ const ACTION_TIMEOUT_MS = 30_000;
  * `conflict`: the backend gave up on it before a commit, so repeating it is safe. · `refused`: the function threw a
  * ConvexError, `refusedCode` is its code. · `failed`: it threw anything else; nothing was committed.
  * · `contract`: it was called with arguments it does not take, a fault of ours. · `unreachable`: no answer; whether it was
- * committed is not known, unless the message says that it was not sent.
+ * committed is not known, unless it `isUnsent`.
  */
 export type BackendFault = "conflict" | "refused" | "failed" | "contract" | "unreachable";
 
@@ -30,16 +31,19 @@ export class BackendError extends Error {
   readonly fault: BackendFault;
   readonly refusedCode: string | undefined;
   readonly retryAfterMs: number | undefined;
+  /** The call certainly did not reach the backend. */
+  readonly isUnsent: boolean;
 
   constructor(
     fault: BackendFault,
     message: string,
-    options: { refusedCode?: string; retryAfterMs?: number } = {},
+    options: { refusedCode?: string; retryAfterMs?: number; isUnsent?: boolean } = {},
   ) {
     super(message);
     this.fault = fault;
     this.refusedCode = options.refusedCode;
     this.retryAfterMs = options.retryAfterMs;
+    this.isUnsent = options.isUnsent ?? false;
   }
 }
 
@@ -77,9 +81,12 @@ type Kind = "query" | "mutation" | "action";
  * Makes a client of Convex's HTTP API. One is enough for a process: calls overlap, on connections that are kept alive. With the
  * embedded engine, mutations without a token share its call channel.
  */
-export function createConvexGateway(options: ConvexGatewayOptions): ConvexGateway {
+export function createConvexGateway(
+  options: ConvexGatewayOptions,
+): ConvexGateway & { readonly isEmbedded: () => boolean } {
   const { url, serverSecret, callTimeoutMs = CALL_TIMEOUT_MS } = options;
   const channel = new CallChannel(url, callTimeoutMs);
+  let isEmbedded = false;
   const sign = (args: object, caller: Caller): object => {
     if (caller.kind === "session") return args;
     // The credentials come last, so that no argument can replace them.
@@ -97,6 +104,7 @@ export function createConvexGateway(options: ConvexGatewayOptions): ConvexGatewa
     };
     const timeoutMs = kind === "action" ? Math.max(callTimeoutMs, ACTION_TIMEOUT_MS) : callTimeoutMs;
     const reply = await post(`${url}/api/${kind}`, { headers, body }, timeoutMs);
+    isEmbedded ||= reply.hasChannel;
     if (reply.hasChannel) channel.connect();
     return reply;
   };
@@ -119,10 +127,13 @@ export function createConvexGateway(options: ConvexGatewayOptions): ConvexGatewa
       if (error instanceof BackendError) throw error;
       // A body that is not JSON is no answer of Convex either.
       const fault = error instanceof NoAnswerError || error instanceof SyntaxError ? "unreachable" : "failed";
-      throw new BackendError(fault, withoutSecrets((error as Error).message, serverSecret));
+      const { message, cause } = error as Error & { cause?: { code?: string } };
+      const isUnsent = NEVER_CONNECTED.includes(cause?.code ?? "");
+      throw new BackendError(fault, withoutSecrets(message, serverSecret), { isUnsent });
     }
   };
   return {
+    isEmbedded: () => isEmbedded,
     query: (ref, args, caller = SERVER) => call("query", ref, args, caller),
     mutation: (ref, args, caller = SERVER) => call("mutation", ref, args, caller),
     action: (ref, args, caller = SERVER) => call("action", ref, args, caller),
@@ -200,5 +211,9 @@ const KEY_OR_HASH = /hf_[\w-]+|whsec_[\w+/=]+|\b[0-9a-f]{64}\b|\beyJ[\w-]+\.[\w-
  * A message that may be logged. When Convex refuses arguments it quotes them, the server secret among them.
  */
 function withoutSecrets(message: string, serverSecret: string): string {
-  return message.replaceAll(serverSecret, "[secret]").replaceAll(KEY_OR_HASH, "[key]");
+  return withoutKeys(message.replaceAll(serverSecret, "[secret]"));
+}
+
+export function withoutKeys(message: string): string {
+  return message.replaceAll(KEY_OR_HASH, "[key]");
 }

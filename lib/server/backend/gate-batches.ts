@@ -1,13 +1,16 @@
 import { getFunctionName } from "convex/server";
+import { LRUCache } from "lru-cache";
 import { GATE_BATCH_MAX } from "../../gate/batch.ts";
-import { BackendError, QUEUE_WAIT_MS_MAX, type Caller, type ConvexGateway } from "./convex.ts";
-import { convexApi, type Answered, type PublicFunction, type Sent } from "./convex-functions.ts";
 import { processValue } from "../process-value.ts";
+import { CallQueue, type GateCall, type QueuedCall, WAITING_MAX } from "./call-queue.ts";
+import { type Answered, convexApi } from "./convex-functions.ts";
+import { BackendError, type ConvexGateway, QUEUE_WAIT_MS_MAX, withoutKeys } from "./convex.ts";
 
-/** Calls that wait for one key. Past it the account is asked for more than its one budget row can take. */
-export const WAITING_MAX = 1_000;
-
-type GateCall = Sent<typeof convexApi.gateBatch.run>["calls"][number];
+/** The embedded engine runs one transaction at a time, so a larger batch would delay other accounts. */
+export const EMBEDDED_BATCH_MAX = 32;
+/** The mean. A pause is random, so that two servers do not keep colliding. */
+const PAUSE_MS = 100;
+const KNOWN_CALLERS_MAX = 20_000;
 
 const GATE_CALLS: Readonly<Record<string, GateCall["call"]>> = {
   "gate:admit": "admit",
@@ -15,6 +18,7 @@ const GATE_CALLS: Readonly<Record<string, GateCall["call"]>> = {
   "gate:heartbeat": "heartbeat",
   "gate:extend": "extend",
   "gate:settle": "settle",
+  "usage:record": "record",
 };
 
 /** Of this process, since its start. */
@@ -36,133 +40,151 @@ export function batchCounts(): BatchCounts {
   return kept.get() ?? kept.set({ ...NO_BATCHES });
 }
 
-interface Waiting {
-  readonly call: GateCall;
-  readonly sinceMs: number;
-  /** Sends the call alone. */
-  readonly send: () => Promise<unknown>;
-  readonly resolve: (answer: unknown) => void;
-  readonly reject: (error: unknown) => void;
+export interface BatchOptions {
+  /** Delays the results of a batch until the next one is sent, so the backend works while responses are written. */
+  readonly defer?: (deliver: () => void) => void;
+  /** For a backend that other servers may share. Without it, the backend is the embedded engine. */
+  readonly shared?: {
+    readonly isEmbedded: () => boolean;
+    readonly sleep: (ms: number) => Promise<void>;
+    readonly random: () => number;
+  };
 }
 
 /**
- * A gateway on which writes of one key to the gate travel together. The first goes at once and alone; those that come
- * while it is on its way are gathered and sent as one transaction (`gateBatch:run`) when it is back. They would have
- * met at the budget row of the account in any case: together they neither conflict nor pay for a transaction each.
- * Every caller has the answer that its call would have had alone. Other calls pass through.
- * @param defer delays the results of a batch until the next one is sent, so the backend works while responses are written
+ * Queues the gate's writes and usage events by account. All of them update the account's budget row, so separate
+ * transactions would conflict. An idle account's write is sent at once, and those that arrive meanwhile follow in one
+ * transaction. Other calls pass through.
  */
 export function gatherGateCalls(
   gateway: ConvexGateway,
   nowMs: () => number,
-  defer: (deliver: () => void) => void = queueMicrotask,
+  options: BatchOptions = {},
 ): ConvexGateway {
-  /** By key hash and customer, or by account; an entry is here while one of its calls is on its way. */
-  const waitingByKey = new Map<string, Waiting[]>();
-
-  const run = async (queue: string, caller: Caller, first: () => Promise<unknown>): Promise<void> => {
-    const waiting: Waiting[] = [];
-    waitingByKey.set(queue, waiting);
-    await first().catch(ignore);
-    while (waiting.length > 0) await sendBatch(gateway, caller, takeBatch(waiting, nowMs()), nowMs, defer);
-    waitingByKey.delete(queue);
-  };
-
+  const queues = new AccountQueues(gateway, nowMs, options);
   return {
     query: (...call) => gateway.query(...call),
     action: (...call) => gateway.action(...call),
-    mutation<F extends PublicFunction<"mutation">>(ref: F, args: Sent<F>, caller?: Caller) {
+    mutation(ref, args, caller) {
       const name = GATE_CALLS[getFunctionName(ref)];
-      const send = () => gateway.mutation(ref, args, caller);
-      if (name === undefined || (caller?.kind !== "key" && caller?.kind !== "account")) return send();
-      const queue = caller.kind === "key" ? caller.keyHash + (caller.customer ?? "") : caller.accountId;
-      const waiting = waitingByKey.get(queue);
-      if (waiting === undefined) {
-        const answer = send();
-        batchCounts().single += 1;
-        void run(queue, caller, () => answer);
-        return answer;
-      }
-      if (waiting.length >= WAITING_MAX) return Promise.reject(tooMany());
-      return new Promise<Answered<F>>((resolve, reject) => {
-        const call = { call: name, ...args } as unknown as GateCall;
-        waiting.push({ call, sinceMs: nowMs(), send, resolve, reject });
+      const sendAlone = () => gateway.mutation(ref, args, caller);
+      if (name === undefined || (caller?.kind !== "key" && caller?.kind !== "account")) return sendAlone();
+      const callerName =
+        caller.kind === "key" ? `${caller.keyHash} ${caller.customer ?? ""}` : caller.accountId;
+      const call = { call: name, ...args } as unknown as GateCall;
+      return new Promise((resolve, reject) => {
+        queues.add({ caller, callerName, call, sinceMs: nowMs(), sendAlone, resolve, reject });
       });
     },
   };
 }
 
-/**
- * Consecutive settlements, and consecutive admissions, read and write their common rows once. Admissions come last, so that
- * they can use the units that settlements release.
- */
-const ORDER: Readonly<Record<GateCall["call"], number>> = {
-  charge: 0,
-  heartbeat: 0,
-  extend: 0,
-  settle: 1,
-  admit: 2,
-};
+type Outcome = Answered<typeof convexApi.gateBatch.runForAccount>["outcomes"][number];
 
-/** The calls of the next transaction. All late calls are rejected now: if the backend hangs, this one will be as slow. */
-function takeBatch(waiting: Waiting[], nowMs: number): Waiting[] {
-  const inTime = withoutLate(waiting.splice(0), nowMs);
-  const batch = inTime.splice(0, GATE_BATCH_MAX);
-  waiting.push(...inTime);
-  return batch.toSorted((a, b) => ORDER[a.call.call] - ORDER[b.call.call]);
-}
+class AccountQueues {
+  /** By account, or by caller until its account is known. Only a busy account has one. */
+  readonly #queues = new Map<string, CallQueue>();
+  /** From the results of batches. This only chooses a queue: the backend authorizes every call. */
+  readonly #accountIds = new LRUCache<string, string>({ max: KNOWN_CALLERS_MAX });
 
-/** Those that may still be sent. The others are told that they were not: nothing is known of a backend this slow. */
-function withoutLate(calls: readonly Waiting[], nowMs: number): Waiting[] {
-  return calls.filter((each) => {
-    const isLate = nowMs - each.sinceMs > QUEUE_WAIT_MS_MAX;
-    if (isLate) {
-      batchCounts().turnedAway += 1;
-      each.reject(
-        new BackendError("unreachable", `not sent: timed out after ${QUEUE_WAIT_MS_MAX} ms in the queue`),
-      );
+  constructor(
+    private readonly gateway: ConvexGateway,
+    private readonly nowMs: () => number,
+    private readonly options: BatchOptions,
+  ) {}
+
+  add(queued: QueuedCall): void {
+    const name = this.#accountOf(queued) ?? queued.callerName;
+    const queue = this.#queues.get(name);
+    if (queue === undefined) void this.#drain(name, queued);
+    else if (!queue.add(queued))
+      turnAway(queued, "conflict", `too many calls for one key: ${WAITING_MAX} are queued`);
+  }
+
+  #accountOf({ caller, callerName }: QueuedCall): string | undefined {
+    return caller.kind === "account" ? caller.accountId : this.#accountIds.get(callerName);
+  }
+
+  async #drain(name: string, first: QueuedCall): Promise<void> {
+    const { shared } = this.options;
+    const queue = new CallQueue();
+    this.#queues.set(name, queue);
+    await this.#send([first]);
+    while (!queue.isEmpty) {
+      // All late calls fail now: if the backend hangs, the next transaction will be as slow.
+      queue.retain((queued) => this.#isInTime(queued));
+      const isShared = shared !== undefined && !shared.isEmbedded();
+      const batch = queue.take(isShared ? GATE_BATCH_MAX : EMBEDDED_BATCH_MAX);
+      await this.#send(batch);
+      // Without a gap, the transactions of other servers and of the workers would lose every conflict.
+      if (isShared && (batch.length > 1 || !queue.isEmpty))
+        await shared.sleep(PAUSE_MS * (0.5 + shared.random()));
     }
+    this.#queues.delete(name);
+  }
+
+  /** Rejects a call that has waited too long. */
+  #isInTime(queued: QueuedCall): boolean {
+    const isLate = this.nowMs() - queued.sinceMs > QUEUE_WAIT_MS_MAX;
+    if (isLate)
+      turnAway(queued, "unreachable", `not sent: timed out after ${QUEUE_WAIT_MS_MAX} ms in the queue`);
     return !isLate;
-  });
-}
+  }
 
-/** Settles every call of the batch. Never rejects. */
-async function sendBatch(
-  gateway: ConvexGateway,
-  caller: Caller,
-  batch: readonly Waiting[],
-  nowMs: () => number,
-  defer: (deliver: () => void) => void,
-): Promise<void> {
-  if (batch.length <= 1) return await sendAlone(batch);
-  try {
-    const calls = batch.map(({ call }) => call);
-    const answers = await gateway.mutation(convexApi.gateBatch.run, { calls }, caller);
-    const counts = batchCounts();
-    counts.batches += 1;
-    counts.batched += batch.length;
-    defer(() => {
-      for (const [index, each] of batch.entries()) each.resolve(answers[index]);
+  /** Answers every call. Never rejects. A new caller's first call is a batch of one, whose result names the account. */
+  #send(batch: readonly QueuedCall[]): Promise<void> {
+    const [first] = batch;
+    if (first === undefined) return Promise.resolve();
+    if (batch.length === 1 && this.#accountOf(first) !== undefined) return sendAlone(first);
+    return this.#sendTogether(batch).catch((error: unknown) => this.#recover(batch, error));
+  }
+
+  async #sendTogether(batch: readonly QueuedCall[]): Promise<void> {
+    const byName = new Map(batch.map(({ callerName, caller }) => [callerName, caller]));
+    const names = [...byName.keys()];
+    const { accountIds, outcomes } = await this.gateway.mutation(convexApi.gateBatch.runForAccount, {
+      callers: [...byName.values()].map((caller) =>
+        caller.kind === "key"
+          ? { keyHash: caller.keyHash, onBehalfOf: caller.customer }
+          : { asAccount: caller.accountId },
+      ),
+      calls: batch.map(({ callerName, call }) => ({ caller: names.indexOf(callerName), args: call })),
     });
-  } catch (error) {
-    const fault = error instanceof BackendError ? error.fault : undefined;
-    // Nothing was committed and one call may be the cause: each finds out for itself.
-    if (fault === "refused" || fault === "failed" || fault === "contract") {
-      return await sendAlone(withoutLate(batch, nowMs()));
-    }
-    for (const each of batch) each.reject(error);
+    // Setting undefined forgets a refused caller.
+    for (const [index, name] of names.entries()) this.#accountIds.set(name, accountIds[index] ?? undefined);
+    const counts = batchCounts();
+    if (batch.length > 1) counts.batches += 1;
+    counts[batch.length > 1 ? "batched" : "single"] += batch.length;
+    (this.options.defer ?? queueMicrotask)(() => {
+      for (const [index, queued] of batch.entries()) deliver(queued, outcomes[index]!);
+    });
+  }
+
+  /** If the function threw, nothing was committed. Halving the batch isolates a bad call, or fits it into Convex's limits. */
+  async #recover(batch: readonly QueuedCall[], error: unknown): Promise<void> {
+    const hasThrown =
+      error instanceof BackendError && ["refused", "failed", "contract"].includes(error.fault);
+    if (!hasThrown) return batch.forEach(({ reject }) => reject(error));
+    if (batch.length === 1) return await sendAlone(batch[0]!);
+    const middle = Math.ceil(batch.length / 2);
+    for (const half of [batch.slice(0, middle), batch.slice(middle)])
+      await this.#send(half.filter((queued) => this.#isInTime(queued)));
   }
 }
 
-async function sendAlone(batch: readonly Waiting[]): Promise<void> {
-  batchCounts().single += batch.length;
-  await Promise.all(batch.map(({ send, resolve, reject }) => send().then(resolve, reject)));
+function deliver(queued: QueuedCall, outcome: Outcome): void {
+  if (outcome.kind === "send_alone") void sendAlone(queued);
+  else if (outcome.kind === "error")
+    queued.reject(new BackendError("refused", withoutKeys(outcome.message), { refusedCode: outcome.code }));
+  else queued.resolve(outcome);
 }
 
-/** A call that was not sent has changed nothing: like a conflict, it may be repeated. */
-function tooMany(): BackendError {
+function sendAlone(queued: QueuedCall): Promise<void> {
+  batchCounts().single += 1;
+  return queued.sendAlone().then(queued.resolve, queued.reject);
+}
+
+function turnAway({ reject }: QueuedCall, fault: "conflict" | "unreachable", message: string): void {
   batchCounts().turnedAway += 1;
-  return new BackendError("conflict", `too many calls for one key: ${WAITING_MAX} are queued`);
+  reject(new BackendError(fault, message, { isUnsent: true }));
 }
-
-const ignore = (): void => undefined;

@@ -2,11 +2,11 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 
 import { GATE_BATCH_MAX } from "../../../lib/gate/batch.ts";
 import { seededRandom } from "../../helpers/random-values.ts";
-import { type Backend, createBackend } from "../../helpers/backend.ts";
+import { type Backend, createBackend, SERVER_SECRET } from "../../helpers/backend.ts";
 import { createTenant, operatorOf, type Tenant } from "../../helpers/tenant.ts";
 
 interface Call {
-  readonly call: "admit" | "charge" | "heartbeat" | "extend" | "settle";
+  readonly call: "admit" | "charge" | "heartbeat" | "extend" | "settle" | "record";
   readonly [field: string]: unknown;
 }
 interface Answer {
@@ -21,8 +21,14 @@ beforeEach(async () => {
 });
 afterEach(() => backend.close());
 
-const runBatch = (tenant: Tenant, calls: readonly Call[]) =>
-  tenant.mutation<Answer[]>("gateBatch:run", { calls });
+async function runBatch({ keyHash }: Tenant, calls: readonly Call[]) {
+  const batch = {
+    serverSecret: SERVER_SECRET,
+    callers: [{ keyHash }],
+    calls: calls.map((args) => ({ caller: 0, args })),
+  };
+  return (await backend.mutation<{ outcomes: Answer[] }>("gateBatch:runForAccount", batch)).outcomes;
+}
 
 async function ready(options: { limitUnits: number; jobsPerMinute?: number }): Promise<Tenant> {
   const tenant = await createTenant(backend, { jobsPerMinute: 10_000, ...options });
@@ -169,14 +175,14 @@ describe("a batch", () => {
     ]);
   });
 
-  test("a call that throws takes all of them back", async () => {
+  test("of gateBatch:run is undone by a call that throws", async () => {
     const tenant = await ready({ limitUnits: 100 });
     const job = await tenant.start({ key: "j", units: 10 });
     const calls: Call[] = [
       { call: "admit", key: "a", units: 1 },
       { call: "heartbeat", jobId: job.id },
     ];
-    await expect(runBatch(tenant, calls)).rejects.toThrow("fence is required");
+    await expect(tenant.mutation("gateBatch:run", { calls })).rejects.toThrow("fence is required");
     expect(await tenant.usage()).toMatchObject({ heldUnits: 10 });
   });
 
@@ -233,7 +239,16 @@ test.each([1, 2, 3, 4])(
           { ...call, jobId: job.together },
           { ...call, jobId: job.alone },
         ];
-        switch (below(4)) {
+        switch (below(5)) {
+          case 4: {
+            const events = [
+              { key: `e${below(20)}`, feature: "tokens", units: below(3) * 10, enforce: below(2) === 0 },
+            ];
+            return [
+              { call: "record", events },
+              { call: "record", events },
+            ];
+          }
           case 0:
             return on({ call: "charge", step: (job.step += 1), units: below(30), fence: 1 });
           case 1:
@@ -250,7 +265,7 @@ test.each([1, 2, 3, 4])(
       );
       const wanted: Answer[] = [];
       for (const [, { call, ...args }] of pairs)
-        wanted.push(await alone.mutation<Answer>(`gate:${call}`, args));
+        wanted.push(await alone.mutation<Answer>(call === "record" ? "usage:record" : `gate:${call}`, args));
       expect(got.map(withoutIds)).toEqual(wanted.map(withoutIds));
       for (const [index, answer] of got.entries()) {
         if (pairs[index]![0].call !== "admit" || answer.job === undefined) continue;

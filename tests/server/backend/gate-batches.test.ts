@@ -1,192 +1,193 @@
+import { setImmediate as turn } from "node:timers/promises";
 import { getFunctionName } from "convex/server";
-import { beforeEach, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { GATE_BATCH_MAX } from "../../../lib/gate/batch.ts";
+import { WAITING_MAX } from "../../../lib/server/backend/call-queue.ts";
 import { convexApi } from "../../../lib/server/backend/convex-functions.ts";
 import {
   BackendError,
-  QUEUE_WAIT_MS_MAX,
+  type BackendFault,
   type Caller,
-  type ConvexGateway,
+  QUEUE_WAIT_MS_MAX,
 } from "../../../lib/server/backend/convex.ts";
-import { gatherGateCalls, WAITING_MAX } from "../../../lib/server/backend/gate-batches.ts";
+import {
+  type BatchOptions,
+  EMBEDDED_BATCH_MAX,
+  gatherGateCalls,
+} from "../../../lib/server/backend/gate-batches.ts";
 
-interface SentCall {
-  readonly name: string;
-  readonly args: { readonly calls?: readonly { readonly call: string; readonly key?: string }[] };
-  readonly caller: Caller | undefined;
-  readonly answer: (value: unknown) => void;
-  readonly fail: (error: unknown) => void;
+interface Args {
+  key?: string;
+  jobId?: string;
+  events?: { key: string }[];
+  calls?: { args: Args }[];
+  callers?: { keyHash?: string; asAccount?: string }[];
 }
 
-let sent: SentCall[];
-let nowMs: number;
-let backend: ConvexGateway;
-let gateway: ConvexGateway;
-beforeEach(() => {
-  sent = [];
-  nowMs = 0;
-  const keep = (ref: never, args: never, caller?: Caller) =>
-    new Promise<never>((resolve, reject) => {
-      sent.push({ name: getFunctionName(ref), args, caller, answer: resolve as never, fail: reject });
-    });
-  backend = { query: keep, mutation: keep, action: keep };
-  gateway = gatherGateCalls(backend, () => nowMs);
-});
-
+const nameOf = ({ key, jobId, events }: Args) => key ?? jobId ?? events?.[0]?.key;
 const keyOf = (keyHash: string): Caller => ({ kind: "key", keyHash });
-const admit = (key: string, caller: Caller = keyOf("one")) =>
-  gateway.mutation(convexApi.gate.admit, { key, units: 1 }, caller);
-const settle = (jobId: string) =>
-  gateway.mutation(convexApi.gate.settle, { jobId, outcome: "completed" }, keyOf("one"));
-const turn = () => new Promise((resolve) => setImmediate(resolve));
-/** Answers a call that was sent, with the key or job of each call as its answer. */
-function answer(index: number): void {
-  const { args, answer: give } = sent[index]!;
-  const nameOf = (call: { key?: string; jobId?: string }) => call.key ?? call.jobId;
-  give(args.calls === undefined ? nameOf(args as object) : args.calls.map(nameOf));
+const SERVICE: Caller = { kind: "account", accountId: "acme" };
+const names = (count: number) => Array.from({ length: count }, (_, index) => `k${index}`);
+
+/** A backend that answers each call with its name. The key `acme:1` belongs to the account `acme`. */
+function open({
+  isEmbedded = true,
+  fault = "failed",
+  defer,
+}: { isEmbedded?: boolean; fault?: BackendFault } & BatchOptions = {}) {
+  const clock = { nowMs: 0 };
+  /** The calls of each transaction, and the pauses. */
+  const sent: string[] = [];
+  const functions: string[] = [];
+  const call = async (ref: never, args: Args) => {
+    const outcomes = args.calls?.map((each) => nameOf(each.args)) ?? [nameOf(args)];
+    sent.push(outcomes.join(" "));
+    functions.push(getFunctionName(ref));
+    await turn();
+    if (outcomes.includes("bad")) throw new BackendError(fault, "bad");
+    const accountIds = args.callers?.map(({ keyHash, asAccount }) => asAccount ?? keyHash?.split(":")[0]);
+    return accountIds ? { accountIds, outcomes } : outcomes[0];
+  };
+  const shared = {
+    isEmbedded: () => isEmbedded,
+    random: () => 0.5,
+    sleep: async () => void sent.push("pause"),
+  };
+  const gateway = gatherGateCalls({ query: call, mutation: call } as never, () => clock.nowMs, {
+    shared,
+    defer,
+  });
+  const admit = (key: string, caller: Caller = SERVICE) =>
+    gateway.mutation(convexApi.gate.admit, { key, units: 1 }, caller);
+  return {
+    clock,
+    sent,
+    functions,
+    gateway,
+    admit,
+    admitAll: (keys: string[], caller?: Caller) =>
+      Promise.all(keys.map((key) => admit(key, caller).catch((error) => error.fault))),
+    settle: (jobId: string) =>
+      gateway.mutation(convexApi.gate.settle, { jobId, outcome: "completed" }, SERVICE),
+    record(this: void, key: string, count = 1) {
+      const events = names(count).map(() => ({ key, feature: "tokens", units: 1 }));
+      return gateway.mutation(convexApi.usage.record, { events }, SERVICE);
+    },
+    async introduce(this: void, ...keys: string[]) {
+      await Promise.all(keys.map((key) => admit("first", keyOf(key))));
+      await turn();
+      sent.length = 0;
+    },
+  };
 }
 
-test("the first goes at once and alone; those that come meanwhile go together when it is back", async () => {
-  const answers = Promise.all(["a", "b", "c", "d"].map((key) => admit(key)));
-  expect(sent.map(({ name }) => name)).toEqual(["gate:admit"]);
-  answer(0);
+test.each([
+  [true, "a b c d", ["a", "b c d"]],
+  [false, "a", ["a"]],
+  [false, "a b", ["a", "b"]],
+  [false, "a b c d", ["a", "b c d", "pause"]],
+])("embedded: %s. The calls %s are sent as %j", async (isEmbedded, keys, transactions) => {
+  const { admitAll, sent } = open({ isEmbedded });
+  expect(await admitAll(keys.split(" "))).toEqual(keys.split(" "));
   await turn();
-  expect(sent[1]).toMatchObject({
-    name: "gateBatch:run",
-    caller: { kind: "key", keyHash: "one" },
-    args: { calls: ["b", "c", "d"].map((key) => ({ call: "admit", key, units: 1 })) },
-  });
-  answer(1);
-  expect(await answers).toEqual(["a", "b", "c", "d"]);
-  // Nothing waits any more: the next is a first one again.
-  void admit("e");
-  expect(sent[2]).toMatchObject({ name: "gate:admit", args: { key: "e" } });
+  expect(sent).toEqual(transactions);
 });
 
-test("a single call that waited is sent as itself", async () => {
-  const answers = Promise.all([admit("a"), admit("b")]);
-  answer(0);
-  await turn();
-  expect(sent[1]).toMatchObject({ name: "gate:admit", args: { key: "b" } });
-  answer(1);
-  expect(await answers).toEqual(["a", "b"]);
+test("the keys and events of an account share a queue, with settlements first, and other accounts do not wait", async () => {
+  const { admit, settle, record, introduce, sent } = open();
+  await introduce("acme:1", "acme:2", "other:1");
+  const answers = [
+    admit("a", keyOf("acme:1")),
+    admit("b", keyOf("acme:2")),
+    admit("c", keyOf("other:1")),
+    record("event"),
+    settle("job"),
+  ];
+  expect(sent).toEqual(["a", "c"]);
+  expect(await Promise.all(answers)).toEqual(["a", "b", "c", "event", "job"]);
+  expect(sent).toEqual(["a", "c", "job event b"]);
 });
 
-test("in a batch, what gives back comes before what takes, and each has its own answer", async () => {
-  const answers = Promise.all([admit("a"), admit("b"), settle("job1"), admit("c"), settle("job2")]);
-  answer(0);
-  await turn();
-  const kinds = sent[1]!.args.calls!.map(({ call }) => call);
-  expect(kinds).toEqual(["settle", "settle", "admit", "admit"]);
-  answer(1);
-  expect(await answers).toEqual(["a", "b", "job1", "c", "job2"]);
+test("learning a key's account takes no extra call", async () => {
+  const { admit, introduce, functions } = open();
+  await introduce("acme:1");
+  await admit("a", keyOf("acme:1"));
+  expect(functions).toEqual(["gateBatch:runForAccount", "gate:admit"]);
+});
+
+test.each([
+  [true, EMBEDDED_BATCH_MAX],
+  [false, GATE_BATCH_MAX],
+])("embedded: %s. A batch has at most %i calls", async (isEmbedded, maximum) => {
+  const { admitAll, sent } = open({ isEmbedded });
+  expect(await admitAll(names(maximum + 5))).toEqual(names(maximum + 5));
+  expect(sent.filter((each) => each !== "pause").map((each) => each.split(" ").length)).toEqual([
+    1,
+    maximum,
+    4,
+  ]);
+});
+
+test("a batch has at most 500 events, and large requests do not hold up the same caller's jobs", async () => {
+  const { record, settle, sent } = open();
+  await Promise.all([
+    record("a"),
+    record("b", 499),
+    record("c"),
+    record("d"),
+    record("e", 500),
+    settle("job"),
+  ]);
+  expect(sent).toEqual(["a", "job b c", "d", "e"]);
+});
+
+test("one key's flood neither fills the queue nor delays another caller", async () => {
+  const { admitAll, settle, introduce, sent } = open();
+  await introduce("acme:1");
+  const flood = admitAll(names(WAITING_MAX + 2), keyOf("acme:1"));
+  expect(await settle("job")).toBe("job");
+  expect(sent[1]).toMatch(/^job k1 /);
+  expect(await flood).toEqual([...names(WAITING_MAX + 1), "conflict"]);
 });
 
 test("the next batch is sent before the results of the previous one are delivered", async () => {
-  const deferred: (() => void)[] = [];
-  gateway = gatherGateCalls(
-    backend,
-    () => nowMs,
-    (deliver) => void deferred.push(deliver),
-  );
-  const results: unknown[] = [];
-  const start = (key: string) => void admit(key).then((result) => results.push(result));
-  ["a", "b", "c"].forEach(start);
-  answer(0);
-  await turn();
-  ["d", "e"].forEach(start);
-  answer(1);
-  await turn();
-  expect(sent[2]!.args.calls).toMatchObject([{ key: "d" }, { key: "e" }]);
-  expect(results).toEqual(["a"]);
-  deferred[0]!();
-  await turn();
-  expect(results).toEqual(["a", "b", "c"]);
+  const { admit, sent } = open({ defer: setImmediate });
+  const answers = names(EMBEDDED_BATCH_MAX + 3).map((key) => admit(key).then(() => sent.length));
+  expect(await answers[1]).toBe(3);
 });
 
-test(`a batch has ${GATE_BATCH_MAX} calls at most, and the rest goes with the next`, async () => {
-  const keys = Array.from({ length: GATE_BATCH_MAX + 5 }, (_, index) => `k${index}`);
-  const answers = Promise.all(keys.map((key) => admit(key)));
-  for (const index of [0, 1, 2]) {
-    answer(index);
-    await turn();
-  }
-  expect(sent.map(({ args }) => args.calls?.length)).toEqual([undefined, GATE_BATCH_MAX, 4]);
-  expect(await answers).toEqual(keys);
-});
-
-test("two keys do not wait for each other", () => {
-  void admit("a", keyOf("one"));
-  void admit("b", keyOf("two"));
-  expect(sent.map(({ caller }) => caller)).toEqual([keyOf("one"), keyOf("two")]);
-});
-
-test("what is no write of the gate, or of no key, passes through", () => {
+test("other functions and sessions are not queued", () => {
+  const { admit, gateway, functions } = open();
   void admit("a");
-  void gateway.mutation(convexApi.runner.kill, { jobId: "j" }, keyOf("one"));
+  void gateway.mutation(convexApi.runner.kill, { jobId: "j" }, SERVICE);
   void admit("b", { kind: "session", accessToken: "t" });
-  void gateway.query(convexApi.gate.usage, {}, keyOf("one"));
-  expect(sent.map(({ name }) => name)).toEqual(["gate:admit", "runner:kill", "gate:admit", "gate:usage"]);
+  void gateway.query(convexApi.gate.usage, {}, SERVICE);
+  expect(functions).toEqual(["gate:admit", "runner:kill", "gate:admit", "gate:usage"]);
 });
 
 test.each(["refused", "failed", "contract"] as const)(
-  "a batch that was %s is sent call by call, so that one does not fail for another",
+  "a batch that ends as %s is halved until the bad call fails alone",
   async (fault) => {
-    const answers = Promise.allSettled([admit("a"), admit("bad"), admit("c")]);
-    answer(0);
-    await turn();
-    sent[1]!.fail(new BackendError(fault, "made by the test"));
-    await turn();
-    expect(sent.slice(2).map(({ name, args }) => [name, (args as { key?: string }).key])).toEqual([
-      ["gate:admit", "bad"],
-      ["gate:admit", "c"],
-    ]);
-    sent[2]!.fail(new BackendError(fault, "the bad one"));
-    answer(3);
-    expect(await answers).toMatchObject([
-      { value: "a" },
-      { status: "rejected", reason: { message: "the bad one" } },
-      { value: "c" },
-    ]);
+    const { admitAll, sent } = open({ fault });
+    expect(await admitAll(["a", "b", "bad", "c", "d"])).toEqual(["a", "b", fault, "c", "d"]);
+    expect(sent).toEqual(["a", "b bad c d", "b bad", "b", "bad", "c d"]);
   },
 );
 
 test.each(["conflict", "unreachable"] as const)(
-  "a batch that ended as %s is not sent again: whoever asked decides",
+  "after %s, the queue repeats nothing and continues",
   async (fault) => {
-    const answers = Promise.allSettled([admit("a"), admit("b"), admit("c")]);
-    answer(0);
-    await turn();
-    sent[1]!.fail(new BackendError(fault, "made by the test"));
-    const [, ...rest] = await answers;
-    expect(rest).toMatchObject([{ reason: { fault } }, { reason: { fault } }]);
-    expect(sent).toHaveLength(2);
+    const { admitAll, sent } = open({ fault });
+    expect(await admitAll(["bad", "bad", "c"])).toEqual([fault, fault, fault]);
+    expect(await admitAll(["d"])).toEqual(["d"]);
+    expect(sent).toEqual(["bad", "bad c", "d"]);
   },
 );
 
-test("a first call that fails holds nobody up", async () => {
-  const answers = Promise.allSettled([admit("a"), admit("b")]);
-  sent[0]!.fail(new BackendError("unreachable", "made by the test"));
-  await turn();
-  answer(1);
-  expect(await answers).toMatchObject([{ reason: { fault: "unreachable" } }, { value: "b" }]);
-});
-
-test("who waited too long was not sent and is told that the backend gives no answer, which nothing here repeats", async () => {
-  const answers = Promise.allSettled([admit("a"), admit("b")]);
-  nowMs = QUEUE_WAIT_MS_MAX + 1;
-  const late = admit("c");
-  answer(0);
-  await turn();
-  expect(sent.map(({ args }) => (args as { key?: string }).key)).toEqual(["a", "c"]);
-  answer(1);
-  expect(await answers).toMatchObject([{ value: "a" }, { reason: { fault: "unreachable" } }]);
-  expect(await late).toBe("c");
-});
-
-test(`past ${WAITING_MAX} that wait for one key, the next is told at once`, async () => {
-  void admit("first");
-  const waiting = Array.from({ length: WAITING_MAX }, (_, index) => admit(`k${index}`));
-  await expect(admit("one too many")).rejects.toMatchObject({ fault: "conflict" });
-  expect(waiting).toHaveLength(WAITING_MAX);
+test("a call that has waited too long is not sent", async () => {
+  const { admitAll, clock, sent } = open();
+  const early = admitAll(["a", "b"]);
+  clock.nowMs = QUEUE_WAIT_MS_MAX + 1;
+  expect([await admitAll(["c"]), await early]).toEqual([["c"], ["a", "unreachable"]]);
+  expect(sent).toEqual(["a", "c"]);
 });

@@ -1,0 +1,133 @@
+import { type Infer, type ObjectType, v } from "convex/values";
+import { GATE_BATCH_MAX } from "../../../lib/gate/batch";
+import { EVENTS_MAX } from "../../../lib/usage/event";
+import type { MutationCtx } from "../../_generated/server";
+import { authorizeNamed, namedCallerValidator, type Principal, refuse } from "../../lib/functions";
+import { findEvent, recordArgs, recordReturns } from "../usage/events";
+import { mayExceedRate, recordEventsWithinRate } from "../usage/overLimit";
+import { asCallError, CallError } from "./callError";
+import * as calls from "./calls";
+import * as results from "./results";
+import { inUnitOfWork, type UnitOfWork } from "./unitOfWork";
+
+/** Several writes of one account in one transaction. Each has the result that it would have had alone. */
+
+export const callValidator = v.union(
+  v.object({ call: v.literal("admit"), ...calls.admitArgs }),
+  v.object({ call: v.literal("charge"), ...calls.chargeArgs }),
+  v.object({ call: v.literal("heartbeat"), ...calls.heartbeatArgs }),
+  v.object({ call: v.literal("extend"), ...calls.extendArgs }),
+  v.object({ call: v.literal("settle"), ...calls.settleArgs }),
+  v.object({ call: v.literal("record"), ...recordArgs }),
+);
+type Call = Infer<typeof callValidator>;
+
+export const resultValidator = v.union(
+  ...results.admitReturns.members,
+  ...results.chargeReturns.members,
+  ...results.heartbeatReturns.members,
+  ...results.extendReturns.members,
+  ...results.settleReturns.members,
+  ...recordReturns.members,
+);
+type Result = Infer<typeof resultValidator>;
+
+const outcomeValidator = v.union(
+  ...resultValidator.members,
+  /** Alone, the call would have thrown this error. */
+  v.object({ kind: v.literal("error"), code: v.string(), message: v.string() }),
+  /** The call did not run, because it belongs to another account or could undo the whole transaction. */
+  v.object({ kind: v.literal("send_alone") }),
+);
+type Outcome = Infer<typeof outcomeValidator>;
+
+export const accountBatchArgs = {
+  callers: v.array(namedCallerValidator),
+  /** `caller` is an index into `callers`. */
+  calls: v.array(v.object({ caller: v.number(), args: callValidator })),
+};
+
+export const accountBatchReturns = v.object({
+  /** For each caller. Null if it was refused. */
+  accountIds: v.array(v.union(v.string(), v.null())),
+  outcomes: v.array(outcomeValidator),
+});
+
+/** The calls of one caller. If one throws, none is committed. */
+export async function runOwnBatch(
+  unit: UnitOfWork,
+  principal: Principal,
+  batch: { calls: Call[] },
+): Promise<Result[]> {
+  checkSize(batch.calls);
+  const answers: Result[] = [];
+  for (const call of batch.calls) answers.push(await runCall(unit, principal, call));
+  return answers;
+}
+
+/** The calls of several callers, each authorized by itself. The account is that of the first authorized caller. */
+export async function runAccountBatch(
+  ctx: MutationCtx,
+  batch: ObjectType<typeof accountBatchArgs>,
+  nowMs: number,
+): Promise<Infer<typeof accountBatchReturns>> {
+  checkSize(batch.calls.map(({ args }) => args));
+  const callers = await Promise.all(
+    batch.callers.map((caller) => authorizeNamed(ctx, caller, "jobs:write").catch(asCallError)),
+  );
+  const principals = callers.map((caller) => (caller instanceof CallError ? null : caller));
+  const account = principals.find((principal) => principal !== null)?.account;
+
+  const runnable: { index: number; principal: Principal; call: Call }[] = [];
+  const outcomes = batch.calls.map(({ caller, args: call }, index): Outcome => {
+    const principal = callers[caller] ?? refuse("invalid", `The batch has no caller ${caller}`);
+    if (principal instanceof CallError) return errorOutcome(principal);
+    if (principal.accountId === account?._id) runnable.push({ index, principal, call });
+    return { kind: "send_alone" };
+  });
+  if (account !== undefined)
+    await inUnitOfWork(ctx, account, nowMs, async (unit) => {
+      await Promise.all(runnable.flatMap(({ principal, call }) => readAhead(unit, principal, call)));
+      for (const { index, principal, call } of runnable) {
+        if (call.call === "record" && (await mayExceedRate(unit, principal, call.events.length))) continue;
+        outcomes[index] = await runCall(unit, principal, call).catch(errorOutcome);
+      }
+    });
+  return { accountIds: principals.map((principal) => principal?.accountId ?? null), outcomes };
+}
+
+function errorOutcome(error: unknown): Outcome {
+  if (!(error instanceof CallError)) throw error;
+  return { kind: "error", code: error.data.code, message: error.data.message };
+}
+
+function checkSize(batch: readonly Call[]): void {
+  if (batch.length === 0 || batch.length > GATE_BATCH_MAX)
+    refuse("invalid", `A batch must have 1 to ${GATE_BATCH_MAX} calls`);
+  if (batch.reduce((sum, call) => sum + (call.call === "record" ? call.events.length : 0), 0) > EVENTS_MAX)
+    refuse("invalid", `A batch can have at most ${EVENTS_MAX} events`);
+}
+
+/** Convex answers concurrent reads in one trip, and a shorter transaction conflicts less. */
+function readAhead(unit: UnitOfWork, principal: Principal, call: Call): Promise<unknown>[] {
+  if (call.call === "record") return call.events.map(({ key }) => findEvent(unit, principal, key));
+  if (call.call !== "admit") return [unit.jobs.byId(call.jobId)];
+  return [unit.jobs.byKey(call.key, principal.isService)];
+}
+
+function runCall(unit: UnitOfWork, principal: Principal, call: Call): Promise<Result> {
+  switch (call.call) {
+    case "admit":
+      return calls.admit(unit, principal, call);
+    case "charge":
+      return calls.charge(unit, principal, call);
+    case "heartbeat":
+      return calls.heartbeat(unit, principal, call);
+    case "extend":
+      return calls.extend(unit, principal, call);
+    case "settle":
+      return calls.settle(unit, principal, call);
+    case "record":
+      return recordEventsWithinRate(unit, principal, call);
+  }
+}
