@@ -1,5 +1,4 @@
 import { v } from "convex/values";
-import { metadataValidator } from "../lib/gate/validators";
 import { modelValidator, storedModelValidator, withDefaults } from "../lib/gateway/model";
 import {
   accountMutation,
@@ -12,11 +11,13 @@ import {
 } from "./lib/functions";
 import { findCustomerAccount } from "./lib/lookups";
 import { saveCustomer } from "./model/customers/customers";
-import { findAllowedModel, listNames, namesValidator } from "./model/catalog/modelAccess";
+import { listNames, namesValidator } from "./model/catalog/modelAccess";
 import { findLocalPlan } from "./model/catalog/plans";
 import { allModels, deleteModel, saveModel, viewModel } from "./model/catalog/models";
 import { settleArgs, transaction } from "./model/gate/calls";
+import { payerValidator, readPayer } from "./model/gate/gatewayPayer";
 import { allowedModels } from "./model/terms/models";
+import { AccountReader } from "./model/terms/reader";
 import { settleOrRecord } from "./model/usage/lateUsage";
 
 /** The model gateway: its catalog and its callers. Holds and settlements go through gate.ts. */
@@ -78,17 +79,10 @@ export const namesForService = serviceQuery({
 export const resolve = accountMutation({
   scope: "models:use",
   args: { name: v.string() },
-  returns: v.object({
-    accountId: v.string(),
-    externalId: v.optional(v.string()),
-    keyMetadata: v.optional(metadataValidator),
-    model: v.union(modelValidator, v.null()),
-  }),
+  returns: payerValidator,
   handler: async (ctx, { name }) => {
     if ((await ctx.auth.getUserIdentity()) !== null) refuse("forbidden", "The gateway requires an API key");
-    const { accountId, account, keyMetadata } = ctx.principal;
-    const row = await findAllowedModel(ctx, await allowedModels(ctx, account, Date.now()), name);
-    return { accountId, externalId: account.externalId, keyMetadata, model: row && viewModel(row) };
+    return await readPayer(new AccountReader(ctx, ctx.principal.account, Date.now()), ctx.principal, name);
   },
 });
 

@@ -134,6 +134,7 @@ import type * as model_gate_callError from "../model/gate/callError.js";
 import type * as model_gate_calls from "../model/gate/calls.js";
 import type * as model_gate_expiry from "../model/gate/expiry.js";
 import type * as model_gate_extension from "../model/gate/extension.js";
+import type * as model_gate_gatewayPayer from "../model/gate/gatewayPayer.js";
 import type * as model_gate_grants from "../model/gate/grants.js";
 import type * as model_gate_jobEnds from "../model/gate/jobEnds.js";
 import type * as model_gate_jobEvents from "../model/gate/jobEvents.js";
@@ -486,6 +487,7 @@ declare const fullApi: ApiFromModules<{
   "model/gate/calls": typeof model_gate_calls;
   "model/gate/expiry": typeof model_gate_expiry;
   "model/gate/extension": typeof model_gate_extension;
+  "model/gate/gatewayPayer": typeof model_gate_gatewayPayer;
   "model/gate/grants": typeof model_gate_grants;
   "model/gate/jobEnds": typeof model_gate_jobEnds;
   "model/gate/jobEvents": typeof model_gate_jobEvents;

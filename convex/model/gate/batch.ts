@@ -7,6 +7,7 @@ import { findEvent, recordArgs, recordReturns } from "../usage/events";
 import { mayExceedRate, recordEventsWithinRate } from "../usage/overLimit";
 import { asCallError, CallError } from "./callError";
 import * as calls from "./calls";
+import { currentStamp } from "./gatewayPayer";
 import * as results from "./results";
 import { inUnitOfWork, type UnitOfWork } from "./unitOfWork";
 
@@ -112,7 +113,8 @@ function checkSize(batch: readonly Call[]): void {
 function readAhead(unit: UnitOfWork, principal: Principal, call: Call): Promise<unknown>[] {
   if (call.call === "record") return call.events.map(({ key }) => findEvent(unit, principal, key));
   if (call.call !== "admit") return [unit.jobs.byId(call.jobId)];
-  return [unit.jobs.byKey(call.key, principal.isService)];
+  const job = unit.jobs.byKey(call.key, principal.isService);
+  return call.assumed === undefined ? [job] : [job, currentStamp(unit, call.assumed)];
 }
 
 function runCall(unit: UnitOfWork, principal: Principal, call: Call): Promise<Result> {

@@ -7,6 +7,7 @@ import { type Principal, withKeyMetadata } from "../../lib/functions";
 import { type AdmitAnswer, admitJob } from "./admission";
 import { refuseCall } from "./callError";
 import { type ExtendAnswer, extendJob } from "./extension";
+import { assumedValidator, checkAssumed } from "./gatewayPayer";
 import {
   type ChargeAnswer,
   chargeJob,
@@ -29,13 +30,19 @@ export function transaction<Args, Result>(
     inUnitOfWork(ctx, ctx.principal.account, Date.now(), (unit) => call(unit, ctx.principal, args));
 }
 
-export const admitArgs = { key: v.string(), ...requestArgs, ...waitArgs };
+export const admitArgs = {
+  key: v.string(),
+  ...requestArgs,
+  ...waitArgs,
+  assumed: v.optional(assumedValidator),
+};
 
 export async function admit(
   unit: UnitOfWork,
   principal: Principal,
   args: ObjectType<typeof admitArgs>,
 ): Promise<AdmitAnswer> {
+  if (args.assumed !== undefined) await checkAssumed(unit, principal, args.key, args.assumed);
   const request = await readRequest(unit, withKeyMetadata(principal, args));
   return "code" in request
     ? { kind: "refused", refusal: request }

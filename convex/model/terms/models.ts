@@ -3,10 +3,14 @@ import type { QueryCtx } from "../../_generated/server";
 import { AccountReader } from "./reader";
 
 /** A customer's own list replaces its plan's. Undefined allows every model. */
-export async function allowedModels(
+export async function modelsOf(reader: AccountReader): Promise<string[] | undefined> {
+  return reader.account.models ?? (await reader.plan())?.models;
+}
+
+export function allowedModels(
   ctx: Pick<QueryCtx, "db">,
   account: Doc<"accounts">,
   nowMs: number,
 ): Promise<string[] | undefined> {
-  return account.models ?? (await new AccountReader(ctx, account, nowMs).plan())?.models;
+  return modelsOf(new AccountReader(ctx, account, nowMs));
 }

@@ -6,12 +6,8 @@ import { readCustomer, readKeyCaller } from "../api/caller.ts";
 import { spoilRoundedNumbers } from "../api/exact-numbers.ts";
 import { metadataSchema } from "../api/request-schemas.ts";
 import { invalidField, validate } from "../api/validate.ts";
-import { retryForCaller } from "../backend/conflict-retry.ts";
-import { convexApi } from "../backend/convex-functions.ts";
-import { BackendError, type Caller } from "../backend/convex.ts";
-import type { ServerDeps } from "../deps.ts";
+import { type Caller } from "../backend/convex.ts";
 import type { PlainRequest } from "../http/messages.ts";
-import type { Payer } from "./billing.ts";
 import type { GatewaySettings } from "./settings.ts";
 
 const METADATA_HEADER = "Holdfast-Metadata";
@@ -57,27 +53,6 @@ function readMetadata(header: string | null): Metadata {
   return validate(metadataHeader, { [METADATA_HEADER]: parseJson(spoilRoundedNumbers(header)) })[
     METADATA_HEADER
   ];
-}
-
-/** Authenticates the caller and finds the model, in one transaction. Throws `BackendError` or `ApiProblem`. */
-export async function resolvePayer(
-  { key, metadata }: GatewayCaller,
-  name: string,
-  { defaultPlan }: GatewaySettings,
-  deps: ServerDeps,
-): Promise<Payer> {
-  const { resolve, enroll } = convexApi.gateway;
-  const ask = () => retryForCaller(() => deps.convex.mutation(resolve, { name }, key), deps);
-  const { accountId, externalId, keyMetadata, model } = await ask().catch(async (error: unknown) => {
-    const isUnknown = error instanceof BackendError && error.refusedCode === "not_found";
-    if (!isUnknown || defaultPlan === undefined || key.customer === undefined) throw error;
-    const customer = { externalId: key.customer, plan: defaultPlan };
-    await retryForCaller(() => deps.convex.mutation(enroll, customer, { ...key, customer: undefined }), deps);
-    return await ask();
-  });
-  if (model === null) throw unknownModel(name);
-  // Caps count by these labels, so a caller can replace neither the model nor those of its key.
-  return { accountId, customer: externalId, model, metadata: { ...metadata, model: name, ...keyMetadata } };
 }
 
 export function unknownModel(name: string): ApiProblem {

@@ -4,9 +4,10 @@ import { premiumsOf } from "../../gateway/premiums.ts";
 import { estimateRequest } from "../../gateway/input.ts";
 import { type Api, planRequest, type RequestPlan } from "../../gateway/request.ts";
 import { checkRequest, UnsupportedRequest } from "../../gateway/supported.ts";
-import { HoldfastApiError, isApiError } from "../../sdk/errors.ts";
+import { HoldfastApiError, isApiError, isOutage } from "../../sdk/errors.ts";
 import type { Fields } from "../../sdk/metering/cap-fields.ts";
 import type { InputEstimate } from "../../sdk/metering/estimate.ts";
+import { must } from "../../shared/assert.ts";
 import { METADATA_VALUE_LENGTH_MAX } from "../../usage/metadata.ts";
 import { ApiProblem, problemResponse } from "../api/answers.ts";
 import { invalidBody, parseBody, readBodyText } from "../api/body.ts";
@@ -17,11 +18,13 @@ import type { Answer, PlainRequest, PlainResponse } from "../http/messages.ts";
 import type { RequestDetails } from "../observability/request-counts.ts";
 import { requestIdOf, withRequestId } from "../observability/request-id.ts";
 import type { Payer } from "./billing.ts";
-import { type GatewayCaller, readGatewayCaller, resolvePayer } from "./caller.ts";
+import { type GatewayCaller, readGatewayCaller } from "./caller.ts";
+import { Confirmation, Unconfirmed } from "./confirmation.ts";
 import { problemError } from "./errors.ts";
 import type { HoldWaits } from "./hold-waits.ts";
 import { holdCall } from "./hold.ts";
 import { describeModels } from "./model-list.ts";
+import type { Assumed, Payers } from "./payers.ts";
 import type { ReadOnRules } from "./read-on.ts";
 import { relayCall, relayFreeCall } from "./relay.ts";
 import type { GatewaySettings } from "./settings.ts";
@@ -57,6 +60,7 @@ export interface GatewayContext extends Pick<ReadOnRules, "readOnMs" | "outlive"
   readonly silenceMs: number;
   readonly chargeEveryMs: number;
   readonly holdWaits: HoldWaits;
+  readonly payers: Payers;
   readonly isDraining: () => boolean;
   /** Called once the caller is authenticated. The signal aborts when it disconnects, or with `ServerStopping`. */
   readonly accept: () => AbortSignal;
@@ -120,21 +124,35 @@ async function callModel(
   deps: ServerDeps,
   context: GatewayContext,
 ): Promise<Answer> {
-  const { chargeEveryMs, readOnMs, outlive, holdWaits, isDraining, accept, waitUntil } = context;
-  const { text, payer, input, plan } = await prepareCall(modelCall, deps, context);
+  const { request, isFree } = modelCall;
+  if ((request.headers.get("content-encoding") ?? "identity") !== "identity")
+    throw new ApiProblem("unsupported_encoding", "Send the request body without compression.");
+  const text = await readBodyText(request, GATEWAY_BODY_BYTES_MAX);
+  try {
+    // A free call has no admission that could check a remembered payer.
+    return await tryCall(modelCall, text, !isFree, deps, context);
+  } catch (error) {
+    if (!(error instanceof Unconfirmed)) throw error;
+    return await tryCall(modelCall, text, false, deps, context);
+  }
+}
+
+async function tryCall(
+  modelCall: ModelCallRequest,
+  text: string,
+  mayAssume: boolean,
+  deps: ServerDeps,
+  context: GatewayContext,
+): Promise<Answer> {
+  const { chargeEveryMs, readOnMs, outlive, isDraining, accept } = context;
+  const prepared = await prepareCall(modelCall, text, mayAssume, deps, context);
   if (isDraining()) throw new ServerStopping();
-  const signal = accept();
+  const { payer, plan } = prepared;
   const { model } = payer;
   const send = sender(modelCall, text, payer, context);
-  if (modelCall.isFree) return await relayFreeCall(send({ model: model.upstreamModel }), signal, deps.log);
+  if (modelCall.isFree) return await relayFreeCall(send({ model: model.upstreamModel }), accept(), deps.log);
 
-  const isAbandoned = (): boolean => signal.aborted || isDraining();
-  const holding = { holdWaits, isAbandoned, waitUntil };
-  const { call, isCheap, onAbandoned } = await holdCall(payer, { input, output: plan }, deps, holding).catch(
-    (error: unknown) => {
-      throw isDraining() && isApiError(error, ...WAITS_FOR_JOBS) ? new ServerStopping() : error;
-    },
-  );
+  const { call, isCheap, onAbandoned, signal } = await admitCall(prepared, deps, context);
   const { allowedTokens, allowedSearches } = call;
   let upstream;
   try {
@@ -173,25 +191,79 @@ async function callModel(
   });
 }
 
+/** Places the hold, and accepts the connection as soon as its caller is authenticated. */
+async function admitCall(
+  { payer, assumed, input, plan }: PreparedCall,
+  deps: ServerDeps,
+  { holdWaits, payers, isDraining, accept, waitUntil }: GatewayContext,
+): Promise<Awaited<ReturnType<typeof holdCall>> & { signal: AbortSignal }> {
+  let signal = assumed ? undefined : accept();
+  const confirmation =
+    assumed &&
+    new Confirmation(assumed, payers, () => {
+      signal = accept();
+      // The drain may already have cut the calls that it knew.
+      if (isDraining()) signal = AbortSignal.abort(new ServerStopping());
+    });
+  const isAbandoned = (): boolean => signal?.aborted === true || isDraining();
+  const held = holdCall(payer, { input, output: plan }, deps, {
+    holdWaits,
+    isAbandoned,
+    waitUntil,
+    confirmation,
+  });
+  // A shutdown must wait for a hold that is on its way, to release it.
+  if (assumed) waitUntil(Promise.allSettled([held]));
+  try {
+    return Object.assign(await held, { signal: must(signal, "an admitted call is confirmed") });
+  } catch (error) {
+    if (signal === undefined && !isOutage(error)) throw new Unconfirmed();
+    throw isDraining() && isApiError(error, ...WAITS_FOR_JOBS) ? new ServerStopping() : error;
+  }
+}
+
+interface PreparedCall {
+  readonly payer: Payer;
+  /** Set if the payer is only remembered. */
+  readonly assumed?: Assumed;
+  readonly input: InputEstimate;
+  readonly plan: RequestPlan;
+}
+
 /** The parsed body ends with this function, so a call that waits for quota or for its model keeps only the text. */
 async function prepareCall(
-  { api, caller, request, details }: ModelCallRequest,
+  { api, caller, details }: ModelCallRequest,
+  text: string,
+  mayAssume: boolean,
   deps: ServerDeps,
-  { settings }: GatewayContext,
-): Promise<{ text: string; payer: Payer; input: InputEstimate; plan: RequestPlan }> {
-  const { text, body, name } = await readRequest(request);
+  { settings, payers }: GatewayContext,
+): Promise<PreparedCall> {
+  const { body, name } = parseRequest(text);
   details.model = name;
-  const payer = await resolvePayer(caller, name, settings, deps);
+  const known = mayAssume ? payers.assume(caller, name) : undefined;
+  const payer = known?.payer ?? (await payers.resolve(caller, name, settings, deps));
   Object.assign(details, { accountId: payer.accountId, customer: payer.customer });
+  try {
+    return { assumed: known?.assumed, ...planCall(api, body, payer) };
+  } catch (error) {
+    // Only the current key and model can refuse a request.
+    throw known ? new Unconfirmed() : error;
+  }
+}
+
+function planCall(api: Api, body: Fields, payer: Payer): PreparedCall {
   const { model } = payer;
   if ((model.protocol === "anthropic") !== (api === "messages")) {
     const route = model.protocol === "anthropic" ? "/messages" : "/chat/completions";
-    throw new UnsupportedRequest("model", `${name} uses the ${model.protocol} protocol. Call it at ${route}`);
+    throw new UnsupportedRequest(
+      "model",
+      `${model.name} uses the ${model.protocol} protocol. Call it at ${route}`,
+    );
   }
   checkRequest(body, api, model.providerTools);
   const input = estimateRequest(api, body, model.maxInputTokens);
   const premiums = model.markup === undefined ? undefined : premiumsOf(body);
-  return { text, payer: { ...payer, premiums }, input, plan: planRequest(api, body, model) };
+  return { payer: { premiums, ...payer }, input, plan: planRequest(api, body, model) };
 }
 
 /** A function of its own, so that the closures of a long stream do not keep `text` in memory. */
@@ -218,10 +290,7 @@ function sender(
       : send(changes);
 }
 
-async function readRequest(request: PlainRequest): Promise<{ text: string; body: Fields; name: string }> {
-  if ((request.headers.get("content-encoding") ?? "identity") !== "identity")
-    throw new ApiProblem("unsupported_encoding", "Send the request body without compression.");
-  const text = await readBodyText(request, GATEWAY_BODY_BYTES_MAX);
+function parseRequest(text: string): { body: Fields; name: string } {
   const body = parseBody(text, REQUEST_LIMITS);
   if (!isObject(body)) throw invalidBody("The request body must be a JSON object.");
   if (Object.keys(body).length > FIELDS_MAX)
@@ -229,7 +298,7 @@ async function readRequest(request: PlainRequest): Promise<{ text: string; body:
   const name = body.model;
   if (typeof name !== "string" || name.length > METADATA_VALUE_LENGTH_MAX || !/^[!-~]+$/.test(name))
     throw new UnsupportedRequest("model", "must be the name of a model");
-  return { text, body, name };
+  return { body, name };
 }
 
 function unknownRoute(path: string): ApiProblem {

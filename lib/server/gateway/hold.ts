@@ -8,11 +8,15 @@ import { convexApi, type Sent } from "../backend/convex-functions.ts";
 import type { Caller, ConvexGateway } from "../backend/convex.ts";
 import type { ServerDeps } from "../deps.ts";
 import { billed, type BilledCall, meteringOf, type Payer } from "./billing.ts";
+import type { Confirmation } from "./confirmation.ts";
 import type { HoldWaits } from "./hold-waits.ts";
+import type { Assumed } from "./payers.ts";
 import type { ReadOnRules } from "./read-on.ts";
 
 export interface HoldContext {
   readonly holdWaits: HoldWaits;
+  /** Set if the payer is only remembered. */
+  readonly confirmation?: Confirmation;
   /** Whether the client has left or the server is stopping. */
   readonly isAbandoned: () => boolean;
   readonly waitUntil: (work: Promise<unknown>) => void;
@@ -55,7 +59,7 @@ function waiting(
   accountId: string,
   fullUnits: () => number,
   deps: ServerDeps,
-  { holdWaits, isAbandoned }: HoldContext,
+  { holdWaits, isAbandoned, confirmation }: HoldContext,
 ): ConvexGateway {
   const { convex } = deps;
   const admit = (args: Sent<typeof convexApi.gate.admit>, caller?: Caller): Promise<unknown> =>
@@ -63,8 +67,12 @@ function waiting(
       attempt(willRetry) {
         const wait = { belowUnits: fullUnits(), willRetry };
         // The API would repeat the whole wait after a write conflict.
-        const send = () =>
-          retryForCaller(() => convex.mutation(convexApi.gate.admit, { ...args, wait }, caller), deps);
+        const sendWith = (assumed?: Assumed) =>
+          retryForCaller(
+            () => convex.mutation(convexApi.gate.admit, { wait, assumed, ...args }, caller),
+            deps,
+          );
+        const send = () => confirmation?.attempt(sendWith) ?? sendWith();
         return admitWithRefresh(send, { action: (ref, sent) => convex.action(ref, sent, caller) }, deps);
       },
       isHeld: (answer) => answer.kind === "refused" && waitsForJobs(answer.refusal),

@@ -9,6 +9,7 @@ import { callerBackend, errorResponse } from "../api/router.ts";
 import { validate } from "../api/validate.ts";
 import type { ServerDeps } from "../deps.ts";
 import type { PlainRequest, PlainResponse } from "../http/messages.ts";
+import { Unconfirmed } from "./confirmation.ts";
 
 const ROUTES = new Map(jobRoutes.map((route) => [route.operationId, route]));
 /** The job routes read nothing from their request. */
@@ -40,6 +41,9 @@ export function jobClient(
       };
       answer = (await route.handle(context)) as PlainResponse;
     } catch (error) {
+      // As a response, because `send` would retry an exception.
+      if (error instanceof Unconfirmed)
+        return { status: 0, body: error, requestId: null, retryAfterMs: null };
       answer = errorResponse(error, deps, route);
     }
     const { status, text, headers } = answer;
@@ -63,7 +67,9 @@ export function jobClient(
     const route = must(ROUTES.get(operation), `${operation} is not a job route`);
     // Every request of a job carries a key, a step, its hold or its outcome, so it is safe to repeat.
     const rules = { retryForMs, isIdempotent: true, retryRateLimits: true, signal };
-    return unwrap(await send(() => handle(route, jobId, fields), rules), "The gate");
+    const response = await send(() => handle(route, jobId, fields), rules);
+    if (response.body instanceof Unconfirmed) throw response.body;
+    return unwrap(response, "The gate");
   };
   const defer = (work: Promise<unknown>): void => void work.catch(onError);
   return { start: (options) => startJob(call as Call, options, defer), defer };

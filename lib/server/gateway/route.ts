@@ -8,6 +8,7 @@ import { withBearerKey } from "./caller.ts";
 import { inClientFormat } from "./errors.ts";
 import { GATEWAY_BODY_BYTES_MAX, GATEWAY_PREFIX, type GatewayContext, handleGateway } from "./handler.ts";
 import { HoldWaits } from "./hold-waits.ts";
+import { Payers } from "./payers.ts";
 import { type GatewaySettings, gatewaySettingsOf } from "./settings.ts";
 
 /** As long as the official clients wait. */
@@ -18,6 +19,7 @@ const CHARGE_EVERY_MS = 5 * SECOND_MS;
 const READ_ON_MS = 30 * SECOND_MS;
 
 const holdWaits = new HoldWaits();
+const payers = new Payers();
 let settings: GatewaySettings | undefined;
 const processSettings = (): GatewaySettings => (settings ??= gatewaySettingsOf(process.env));
 
@@ -30,6 +32,7 @@ export function callContext(
   return {
     waitUntil,
     holdWaits,
+    payers,
     readOnMs: READ_ON_MS,
     outlive: (ended) => drain.startCall(new AbortController().signal, ended),
     isDraining: () => drain.isDraining,

@@ -90,15 +90,19 @@ export async function openGateway(options: Options = {}) {
   const admissions: unknown[] = [];
   const database = {
     isDown: false,
+    mutations: [] as string[],
+    afterMutation: async (): Promise<void> => undefined,
     beforeMutation: (_args: { wait?: { willRetry: boolean } }): void => undefined,
   };
   const convex: ConvexGateway = {
     ...product.convex,
     async mutation(...call) {
-      if (database.isDown) throw new BackendError("unreachable", "down");
+      database.mutations.push(getFunctionName(call[0]));
+      if (database.isDown) throw new BackendError("unreachable", "down", { isUnsent: true });
       database.beforeMutation(call[1]);
       const answer = await product.convex.mutation(...call);
       if (getFunctionName(call[0]) === "gate:admit") admissions.push(answer);
+      await database.afterMutation();
       return answer;
     },
   };
@@ -118,6 +122,7 @@ export async function openGateway(options: Options = {}) {
   };
   const drain = new Drain();
   const holdWaits = new HoldWaits(waitMs);
+  const keptOpen: number[] = [];
   const settlements: Promise<unknown>[] = [];
   const settings = gatewaySettingsOf({
     HOLDFAST_UPSTREAM_TEST_URL: upstreamUrl,
@@ -131,7 +136,11 @@ export async function openGateway(options: Options = {}) {
         settings,
         silenceMs,
         chargeEveryMs,
-        ...callContext(visit, drain, (work) => void settlements.push(work)),
+        ...callContext(
+          { ...visit, keepOpen: (ms) => (keptOpen.push(ms), visit.keepOpen!(ms)) },
+          drain,
+          (work) => void settlements.push(work),
+        ),
         holdWaits,
         readOnMs,
       }),
@@ -164,6 +173,7 @@ export async function openGateway(options: Options = {}) {
     database,
     admissions,
     disconnects,
+    keptOpen,
     logged,
     answered,
     drain,

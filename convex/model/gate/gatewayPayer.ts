@@ -1,0 +1,63 @@
+import { ConvexError, type Infer, v } from "convex/values";
+import { metadataValidator } from "../../../lib/gate/validators";
+import { modelValidator } from "../../../lib/gateway/model";
+import { authorizeNamed, namedKeyValidator, type Principal } from "../../lib/functions";
+import { findAllowedModel } from "../catalog/modelAccess";
+import { viewModel } from "../catalog/models";
+import { modelsOf } from "../terms/models";
+import type { AccountReader } from "../terms/reader";
+import { refuseCall } from "./callError";
+import type { UnitOfWork } from "./unitOfWork";
+
+/** Who pays for a gateway call, and at what prices. */
+
+export const payerValidator = v.object({
+  accountId: v.string(),
+  externalId: v.optional(v.string()),
+  keyMetadata: v.optional(metadataValidator),
+  model: v.union(modelValidator, v.null()),
+  /** The other fields as JSON. */
+  stamp: v.string(),
+});
+
+/** The key and model name of an earlier `gateway:resolve`, and the stamp of its result. */
+export const assumedValidator = v.object({ key: namedKeyValidator, name: v.string(), stamp: v.string() });
+type Assumed = Infer<typeof assumedValidator>;
+
+export async function readPayer(
+  reader: AccountReader,
+  { accountId, account, keyMetadata }: Principal,
+  name: string,
+): Promise<Infer<typeof payerValidator>> {
+  const row = await findAllowedModel(reader.ctx, await modelsOf(reader), name);
+  const payer = { accountId, externalId: account.externalId, keyMetadata, model: row && viewModel(row) };
+  return Object.assign(payer, { stamp: JSON.stringify(payer) });
+}
+
+/** The stamp that `gateway:resolve` would return now. Null if it would refuse, or name another account. */
+export function currentStamp(unit: UnitOfWork, { key, name }: Assumed): Promise<string | null> {
+  return unit.once(`payer ${key.keyHash} ${name} ${key.onBehalfOf ?? ""}`, async () => {
+    try {
+      const principal = await authorizeNamed(unit.ctx, key, "models:use");
+      return principal.accountId === unit.account._id ? (await readPayer(unit, principal, name)).stamp : null;
+    } catch (error) {
+      // The gateway asks `gateway:resolve` for the reason.
+      if (error instanceof ConvexError) return null;
+      throw error;
+    }
+  });
+}
+
+/** Refuses an admission whose hold was sized with a key, customer or model that has changed since. */
+export async function checkAssumed(
+  unit: UnitOfWork,
+  { isService, actor }: Principal,
+  jobKey: string,
+  assumed: Assumed,
+): Promise<void> {
+  if (!isService || actor !== "server") refuseCall("forbidden", "Only the gateway can send assumed");
+  if ((await currentStamp(unit, assumed)) === assumed.stamp) return;
+  // A retry after a lost response must get its job, or the hold would stay until its lease ends.
+  if ((await unit.jobs.byKey(jobKey, true)) === null)
+    refuseCall("invalid", "The key or the model has changed");
+}

@@ -1,0 +1,38 @@
+import { BackendError } from "../backend/convex.ts";
+import type { Assumed, Payers } from "./payers.ts";
+
+/** A call with a remembered payer failed and holds nothing. It starts again by resolving its payer. */
+export class Unconfirmed extends Error {
+  override readonly name = "Unconfirmed";
+}
+
+/** Has the attempts of one admission check a remembered payer, until the gate answers one of them. */
+export class Confirmation {
+  #isConfirmed = false;
+  /** An attempt got no response, so only a retry with the same job key can find its hold. */
+  #mayHold = false;
+
+  constructor(
+    private readonly assumed: Assumed,
+    private readonly payers: Payers,
+    private readonly onConfirmed: () => void,
+  ) {}
+
+  async attempt<Answer>(send: (assumed?: Assumed) => Promise<Answer>): Promise<Answer> {
+    if (this.#isConfirmed) return await send();
+    try {
+      const answer = await send(this.assumed);
+      this.#isConfirmed = true;
+      this.onConfirmed();
+      return answer;
+    } catch (error) {
+      if (!(error instanceof BackendError)) throw error;
+      if (error.fault === "unreachable" && !error.isUnsent) {
+        this.#mayHold = true;
+        this.payers.forgetAll();
+      }
+      const startsAgain = error.fault === "refused" || (error.fault !== "conflict" && !this.#mayHold);
+      throw startsAgain ? new Unconfirmed() : error;
+    }
+  }
+}

@@ -1,0 +1,76 @@
+import { LRUCache } from "lru-cache";
+import { retryForCaller } from "../backend/conflict-retry.ts";
+import { type Answered, convexApi, type Sent } from "../backend/convex-functions.ts";
+import { BackendError } from "../backend/convex.ts";
+import type { ServerDeps } from "../deps.ts";
+import type { Payer } from "./billing.ts";
+import { type GatewayCaller, unknownModel } from "./caller.ts";
+import type { GatewaySettings } from "./settings.ts";
+
+export type Assumed = NonNullable<Sent<typeof convexApi.gate.admit>["assumed"]>;
+
+/** Each takes about 1 KB. */
+const REMEMBERED_MAX = 10_000;
+
+const placeOf = ({ key }: GatewayCaller, name: string): string =>
+  `${key.keyHash} ${name} ${key.customer ?? ""}`;
+
+/**
+ * Finds who pays for a call. Remembering the last result saves one of a call's three transactions. That result only sizes
+ * the hold: the admission checks the key and the model again, so a revocation or a new price applies at once.
+ */
+export class Payers {
+  readonly #stamps = new LRUCache<string, string>({ max: REMEMBERED_MAX });
+
+  /** The payer of the last call with this key, customer and model. */
+  assume(caller: GatewayCaller, name: string): { payer: Payer; assumed: Assumed } | undefined {
+    const stamp = this.#stamps.get(placeOf(caller, name));
+    if (stamp === undefined) return undefined;
+    const key = { keyHash: caller.key.keyHash, onBehalfOf: caller.key.customer };
+    return { payer: payerOf(JSON.parse(stamp) as Resolved, caller, name), assumed: { key, name, stamp } };
+  }
+
+  /** Authenticates the caller and finds the model, in one transaction. Throws `BackendError` or `ApiProblem`. */
+  async resolve(
+    caller: GatewayCaller,
+    name: string,
+    { defaultPlan }: GatewaySettings,
+    deps: ServerDeps,
+  ): Promise<Payer> {
+    const { key } = caller;
+    const { resolve, enroll } = convexApi.gateway;
+    this.#stamps.delete(placeOf(caller, name));
+    const ask = () => retryForCaller(() => deps.convex.mutation(resolve, { name }, key), deps);
+    const resolved = await ask().catch(async (error: unknown) => {
+      const isUnknown = error instanceof BackendError && error.refusedCode === "not_found";
+      if (!isUnknown || defaultPlan === undefined || key.customer === undefined) throw error;
+      const customer = { externalId: key.customer, plan: defaultPlan };
+      await retryForCaller(
+        () => deps.convex.mutation(enroll, customer, { ...key, customer: undefined }),
+        deps,
+      );
+      return await ask();
+    });
+    const payer = payerOf(resolved, caller, name);
+    this.#stamps.set(placeOf(caller, name), resolved.stamp);
+    return payer;
+  }
+
+  /** In an outage, a call that starts with `resolve` fails at once. An admission that may have arrived must be retried. */
+  forgetAll(): void {
+    this.#stamps.clear();
+  }
+}
+
+type Resolved = Omit<Answered<typeof convexApi.gateway.resolve>, "stamp">;
+
+function payerOf(
+  { accountId, externalId, keyMetadata, model }: Resolved,
+  caller: GatewayCaller,
+  name: string,
+): Payer {
+  if (model === null) throw unknownModel(name);
+  // Caps count by these labels, so a caller can replace neither the model nor those of its key.
+  const metadata = Object.assign({}, caller.metadata, { model: name }, keyMetadata);
+  return { accountId, customer: externalId, model, metadata };
+}
