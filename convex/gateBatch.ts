@@ -1,7 +1,7 @@
 import { v } from "convex/values";
 
 import { accountMutation, serverMutation } from "./lib/functions";
-import * as batch from "./model/gate/batch";
+import * as batch from "./model/usage/batch";
 import { transaction } from "./model/gate/calls";
 
 export const runForAccount = serverMutation({

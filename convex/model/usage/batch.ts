@@ -3,13 +3,13 @@ import { GATE_BATCH_MAX } from "../../../lib/gate/batch";
 import { EVENTS_MAX } from "../../../lib/usage/event";
 import type { MutationCtx } from "../../_generated/server";
 import { authorizeNamed, namedCallerValidator, type Principal, refuse } from "../../lib/functions";
-import { findEvent, recordArgs, recordReturns } from "../usage/events";
-import { mayExceedRate, recordEventsWithinRate } from "../usage/overLimit";
-import { asCallError, CallError } from "./callError";
-import * as calls from "./calls";
-import { currentStamp } from "./gatewayPayer";
-import * as results from "./results";
-import { inUnitOfWork, type UnitOfWork } from "./unitOfWork";
+import { findEvent, recordArgs, recordReturns } from "./events";
+import { mayExceedRate, recordEventsWithinRate } from "./overLimit";
+import { asCallError, CallError } from "../gate/callError";
+import * as calls from "../gate/calls";
+import { currentStamp } from "../gate/gatewayPayer";
+import * as results from "../gate/results";
+import { inUnitOfWork, type UnitOfWork } from "../gate/unitOfWork";
 
 /** Several writes of one account in one transaction. Each has the result that it would have had alone. */
 
