@@ -17,7 +17,10 @@ async function open(env = {}) {
     ...product,
     acme,
     async newKey(this: void, fields = {}) {
-      const created = await product.service("POST /customers/acme/keys", fields);
+      const created = await product.service("POST /customers/acme/keys", {
+        scopes: ["jobs:write"],
+        ...fields,
+      });
       const send = product.client(created.secret);
       await introduce(send);
       return Object.assign(send, { id: created.apiKey.id });
