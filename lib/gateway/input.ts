@@ -5,6 +5,7 @@ import {
   estimateInput,
   type InputEstimate,
   type PromptDocument,
+  RECORDING_URL,
 } from "../sdk/metering/estimate.ts";
 import { isObject, objectOf, objectsOf, textOf } from "./fields.ts";
 import type { Api } from "./request.ts";
@@ -28,7 +29,12 @@ const NOT_STRUCTURED = new Set([
   "encrypted_content",
 ]);
 
-export function estimateRequest(api: Api, body: Fields, maxInputTokens?: number): InputEstimate {
+export interface RequestEstimate extends InputEstimate {
+  /** A file is audio or video, whatever the type of its part. */
+  readonly hasRecording: boolean;
+}
+
+export function estimateRequest(api: Api, body: Fields, maxInputTokens?: number): RequestEstimate {
   const content = {
     prose: "",
     structured: "",
@@ -39,6 +45,7 @@ export function estimateRequest(api: Api, body: Fields, maxInputTokens?: number)
   };
   const tools = objectsOf(body.tools);
   let tokenIds = 0;
+  let hasRecording = false;
   const add = (part: unknown): void => {
     if (typeof part === "string") content.prose += `${part}\n`;
     else if (typeof part === "number") tokenIds++;
@@ -56,6 +63,7 @@ export function estimateRequest(api: Api, body: Fields, maxInputTokens?: number)
     add([text, inner, output, source?.data, source?.content]);
     for (const file of files) {
       content.files++;
+      hasRecording ||= RECORDING_URL.test(file.data);
       const document = documentOf(file.mediaType, file.data);
       if (document !== null) content.documents.push(document);
     }
@@ -77,7 +85,13 @@ export function estimateRequest(api: Api, body: Fields, maxInputTokens?: number)
   const { low, likely, high, ceiling } = estimateInput(content, maxInputTokens);
   const exact = api === "embeddings" ? tokenIds : 0;
   const held = exact + otherFieldTokens(body);
-  return { low, likely: likely + exact, high: high + held, ...(ceiling && { ceiling: ceiling + held }) };
+  return {
+    low,
+    likely: likely + exact,
+    high: high + held,
+    hasRecording,
+    ...(ceiling && { ceiling: ceiling + held }),
+  };
 }
 
 /** Servers turn these into tools, or explain them in a similar prompt. */

@@ -1,8 +1,7 @@
 import type { Fields } from "../sdk/metering/cap-fields.ts";
-import { RECORDING_URL } from "../sdk/metering/estimate.ts";
 import type { TokenCounts } from "../sdk/metering/usage.ts";
 import { isObject, textOf } from "./fields.ts";
-import { filesOf } from "./input.ts";
+import type { RequestEstimate } from "./input.ts";
 
 /** The higher prices that a request can select. Holding them for every call would refuse calls that are affordable. */
 export interface Premiums {
@@ -11,8 +10,8 @@ export interface Premiums {
   audioOutput?: true;
 }
 
-export function premiumsOf(body: Fields): Premiums {
-  const premiums: Premiums = {};
+export function premiumsOf(body: Fields, { hasRecording }: RequestEstimate): Premiums {
+  const premiums: Premiums = hasRecording ? { audioInput: true } : {};
   if (isObject(body.audio) || (Array.isArray(body.modalities) && body.modalities.includes("audio")))
     premiums.audioOutput = true;
   const visit = (value: unknown): void => {
@@ -20,9 +19,8 @@ export function premiumsOf(body: Fields): Premiums {
     if (!isObject(value)) return;
     const { ttl, type, role, audio } = value;
     if (ttl === "1h") premiums.oneHourCache = true;
-    const hasRecording = filesOf(value).some(({ data }) => RECORDING_URL.test(data));
     // An assistant's message can refer to the audio of an earlier answer, and a video has a sound track.
-    if (/audio|video/.test(textOf(type)) || (role && audio) || hasRecording) premiums.audioInput = true;
+    if (/audio|video/.test(textOf(type)) || (role && audio)) premiums.audioInput = true;
     Object.values(value).forEach(visit);
   };
   visit(body);

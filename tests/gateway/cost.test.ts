@@ -1,6 +1,7 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { priceSteps } from "../../lib/doctor/prices.ts";
 import { type Cost, costOf, markedUpUnits } from "../../lib/gateway/cost.ts";
+import { estimateRequest } from "../../lib/gateway/input.ts";
 import type { Model } from "../../lib/gateway/model.ts";
 import { premiumsOf } from "../../lib/gateway/premiums.ts";
 import { catalogCost } from "../../lib/server/gateway/price-catalog.ts";
@@ -78,7 +79,7 @@ test.each([
   [saying({ type: "image_url", image_url: "data:audio/wav;base64,AA" }), { audioInput: true }],
   [{ modalities: ["text", "audio"], audio: { voice: "a" } }, { audioOutput: true }],
 ])("%j can select %j", (body, premiums) => {
-  expect(premiumsOf(body)).toEqual(premiums);
+  expect(premiumsOf(body, estimateRequest("chat", body))).toEqual(premiums);
 });
 
 const refused = (reason: RegExp) => ({ reason: expect.stringMatching(reason) });

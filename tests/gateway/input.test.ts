@@ -74,7 +74,7 @@ test.each<[string, part: object, tokens: number | "link"]>([
 ])("the hold of %s", (_name, part, tokens) => {
   const held = tokens === "link" ? { high: 1_064, ceiling: 200_000 } : { high: 1_064 + tokens };
   for (const content of [[part], [{ type: "tool_result", content: [part] }]])
-    expect(estimate(content)).toEqual({ low: 0, likely: 1_004, ...held });
+    expect(estimate(content)).toEqual({ hasRecording: expect.any(Boolean), low: 0, likely: 1_004, ...held });
 });
 
 test("maxInputTokens bounds all documents together, but not the text", () => {

@@ -262,7 +262,7 @@ function planCall(api: Api, body: Fields, payer: Payer): PreparedCall {
   }
   checkRequest(body, api, model.providerTools);
   const input = estimateRequest(api, body, model.maxInputTokens);
-  const premiums = model.markup === undefined ? undefined : premiumsOf(body);
+  const premiums = model.markup === undefined ? undefined : premiumsOf(body, input);
   return { payer: { premiums, ...payer }, input, plan: planRequest(api, body, model) };
 }
 
