@@ -127,7 +127,6 @@ import type * as model_dashboard_revenue from "../model/dashboard/revenue.js";
 import type * as model_dashboard_statementRollups from "../model/dashboard/statementRollups.js";
 import type * as model_gate_admission from "../model/gate/admission.js";
 import type * as model_gate_balanceCheck from "../model/gate/balanceCheck.js";
-import type * as model_gate_batch from "../model/gate/batch.js";
 import type * as model_gate_budgetAudit from "../model/gate/budgetAudit.js";
 import type * as model_gate_budgetCheck from "../model/gate/budgetCheck.js";
 import type * as model_gate_callError from "../model/gate/callError.js";
@@ -302,6 +301,7 @@ import type * as model_terms_providerPrices from "../model/terms/providerPrices.
 import type * as model_terms_rate from "../model/terms/rate.js";
 import type * as model_terms_reader from "../model/terms/reader.js";
 import type * as model_terms_terms from "../model/terms/terms.js";
+import type * as model_usage_batch from "../model/usage/batch.js";
 import type * as model_usage_clickUsage from "../model/usage/clickUsage.js";
 import type * as model_usage_events from "../model/usage/events.js";
 import type * as model_usage_exhaustion from "../model/usage/exhaustion.js";
@@ -480,7 +480,6 @@ declare const fullApi: ApiFromModules<{
   "model/dashboard/statementRollups": typeof model_dashboard_statementRollups;
   "model/gate/admission": typeof model_gate_admission;
   "model/gate/balanceCheck": typeof model_gate_balanceCheck;
-  "model/gate/batch": typeof model_gate_batch;
   "model/gate/budgetAudit": typeof model_gate_budgetAudit;
   "model/gate/budgetCheck": typeof model_gate_budgetCheck;
   "model/gate/callError": typeof model_gate_callError;
@@ -655,6 +654,7 @@ declare const fullApi: ApiFromModules<{
   "model/terms/rate": typeof model_terms_rate;
   "model/terms/reader": typeof model_terms_reader;
   "model/terms/terms": typeof model_terms_terms;
+  "model/usage/batch": typeof model_usage_batch;
   "model/usage/clickUsage": typeof model_usage_clickUsage;
   "model/usage/events": typeof model_usage_events;
   "model/usage/exhaustion": typeof model_usage_exhaustion;

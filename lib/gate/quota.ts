@@ -110,7 +110,8 @@ export function decideQuota(quota: Quota, request: QuotaRequest, nextCycleStartM
   const portions = allocate(quota, request.units);
   const freeUnits = sumUnits(portions);
   const neededUnits = unitsAlone(quota, request, freeUnits);
-  if (freeUnits >= smallestGrant(request, neededUnits)) return { kind: "granted", portions };
+  if (freeUnits >= smallestGrant(request, neededUnits))
+    return { kind: "granted", portions: takeInOrder(portions, usefulPart(request, freeUnits)) };
   if (request.allowEmptyHold) return { kind: "granted", portions: [] };
 
   const released = withoutOtherHolds(quota, request.ownSlices ?? []);
@@ -140,11 +141,20 @@ function smallestGrant({ units, acceptUnits }: QuotaRequest, aloneUnits: number)
   return aloneUnits - Math.min(aloneUnits / 10, (aloneUnits - (acceptUnits ?? units)) / 2);
 }
 
+function usefulPart({ units, acceptUnits, wait }: QuotaRequest, freeUnits: number): number {
+  if (wait?.usefulUnits === undefined || freeUnits >= wait.belowUnits) return freeUnits;
+  const fits = (each: number): boolean =>
+    Number.isInteger(each) && each >= (acceptUnits ?? units) && each <= freeUnits;
+  return wait.usefulUnits.findLast(fits) ?? freeUnits;
+}
+
 /** What a caller that can wait would hold if no other job ran. For any other caller, the least that it accepts. */
-function unitsAlone(quota: Quota, { units, acceptUnits, wait }: QuotaRequest, freeUnits: number): number {
+function unitsAlone(quota: Quota, request: QuotaRequest, freeUnits: number): number {
+  const { units, acceptUnits, wait } = request;
   const acceptedUnits = acceptUnits ?? units;
   if (wait === undefined || freeUnits >= wait.belowUnits) return acceptedUnits;
-  return Math.max(acceptedUnits, Math.min(wait.belowUnits, available(withoutOtherHolds(quota, []))));
+  const aloneUnits = usefulPart(request, available(withoutOtherHolds(quota, [])));
+  return Math.max(acceptedUnits, Math.min(wait.belowUnits, aloneUnits));
 }
 
 export function viewCap({ cap, value, units, usedUnits, heldUnits }: CapWindow): CapView {

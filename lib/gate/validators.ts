@@ -55,6 +55,8 @@ export const waitArgs = {
     v.object({
       /** The hold is over a tenth smaller than this only if the account could not afford it with no other job running. */
       belowUnits: v.number(),
+      /** Ascending. A hold below `belowUnits` is rounded down to one of these, because the caller cannot use the rest. */
+      usefulUnits: v.optional(v.array(v.number())),
       /** The caller will ask again if running jobs hold the quota, so that refusal is not stored. */
       willRetry: v.boolean(),
     }),

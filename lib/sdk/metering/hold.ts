@@ -35,7 +35,7 @@ export interface ModelRequest {
 }
 
 /** Converts an output cap to the units that a call must hold for it. */
-export function holdSizer(
+function holdSizer(
   { cost, holdCost = cost }: Pick<MeteringOptions, "cost" | "holdCost">,
   { modelId, input, output }: ModelRequest,
 ): (outputTokens: number, inputTokens?: number, searches?: number) => number {
@@ -46,6 +46,23 @@ export function holdSizer(
     const withFees: Price = webSearches === 0 ? price : (counts) => price({ ...counts, webSearches });
     return Math.max(...possiblePrices(withFees, inputTokens, outputTokens * choices));
   };
+}
+
+export interface HoldSizes {
+  readonly belowUnits: number;
+  readonly usefulUnits?: number[];
+}
+
+/** The full hold, and the hold for each number of searches. A linked document of unknown size can use any amount. */
+export function holdSizes(options: MeteringOptions, request: ModelRequest): HoldSizes {
+  const { input, output } = request;
+  const holdFor = holdSizer(options, request);
+  const belowUnits = holdFor(output.wantedTokens);
+  if (output.tools === undefined || input.ceiling !== undefined) return { belowUnits };
+  const usefulUnits = Array.from({ length: output.tools.wantedSearches }, (_, index) =>
+    holdFor(output.wantedTokens, input.high, index + 1),
+  );
+  return { belowUnits, usefulUnits };
 }
 
 /** Holds the estimated input plus the wanted output, or as much of the output as the remaining quota allows. */

@@ -1,6 +1,6 @@
 import { getFunctionName } from "convex/server";
 import { waitsForJobs } from "../../gate/running-jobs.ts";
-import { holdModelCall, holdSizer, type ModelRequest } from "../../sdk/metering/hold.ts";
+import { holdModelCall, type HoldSizes, holdSizes, type ModelRequest } from "../../sdk/metering/hold.ts";
 import { pricing } from "../../sdk/metering/pricing.ts";
 import { admitWithRefresh } from "../backend/admission.ts";
 import { retryForCaller } from "../backend/conflict-retry.ts";
@@ -30,8 +30,8 @@ export async function holdCall(
   context: HoldContext,
 ): Promise<{ call: BilledCall } & Pick<ReadOnRules, "isCheap" | "onAbandoned">> {
   const request = { input, output, modelId: payer.model.name };
-  const fullUnits = (): number => holdSizer(metering, request)(output.wantedTokens);
-  const metering = meteringOf(payer, { ...deps, convex: waiting(payer.accountId, fullUnits, deps, context) });
+  const sizes = (): HoldSizes => holdSizes(metering, request);
+  const metering = meteringOf(payer, { ...deps, convex: waiting(payer.accountId, sizes, deps, context) });
   const call = billed(await holdModelCall(metering, request), payer.accountId, deps, context.waitUntil);
 
   const price = pricing(metering.cost, request.modelId);
@@ -57,7 +57,7 @@ export async function holdCall(
 /** Makes the admission wait for other jobs to end. This is below the API, which therefore sees and counts one request. */
 function waiting(
   accountId: string,
-  fullUnits: () => number,
+  sizes: () => HoldSizes,
   deps: ServerDeps,
   { holdWaits, isAbandoned, confirmation }: HoldContext,
 ): ConvexGateway {
@@ -65,7 +65,7 @@ function waiting(
   const admit = (args: Sent<typeof convexApi.gate.admit>, caller?: Caller): Promise<unknown> =>
     holdWaits.admit(accountId, {
       attempt(willRetry) {
-        const wait = { belowUnits: fullUnits(), willRetry };
+        const wait = { willRetry, ...sizes() };
         // The API would repeat the whole wait after a write conflict.
         const sendWith = (assumed?: Assumed) =>
           retryForCaller(

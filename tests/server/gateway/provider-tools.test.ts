@@ -187,3 +187,14 @@ test("a markup needs the search fee, which the catalog has", async () => {
   expect(model).toMatchObject({ weights: { webSearch: "20000" }, catalogRow: "openai/gpt-5" });
   expect((await putModel("gpt-5", model)).model).toEqual(model);
 });
+
+test("a lowered search count leaves the rest of the balance to other calls", async () => {
+  const { post, upstream, acme } = await open(held(3) - 1);
+  upstream.script = stream([{ type: "response.created" }], "hang");
+  const searching = await post(...responses());
+  expect(await acme("GET /usage")).toMatchObject({ heldUnits: held(2) });
+  upstream.script = json({ usage });
+  expect((await post(...responses({ tools: [] }))).status).toBe(200);
+  upstream.requests[0]!.response.end();
+  await searching.text();
+});
