@@ -103,9 +103,14 @@ export async function loneLatencyMs(callers: readonly Send[]): Promise<number> {
 }
 
 /** Jobs arrive on a schedule and are timed from it, so a stall counts against every job that it delays. */
-export async function p99LatencyMs(callers: readonly Send[], jobsPerSecond: number): Promise<number> {
-  const startMs = performance.now();
-  const times = Array.from({ length: (jobsPerSecond * ROUND_MS) / 1000 }, async (_, index) => {
+export async function p99LatencyMs(
+  callers: readonly Send[],
+  jobsPerSecond: number,
+  durationMs = ROUND_MS,
+): Promise<number> {
+  // Setting thousands of timers must not count against the first jobs.
+  const startMs = performance.now() + durationMs / 100;
+  const times = Array.from({ length: (jobsPerSecond * durationMs) / 1000 }, async (_, index) => {
     const dueMs = startMs + (index * 1000) / jobsPerSecond;
     await sleep(Math.max(0, dueMs - performance.now()));
     return (await lifeCycle(callers)) - dueMs;

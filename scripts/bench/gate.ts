@@ -12,6 +12,7 @@ import { withServers } from "../stack/servers.ts";
 import { RESULT_OPTIONS } from "../support/results.ts";
 import { openEngine, withTempFolder } from "../support/temp/engine.ts";
 import { startTempStack } from "../support/temp/stack.ts";
+import { AGAINST_OPTION, otherCheckout } from "./against.ts";
 import { engineAccounts } from "./gate-calls.ts";
 import {
   createCallers,
@@ -27,6 +28,7 @@ import { AT_A_TIME, inRounds } from "./measure.ts";
 import { withPostgres } from "./postgres.ts";
 import { followMany } from "./raw-http.ts";
 import { reportBench, ROUNDS_OPTION } from "./results.ts";
+import { StealLog } from "./steal.ts";
 
 const OPTIONS = {
   rounds: { ...ROUNDS_OPTION, default: 3 },
@@ -37,6 +39,16 @@ const OPTIONS = {
     default: 200,
     help: "arrival rate for the p99 latency",
   },
+  "sustained-seconds": {
+    type: "integer",
+    minimum: 0,
+    maximum: 1_800,
+    default: 150,
+    help: "length of the sustained run; 0 skips it",
+  },
+  "sustained-rounds": { ...ROUNDS_OPTION, default: 1, help: "number of sustained runs per server" },
+  "only-sustained": { type: "boolean", help: "skip the three-second rounds" },
+  against: AGAINST_OPTION,
   url: { type: "url", help: "benchmark a running server instead of starting one" },
   "data-dir": {
     type: "string",
@@ -55,7 +67,13 @@ const OPTIONS = {
 type Options = Parsed<typeof OPTIONS>;
 type Callers = Awaited<ReturnType<typeof createCallers>>;
 
+/** Starts a server, runs `work` against it and stops it. */
+type Contender = <T>(work: (callers: Callers, url: string) => Promise<T>) => Promise<T>;
+
 const ACCOUNTS = 200;
+const SUSTAINED_JOBS_PER_SECOND = 100;
+
+const steal = new StealLog();
 
 const USAGE = "npm run bench:gate -- [options]: compares the gate with one on PostgreSQL";
 
@@ -63,11 +81,18 @@ await runCommand("bench:gate", USAGE, OPTIONS, async (options) => {
   const replicaUrl = options["replica-url"];
   if (replicaUrl !== undefined && (options["skip-http"] || options.url !== undefined))
     throw usageError("--replica-url cannot be combined with --skip-http or --url");
+  if (
+    (options.against !== undefined || options["only-sustained"]) &&
+    (options["skip-http"] || replicaUrl !== undefined)
+  )
+    throw usageError("--against and --only-sustained cannot be combined with --skip-http or --replica-url");
+  if (options["only-sustained"] && options["sustained-seconds"] === 0)
+    throw usageError("--only-sustained needs --sustained-seconds above 0");
   const figures = await withTempFolder((folder) => {
     if (replicaUrl !== undefined) return benchReplication(folder, replicaUrl, options);
-    return options["skip-http"] ? benchEngine(folder, options) : benchHttp(folder, options);
+    return options["skip-http"] ? benchEngine(folder, options) : benchHttp(options);
   });
-  reportBench("gate", figures, options);
+  reportBench("gate", { ...figures, ...steal.figures() }, options);
   return 0;
 });
 
@@ -75,7 +100,7 @@ async function benchEngine(folder: string, { rounds }: Options): Promise<object>
   const engine = await openEngine(join(folder, "gate.sqlite"));
   try {
     const account = await engineAccounts(engine)("bench");
-    return await inRounds(rounds, {
+    return await inWatchedRounds("engine", rounds, {
       "life cycles/s in process, three charges each": () =>
         throughput(AT_A_TIME, () => account.lifeCycle(nextKey())),
     });
@@ -84,25 +109,42 @@ async function benchEngine(folder: string, { rounds }: Options): Promise<object>
   }
 }
 
-async function benchHttp(folder: string, options: Options): Promise<object> {
-  const stack = options.url === undefined ? await startTempStack(folder) : null;
-  try {
-    const url = stack?.url ?? options.url!;
-    const key =
-      stack?.operatorKey ??
-      readOperatorKey({ operatorKey: options["operator-key"], dataDir: options["data-dir"] });
-    const callers = await createCallers(url, key, ACCOUNTS);
-    const jobs = await withBaseline((accounts) => {
-      const baseline = accounts && { postgres: { accounts, customers: accounts } };
-      return compareJobs({ holdfast: callers, ...baseline }, options);
-    });
+function benchHttp(options: Options): Promise<object> {
+  const { url, rounds } = options;
+  const other = otherCheckout(options.against);
+  const holdfast = url === undefined ? fromCheckout() : alreadyRunning(url, options);
+  const against = other === null ? null : fromCheckout(other);
+  return withBaseline(async (accounts) => {
+    const postgres = accounts && { accounts, customers: accounts };
+    const short = (more: Record<string, Callers>): Promise<object> =>
+      holdfast(async (callers, holdfastUrl) => ({
+        ...(await compareJobs({ holdfast: callers, ...(postgres && { postgres }), ...more }, options)),
+        "recorded/s, one account": await compareRecording(holdfastUrl, callers.customers[0]!, rounds),
+      }));
+    const contenders: Record<string, Contender> = { holdfast };
+    if (postgres) contenders.postgres = (work) => work(postgres, "");
+    if (against) contenders.against = against;
     return {
-      ...jobs,
-      "recorded/s, one account": await compareRecording(url, callers.customers[0]!, options.rounds),
+      ...(!options["only-sustained"] &&
+        (await (against?.((callers) => short({ against: callers })) ?? short({})))),
+      ...(options["sustained-seconds"] > 0 && (await compareSustained(contenders, options))),
     };
-  } finally {
-    await stack?.stop();
-  }
+  });
+}
+
+function fromCheckout(checkout?: string): Contender {
+  return (work) =>
+    withTempFolder((folder) =>
+      withServers(async (started) => {
+        const { url, operatorKey } = await started(startTempStack(folder, { checkout }));
+        return await work(await createCallers(url, operatorKey, ACCOUNTS), url);
+      }),
+    );
+}
+
+function alreadyRunning(url: string, options: Options): Contender {
+  const key = readOperatorKey({ operatorKey: options["operator-key"], dataDir: options["data-dir"] });
+  return async (work) => await work(await createCallers(url, key, ACCOUNTS), url);
 }
 
 function benchReplication(folder: string, replicaUrl: string, options: Options): Promise<object> {
@@ -131,39 +173,78 @@ function withBaseline(work: (baseline: Send[] | null) => Promise<object>): Promi
   });
 }
 
-/** The ratio is that of the first side to the second. */
+function mapValues<From, To>(
+  record: Record<string, From>,
+  map: (value: From, name: string) => To,
+): Record<string, To> {
+  return Object.fromEntries(Object.entries(record).map(([name, value]) => [name, map(value, name)]));
+}
+
+function inWatchedRounds(
+  title: string,
+  rounds: number,
+  measures: Record<string, () => Promise<number>>,
+): Promise<Record<string, number>> {
+  return inRounds(
+    rounds,
+    mapValues(measures, (measure, name) => () => steal.round(`${title} · ${name}`, measure)),
+  );
+}
+
+/** Adds the ratios of the first side to its baseline and to the other checkout. */
+function withRatios(medians: Record<string, number>): object {
+  const { against, ...sides } = medians;
+  const [first = 0, baseline] = Object.values(sides);
+  return {
+    ...medians,
+    ...(baseline !== undefined && { ratio: rounded(first / baseline, 2) }),
+    ...(against !== undefined && { "ratio to against": rounded(first / against, 2) }),
+  };
+}
+
 async function compareJobs(
   sides: Record<string, Callers>,
   { rounds, "jobs-per-second": arrivals }: Options,
 ): Promise<object> {
-  const compare = async (measure: (callers: Callers) => Promise<number>): Promise<object> => {
-    const measures = Object.fromEntries(
-      Object.entries(sides).map(([name, side]) => [name, () => measure(side)]),
-    );
+  const rate = (callers: Send[]): Promise<number> => throughput(AT_A_TIME, () => lifeCycle(callers));
+  const comparisons: Record<string, (callers: Callers) => Promise<number>> = {
+    "life cycles/s, one account": ({ accounts }) => rate(accounts.slice(0, 1)),
+    [`life cycles/s, ${ACCOUNTS} accounts`]: ({ accounts }) => rate(accounts),
+    [`life cycles/s, one service key, ${ACCOUNTS} customers`]: ({ customers }) => rate(customers),
+    "lone admission, median ms": ({ customers }) => loneLatencyMs(customers),
+    [`admission at ${arrivals} jobs/s, p99 ms`]: ({ customers }) => p99LatencyMs(customers, arrivals),
+  };
+  const figures: Record<string, object> = {};
+  for (const [title, measure] of Object.entries(comparisons)) {
+    const measures = mapValues(sides, (side) => () => measure(side));
     // The first round of each side warms it up.
     await inRounds(1, measures);
-    const medians = await inRounds(rounds, measures);
-    const [first = 0, second] = Object.values(medians);
-    return second === undefined ? medians : { ...medians, ratio: rounded(first / second, 2) };
-  };
-  const rate = (callers: Send[]): Promise<number> => throughput(AT_A_TIME, () => lifeCycle(callers));
-  return {
-    "life cycles/s, one account": await compare(({ accounts }) => rate(accounts.slice(0, 1))),
-    [`life cycles/s, ${ACCOUNTS} accounts`]: await compare(({ accounts }) => rate(accounts)),
-    [`life cycles/s, one service key, ${ACCOUNTS} customers`]: await compare(({ customers }) =>
-      rate(customers),
-    ),
-    "lone admission, median ms": await compare(({ customers }) => loneLatencyMs(customers)),
-    [`admission at ${arrivals} jobs/s, p99 ms`]: await compare(({ customers }) =>
-      p99LatencyMs(customers, arrivals),
-    ),
-  };
+    figures[title] = withRatios(await inWatchedRounds(title, rounds, measures));
+  }
+  return figures;
+}
+
+/** Each turn starts its own server, whose workers would otherwise still be catching up during the next contender's turn. */
+async function compareSustained(contenders: Record<string, Contender>, options: Options): Promise<object> {
+  const seconds = options["sustained-seconds"];
+  const title = `admission at ${SUSTAINED_JOBS_PER_SECOND} jobs/s for ${seconds} s, p99 ms`;
+  const measures = mapValues(
+    contenders,
+    (contender, name) => () =>
+      contender(async ({ customers }) => {
+        await throughput(AT_A_TIME, () => lifeCycle(customers));
+        return await steal.round(`${title} · ${name}`, () =>
+          p99LatencyMs(customers, SUSTAINED_JOBS_PER_SECOND, seconds * 1000),
+        );
+      }),
+  );
+  return { [title]: withRatios(await inRounds(options["sustained-rounds"], measures)) };
 }
 
 /** Both are timed until they are in the ledger. */
 function compareRecording(url: string, send: Send, rounds: number): Promise<object> {
   const [batch, clicks] = [100, 20_000];
-  return inRounds(rounds, {
+  return inWatchedRounds("recorded/s", rounds, {
     [`usage events in batches of ${batch}`]: async () =>
       batch *
       (await throughput(4, async () => {

@@ -1,6 +1,6 @@
 // `npm run bench:gateway`: the gateway beside a bare Node relay and, if installed, Portkey's gateway. Neither of those
 // meters anything. All relay to one model server that answers at once, and take turns within a round.
-import { execFileSync, spawn } from "node:child_process";
+import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { connect, type Socket } from "node:net";
@@ -10,15 +10,17 @@ import { inParallel } from "../load/jobs.mjs";
 import { freePort } from "../stack/ports.ts";
 import { type Started, withServers } from "../stack/servers.ts";
 import { createApiClient, mustCall } from "../support/api-client.mjs";
-import { CliError, runCommand } from "../support/cli.mjs";
+import { CliError, type Parsed, runCommand } from "../support/cli.mjs";
 import { RESULT_OPTIONS } from "../support/results.ts";
 import { ROOT } from "../support/root.ts";
 import { median, rounded } from "../support/statistics.mjs";
 import { withTempFolder } from "../support/temp/engine.ts";
 import { startTempStack, type TempStack } from "../support/temp/stack.ts";
-import { memoryMb } from "./peak-memory.ts";
+import { AGAINST_OPTION, otherCheckout } from "./against.ts";
+import { memoryMb, processTree } from "./peak-memory.ts";
 import { postText, sendMany } from "./raw-http.ts";
 import { reportBench, ROUNDS_OPTION } from "./results.ts";
+import { StealLog } from "./steal.ts";
 
 const OPTIONS = {
   rounds: { ...ROUNDS_OPTION, default: 5 },
@@ -30,6 +32,7 @@ const OPTIONS = {
     help: "calls per round and server",
   },
   portkey: { type: "string", help: "folder in which @portkey-ai/gateway is installed" },
+  against: AGAINST_OPTION,
   ...RESULT_OPTIONS,
 } as const;
 
@@ -60,12 +63,9 @@ await runCommand("bench:gateway", USAGE, OPTIONS, async (options) => {
   return 0;
 });
 
-async function bench(
-  folder: string,
-  options: { rounds: number; calls: number; portkey?: string },
-  started: Started,
-) {
+async function bench(folder: string, options: Parsed<typeof OPTIONS>, started: Started) {
   const { rounds, calls, portkey } = options;
+  const other = otherCheckout(options.against);
   const portkeyFile = join(
     resolve(portkey ?? ROOT),
     "node_modules/@portkey-ai/gateway/build/start-server.js",
@@ -73,13 +73,17 @@ async function bench(
   if (portkey !== undefined && !existsSync(portkeyFile)) throw new CliError(`${portkeyFile} does not exist`);
   const model = await started(startServer("model"));
   const modelUrl = `http://127.0.0.1:${model.port}`;
-  const stack = await started(startTempStack(folder, { more: ["--api-only"] }));
-  const { keys, usedUnits } = await setUp(stack, modelUrl);
-  const holdfast = targetAt(stack.ports.port, "/api/gateway", keys);
+  const open = async (name: string, checkout: string) => {
+    const stack = await started(startTempStack(join(folder, name), { more: ["--api-only"], checkout }));
+    const customers = await setUp(stack, modelUrl);
+    return { name, stack, ...customers, target: targetAt(stack.ports.port, "/api/gateway", customers.keys) };
+  };
+  const metered = [await open("Holdfast", ROOT), ...(other === null ? [] : [await open("against", other)])];
+  const { keys } = metered[0]!;
   const targets = new Map([
     ["direct", targetAt(model.port, "", keys)],
     ["bare relay", targetAt((await started(startServer("relay", modelUrl))).port, "", keys)],
-    ["Holdfast", holdfast],
+    ...metered.map(({ name, target }) => [name, target] as const),
   ]);
   if (existsSync(portkeyFile)) {
     const headers = `x-portkey-provider: openai\r\nx-portkey-custom-host: ${modelUrl}/v1\r\n`;
@@ -89,21 +93,35 @@ async function bench(
     );
   }
 
+  const steal = new StealLog();
   const samples = new Map<string, number[]>();
   const add = (name: string, value: number) => samples.set(name, [...(samples.get(name) ?? []), value]);
   for (const target of targets.values()) await send(target, calls, CLIENTS);
   for (let round = 0; round < rounds; round++) {
     for (const [name, target] of targets) {
-      add(`${name} rate`, calls / (await send(target, calls, CLIENTS)).seconds);
-      add(`${name} latency`, median((await send(target, SINGLE_CALLS, 1)).answerMs));
-      // Portkey's streams fail on Node 20.
-      if (name !== "Portkey") add(`${name} first`, await firstTokenMs(target));
+      await steal.round(name, async () => {
+        add(`${name} rate`, calls / (await send(target, calls, CLIENTS)).seconds);
+        const pid = metered.find((each) => each.name === name)?.stack.pid;
+        if (pid)
+          add(
+            `${name} memory`,
+            processTree(pid).reduce((sum, { residentMb }) => sum + residentMb, 0),
+          );
+        add(`${name} latency`, median((await send(target, SINGLE_CALLS, 1)).answerMs));
+        // Portkey's streams fail on Node 20.
+        if (name !== "Portkey") add(`${name} first`, await firstTokenMs(target));
+      });
     }
   }
   const meteredCalls = calls + rounds * (calls + 2 * SINGLE_CALLS);
-  const billed = await usedUnits();
-  if (billed !== meteredCalls * TOKENS_PER_CALL)
-    throw new CliError(`${meteredCalls} calls of ${TOKENS_PER_CALL} tokens were billed as ${billed}`);
+  for (const { name, stack, target, usedUnits } of metered) {
+    const billed = await usedUnits();
+    if (billed !== meteredCalls * TOKENS_PER_CALL)
+      throw new CliError(
+        `${name}: ${meteredCalls} calls of ${TOKENS_PER_CALL} tokens were billed as ${billed}`,
+      );
+    add(`${name} streams`, await memoryWithStreams(stack, target));
+  }
 
   const figure = (kind: string, isAdded: boolean) => {
     const middle = (name: string) => median(samples.get(`${name} ${kind}`) ?? []);
@@ -117,10 +135,9 @@ async function bench(
     "added latency, ms": figure("latency", true),
     "added time to first token, ms": figure("first", true),
     "calls billed exactly": meteredCalls,
-    [`peak MB of the web process with ${OPEN_STREAMS} open streams`]: await memoryWithStreams(
-      stack,
-      holdfast,
-    ),
+    "MB of all processes under load": figure("memory", false),
+    [`peak MB of the web process with ${OPEN_STREAMS} open streams`]: figure("streams", false),
+    ...steal.figures(),
   };
 }
 
@@ -178,10 +195,11 @@ async function memoryWithStreams(stack: TempStack, { port, requestOf }: Target):
       await arrival(socket, "lamp");
     });
     await sleep(OPEN_MS);
-    const processes = execFileSync("ps", ["-A", "-ww", "-o", "pid=,ppid=,args="], { encoding: "utf8" });
-    const pid = new RegExp(String.raw`^ *(\d+) +${stack.pid} .*--api-only`, "m").exec(processes)?.[1];
-    if (pid === undefined) throw new CliError("the web process was not found");
-    return memoryMb(Number(pid));
+    const web = processTree(stack.pid).find(
+      ({ parentPid, command }) => parentPid === stack.pid && command.includes("--api-only"),
+    );
+    if (web === undefined) throw new CliError("the web process was not found");
+    return memoryMb(web.pid);
   } finally {
     for (const socket of sockets) socket.destroy();
   }

@@ -9,3 +9,26 @@ export function memoryMb(pid: number): number {
   const kilobytes = peak ?? execFileSync("ps", ["-o", "rss=", "-p", String(pid)], { encoding: "utf8" });
   return rounded(Number(kilobytes) / 1024);
 }
+
+interface RunningProcess {
+  readonly pid: number;
+  readonly parentPid: number;
+  readonly residentMb: number;
+  readonly command: string;
+}
+
+/** A process and all its descendants. */
+export function processTree(rootPid: number): RunningProcess[] {
+  const listing = execFileSync("ps", ["-A", "-ww", "-o", "pid=,ppid=,rss=,args="], { encoding: "utf8" });
+  const all = [...listing.matchAll(/^ *(\d+) +(\d+) +(\d+) (.*)$/gm)].map(
+    ([, pid, parent, kilobytes, command]) => ({
+      pid: Number(pid),
+      parentPid: Number(parent),
+      residentMb: Number(kilobytes) / 1024,
+      command: command!,
+    }),
+  );
+  const tree = all.filter(({ pid }) => pid === rootPid);
+  for (const { pid } of tree) tree.push(...all.filter(({ parentPid }) => parentPid === pid));
+  return tree;
+}

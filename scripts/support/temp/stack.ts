@@ -47,14 +47,15 @@ export async function startTempStack(
     ports,
     more = [],
     env = {},
-  }: { ports?: Ports; more?: readonly string[]; env?: Record<string, string> } = {},
+    checkout = ROOT,
+  }: { ports?: Ports; more?: readonly string[]; env?: Record<string, string>; checkout?: string } = {},
 ): Promise<TempStack> {
   const { port, convexPort, kindePort } = ports ?? (await freePorts());
   const options = { "data-dir": dataDir, port, "convex-port": convexPort, "kinde-port": kindePort };
   const argv = Object.entries(options).flatMap(([name, value]) => [`--${name}`, String(value)]);
   const script = ["--import", "tsx", "scripts/start.ts", "--exit-with-parent"];
   const child = spawn(process.execPath, [...script, ...argv, ...more], {
-    cwd: ROOT,
+    cwd: checkout,
     env: {
       ...process.env,
       CONVEX_URL: "",
