@@ -1,10 +1,11 @@
 /** Keys written by recent commits, kept as long as a running transaction may still need to compare with them. */
 import type { WrittenKeys } from "./read-set.ts";
+import type { Transaction } from "./transaction.ts";
 
 export class CommitLog {
   private readonly entries: WrittenKeys[] = [];
   private firstCount = 0;
-  private readonly active = new Map<object, number>();
+  private readonly active = new Map<Transaction, number>();
 
   /** Commits so far in this process. */
   get count(): number {
@@ -17,11 +18,11 @@ export class CommitLog {
     return from <= 0 ? this.entries : this.entries.slice(from);
   }
 
-  begin(transaction: object): void {
+  begin(transaction: Transaction): void {
     this.active.set(transaction, this.count);
   }
 
-  end(transaction: object): void {
+  end(transaction: Transaction): void {
     this.active.delete(transaction);
     if (this.active.size === 0) {
       this.firstCount = this.count;
@@ -36,7 +37,9 @@ export class CommitLog {
     }
   }
 
-  append(written: WrittenKeys): void {
+  append(committed: Transaction, written: WrittenKeys): void {
+    if (this.active.size > 1)
+      for (const other of this.active.keys()) if (other !== committed) other.hide(committed);
     this.entries.push(written);
   }
 }

@@ -65,6 +65,7 @@ export interface EngineOptions {
   /** Faults for tests and simulations. */
   inject?: {
     syscallLatencyMs?: () => number;
+    overheadMs?: () => number;
     conflict?: () => boolean;
     beforeWrite?: (table: string) => void;
   };
@@ -339,6 +340,7 @@ function makeExecutor(runtime: Runtime, options: EngineOptions, ids: InternalIds
       runtime.crons.stop();
       options.onFatal?.(error);
     },
+    overheadMs: options.inject?.overheadMs,
     ...(options.inject?.conflict === undefined ? {} : { injectConflict: options.inject.conflict }),
   });
   storage.onReadFailure = (error) => executor.readFailed(error);

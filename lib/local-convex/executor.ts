@@ -42,6 +42,8 @@ export interface ExecutorOptions {
   onFatal: (error: StorageError | Error) => void;
   /** Test seam: pretends that a commit conflicted. */
   injectConflict?: () => boolean;
+  /** Models the time that Convex takes to start and to commit a mutation, half each. */
+  overheadMs?: () => number;
 }
 
 export interface Committed<T> {
@@ -99,24 +101,19 @@ export class Executor {
    * @param retriesMax how often a conflict re-runs it before RequestError(OptimisticConcurrencyControlFailure)
    */
   async mutation<T>(work: (tx: Transaction) => Promise<T>, retriesMax = Infinity): Promise<Committed<T>> {
-    let attempts = 0;
-    let committed: Awaited<ReturnType<typeof this.attempt<T>>> = null;
-    while (committed === null) {
-      committed = await this.inSlot(async () => {
-        // The slot is given up after as many tries as a call has: what is tried without end keeps nobody out.
-        for (let tries = 0; tries <= CALL_RETRIES_MAX; tries++) {
-          const outcome = await this.attempt(work);
-          if (outcome !== null) return outcome;
-          if (attempts >= retriesMax) throw conflictFailure(this.lastConflict);
-          await this.backOff(attempts);
-          attempts++;
-        }
-        return null;
-      });
+    for (let retries = 0; ; retries++) {
+      const outcome = await this.inSlot(() => this.attempt(work));
+      if (!(outcome instanceof ConflictError)) {
+        await outcome.durable;
+        return { value: outcome.value, ts: outcome.ts };
+      }
+      this.counts.conflicts++;
+      if (retries >= retriesMax)
+        throw new RequestError(503, "OptimisticConcurrencyControlFailure", outcome.message);
+      // As on Convex, the wait is anywhere between zero and its ceiling, and holds no slot.
+      const { host, random } = this.options;
+      await sleep(host, random() * backoffMs(retries + 1, BACKOFF_FIRST_MS, BACKOFF_MAX_MS));
     }
-    const { value, ts, durable } = committed;
-    await durable;
-    return { value, ts };
   }
 
   /** Runs `work` on a snapshot. Its writes, if any, are dropped. */
@@ -182,8 +179,6 @@ export class Executor {
     this.fail(error);
   }
 
-  private lastConflict = "";
-
   private openGroup(): boolean {
     if (this.failed !== null) throw this.failed;
     try {
@@ -200,16 +195,14 @@ export class Executor {
     return tx;
   }
 
-  /** One read, run again while other commits overtake it. */
+  /** One read. A subscription's read validates itself, and runs again if a commit overtook it. */
   private async read<T>(work: (tx: Transaction) => Promise<T>): Promise<T> {
     for (;;) {
       const tx = this.begin();
       try {
         const result = await work(tx);
-        if (tx.conflict === null) {
-          this.counts.queries++;
-          return result;
-        }
+        this.counts.queries++;
+        return result;
       } catch (error) {
         if (tx.conflict === null) throw error;
       } finally {
@@ -218,29 +211,28 @@ export class Executor {
     }
   }
 
-  /** One run of a mutation; null when it conflicted. */
+  /** One run of a mutation. */
   private async attempt<T>(
     work: (tx: Transaction) => Promise<T>,
-  ): Promise<{ value: T; ts: bigint; durable: Promise<void> | undefined } | null> {
+  ): Promise<{ value: T; ts: bigint; durable: Promise<void> | undefined } | ConflictError> {
     const tx = this.begin();
     try {
+      const overheadMs = this.options.overheadMs?.() ?? 0;
+      if (overheadMs > 0) await sleep(this.options.host, overheadMs / 2);
       const value = await work(tx);
+      if (overheadMs > 0 && tx.hasWrites) await sleep(this.options.host, overheadMs / 2);
       while (tx.hasWrites && !this.openGroup()) await sleep(this.options.host, LOCK_RETRY_MS);
-      tx.validate();
+      if (tx.hasWrites) tx.validate();
       const isTooOld = tx.hasWrites && this.options.nowMs() - tx.nowMs > AGE_MS_MAX;
       if (isTooOld || this.options.injectConflict?.() === true) {
-        this.counts.conflicts++;
-        this.lastConflict = new ConflictError([...tx.writtenTables()][0] ?? "").message;
-        return null;
+        return new ConflictError([...tx.writtenTables()][0] ?? "");
       }
       this.counts.mutations++;
       if (tx.hasWrites) this.commit(tx);
       return { value, ts: this.lastTs, durable: this.durableNow() };
     } catch (error) {
       if (tx.conflict === null) throw error;
-      this.counts.conflicts++;
-      this.lastConflict = tx.conflict.message;
-      return null;
+      return tx.conflict;
     } finally {
       this.log.end(tx);
     }
@@ -260,7 +252,7 @@ export class Executor {
       const written = tx.apply();
       const wallTs = BigInt(Math.floor(nowMs() * 1_000)) * 1_000n;
       this.lastTs = wallTs > this.lastTs ? wallTs : this.lastTs + 1n;
-      this.log.append(written);
+      this.log.append(tx, written);
       this.options.onCommit(written);
     } catch (error) {
       throw this.fail(storage.explain(error));
@@ -317,13 +309,4 @@ export class Executor {
     this.running--;
     this.kick();
   }
-
-  private backOff(attempt: number): Promise<void> {
-    const { host, random } = this.options;
-    return sleep(host, backoffMs(attempt + 1, BACKOFF_FIRST_MS, BACKOFF_MAX_MS, random()));
-  }
-}
-
-function conflictFailure(message: string): RequestError {
-  return new RequestError(503, "OptimisticConcurrencyControlFailure", message);
 }

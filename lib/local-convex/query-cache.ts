@@ -25,9 +25,8 @@ export class QueryCache {
     const cached = this.results.get(key);
     if (cached !== undefined) return cached.valueText;
     const valueText = await run(tx);
-    if (tx.hasReadClock) {
-      // A commit made while the query ran could no longer invalidate the entry.
-      tx.validate();
+    // A commit made while the query ran could no longer invalidate the entry.
+    if (tx.hasReadClock && tx.changedSpace() === null) {
       this.results.set(key, { valueText, atMs: tx.nowMs, reads: tx.reads });
     }
     return valueText;

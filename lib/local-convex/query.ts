@@ -154,7 +154,6 @@ export class RangeStream {
       this.interval.lo = key ?? this.range.lo;
       this.interval.hi = this.range.hi;
     }
-    this.tx.recordRead(this.interval);
   }
 }
 

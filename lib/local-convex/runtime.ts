@@ -159,7 +159,6 @@ export class Runtime {
       try {
         outcome = { kind: "value", valueText: await invoke(this, record, invocation, argsText) };
       } catch (error) {
-        if (tx.conflict !== null) throw error;
         outcome = { kind: "failed", error: failed(error) };
       }
       tx.validate();

@@ -9,6 +9,7 @@ import { sleep } from "./host.ts";
 import { currentInvocation, type Invocation } from "./invocation.ts";
 import type { Runtime } from "./runtime.ts";
 import type { SyscallTable } from "./sandbox.ts";
+import { decodeId } from "./values/doc-id.ts";
 import type { JsonObject } from "./values/json.ts";
 
 /** The global `Convex` of user functions. It serves the engine that runs the function that asks. */
@@ -93,10 +94,11 @@ function inOrder(runtime: Runtime, invocation: Invocation, op: string, args: Jso
 }
 
 const READS = new Set(["1.0/get", "1.0/queryStreamNext"]);
+const UPDATES = new Set(["1.0/shallowMerge", "1.0/replace", "1.0/remove"]);
 /** Convex sends this many pending reads to its database together. */
 const READ_BATCH_MAX = 16;
 
-/** The modelled wait for a distant database. Inserts have none, because Convex buffers them until the commit. */
+/** The modelled wait for a distant database. Convex buffers writes, so only an update of an unread row has one. */
 function latencyOf(runtime: Runtime, invocation: Invocation, op: string, args: JsonObject): number {
   // Convex fetches the rows of a query together.
   if (op === "1.0/queryStreamNext" && invocation.queries.get(args["queryId"] as number)?.hasStarted) return 0;
@@ -108,7 +110,15 @@ function latencyOf(runtime: Runtime, invocation: Invocation, op: string, args: J
     return 0;
   }
   invocation.readBatch = isRead ? { room: READ_BATCH_MAX - 1 } : null;
-  return op === "1.0/insert" ? 0 : latencyMs;
+  return op === "1.0/insert" || (UPDATES.has(op) && hasSeenRow(runtime, invocation, args["id"]))
+    ? 0
+    : latencyMs;
+}
+
+function hasSeenRow({ catalog }: Runtime, { tx }: Invocation, id: unknown): boolean {
+  const decoded = typeof id === "string" ? decodeId(id) : null;
+  const table = decoded && catalog.findByNumber(decoded.tableNumber);
+  return Boolean(table && tx?.hasSeen(table, decoded.internal));
 }
 
 function settleTail(invocation: Invocation, mine: Promise<unknown>): void {

@@ -2,15 +2,15 @@
  * One transaction: a snapshot, what was read, and a write overlay that later reads of the same transaction
  * see. Nothing reaches storage before the commit. Nested mutations mark the overlay and undo to the mark.
  *
- * Concurrent commits: a read of an interval that another commit wrote since this transaction began raises
- * ConflictError, so the values seen always belong to one snapshot.
+ * As on Convex, concurrent commits are invisible to it, and conflicts are found when it commits.
  */
 import { ConflictError, notSupported } from "./errors.ts";
 import type { Catalog, IndexInfo, TableInfo } from "./catalog.ts";
 import { PACKED_TABLES } from "./packs.ts";
-import { after, contains, ReadSet, type ReadInterval, type WrittenKeys } from "./read-set.ts";
+import { after, ReadSet, type WrittenKeys } from "./read-set.ts";
 import { Limits } from "./limits.ts";
 import { OverlayIndex } from "./overlay-index.ts";
+import { type EarlierVersion, Snapshot } from "./snapshot.ts";
 import { StoredDocument } from "./stored-document.ts";
 import { checkDocument } from "./values/check-value.ts";
 import { encodeId } from "./values/doc-id.ts";
@@ -40,9 +40,7 @@ interface Version {
   readonly keys: VersionKeys;
 }
 
-interface PendingDocument {
-  readonly table: TableInfo;
-  readonly internalId: string;
+interface PendingDocument extends EarlierVersion {
   /** As stored before this transaction. */
   readonly storedKeys: VersionKeys;
   version: Version;
@@ -60,12 +58,13 @@ export class Transaction {
   readonly reads = new ReadSet();
   readonly limits = new Limits();
   readonly beganAtCount: number;
-  /** Set when a conflict was found: the transaction can no longer commit, whatever user code catches. */
+  /** Set when `validate` has failed. */
   conflict: ConflictError | null = null;
   /** By internal id, which is unique in the database. */
   private readonly pending = new Map<string, PendingDocument>();
   /** Built by the first scan of a table that the transaction has written. Most never scan one. */
   private overlays: Map<number, OverlayIndex> | null = null;
+  private snapshot: Snapshot | null = null;
   private readonly tablesWritten = new Set<TableInfo>();
   private readonly undoLog: UndoStep[] = [];
 
@@ -89,13 +88,15 @@ export class Transaction {
   /** Like `get`, but records no read. A caller that acts on the result must call `recordGet`. */
   peek(table: TableInfo, internalId: string): StoredDocument | null {
     const entry = this.pending.get(internalId);
-    return entry?.table === table
-      ? entry.version.document
+    if (entry?.table === table) return entry.version.document;
+    const earlier = this.snapshot?.versions.get(internalId);
+    return earlier?.table === table
+      ? earlier.stored
       : this.host.storage.getDocument(table.number, internalId);
   }
 
   recordGet(table: TableInfo, internalId: string, document: StoredDocument | null): void {
-    this.recordRead(this.reads.add(-table.number, internalId, after(internalId)));
+    this.reads.add(-table.number, internalId, after(internalId));
     this.limits.countRange();
     if (document !== null) this.limits.countRead(document.bytes);
   }
@@ -140,7 +141,13 @@ export class Transaction {
     this.undoLog.push({ key: internalId, previous: entry?.version ?? null });
     if (entry === undefined) {
       const storedKeys = before?.keys(table.indexes, internalId) ?? null;
-      entry = { table, internalId, storedKeys, version: { document: before, keys: storedKeys } };
+      entry = {
+        table,
+        internalId,
+        stored: before,
+        storedKeys,
+        version: { document: before, keys: storedKeys },
+      };
       this.pending.set(internalId, entry);
       this.tablesWritten.add(table);
     }
@@ -162,8 +169,10 @@ export class Transaction {
     const ascending = order === "asc";
     const stored = source.scan(this.host.storage, lo, hi, order, limit);
     const last = stored.length === limit ? stored.at(-1)![0] : null;
-    const next = last === null ? null : ascending ? after(last) : last;
-    const rows = this.withPending(source, stored);
+    const current = { rows: stored, next: last === null ? null : ascending ? after(last) : last };
+    const { rows: visible, next } =
+      this.snapshot?.restore(source, current, { lo, hi, order, limit }) ?? current;
+    const rows = this.withPending(source, visible);
     if (overlay === undefined || overlay.size === 0) return { rows, next };
     const merged = rows.filter(([key]) => !overlay.has(key));
     const from = !ascending && next !== null ? next : lo;
@@ -180,22 +189,34 @@ export class Transaction {
     return { rows: merged, next: ascending ? after(cut) : cut };
   }
 
-  /** Notes an interval that a stream widened; raises ConflictError when another commit wrote into it. */
-  recordRead(interval: ReadInterval): void {
-    if (this.host.commitCount() === this.beganAtCount) return;
-    for (const written of this.host.writtenSince(this.beganAtCount)) {
-      if (written.get(interval.space)?.some((key) => contains(interval, key))) this.fail(interval.space);
-    }
+  /** The document's row is among those that the transaction has read or written. */
+  hasSeen(table: TableInfo, internalId: string): boolean {
+    const keys = this.peek(table, internalId)?.keys(table.indexes, internalId) ?? [];
+    const places: WrittenKeys = new Map(keys.map((key, position) => [table.indexes[position]!.id, [key]]));
+    return (
+      this.pending.has(internalId) || this.reads.touchedBy(places.set(-table.number, [internalId])) !== null
+    );
   }
 
-  /** Final check before the commit. */
-  validate(): void {
-    if (this.conflict !== null) throw this.conflict;
-    if (this.host.commitCount() === this.beganAtCount) return;
+  /** Keeps the commit of another transaction out of this one's reads. */
+  hide(other: Transaction): void {
+    (this.snapshot ??= new Snapshot()).hide(other.pending.values());
+  }
+
+  /** The space in which a later commit changed what was read, or null. */
+  changedSpace(): number | null {
+    if (this.host.commitCount() === this.beganAtCount) return null;
     for (const written of this.host.writtenSince(this.beganAtCount)) {
       const space = this.reads.touchedBy(written);
-      if (space !== null) this.fail(space);
+      if (space !== null) return space;
     }
+    return null;
+  }
+
+  /** Throws ConflictError if what was read has changed. */
+  validate(): void {
+    const space = this.changedSpace();
+    if (space !== null) this.fail(space);
   }
 
   mark(): number {

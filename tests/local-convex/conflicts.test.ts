@@ -3,6 +3,8 @@ import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 
 import type { RequestError } from "../../lib/local-convex/errors.ts";
+import type { Row } from "../../lib/local-convex/storage.ts";
+import { indexSource, type Transaction } from "../../lib/local-convex/transaction.ts";
 import { localBackend, type LocalBackend, type LocalBackendOptions } from "../helpers/local-backend.ts";
 
 let backend: LocalBackend;
@@ -131,3 +133,36 @@ test("a transaction that the machine slept through writes with the time at which
   expect(row!._creationTime).toBeGreaterThanOrEqual(startMs + 3_600_000);
   expect(backend.engine.counts.conflicts).toBe(1);
 });
+
+test.each(["asc", "desc"] as const)(
+  "a mutation that only reads sees its snapshot in %s order, and does not conflict",
+  async (order) => {
+    await open({ concurrency: 2 });
+    for (const name of "bdfhj") await backend.mutation("faults:setCounter", { name, units: 1 });
+    const { executor, catalog } = backend.engine.runtime;
+    const table = catalog.find("counters")!;
+    const source = indexSource(
+      table,
+      table.indexes.find(({ name }) => name === "by_name")!,
+    );
+    const rowsOf = (tx: Transaction, lo = "", hi: string | null = null): Row[] => {
+      const { rows, next } = tx.page(source, lo, hi, order, 2);
+      return next === null ? rows : [...rows, ...(order === "asc" ? rowsOf(tx, next) : rowsOf(tx, "", next))];
+    };
+    const read = (tx: Transaction) =>
+      rowsOf(tx).map(([key]) => tx.get(table, source.internalIdOf(key))!.value["name"]);
+    const change = async (tx: Transaction) => {
+      for (const [index, [key, row]] of rowsOf(tx).slice(0, 3).entries())
+        tx.update(table, source.internalIdOf(key), row, index === 0 ? null : { ...row.value, name: "i" });
+      tx.insert(table, { name: "c", units: 1 });
+    };
+    const { value } = await executor.mutation(async (tx) => {
+      const before = read(tx);
+      await executor.mutation(change);
+      await executor.mutation(change);
+      return [before, read(tx)];
+    }, 0);
+    const names = (order === "asc" ? "bdfhj" : "jhfdb").split("");
+    expect(value).toEqual([names, names]);
+  },
+);

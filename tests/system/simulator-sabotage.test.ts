@@ -115,7 +115,6 @@ test.runIf(IS_LONG_RUN)("an inbox that grants the credits of a month again and a
 
 test("an engine that overlooks conflicts", async () => {
   vi.spyOn(Transaction.prototype, "validate").mockReturnValue();
-  vi.spyOn(Transaction.prototype, "recordRead").mockReturnValue();
   const { violation } = await run(1, 120, functions);
   expect(violation).not.toBeNull();
 });

@@ -105,7 +105,7 @@ export class MutationRecords {
     const lo = encodeKeyPart(request.sessionId) + encodeKeyPart(request.requestId);
     const hi = keySuccessor(lo);
     // So that of two connections that repeat a mutation at once only one runs it.
-    tx.recordRead(tx.reads.add(source.space, lo, hi));
+    tx.reads.add(source.space, lo, hi);
     const { rows } = tx.page(source, lo, hi, "asc", PARTS_MAX);
     if (rows.length === 0) return null;
     const parts = rows.map(([, { value }]) => value["text"] as string);
