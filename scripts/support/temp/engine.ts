@@ -45,7 +45,7 @@ export const engineEnvironment = {
 export async function openEngine(
   dataFile: string,
   functions = "convex",
-  more: Pick<EngineOptions, "clock" | "concurrency" | "inject" | "env"> = {},
+  more: Pick<EngineOptions, "clock" | "concurrency" | "inject" | "env" | "host" | "seed"> = {},
 ): Promise<LocalEngine> {
   const engine = await createEngine({
     dataFile,
