@@ -25,7 +25,7 @@ export function processDeps(env: NodeJS.ProcessEnv = process.env): ServerDeps {
   const serverSecret = readVariable(env, "HOLDFAST_SERVER_SECRET");
   if (kept?.url !== url || kept.serverSecret !== serverSecret) {
     const client = createConvexGateway({ url, serverSecret });
-    const shared = { isEmbedded: client.isEmbedded, sleep, random: Math.random };
+    const shared = { isEmbedded: client.isEmbedded, sleep };
     const gateway = gatherGateCalls(client, Date.now, { defer: setImmediate, shared });
     kept = { url, serverSecret, gateway: backendPause().wrap(gateway) };
   }

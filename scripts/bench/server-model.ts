@@ -16,7 +16,7 @@ import { engineEnvironment, type LocalEngine, openEngine } from "../support/temp
 
 export const OPERATOR_KEY = `hf_op_${"m".repeat(43)}`;
 
-/** Assumptions about Convex. Computing takes no time. */
+/** Assumptions about Convex. The backend's times vary by half in both directions, and computing takes no time. */
 const READ_MS = 1.6;
 const START_AND_COMMIT_MS = 15;
 const ROUND_TRIP_MS = 4;
@@ -46,6 +46,7 @@ export async function inModel<Result>(
     sleep: (ms: number) => machine.sleep(ms),
     random: () => chance.share(),
   };
+  const around = (meanMs: number): number => meanMs * (0.5 + chance.share());
   const run = async (): Promise<Result> => {
     const engine = await openEngine(dataFile, "convex", {
       clock,
@@ -53,7 +54,7 @@ export async function inModel<Result>(
       host: machine.host,
       concurrency: MUTATIONS_AT_ONCE,
       env: { ...engineEnvironment.env, HOLDFAST_OPERATOR_KEY_HASH: hashApiKey(OPERATOR_KEY) },
-      inject: { syscallLatencyMs: () => READ_MS, overheadMs: () => START_AND_COMMIT_MS },
+      inject: { syscallLatencyMs: () => around(READ_MS), overheadMs: () => around(START_AND_COMMIT_MS) },
     });
     try {
       return await work({ ...time, addServer: (hasQueues) => server(engine, time, hasQueues) });

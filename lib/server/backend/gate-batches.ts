@@ -8,8 +8,8 @@ import { BackendError, type ConvexGateway, QUEUE_WAIT_MS_MAX, withoutKeys } from
 
 /** The embedded engine runs one transaction at a time, so a larger batch would delay other accounts. */
 export const EMBEDDED_BATCH_MAX = 32;
-/** The mean. A pause is random, so that two servers do not keep colliding. */
-const PAUSE_MS = 100;
+/** Fixed, so that servers keep taking turns once a conflict has separated them. A random pause makes them collide again. */
+const PAUSE_MS = 120;
 const KNOWN_CALLERS_MAX = 20_000;
 
 const GATE_CALLS: Readonly<Record<string, GateCall["call"]>> = {
@@ -47,7 +47,6 @@ export interface BatchOptions {
   readonly shared?: {
     readonly isEmbedded: () => boolean;
     readonly sleep: (ms: number) => Promise<void>;
-    readonly random: () => number;
   };
 }
 
@@ -110,6 +109,9 @@ class AccountQueues {
     const queue = new CallQueue();
     this.#queues.set(name, queue);
     await this.#send([first]);
+    // A new caller's other calls move to its account's queue.
+    if (name === first.callerName && (this.#accountOf(first) ?? name) !== name)
+      while (!queue.isEmpty) for (const queued of queue.take(GATE_BATCH_MAX)) this.add(queued);
     while (!queue.isEmpty) {
       // All late calls fail now: if the backend hangs, the next transaction will be as slow.
       queue.retain((queued) => this.#isInTime(queued));
@@ -117,8 +119,7 @@ class AccountQueues {
       const batch = queue.take(isShared ? GATE_BATCH_MAX : EMBEDDED_BATCH_MAX);
       await this.#send(batch);
       // Without a gap, the transactions of other servers and of the workers would lose every conflict.
-      if (isShared && (batch.length > 1 || !queue.isEmpty))
-        await shared.sleep(PAUSE_MS * (0.5 + shared.random()));
+      if (isShared && (batch.length > 1 || !queue.isEmpty)) await shared.sleep(PAUSE_MS);
     }
     this.#queues.delete(name);
   }

@@ -50,7 +50,6 @@ function open({
   };
   const shared = {
     isEmbedded: () => isEmbedded,
-    random: () => 0.5,
     sleep: async () => void sent.push("pause"),
   };
   const gateway = gatherGateCalls({ query: call, mutation: call } as never, () => clock.nowMs, {
