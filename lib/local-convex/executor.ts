@@ -3,6 +3,7 @@
  * them in groups so that many share one disk flush, and answers only after the flush. Queries take a slot too,
  * and their answer waits for the flush of what they may have seen.
  */
+import { AsyncResource } from "node:async_hooks";
 import { backoffMs } from "../shared/backoff.ts";
 import { ConflictError, RequestError, type StorageError } from "./errors.ts";
 import { CommitLog } from "./commit-log.ts";
@@ -17,6 +18,8 @@ import type { Transaction } from "./transaction.ts";
  * long turn keeps new callers waiting.
  */
 const SLICE_MS = 2;
+/** A query gives way for at most this long, because its snapshot keeps the old version of every changed row. */
+const SLICED_MS_MAX = 1_000;
 /** Real Convex re-runs a mutation that a caller waits for four times. */
 export const CALL_RETRIES_MAX = 4;
 /**
@@ -63,6 +66,14 @@ export interface ExecutorCounts {
   flushes: number;
 }
 
+interface Sliced {
+  /** Null once the query has ended. */
+  tx: Transaction | null;
+  readonly untilMs: number;
+  dueMs: number;
+  givingWay?: Promise<void>;
+}
+
 export class Executor {
   readonly log = new CommitLog();
   readonly counts: ExecutorCounts = { mutations: 0, queries: 0, conflicts: 0, flushes: 0 };
@@ -73,6 +84,8 @@ export class Executor {
   private lastTs: bigint;
   private failed: Error | null = null;
   private isPaused = false;
+  private sliced: Sliced | null = null;
+  private readonly outsideFunctions = new AsyncResource("executor");
 
   constructor(private readonly options: ExecutorOptions) {
     const { host, storage, concurrency } = options;
@@ -119,6 +132,45 @@ export class Executor {
   /** Runs `work` on a snapshot. Its writes, if any, are dropped. */
   query<T>(work: (tx: Transaction) => Promise<T>): Promise<Committed<T>> {
     return this.reads((read) => read(work));
+  }
+
+  /**
+   * Like `query`, but waiting transactions run between its reads, so a long query does not stall admissions. It still sees
+   * one snapshot. Only one query gives way at a time.
+   */
+  slicedQuery<T>(work: (tx: Transaction) => Promise<T>): Promise<Committed<T>> {
+    return this.query(async (tx) => {
+      if (this.sliced !== null || this.options.concurrency > 1) return await work(tx);
+      const nowMs = this.options.host.elapsedMs();
+      const sliced: Sliced = { tx, dueMs: nowMs + SLICE_MS, untilMs: nowMs + SLICED_MS_MAX };
+      this.sliced = sliced;
+      try {
+        return await work(tx);
+      } finally {
+        // A query that throws can leave a read waiting. Its slot must stay taken until the others have run.
+        sliced.tx = null;
+        await sliced.givingWay;
+        this.sliced = null;
+      }
+    });
+  }
+
+  mustGiveWay(tx: Transaction | null): boolean {
+    return tx !== null && this.sliced?.tx === tx && this.options.host.elapsedMs() > this.sliced.dueMs;
+  }
+
+  /** Runs the waiting transactions in the sliced query's slot. The query then runs for at least as long as they did. */
+  giveWay(): Promise<void> {
+    const { host } = this.options;
+    const sliced = this.sliced!;
+    sliced.dueMs = Infinity;
+    return (sliced.givingWay = this.outsideFunctions.runInAsyncScope(async () => {
+      await nextTurn(host);
+      const startMs = host.elapsedMs();
+      if (!this.isPaused) for (const job of this.queue.splice(0)) await job();
+      const nowMs = host.elapsedMs();
+      if (nowMs < sliced.untilMs) sliced.dueMs = nowMs + Math.max(SLICE_MS, nowMs - startMs);
+    }));
   }
 
   /**

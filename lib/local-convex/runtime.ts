@@ -93,9 +93,9 @@ export class Runtime {
   runQuery(path: string, args: JsonObject, caller: Caller, options: CallOptions = {}): Promise<CallResult> {
     return this.prepared("query", path, args, caller, options, (call) => {
       const { queryCache } = this;
-      if (queryCache === null) return this.executor.query(call);
+      if (queryCache === null) return this.executor.slicedQuery(call);
       const key = JSON.stringify([path, args, caller.identity]);
-      return this.executor.query((tx) => queryCache.serve(key, tx, call));
+      return this.executor.slicedQuery((tx) => queryCache.serve(key, tx, call));
     });
   }
 

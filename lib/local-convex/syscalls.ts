@@ -57,7 +57,12 @@ function noteWait(runtime: Runtime, invocation: Invocation, startedMs: number): 
 function inOrder(runtime: Runtime, invocation: Invocation, op: string, args: JsonObject): Promise<string> {
   const latencyMs = invocation.tx === null ? 0 : latencyOf(runtime, invocation, op, args);
   const { readBatch } = invocation;
-  if (invocation.tail === null && latencyMs === 0 && !MAY_WAIT.has(op)) {
+  if (
+    invocation.tail === null &&
+    latencyMs === 0 &&
+    !MAY_WAIT.has(op) &&
+    !runtime.executor.mustGiveWay(invocation.tx)
+  ) {
     try {
       return Promise.resolve(timed(runtime, invocation, () => serveNow(runtime, invocation, op, args)));
     } catch (error) {
@@ -71,6 +76,7 @@ function inOrder(runtime: Runtime, invocation: Invocation, op: string, args: Jso
   const mine = (async () => {
     try {
       if (before !== null) await before.catch(() => undefined);
+      if (runtime.executor.mustGiveWay(invocation.tx)) await runtime.executor.giveWay();
       if (latencyMs > 0) await sleep(runtime.host, latencyMs);
       if (readBatch !== null) readBatch.room = 0;
       // A handler that threw takes nothing more with it, not even into the transaction of its caller.

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 
 import type { RequestError } from "../../lib/local-convex/errors.ts";
+import { systemHost } from "../../lib/local-convex/host.ts";
 import type { Row } from "../../lib/local-convex/storage.ts";
 import { indexSource, type Transaction } from "../../lib/local-convex/transaction.ts";
 import { localBackend, type LocalBackend, type LocalBackendOptions } from "../helpers/local-backend.ts";
@@ -166,3 +167,24 @@ test.each(["asc", "desc"] as const)(
     expect(value).toEqual([names, names]);
   },
 );
+
+test("a long query lets waiting mutations run, and still sees one snapshot", async () => {
+  // Every look at this clock takes a millisecond.
+  let elapsedMs = 0;
+  await open({ host: { ...systemHost, elapsedMs: () => elapsedMs++ } });
+  await backend.mutation("faults:setCounter", { name: "p", units: 1 });
+  const { counts, runtime } = backend.engine;
+  const queriesAtCommit: number[] = [];
+  await backend.engine.settled();
+  runtime.listeners.add({
+    committed: () => void queriesAtCommit.push(counts.queries),
+    reloaded: () => undefined,
+  });
+  const { queries } = counts;
+  const [sum] = await Promise.all([
+    backend.query("faults:sumSlowly", { names: Array.from({ length: 20 }, () => "p") }),
+    ...[1, 2].map(() => backend.mutation("faults:increment", { name: "p" })),
+  ]);
+  expect([sum, queriesAtCommit, counts.conflicts]).toEqual([20, [queries, queries], 0]);
+  expect(await units()).toEqual({ p: 3 });
+});

@@ -70,8 +70,14 @@ export class DirectReader {
   /** Runs `work` like a system call that does not wait. Null if the library must handle the call instead. */
   serve(work: () => unknown): Promise<unknown> | null {
     const { invocation } = this;
-    const { host, syscallLatencyMs } = invocation.runtime;
-    if (invocation.over || invocation.tail !== null || syscallLatencyMs() > 0) return null;
+    const { host, syscallLatencyMs, executor } = invocation.runtime;
+    if (
+      invocation.over ||
+      invocation.tail !== null ||
+      syscallLatencyMs() > 0 ||
+      executor.mustGiveWay(this.tx)
+    )
+      return null;
     const startedMs = host.elapsedMs();
     try {
       const result = work();
