@@ -44,7 +44,7 @@ type Outcome = Infer<typeof outcomeValidator>;
 
 export const accountBatchArgs = {
   callers: v.array(namedCallerValidator),
-  /** `caller` is an index into `callers`. */
+  /** `caller` is an index into `callers`. A batch without calls only finds the accounts. */
   calls: v.array(v.object({ caller: v.number(), args: callValidator })),
 };
 
@@ -72,7 +72,7 @@ export async function runAccountBatch(
   batch: ObjectType<typeof accountBatchArgs>,
   nowMs: number,
 ): Promise<Infer<typeof accountBatchReturns>> {
-  checkSize(batch.calls.map(({ args }) => args));
+  if (batch.calls.length > 0) checkSize(batch.calls.map(({ args }) => args));
   const callers = await Promise.all(
     batch.callers.map((caller) => authorizeNamed(ctx, caller, "jobs:write").catch(asCallError)),
   );

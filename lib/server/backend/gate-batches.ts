@@ -93,11 +93,26 @@ class AccountQueues {
   ) {}
 
   add(queued: QueuedCall): void {
-    const name = this.#accountOf(queued) ?? queued.callerName;
+    const accountId = this.#accountOf(queued);
+    const name = accountId ?? queued.callerName;
     const queue = this.#queues.get(name);
-    if (queue === undefined) void this.#drain(name, queued);
-    else if (!queue.add(queued))
+    if (queue === undefined) return void this.#drain(name, queued);
+    if (accountId === undefined && queue.isEmpty && this.#shared) void this.#moveToAccount(queued, queue);
+    if (!queue.add(queued))
       turnAway(queued, "conflict", `too many calls for one key: ${WAITING_MAX} are queued`);
+  }
+
+  get #shared(): BatchOptions["shared"] {
+    const { shared } = this.options;
+    return shared?.isEmbedded() === false ? shared : undefined;
+  }
+
+  /** After a restart, a busy key's first call can lose conflicts for seconds. Its other calls do not wait for that one. */
+  async #moveToAccount(queued: QueuedCall, queue: CallQueue): Promise<void> {
+    // After a failure the calls stay in their queue, and get their own results or errors.
+    await Promise.allSettled([this.#run([], [queued])]);
+    if (this.#accountOf(queued) === undefined) return;
+    while (!queue.isEmpty) for (const waiting of queue.take(GATE_BATCH_MAX)) this.add(waiting);
   }
 
   #accountOf({ caller, callerName }: QueuedCall): string | undefined {
@@ -105,21 +120,17 @@ class AccountQueues {
   }
 
   async #drain(name: string, first: QueuedCall): Promise<void> {
-    const { shared } = this.options;
     const queue = new CallQueue();
     this.#queues.set(name, queue);
     await this.#send([first]);
-    // A new caller's other calls move to its account's queue.
-    if (name === first.callerName && (this.#accountOf(first) ?? name) !== name)
-      while (!queue.isEmpty) for (const queued of queue.take(GATE_BATCH_MAX)) this.add(queued);
     while (!queue.isEmpty) {
       // All late calls fail now: if the backend hangs, the next transaction will be as slow.
       queue.retain((queued) => this.#isInTime(queued));
-      const isShared = shared !== undefined && !shared.isEmbedded();
-      const batch = queue.take(isShared ? GATE_BATCH_MAX : EMBEDDED_BATCH_MAX);
+      const shared = this.#shared;
+      const batch = queue.take(shared ? GATE_BATCH_MAX : EMBEDDED_BATCH_MAX);
       await this.#send(batch);
       // Without a gap, the transactions of other servers and of the workers would lose every conflict.
-      if (isShared && (batch.length > 1 || !queue.isEmpty)) await shared.sleep(PAUSE_MS);
+      if (shared && (batch.length > 1 || !queue.isEmpty)) await shared.sleep(PAUSE_MS);
     }
     this.#queues.delete(name);
   }
@@ -140,8 +151,9 @@ class AccountQueues {
     return this.#sendTogether(batch).catch((error: unknown) => this.#recover(batch, error));
   }
 
-  async #sendTogether(batch: readonly QueuedCall[]): Promise<void> {
-    const byName = new Map(batch.map(({ callerName, caller }) => [callerName, caller]));
+  /** Runs a batch and remembers the accounts of its callers. */
+  async #run(batch: readonly QueuedCall[], callers: readonly QueuedCall[] = batch): Promise<Outcome[]> {
+    const byName = new Map(callers.map(({ callerName, caller }) => [callerName, caller]));
     const names = [...byName.keys()];
     const { accountIds, outcomes } = await this.gateway.mutation(convexApi.gateBatch.runForAccount, {
       callers: [...byName.values()].map((caller) =>
@@ -153,6 +165,11 @@ class AccountQueues {
     });
     // Setting undefined forgets a refused caller.
     for (const [index, name] of names.entries()) this.#accountIds.set(name, accountIds[index] ?? undefined);
+    return outcomes;
+  }
+
+  async #sendTogether(batch: readonly QueuedCall[]): Promise<void> {
+    const outcomes = await this.#run(batch);
     const counts = batchCounts();
     if (batch.length > 1) counts.batches += 1;
     counts[batch.length > 1 ? "batched" : "single"] += batch.length;

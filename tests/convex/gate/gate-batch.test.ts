@@ -193,7 +193,7 @@ describe("a batch", () => {
       key: `k${index}`,
       units: 1,
     }));
-    await expect(runBatch(tenant, calls)).rejects.toThrow(`1 to ${GATE_BATCH_MAX} calls`);
+    await expect(tenant.mutation("gateBatch:run", { calls })).rejects.toThrow(`1 to ${GATE_BATCH_MAX} calls`);
   });
 
   test("another account's job is not found", async () => {

@@ -43,7 +43,7 @@ function open({
     const outcomes = args.calls?.map((each) => nameOf(each.args)) ?? [nameOf(args)];
     sent.push(outcomes.join(" "));
     functions.push(getFunctionName(ref));
-    await turn();
+    await (outcomes.includes("stuck") ? new Promise(() => undefined) : turn());
     if (outcomes.includes("bad")) throw new BackendError(fault, "bad");
     const accountIds = args.callers?.map(({ keyHash, asAccount }) => asAccount ?? keyHash?.split(":")[0]);
     return accountIds ? { accountIds, outcomes } : outcomes[0];
@@ -189,4 +189,10 @@ test("a call that has waited too long is not sent", async () => {
   clock.nowMs = QUEUE_WAIT_MS_MAX + 1;
   expect([await admitAll(["c"]), await early]).toEqual([["c"], ["a", "unreachable"]]);
   expect(sent).toEqual(["a", "c"]);
+});
+
+test("on Convex, a new key's calls do not wait for its first one", async () => {
+  const { admit, admitAll } = open({ isEmbedded: false });
+  void admit("stuck", keyOf("acme:1"));
+  expect(await admitAll(["a", "b", "c"], keyOf("acme:1"))).toEqual(["a", "b", "c"]);
 });
