@@ -7,7 +7,7 @@ import { type Lock, type LockOwner, takeLock } from "../../lib/shared/file-lock.
 import { ensureBuilt } from "../build/next-build.ts";
 import { Children, type ChildSpec } from "./children.ts";
 import { CliError } from "../support/cli.mjs";
-import { runAudit } from "../support/convex-call.ts";
+import { callAsOperator, runAudit } from "../support/convex-call.ts";
 import { dropDraft, isHalfExchanged } from "../backup/replace-data.ts";
 import { hasTenant, type KindeStack, planKinde, requireOwnSettings } from "./kinde.ts";
 import { devSetupError } from "./convex-dev.ts";
@@ -253,7 +253,7 @@ async function startStack(options: SupervisorOptions, starting: Starting): Promi
   if (!(await waitHealthy("the app", `${webUrl}/api/health`, { timeoutMs, signal }))) return;
   if (!options.dev) console.log(`warm-up: ${await warmUp({ webUrl, convexUrl, secrets, signal })}`);
   starting.status.publish({ isWarmingUp: false });
-  if (isEmbedded) await auditWhileServing(convexUrl, secrets, signal);
+  await auditWhileServing(convexUrl, secrets, signal);
   if (signal.aborted) return;
   const running = { convexUrl, webUrl, secrets, kinde };
   console.log((await options.demo?.open(running)) ?? welcome(options, running));
@@ -276,20 +276,18 @@ async function prepareHandover(options: SupervisorOptions, children: Children): 
   await build(options, children);
 }
 
-async function audit(convexUrl: string, secrets: Secrets, signal: AbortSignal): Promise<void> {
-  const { budgets, repaired } = await runAudit(convexUrl, secrets, signal);
-  console.log(`audit: ${budgets} open budgets checked, ${repaired} repaired`);
-}
-
 /** The audit takes up to a minute with many customers. It does not hold up requests, and the start waits only briefly. */
 async function auditWhileServing(convexUrl: string, secrets: Secrets, signal: AbortSignal): Promise<void> {
-  const audited = audit(convexUrl, secrets, signal).catch((error: Error) => {
-    if (!signal.aborted) log(`${error.message}; the hourly audit will check the budgets`);
-  });
+  const audited = runAudit(convexUrl, secrets, signal).then(
+    ({ budgets, repaired }) => console.log(`audit: ${budgets} open budgets checked, ${repaired} repaired`),
+    (error: Error) => {
+      if (!signal.aborted) log(`${error.message}; the hourly audit will check the budgets`);
+    },
+  );
   await Promise.race([audited, sleep(AUDIT_WAIT_MS, undefined, { ref: false })]);
 }
 
-/** The audit also shows whether a Convex deployment accepts this server's secrets. */
+/** Throws CliError unless the Convex deployment accepts this server's secrets. */
 async function checkDeployment(
   { dev, dataDir }: SupervisorOptions,
   url: string,
@@ -297,9 +295,9 @@ async function checkDeployment(
   signal: AbortSignal,
 ): Promise<void> {
   const waiting = { timeoutMs: HEALTHY_TIMEOUT_MS, signal };
-  // A developer should hear at once that it is not running, which the audit reports.
+  // A developer should hear at once that it is not running, which the query reports.
   if (!dev && !(await waitHealthy("the Convex deployment in CONVEX_URL", `${url}/version`, waiting))) return;
-  await audit(url, secrets, signal).catch((cause: unknown) => {
+  await callAsOperator(url, "query", "health:forOperators", {}, secrets, signal).catch((cause: unknown) => {
     throw dev ? devSetupError(dataDir, secrets, kinde, cause) : cause;
   });
 }

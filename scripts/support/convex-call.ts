@@ -19,7 +19,7 @@ export interface AuditResult {
 
 /**
  * Runs the audit of what admissions count on: recomputes what is held and used from jobs and ledger and repairs a
- * difference, before anything is served. All other budgets are checked in turn by the hourly runs. Throws CliError with the deployment's own words when it cannot be run.
+ * difference. All other budgets are checked in turn by the hourly runs. Throws CliError with the deployment's own words when it cannot be run.
  */
 export async function runAudit(
   convexUrl: string,
