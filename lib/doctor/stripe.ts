@@ -1,14 +1,9 @@
 import type { Stripe } from "stripe";
 import { isFreePlan } from "../billing/prices.ts";
+import type { MeteredFeature, PlanPrice, PricedPlan } from "../stripe/plan-prices.ts";
 import { failed, type Finding, ok, skipped, type Step } from "./report.ts";
 import { checked, connectStripe, failureOf, listActiveMeters } from "../stripe/client.ts";
-import {
-  matchPrices,
-  type MeteredFeature,
-  type PlanPrice,
-  type PricedPlan,
-  unmatchedIn,
-} from "../stripe/prices.ts";
+import { matchPrices, unmatchedIn } from "../stripe/prices.ts";
 import { followsStripe } from "../stripe/settings.ts";
 
 /** Checks the key, each feature's meter and each plan's prices. It only reads. `catalog` is null if it could not be loaded. */

@@ -1,71 +1,19 @@
 import { Stripe } from "stripe";
-import { isZeroPrice, type PriceRule } from "../billing/prices.ts";
-import type { Fee } from "../pricing/fields.ts";
+import { isZeroPrice } from "../billing/prices.ts";
 import { ownValue } from "../shared/own-value.ts";
-import { toMinor } from "./amounts.ts";
 import { checked, dataOf, isMissing, StripeSetupError } from "./client.ts";
 import { priceErrors } from "./limits.ts";
-import type { PriceFacts } from "./price-facts.ts";
+import {
+  type Charging,
+  chargingOf,
+  type MeteredFeature,
+  type PlanPrice,
+  type PricedPlan,
+} from "./plan-prices.ts";
 import { idOf } from "./reads.ts";
-import { type SoldPlan, SUBSCRIBERS_COUNTED_MAX } from "./subscriptions.ts";
+import { SUBSCRIBERS_COUNTED_MAX } from "./subscriptions.ts";
 
 /* A plan has one monthly price at Stripe for its fee, and one for each feature that costs money. */
-
-export interface PricedPlan extends SoldPlan {
-  readonly name: string;
-  readonly isDefault?: true;
-  readonly currency?: string;
-  readonly fee?: Fee;
-  readonly prices?: Readonly<Record<string, PriceRule>>;
-}
-
-export interface MeteredFeature {
-  readonly key: string;
-  readonly name: string;
-  readonly stripeEventName?: string;
-}
-
-export interface PlanPrice {
-  /** Null for the fee. */
-  readonly feature: MeteredFeature | null;
-  readonly rule: PriceRule;
-  readonly meterId: string | undefined;
-  /** The newest of the plan's `stripePriceIds` that charges exactly this. */
-  readonly priceId: string | undefined;
-}
-
-/** What decides the amount that a price charges. Amounts are in minor units. */
-interface Charging {
-  readonly currency: string;
-  readonly meter: string | null;
-  readonly amount: string | null;
-  readonly perUnits: number | null;
-  readonly mode: string | null;
-  readonly tiers: readonly (readonly [upTo: number | null, amount: string])[];
-}
-
-function chargingOf({ currency = "" }: PricedPlan, { rule, meterId }: Omit<PlanPrice, "priceId">): Charging {
-  const none = {
-    currency: currency.toLowerCase(),
-    meter: meterId ?? null,
-    amount: null,
-    perUnits: null,
-    mode: null,
-    tiers: [],
-  };
-  if (typeof rule === "string") return { ...none, amount: toMinor(rule, currency) };
-  if ("perUnits" in rule)
-    return {
-      ...none,
-      amount: toMinor(rule.price, currency),
-      perUnits: rule.perUnits === 1 ? null : rule.perUnits,
-    };
-  // Stripe needs at least two tiers.
-  const [first, second] = rule.tiers;
-  if (first !== undefined && second === undefined) return { ...none, amount: toMinor(first.price, currency) };
-  const tiers = rule.tiers.map(({ upTo, price }) => [upTo, toMinor(price, currency)] as const);
-  return { ...none, mode: rule.mode ?? "graduated", tiers };
-}
 
 function charges(price: Stripe.Price, wanted: Charging): boolean {
   const { recurring, transform_quantity: packages, tiers = [] } = price;
@@ -115,29 +63,6 @@ export async function matchPrices(
     );
   }
   return prices;
-}
-
-/** Whether `known` has every price that the plan needs. Unlike `matchPrices`, it cannot see that one was archived. */
-export function coversPlan(
-  known: readonly PriceFacts[],
-  plan: PricedPlan,
-  features: readonly Omit<MeteredFeature, "name">[],
-): boolean {
-  const keyOf = (rule: PriceRule): string =>
-    JSON.stringify(chargingOf(plan, { feature: null, rule, meterId: undefined }));
-  const monthly = known.filter(({ currency, months }) => currency === plan.currency && months === 1);
-  const has = (wanted: PriceRule, meter: string | null | undefined): boolean =>
-    isZeroPrice(wanted) ||
-    monthly.some(
-      ({ eventName, rule }) => eventName === meter && rule !== null && keyOf(rule) === keyOf(wanted),
-    );
-  return (
-    priceErrors(plan).length === 0 &&
-    has(plan.fee?.amount ?? "0", null) &&
-    Object.entries(plan.prices ?? {}).every(([feature, rule]) =>
-      has(rule, features.find(({ key }) => key === feature)?.stripeEventName),
-    )
-  );
 }
 
 /** Null for a price of another account or mode. */

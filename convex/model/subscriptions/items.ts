@@ -2,7 +2,8 @@ import type { Stripe } from "stripe";
 import { toScaled } from "../../../lib/billing/money";
 import type { Item } from "../../../lib/stripe/changes";
 import { listActiveMeters } from "../../../lib/stripe/client";
-import { itemsOf, matchPrices, type MeteredFeature } from "../../../lib/stripe/prices";
+import type { MeteredFeature } from "../../../lib/stripe/plan-prices";
+import { itemsOf, matchPrices } from "../../../lib/stripe/prices";
 import { refuse } from "../../lib/functions";
 import type { LocalPlan } from "../catalog/plans";
 
