@@ -1,9 +1,11 @@
 import { z } from "zod";
 import { CONVEX_AUDIENCE } from "../kinde/environment.ts";
+import { operatorJwks, signOperatorToken } from "../server/auth/operator-token.ts";
 import {
   acceptOperatorKey,
   acceptServerSecret,
   DEPLOY,
+  forShell,
   type SecretPlaces,
   setVariable,
 } from "./convex-commands.ts";
@@ -192,6 +194,26 @@ export function judgeAuthConfig(issuerUrl: string, { status, json }: Answered): 
     "unexpected_answer",
     detail,
     "check whether a proxy in front of the deployment modifies requests",
+  );
+}
+
+/** Sends a token that is signed like an operator's but names no session, so it grants nothing. */
+export async function checkOperatorSessions(
+  probe: Probe,
+  convexUrl: string,
+  serverSecret: string,
+  nowMs: number,
+): Promise<Finding> {
+  const headers = { authorization: `Bearer ${await signOperatorToken(serverSecret, "doctor", nowMs)}` };
+  const answer = await query(probe, convexUrl, "doctor:settings", { serverSecret }, headers);
+  if (answer.kind === "no_answer") return unreachable("the Convex deployment", convexUrl, answer);
+  if (outcomeOf(answer).kind === "value") return ok("accepted by the deployment");
+  if (answer.status !== 401)
+    return failed("unexpected_answer", `the deployment returned ${answer.status} without a result`, SEE_LOG);
+  return failed(
+    "operator_sessions_refused",
+    "nobody can sign in, because the deployment's HOLDFAST_OPERATOR_JWKS is missing or belongs to another server secret",
+    setVariable("HOLDFAST_OPERATOR_JWKS", forShell(operatorJwks(serverSecret))),
   );
 }
 

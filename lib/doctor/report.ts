@@ -29,6 +29,7 @@ export type FaultCode =
   | "functions_missing"
   | "server_secret_refused"
   | "operator_key_refused"
+  | "operator_sessions_refused"
   | "auth_issuer_differs"
   | "machine_differs"
   | "customer_type_differs"

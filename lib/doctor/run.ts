@@ -7,6 +7,7 @@ import {
   checkAuthConfig,
   checkDeployment,
   checkOperatorKey,
+  checkOperatorSessions,
   checkServerSecret,
   type DeploymentSettings,
   judgeSettings,
@@ -213,6 +214,10 @@ class Doctor {
     );
     await this.step("auth config of Convex", [], noConvex ?? noIssuer, () =>
       checkAuthConfig(probe, convexUrl, issuerUrl, nowMs),
+    );
+    if (this.input.mode !== "standalone") return;
+    await this.step("operator sessions", [], noConvex ?? noSettings, () =>
+      checkOperatorSessions(probe, convexUrl, serverSecret ?? "", nowMs),
     );
   }
 

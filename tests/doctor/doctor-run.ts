@@ -2,6 +2,7 @@ import { expect } from "vitest";
 import { createProbe } from "../../lib/doctor/probe.ts";
 import type { Step } from "../../lib/doctor/report.ts";
 import { runDoctor } from "../../lib/doctor/run.ts";
+import { operatorJwks } from "../../lib/server/auth/operator-token.ts";
 import { EMULATOR_ENV } from "../kinde-emulator/emulator-server.ts";
 import { runScript, type ScriptRun } from "../scripts/run-script.ts";
 
@@ -32,6 +33,7 @@ export interface Examined {
 export interface ExamineOptions {
   readonly timeoutMs?: number;
   readonly operatorKey?: string;
+  readonly mode?: "standalone";
 }
 
 const { KINDE_EMULATOR_CONTROL_KEY: _key, ...TENANT } = EMULATOR_ENV;
@@ -47,7 +49,7 @@ const loopbackFetch: typeof fetch = (url, init) => {
 /** Runs the checks in this process, over real sockets; fails when they show a secret or a token. */
 export async function examine(
   env: Record<string, string>,
-  { timeoutMs = 10_000, operatorKey }: ExamineOptions = {},
+  { timeoutMs = 10_000, operatorKey, mode }: ExamineOptions = {},
 ): Promise<Examined> {
   const told: Step[] = [];
   const steps = await runDoctor({
@@ -56,6 +58,7 @@ export async function examine(
     operatorKey: operatorKey ?? null,
     places: { serverSecretPlace: "/data/server-secret", operatorKeyFile: "/data/operator-key" },
     probe: createProbe(loopbackFetch, timeoutMs),
+    mode,
     nowMs: Date.now(),
     onStep: (step) => told.push(step),
   });
@@ -76,5 +79,7 @@ export async function examineAsProcess(
 }
 
 function expectNoSecret(text: string): void {
-  for (const secret of SECRETS) expect(text).not.toContain(secret);
+  // The public key of operator sessions starts like a token.
+  const rest = text.replaceAll(operatorJwks(SERVER_SECRET), "");
+  for (const secret of SECRETS) expect(rest).not.toContain(secret);
 }

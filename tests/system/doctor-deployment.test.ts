@@ -4,11 +4,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { DEPLOY } from "../../lib/doctor/convex-commands.ts";
+import { operatorJwks } from "../../lib/server/auth/operator-token.ts";
 import { addCustomer } from "../kinde-emulator/calls.ts";
 import { type EngineProcess, startEngineProcess } from "../helpers/engine-process.ts";
 import { openEmulator, type TestEmulator } from "../kinde-emulator/emulator-server.ts";
 import { examine, type ExamineOptions, SERVER_SECRET } from "../doctor/doctor-run.ts";
-import { answerJson, standIn } from "../doctor/stand-in-server.ts";
+import { answerJson, healthySite, standIn } from "../doctor/stand-in-server.ts";
 
 const OPERATOR_KEY = `hf_op_${"k".repeat(43)}`;
 
@@ -90,6 +91,21 @@ test("a server secret and an operator key that it does not accept", async () => 
   expect(other.step("operator key")).toMatchObject({
     next: expect.stringContaining("< /data/operator-key)"),
   });
+});
+
+const SET_JWKS = `npx convex env set --prod HOLDFAST_OPERATOR_JWKS '${operatorJwks(SERVER_SECRET)}'`;
+
+test.each([
+  ["missing", "", { kind: "failed", next: SET_JWKS }],
+  ["from another secret", operatorJwks("f".repeat(64)), { kind: "failed", next: SET_JWKS }],
+  ["right", operatorJwks(SERVER_SECRET), { kind: "ok" }],
+])("--standalone with a session key that is %s", async (_, jwks, expected) => {
+  const site = await standIn(healthySite);
+  const env = { KINDE_ISSUER_URL: "", KINDE_SITE_URL: site.url };
+  const convexUrl = await deployment({ ...env, HOLDFAST_OPERATOR_JWKS: jwks });
+  const { step } = await examineConvex(convexUrl, env, { mode: "standalone" });
+  await site.close();
+  expect(step("operator sessions")).toMatchObject(expected);
 });
 
 test("variables that it lacks are named", async () => {
