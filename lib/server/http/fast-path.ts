@@ -204,10 +204,13 @@ export function createFrontDoor(options: FrontDoorOptions): RequestListener {
  * Wraps a Next.js route in the guard of its fast route, for hosts that run without the front door. Next.js does not
  * expose the peer's address, so all callers count as one client unless HOLDFAST_TRUSTED_PROXIES is set.
  */
-export function throttled(handle: FastRoute["handle"]): (request: Request) => Promise<Response> {
+export function throttled(
+  handle: FastRoute["handle"],
+  routes: readonly FastRoute[] = fastRoutes,
+): (request: Request) => Promise<Response> {
   return async (request) => {
     const { pathname } = new URL(request.url);
-    const route = fastRoutes.find(({ matches }) => matches(pathname, request.method));
+    const route = routes.find(({ matches }) => matches(pathname, request.method));
     const trustedProxies = parseTrustedProxies(process.env.HOLDFAST_TRUSTED_PROXIES) ?? 0;
     const { method, url, headers, body } = request;
     const visit: Visit = {

@@ -2,12 +2,15 @@ import { showSignIn, signIn, signOut } from "../auth/operator-sign-in.ts";
 import { problemResponse } from "../api/answers.ts";
 import { operatorSignInGuard } from "../rate-limit/guards.ts";
 import { guarded } from "../with-deps.ts";
-import { type FastRoute, fastRoutes } from "./fast-path.ts";
+import { type FastRoute, fastRoutes, throttled } from "./fast-path.ts";
 import { SMALL_BODY_BYTES_MAX } from "./small-body.ts";
 
 const at = (method: string, name: string): FastRoute["matches"] => {
   return (pathname, asked) => asked === method && pathname === `/api/auth/${name}`;
 };
+
+const notFound: FastRoute["handle"] = () =>
+  Promise.resolve(problemResponse("not_found", "No route matches this path."));
 
 /** The routes of `--standalone`: the operator key replaces every route of the Kinde sign-in library. */
 export const standaloneRoutes: readonly FastRoute[] = [
@@ -15,8 +18,11 @@ export const standaloneRoutes: readonly FastRoute[] = [
   { matches: at("POST", "login"), handle: guarded(signIn), guard: operatorSignInGuard(SMALL_BODY_BYTES_MAX) },
   { matches: at("GET", "login"), handle: (request) => Promise.resolve(showSignIn(request)) },
   { matches: at("GET", "logout"), handle: guarded(signOut) },
-  {
-    matches: (pathname) => pathname.startsWith("/api/auth/"),
-    handle: () => Promise.resolve(problemResponse("not_found", "No route matches this path.")),
-  },
+  { matches: (pathname) => pathname.startsWith("/api/auth/"), handle: notFound },
 ];
+
+/** The same routes and guards, for a host that runs only Next.js. */
+export const answerStandalone: (request: Request) => Promise<Response> = throttled((request, visit) => {
+  const route = standaloneRoutes.find(({ matches }) => matches(visit.pathname, request.method));
+  return (route?.handle ?? notFound)(request, visit);
+}, standaloneRoutes);

@@ -17,13 +17,17 @@ export interface TempNext {
 }
 
 /** Starts it on a free port, on the Convex deployment and the secrets of a running stack. The build must be there. */
-export async function startTempNext(dataDir: string, convexUrl: string): Promise<TempNext> {
+export async function startTempNext(
+  dataDir: string,
+  convexUrl: string,
+  standalone = false,
+): Promise<TempNext> {
   const port = await freePort();
   const argv = ["start", "--hostname", "127.0.0.1", "--port", String(port)];
   const secrets = openSecrets(dataDir);
-  // Nobody signs in through this door; the sign-in library only has to find its settings.
+  // No emulator listens on this port; the sign-in library only has to find its settings.
   const address = { host: "127.0.0.1", port, kindePort: await freePort() };
-  const { webEnv } = planKinde({ ...address, env: {}, secrets, convexUrl: null });
+  const { webEnv } = planKinde({ ...address, env: {}, secrets, convexUrl, standalone });
   const child = spawn(process.execPath, ["node_modules/next/dist/bin/next", ...argv], {
     cwd: ROOT,
     env: {

@@ -1,9 +1,10 @@
 import "../../../../lib/server/auth/sign-in-environment.ts";
-import { handleAuth } from "@kinde-oss/kinde-auth-nextjs/server";
 import { NextRequest, NextResponse } from "next/server";
 import { createsOrganization } from "../../../../lib/kinde/owner.ts";
 import { signInUnfinished } from "../../../../lib/server/http/notice-page.ts";
 import { isOwnRequest } from "../../../../lib/server/auth/session-token.ts";
+import { answerStandalone } from "../../../../lib/server/http/standalone-routes.ts";
+import { isStandalone } from "../../../../lib/server/site.ts";
 
 /**
  * What is used of the sign-in library's own routes; `register` is where proxy.ts sends whoever was invited. The others are
@@ -11,14 +12,23 @@ import { isOwnRequest } from "../../../../lib/server/auth/session-token.ts";
  */
 const OPEN = new Set(["login", "register", "kinde_callback", "portal", "logout"]);
 
-const answer = handleAuth() as (request: NextRequest, context: Context) => Promise<Response>;
+async function answer(request: NextRequest, context: Context): Promise<Response> {
+  // The sign-in library cannot load without a tenant.
+  const { handleAuth } = await import("@kinde-oss/kinde-auth-nextjs/server");
+  return await (handleAuth() as typeof answer)(request, context);
+}
 
 interface Context {
   readonly params: Promise<{ readonly kindeAuth: string }>;
 }
 
+export async function POST(request: NextRequest): Promise<Response> {
+  return isStandalone(process.env) ? await answerStandalone(request) : new Response(null, { status: 405 });
+}
+
 /** By the name as the library reads it, so that another spelling of the path leads past nothing. */
 export async function GET(request: NextRequest, context: Context): Promise<Response> {
+  if (isStandalone(process.env)) return await answerStandalone(request);
   const { kindeAuth: name } = await context.params;
   if (!OPEN.has(name)) return new Response("No route matches this path.", { status: 404 });
   // Only pages of this site sign people out.
