@@ -1,4 +1,3 @@
-import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -12,51 +11,35 @@ import { lockOwner } from "../../lib/shared/file-lock.ts";
 import { HANDOVER_SIGNAL } from "../../scripts/stack/handover.ts";
 import { freePort } from "../../scripts/stack/ports.ts";
 import { startTempStack } from "../../scripts/support/temp/stack.ts";
+import { hasNginx, runNginx } from "../helpers/nginx.ts";
 import { hasReplicaTools } from "../helpers/replica.ts";
 import { runStack, tempFolder } from "../helpers/running-stack.ts";
 import { bearer } from "../kinde-emulator/calls.ts";
 
-const hasNginx = Boolean(process.env["CI"]) || spawnSync("nginx", ["-v"]).status === 0;
 const FIRST = 'data: {"choices":[{"delta":{"content":"word"}}]}\n\n';
 const LAST = 'data: {"choices":[],"usage":{"prompt_tokens":30,"completion_tokens":12}}\n\ndata: [DONE]\n\n';
 
 async function startProxy(
   firstPort: number,
 ): Promise<{ url: string; moveTo: (port: number) => Promise<void> }> {
-  const [folder, address] = [tempFolder(), `127.0.0.1:${await freePort()}`];
+  const address = `127.0.0.1:${await freePort()}`;
   const url = `http://${address}`;
-  const temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(
-    (name) => `${name}_temp_path ${name};`,
-  );
-  const configure = (port: number): void =>
-    writeFileSync(
-      join(folder, "nginx.conf"),
-      `daemon off; pid pid; events {}
-      http {
-        access_log off; keepalive_timeout 0; ${temporary.join(" ")}
-        upstream holdfast { server 127.0.0.1:${port}; keepalive 64; }
-        server {
-          listen ${address};
-          location = /port { return 200 "${port}"; }
-          location / { proxy_pass http://holdfast; proxy_http_version 1.1; proxy_buffering off; proxy_set_header Connection ""; }
-        }
-      }`,
-    );
+  const site = (port: number): string => `
+    keepalive_timeout 0;
+    upstream holdfast { server 127.0.0.1:${port}; keepalive 64; }
+    server {
+      listen ${address};
+      location = /port { return 200 "${port}"; }
+      location / { proxy_pass http://holdfast; proxy_http_version 1.1; proxy_buffering off; proxy_set_header Connection ""; }
+    }`;
   const serves = (port: number) =>
     expect.poll(async () => await (await fetch(`${url}/port`)).json()).toBe(port);
-  configure(firstPort);
-  const nginx = spawn("nginx", ["-p", folder, "-c", "nginx.conf", "-e", "stderr"], { stdio: "ignore" });
-  const ended = once(nginx, "close");
-  onTestFinished(async () => {
-    nginx.kill();
-    await ended;
-  });
+  const nginx = runNginx(site(firstPort));
   await serves(firstPort);
   return {
     url,
     async moveTo(port) {
-      configure(port);
-      nginx.kill("SIGHUP");
+      nginx.reload(site(port));
       await serves(port);
     },
   };
