@@ -1,4 +1,5 @@
 import { v } from "convex/values";
+import { internal } from "./_generated/api";
 import { requireCustomer, serviceAction, serviceMutation, serviceQuery } from "./lib/functions";
 import { findStripeAccount, nextCursor } from "./lib/lookups";
 import {
@@ -6,7 +7,6 @@ import {
   type ChangedCustomer,
   changedCustomerValidator,
 } from "./model/customers/changeEffects";
-import { saveLinkedCustomer } from "./model/customers/customerLink";
 import {
   customerArgs,
   customerValidator,
@@ -34,7 +34,7 @@ export const putLinked = serviceAction({
   args: { ...customerArgs, ownerId: v.string() },
   returns: savedCustomerValidator,
   handler: (ctx, { ownerId, ...change }): Promise<SavedCustomer> =>
-    saveLinkedCustomer(ctx, change, ownerId, ctx.actor),
+    ctx.runAction(internal.model.customers.customerLink.put, { change, ownerId, actor: ctx.actor }),
 });
 
 export const get = serviceQuery({

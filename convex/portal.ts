@@ -10,7 +10,7 @@ import type { Doc } from "./_generated/dataModel";
 import type { QueryCtx } from "./_generated/server";
 import { accountQuery, requireCustomer, serviceQuery } from "./lib/functions";
 import { debtsOf } from "./model/providers/stripe/debts";
-import { hostedSubscription, hostedSubscriptionValidator } from "./model/subscriptions/hostedBilling";
+import { hostedSubscription, hostedSubscriptionValidator } from "./model/subscriptions/hostedViews";
 import { accountAt } from "./model/terms/nextPlan";
 import { accountSubject } from "./model/catalog/history";
 import { readHostedPage } from "./model/catalog/hostedPage";

@@ -2,18 +2,21 @@
 // command does, and names every file that it would refuse. Needs no deployment and no network.
 import { checkPush } from "../lib/local-convex/push-check/check.ts";
 import { typeFaults } from "../lib/local-convex/push-check/types.ts";
+import { sizeFaults } from "./lint/module-sizes.ts";
 import { runCommand } from "./support/cli.mjs";
 
 const OPTIONS = {
   functions: { type: "string", default: "convex", help: "Convex functions directory" },
 } as const;
 
-const USAGE = "npm run push-check -- [options]: checks for errors that would fail `npx convex deploy`";
+const USAGE =
+  "npm run push-check -- [options]: checks for errors that would fail `npx convex deploy`, and for oversized modules";
 
 await runCommand("push-check", USAGE, OPTIONS, async (options) => {
   const { faults, moduleCount, authConfigVariables } = await checkPush(options.functions);
+  const found = faults.length > 0 ? faults : await sizeFaults(options.functions);
   const lines = [
-    ...faults.map(({ file, what, why }) => `${file} ${what}. ${why}`),
+    ...found.map(({ file, what, why }) => `${file} ${what}. ${why}`),
     ...typeFaults(options.functions),
   ];
   for (const line of lines) console.error(line);

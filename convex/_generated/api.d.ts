@@ -29,6 +29,7 @@ import type * as billing_checkout from "../billing/checkout.js";
 import type * as billing_invoiceReader from "../billing/invoiceReader.js";
 import type * as billing_invoices from "../billing/invoices.js";
 import type * as billing_packs from "../billing/packs.js";
+import type * as billing_pricingPage from "../billing/pricingPage.js";
 import type * as billing_status from "../billing/status.js";
 import type * as billing_stripeEvents from "../billing/stripeEvents.js";
 import type * as billing_stripeSync from "../billing/stripeSync.js";
@@ -275,8 +276,10 @@ import type * as model_subscriptions_customer from "../model/subscriptions/custo
 import type * as model_subscriptions_finish from "../model/subscriptions/finish.js";
 import type * as model_subscriptions_hostedBilling from "../model/subscriptions/hostedBilling.js";
 import type * as model_subscriptions_hostedPurchase from "../model/subscriptions/hostedPurchase.js";
+import type * as model_subscriptions_hostedViews from "../model/subscriptions/hostedViews.js";
 import type * as model_subscriptions_items from "../model/subscriptions/items.js";
 import type * as model_subscriptions_offers from "../model/subscriptions/offers.js";
+import type * as model_subscriptions_operatorActions from "../model/subscriptions/operatorActions.js";
 import type * as model_subscriptions_priceMoves from "../model/subscriptions/priceMoves.js";
 import type * as model_subscriptions_pricingPage from "../model/subscriptions/pricingPage.js";
 import type * as model_subscriptions_purchase from "../model/subscriptions/purchase.js";
@@ -382,6 +385,7 @@ declare const fullApi: ApiFromModules<{
   "billing/invoiceReader": typeof billing_invoiceReader;
   "billing/invoices": typeof billing_invoices;
   "billing/packs": typeof billing_packs;
+  "billing/pricingPage": typeof billing_pricingPage;
   "billing/status": typeof billing_status;
   "billing/stripeEvents": typeof billing_stripeEvents;
   "billing/stripeSync": typeof billing_stripeSync;
@@ -628,8 +632,10 @@ declare const fullApi: ApiFromModules<{
   "model/subscriptions/finish": typeof model_subscriptions_finish;
   "model/subscriptions/hostedBilling": typeof model_subscriptions_hostedBilling;
   "model/subscriptions/hostedPurchase": typeof model_subscriptions_hostedPurchase;
+  "model/subscriptions/hostedViews": typeof model_subscriptions_hostedViews;
   "model/subscriptions/items": typeof model_subscriptions_items;
   "model/subscriptions/offers": typeof model_subscriptions_offers;
+  "model/subscriptions/operatorActions": typeof model_subscriptions_operatorActions;
   "model/subscriptions/priceMoves": typeof model_subscriptions_priceMoves;
   "model/subscriptions/pricingPage": typeof model_subscriptions_pricingPage;
   "model/subscriptions/purchase": typeof model_subscriptions_purchase;

@@ -1,16 +1,14 @@
 import { v } from "convex/values";
 import type { Session } from "../../lib/stripe/checkout";
 import { checked } from "../../lib/stripe/client";
-import { refuse, serviceAction, serviceQuery } from "../lib/functions";
+import { refuse, serviceAction } from "../lib/functions";
 import { customerValidator } from "../model/customers/customers";
 import { attachChoice, type Attached, attachedValidator, saleArgs } from "../model/subscriptions/attach";
-import { cancel, changedValidator, changePlan } from "../model/subscriptions/changes";
+import { cancel, changePlan } from "../model/subscriptions/changes";
 import { moveSubscriber } from "../model/subscriptions/priceMoves";
-import { pricingPageArgs, pricingPageValidator, readPricingPage } from "../model/subscriptions/pricingPage";
 import { withStripe } from "../model/subscriptions/refresh";
-import type { Buyer } from "../model/subscriptions/requests";
+import { type Buyer, changedValidator } from "../model/subscriptions/requests";
 import { checkOut, loadBuyer } from "../model/subscriptions/selling";
-import { afterArgs } from "../tables/validators";
 
 /** Sells plans and packs through Stripe. Only our server calls these, after it has validated the fields. */
 
@@ -66,10 +64,4 @@ export const attach = serviceAction({
   args: saleArgs,
   returns: attachedValidator,
   handler: (ctx, sale): Promise<Attached> => attachChoice(ctx, sale),
-});
-
-export const offers = serviceQuery({
-  args: { ...pricingPageArgs, ...afterArgs },
-  returns: pricingPageValidator,
-  handler: (ctx, wanted) => readPricingPage(ctx, wanted, Date.now()),
 });

@@ -1,13 +1,12 @@
-import { v } from "convex/values";
-import { Stripe } from "stripe";
+import { type Infer, v } from "convex/values";
 import { cycleAt } from "../../lib/billing/cycle";
 import { owesHigherFee } from "../../lib/pricing/corrections";
 import { SEATS_MAX } from "../../lib/pricing/seats";
 import { subscriberPricesValidator } from "../../lib/pricing/subscriber";
 import { checkUnits } from "../../lib/shared/units";
 import { invoiceViewValidator } from "../../lib/stripe/invoices";
-import { readCustomerState } from "../../lib/stripe/reads";
 import { dashboardUrl, followsStripe, STRIPE_CUSTOMER_ID, stripeSettings } from "../../lib/stripe/settings";
+import { internal } from "../_generated/api";
 import { operatorAction, operatorMutation, operatorQuery, refuse } from "../lib/functions";
 import { findAccount } from "../lib/lookups";
 import { planValidator, viewPlan } from "../model/catalog/plans";
@@ -22,9 +21,7 @@ import { setPaused } from "../model/customers/pause";
 import { isCycleOfStripe } from "../model/customers/stripeRules";
 import { listInvoices } from "../model/invoices/store";
 import { recordAct } from "../model/records/auditLog";
-import { cancel, changedValidator, changePlan } from "../model/subscriptions/changes";
-import { withStripe } from "../model/subscriptions/refresh";
-import { loadBuyer } from "../model/subscriptions/selling";
+import { changedValidator } from "../model/subscriptions/requests";
 import { mayOweFees } from "../model/terms/fees";
 import { currentSubscriberPrices, priceTimeline } from "../model/terms/history";
 import { AccountReader } from "../model/terms/reader";
@@ -93,22 +90,9 @@ function requireStripeId(id: string): void {
 export const checkStripeCustomer = operatorAction({
   args: { id: v.string() },
   returns: v.null(),
-  handler: async (_ctx, { id }) => {
+  handler: async (ctx, { id }): Promise<null> => {
     requireStripeId(id);
-    const state = await withStripe((stripe) =>
-      readCustomerState(stripe, id).catch((thrown: unknown) => {
-        // A key that is restricted to meters cannot read customers.
-        if (thrown instanceof Stripe.errors.StripePermissionError) return "unknown";
-        throw thrown;
-      }),
-    );
-    if (state === "deleted") refuse("invalid", `The Stripe customer ${id} was deleted`);
-    if (state === "missing")
-      refuse(
-        "invalid",
-        `Stripe has no customer ${id}. Check the ID, and whether it is from live or test mode`,
-      );
-    return null;
+    return await ctx.runAction(internal.model.subscriptions.operatorActions.checkCustomer, { id });
   },
 });
 
@@ -168,20 +152,22 @@ export const recordUsageLink = operatorMutation({
 export const changeSubscription = operatorAction({
   args: { externalId: v.string(), plan: v.string(), seats: v.number() },
   returns: changedValidator,
-  handler: async (ctx, request): ReturnType<typeof changePlan> => {
+  handler: async (ctx, request): Promise<Infer<typeof changedValidator>> => {
     const error = checkUnits("seats", request.seats, { minimum: 1, maximum: SEATS_MAX });
     if (error !== null) refuse("invalid", error.message);
-    const buyer = await loadBuyer(ctx, request);
-    return await withStripe((stripe) => changePlan(ctx, stripe, buyer, request));
+    return await ctx.runAction(internal.model.subscriptions.operatorActions.changeSubscription, {
+      ...request,
+      actor: ctx.actor,
+    });
   },
 });
 
 export const cancelSubscription = operatorAction({
   args: { externalId: v.string() },
   returns: v.null(),
-  handler: async (ctx, request): Promise<null> => {
-    const buyer = await loadBuyer(ctx, request);
-    await withStripe((stripe) => cancel(ctx, stripe, buyer, request));
-    return null;
-  },
+  handler: (ctx, request): Promise<null> =>
+    ctx.runAction(internal.model.subscriptions.operatorActions.cancelSubscription, {
+      ...request,
+      actor: ctx.actor,
+    }),
 });

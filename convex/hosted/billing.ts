@@ -1,10 +1,7 @@
 import { v } from "convex/values";
+import { internal } from "../_generated/api";
 import { serverAction, serverQuery } from "../lib/functions";
-import {
-  hostedInvoices,
-  hostedInvoicesValidator,
-  openBillingPortal,
-} from "../model/subscriptions/hostedBilling";
+import { hostedInvoices, hostedInvoicesValidator } from "../model/subscriptions/hostedViews";
 import { requireShopper } from "../model/subscriptions/offers";
 
 /** Billing on the hosted page. Only the web server calls these, after it has verified that the link allows it. */
@@ -18,6 +15,6 @@ export const invoices = serverQuery({
 export const openPortal = serverAction({
   args: { accountId: v.string(), returnUrl: v.string() },
   returns: v.object({ url: v.string() }),
-  handler: (ctx, { accountId, returnUrl }): Promise<{ url: string }> =>
-    openBillingPortal(ctx, accountId, returnUrl),
+  handler: (ctx, request): Promise<{ url: string }> =>
+    ctx.runAction(internal.model.subscriptions.hostedBilling.openPortal, request),
 });

@@ -1,7 +1,12 @@
 import { v } from "convex/values";
+import { internal } from "../_generated/api";
 import { serverAction, serverQuery } from "../lib/functions";
-import { buyOffer } from "../model/subscriptions/hostedPurchase";
-import { listOffers, offersValidator, requireShopper } from "../model/subscriptions/offers";
+import {
+  listOffers,
+  offersValidator,
+  purchaseRequestValidator,
+  requireShopper,
+} from "../model/subscriptions/offers";
 import { afterArgs, type PurchaseResult, purchaseResultValidator } from "../tables/validators";
 
 /** Purchases on the hosted page. Only the web server calls these, after it has verified that the link allows them. */
@@ -14,13 +19,8 @@ export const offers = serverQuery({
 });
 
 export const buy = serverAction({
-  args: {
-    accountId: v.string(),
-    offerId: v.string(),
-    key: v.string(),
-    successUrl: v.string(),
-    cancelUrl: v.string(),
-  },
+  args: purchaseRequestValidator.fields,
   returns: purchaseResultValidator,
-  handler: (ctx, request): Promise<PurchaseResult> => buyOffer({ ...ctx, actor: "usage page link" }, request),
+  handler: (ctx, request): Promise<PurchaseResult> =>
+    ctx.runAction(internal.model.subscriptions.hostedPurchase.buy, request),
 });

@@ -1,4 +1,4 @@
-import { emailAddress } from "../shared/email.ts";
+import { EMAIL_LENGTH_MAX, EMAIL_PATTERN } from "../shared/email.ts";
 
 /** The API's rules for a customer, as messages for the fields of a form. An empty name or email is omitted. */
 export function newCustomerErrors(
@@ -13,7 +13,7 @@ export function newCustomerErrors(
         : textError(externalId, 256),
     name: textError(name, 200),
     email:
-      email === "" || emailAddress.safeParse(email).data === email
+      email === "" || (email.length <= EMAIL_LENGTH_MAX && EMAIL_PATTERN.test(email))
         ? ""
         : "Enter an email address, such as name@example.com.",
   };

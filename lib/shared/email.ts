@@ -1,5 +1,3 @@
-import { z } from "zod";
-
 const LOCAL_PART = /[^\s\p{Cc}"(),:;<>@[\\\]]+|"(?:[^\p{Cc}"\\]|\\[ -~])+"/u;
 const LABEL = /(?:\w|[^\s\p{ASCII}\p{Cc}])(?:[\w-]|[^\s\p{ASCII}\p{Cc}])*/u;
 const ADDRESS_LITERAL = /\[(?:[\d.]+|IPv6:[\da-fA-F:.]+)\]/u;
@@ -13,9 +11,4 @@ export const EMAIL_PATTERN = new RegExp(
   "u",
 );
 
-export const emailAddress = z
-  .string()
-  .trim()
-  .max(254)
-  .refine((address) => EMAIL_PATTERN.test(address), "Must be an email address, such as name@example.com")
-  .meta({ format: "idn-email" });
+export const EMAIL_LENGTH_MAX = 254;

@@ -6,6 +6,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 
 import { checkPush } from "../../lib/local-convex/push-check/check.ts";
 import { typeFaults } from "../../lib/local-convex/push-check/types.ts";
+import { sizeFaults } from "../../scripts/lint/module-sizes.ts";
 import { runScript } from "../scripts/run-script.ts";
 
 const REPOSITORY = join(import.meta.dirname, "..", "..");
@@ -330,4 +331,15 @@ test("invalid table, field and index names are reported", async () => {
     });`;
   const faults = await faultsOf({ "convex/schema.ts": schema });
   expect(faults.map((fault) => fault.split('"')[1])).toEqual(["my-table", "_mine", "_own", "a b", "by-list"]);
+});
+
+test("a large import is refused in a module with a public query, and accepted in one with only actions", async () => {
+  const large = 'export { text } from "../large";';
+  write({
+    "large.ts": `export const text = "${"x".repeat(800_000)}";`,
+    "convex/small.ts": QUERY,
+    "convex/reads.ts": large + QUERY,
+    "convex/calls.ts": large + ACTION,
+  });
+  expect(await sizeFaults(join(root, "convex"))).toMatchObject([{ file: "convex/reads.ts" }]);
 });

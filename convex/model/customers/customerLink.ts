@@ -3,6 +3,7 @@ import { isOrgCode } from "../../../lib/kinde/owner";
 import { internal } from "../../_generated/api";
 import type { Id } from "../../_generated/dataModel";
 import { type ActionCtx, internalMutation, internalQuery } from "../../_generated/server";
+import { internalAction } from "../../lib/conflictRetry";
 import { refuse } from "../../lib/functions";
 import { findCustomerAccount } from "../../lib/lookups";
 import { refreshLimit } from "../providers/limitRefresh";
@@ -19,7 +20,14 @@ import {
 import { kindeOwnerValidator } from "./linkOwner";
 
 /** Upserts a customer that has a Kinde id. Kinde is contacted only until its billing customer is known. */
-export async function saveLinkedCustomer(
+export const put = internalAction({
+  args: { change: v.object(customerArgs), ownerId: v.string(), actor: v.string() },
+  returns: savedCustomerValidator,
+  handler: (ctx, { change, ownerId, actor }): Promise<SavedCustomer> =>
+    saveLinkedCustomer(ctx, change, ownerId, actor),
+});
+
+async function saveLinkedCustomer(
   ctx: ActionCtx,
   change: CustomerChange,
   ownerId: string,

@@ -1,4 +1,4 @@
-import { type Infer, v } from "convex/values";
+import { type Infer } from "convex/values";
 import type { Stripe } from "stripe";
 import { toScaled } from "../../../lib/billing/money";
 import { monthlyFee } from "../../../lib/pricing/fees";
@@ -25,10 +25,9 @@ import { readScheduled, withSeats } from "../../../lib/stripe/schedules";
 import { internal } from "../../_generated/api";
 import { refuse } from "../../lib/functions";
 import type { LocalPlan } from "../catalog/plans";
-import { customerValidator } from "../customers/customers";
 import { flushUsage } from "./finish";
 import { checkSeats, itemsFor } from "./items";
-import type { Buyer } from "./requests";
+import { type Buyer, type changedValidator } from "./requests";
 import { type Ctx, refreshed, type Wanted } from "./selling";
 
 /** Changes of a subscription's plan and seats, and its cancellation. Every refusal comes before the first write to Stripe. */
@@ -39,12 +38,6 @@ const TRIAL_ENLARGED = {
     "The customer is on a trial, so the larger plan or added seats are free until it ends, with all of their included units",
 } as const;
 
-export const changedValidator = v.object({
-  customer: customerValidator,
-  /** Set if an increase waits for its payment. */
-  paymentUrl: v.union(v.string(), v.null()),
-  warnings: v.array(v.object({ code: v.literal("trial_enlarged"), message: v.string() })),
-});
 export type Changed = Infer<typeof changedValidator>;
 
 export interface Current {

@@ -7,12 +7,13 @@ import { offerId, offerPack, offerPlan } from "../../../lib/stripe/offers";
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import { type ActionCtx, internalMutation } from "../../_generated/server";
+import { internalAction } from "../../lib/conflictRetry";
 import { refuse } from "../../lib/functions";
 import { findHostedPurchase } from "../../lib/lookups";
 import { type PurchaseResult, purchaseResultValidator } from "../../tables/validators";
 import { recordAct } from "../records/auditLog";
 import { changePlan } from "./changes";
-import { listOffers, requireShopper } from "./offers";
+import { listOffers, purchaseRequestValidator, requireShopper } from "./offers";
 import { withStripe } from "./refresh";
 import type { Buyer } from "./requests";
 import { checkOut, loadBuyer } from "./selling";
@@ -103,16 +104,16 @@ export const finish = internalMutation({
   },
 });
 
-interface Request {
-  readonly accountId: string;
-  readonly offerId: string;
-  readonly key: string;
-  readonly successUrl: string;
-  readonly cancelUrl: string;
-}
+type Request = Infer<typeof purchaseRequestValidator>;
 type Ctx = ActionCtx & { readonly actor: string };
 
-export async function buyOffer(ctx: Ctx, request: Request): Promise<PurchaseResult> {
+export const buy = internalAction({
+  args: purchaseRequestValidator.fields,
+  returns: purchaseResultValidator,
+  handler: (ctx, request): Promise<PurchaseResult> => buyOffer({ ...ctx, actor: "usage page link" }, request),
+});
+
+async function buyOffer(ctx: Ctx, request: Request): Promise<PurchaseResult> {
   const { successUrl: _successUrl, cancelUrl: _cancelUrl, ...wanted } = request;
   const steps = internal.model.subscriptions.hostedPurchase;
   const attempt: Attempt | PurchaseResult = await ctx.runMutation(steps.begin, {

@@ -107,3 +107,11 @@ async function includedAfterMove(state: GateState, plan: LocalPlan): Promise<Rec
     units[feature] = (await allowanceAfterMove(state, feature, { planKey: plan.key, terms: plan })) ?? 0;
   return units;
 }
+
+export const purchaseRequestValidator = v.object({
+  accountId: v.string(),
+  offerId: v.string(),
+  key: v.string(),
+  successUrl: v.string(),
+  cancelUrl: v.string(),
+});

@@ -189,3 +189,10 @@ export const saveSynced = internalMutation({
     return null;
   },
 });
+
+export const changedValidator = v.object({
+  customer: customerValidator,
+  /** Set if an increase waits for its payment. */
+  paymentUrl: v.union(v.string(), v.null()),
+  warnings: v.array(v.object({ code: v.literal("trial_enlarged"), message: v.string() })),
+});

@@ -3,7 +3,6 @@ import { STRIPE_CUSTOMER_ID } from "../../stripe/settings.ts";
 import { SEATS_MAX } from "../../pricing/seats.ts";
 import { isAtProvider } from "../../billing/provider.ts";
 import { isOrgCode } from "../../kinde/owner.ts";
-import { emailAddress } from "../../shared/email.ts";
 import { askWithLimit } from "../backend/admission.ts";
 import { type Answered, convexApi } from "../backend/convex-functions.ts";
 import { account, usage } from "./answer-schemas.ts";
@@ -11,6 +10,7 @@ import { jsonResponse, problemResponse } from "./answers.ts";
 import {
   accountBody,
   catalogKey,
+  emailAddress,
   externalIdSchema,
   limitsByFeature,
   NAME_LENGTH_MAX,

@@ -10,7 +10,7 @@ import { withCapOverrides } from "./pricing-schemas.ts";
 import { type Route, route } from "./route.ts";
 import { invalidField, validate } from "./validate.ts";
 
-const { checkout } = convexApi.billing;
+const { checkout, pricingPage } = convexApi.billing;
 
 const KEYS_LENGTH_MAX = 4_000;
 const keyList = z.string().max(KEYS_LENGTH_MAX).optional();
@@ -103,7 +103,7 @@ export const offerRoutes: readonly Route[] = [
     answers: { 200: { description: "The offers, by the plans' order and then by price", schema: offers } },
     handle: async ({ query: { externalId, plans, packs, seats, trialDays }, headers, backend, deps }) =>
       jsonResponse(
-        await backend.query(checkout.offers, {
+        await backend.query(pricingPage.offers, {
           externalId: customerOf(externalId, readCustomer(headers)),
           plans: keysIn(plans),
           packs: keysIn(packs),

@@ -13,7 +13,7 @@ import {
   WORKER_ID_LENGTH_MAX,
 } from "../../gate/request.ts";
 import { ENTRY_CURSOR } from "../../ledger/entry-order.ts";
-import { emailAddress } from "../../shared/email.ts";
+import { EMAIL_LENGTH_MAX, EMAIL_PATTERN } from "../../shared/email.ts";
 import { UNITS_MAX } from "../../shared/units.ts";
 import { type Metadata, METADATA_KEYS_MAX, METADATA_VALUE_LENGTH_MAX } from "../../usage/metadata.ts";
 import { jobStatus, outcome, scope } from "./answer-schemas.ts";
@@ -100,6 +100,13 @@ const runner = z
     endAs: outcome.optional(),
   })
   .describe("Runs the job on the built-in step runner, with one scheduled mutation per step");
+
+export const emailAddress = z
+  .string()
+  .trim()
+  .max(EMAIL_LENGTH_MAX)
+  .refine((address) => EMAIL_PATTERN.test(address), "Must be an email address, such as name@example.com")
+  .meta({ format: "idn-email" });
 
 export const admitBody = z.strictObject({
   key: text(KEY_LENGTH_MAX).describe("Idempotency key. Reuse it when you retry the request"),

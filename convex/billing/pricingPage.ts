@@ -1,0 +1,9 @@
+import { serviceQuery } from "../lib/functions";
+import { pricingPageArgs, pricingPageValidator, readPricingPage } from "../model/subscriptions/pricingPage";
+import { afterArgs } from "../tables/validators";
+
+export const offers = serviceQuery({
+  args: { ...pricingPageArgs, ...afterArgs },
+  returns: pricingPageValidator,
+  handler: (ctx, wanted) => readPricingPage(ctx, wanted, Date.now()),
+});

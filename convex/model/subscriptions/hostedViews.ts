@@ -1,0 +1,50 @@
+import { type Infer, v } from "convex/values";
+import { periodFeeOf, periodFeeValidator } from "../../../lib/business/period-fee";
+import { invoiceViewValidator } from "../../../lib/stripe/invoices";
+import { stripeSettings } from "../../../lib/stripe/settings";
+import type { Doc } from "../../_generated/dataModel";
+import { type QueryCtx } from "../../_generated/server";
+import { decidingSubscription } from "../customers/stripeRules";
+import { listInvoices } from "../invoices/store";
+import { debtsOf } from "../providers/stripe/debts";
+import { currentSubscriberPrices } from "../terms/history";
+import type { AccountReader } from "../terms/reader";
+
+/** The subscription and invoices on the hosted page, as last read from Stripe. */
+
+export const hostedSubscriptionValidator = v.object({
+  trialEndMs: v.union(v.number(), v.null()),
+  cancelAtMs: v.union(v.number(), v.null()),
+  fee: v.union(periodFeeValidator, v.null()),
+});
+
+export async function hostedSubscription(
+  reader: AccountReader,
+): Promise<Infer<typeof hostedSubscriptionValidator> | undefined> {
+  const { account, nowMs } = reader;
+  const subscription = decidingSubscription(account);
+  if (subscription === undefined || nowMs >= (subscription.cancelAtMs ?? Infinity)) return undefined;
+  const { status, periodEndMs, cancelAtMs } = subscription;
+  // The prices of a scheduled change are not read until it applies.
+  const isChanging = (account.nextPlanAtMs ?? Infinity) < (cancelAtMs ?? Infinity);
+  const fee = isChanging ? null : periodFeeOf(await currentSubscriberPrices(reader), account.seats ?? 1);
+  return { trialEndMs: status === "trialing" ? periodEndMs : null, cancelAtMs, fee };
+}
+
+export const hostedInvoicesValidator = v.object({
+  invoices: v.array(invoiceViewValidator),
+  overdueUrl: v.union(v.string(), v.null()),
+  canManage: v.boolean(),
+});
+
+export async function hostedInvoices(
+  ctx: QueryCtx,
+  account: Doc<"accounts">,
+): Promise<Infer<typeof hostedInvoicesValidator>> {
+  const [oldest] = (await debtsOf(ctx, account)).toSorted((a, b) => a.createdAtMs - b.createdAtMs);
+  return {
+    invoices: await listInvoices(ctx, account),
+    overdueUrl: oldest?.url ?? null,
+    canManage: account.stripeCustomerId !== undefined && stripeSettings(process.env) !== null,
+  };
+}

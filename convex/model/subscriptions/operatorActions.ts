@@ -1,0 +1,51 @@
+import { v } from "convex/values";
+import { Stripe } from "stripe";
+import { readCustomerState } from "../../../lib/stripe/reads";
+import { internalAction } from "../../lib/conflictRetry";
+import { refuse } from "../../lib/functions";
+import { cancel, changePlan } from "./changes";
+import { withStripe } from "./refresh";
+import { changedValidator } from "./requests";
+import { loadBuyer } from "./selling";
+
+/** The customer page's calls to Stripe. They have their own module, so that the page's queries do not load Stripe's library. */
+
+export const checkCustomer = internalAction({
+  args: { id: v.string() },
+  returns: v.null(),
+  handler: async (_ctx, { id }): Promise<null> => {
+    const state = await withStripe((stripe) =>
+      readCustomerState(stripe, id).catch((thrown: unknown) => {
+        // A key that is restricted to meters cannot read customers.
+        if (thrown instanceof Stripe.errors.StripePermissionError) return "unknown";
+        throw thrown;
+      }),
+    );
+    if (state === "deleted") refuse("invalid", `The Stripe customer ${id} was deleted`);
+    if (state === "missing")
+      refuse(
+        "invalid",
+        `Stripe has no customer ${id}. Check the ID, and whether it is from live or test mode`,
+      );
+    return null;
+  },
+});
+
+export const changeSubscription = internalAction({
+  args: { externalId: v.string(), plan: v.string(), seats: v.number(), actor: v.string() },
+  returns: changedValidator,
+  handler: async (ctx, { actor, ...request }): ReturnType<typeof changePlan> => {
+    const buyer = await loadBuyer({ ...ctx, actor }, request);
+    return await withStripe((stripe) => changePlan({ ...ctx, actor }, stripe, buyer, request));
+  },
+});
+
+export const cancelSubscription = internalAction({
+  args: { externalId: v.string(), actor: v.string() },
+  returns: v.null(),
+  handler: async (ctx, { actor, ...request }): Promise<null> => {
+    const buyer = await loadBuyer({ ...ctx, actor }, request);
+    await withStripe((stripe) => cancel({ ...ctx, actor }, stripe, buyer, request));
+    return null;
+  },
+});
