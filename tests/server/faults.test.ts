@@ -39,12 +39,25 @@ describe("a write conflict is repeated where that is safe", () => {
     expect(Math.max(...api.sleptMs)).toBeLessThanOrEqual(1000);
   });
 
-  test("an overloaded backend is busy as well", async () => {
-    api.convex.on("gate:charge", { status: 503, code: "TooManyConcurrentRequests", message: "Too many" });
-    const body = { step: 1, units: 5, fence: 1 };
-    const answer = await api.call(`/jobs/${JOB_ID}/charge`, { method: "POST", body });
-    expect(answer.json.code).toBe("busy");
-  });
+  test.each([
+    [503, conflict.code, "busy", 8, []],
+    [429, "TooManyConcurrentRequests", "busy", 8, ["backend_overloaded"]],
+    [503, "ExpiredInQueue", "busy", 8, ["backend_overloaded"]],
+    [503, "CommitterFullError", "busy", 8, ["backend_overloaded"]],
+    [503, "", "unavailable", 1, ["backend_failed"]],
+    [503, "UnknownCode", "unavailable", 1, ["backend_failed"]],
+  ])(
+    "HTTP %i %j for a write without a key is %s after %i attempts",
+    async (status, code, problem, attempts, events) => {
+      api.convex.on("gate:extend", { status, code, message: "Try later" });
+      const answer = await api.call(`/jobs/${JOB_ID}/extend`, {
+        method: "POST",
+        body: { units: 5, fence: 1 },
+      });
+      expect([answer.json.code, api.convex.calls.length]).toEqual([problem, attempts]);
+      expect(api.logged.map(({ event }) => event)).toEqual(events);
+    },
+  );
 
   test.each(["TooManyWrites", "TooManyConcurrentRequests"])(
     "429 %s is retried with backoff",

@@ -303,6 +303,11 @@ function backendErrorResponse(error: BackendError, deps: ServerDeps, asked: Aske
       return problemResponse("busy", "Too many concurrent requests for this account. Retry the request.", {
         retryAfterMs: BUSY_RETRY_AFTER_MS,
       });
+    case "overloaded":
+      deps.log({ event: "backend_overloaded", message: error.message });
+      return problemResponse("busy", "The database is overloaded. Retry the request.", {
+        retryAfterMs: BUSY_RETRY_AFTER_MS,
+      });
     case "refused":
       return refusedCallResponse(error, deps);
     case "contract":

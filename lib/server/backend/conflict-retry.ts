@@ -15,9 +15,9 @@ export async function retryForCaller<T>(
 ): Promise<T> {
   const startedAtMs = elapsedMs();
   const isInTime = (waitMs: number): boolean => elapsedMs() - startedAtMs + waitMs <= TRIES_MS_MAX;
-  return await retryConflicts(call, isConflict, { sleep, random, isInTime });
+  return await retryConflicts(call, isBusy, { sleep, random, isInTime });
 }
 
-function isConflict(error: unknown): boolean {
-  return error instanceof BackendError && error.fault === "conflict";
+export function isBusy(error: unknown): boolean {
+  return error instanceof BackendError && (error.fault === "conflict" || error.fault === "overloaded");
 }

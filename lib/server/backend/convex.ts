@@ -18,12 +18,13 @@ const ACTION_TIMEOUT_MS = 30_000;
 
 /**
  * Why a call gave no value.
- * `conflict`: the backend gave up on it before a commit, so repeating it is safe. · `refused`: the function threw a
- * ConvexError, `refusedCode` is its code. · `failed`: it threw anything else; nothing was committed.
+ * `conflict`: the backend gave up on it before a commit, so repeating it is safe. · `overloaded`: the same, because the whole
+ * deployment is at a limit. · `refused`: the function threw a ConvexError, `refusedCode` is its code.
+ * · `failed`: it threw anything else; nothing was committed.
  * · `contract`: it was called with arguments it does not take, a fault of ours. · `unreachable`: no answer; whether it was
  * committed is not known, unless it `isUnsent`.
  */
-export type BackendFault = "conflict" | "refused" | "failed" | "contract" | "unreachable";
+export type BackendFault = "conflict" | "overloaded" | "refused" | "failed" | "contract" | "unreachable";
 
 /** A call that gave no value. It keeps no `cause`: what Convex throws may quote the arguments, the secret among them. */
 export class BackendError extends Error {
@@ -164,16 +165,24 @@ function requestFault(status: number, text: string): BackendError {
   const { code, message } = readFailure(text);
   // Only a session sends a token that could be refused.
   if (status === 401) return new BackendError("refused", message, { refusedCode: "unauthorized" });
-  // 429 is overload. Like a conflict it commits nothing, so queries and mutations are retried with backoff.
-  const isConflict = status === 429 || (status === 503 && !OUT_OF_ORDER.has(code));
-  return new BackendError(
-    isConflict ? "conflict" : "unreachable",
-    `Convex returned HTTP ${status} ${code}: ${message}`,
-  );
+  return new BackendError(faultOf(status, code), `Convex returned HTTP ${status} ${code}: ${message}`);
 }
 
-/** Answers of a backend that repeating at once cannot help; its other 503 answers are conflicts or too much load. */
-const OUT_OF_ORDER = new Set(["StorageFailed", "ShuttingDown"]);
+/** Any other 503, such as a proxy's, can follow a commit. */
+function faultOf(status: number, code: string): BackendFault {
+  if (code === "OptimisticConcurrencyControlFailure") return "conflict";
+  return status === 429 || OVERLOAD_CODES.has(code) ? "overloaded" : "unreachable";
+}
+
+/** The codes with which Convex rejects a call before it runs or commits. */
+const OVERLOAD_CODES: ReadonlySet<string> = new Set([
+  "CommitterFullError",
+  "ExecuteFullError",
+  "ExpiredInQueue",
+  "TooManyConcurrentRequests",
+  "TooManyWritesInTimePeriod",
+  "WorkerOverloaded",
+]);
 
 function readFailure(body: string): { code: string; message: string } {
   try {

@@ -1,3 +1,4 @@
+import { isBusy } from "../backend/conflict-retry.ts";
 import { BackendError } from "../backend/convex.ts";
 import type { Assumed, Payers } from "./payers.ts";
 
@@ -31,7 +32,7 @@ export class Confirmation {
         this.#mayHold = true;
         this.payers.forgetAll();
       }
-      const startsAgain = error.fault === "refused" || (error.fault !== "conflict" && !this.#mayHold);
+      const startsAgain = error.fault === "refused" || (!isBusy(error) && !this.#mayHold);
       throw startsAgain ? new Unconfirmed() : error;
     }
   }
